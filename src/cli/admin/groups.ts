@@ -269,7 +269,15 @@ async function carryOut(
       session.progress(`${countText(done)} of ${amountText(total, 'slot')} moved`);
     }
   }
+  for (const { from } of planned) await oldKeysGone(groups, groups.find(all, from));
   return { lines: [`${amountText(total, 'slot')} moved.`], data };
+}
+
+/** Until then they count as keys and memory of the group, and their slots cannot come back. */
+async function oldKeysGone(groups: Groups, source: GroupView): Promise<void> {
+  while ((await movesOf(groups, source)).some(({ state }) => state === 'deleting')) {
+    await pause(systemClock, LOOK_MS);
+  }
 }
 
 async function moveSome(

@@ -132,8 +132,8 @@ if given > 0 then
   if listened then
     for i = 2, given + 1 do tell('started', reply[i]) end
   end
-  -- This worker is busy now. If it was not before, another one has to watch the queue. They learn of
-  -- this lease in any case when they look next.
+  -- This worker is busy now. If it was not before, another one has to watch the queue. They learn
+  -- of this lease in any case when they look next.
   if not ARGV[4] or ARGV[3] + 0 < LOOK_MS then call('ZADD', WAKE, 0, 1) end
   local text = done(table.concat(reply, '\n'))
   if given > 4 then return text end

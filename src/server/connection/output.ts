@@ -7,7 +7,7 @@ import type { OutputLimit } from '../../config/redis-kinds.js';
 import type { Connection } from '../../platform/net.js';
 import { encodeLongList, encodeReply } from '../../resp/encoder.js';
 import type { Reply } from '../../resp/reply.js';
-import type { SharedPush } from '../../resp/shared-push.js';
+import { SharedPush } from '../../resp/shared-push.js';
 import type { Server } from '../server.js';
 
 /** Characters at which replies go to the socket before the end of the turn. */
@@ -23,6 +23,7 @@ const OUTPUT_LIMIT = 256 * 1024 * 1024;
 export interface OutputOwner {
   readonly server: Server;
   readonly protocol: 2 | 3;
+  readonly closed: boolean;
   readonly subscribed: boolean;
   readonly isReplica: boolean;
   /** Asks for a call of `flush` at the end of the turn. */
@@ -41,6 +42,8 @@ export class Output {
   readonly #owner: OutputOwner;
   readonly #connection: Connection;
   #text = '';
+  /** Pushes that wait for the reply to the write that has caused them. */
+  readonly #held: (Reply | SharedPush)[] = [];
   /** Given to the connection so far. */
   sentBytes = 0;
   /** ms since 1970 at which the soft limit was first seen exceeded; 0 while it is not. */
@@ -73,6 +76,19 @@ export class Output {
       else this.#appendList([encoded]);
     } catch (error) {
       this.#tooLong(error);
+    }
+  }
+
+  hold(push: Reply | SharedPush): void {
+    this.#held.push(push);
+  }
+
+  appendHeld(): void {
+    if (this.#held.length === 0) return;
+    for (const push of this.#held.splice(0)) {
+      if (this.#owner.closed) return;
+      if (push instanceof SharedPush) this.appendShared(push);
+      else this.append(push);
     }
   }
 

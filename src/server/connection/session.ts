@@ -17,7 +17,7 @@ import type { Connection } from '../../platform/net.js';
 import { FAULT, NEED_MORE, RequestDecoder } from '../../resp/decoder.js';
 import type { RequestLimits } from '../../resp/limits.js';
 import { ErrorReply, type Reply, SeveralReplies } from '../../resp/reply.js';
-import { SharedPush } from '../../resp/shared-push.js';
+import type { SharedPush } from '../../resp/shared-push.js';
 import type { TrackingState } from '../client.js';
 import type { Server } from '../server.js';
 import type { CommandEntry, CommandTable } from './command-table.js';
@@ -128,8 +128,6 @@ export class Session implements Sharer, OutputOwner, QueueOwner, IntakeOwner {
   #postponed = false;
   /** The client has ended its output. */
   #allReceived = false;
-  /** They wait for the reply to the write that has caused them. */
-  readonly #heldPushes: (Reply | SharedPush)[] = [];
   #linger: Timer | null = null;
 
   constructor(server: SessionServer, connection: Connection, id: number, now: number) {
@@ -459,24 +457,17 @@ export class Session implements Sharer, OutputOwner, QueueOwner, IntakeOwner {
   // Output.
 
   push(reply: Reply): void {
-    if (this.server.writer === this) this.#heldPushes.push(reply);
+    if (this.server.writer === this) this.#output.hold(reply);
     else this.#append(reply);
   }
 
   pushShared(push: SharedPush): void {
-    if (this.server.writer === this) this.#heldPushes.push(push);
+    if (this.server.writer === this) this.#output.hold(push);
     else if (!this.closed) this.#output.appendShared(push);
   }
 
   sendBytes(parts: readonly Buffer[]): void {
     if (!this.closed) this.#output.appendBytes(parts);
-  }
-
-  #releasePushes(): void {
-    for (const push of this.#heldPushes.splice(0)) {
-      if (push instanceof SharedPush) this.pushShared(push);
-      else this.push(push);
-    }
   }
 
   #append(reply: Reply): void {
@@ -492,7 +483,7 @@ export class Session implements Sharer, OutputOwner, QueueOwner, IntakeOwner {
       if (reply instanceof SeveralReplies) this.#append(reply);
       if (this.replyMode === 'skip') this.replyMode = 'on';
     }
-    if (this.#heldPushes.length > 0) this.#releasePushes();
+    if (this.server.writer !== this) this.#output.appendHeld();
     if (this.closesAfterReply) this.close('soon');
   }
 

@@ -2,8 +2,8 @@
 // node they are connected to, and nothing of it is in the log. When a key changes, as many of them
 // as it can serve try again. Those that find nothing keep their places.
 //
-// A client that pushes gets its reply before the attempts that follow. Its next reads wait for them,
-// so that it finds what it would find in Redis, where they are part of the push.
+// A client that pushes gets its reply before the attempts that follow. Its next reads wait for
+// them, so that it finds what it would find in Redis, where they are part of the push.
 //
 // An attempt to pop is a write. It has no time limit: it would pop later, and the element would be
 // lost. So a timeout or CLIENT UNBLOCK waits for its result.
