@@ -10,9 +10,10 @@ import { constants, Script } from 'node:vm';
 /** Where .rolldown.mjs puts the programs. */
 const PROGRAMS = fileURLToPath(new URL('../dist/platform/', import.meta.url));
 
-// V8 refuses code that it compiled with other flags. These two have had their effect.
+// V8 refuses code that it compiled with other flags. These have had their effect.
 setFlagsFromString('--no-expose-gc');
 setFlagsFromString('--max-old-space-size=0');
+setFlagsFromString('--initial-old-space-size=0');
 
 /** The modules loaded by `load`, by name. */
 const loaded = new Map();
@@ -54,7 +55,9 @@ function load(name) {
   if (known !== undefined) return known.exports;
   const path = join(PROGRAMS, name);
   const source = readFileSync(path, 'utf8');
-  const script = new Script(`(function (exports, require, module, __filename) {${source}\n})`, {
+  // As globals these two are getters, which V8 calls at each use.
+  const head = '(Buffer, performance) => function (exports, require, module, __filename)';
+  const script = new Script(`(${head} {${source}\n})`, {
     filename: path,
     cachedData: existsSync(codeOf(name)) ? readFileSync(codeOf(name)) : undefined,
     importModuleDynamically: constants.USE_MAIN_CONTEXT_DEFAULT_LOADER,
@@ -63,6 +66,6 @@ function load(name) {
   loaded.set(name, module);
   const require = createRequire(path);
   const requireHere = (other) => (other.startsWith('./') ? load(other.slice(2)) : require(other));
-  script.runInThisContext()(module.exports, requireHere, module, path);
+  script.runInThisContext()(Buffer, performance)(module.exports, requireHere, module, path);
   return module.exports;
 }

@@ -11,37 +11,53 @@ export interface Span {
 }
 
 /** Texts up to this length are copied in JavaScript. */
-const SHORT = 48;
+const SHORT = 24;
 
-/** A text of up to this length is made from its character codes. */
-const FROM_CODES = 12;
-/** Where they are put together, by their number. */
-const CODES = Array.from({ length: FROM_CODES + 1 }, (_, count) =>
-  new Array<number>(count).fill(0),
-);
+/** A text of up to this length is made from its character codes, in half the time. */
+const FROM_CODES = 16;
+const { fromCharCode } = String;
 
 /** Bytes [start, end) as text. */
 export function latin1(bytes: Buffer, start: number, end: number): string {
-  switch (end - start) {
-    case 0:
-      return '';
-    case 1:
-      return String.fromCharCode(bytes[start]!);
-    case 2:
-      return String.fromCharCode(bytes[start]!, bytes[start + 1]!);
-    case 3:
-      return String.fromCharCode(bytes[start]!, bytes[start + 1]!, bytes[start + 2]!);
-    default:
-      return end - start > FROM_CODES
-        ? bytes.latin1Slice(start, end)
-        : fromCodes(bytes, start, end);
-  }
+  const length = end - start;
+  if (length > FROM_CODES) return bytes.latin1Slice(start, end);
+  return length === 0 ? '' : fromCodes(bytes, start, length);
 }
 
-function fromCodes(bytes: Buffer, start: number, end: number): string {
-  const codes = CODES[end - start]!;
-  for (let i = start; i < end; i++) codes[i - start] = bytes[i]!;
-  return String.fromCharCode.apply(null, codes);
+/** With a list of the codes it would take twice as long. */
+function fromCodes(bytes: Buffer, at: number, length: number): string {
+  const a = bytes[at]!;
+  if (length === 1) return fromCharCode(a);
+  const b = bytes[at + 1]!;
+  if (length === 2) return fromCharCode(a, b);
+  const c = bytes[at + 2]!;
+  if (length === 3) return fromCharCode(a, b, c);
+  const d = bytes[at + 3]!;
+  if (length === 4) return fromCharCode(a, b, c, d);
+  const e = bytes[at + 4]!;
+  if (length === 5) return fromCharCode(a, b, c, d, e);
+  const f = bytes[at + 5]!;
+  if (length === 6) return fromCharCode(a, b, c, d, e, f);
+  const g = bytes[at + 6]!;
+  if (length === 7) return fromCharCode(a, b, c, d, e, f, g);
+  const h = bytes[at + 7]!;
+  if (length === 8) return fromCharCode(a, b, c, d, e, f, g, h);
+  const i = bytes[at + 8]!;
+  if (length === 9) return fromCharCode(a, b, c, d, e, f, g, h, i);
+  const j = bytes[at + 9]!;
+  if (length === 10) return fromCharCode(a, b, c, d, e, f, g, h, i, j);
+  const k = bytes[at + 10]!;
+  if (length === 11) return fromCharCode(a, b, c, d, e, f, g, h, i, j, k);
+  const l = bytes[at + 11]!;
+  if (length === 12) return fromCharCode(a, b, c, d, e, f, g, h, i, j, k, l);
+  const m = bytes[at + 12]!;
+  if (length === 13) return fromCharCode(a, b, c, d, e, f, g, h, i, j, k, l, m);
+  const n = bytes[at + 13]!;
+  if (length === 14) return fromCharCode(a, b, c, d, e, f, g, h, i, j, k, l, m, n);
+  const o = bytes[at + 14]!;
+  if (length === 15) return fromCharCode(a, b, c, d, e, f, g, h, i, j, k, l, m, n, o);
+  const p = bytes[at + 15]!;
+  return fromCharCode(a, b, c, d, e, f, g, h, i, j, k, l, m, n, o, p);
 }
 
 /** Writes text at an offset. There must be room for all of it. */

@@ -10,6 +10,7 @@
 // which throws through JavaScript frames, so a host function must not catch unknown exceptions.
 
 import { assert } from '../base/assert.js';
+import { latin1, putLatin1 } from '../base/latin1.js';
 import { DEPTH_EXPORT, DEPTH_MAX, FUEL_EXPORT, meterFuel } from './fuel-metering.js';
 import { type HostFunction, installHostFunctions } from './host-functions.js';
 import { LUA_GCCOUNT, LUA_TNUMBER, LUA_TSTRING, type LuaExports, TYPE_NAMES } from './lua-api.js';
@@ -192,7 +193,7 @@ export class LuaVm {
       return;
     }
     this.#refresh();
-    this.#bytes.latin1Write(text, this.#scratch, length);
+    putLatin1(this.#bytes, this.#scratch, text);
     this.#wasm.lua_pushlstring(state, this.#scratch, length);
   }
 
@@ -206,7 +207,7 @@ export class LuaVm {
     this.#refresh();
     const length = this.#words[this.#scratch >>> 2]!;
     if (length > 1024) this.charge(Math.ceil(length / BYTES_PER_FUEL));
-    return this.#bytes.latin1Slice(at, at + length);
+    return latin1(this.#bytes, at, at + length);
   }
 
   /**
@@ -374,7 +375,7 @@ export class LuaVm {
   #cString(text: string): number {
     this.#refresh();
     const at = this.#scratch;
-    this.#bytes.latin1Write(text, at, text.length);
+    putLatin1(this.#bytes, at, text);
     this.#bytes[at + text.length] = 0;
     return at;
   }

@@ -123,6 +123,7 @@ export class PeerLinks {
   readonly #identities = new Map<string, GreetedMember>();
   /** Frames to each member in this turn, written at once by flush(). */
   readonly #outbox = new Map<string, Buffer[]>();
+  #hasNews = false;
   readonly #pulse: PulseSender;
   /** Counts and logs refusals, also those found elsewhere. */
   readonly refusals: PeerRefusals;
@@ -215,7 +216,13 @@ export class PeerLinks {
 
   /** Queues a Raft message for this turn. */
   send(message: PeerMessage): void {
-    this.#queue(message.to, encodeRaft(message));
+    const isNotice = message.type === 'heartbeat' && message.readRound === 0;
+    this.#queue(message.to, encodeRaft(message), isNotice);
+  }
+
+  /** More is queued than notices of commits. */
+  get hasNews(): boolean {
+    return this.#hasNews;
   }
 
   /** Queues a proposal; false if the member is not connected. */
@@ -248,6 +255,7 @@ export class PeerLinks {
 
   /** Writes the queued frames, with one system call for each member. */
   flush(): void {
+    this.#hasNews = false;
     if (this.#outbox.size === 0) return;
     for (const [id, frames] of this.#outbox) {
       if (frames.length === 0) continue;
@@ -276,7 +284,8 @@ export class PeerLinks {
     await this.#acceptor.close();
   }
 
-  #queue(to: string, frames: Buffer[]): void {
+  #queue(to: string, frames: Buffer[], isNotice = false): void {
+    if (!isNotice) this.#hasNews = true;
     const queue = this.#outbox.get(to);
     if (queue === undefined) this.#outbox.set(to, frames);
     else for (const frame of frames) queue.push(frame);

@@ -108,7 +108,7 @@ const IOV_MAX = 1024;
  * Up to this size, appends are written synchronously: copying to the page cache takes less time
  * than using the thread pool (measured: 40 us less CPU time, 70 us less latency).
  */
-const DIRECT_BYTES_MAX = 64 * 1024;
+const DIRECT_BYTES_MAX = 256 * 1024;
 
 class SystemFile implements DiskFile {
   readonly #fd: number;

@@ -16,6 +16,8 @@ import type { LatencySummary } from '../storage/latency-window.js';
 export interface PendingWrite extends WriteBytes {
   /** It has no time limit once it was sent, as long as there is a leader. */
   readonly patient?: boolean;
+  /** Applying it takes no time to speak of, whatever the data are. */
+  readonly isQuick?: boolean;
   /** Called right before this write is applied here: reads queued before it can run. */
   beforeApply(): void;
   /** Exactly one of the two is called. */

@@ -158,7 +158,7 @@ export class Replica {
       const { lag } = this.#parts;
       lag.turn(now);
       if (!lag.unsure) this.#writes.forward();
-      this.#writes.append();
+      this.#writes.append(now);
       this.#reads.dispatch(this.#awakeMs);
       this.#carryOut();
       if (this.#reads.ready) {
@@ -167,7 +167,7 @@ export class Replica {
       }
       this.#transfer.dropUnwanted();
       this.#parts.subscribers.flush();
-      this.#links.flush();
+      if (this.#links.hasNews || !this.#writes.holdsNotices) this.#links.flush();
       this.#members.updateLinks();
       this.#apply();
       this.#inTurn = false;

@@ -13,6 +13,7 @@ import {
   ItemsReply,
   MapReply,
   NullArray,
+  OK,
   PairsReply,
   PushReply,
   type Reply,
@@ -55,6 +56,7 @@ export function encodeReply(reply: Reply, protocol: Protocol): string {
   if (typeof reply === 'number') return encodeInteger(reply);
   if (reply === null) return protocol === 2 ? '$-1\r\n' : '_\r\n';
   if (typeof reply === 'object') {
+    if (reply === OK) return '+OK\r\n';
     if (reply instanceof SimpleString) return `+${reply.text}\r\n`;
     if (reply instanceof ErrorReply) return encodeError(reply.text);
     if (isArray(reply)) return encodeList('*', ARRAY_HEADERS, reply, protocol);

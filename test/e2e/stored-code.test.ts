@@ -18,7 +18,8 @@ const { program } = await import('./bin/built.mjs');
 console.log(typeof program('atlasd').main);`;
 
 it('is used', async () => {
-  const flags = ['--expose-gc', '--max-old-space-size=900', '--input-type=module'];
+  const heap = ['--max-old-space-size=900', '--initial-old-space-size=75'];
+  const flags = ['--expose-gc', ...heap, '--input-type=module'];
   const { output } = await run(process.execPath, [...flags, '-e', PROGRAM]);
   expect(output).toMatch(/^(?:false\n)+function\n$/);
 });

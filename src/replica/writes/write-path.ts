@@ -38,6 +38,8 @@ export class WritePath {
   readonly timer: CommitTimer;
   /** Entries made here say that memory is exhausted. */
   outOfMemory = false;
+  /** In this turn followers need not be told of a commit: the next entry is about to follow. */
+  holdsNotices = false;
   readonly #parts: WritePathParts;
   readonly #core: RaftCore<LoggedRecord>;
   readonly #machine: Machine;
@@ -64,6 +66,7 @@ export class WritePath {
   /** A client's write. The caller schedules a turn. */
   add(write: PendingWrite): void {
     this.timer.queued();
+    if (write.isQuick !== true) this.#pace.urge();
     this.proposals.add(write, this.#now);
   }
 
@@ -88,9 +91,11 @@ export class WritePath {
     return this.#forwarded.counts;
   }
 
-  /** Leader: makes entries of the waiting batches. */
-  append(): void {
-    if (this.#gathers() || this.#parts.clocks.awaited) return;
+  /** Leader: makes entries of the waiting batches. `now`: monotonic ms. */
+  append(now: number): void {
+    const gathers = this.#gathers(now);
+    this.holdsNotices = gathers && this.#pace.commitsMayWait;
+    if (gathers || this.#parts.clocks.awaited) return;
     while (this.#core.role === 'leader' && !this.#pipelineFull()) {
       const content = this.#sequencer.peek();
       if (content === null) return;
@@ -102,7 +107,8 @@ export class WritePath {
       );
       if (entry === null) return;
       this.#sequencer.drop();
-      this.#pace.made(content.runs.reduce((sum, { count }) => sum + count, 0));
+      const writes = content.runs.reduce((sum, { count }) => sum + count, 0);
+      this.#pace.made(writes, content.bytes);
       this.timer.appended(entry.index);
     }
   }
@@ -130,6 +136,7 @@ export class WritePath {
       return;
     }
     this.timer.queued();
+    this.#pace.urge();
     const { incarnation, runs, payload } = proposal;
     const node = originName(from, links.identityOf(from)?.uuid ?? '');
     const result = this.#sequencer.offer({ node, incarnation, runs, payload });
@@ -247,9 +254,13 @@ export class WritePath {
    * Whether to wait for more writes: the clients that are answered in this turn are about to send
    * them, and a shared entry saves each member a sync. A group of one has no other member to save.
    */
-  #gathers(): boolean {
-    const others = this.#core.membership.voters.length > 1;
-    return others && this.#machine.appliedIndex < this.#core.commitIndex;
+  #gathers(now: number): boolean {
+    const { membership, commitIndex, lastIndex } = this.#core;
+    if (membership.voters.length <= 1) return false;
+    if (this.#machine.appliedIndex < commitIndex) return true;
+    if (commitIndex < lastIndex || !this.#pace.awaitsMore(this.#sequencer.bytes, now)) return false;
+    this.#parts.schedule();
+    return true;
   }
 
   #pipelineFull(): boolean {

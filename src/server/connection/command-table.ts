@@ -34,6 +34,8 @@ export class CommandEntry {
   /** Redis counts it as a write, or it is a script that may write. */
   readonly writes: boolean;
   readonly fast: boolean;
+  /** Its time does not grow with the data. Redis does not call all of these fast, such as SET. */
+  readonly isQuick: boolean;
   readonly skipSlowlog: boolean;
   /** It runs a script or a function. */
   readonly runsScript: boolean;
@@ -73,6 +75,7 @@ export class CommandEntry {
     this.mayWrite = logged;
     this.writes = has('write') || (logged && has('skip_monitor'));
     this.fast = has('fast');
+    this.isQuick = server === null && (this.fast || command.complexity === 'O(1)');
     this.skipSlowlog = has('skip_slowlog');
     this.runsScript = has('skip_monitor');
     this.isShown = !has('admin');

@@ -351,10 +351,10 @@ function dispatchRead(
 ): void {
   const args = request.arguments();
   const task = session.observer === null ? null : observedRead(server, session, entry, args);
+  const { db, readOnlyMode } = session;
   if (session.canReadNow) {
-    session.send(task === null ? server.executor.readInPass(session, entry, args) : task());
+    session.send(task === null ? server.executor.read(session, entry, args, db, true) : task());
   } else {
-    const { db, readOnlyMode } = session;
     session.replies.addRead(entry, args, db, readOnlyMode, request.end - request.start, task);
   }
 }

@@ -57,26 +57,23 @@ export class Executor {
     return this.now;
   }
 
-  /** Runs a read of the keyspace. */
-  read(client: Client, entry: CommandEntry, args: readonly string[], db: number): Reply {
+  /**
+   * Runs a read of the keyspace. `follows`: nothing long has run since the last read of this turn.
+   * Then it begins where that one ended, which saves reading the clock.
+   */
+  read(
+    client: Client,
+    entry: CommandEntry,
+    args: readonly string[],
+    db: number,
+    follows = false,
+  ): Reply {
     const command = entry.data!;
-    const started = this.#clock.monotonic();
+    const goesOn = follows && this.#lastReadEnd !== 0;
+    const started = goesOn ? this.#lastReadEnd : this.#clock.monotonic();
     const reply = client.noTouch
       ? this.#readUntouched(client, command, args, db)
       : this.#readFor(client, command, args, db);
-    const micros = (this.#clock.monotonic() - started) * 1000;
-    this.record(client, entry, micros, reply instanceof ErrorReply, args);
-    return reply;
-  }
-
-  /**
-   * The same for a read that runs as it is decoded. In a pipeline each begins where the one before
-   * it ended, which saves reading the clock once for each.
-   */
-  readInPass(client: Client, entry: CommandEntry, args: readonly string[]): Reply {
-    if (client.noTouch) return this.read(client, entry, args, client.db);
-    const started = this.#lastReadEnd === 0 ? this.#clock.monotonic() : this.#lastReadEnd;
-    const reply = this.#readFor(client, entry.data!, args, client.db);
     this.#lastReadEnd = this.#clock.monotonic();
     const micros = (this.#lastReadEnd - started) * 1000;
     this.record(client, entry, micros, reply instanceof ErrorReply, args);

@@ -6,7 +6,7 @@
 import type { OutputLimit } from '../../config/redis-kinds.js';
 import type { Connection } from '../../platform/net.js';
 import { encodeLongList, encodeReply } from '../../resp/encoder.js';
-import type { Reply } from '../../resp/reply.js';
+import { OK, type Reply } from '../../resp/reply.js';
 import { SharedPush } from '../../resp/shared-push.js';
 import type { Server } from '../server.js';
 
@@ -61,7 +61,8 @@ export class Output {
 
   append(reply: Reply): void {
     try {
-      const long = typeof reply === 'object' ? encodeLongList(reply, this.#owner.protocol) : null;
+      const mayBeLong = typeof reply === 'object' && reply !== OK;
+      const long = mayBeLong ? encodeLongList(reply, this.#owner.protocol) : null;
       if (long === null) this.#appendText(encodeReply(reply, this.#owner.protocol));
       else this.#appendList(long);
     } catch (error) {

@@ -63,6 +63,10 @@ export class Proposal implements PendingWrite {
     this.expectedMicros = session.server.slices.beginWrite(session);
   }
 
+  get isQuick(): boolean {
+    return this.entry.isQuick;
+  }
+
   beforeApply(): void {
     const session = this.session;
     if (session.closed) return;

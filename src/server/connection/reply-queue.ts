@@ -37,7 +37,8 @@ export interface QueueOwner {
   readonly closed: boolean;
   /** Bytes of all replies so far. */
   readonly sentBytes: number;
-  read(read: QueuedRead): Reply;
+  /** `follows`: right after another read. */
+  read(read: QueuedRead, follows?: boolean): Reply;
   send(reply: Reply): void;
   isHeld(why: Hold): boolean;
   hold(why: Hold): void;
@@ -150,6 +151,12 @@ export class ReplyQueue {
     return this.#pass;
   }
 
+  /** Whether reads of this pass may run. The group is asked until it has said so once. */
+  get isPassReadable(): boolean {
+    if (this.#pass > this.#readablePass && this.#group.canReadNow) this.#readablePass = this.#pass;
+    return this.#pass <= this.#readablePass;
+  }
+
   /** The decoder begins to run. */
   beginPass(): void {
     this.#pass++;
@@ -256,10 +263,12 @@ export class ReplyQueue {
   /** Sends replies from the first slot on, running reads, as far as possible. */
   advance(): void {
     const slots = this.#slots;
+    let follows = false;
     for (let slot = slots.peek(); slot !== undefined && slot !== UNKNOWN; slot = slots.peek()) {
       if (!(slot instanceof QueuedRead)) this.#sendFirst(slot, sizeOf(slot));
-      else if (this.#mayRun(slot)) this.#sendFirst(this.#owner.read(slot), slot.held);
+      else if (this.#mayRun(slot)) this.#sendFirst(this.#owner.read(slot, follows), slot.held);
       else break;
+      follows = slot instanceof QueuedRead && slot.task === null && slot.entry.fast;
     }
     if (slots.length === 0) {
       this.#lastChunk = null;

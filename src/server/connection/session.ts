@@ -232,7 +232,7 @@ export class Session implements Sharer, OutputOwner, QueueOwner, IntakeOwner {
 
   /** A read of this connection need not wait for anything. */
   get canReadNow(): boolean {
-    return this.replies.length === 0 && (this.readOnlyMode || this.server.group.canReadNow);
+    return this.replies.length === 0 && (this.readOnlyMode || this.replies.isPassReadable);
   }
 
   // Input.
@@ -494,11 +494,11 @@ export class Session implements Sharer, OutputOwner, QueueOwner, IntakeOwner {
     return this.server.undecided.errorFor(this, error);
   }
 
-  read({ entry, args, db, task }: QueuedRead): Reply {
+  read({ entry, args, db, task }: QueuedRead, follows = false): Reply {
     // The data may have turned out to be wrong since the group admitted the read.
     const { quarantine } = this.server.group;
     if (quarantine !== null) return quarantine;
-    return task === null ? this.server.executor.read(this, entry, args, db) : task();
+    return task === null ? this.server.executor.read(this, entry, args, db, follows) : task();
   }
 
   chargeOutput(bytes: number): void {
