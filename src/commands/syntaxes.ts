@@ -376,7 +376,7 @@ cluster|set-config-epoch config-epoch
 cluster|setslot slot <IMPORTING node-id | MIGRATING node-id | NODE node-id | STABLE>
 cluster|slaves node-id
 groups|add host:port [AUTH [username] password]
-groups|claim slots
+groups|claim [slots] [FORCE] [WITH host:port]
 groups|fate move
 groups|hello group nonce
 groups|join facts

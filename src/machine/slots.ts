@@ -17,6 +17,14 @@ import { ArrivingValue } from '../storage/rdb/moved-value.js';
 import type { CommonState } from './common-state.js';
 import type { Part } from './parts.js';
 import { type GroupPlace, type Owned, SlotMap } from './slot-map.js';
+import {
+  type Arriving,
+  type Given,
+  type Leaving,
+  loaded,
+  type SlotsDump,
+  stored,
+} from './slot-moves.js';
 
 /** The command that changes this part. It has no row: only nodes write it to the log. */
 export const SLOTS_COMMAND = 'SLOTS';
@@ -25,55 +33,12 @@ export const SLOTS_COMMAND = 'SLOTS';
 export const COMMON_SLOT = 0;
 
 const UNKNOWN_FATE =
-  'only the other group knows whether the slots belong here by now: start it, or restore its ' +
-  'backup and give the slots to that (GROUPS CLAIM)';
+  'only the other group knows whether the slots belong here by now: start it, or claim them if ' +
+  'it has ended for good (GROUPS CLAIM)';
 export const JOINED = 'it is one of several groups already, which can remove it (GROUPS REMOVE)';
 
 /** In place of the expiry of a key whose value is not complete. */
 export const MORE = '+';
-
-interface Move {
-  /** Counts the moves of the source. */
-  readonly number: number;
-  /** The other group. */
-  readonly group: string;
-  readonly slots: ReadonlySet<number>;
-}
-
-interface Leaving extends Move {
-  readonly frozen: boolean;
-}
-
-interface Arriving extends Move {
-  /** Number of the next piece. */
-  readonly next: number;
-  /** A value that is too long for one piece, until its last part is here. */
-  readonly begun: ArrivingValue | null;
-  /** It has everything, and waits for the decision of the source. */
-  readonly complete: boolean;
-}
-
-/** A decision that the target may not know yet. */
-interface Given extends Move {
-  readonly epoch: number;
-}
-
-export interface SlotsDump {
-  readonly self: string;
-  readonly secret: string;
-  readonly groups: readonly GroupPlace[];
-  readonly owned: readonly Owned[];
-  readonly moves: number;
-  readonly leaving: Stored<Leaving> | null;
-  readonly arriving: (Omit<Stored<Arriving>, 'begun'> & { readonly begun: string }) | null;
-  readonly given: readonly Stored<Given>[];
-  readonly seen: readonly (readonly [group: string, move: number])[];
-  readonly old: string;
-  readonly common: number;
-}
-
-/** With the slots as a text. */
-type Stored<T extends Move> = Omit<T, 'slots'> & { readonly slots: string };
 
 /** The answer to a write whose slot may be about to move: it was not executed. */
 export class Undecided extends ErrorReply {
@@ -105,6 +70,8 @@ export class Slots implements Part {
   map: SlotMap | null = null;
   /** The id of this group; empty after its data was restored from a backup. */
   self = '';
+  /** The id of the group that made that backup. */
+  former = '';
   /** The groups know each other by it. */
   secret = '';
   leaving: Leaving | null = null;
@@ -258,6 +225,8 @@ export class Slots implements Part {
     }
     const { self, secret, owned, groups } = facts;
     this.map = new SlotMap(owned, groups);
+    // Whatever the others have in common replaces what is here, also if it has never changed.
+    this.common.version = 0;
     Object.assign(this, { self, secret });
     return OK;
   }
@@ -309,11 +278,13 @@ export class Slots implements Part {
       if (group === this.self) continue;
       for (let slot = from; slot <= to; slot++) {
         if (epoch <= map.epochOf(slot)) continue;
-        if (this.owns(slot)) lost.push(slot);
+        // Without an owner: its keys are here from a backup.
+        if (this.owns(slot) || map.ownerOf(slot) === '') lost.push(slot);
         map.set(slot, group, epoch);
       }
     }
     if (lost.length > 0) this.#lose(lost);
+    this.#forgetOverruled();
     return OK;
   }
 
@@ -323,18 +294,36 @@ export class Slots implements Part {
     this.#keyspace.ownersChanged();
   }
 
+  /** Decisions about slots that have had another owner since: their target may have ended. */
+  #forgetOverruled(): void {
+    const isOpen = ({ slots, epoch }: Given): boolean =>
+      [...slots].some((slot) => this.map!.epochOf(slot) <= epoch);
+    this.given = this.given.filter(isOpen);
+  }
+
   /**
-   * An operator gives slots that nobody serves to a group that comes from a backup. `epoch`: later
-   * than those that other groups know.
+   * An operator gives this group slots that nobody serves. `epoch`: later than those that other
+   * groups know. Slots that have arrived completely from a group that has ended keep their keys.
    */
   #claim(self: string, epoch: number, text: string): Reply {
     const map = this.map!;
-    const slots = parseSlots(text) ?? [];
+    const slots = new Set(parseSlots(text));
     if (this.self !== '' && this.self !== self) return refusal('the group has another id');
-    const served = slots.find((slot) => map.ownerOf(slot) !== '');
-    if (served !== undefined) return refusal(`slot ${served} has an owner: see GROUPS LIST`);
+    for (const slot of slots) {
+      const isServed = this.owns(slot) || map.epochOf(slot) >= epoch;
+      if (isServed) return refusal(`slot ${slot} has an owner: see GROUPS LIST`);
+      if (this.old.has(slot)) return refusal('old keys of these slots are still being deleted');
+    }
+    const arriving = [...(this.arriving?.slots ?? [])];
+    if (arriving.some((slot) => slots.has(slot))) {
+      if (!this.arriving!.complete) return refusal('some are on their way here: GROUPS CANCEL');
+      const isAll = arriving.every((slot) => slots.has(slot));
+      if (!isAll) return refusal(`claim all that have arrived: ${formatSlots(arriving)}`);
+      this.arriving = null;
+    }
     this.self = self;
-    for (const slot of slots) map.set(slot, self, Math.max(epoch, map.epochOf(slot) + 1));
+    for (const slot of slots) map.set(slot, self, epoch);
+    this.#forgetOverruled();
     return OK;
   }
 
@@ -526,14 +515,25 @@ export class Slots implements Part {
     const { map, self } = this;
     if (map === null) return;
     for (const slot of map.slotsOf(self)) map.set(slot, '', map.epochOf(slot));
-    Object.assign(this, { self: '', leaving: null, arriving: null, given: [] });
+    if (this.arriving !== null) this.#drop(this.arriving.number, this.arriving.group);
+    Object.assign(this, { self: '', former: self || this.former, leaving: null, given: [] });
+  }
+
+  /** The same for a cluster of its own, with the keys that the group has served. */
+  standAlone(): void {
+    this.disown();
+    for (const database of this.old.size === 0 ? [] : this.#keyspace.databases) {
+      const keys = [...database.table.slots()].map((at) => database.table.keyAt(at)!);
+      for (const key of keys) if (this.old.has(keySlot(key))) database.delete(key, 'left');
+    }
+    this.load(null);
   }
 
   dump(): SlotsDump | null {
     const { map, self, secret, leaving, arriving, given, old } = this;
     if (map === null) return null;
     return {
-      ...{ self, secret, groups: [...map.groups.values()], owned: map.dump() },
+      ...{ self, former: this.former, secret, groups: [...map.groups.values()], owned: map.dump() },
       ...{ moves: this.#moves, seen: [...this.#seen], old: formatSlots(old) },
       common: this.common.version,
       leaving: leaving && stored(leaving),
@@ -545,6 +545,7 @@ export class Slots implements Part {
   load(dump: SlotsDump | null | undefined): void {
     this.map = dump ? new SlotMap(dump.owned, dump.groups) : null;
     this.self = dump?.self ?? '';
+    this.former = dump?.former ?? '';
     this.secret = dump?.secret ?? '';
     this.leaving = dump?.leaving ? loaded(dump.leaving) : null;
     const arriving = dump?.arriving ?? null;
@@ -573,12 +574,4 @@ export function changesAll({ keys, databases, flags }: Command): boolean {
 
 function refusal(text: string): ErrorReply {
   return new ErrorReply(`ERR ${text}`);
-}
-
-function stored<T extends Move>(move: T): Stored<T> {
-  return { ...move, slots: formatSlots(move.slots) };
-}
-
-function loaded<T extends Move>(move: Stored<T>): T {
-  return { ...move, slots: new Set(parseSlots(move.slots)) } as unknown as T;
 }

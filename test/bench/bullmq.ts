@@ -5,17 +5,17 @@ import { Redis } from 'ioredis';
 import { JobQueue } from '../../src/jobs/queue.js';
 import { RedisJobStore } from '../../src/jobs/store.js';
 import { JobWorker } from '../../src/jobs/worker.js';
-import { atLeast, atMost, type Bench, type Figure, median } from './figure.js';
+import { atLeast, atMost, type Bench, type Figure, median, medianPair } from './figure.js';
 import { heliosOne, heliosThree, type Target } from './targets.js';
 
-const JOBS = 600;
+const JOBS = 300;
 /** Workers that run at the same time in one process, and how often as fast it should be. */
 const CONCURRENCIES = [
   [1, 1],
   [10, 2],
 ] as const;
-const WARM_UP_SAMPLES = 4;
-const SAMPLES_EACH_ROUND = 5;
+const WARM_UP_SAMPLES = 8;
+const SAMPLES_EACH_ROUND = 9;
 /** Jobs that find a waiting worker, one after the other. */
 const JOBS_EACH_ROUND = 200;
 const FIRST_JOBS = 300;
@@ -73,9 +73,9 @@ export async function* bullmq({ rounds }: Bench): AsyncGenerator<Figure> {
     const libraries = [ours(target), theirs(target)] as const;
     for (const [concurrency, times] of CONCURRENCIES) {
       const measure = (library: Library): Promise<number> => rate(library, concurrency);
-      const [own, base] = await inTurn(libraries, measure, rounds);
+      const rates = medianPair(...(await inTurn(libraries, measure, rounds)));
       const what = `jobs with ${concurrency} at a time, ${where}`;
-      yield { what, unit: '/s', ours: own, base, goal: atLeast(times) };
+      yield { what, unit: '/s', ...rates, goal: atLeast(times) };
     }
     // Libraries that share nothing but the store, as in two processes.
     const elsewhere = [ours(target), theirs(target)] as const;
@@ -97,7 +97,7 @@ async function inTurn(
   libraries: Both<Library>,
   measure: (library: Library) => Promise<number>,
   rounds: number,
-): Promise<Both<number>> {
+): Promise<Both<number[]>> {
   const samples: Both<number[]> = [[], []];
   for (let sample = 0; sample < WARM_UP_SAMPLES + rounds * SAMPLES_EACH_ROUND; sample++) {
     for (const [at, library] of libraries.entries()) {
@@ -105,17 +105,18 @@ async function inTurn(
       if (sample >= WARM_UP_SAMPLES) samples[at]!.push(figure);
     }
   }
-  return [median(samples[0]), median(samples[1])];
+  return samples;
 }
 
-/** Jobs a second that wait when the workers come. */
+/** Jobs a second that wait when the workers come, from the first one on. */
 async function rate(library: Library, concurrency: number): Promise<number> {
   await library.fill(JOBS);
-  const begun = performance.now();
+  let begun = 0;
   let left = JOBS;
   let onEnd = (): void => {};
   const ended = new Promise<void>((resolve) => (onEnd = resolve));
   const workers = await library.work(concurrency, () => {
+    if (left === JOBS) begun = performance.now();
     left -= 1;
     if (left === 0) onEnd();
   });

@@ -40,3 +40,16 @@ export function median(numbers: readonly number[]): number {
   const sorted = [...numbers].sort((a, b) => a - b);
   return sorted[Math.floor(sorted.length / 2)]!;
 }
+
+/**
+ * Of figures that were measured in pairs, the pair with the median ratio: the speed of a machine
+ * changes between rounds more than within one.
+ */
+export function medianPair(
+  ours: readonly number[],
+  base: readonly number[],
+): Pick<Figure, 'ours' | 'base'> {
+  const pairs = ours.map((own, round) => ({ ours: own, base: base[round]! }));
+  pairs.sort((a, b) => a.ours / a.base - b.ours / b.base);
+  return pairs[Math.floor(pairs.length / 2)]!;
+}

@@ -1,7 +1,7 @@
 // `npm run bench -- --only tail`: p99 of replicated writes that come at a fixed rate, beside
 // redis-server at equal guarantees: two replicas, a sync of each write on all, WAIT 1 after each.
 
-import { atMost, type Bench, type Figure, median } from './figure.js';
+import { atMost, type Bench, type Figure, medianPair } from './figure.js';
 import { heliosThree, redisReplicated, type Target } from './targets.js';
 
 const KEYS = 100_000;
@@ -29,8 +29,8 @@ export async function* tail({ load, rounds }: Bench): AsyncGenerator<Figure> {
     same.push(rates.map((_, side) => send(side, Math.min(...rates)).p99));
   }
   const figure = (what: string, unit: string, rows: readonly number[][]): Figure => {
-    const [ours, base] = [0, 1].map((side) => median(rows.map((row) => row[side]!)));
-    return { what, unit, ours: ours!, base: base! };
+    const [ours, base] = [0, 1].map((side) => rows.map((row) => row[side]!));
+    return { what, unit, ...medianPair(ours!, base!) };
   };
   yield figure('half of what it can take: SETs', '/s', full);
   yield { ...figure('p99 at half of what it can take', 'ms', own), goal: atMost(1.2) };

@@ -3,7 +3,7 @@
 // need for one.
 
 import { createHash } from 'node:crypto';
-import { atLeast, type Bench, type Figure, type Goal, median } from './figure.js';
+import { atLeast, type Bench, type Figure, type Goal, medianPair } from './figure.js';
 import type { Load } from './load-client.js';
 import {
   heliosOne,
@@ -115,18 +115,12 @@ export function* compare(
         if (round > 0) samples[i]!.push(sample);
       });
     }
-    const middle = (i: number, key: keyof Sample): number => median(samples[i]!.map((s) => s[key]));
+    const all = (i: number, key: keyof Sample): number[] => samples[i]!.map((s) => s[key]);
     for (const [i, { what, goals }] of ours.entries()) {
-      const title = `${what}, pipeline ${pipeline}`;
-      const [rate, cost] = [middle(i + 1, 'rate'), middle(i + 1, 'cost')];
-      yield {
-        what: title,
-        unit: '/s',
-        ours: rate,
-        base: middle(0, 'rate'),
-        goal: goals?.[pipeline],
-      };
-      yield { what: '  processor time for one', unit: 'us', ours: cost, base: middle(0, 'cost') };
+      const rate = medianPair(all(i + 1, 'rate'), all(0, 'rate'));
+      const cost = medianPair(all(i + 1, 'cost'), all(0, 'cost'));
+      yield { what: `${what}, pipeline ${pipeline}`, unit: '/s', ...rate, goal: goals?.[pipeline] };
+      yield { what: '  processor time for one', unit: 'us', ...cost };
     }
   }
 }

@@ -6,6 +6,8 @@ import { catalogueOf, noBackups } from '../../backup/catalogue.js';
 import { openPlace } from '../../backup/open-place.js';
 import { systemDisk } from '../../platform/disk.js';
 import { isoTime } from '../../platform/iso-time.js';
+import { atEachGroup } from './each-group.js';
+import { askOfGroups } from './group-view.js';
 import type { Session } from './session.js';
 import { bytesText, table } from './table.js';
 import { type Answer, STATUS, type Verb, type VerbOption } from './verb.js';
@@ -17,10 +19,10 @@ export const BACKUP_VERBS: readonly Verb[] = [
   {
     name: 'backup create',
     args: '',
-    help: 'make a backup from a follower; `create` can be left out',
+    help: 'make a backup of each group, from a follower; `create` can be left out',
     options: [{ flags: '--to <place>', help: PLACE, isNeeded: true }],
     isDefault: true,
-    run: (session, _, { to }) => create(session, String(to)),
+    run: (session, _, { to }) => createAll(session, String(to)),
   },
   {
     name: 'backup list',
@@ -52,6 +54,19 @@ export const LOG_VERB: Verb = {
     return { lines: events.length === 0 ? none : events.map(({ line }) => line), data };
   },
 };
+
+/** The keys of a slot that moves meanwhile may be in the backup of neither group. */
+async function createAll(session: Session, to: string): Promise<Answer> {
+  const owners = async (): Promise<string> => {
+    const groups = await askOfGroups(session, 'LIST').catch(() => []);
+    return groups.map(({ id, slots }) => `${id} ${slots}`).join();
+  };
+  const before = await owners();
+  const answer = await atEachGroup(session, (group) => create(group, to));
+  if ((await owners()) === before) return answer;
+  const why = 'Slots have moved meanwhile, and their keys may be missing: make the backup again.';
+  return { ...answer, lines: [...answer.lines, '', why], status: STATUS.failed };
+}
 
 async function create(session: Session, to: string): Promise<Answer> {
   const { terminal } = session;
@@ -91,10 +106,12 @@ async function list(session: Session, from: string): Promise<Answer> {
     const [begins, ends] = [about.time, last.time].map(isoTime);
     return { backup: title, begins, ends, index: last.index, bytes, cluster: about.cluster };
   });
-  const rows = data.map(({ backup, begins, ends, bytes }) => {
-    return [backup, begins!, ends!, bytesText(bytes)];
-  });
-  const lines = rows.length === 0 ? [] : table(['BACKUP', 'FROM', 'TO', 'SIZE'], rows);
+  const isMixed = new Set(data.map(({ cluster }) => cluster)).size > 1;
+  const heading = ['BACKUP', 'FROM', 'TO', 'SIZE', ...(isMixed ? ['GROUP'] : [])];
+  const rows = data.map(({ backup, begins, ends, bytes, cluster }) =>
+    [backup, begins!, ends!, bytesText(bytes), cluster.slice(0, 8)].slice(0, heading.length),
+  );
+  const lines = rows.length === 0 ? [] : table(heading, rows);
   return { lines: [...lines, ...broken.map(({ problem }) => problem)], data };
 }
 

@@ -106,6 +106,16 @@ export class Groups {
     return (await this.#clientOf(group)).ask(words);
   }
 
+  /** Has `group` remove another one, if it knows that. */
+  async forget(group: GroupView, id: string, withinMs: number): Promise<void> {
+    const client = await this.#clientOf(group);
+    const lines = (await client.ask(['GROUPS', 'LIST'])) as readonly unknown[];
+    const known = lines.map(String).map(peerFields);
+    // A group that has ended may have left its address to another one.
+    if (known[0]?.id !== group.id || !known.some((each) => each.id === id)) return;
+    await client.ask(['GROUPS', 'REMOVE', id], withinMs);
+  }
+
   /** As the group itself knows them: the others hear of a move a moment later. */
   async slotsOf(group: GroupView): Promise<readonly number[]> {
     const lines = (await this.ask(group, ['GROUPS', 'LIST'])) as readonly unknown[];

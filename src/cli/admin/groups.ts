@@ -34,6 +34,8 @@ const PART = 2048;
 const LOOK_MS = 25;
 /** After so long a problem is shown. */
 const PROBLEM_MS = 3000;
+/** A group waits for each member of a group that does not answer. */
+const SILENCE_MS = 60_000;
 
 const PREVIEW = { flags: '--preview', help: 'only say which slots would be moved' } as const;
 
@@ -52,6 +54,10 @@ export const GROUP_VERBS: readonly Verb[] = [
   verb('empty', '<group>', 'move all slots of a group to the others', empty, [PREVIEW]),
   verb('stop', '', 'cancel the moves that go on', stop),
   verb('remove', '<group>', 'remove a group without slots', remove),
+  verb('claim', '[slots]', 'give a restored group its slots, or any group lost ones', claim, [
+    { flags: '--force', help: 'groups that do not answer have ended for good' },
+    { flags: '--with <addr>', help: 'a member of another restored group (host:port)' },
+  ]),
 ];
 
 /** Makes the clusters of these nodes groups that share the keys evenly, unless they are. */
@@ -171,17 +177,33 @@ async function addGroup(session: Session, address: string): Promise<string> {
   return String(await session.ask(['GROUPS', 'ADD', address, ...login]));
 }
 
-async function remove(
-  { session, groups, all }: Known,
-  [name = '']: readonly string[],
-): Promise<Answer> {
+/** Each group has to forget it. */
+async function remove({ groups, all }: Known, [name = '']: readonly string[]): Promise<Answer> {
   const { id, slots } = groups.find(all, name);
   if (slots.length > 0) {
     const has = `${nameOf(id)} has ${amountText(slots.length, 'slot')}`;
-    throw new Refusal(`${has}: "groups empty ${nameOf(id)}" moves them to the others`);
+    throw new Refusal(
+      `${has}: "groups empty ${nameOf(id)}" moves them to the others. If it has ended for good, ` +
+        `restore its backup, or give up their keys: "groups claim ${formatSlots(slots)} --force"`,
+    );
   }
-  await session.ask(['GROUPS', 'REMOVE', id]);
-  return { lines: [`Group ${nameOf(id)} was removed.`], data: 'OK' };
+  const problems: string[] = [];
+  // The one that was asked is last: until then this can be repeated there.
+  for (const other of all.filter((group) => group.id !== id).reverse()) {
+    const asked = await ifReached(groups.forget(other, id, SILENCE_MS));
+    if (asked instanceof Unreachable && other.slots.length > 0) problems.push(asked.message);
+  }
+  return withProblems({ lines: [`Group ${nameOf(id)} was removed.`], data: 'OK' }, problems);
+}
+
+async function claim({ session }: Known, args: readonly string[], given: Given): Promise<Answer> {
+  const words = ['GROUPS', 'CLAIM', ...args];
+  if (given.force === true) words.push('FORCE');
+  if (given.with !== undefined) words.push('WITH', String(given.with));
+  const slots = String(await session.ask(words, SILENCE_MS));
+  const count = amountText(parseSlots(slots)!.length, 'slot');
+  const line = `The group serves ${count} more (${slots}). "groups remove" takes out those that have ended.`;
+  return { lines: [line], data: { slots } };
 }
 
 async function stop({ groups, all }: Known): Promise<Answer> {

@@ -31,6 +31,7 @@ export const RESTORE_VERB: Verb = {
     AT,
     { flags: '--data-dir <path>', help: 'new directory', isNeeded: true },
     { flags: '--node-id <id>', help: 'id of the node (default: node-1)', read: reading(nodeId()) },
+    { flags: '--alone', help: 'make a cluster of its own of one of several groups' },
     {
       flags: '--skip-entry <marks>',
       help: 'as for helios-atlasd',

@@ -22,6 +22,7 @@ export interface RestoreRequest {
   /** Must be empty or not exist. */
   readonly dataDir: string;
   readonly nodeId: string;
+  readonly alone?: boolean;
   readonly skipEntry: readonly EntryMark[];
 }
 
@@ -44,6 +45,9 @@ export async function restore(request: RestoreRequest, warn: Warn): Promise<read
     if (expired > 0) lines.push(`Left out ${expired} keys that have expired since.`);
     if (cutBytes > 0) lines.push(`Left out ${cutBytes} bytes of an unfinished write at the end.`);
     for (const library of libraries) lines.push(`Left out the function library ${library}`);
+    if (report.isGroup) {
+      lines.push('It is one of several groups, and answers after "helios-cli groups claim".');
+    }
     return [...lines, `Start it with -data-dir=${dataDir} -raft=true -raft-node-id=${nodeId}`];
   } catch (error) {
     throw withAdvice(error, 'Nothing was restored: use another backup, or copy the files again.');

@@ -32,6 +32,8 @@ export interface RestoreOptions extends OwnDataOptions {
   /** Must be empty or not exist. */
   readonly dataDir: string;
   readonly nodeId: string;
+  /** One of several groups becomes a cluster of its own. */
+  readonly alone?: boolean;
   /** All commands; scripts may call some of them. */
   readonly commands: Catalogue;
 }
@@ -42,6 +44,8 @@ export interface RestoreReport {
   readonly index: number;
   /** Its time, ms since 1970. */
   readonly time: number;
+  /** It is one of several groups, and has no slots yet. */
+  readonly isGroup: boolean;
   /** See Reached. */
   readonly endsEarly: boolean;
   /** Keys that have expired since. */
@@ -66,12 +70,15 @@ export async function restoreBackup(options: RestoreOptions): Promise<RestoreRep
   await refuseUsedDirectory(disk, dataDir);
   const machine = new Machine({ node: nodeId, incarnation: 0 }, luaOf(platform), commands);
   const { last, ...loaded } = await load(options, machine);
-  machine.slots.disown();
+  const { slots } = machine;
+  if (options.alone === true) slots.standAlone();
+  else slots.disown();
   const keys = machine.keyspace.size;
   await writeDirectory(options, machine);
   const left = machine.keyspace.size;
   const { appliedIndex: index } = machine;
-  return { ...loaded, time: last.time, index, keys: left, expired: keys - left };
+  const isGroup = slots.map !== null;
+  return { ...loaded, time: last.time, index, keys: left, expired: keys - left, isGroup };
 }
 
 type Loaded = Reached & Pick<RestoreReport, 'cutBytes' | 'libraries' | 'plain' | 'from'>;

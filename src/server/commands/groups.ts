@@ -14,8 +14,9 @@ import { sameText } from '../../platform/checksum.js';
 import { ErrorReply, OK, type Reply } from '../../resp/reply.js';
 import type { Client } from '../client.js';
 import { LATER, type ServerCommand, type ServerResult } from '../command.js';
+import { type Claim, claimSlots } from '../features/groups/claim.js';
 import { Groups } from '../features/groups/groups.js';
-import type { News } from '../features/groups/host.js';
+import { type News, ownedBy } from '../features/groups/host.js';
 import { proofOf, Refused, sentence } from '../features/groups/link.js';
 import { reachedBy } from '../instruments/client-port.js';
 import type { Server } from '../server.js';
@@ -169,37 +170,25 @@ function groupOf({ map }: Slots, text: string): string {
   return found[0]!.id;
 }
 
-/** More changes of owners than the others may have missed before a group ended. */
-const MISSED_MAX = 1000;
-
-/** Of a group whose data comes from a backup. All others say first what they own. */
-async function claim(groups: Groups, [text]: Args): Promise<Reply> {
-  const { map } = groups.slots;
-  const wanted = new Set(parseSlots(text!));
-  if (map === null) return NOT_HERE;
-  if (wanted.size === 0) return BAD_SLOTS;
-  const known = await Promise.all([...map.groups.keys()].map((id) => groups.exchangeNews(id)));
-  const named = new Map(known.flatMap(({ others }) => others.map((place) => [place.id, place])));
-  named.delete(groups.place.id);
-  for (const place of named.values()) {
-    if (map.groups.has(place.id)) continue;
-    // The group that made the backup. It should have ended, but may live.
-    await groups.write('group', JSON.stringify(place));
-    const news = await groups.exchangeNews(place.id).catch(() => null);
-    if (news !== null) known.push(news);
+/** `[slots] [FORCE] [WITH host:port]` */
+async function claim(groups: Groups, args: Args): Promise<Reply> {
+  if (groups.slots.map === null) return NOT_HERE;
+  let wish: Claim = { slots: null, force: false, with: null };
+  for (let at = 0; at < args.length; at++) {
+    const word = args[at]!.toLowerCase();
+    if (word === 'force') {
+      wish = { ...wish, force: true };
+    } else if (word === 'with' && at + 1 < args.length) {
+      const address = parseEndpoint(args[++at]!, false);
+      if (address instanceof Wrong) return refusal(`the address ${address.what}`);
+      wish = { ...wish, with: address };
+    } else {
+      if (at > 0) return SYNTAX;
+      wish = { ...wish, slots: parseSlots(word) };
+      if (wish.slots === null || wish.slots.length === 0) return BAD_SLOTS;
+    }
   }
-  for (const { owned, place } of known) {
-    const served = owned.find(([from, to]) =>
-      [...wanted].some((slot) => from <= slot && slot <= to),
-    );
-    if (served === undefined) continue;
-    const at = formatEndpoint(place.members[0]!);
-    return refusal(
-      `the group at ${at} serves some of these slots: end it first, or let it keep them`,
-    );
-  }
-  const epoch = Math.max(0, ...known.map(({ lastEpoch }) => lastEpoch)) + MISSED_MAX;
-  return groups.write('claim', groups.place.id, String(epoch), text!);
+  return claimSlots(groups, wish);
 }
 
 async function move(groups: Groups, [slots, target]: Args): Promise<Reply> {
@@ -236,7 +225,7 @@ async function areServed(
 ): Promise<boolean> {
   const others = [...groups.slots.map!.groups.keys()].filter((id) => id !== lost);
   const news = await Promise.all(others.map((id) => groups.exchangeNews(id).catch(() => null)));
-  const owned = news.flatMap((each) => each?.owned ?? []);
+  const owned = news.flatMap((each) => (each === null ? [] : ownedBy(each)));
   return [...slots].every((slot) => owned.some(([from, to]) => slot >= from && slot <= to));
 }
 
@@ -245,6 +234,10 @@ async function remove(groups: Groups, [name]: Args): Promise<Reply> {
   const { slots } = groups;
   if (slots.map === null) return NOT_HERE;
   const group = groupOf(slots, name!);
+  if (slots.map.slotsOf(group).length > 0) {
+    // Others may have got them a moment ago.
+    await Promise.allSettled([...slots.map.groups.keys()].map((id) => groups.exchangeNews(id)));
+  }
   await groups.tell(group, 'leave').catch((error: unknown) => {
     // One that cannot be reached, and has no slots, is forgotten.
     if (error instanceof Refused) throw error;
@@ -265,11 +258,12 @@ const strangers = new WeakMap<Client, Stranger>();
 
 function hello(client: Client, [, , group, theirs]: Args, server: Server): Reply {
   const groups = Groups.of(server);
-  const { map, secret, self } = server.group.machine.slots;
+  const { map, secret } = server.group.machine.slots;
   if (groups === null || map === null) return NOT_HERE;
+  const { id } = groups.place;
   const ours = groups.randomText();
   strangers.set(client, { group: group!, nonces: [theirs!, ours] });
-  return `${ours} ${proofOf(secret, 'answer', self, theirs!, ours)}`;
+  return `${ours} ${proofOf(secret, 'answer', id, theirs!, ours)} ${id}`;
 }
 
 function prove(client: Client, [, , proof]: Args, server: Server): Reply {
@@ -288,6 +282,9 @@ function forGroups(work: Work): ServerCommand['serve'] {
   return (client, args, server) => {
     if (client.user !== server.group.machine.users.node) return STRANGER;
     if (client.inMulti) return NOT_IN_MULTI;
+    // Such as a full disk: the other group tells its operator.
+    const refused = server.group.refusal();
+    if (refused !== null) return refused;
     const groups = Groups.of(server);
     return groups === null ? NOT_HERE : later(client, work(groups, args.slice(2), client));
   };
@@ -304,8 +301,9 @@ function current({ server }: Groups): Promise<void> {
 async function news(groups: Groups, [theirs]: Args): Promise<Reply> {
   await current(groups);
   if (groups.slots.map === null) return NOT_HERE;
-  await groups.learn(JSON.parse(theirs!) as News);
-  return JSON.stringify(groups.news);
+  const asked = JSON.parse(theirs!) as News;
+  await groups.learn(asked);
+  return JSON.stringify(groups.news(asked));
 }
 
 async function fate(groups: Groups, [number]: Args): Promise<Reply> {
@@ -354,10 +352,10 @@ export const groupCommands: readonly ServerCommand[] = [
     audited: true,
     docs: ['7.2.0', 'O(N) for N keys', 'Moves slots of this group to another one.'],
   }),
-  row('groups|claim', 3, ADMIN, forOperators(claim), {
+  row('groups|claim', -2, ADMIN, forOperators(claim), {
     level: LEVEL,
     audited: true,
-    docs: ['7.2.0', 'O(N) for N slots', 'Gives slots without an owner to a restored group.'],
+    docs: ['7.2.0', 'O(N) for N slots', 'Gives slots that nobody serves to this group.'],
   }),
   row('groups|cancel', 2, ADMIN, forOperators(cancel), {
     level: LEVEL,

@@ -179,3 +179,33 @@ it('a group whose data comes from a backup owns nothing until an operator decide
   expect(target.machine.slots.map!.ownerOf(Number(SLOT))).toBe('A2');
   expect(textOf(tell(source, 'claim', 'A2', '9', SLOT))).toMatch(/has an owner/);
 });
+
+it('a restored group deletes the keys of slots that have moved since its backup', () => {
+  source.machine.slots.disown();
+  tell(source, 'learn', JSON.stringify([[Number(SLOT), Number(SLOT), 'B', 2]]));
+  expect([source.machine.slots.old.has(Number(SLOT)), source.read('RANDOMKEY')]).toEqual([
+    true,
+    null,
+  ]);
+});
+
+it('and of those that were on their way to it', () => {
+  copyAndFreeze('1');
+  target.machine.slots.disown();
+  expect(target.machine.slots.old.has(Number(SLOT))).toBe(true);
+  target.machine.slots.standAlone();
+  expect([target.machine.slots.map, target.machine.keyspace.size]).toEqual([null, 0]);
+});
+
+it('slots that have arrived from a group that has ended can be claimed with their keys', () => {
+  copyAndFreeze('1');
+  expect(tell(target, 'claim', 'B', '9', SLOT)).toBe(OK);
+  expect([target.read('GET', 'k'), target.machine.slots.arriving]).toEqual(['v', null]);
+});
+
+it('a decision is forgotten when its slots have had another owner since', () => {
+  copyAndFreeze('1');
+  tell(source, 'give', '1');
+  tell(source, 'learn', JSON.stringify([[Number(SLOT), Number(SLOT), 'B2', 9]]));
+  expect(source.machine.slots.given).toEqual([]);
+});

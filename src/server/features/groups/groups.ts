@@ -3,8 +3,9 @@
 // are gone. While there is only one group nothing of this runs.
 
 import { formatSlots } from '../../../base/key-slot.js';
+import { type Endpoint, formatEndpoint } from '../../../config/endpoint.js';
 import type { GroupPlace, MemberPlace } from '../../../machine/slot-map.js';
-import { SLOTS_COMMAND, type Slots } from '../../../machine/slots.js';
+import { COMMON_SLOT, SLOTS_COMMAND, type Slots } from '../../../machine/slots.js';
 import { NODE } from '../../../machine/users.js';
 import type { Logger } from '../../../observe/logger.js';
 import type { Timer } from '../../../platform/clock.js';
@@ -13,7 +14,7 @@ import type { Entropy } from '../../../platform/entropy.js';
 import { ErrorReply, type Reply } from '../../../resp/reply.js';
 import type { Server } from '../../server.js';
 import { OwnWrite } from '../own-write.js';
-import type { GroupsHost, News } from './host.js';
+import { type GroupsHost, type News, ownedBy } from './host.js';
 import { type Connector, GroupLink, Refused, sentence } from './link.js';
 import { deleteOldKeys } from './old-keys.js';
 import { SlotMove } from './slot-move.js';
@@ -76,6 +77,8 @@ export class Groups implements GroupsHost {
   }
 
   #follow(): void {
+    // The others hear of a change at the next tick.
+    this.#toldAt.clear();
     const runs = this.slots.map !== null && !this.#stopped;
     if (runs && this.#timer === null) {
       this.#timer = this.server.clock.every(TICK_MS, () => this.#tick());
@@ -184,7 +187,6 @@ export class Groups implements GroupsHost {
 
   // This group.
 
-  /** Where this group is, as its log has to say it. */
   get place(): GroupPlace {
     const { group, topology } = this.server;
     const { leader, members } = topology;
@@ -194,17 +196,18 @@ export class Groups implements GroupsHost {
     return { id, members: [leader, ...others].map(placeOf) };
   }
 
-  get news(): News {
-    const { map, self } = this.slots;
-    const owned = map?.dump().filter(([, , group]) => group === self && group !== '');
+  /** `asked`: the news that it answers. */
+  news(asked?: News): News {
+    const { map, common } = this.slots;
     const { place, server } = this;
-    const { leads } = server.group;
+    // A restored group may be the next to own what all have in common, and has an old state of it.
+    const isLacking = asked !== undefined && asked.common[0] < common.version;
     return {
       place,
-      isSure: leads,
-      owned: owned ?? [],
+      isSure: server.group.leads,
+      map: map?.dump() ?? [],
       others: [...(map?.groups.values() ?? [])],
-      lastEpoch: map?.lastEpoch ?? 0,
+      common: isLacking ? [common.version, common.dump()] : [common.version],
       now: server.group.now(),
     };
   }
@@ -235,13 +238,32 @@ export class Groups implements GroupsHost {
   }
 
   async exchangeNews(group: string): Promise<News> {
-    const news = JSON.parse(await this.ask(group, 'NEWS', JSON.stringify(this.news))) as News;
+    return this.#exchangeBy(await this.#linkTo(group));
+  }
+
+  async meet(at: Endpoint): Promise<void> {
+    const link = this.connect(at);
+    try {
+      await link.prove(this.place.id, null, this.slots.secret, this.randomText());
+      await this.#exchangeBy(link);
+    } catch (error) {
+      throw new Error(`${formatEndpoint(at)}: ${sentence(error).replace(/^ERR /, '')}`);
+    } finally {
+      link.close();
+    }
+  }
+
+  async #exchangeBy(link: GroupLink): Promise<News> {
+    const news = JSON.parse(await link.ask('GROUPS', 'NEWS', JSON.stringify(this.news()))) as News;
     await this.learn(news);
     return news;
   }
 
   /** Records what another group says of itself, if that is new. */
-  async learn({ place, isSure, owned }: News): Promise<void> {
+  async learn(news: News): Promise<void> {
+    const { place, isSure } = news;
+    if (place.id === this.place.id) throw new Error('it is a node of this group itself');
+    const owned = ownedBy(news);
     const map = this.slots.map!;
     const known = map.groups.get(place.id);
     const isNews = JSON.stringify(known) !== JSON.stringify(place);
@@ -255,6 +277,9 @@ export class Groups implements GroupsHost {
       return false;
     });
     if (isNew) await this.write('learn', JSON.stringify(owned));
+    const [version, dump] = news.common;
+    if (dump === undefined || this.slots.owns(COMMON_SLOT)) return;
+    await this.write('adopt', String(version), dump);
   }
 
   #linkTo(group: string): Promise<GroupLink> {
@@ -271,12 +296,12 @@ export class Groups implements GroupsHost {
 
   /** The first member that answers. */
   async openLink(group: string): Promise<GroupLink> {
-    const { self, secret, map } = this.slots;
+    const { secret, map } = this.slots;
     let failure = new Error('no member of the group is known');
     for (const member of map?.groups.get(group)?.members ?? []) {
       const link = this.connect(this.#parts.tls ? { ...member, port: member.tlsPort } : member);
       try {
-        await link.prove(self, group, secret, this.randomText());
+        await link.prove(this.place.id, group, secret, this.randomText());
         return link;
       } catch (error) {
         link.close();

@@ -1,5 +1,6 @@
 // What the parts of this folder ask of groups.ts.
 
+import type { Endpoint } from '../../../config/endpoint.js';
 import type { GroupPlace, Owned } from '../../../machine/slot-map.js';
 import type { Slots } from '../../../machine/slots.js';
 import type { Logger } from '../../../observe/logger.js';
@@ -11,12 +12,12 @@ export interface News {
   readonly place: GroupPlace;
   /** The leader says it, who knows all members. */
   readonly isSure: boolean;
-  /** Its own slots. */
-  readonly owned: readonly Owned[];
+  /** Who owns the slots, as far as it knows. Only of its own it is sure. */
+  readonly map: readonly Owned[];
   /** The other groups that it knows. */
   readonly others: readonly GroupPlace[];
-  /** See SlotMap. */
-  readonly lastEpoch: number;
+  /** The version of users, functions and settings, and these if the other group lacks them. */
+  readonly common: readonly [version: number, dump?: string];
   /** Ms since 1970, by which its keys expire. */
   readonly now: number;
 }
@@ -25,6 +26,8 @@ export interface GroupsHost {
   readonly server: Server;
   readonly slots: Slots;
   readonly logger: Logger;
+  /** Where this group is, as its log has to say it. */
+  readonly place: GroupPlace;
   /** Why the move from here does not go on at present; empty if it does. */
   problem: string;
   /** This node still does what the leader does. */
@@ -38,6 +41,13 @@ export interface GroupsHost {
   /** Sends users, functions and settings. */
   tellCommon(group: string): Promise<void>;
   exchangeNews(group: string): Promise<News>;
+  /** The same with the group of a node, which is known afterwards. */
+  meet(at: Endpoint): Promise<void>;
   /** The others serve the slots that they were given from then on. */
   tellDecisions(): void;
+}
+
+/** The slots of the group that tells the news. */
+export function ownedBy({ map, place }: News): readonly Owned[] {
+  return map.filter(([, , group]) => group === place.id);
 }

@@ -83,12 +83,14 @@ export class GroupLink {
     this.#connection.write(bytes);
   }
 
-  /** `self` and `other`: the ids of the groups. `nonce`: random. */
-  async prove(self: string, other: string, secret: string, nonce: string): Promise<void> {
-    const [theirs = '', proof = ''] = (await this.ask('GROUPS', 'HELLO', self, nonce)).split(' ');
-    if (!sameText(proof, proofOf(secret, 'answer', other, nonce, theirs))) {
+  /** `self` and `other`: the ids of the groups; null for any. `nonce`: random. */
+  async prove(self: string, other: string | null, secret: string, nonce: string): Promise<void> {
+    const hello = await this.ask('GROUPS', 'HELLO', self, nonce);
+    const [theirs = '', proof = '', id = ''] = hello.split(' ');
+    if (!sameText(proof, proofOf(secret, 'answer', id, nonce, theirs))) {
       throw new Error('it does not know the secret of these groups');
     }
+    if (other !== null && id !== other) throw new Error('it is a node of another group');
     await this.ask('GROUPS', 'PROVE', proofOf(secret, 'question', self, theirs, nonce));
   }
 

@@ -1,0 +1,85 @@
+// Gives this group slots that nobody serves: those of the backup that it was restored from, or
+// those of a group that has ended for good. All groups that answer first say what they know.
+
+import { formatSlots, SLOTS } from '../../../base/key-slot.js';
+import { type Endpoint, formatEndpoint } from '../../../config/endpoint.js';
+import { SlotMap } from '../../../machine/slot-map.js';
+import type { GroupsHost, News } from './host.js';
+import { Refused } from './link.js';
+
+/** More changes of owners than the others may have missed before a group ended. */
+const MISSED_MAX = 1000;
+
+export interface Claim {
+  /** Null: all that the group had from whose backup this one comes. */
+  readonly slots: readonly number[] | null;
+  /** Groups that do not answer have ended for good. */
+  readonly force: boolean;
+  /** A node of a group that this one may not know, as another one that was restored. */
+  readonly with: Endpoint | null;
+}
+
+/** Resolves with the slots. Rejects with a sentence for the operator. */
+export async function claimSlots(groups: GroupsHost, claim: Claim): Promise<string> {
+  if (claim.with !== null) await groups.meet(claim.with);
+  const answers = await askAll(groups);
+  const { slots, place } = groups;
+  const addressOf = (id: string): string => formatEndpoint(slots.map!.groups.get(id)!.members[0]!);
+  const silent = [...answers].find(([id, news]) => news === null && id !== slots.former);
+  if (silent !== undefined && !claim.force) {
+    throw new Refused(
+      `ERR the group at ${addressOf(silent[0])} does not answer, and may serve these slots: ` +
+        'start it, or add FORCE (helios-cli: --force) if it has ended for good',
+    );
+  }
+  const latest = latestOf(slots.map!, answers.values());
+  const isFormer = (slot: number): boolean => ['', slots.former].includes(latest.ownerOf(slot));
+  const wanted = claim.slots ?? Array.from({ length: SLOTS }, (_, slot) => slot).filter(isFormer);
+  if (wanted.length === 0) throw new Refused('ERR all slots have an owner: see GROUPS LIST');
+  const served = wanted.find((slot) => answers.get(latest.ownerOf(slot)));
+  if (served !== undefined) {
+    throw new Refused(
+      `ERR the group at ${addressOf(latest.ownerOf(served))} serves some of these slots: end it ` +
+        'first, or let it keep them',
+    );
+  }
+  const text = formatSlots(wanted);
+  await groups.write('claim', place.id, String(latest.lastEpoch + MISSED_MAX), text);
+  groups.logger.info('Slots claimed', { slots: wanted.length });
+  const living = [...answers.keys()].filter((id) => answers.get(id));
+  await Promise.allSettled(living.map((id) => groups.exchangeNews(id)));
+  return text;
+}
+
+/** Also the groups that only others know. Null for those that do not answer. */
+async function askAll(groups: GroupsHost): Promise<ReadonlyMap<string, News | null>> {
+  const answers = new Map<string, News | null>();
+  const known = groups.slots.map!.groups;
+  for (let left = [...known.keys()]; left.length > 0; ) {
+    const asked = await Promise.all(left.map((id) => groups.exchangeNews(id).catch(() => null)));
+    for (const [at, id] of left.entries()) answers.set(id, asked[at]!);
+    for (const place of asked.flatMap((news) => news?.others ?? [])) {
+      const isNew = place.id !== groups.place.id && !known.has(place.id);
+      if (isNew) await groups.write('group', JSON.stringify(place));
+    }
+    left = [...known.keys()].filter((id) => !answers.has(id));
+  }
+  return answers;
+}
+
+/** For each slot the last owner that anybody knows of. */
+function latestOf(own: SlotMap, answers: Iterable<News | null>): SlotMap {
+  const latest = new SlotMap(own.dump());
+  for (const news of answers) {
+    for (const [from, to, group, epoch] of news?.map ?? []) {
+      // Another restored group has no name for the owner of what it had.
+      if (group === '') continue;
+      for (let slot = from; slot <= to; slot++) {
+        const isLater = epoch > latest.epochOf(slot);
+        const isNamed = epoch === latest.epochOf(slot) && latest.ownerOf(slot) === '';
+        if (isLater || isNamed) latest.set(slot, group, epoch);
+      }
+    }
+  }
+  return latest;
+}

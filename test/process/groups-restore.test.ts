@@ -1,0 +1,126 @@
+// Backups of several groups, and what an operator does when one of them is lost, or all.
+
+import { join } from 'node:path';
+import { afterEach, beforeEach, expect, it } from 'vitest';
+import type { Daemon } from '../harness/daemon.js';
+import { addressOf, GroupNodes, keyIn, valuesAt } from '../harness/groups.js';
+import { ask } from '../harness/resp-client.js';
+import { eventually } from '../harness/waiting.js';
+import { at, cli, jsonAt } from './cli/run-cli.js';
+
+interface Shown {
+  readonly id: string;
+  readonly slots: string;
+}
+
+/** Keys of the first group, which has 0-8191, and of the second. */
+const [LOW, MIDDLE, HIGH] = [keyIn(0, 99), keyIn(100, 199), keyIn(16000, 16383)];
+
+let nodes: GroupNodes;
+let first: Daemon;
+let second: Daemon;
+let ids: readonly string[];
+let backups: readonly string[];
+
+beforeEach(async () => {
+  nodes = new GroupNodes();
+  [first, second] = await Promise.all([nodes.start('first'), nodes.start('second')]);
+  await ask(first.port, `MSET ${LOW} low ${MIDDLE} middle ${HIGH} high`);
+  await at(first, 'groups', 'add', addressOf(second));
+  await at(first, 'groups', 'even');
+  const to = join(nodes.directory, 'backups');
+  type Made = { groups: readonly { id: string; backup: string }[] };
+  const { groups } = await jsonAt<Made>(first, 'backup', '--to', to);
+  ids = groups.map(({ id }) => id);
+  backups = groups.map(({ backup }) => backup);
+});
+afterEach(() => nodes.stop());
+
+async function restored(name: string, backup: string, ...options: string[]): Promise<Daemon> {
+  const directory = join(nodes.directory, name);
+  const { error } = await cli(['restore', '--from', backup, '--data-dir', directory, ...options]);
+  expect(error).toBe('');
+  return nodes.start(name);
+}
+
+/** Removes the groups that have ended, and waits until each of the others says the same. */
+async function expectOwners(
+  left: readonly Daemon[],
+  ended: readonly string[],
+  slots: readonly string[],
+): Promise<void> {
+  for (const id of ended) {
+    await eventually('its removal', async () => {
+      return (await at(left[0]!, 'groups', 'remove', id)).code === 0;
+    });
+  }
+  for (const node of left) {
+    const shown = await jsonAt<readonly Shown[]>(node, 'groups');
+    expect(shown.map((group) => group.slots).sort()).toEqual(slots);
+  }
+}
+
+it('a restored group gets the slots that its former one had in the end', async () => {
+  await at(first, 'groups', 'move', '100-199', addressOf(second));
+  await at(first, 'groups', 'move', '9000', addressOf(first));
+  await ask(first.port, 'ACL SETUSER later on');
+  await eventually('the user', async () => (await ask(second.port, 'ACL USERS')).includes('later'));
+  const next = await restored('next', backups[0]!);
+  expect(await valuesAt([next], LOW)).toEqual(['CLUSTERDOWN']);
+  expect((await at(next, 'groups', 'claim')).error).toContain(
+    `the group at ${addressOf(first)} serves some of these slots: end it first`,
+  );
+
+  await first.kill();
+  expect((await at(next, 'groups', 'claim')).out).toContain(
+    '8,093 slots more (0-99,200-8191,9000)',
+  );
+  expect(await valuesAt([next, second], LOW)).toEqual(['low', 'MOVED']);
+  expect(await valuesAt([next, second], MIDDLE)).toEqual(['MOVED', 'middle']);
+  await eventually('no old keys', async () => (await ask(next.port, 'GROUPS MOVES')) === '');
+  expect(await ask(next.port, 'DBSIZE')).toBe('1');
+  await expectOwners(
+    [second, next],
+    [ids[0]!],
+    ['0-99,200-8191,9000', '100-199,8192-8999,9001-16383'],
+  );
+
+  expect(await ask(next.port, 'ACL DELUSER later')).toBe('1');
+  await eventually('its end', async () => (await ask(second.port, 'ACL USERS')) === 'default');
+});
+
+it('all groups come back from their backups', async () => {
+  await Promise.all([first.kill(), second.kill()]);
+  const [one, other] = await Promise.all([
+    restored('one', backups[0]!),
+    restored('other', backups[1]!),
+  ]);
+  expect((await at(one, 'groups', 'claim')).error).toContain(
+    `the group at ${addressOf(second)} does not answer`,
+  );
+  const claimed = await at(one, 'groups', 'claim', '--force', '--with', addressOf(other));
+  expect(claimed.out).toContain('(0-8191)');
+  expect((await at(other, 'groups', 'claim', '--force')).out).toContain('(8192-16383)');
+  await expectOwners([one, other], ids, ['0-8191', '8192-16383']);
+  expect(await valuesAt([one, other], LOW)).toEqual(['low', 'MOVED']);
+  expect(await valuesAt([one, other], HIGH)).toEqual(['MOVED', 'high']);
+});
+
+it('the slots of a group without a backup go to another one, without their keys', async () => {
+  expect((await at(first, 'groups', 'claim', '8192-16383', '--force')).error).toContain('serves');
+  await second.kill();
+  const { error } = await at(first, 'groups', 'remove', ids[1]!);
+  const advice = /"(groups claim 8192-16383 --force)"$/.exec(error)![1]!;
+  expect((await at(first, ...advice.split(' '))).code).toBe(0);
+  await expectOwners([first], [ids[1]!], ['0-16383']);
+  expect(await ask(first.port, `MGET ${LOW} ${HIGH}`)).toBe('low,');
+});
+
+it('the backup of one group can be read beside the groups, which notice nothing', async () => {
+  const list = await cli(['backup', 'list', '--from', join(nodes.directory, 'backups')]);
+  for (const id of ids) expect(list.out).toContain(id.slice(0, 8));
+  const copy = await restored('copy', backups[0]!, '--alone');
+  expect(await ask(copy.port, `MGET ${LOW} ${MIDDLE} ${HIGH}`)).toBe('low,middle,');
+  expect(await ask(copy.port, 'GROUPS LIST')).toBe('');
+  await expectOwners([first, second], [], ['0-8191', '8192-16383']);
+});
