@@ -12,8 +12,9 @@ const PROGRAMS = fileURLToPath(new URL('../dist/platform/', import.meta.url));
 
 // V8 refuses code that it compiled with other flags. These have had their effect.
 setFlagsFromString('--no-expose-gc');
-setFlagsFromString('--max-old-space-size=0');
-setFlagsFromString('--initial-old-space-size=0');
+for (const size of ['max-old-space', 'initial-old-space', 'max-semi-space']) {
+  setFlagsFromString(`--${size}-size=0`);
+}
 
 /** The modules loaded by `load`, by name. */
 const loaded = new Map();

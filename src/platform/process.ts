@@ -47,6 +47,9 @@ export interface ProcessFacts {
 
 const ARCH_NAMES: Readonly<Record<string, string>> = { x64: 'x86_64', arm64: 'aarch64' };
 
+const SMALL_HEAP = 32 * 2 ** 20;
+const LAST_RESORT = { type: 'major', execution: 'sync', flavor: 'last-resort' } as const;
+
 export const systemProcess: ProcessFacts = {
   pid: process.pid,
   executable: process.argv[1] ?? process.execPath,
@@ -67,6 +70,8 @@ export const systemProcess: ProcessFacts = {
   collectGarbage() {
     if (globalThis.gc === undefined) return false;
     globalThis.gc();
+    // Node 24 keeps the free pages otherwise. This takes several collections, so not of much.
+    if (process.memoryUsage().heapUsed < SMALL_HEAP) globalThis.gc(LAST_RESORT);
     return true;
   },
 };

@@ -18,7 +18,7 @@ const { program } = await import('./bin/built.mjs');
 console.log(typeof program('atlasd').main);`;
 
 it('is used', async () => {
-  const heap = ['--max-old-space-size=900', '--initial-old-space-size=75'];
+  const heap = ['max-old', 'initial-old', 'max-semi'].map((space) => `--${space}-space-size=90`);
   const flags = ['--expose-gc', ...heap, '--input-type=module'];
   const { output } = await run(process.execPath, [...flags, '-e', PROGRAM]);
   expect(output).toMatch(/^(?:false\n)+function\n$/);

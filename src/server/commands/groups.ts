@@ -239,8 +239,8 @@ async function remove(groups: Groups, [name]: Args): Promise<Reply> {
     await Promise.allSettled([...slots.map.groups.keys()].map((id) => groups.exchangeNews(id)));
   }
   await groups.tell(group, 'leave').catch((error: unknown) => {
-    // One that cannot be reached, and has no slots, is forgotten.
-    if (error instanceof Refused) throw error;
+    // One that cannot be reached or has left already, and has no slots, is forgotten.
+    if (error instanceof Refused && error.message !== NOT_HERE.text) throw error;
   });
   await groups.write('forget', group);
   if (slots.map.groups.size === 0) await groups.write('leave');
