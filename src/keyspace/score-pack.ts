@@ -1,7 +1,10 @@
 // The members of a small sorted set in a listpack, in which members and scores alternate, ordered
 // by score, then by member. A score of -0 is stored as 0, as in Redis.
 
+import type { Span } from '../base/latin1.js';
 import { Listpack } from './listpack.js';
+
+const other: Span = { bytes: Buffer.alloc(0), start: 0, end: 0 };
 
 export class ScorePack {
   readonly listpack: Listpack;
@@ -74,8 +77,8 @@ export class ScorePack {
     const { listpack } = this;
     let count = 0;
     for (let at = listpack.first; at < listpack.end; count++) {
-      const other = listpack.text(at);
-      if (inclusive ? other > member : other >= member) break;
+      listpack.span(at, other);
+      if (compare(other, member) >= (inclusive ? 1 : 0)) break;
       at = listpack.next(listpack.next(at));
     }
     return count;
@@ -110,4 +113,14 @@ export class ScorePack {
     }
     return at;
   }
+}
+
+/** Positive if the bytes come after the text, 0 if they are equal. */
+function compare({ bytes, start, end }: Span, text: string): number {
+  const common = Math.min(end - start, text.length);
+  for (let i = 0; i < common; i++) {
+    const difference = bytes[start + i]! - text.charCodeAt(i);
+    if (difference !== 0) return difference;
+  }
+  return end - start - text.length;
 }

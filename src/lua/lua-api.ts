@@ -52,7 +52,8 @@ export interface LuaExports extends WasmExports {
 }
 
 export const LUA_GLOBALSINDEX = -10002;
-/** For lua_gc: the kilobytes in use. */
+/** For lua_gc: a full collection, and the kilobytes in use. */
+export const LUA_GCCOLLECT = 2;
 export const LUA_GCCOUNT = 3;
 
 /** Types returned by lua_type. */
