@@ -16,6 +16,11 @@ for (const size of ['max-old-space', 'initial-old-space', 'max-semi-space']) {
   setFlagsFromString(`--${size}-size=0`);
 }
 
+// The way of a command leads through many small functions. With more of them in one piece of
+// machine code a read takes a tenth less time.
+setFlagsFromString('--max-inlined-bytecode-size=1000');
+setFlagsFromString('--max-inlined-bytecode-size-cumulative=3000');
+
 /** The modules loaded by `load`, by name. */
 const loaded = new Map();
 

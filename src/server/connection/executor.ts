@@ -94,7 +94,8 @@ export class Executor {
   #readFor(client: Client, command: Command, args: readonly string[], db: number): Reply {
     const { machine } = this.#group;
     const { permissions } = client.user;
-    const seed = this.#rng.uint32();
+    // A larger number would be an object.
+    const seed = this.#rng.uint32() >>> 2;
     const { expiresOnRead } = this.#server;
     const local = client.readOnlyMode || expiresOnRead || this.alone;
     if (expiresOnRead) this.#group.expireNow();
