@@ -36,8 +36,9 @@ export class ClusterTime {
     this.#at = clock.monotonic();
   }
 
-  /** For a new entry: ms since 1970, never less than in an earlier entry. */
+  /** For a new entry: ms since 1970, never less than in an earlier entry; 0 before there is any. */
   forEntry(): number {
+    if (!this.isCurrent && !this.hasBegun) return 0;
     return Math.max(this.#last, Math.floor(this.#carryOn()));
   }
 

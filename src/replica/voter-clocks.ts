@@ -111,7 +111,8 @@ export class VoterClocks {
   onQuestion(from: string, askedAt: number): void {
     const { core, links, clock, time } = this.#parts;
     if (!links.isUp(from)) return;
-    const leads = core.role === 'leader';
+    // Who is told takes it for the time of the log, also as the next leader.
+    const leads = core.role === 'leader' && time.isCurrent;
     const log = { time: leads ? time.forEntry() : -1, goal: leads ? Math.floor(time.goal) : -1 };
     links.sendFrame(from, encodeClockAnswer({ askedAt, clock: Math.max(0, clock.now()), ...log }));
   }

@@ -4,6 +4,10 @@
 import { Redis } from 'ioredis';
 import { JobQueue, JobSchedule, JobWorker, RedisJobStore } from '../../dist/jobs/jobs.js';
 
+// The clock of this machine jumps between an hour ahead and an hour behind.
+const { now } = Date;
+Date.now = () => now() + (now() % 600 < 300 ? 3_600_000 : -3_600_000);
+
 const redis = new Redis(Number(process.argv[2]), '127.0.0.1');
 redis.on('error', () => {});
 const store = new RedisJobStore(redis);

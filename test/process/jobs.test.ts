@@ -1,5 +1,5 @@
 // The job queue on a cluster, with workers in processes of their own: the leader is killed, and a
-// worker too. Also runs the example of the manual.
+// worker too, while clocks jump. Also runs the example of the manual.
 
 import { type ChildProcess, spawn } from 'node:child_process';
 import { Redis } from 'ioredis';
@@ -7,6 +7,7 @@ import { afterAll, afterEach, beforeAll, expect, it } from 'vitest';
 import { JobQueue } from '../../src/jobs/queue.js';
 import { RedisJobStore } from '../../src/jobs/store.js';
 import { Cluster } from '../harness/cluster.js';
+import { FAULT_DAEMON, playFault } from '../harness/faults.js';
 import { blocksOf } from '../harness/manual.js';
 import { eventually } from '../harness/waiting.js';
 
@@ -16,6 +17,7 @@ const JOBS = FAMILIES * (CHILDREN + 1);
 /** The jobs of a schedule, and how often it has one. */
 const TICK = 'tick@';
 const TICK_MS = 200;
+const HOUR_MS = 3_600_000;
 
 function timeOf(tick: string): number {
   return Date.parse(tick.slice(TICK.length).split(' ', 1)[0]!);
@@ -25,7 +27,7 @@ let cluster: Cluster;
 const processes: ChildProcess[] = [];
 
 beforeAll(async () => {
-  cluster = await Cluster.start(3);
+  cluster = await Cluster.start(3, [], { command: FAULT_DAEMON });
 });
 afterAll(() => cluster.stop());
 afterEach(() => {
@@ -69,6 +71,8 @@ it('does each job at least once, and twice only where a lease ran out', async ()
   };
   const results = enqueue();
   await eventually('jobs are done', () => done.length > JOBS / 10);
+  await playFault(leader, `clock ${HOUR_MS}`);
+  await eventually('more are done', () => done.length > JOBS / 5);
   await leader.kill();
   await eventually('jobs are done without it', () => done.length > JOBS / 3);
   workers[cluster.daemons.indexOf(cluster.others(leader)[1]!)]!.kill('SIGKILL');

@@ -38,6 +38,14 @@ function leader(): { clocks: TwoClocks; time: ClusterTime; pass: (ms: number) =>
   return { clocks, time, pass };
 }
 
+it('a new log has no time until a leader knows one', () => {
+  const clocks = new TwoClocks();
+  const time = new ClusterTime(clocks);
+  clocks.passed += 700;
+  time.note(time.forEntry());
+  expect(time.hasBegun).toBe(false);
+});
+
 describe('the leader', () => {
   it('follows its clock to the millisecond while it runs evenly', () => {
     const { clocks, time, pass } = leader();

@@ -1,8 +1,12 @@
 // Which clocks the time of the log follows, and who is asked for them.
 
 import { describe, expect, it } from 'vitest';
-import { decodeClockQuestion } from '../../../src/peer/clock-codec.js';
-import { BODY_AT } from '../../../src/peer/frame.js';
+import {
+  type ClockAnswer,
+  decodeClockAnswer,
+  decodeClockQuestion,
+} from '../../../src/peer/clock-codec.js';
+import { BODY_AT, FrameKind } from '../../../src/peer/frame.js';
 import { membershipOf } from '../../../src/raft/membership.js';
 import { ClusterTime } from '../../../src/replica/cluster-time.js';
 import { VoterClocks, type VoterClocksParts } from '../../../src/replica/voter-clocks.js';
@@ -21,6 +25,8 @@ class Leader {
   readonly time = new ClusterTime(this.clock);
   readonly machine = { clocksAhead: 0 };
   readonly questions: string[] = [];
+  /** The times of the log that it has told. */
+  readonly told: number[] = [];
   readonly core = { id: 'a', role: 'leader' as const, term: 1, leader: 'a' };
   readonly clocks: VoterClocks;
 
@@ -31,6 +37,10 @@ class Leader {
       isUp: () => true,
       identityOf: (id: string) => ({ level: levels[id] ?? 3 }),
       sendFrame: (to: string, frame: Buffer) => {
+        if (frame[BODY_AT - 1] === FrameKind.clockAnswer) {
+          this.told.push((decodeClockAnswer(frame.subarray(BODY_AT)) as ClockAnswer).time);
+          return;
+        }
         const askedAt = decodeClockQuestion(frame.subarray(BODY_AT));
         expect(askedAt).toBe(this.clock.passed * 1000);
         this.questions.push(to);
@@ -54,6 +64,15 @@ class Leader {
     return this.time.goal < 0 ? null : this.time.goal - NOW;
   }
 }
+
+it('a leader tells nobody the time of the log before it knows it', () => {
+  const leader = new Leader({ b: 3, c: 3 });
+  leader.clocks.onQuestion('b', 1000);
+  leader.answer('b', 0);
+  leader.answer('c', 0);
+  leader.clocks.onQuestion('b', 1000);
+  expect(leader.told).toEqual([-1, NOW]);
+});
 
 describe('the clocks that the log follows', () => {
   it('are those of a majority, and writes wait for them after a start', () => {
