@@ -83,6 +83,8 @@ const BEFORE: Readonly<Record<string, readonly string[]>> = {
     // It may have led, and notices a moment later that it is alone.
     "until redis-cli -p 6379 INFO raft | grep -q '^raft_leader:.$'; do sleep 0.1; done",
     'for port in 7001 7002; do while (: </dev/tcp/127.0.0.1/$port) 2>/dev/null; do sleep 0.1; done; done',
+    // They close these ports before their connections.
+    "while grep -qE ':1B5[9A] 0[18] ' /proc/net/tcp; do sleep 0.1; done",
   ],
 };
 
