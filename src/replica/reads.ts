@@ -23,6 +23,11 @@ interface ConfirmedBatch {
 
 /** A request is repeated after this time without an answer, ms. */
 const ASK_AGAIN_MS = 200;
+/** With fewer clients in a request, on average, it does not wait for more. */
+const WORTH_SHARING = 4;
+/** Requests in that average, and the turns for which one waits at most. */
+const RECENT = 16;
+const GATHER_TURNS = 4;
 
 export class Reads {
   /** Called once, before the first read may run: this member knows the state of the cluster. */
@@ -31,6 +36,11 @@ export class Reads {
   readonly #ask: (id: number) => void;
   #turn: PendingRead[] = [];
   #nextId = 1;
+  /** A moving average. */
+  #readsPerRequest = 0;
+  /** Reads that waited in the last turn, and the turns for which they have. */
+  #gathered = 0;
+  #gatheredTurns = 0;
   /** Asked and not answered, by id. */
   readonly #asked = new Map<number, ReadBatch>();
   /** Refused: repeated at the next poll. */
@@ -57,13 +67,27 @@ export class Reads {
   }
 
   /**
+   * Called once in a turn: whether the next request waits for one more. Clients that were answered
+   * together ask again together, so it does while each turn brings more.
+   */
+  awaitsMore(): boolean {
+    if (!this.ready || this.#readsPerRequest < WORTH_SHARING) return false;
+    const hasGrown = this.#turn.length > this.#gathered;
+    this.#gathered = this.#turn.length;
+    return hasGrown && this.#gatheredTurns++ < GATHER_TURNS;
+  }
+
+  /**
    * Sends a request for the waiting reads, unless one is under way: on a busy node many reads then
    * share the next one.
    */
   dispatch(now: number): void {
     if (this.#turn.length === 0 || this.#asked.size > 0) return;
     const batch: ReadBatch = { id: 0, reads: this.#turn, arrivedAt: now, askedAt: now };
+    this.#readsPerRequest += (this.#turn.length - this.#readsPerRequest) / RECENT;
     this.#turn = [];
+    this.#gathered = 0;
+    this.#gatheredTurns = 0;
     this.#send(batch, now);
   }
 

@@ -159,9 +159,10 @@ export class Replica {
       lag.turn(now);
       if (!lag.unsure) this.#writes.forward();
       this.#writes.append(now);
-      this.#reads.dispatch(this.#awakeMs);
       this.#carryOut();
-      if (this.#reads.ready) {
+      if (this.#reads.awaitsMore()) {
+        this.schedule();
+      } else if (this.#reads.ready) {
         this.#reads.dispatch(this.#awakeMs);
         this.#carryOut();
       }

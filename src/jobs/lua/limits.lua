@@ -3,9 +3,10 @@
 local spending = {}
 -- How many of count more jobs the limits allow, and when to look again if that is not enough.
 local function room(scope, limit, active, count)
-  local most, capacity, refill = match(limit or '', '^(%S+) (%S+) (%S+)$')
-  most, capacity, refill = tonumber(most or ''), tonumber(capacity or ''), tonumber(refill or '')
   spending[scope] = nil
+  if not limit then return count end
+  local most, capacity, refill = match(limit, '^(%S+) (%S+) (%S+)$')
+  most, capacity, refill = tonumber(most or ''), tonumber(capacity or ''), tonumber(refill or '')
   if most and most - active < count then
     count = most - active
     -- The end of a lease ends the wait. Limits may change before.
