@@ -112,7 +112,7 @@ function copy(context: CommandContext, args: Args): Reply {
   if (target === db && from === to) throw SAME_OBJECT;
   const value = db.lookup(from, now);
   if (value === undefined || (!replace && target.has(to, now))) return 0;
-  const copied = copyOf(value, context.keyspace.limits, context.level);
+  const copied = copyOf(value, context.level);
   target.set(to, copied, 'copy_to', db.expireAt(from));
   return 1;
 }

@@ -187,10 +187,9 @@ export class ChunkedList {
     for (const chunk of this.#chunks) for (const value of chunk) yield value;
   }
 
-  /** A copy that no later change reaches. */
-  freeze(): ChunkedList {
-    this.#shared = new WeakSet(this.#chunks);
+  copy(): ChunkedList {
     const copy = new ChunkedList();
+    copy.#shared = this.#shared = new WeakSet(this.#chunks);
     copy.#chunks = this.#chunks.slice();
     copy.#length = this.#length;
     return copy;

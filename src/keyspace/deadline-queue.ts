@@ -33,10 +33,11 @@ export class DeadlineQueue {
     return this.#size === 0 ? -1 : this.#slots[0]!;
   }
 
-  /** A copy that no later change reaches, for `size` and `first`. */
-  freeze(): DeadlineQueue {
-    const copy = new DeadlineQueue(this.#table);
-    copy.#slots = this.#slots.slice(0, 1);
+  /** The same queue for a copy of its owner. */
+  copy(table: DeadlineOwner): DeadlineQueue {
+    const copy = new DeadlineQueue(table);
+    copy.#slots = this.#slots.slice(0, this.#size);
+    copy.#places = this.#places.slice();
     copy.#size = this.#size;
     return copy;
   }

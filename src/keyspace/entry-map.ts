@@ -38,9 +38,11 @@ export class EntryMap<V> {
   /** The number of these bits. */
   #depth: number;
   /** The last removed keys, each at a place that follows from its text. */
-  readonly #removed: string[] = [];
+  #removed: string[] = [];
   /** Whether the key at a place keeps its entry. */
-  readonly #keeps: boolean[] = [];
+  #keeps: boolean[] = [];
+  /** As in own-chunk.ts. */
+  #shared: WeakSet<Part<V>> | null = null;
 
   /** With parts for `expected` entries, which are then not divided later. */
   constructor(expected = 0) {
@@ -59,13 +61,13 @@ export class EntryMap<V> {
   }
 
   set(key: string, value: V): void {
-    const part = this.#partOf(key);
+    const part = this.#own(key);
     part.entries.set(key, value);
     if (part.entries.size >= PART_MAX && part.depth < DEPTH_MAX) this.#divide(part);
   }
 
   delete(key: string): void {
-    const { entries } = this.#partOf(key);
+    const { entries } = this.#own(key);
     if (key.length > LENGTH_MAX) {
       entries.delete(key);
       return;
@@ -78,11 +80,22 @@ export class EntryMap<V> {
       return;
     }
     if (this.#keeps[place] && this.get(other!) === undefined) {
-      this.#partOf(other!).entries.delete(other!);
+      this.#own(other!).entries.delete(other!);
     }
     this.#removed[place] = key;
     this.#keeps[place] = false;
     entries.delete(key);
+  }
+
+  /** It has the same parts until they change. */
+  copy(): EntryMap<V> {
+    const copy = new EntryMap<V>();
+    copy.#shared = this.#shared = new WeakSet(this.#parts);
+    copy.#parts = this.#parts.slice();
+    copy.#depth = this.#depth;
+    copy.#removed = this.#removed.slice();
+    copy.#keeps = this.#keeps.slice();
+    return copy;
   }
 
   /** The part to which a hash (text-hash.ts) belongs. */
@@ -97,6 +110,16 @@ export class EntryMap<V> {
 
   #partOf(key: string): Part<V> {
     return this.#parts[this.#depth === 0 ? 0 : this.#placeOf(textHash(key))]!;
+  }
+
+  /** The part of a key, to be changed. */
+  #own(key: string): Part<V> {
+    const part = this.#partOf(key);
+    if (this.#shared === null || !this.#shared.has(part)) return part;
+    const own = { entries: new Map(part.entries), depth: part.depth };
+    const first = this.#parts.indexOf(part);
+    this.#parts.fill(own, first, first + 2 ** (this.#depth - part.depth));
+    return own;
   }
 
   /** Shifting by 32 bits would do nothing. */

@@ -18,7 +18,7 @@ export class FieldTable {
   bytes = BASE_BYTES;
   readonly #fields: TextColumn;
   readonly #values: TextColumn;
-  readonly #index = new EntryMap<number>();
+  #index = new EntryMap<number>();
   /** Null while no field expires. */
   #expiry: FieldExpiry | null = null;
 
@@ -134,8 +134,15 @@ export class FieldTable {
 
   /** A copy that no later change reaches. It has positions, but no index. */
   freeze(): FieldTable {
-    const copy = new FieldTable(this.#fields.freeze(), this.#values.freeze());
-    copy.#expiry = this.#expiry?.freeze(copy.#fields) ?? null;
+    const copy = new FieldTable(this.#fields.copy(), this.#values.copy());
+    copy.#expiry = this.#expiry?.copy(copy.#fields) ?? null;
+    return copy;
+  }
+
+  copy(): FieldTable {
+    const copy = this.freeze();
+    copy.#index = this.#index.copy();
+    copy.bytes = this.bytes;
     return copy;
   }
 }
@@ -147,10 +154,11 @@ class FieldExpiry implements DeadlineOwner {
   readonly queue: DeadlineQueue;
   readonly #fields: TextColumn;
 
+  /** `queue` is copied. */
   constructor(fields: TextColumn, times: number[] = [], queue?: DeadlineQueue) {
     this.#fields = fields;
     this.times = times;
-    this.queue = queue ?? new DeadlineQueue(this);
+    this.queue = queue?.copy(this) ?? new DeadlineQueue(this);
   }
 
   get slotCount(): number {
@@ -165,8 +173,8 @@ class FieldExpiry implements DeadlineOwner {
     return this.#fields.get(position) < this.#fields.get(other);
   }
 
-  /** A copy that no later change reaches. Copying numbers takes a millisecond for a million. */
-  freeze(fields: TextColumn): FieldExpiry {
-    return new FieldExpiry(fields, this.times.slice(), this.queue.freeze());
+  /** Copying numbers takes a millisecond for a million. */
+  copy(fields: TextColumn): FieldExpiry {
+    return new FieldExpiry(fields, this.times.slice(), this.queue);
   }
 }

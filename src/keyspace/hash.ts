@@ -41,12 +41,10 @@ export class HashValue extends MutableValue {
   }
 
   /** The same fields, values, expiries and order. */
-  copy(limits: Readonly<PackingLimits> = this.#limits): HashValue {
-    const copy = HashValue.restore(this, this.encoding, limits);
-    if (this.volatileSize > 0) {
-      for (let i = 0; i < this.size; i++) copy.#table!.setExpireAt(i, this.expireAtPosition(i));
-    }
-    return copy;
+  copy(): HashValue {
+    if (this.#pack !== null) return HashValue.restore(this, 'listpack', this.#limits);
+    countEdits(this.size);
+    return this.#with(this.#table!.copy());
   }
 
   /** Null for a hashtable. */
@@ -217,10 +215,14 @@ export class HashValue extends MutableValue {
 
   /** See `frozen` in value.ts. Not for a packed one. */
   freeze(): HashValue {
-    const copy = new HashValue(this.#limits);
-    copy.#pack = null;
-    copy.#table = this.#table!.freeze();
-    return copy;
+    return this.#with(this.#table!.freeze());
+  }
+
+  #with(table: FieldTable): HashValue {
+    const hash = new HashValue(this.#limits);
+    hash.#pack = null;
+    hash.#table = table;
+    return hash;
   }
 
   /** Changes to the encoding for large hashes, which is permanent. */

@@ -186,8 +186,17 @@ export class ListValue extends MutableValue {
   freeze(): ListValue {
     const copy = new ListValue(this.#limits);
     copy.#pack = null;
-    copy.#items = this.#items.freeze();
+    copy.#items = this.#items.copy();
+    copy.#itemBytes = this.#itemBytes;
+    copy.#packedBytes = this.#packedBytes;
     return copy;
+  }
+
+  /** The same elements and encoding. */
+  copy(): ListValue {
+    if (this.#pack !== null) return ListValue.restore(this, 'listpack', this.#limits);
+    countLookups(this.length);
+    return this.freeze();
   }
 
   /** Calls `ends` for each element, from the head or the tail, until it returns true. */

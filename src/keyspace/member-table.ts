@@ -13,7 +13,7 @@ const ENTRY_BYTES = 48;
 export class MemberTable {
   bytes = BASE_BYTES;
   readonly #members: TextColumn;
-  readonly #index: EntryMap<number>;
+  #index: EntryMap<number>;
 
   /** `expected`: the number of members it will soon have. */
   constructor(expected = 0, members = new TextColumn()) {
@@ -59,6 +59,13 @@ export class MemberTable {
 
   /** A copy that no later change reaches. It has positions, but no index. */
   freeze(): MemberTable {
-    return new MemberTable(0, this.#members.freeze());
+    return new MemberTable(0, this.#members.copy());
+  }
+
+  copy(): MemberTable {
+    const copy = this.freeze();
+    copy.#index = this.#index.copy();
+    copy.bytes = this.bytes;
+    return copy;
   }
 }

@@ -1,9 +1,9 @@
-// A large collection consists of chunks. A frozen copy of it, which a snapshot reads, has the same
+// A large collection consists of chunks. A copy of it, for COPY or for a snapshot, has the same
 // chunks, so that it takes next to no time and memory. Those that change later are copied first.
 
 /**
  * The chunk at a position, to be changed. It is replaced by a copy if it is one of `shared`, which
- * are those that the last frozen copy has.
+ * are those that the collection had when it was last copied, or made as a copy.
  */
 export function ownChunk<C extends object>(
   chunks: C[],

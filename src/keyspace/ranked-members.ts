@@ -19,8 +19,8 @@ interface Chunk {
 export class RankedMembers {
   #chunks: Chunk[] = [{ members: [], scores: [] }];
   /** First member and score of each chunk; not meaningful when the order is empty. */
-  readonly #firstMembers: string[] = [''];
-  readonly #firstScores: number[] = [0];
+  #firstMembers: string[] = [''];
+  #firstScores: number[] = [0];
   #size = 0;
   /** Fenwick tree, indexed from 1; null when chunks were added or removed since it was built. */
   #tree: Int32Array | null = null;
@@ -145,11 +145,12 @@ export class RankedMembers {
     }
   }
 
-  /** A copy that no later change reaches, for `forward`. */
-  freeze(): RankedMembers {
-    this.#shared = new WeakSet(this.#chunks);
+  copy(): RankedMembers {
     const copy = new RankedMembers();
+    copy.#shared = this.#shared = new WeakSet(this.#chunks);
     copy.#chunks = this.#chunks.slice();
+    copy.#firstMembers = this.#firstMembers.slice();
+    copy.#firstScores = this.#firstScores.slice();
     copy.#size = this.#size;
     return copy;
   }

@@ -107,7 +107,14 @@ export class RankedSet {
 
   /** A copy that no later change reaches. It has the order, but not the index. */
   freeze(): RankedSet {
-    return new RankedSet(this.#order.freeze());
+    return new RankedSet(this.#order.copy());
+  }
+
+  copy(): RankedSet {
+    const copy = this.freeze();
+    copy.#scores = this.#scores.copy();
+    copy.bytes = this.bytes;
+    return copy;
   }
 
   /** As SortedSetValue.scan. */

@@ -51,6 +51,13 @@ export class SetValue extends MutableValue {
     return set;
   }
 
+  /** The same members, order and encoding. */
+  copy(): SetValue {
+    if (this.#pack !== null) return SetValue.restore(this, this.encoding, this.#limits);
+    countEdits(this.size);
+    return this.#with(this.#table!.copy());
+  }
+
   /** Null for a hashtable. */
   get packed(): Intset | Listpack | null {
     return this.#pack;
@@ -137,10 +144,14 @@ export class SetValue extends MutableValue {
 
   /** See `frozen` in value.ts. Not for a packed one. */
   freeze(): SetValue {
-    const copy = new SetValue(this.#limits);
-    copy.#pack = null;
-    copy.#table = this.#table!.freeze();
-    return copy;
+    return this.#with(this.#table!.freeze());
+  }
+
+  #with(table: MemberTable): SetValue {
+    const set = new SetValue(this.#limits);
+    set.#pack = null;
+    set.#table = table;
+    return set;
   }
 
   /**

@@ -38,6 +38,16 @@ export class SortedSetValue extends MutableValue {
     return sortedSet;
   }
 
+  /** The same members, scores and encoding. */
+  copy(): SortedSetValue {
+    const members = this.#members;
+    if (members instanceof ScorePack) return SortedSetValue.restore(this, 'listpack', this.#limits);
+    const copy = new SortedSetValue(this.#limits);
+    copy.#members = members.copy();
+    countEdits(this.size);
+    return copy;
+  }
+
   /** Null for a skiplist. */
   get packed(): Listpack | null {
     return this.#members instanceof ScorePack ? this.#members.listpack : null;

@@ -1,5 +1,5 @@
 // Texts by position. They are in chunks, so that a table of millions grows without copying them and
-// can be frozen (own-chunk.ts).
+// can share them (own-chunk.ts).
 
 import { ownChunk } from './own-chunk.js';
 
@@ -56,10 +56,10 @@ export class TextColumn {
     for (const chunk of this.#chunks) yield* chunk;
   }
 
-  /** A copy that no later change reaches. */
-  freeze(): TextColumn {
-    this.#shared = new WeakSet(this.#chunks);
-    return new TextColumn(this.#chunks.slice(), this.#length);
+  copy(): TextColumn {
+    const copy = new TextColumn(this.#chunks.slice(), this.#length);
+    copy.#shared = this.#shared = new WeakSet(this.#chunks);
+    return copy;
   }
 
   #own(number: number): string[] {

@@ -171,9 +171,11 @@ async function setInTransaction({ port, size }: Bed): Promise<void> {
   socket.write('EXEC\r\n');
   const replies = ['+OK\r\n', '+QUEUED\r\n'.repeat(size), `*${size}\r\n`, '+OK\r\n'.repeat(size)];
   let left = replies.join('').length;
-  while (left > 0) left -= ((await once(socket, 'data')) as [Buffer])[0].length;
-  socket.destroy();
-  if (left < 0) throw new Error('the transaction was not executed');
+  for await (const chunk of socket as AsyncIterable<Buffer>) {
+    left -= chunk.length;
+    if (left <= 0) break;
+  }
+  if (left !== 0) throw new Error('the transaction was not executed');
 }
 
 function watchKeys({ port, size }: Bed): Promise<void> {
