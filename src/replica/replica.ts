@@ -240,7 +240,7 @@ export class Replica {
     if (applied === before) return;
     this.#writes.applied(applied);
     this.#reads.applied(applied);
-    own.takeIfDue();
+    own.applied();
     this.schedule();
   }
 

@@ -5,6 +5,11 @@
 /** Bytes of entries that are kept although every member has them, and for a member that is late. */
 const KEPT_BYTES_MAX = 8 * 2 ** 20;
 const LATE_BYTES_MAX = 64 * 2 ** 20;
+/**
+ * A member that is alone removes its entries at this size. V8 then frees them with other new
+ * objects. Older ones wait for a full collection, and the C library keeps most of their memory.
+ */
+const ALONE_BYTES_MAX = 128 * 1024;
 /** Entries are removed when there are so many more than are kept. */
 const EXCESS = 64;
 
@@ -35,16 +40,19 @@ export class EntryMemory {
   trim(): void {
     const { appliedIndex, appliedBytes, firstIndex } = this.#core;
     const excess = appliedIndex - firstIndex - this.#entriesKept;
-    if (excess > EXCESS || appliedBytes > 2 * KEPT_BYTES_MAX) {
-      this.#core.trim(this.keepFrom(appliedIndex));
-    }
+    const bytesMax = this.isAlone ? ALONE_BYTES_MAX : 2 * KEPT_BYTES_MAX;
+    if (excess > EXCESS || appliedBytes > bytesMax) this.#core.trim(this.keepFrom(appliedIndex));
+  }
+
+  get isAlone(): boolean {
+    const { voters, learners } = this.#core.membership;
+    return voters.length + learners.length === 1;
   }
 
   /** The first entry at or before `index` that stays in memory; `index` + 1 for none. */
   keepFrom(index: number): number {
     const core = this.#core;
-    const { voters, learners } = core.membership;
-    if (voters.length + learners.length === 1) return index + 1;
+    if (this.isAlone) return index + 1;
     const kept = core.tailFrom(Math.max(1, index - this.#entriesKept + 1));
     const { sharedIndex } = core;
     let bytes = 0;

@@ -108,6 +108,12 @@ export class OwnSnapshots {
     else if (core.role === 'leader' && due.due) this.proposeCheckpoint();
   }
 
+  /** The machine has applied entries. */
+  applied(): void {
+    this.takeIfDue();
+    if (this.#memory.isAlone) this.trimMemory();
+  }
+
   /** Called often. While a snapshot is compared, the state may have to be replaced by an older one. */
   trimMemory(): void {
     const { base, integrity } = this.#parts;

@@ -35,6 +35,7 @@ function keptBytes(core: EntrySource, entriesKept = 10_000): number {
 describe('EntryMemory', () => {
   it('keeps nothing for a member that is alone', () => {
     expect(keptBytes(source(1, MIB))).toBe(0);
+    expect(keptBytes(source(1, 200))).toBe(0);
   });
 
   it('keeps the last few megabytes if there are others, more if one of them is late', () => {
