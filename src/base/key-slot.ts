@@ -2,19 +2,24 @@
 
 export const SLOTS = 16_384;
 
+/** The checksum of each byte. */
+const CRC = Uint16Array.from({ length: 256 }, (_, byte) => {
+  let crc = byte << 8;
+  for (let bit = 0; bit < 8; bit++) crc = (crc & 0x8000) === 0 ? crc << 1 : (crc << 1) ^ 0x1021;
+  return crc;
+});
+
 export function keySlot(key: string): number {
   const open = key.indexOf('{');
   const close = open < 0 ? -1 : key.indexOf('}', open + 1);
   // Of the first pair of braces, unless it is empty.
-  return crc16(close > open + 1 ? key.slice(open + 1, close) : key) % SLOTS;
+  return (close > open + 1 ? crc16(key, open + 1, close) : crc16(key, 0, key.length)) % SLOTS;
 }
 
-function crc16(text: string): number {
+function crc16(text: string, start: number, end: number): number {
   let crc = 0;
-  for (let i = 0; i < text.length; i++) {
-    crc ^= text.charCodeAt(i) << 8;
-    for (let bit = 0; bit < 8; bit++) crc = (crc & 0x8000) === 0 ? crc << 1 : (crc << 1) ^ 0x1021;
-    crc &= 0xffff;
+  for (let i = start; i < end; i++) {
+    crc = ((crc << 8) & 0xffff) ^ CRC[((crc >>> 8) ^ text.charCodeAt(i)) & 0xff]!;
   }
   return crc;
 }

@@ -46,7 +46,8 @@ export function key(
   useIn: KeySpecification['useIn'] = () => use,
 ): KeySpecification {
   const place: KeyPlace = { type: 'range', begin: at, lastKey: 0, step: 1 };
-  return { place, use, useIn, find: () => [at] };
+  const found = [at];
+  return { place, use, useIn, find: () => found };
 }
 
 /** Keys from argument `begin` to the last one. `lastKey` and `step` are those of KeyPlace. */
@@ -157,4 +158,10 @@ export function keyRange(keys: readonly KeySpecification[]): KeyRange {
   if (first === undefined || last === undefined) return { first: 0, last: 0, step: 0 };
   const end = last.lastKey < 0 ? last.lastKey : last.begin + last.lastKey;
   return { first: first.begin, last: end, step: first.step };
+}
+
+/** Where these keys are. It allocates little: with several groups every command needs it. */
+export function keyPositions(keys: readonly KeySpecification[], args: Args): readonly number[] {
+  if (keys.length === 1) return keys[0]!.find(args) ?? [];
+  return keysOf(keys, args).map(({ at }) => at);
 }

@@ -9,7 +9,7 @@
 // slots once it has recorded the decision.
 
 import { formatSlots, keySlot, parseSlots, SLOTS } from '../base/key-slot.js';
-import { keysOf } from '../commands/key-specifications.js';
+import { keyPositions } from '../commands/key-specifications.js';
 import type { Command, CommandContext } from '../commands/spec.js';
 import type { Keyspace } from '../keyspace/keyspace.js';
 import { ErrorReply, OK, type Reply } from '../resp/reply.js';
@@ -134,7 +134,7 @@ export class Slots implements Part {
   refusal(command: Command, args: readonly string[], writes: boolean): ErrorReply | null {
     const { map } = this;
     if (map === null) return null;
-    for (const { at } of keysOf(command.keys, args)) {
+    for (const at of keyPositions(command.keys, args)) {
       const refused = this.refusalOf(keySlot(args[at]!), writes);
       if (refused !== null) return refused;
     }

@@ -1,12 +1,13 @@
 // What a metric is: its name, kind and help, and a function that reads its values at each scrape.
 
-import type { GroupStatus } from '../replica/group.js';
+import type { GroupStatus, Latencies } from '../replica/group.js';
 import type { Server } from '../server/server.js';
 
 /** Data of one scrape. Status and INFO are read once for all metrics. */
 export interface Sample {
   readonly server: Server;
   readonly status: GroupStatus;
+  readonly latencies: Latencies;
   /** The fields of INFO without arguments. */
   readonly info: ReadonlyMap<string, string | number>;
 }

@@ -2,7 +2,7 @@
 // for Valkey (valkey_...) where those have the metric.
 
 import { SLOTS } from '../base/key-slot.js';
-import type { GroupStatus } from '../replica/group.js';
+import type { Latencies } from '../replica/group.js';
 import { daysLeft } from '../server/info/process.js';
 import type { Server } from '../server/server.js';
 import { counter, gauge, type MetricRow } from './metric-row.js';
@@ -11,11 +11,11 @@ import { REDIS_ROWS } from './redis-rows.js';
 const MICROS = 1e-6;
 
 /** `count` is of all samples, the quantiles are of the last ones. */
-function latency(name: string, what: string, of: (status: GroupStatus) => Summary): MetricRow {
+function latency(name: string, what: string, stage: keyof Latencies): MetricRow {
   return {
     ...{ name, help: `${what}, in seconds`, kind: 'summary' },
-    read({ status }, emit) {
-      const { p50, p99, max, count } = of(status);
+    read({ latencies }, emit) {
+      const { p50, p99, max, count } = latencies[stage];
       emit(p50 * MICROS, { quantile: '0.5' });
       emit(p99 * MICROS, { quantile: '0.99' });
       emit(max * MICROS, { quantile: '1' });
@@ -23,8 +23,6 @@ function latency(name: string, what: string, of: (status: GroupStatus) => Summar
     },
   };
 }
-
-type Summary = GroupStatus['fsyncMicros'];
 
 const SERVER_ROWS: readonly MetricRow[] = [
   gauge('valkey_up', '1: the server answers', () => 1),
@@ -222,14 +220,10 @@ const RAFT_ROWS: readonly MetricRow[] = [
   gauge('helios_disk_free_bytes', 'Free space on the data disk', ({ status }) =>
     Number.isFinite(status.disk.freeBytes) ? status.disk.freeBytes : Number.NaN,
   ),
-  latency('helios_fsync_seconds', 'Time of fdatasync of the log', (s) => s.fsyncMicros),
-  latency(
-    'helios_queue_seconds',
-    'Time until the leader has a write in its log',
-    (s) => s.writeStages.queue,
-  ),
-  latency('helios_replication_seconds', 'Time from append to commit', (s) => s.writeStages.commit),
-  latency('helios_apply_seconds', 'Time from commit to apply', (s) => s.writeStages.apply),
+  latency('helios_fsync_seconds', 'Time of fdatasync of the log', 'fsync'),
+  latency('helios_queue_seconds', 'Time until the leader has a write in its log', 'queue'),
+  latency('helios_replication_seconds', 'Time from append to commit', 'commit'),
+  latency('helios_apply_seconds', 'Time from commit to apply', 'apply'),
 ];
 
 const MEMBERSHIP_ROWS: readonly MetricRow[] = [

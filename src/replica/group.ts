@@ -48,6 +48,9 @@ export interface PeerInfo extends MemberProfile {
   readonly lag: number;
 }
 
+/** The stages of writes are measured while this node leads. */
+export type Latencies = Readonly<Record<'fsync' | keyof WriteStages, LatencySummary>>;
+
 export interface GroupStatus {
   readonly enabled: boolean;
   readonly nodeId: string;
@@ -66,9 +69,6 @@ export interface GroupStatus {
   readonly unsure: boolean;
   readonly voters: number;
   readonly peers: readonly PeerInfo[];
-  readonly fsyncMicros: LatencySummary;
-  /** Measured while this node leads. */
-  readonly writeStages: WriteStages;
   /** Writes of clients of this node that other members got as leaders. */
   readonly forwarded: ReadonlyMap<string, number>;
   readonly elections: number;
@@ -226,6 +226,8 @@ export interface Group {
   /** The error for every write; null if writes are accepted. */
   refusal(): ErrorReply | null;
   status(): GroupStatus;
+  /** Sorts thousands of samples. */
+  latencies(): Latencies;
   membership(): MembershipStatus;
   /** Executes an operator's request (administration.ts). Never rejects. */
   administer(words: readonly string[]): Promise<AdminOutcome>;

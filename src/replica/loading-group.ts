@@ -12,6 +12,7 @@ import type {
   Group,
   GroupStatus,
   KeyFile,
+  Latencies,
   MembershipStatus,
   PendingRead,
   PendingWrite,
@@ -70,13 +71,15 @@ export class LoadingGroup implements Group {
     return null;
   }
 
+  latencies(): Latencies {
+    return { fsync: NONE, queue: NONE, commit: NONE, apply: NONE };
+  }
+
   status(): GroupStatus {
     return {
       ...{ enabled: true, nodeId: this.#nodeId, role: 'Follower', leaderId: '', leaderAddress: '' },
       ...{ term: 0, commitIndex: 0, appliedIndex: 0, lastIndex: 0, firstIndex: 0 },
       ...{ behind: true, unsure: true, voters: 0, peers: [], elections: 0 },
-      fsyncMicros: NONE,
-      writeStages: { queue: NONE, commit: NONE, apply: NONE },
       forwarded: new Map(),
       lease: { state: 'off', msLeft: 0 },
       peerRefusals: new PeerRefusals(this.#clock, () => {}).counts,

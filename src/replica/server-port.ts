@@ -22,6 +22,7 @@ import type {
   Group,
   GroupStatus,
   KeyFile,
+  Latencies,
   MembershipStatus,
   PendingRead,
   PendingWrite,
@@ -155,7 +156,7 @@ export class ServerPort implements Group {
 
   status(): GroupStatus {
     this.#replica.tellTime();
-    const { core, nodeId, respAddress, links, members, store } = this.#parts;
+    const { core, nodeId, respAddress, links, members } = this.#parts;
     const { diskMonitor, space, integrity, lag, applicants } = this.#parts;
     const status = core.status();
     const { term, leader, commitIndex, appliedIndex, lastIndex, firstIndex, lease } = status;
@@ -170,8 +171,6 @@ export class ServerPort implements Group {
       ...{ behind: lag.behind, unsure: lag.unsure },
       voters: status.membership.voters.length,
       peers: members.list().filter(({ id }) => id !== nodeId),
-      fsyncMicros: store.fsyncMicros,
-      writeStages: this.#writes.timer.summary(),
       forwarded: this.#writes.forwarded,
       elections: this.#replica.elections,
       peerRefusals: links.refusals.counts,
@@ -180,6 +179,10 @@ export class ServerPort implements Group {
       integrity: integrity.status(),
       disk: diskMonitor.status(space.freeBytes),
     };
+  }
+
+  latencies(): Latencies {
+    return { fsync: this.#parts.store.fsyncMicros, ...this.#writes.timer.summary() };
   }
 
   membership(): MembershipStatus {

@@ -128,7 +128,7 @@ const reads: readonly Route[] = [
           const state = stateOf(peer, upMs);
           return { id: peer.id, address, match_index: match, lag, state, silent_ms: silentMs };
         }),
-        latency_us: { fsync: status.fsyncMicros, ...status.writeStages },
+        latency_us: group.latencies(),
         sessions: { active_count: server.clients.size },
         // Connections between members always are encrypted and mutually authenticated.
         tls: { enabled: true, verify_peer: true },

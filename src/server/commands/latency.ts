@@ -67,10 +67,9 @@ function graph(_client: Client, args: readonly string[], server: Server): Reply 
 
 function doctor(_client: Client, _args: readonly string[], server: Server): Reply {
   const { latency } = server.instruments;
-  const { fsyncMicros, writeStages } = server.group.status();
-  const { commit } = writeStages;
+  const { fsync, commit } = server.group.latencies();
   const lines = [
-    `fsync: p50 ${fsyncMicros.p50} us, p99 ${fsyncMicros.p99} us, max ${fsyncMicros.max} us.`,
+    `fsync: p50 ${fsync.p50} us, p99 ${fsync.p99} us, max ${fsync.max} us.`,
     `replication: p50 ${commit.p50} us, p99 ${commit.p99} us, max ${commit.max} us.`,
   ];
   if (!latency.enabled) {

@@ -3,7 +3,7 @@
 // only `noteCrossing` runs.
 
 import { keySlot } from '../../base/key-slot.js';
-import { keysOf } from '../../commands/key-specifications.js';
+import { keyPositions } from '../../commands/key-specifications.js';
 import type { Command } from '../../commands/spec.js';
 import { changesAll, type Slots, Undecided } from '../../machine/slots.js';
 import { ErrorReply } from '../../resp/reply.js';
@@ -24,7 +24,7 @@ class Use {
 
   add(row: Command, args: readonly string[]): void {
     this.changesAll ||= changesAll(row);
-    for (const { at } of keysOf(row.keys, args)) {
+    for (const at of keyPositions(row.keys, args)) {
       const key = args[at]!;
       const slot = keySlot(key);
       if (this.slot >= 0 && this.slot !== slot) this.crossing ??= [this.#key, key];

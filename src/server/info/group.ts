@@ -2,7 +2,7 @@
 // persistence and keyspace.
 
 import type { Database } from '../../keyspace/database.js';
-import type { GroupStatus } from '../../replica/group.js';
+import type { GroupStatus, Latencies } from '../../replica/group.js';
 import type { Topology } from '../instruments/topology.js';
 import type { ReplicaStatus, Server } from '../server.js';
 import type { InfoField } from './format.js';
@@ -80,6 +80,7 @@ function masterFields({ leader }: Topology, status: GroupStatus): InfoField[] {
 export function raftFields(server: Server): InfoField[] {
   const status = server.group.status();
   const membership = server.group.membership();
+  const latencies = server.group.latencies();
   const learners = membership.members.filter(({ role }) => role === 'learner').length;
   return [
     ['raft_enabled', String(status.enabled)],
@@ -131,10 +132,10 @@ export function raftFields(server: Server): InfoField[] {
       const shown = leader ? 'leader' : role;
       return [`raft_member${i}`, `id=${id},role=${shown},addr=${address},uuid=${uuid}`];
     }),
-    ...latencyFields('raft_fsync_usec', status.fsyncMicros),
-    ...latencyFields('raft_queue_usec', status.writeStages.queue),
-    ...latencyFields('raft_replication_usec', status.writeStages.commit),
-    ...latencyFields('raft_apply_usec', status.writeStages.apply),
+    ...latencyFields('raft_fsync_usec', latencies.fsync),
+    ...latencyFields('raft_queue_usec', latencies.queue),
+    ...latencyFields('raft_replication_usec', latencies.commit),
+    ...latencyFields('raft_apply_usec', latencies.apply),
   ];
 }
 
@@ -147,7 +148,7 @@ function refusalFields(counts: GroupStatus['peerRefusals']): InfoField[] {
   ];
 }
 
-function latencyFields(name: string, summary: GroupStatus['fsyncMicros']): InfoField[] {
+function latencyFields(name: string, summary: Latencies['fsync']): InfoField[] {
   return [
     [`${name}_count`, summary.count],
     [`${name}_p50`, Math.round(summary.p50)],

@@ -76,8 +76,7 @@ export class LastHour {
     this.#note('reads', Math.max(0, reads - this.#reads) / seconds);
     [this.#writes, this.#reads, this.#since] = [writes, reads, now];
     if (!this.#group.leads) return;
-    const { fsyncMicros: fsync, writeStages } = this.#group.status();
-    for (const [name, { count, p50 }] of Object.entries({ fsync, ...writeStages })) {
+    for (const [name, { count, p50 }] of Object.entries(this.#group.latencies())) {
       if (count > 0) this.#note(name as Line, p50);
     }
   }

@@ -1,7 +1,7 @@
 // What a member says of itself to those that show the whole cluster (Reports in replica/group.ts).
 // Members may have different versions, so fields are only ever added.
 
-import type { GroupStatus, WriteStages } from '../../replica/group.js';
+import type { GroupStatus, Latencies } from '../../replica/group.js';
 import type { Server } from '../server.js';
 import { memoryReport } from './process.js';
 
@@ -34,7 +34,7 @@ export interface MemberReport {
     readonly last_unix: number;
     readonly last_ok: boolean;
   };
-  readonly latency_us: Readonly<Record<'fsync' | keyof WriteStages, GroupStatus['fsyncMicros']>>;
+  readonly latency_us: Latencies;
   /** Why its last scheduled backup failed; empty if it did not, or if it makes none. */
   readonly backup_problem: string;
   /** Entries that the others are behind, by member, where the leader knows it. */
@@ -66,7 +66,7 @@ export function memberReport(server: Server): MemberReport {
       ...{ running: disk.snapshotRunning, last_ok: disk.lastSnapshotOk },
       last_unix: Math.floor(disk.lastSnapshotAt / 1000),
     },
-    latency_us: { fsync: status.fsyncMicros, ...status.writeStages },
+    latency_us: group.latencies(),
     backup_problem: server.backups?.problem ?? '',
     lags: group.leads ? Object.fromEntries(heard.map(({ id, lag }) => [id, lag])) : {},
   };

@@ -18,6 +18,7 @@ import type {
   Group,
   GroupStatus,
   KeyFile,
+  Latencies,
   MembershipStatus,
   PendingRead,
   PendingWrite,
@@ -71,12 +72,6 @@ export const LEADER: GroupStatus = {
       state: 'probe',
     },
   ],
-  fsyncMicros: LATENCY,
-  writeStages: {
-    queue: LATENCY,
-    commit: { count: 3, p50: 300, p99: 4000, max: 9000 },
-    apply: LATENCY,
-  },
   forwarded: new Map([['node-2', 5]]),
   elections: 2,
   lease: { state: 'off', msLeft: 0 },
@@ -303,6 +298,11 @@ export class FakeGroup implements Group {
   failRead(error: ErrorReply): void {
     this.reads.shift()!.read.onFailed(error);
     this.onBatch();
+  }
+
+  latencies(): Latencies {
+    const commit = { count: 3, p50: 300, p99: 4000, max: 9000 };
+    return { fsync: LATENCY, queue: LATENCY, commit, apply: LATENCY };
   }
 
   status(): GroupStatus {
