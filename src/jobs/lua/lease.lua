@@ -25,13 +25,15 @@ local turn = call('INCR', SEQ)
 local token = format('%.0f', turn)
 local reply, tokens, given = { token }, {}, 0
 -- Leases count of the jobs found at the head of a group. They must have the same priority.
-local function take(group, found, count)
+-- `isAlone`: no other group waits for its turn.
+local function take(group, found, count, isAlone)
   if #found == 0 then return call('ZREM', TURNS, group) end
   local at, last = #group + 2, math.min(#found, count)
   local function digitOf(i) return found[i] and sub(found[i], at, at) end
-  if digitOf(last) ~= digitOf(1) then
+  local digit = digitOf(1)
+  if digitOf(last) ~= digit then
     last = 1
-    while digitOf(last + 1) == digitOf(1) do last = last + 1 end
+    while digitOf(last + 1) == digit do last = last + 1 end
   end
   for i = 1, last do
     local id = sub(found[i], at + 16)
@@ -39,13 +41,17 @@ local function take(group, found, count)
     reply[given + 1] = id
     tokens[given * 2 - 1], tokens[given * 2] = token, id
   end
-  call('ZREMRANGEBYLEX', READY, '[' .. found[1], '[' .. found[last])
-  if found[last + 1] then
-    local behind = turn or call('INCR', SEQ)
-    call('ZADD', TURNS, positionOf(tonumber(digitOf(last + 1)) or 0, behind), group)
-    turn = nil
+  if last == 1 then
+    call('ZREM', READY, found[1])
   else
+    call('ZREMRANGEBYLEX', READY, '[' .. found[1], '[' .. found[last])
+  end
+  local following = digitOf(last + 1)
+  if not following then
     call('ZREM', TURNS, group)
+  elseif following ~= digit or not isAlone then
+    call('ZADD', TURNS, positionOf(tonumber(following) or 0, turn or call('INCR', SEQ)), group)
+    turn = nil
   end
   if group ~= '' then
     call('HINCRBY', ACTIVE, group, last)
@@ -60,7 +66,7 @@ local share = want > 1 and math.max(1, math.floor(want / math.max(1, call('ZCARD
 local visits = max + 100
 while given < want and visits > 0 do
   visits = visits - 1
-  local group = call('ZRANGE', TURNS, 0, 0)[1]
+  local group, other = unpack(call('ZRANGE', TURNS, '0', '1'))
   if not group then break end
   local count, later = math.min(share, want - given), nil
   if group ~= '' then
@@ -74,7 +80,7 @@ while given < want and visits > 0 do
     hold(group, later)
   else
     local from, to = '[' .. group .. ' ', '(' .. group .. '!'
-    take(group, call('ZRANGEBYLEX', READY, from, to, 'LIMIT', 0, count + 1), count)
+    take(group, call('ZRANGEBYLEX', READY, from, to, 'LIMIT', '0', count + 1), count, not other)
   end
 end
 

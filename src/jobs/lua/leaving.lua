@@ -27,8 +27,10 @@ end
 -- Counts the ended leases. Groups that waited for them, and the queue itself, may go on. `isFree`:
 -- nothing waits, and no group has leases.
 local function settle(isFree)
+  local isLast = next(shortened) and call('EXISTS', TOKENS) == 0
   for token in pairs(shortened) do
-    if call('ZCOUNT', TOKENS, token, token) == 0 then call('ZREM', LEASED, ' ' .. token) end
+    local isOver = isLast or call('ZCOUNT', TOKENS, token, token) == 0
+    if isOver then call('ZREM', LEASED, ' ' .. token) end
   end
   if isFree then return end
   local groups = {}
