@@ -436,7 +436,7 @@ export class JobQueue<Payload = unknown, Result = unknown> {
   }
 
   async #ack(jobs: readonly Ended[]): Promise<boolean[]> {
-    if (new Set(jobs.map(({ lease }) => lease.id)).size < jobs.length) {
+    if (jobs.length > 1 && new Set(jobs.map(({ lease }) => lease.id)).size < jobs.length) {
       return (await Promise.all(jobs.map((job) => this.#ack([job])))).flat();
     }
     const runs: { token: string; keys: number; ids: string[] }[] = [];
@@ -479,11 +479,16 @@ export class JobQueue<Payload = unknown, Result = unknown> {
     ids: readonly string[],
     texts: readonly (string | null)[] | null,
   ): Promise<Job[]> {
-    const [states, data] = await this.#read(ids, texts).catch(async (error: unknown) => {
+    let states: readonly (JobState | null)[];
+    let data: readonly (StoredData | null)[];
+    try {
+      states = texts ? readStates(texts) : await loadStates(this.#store, this.#keys, ids);
+      data = await loadData(this.#store, this.#keys, ids, states);
+    } catch (error) {
       // Nobody holds them, and others must not wait until the leases end.
       await Promise.allSettled(ids.map((id) => this.release({ id, token })));
       throw error;
-    });
+    }
     const jobs: Job[] = [];
     for (const [at, id] of ids.entries()) {
       const [state, found] = [states[at], data[at]];
@@ -491,14 +496,6 @@ export class JobQueue<Payload = unknown, Result = unknown> {
       else await this.#setAside({ id, token });
     }
     return jobs;
-  }
-
-  async #read(
-    ids: readonly string[],
-    texts: readonly (string | null)[] | null,
-  ): Promise<[(JobState | null)[], (StoredData | null)[]]> {
-    const states = texts ? readStates(texts) : await loadStates(this.#store, this.#keys, ids);
-    return [states, await loadData(this.#store, this.#keys, ids, states)];
   }
 
   async #setAside(lease: Lease): Promise<void> {

@@ -39,6 +39,7 @@ export class SharedLeases {
   }
 
   async #share(asked: readonly Asked[]): Promise<readonly (Job[] | number)[]> {
+    if (asked.length === 1) return [await this.#take(asked[0]!.max, asked[0]!.leaseMs)];
     const replies = new Map<Asked, Job[] | number>();
     const durations = new Set(asked.map(({ leaseMs }) => leaseMs));
     const step = async (leaseMs: number): Promise<void> => {
@@ -60,6 +61,8 @@ export class SharedLeases {
     const [text, ...states] = (Array.isArray(reply) ? reply : [reply]) as [string];
     if (/^-?\d+$/.test(text)) return Number(text);
     const [token = '', ...ids] = text.split('\n');
-    return this.#load(token, ids, states.length === 0 ? null : states);
+    const jobs = await this.#load(token, ids, states.length === 0 ? null : states);
+    // All were damaged.
+    return jobs.length === 0 ? 0 : jobs;
   }
 }

@@ -79,7 +79,14 @@ export class Steps {
     const caller = this.#next();
     const keys = [...this.#keys.all, this.#stepOf(caller), ...moreKeys];
     const numbered = [(this.#number += 1), ...args];
-    return this.#send(script, keys, numbered).finally(() => this.#idle.push(caller));
+    try {
+      return await this.#store.script(script, keys, numbered, this.#timeoutMs);
+    } catch (error) {
+      await this.#mend(error, keys);
+      return await this.#store.script(script, keys, numbered, this.#timeoutMs);
+    } finally {
+      this.#idle.push(caller);
+    }
   }
 
   /** Acknowledges jobs, in one step with the lease that is asked for soon. */
@@ -144,15 +151,6 @@ export class Steps {
 
   #stepOf(caller: number): string {
     return this.#keys.step(`${this.#process}.${caller}`);
-  }
-
-  async #send(
-    script: Script,
-    keys: readonly string[],
-    args: readonly StoreValue[],
-  ): Promise<unknown> {
-    const run = (): Promise<unknown> => this.#store.script(script, keys, args, this.#timeoutMs);
-    return run().catch((error) => this.#mend(error, keys).then(run));
   }
 
   /** Sets foreign keys aside, and finds the jobs again that ours led to. */

@@ -2,7 +2,7 @@
 
 import { OperationalError } from '../base/errors.js';
 import { type Clock, systemClock } from '../platform/clock.js';
-import { pause, settledWithin } from '../platform/deadline.js';
+import { pause, within } from '../platform/deadline.js';
 import { LOOK_MS, type Script } from './lua.js';
 
 export type StoreValue = string | Buffer | number;
@@ -67,10 +67,11 @@ export function isTemporary(error: unknown): boolean {
  * Rejects if there is no answer within `ms`: while a store is away, clients may keep commands and
  * send them later.
  */
-export async function answeredWithin<T>(clock: Clock, ms: number, asked: Promise<T>): Promise<T> {
-  if (await settledWithin(clock, asked, ms)) return asked;
-  const text = `no answer of the store within ${Math.ceil(ms)} ms`;
-  throw new OperationalError('E_STORE_TIMEOUT', text);
+export function answeredWithin<T>(clock: Clock, ms: number, asked: Promise<T>): Promise<T> {
+  return within(clock, asked, ms, () => {
+    const text = `no answer of the store within ${Math.ceil(ms)} ms`;
+    return new OperationalError('E_STORE_TIMEOUT', text);
+  });
 }
 
 /** The same store, whose other commands do not wait for ever either. */

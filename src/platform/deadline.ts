@@ -32,9 +32,14 @@ export function pause(clock: Clock, ms: number): Promise<void> {
 }
 
 /** As `work`, but rejects after `ms` at the latest. */
-export function within<T>(clock: Clock, work: Promise<T>, ms: number): Promise<T> {
+export function within<T>(
+  clock: Clock,
+  work: Promise<T>,
+  ms: number,
+  late = (): Error => new Error('no answer in time'),
+): Promise<T> {
   return new Promise((resolve, reject) => {
-    const timer = clock.after(Math.max(0, ms), () => reject(new Error('no answer in time')));
+    const timer = clock.after(Math.max(0, ms), () => reject(late()));
     work.then(resolve, reject).finally(() => timer.cancel());
   });
 }
