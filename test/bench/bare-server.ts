@@ -1,10 +1,13 @@
 // The least that a server in Node does, for `--only platform`: of what it reads it only counts the
-// asterisks, one for each request, and it answers a constant. With a file as its second argument it
-// first writes there what has come in a turn of the event loop, and syncs it.
+// asterisks, one for each request, and it answers a constant. With `--log FILE` it first writes
+// there what has come in a turn of the event loop, and syncs it. With `--ask PORT` it first waits
+// for an answer of another such server, as a follower does with reads, but without TLS.
 
 import { fdatasync, openSync, writeSync } from 'node:fs';
+import { parseArgs } from 'node:util';
 import { type Connection, tcp } from '../../src/platform/net.js';
 
+const HOST = '127.0.0.1';
 const OK = '+OK\r\n';
 const ASTERISK = 0x2a;
 
@@ -13,9 +16,8 @@ interface Received {
   readonly chunk: Buffer;
 }
 
-const [port, path] = process.argv.slice(2);
-let turn: Received[] = [];
-let isSyncing = false;
+/** What has to happen before the requests of a turn are answered. */
+type Step = (turn: readonly Received[], done: () => void) => void;
 
 function answer({ connection, chunk }: Received): void {
   let requests = 0;
@@ -23,25 +25,52 @@ function answer({ connection, chunk }: Received): void {
   connection.write(OK.repeat(requests));
 }
 
-function syncTurn(file: number): void {
-  if (isSyncing || turn.length === 0) return;
-  const synced = turn;
-  turn = [];
-  isSyncing = true;
-  writeSync(file, Buffer.concat(synced.map(({ chunk }) => chunk)));
-  fdatasync(file, (error) => {
-    if (error !== null) throw error;
-    isSyncing = false;
-    synced.forEach(answer);
-    setImmediate(syncTurn, file);
-  });
+function syncing(path: string): Step {
+  const file = openSync(path, 'a');
+  return (turn, done) => {
+    writeSync(file, Buffer.concat(turn.map(({ chunk }) => chunk)));
+    fdatasync(file, (error) => {
+      if (error !== null) throw error;
+      done();
+    });
+  };
 }
 
-const file = path === undefined ? null : openSync(path, 'a');
-await tcp.listen({ host: '127.0.0.1', port: Number(port) }, (connection) => {
-  connection.onData((chunk) => {
-    if (file === null) answer({ connection, chunk });
-    else if (turn.push({ connection, chunk }) === 1) setImmediate(syncTurn, file);
-  });
+function asking(port: number): Step {
+  let onAnswer = (): void => {};
+  const other = tcp.connect({ host: HOST, port }, () => {});
+  other.onData(() => onAnswer());
+  return (_, done) => {
+    onAnswer = done;
+    other.write('*');
+  };
+}
+
+/** One step is under way at a time. */
+function afterEach(step: Step): (received: Received) => void {
+  let waiting: Received[] = [];
+  let isBusy = false;
+  const next = (): void => {
+    if (isBusy || waiting.length === 0) return;
+    const turn = waiting;
+    waiting = [];
+    isBusy = true;
+    step(turn, () => {
+      isBusy = false;
+      turn.forEach(answer);
+      setImmediate(next);
+    });
+  };
+  return (received) => {
+    if (waiting.push(received) === 1) setImmediate(next);
+  };
+}
+
+const options = { log: { type: 'string' }, ask: { type: 'string' } } as const;
+const { values, positionals } = parseArgs({ options, allowPositionals: true });
+const step = values.log ? syncing(values.log) : values.ask ? asking(Number(values.ask)) : null;
+const take = step === null ? answer : afterEach(step);
+await tcp.listen({ host: HOST, port: Number(positionals[0]) }, (connection) => {
+  connection.onData((chunk) => take({ connection, chunk }));
 });
 console.log('Listening');

@@ -7,10 +7,11 @@ import { compare, GET, SET } from './throughput.js';
 
 export async function* platform(bench: Bench): AsyncGenerator<Figure> {
   yield* compare(bench, GET, { target: await redis() }, [
-    { what: 'GET', target: await bareServer(false) },
+    { what: 'GET', target: await bareServer() },
+    { what: 'GET, each turn confirmed by another', target: await bareServer(await bareServer()) },
   ]);
   const durable = { target: await redis('--appendonly', 'yes', '--appendfsync', 'always') };
   yield* compare(bench, SET, durable, [
-    { what: 'SET, each turn synced', target: await bareServer(true) },
+    { what: 'SET, each turn synced', target: await bareServer('syncs') },
   ]);
 }
