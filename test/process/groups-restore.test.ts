@@ -106,6 +106,44 @@ it('all groups come back from their backups', async () => {
   expect(await valuesAt([one, other], HIGH)).toEqual(['MOVED', 'high']);
 });
 
+it('two of three groups come back from their backups', async () => {
+  const third = await nodes.start('third');
+  await at(first, 'groups', 'add', addressOf(third));
+  await at(first, 'groups', 'move', '100-199', addressOf(third));
+  type Made = { groups: readonly { id: string; backup: string }[] };
+  const { groups } = await jsonAt<Made>(first, 'backup', '--to', join(nodes.directory, 'three'));
+  await Promise.all([first.kill(), second.kill()]);
+  const next: Daemon[] = [];
+  for (const id of ids) {
+    const node = await restored(id, groups.find((group) => group.id === id)!.backup);
+    expect((await at(node, 'groups', 'claim', '--force')).error).toBe('');
+    next.push(node);
+  }
+  const all = [third, ...next];
+  await expectOwners(all, ids, ['0-99,200-8191', '100-199', '8192-16383']);
+  expect(await valuesAt(all, LOW)).toEqual(['MOVED', 'low', 'MOVED']);
+  expect(await valuesAt(all, MIDDLE)).toEqual(['middle', 'MOVED', 'MOVED']);
+  expect(await valuesAt(all, HIGH)).toEqual(['MOVED', 'MOVED', 'high']);
+});
+
+it('a backup fails if slots move meanwhile', async () => {
+  let isMoving = true;
+  const moves = (async () => {
+    for (let slot = 200; isMoving; slot++) {
+      await at(first, 'groups', 'move', String(slot), addressOf(second));
+    }
+  })();
+  let made = 0;
+  const failed = await eventually('a backup during a move', async () => {
+    const ended = await at(first, 'backup', '--to', join(nodes.directory, `moving-${made++}`));
+    return ended.code === 0 ? null : ended;
+  }).finally(() => {
+    isMoving = false;
+    return moves;
+  });
+  expect(failed.out).toContain('Slots have moved meanwhile');
+});
+
 it('the slots of a group without a backup go to another one, without their keys', async () => {
   expect((await at(first, 'groups', 'claim', '8192-16383', '--force')).error).toContain('serves');
   await second.kill();
