@@ -132,6 +132,11 @@ export class HistoryReader {
       if (found === 'incomplete') break;
       if (!('record' in found)) throw damaged(wanted.path, offset);
       const at = found.record.index - wanted.minIndex;
+      // What comes before the lowest record is truncated by it.
+      if (starts.length === 0 && at > 0) {
+        offset += found.end;
+        continue;
+      }
       if (at < 0 || at > starts.length) throw damaged(wanted.path, offset);
       starts.length = at;
       ends.length = at;

@@ -70,6 +70,8 @@ export interface AppendItem {
 
 export interface SegmentState {
   readonly seq: number;
+  /** Of its first record, which a later one may have truncated. Absent in the history. */
+  firstIndex?: number;
   /** Lowest and highest index written in it; 0 when empty. */
   minIndex: number;
   maxIndex: number;
@@ -206,6 +208,7 @@ export class LogStore {
       const follows = index <= this.#lastIndex + 1 && index > floor;
       assert(i === 0 ? follows : index === this.#lastIndex + 1, 'records are appended in order');
       this.#lastIndex = index;
+      segment.firstIndex ||= index;
       if (index > segment.maxIndex) segment.maxIndex = index;
       if (segment.minIndex === 0 || index < segment.minIndex) segment.minIndex = index;
       segment.bytes += bytes.length;
@@ -392,15 +395,21 @@ export class LogStore {
   /**
    * The first segment with a record after `index` that no later segment has truncated. A segment
    * with only truncated records is not kept: without the later segment that truncated them, they
-   * would become valid again.
+   * would become valid again. It is kept if the next one begins behind `index` + 1, which recovery
+   * would take for a gap.
    */
   #neededAfter(index: number): number {
     let needed = Number.POSITIVE_INFINITY;
     let truncatedFrom = Number.POSITIVE_INFINITY;
+    let hasGap = false;
     for (let at = this.#segments.length - 1; at >= 0; at--) {
-      const { seq, minIndex, maxIndex } = this.#segments[at]!;
-      if (Math.min(maxIndex, truncatedFrom - 1) > index) needed = seq;
-      if (minIndex > 0) truncatedFrom = Math.min(truncatedFrom, minIndex);
+      const { seq, firstIndex = 0, minIndex, maxIndex } = this.#segments[at]!;
+      if (minIndex === 0) continue;
+      if (hasGap || seq >= this.#currentSeq || Math.min(maxIndex, truncatedFrom - 1) > index) {
+        needed = seq;
+        hasGap = firstIndex > index + 1;
+      }
+      truncatedFrom = Math.min(truncatedFrom, minIndex);
     }
     return needed;
   }

@@ -48,8 +48,8 @@ export async function readLog(
   for (const { name, seq } of incr) {
     const path = `${aof}/${name}`;
     const bytes = await disk.readFile(path);
-    const { minIndex, maxIndex, end } = assembler.scan(path, bytes, seq, seq >= lastSeq);
-    segments.push({ seq, minIndex, maxIndex, bytes: end });
+    const { end, ...indexes } = assembler.scan(path, bytes, seq, seq >= lastSeq);
+    segments.push({ seq, ...indexes, bytes: end });
     if (end < bytes.length) cut = { file: path, offset: end, bytes: bytes.length - end };
   }
   const { records, next, owner: writer } = assembler;

@@ -29,7 +29,8 @@ export interface RecoveredRecord {
 export interface SegmentScan {
   /** Length of the valid part. The file is longer when it ends with a torn write. */
   readonly end: number;
-  /** Lowest and highest index of a record in the segment; 0 when it has none. */
+  /** First, lowest and highest index of a record in the segment; 0 when it has none. */
+  readonly firstIndex: number;
   readonly minIndex: number;
   readonly maxIndex: number;
 }
@@ -76,6 +77,7 @@ export class LogAssembler {
   scan(file: string, bytes: Buffer, seq: number, isLast: boolean): SegmentScan {
     const format = formatOfSegment(bytes) ?? DATA_FORMAT;
     let at = this.#checkHeader(file, bytes, seq, format);
+    let firstIndex = 0;
     let minIndex = 0;
     let maxIndex = 0;
     while (at < bytes.length) {
@@ -89,11 +91,12 @@ export class LogAssembler {
       const item = isPresent ? { record, bytes: bytes.subarray(at, end) } : recordToFormat4(record);
       this.#accept(file, at, item);
       const { index } = found.record;
+      firstIndex ||= index;
       if (minIndex === 0 || index < minIndex) minIndex = index;
       maxIndex = Math.max(maxIndex, index);
       at = found.end;
     }
-    return { end: at, minIndex, maxIndex };
+    return { end: at, firstIndex, minIndex, maxIndex };
   }
 
   #accept(file: string, offset: number, item: RecoveredRecord): void {

@@ -214,6 +214,16 @@ describe('truncated records', () => {
     await store.close();
   });
 
+  it('are read from a segment that begins with a truncated one', async () => {
+    const store = await open(temporaryDirectory());
+    await append(store, ...items(1, 3));
+    await store.rotate();
+    await append(store, item(4));
+    await append(store, ...items(3, 5, 2));
+    expect(await terms(store, 1)).toEqual([1, 1, 2, 2, 2]);
+    await store.close();
+  });
+
   it('stay truncated when a snapshot replaces the segment that truncated them', async () => {
     const directory = temporaryDirectory();
     const store = await open(directory, 0);

@@ -124,6 +124,28 @@ describe('log store', () => {
     expect(again.indexes).toEqual([7, 8, 9]);
   });
 
+  it.each([
+    ['in its segment', false],
+    ['in the next segment', true],
+  ])('leaves no gap before a record that is truncated %s', async (_, rotates) => {
+    const directory = temporaryDirectory();
+    const first = await openLogStore(storeOptions(directory));
+    await append(first.store, ...items(1, 5));
+    await first.store.rotate();
+    await append(first.store, item(6));
+    if (rotates) await first.store.rotate();
+    await append(first.store, ...items(5, 7, 2));
+    await first.store.close();
+    const { store } = await openLogStore(storeOptions(directory));
+    const at = { index: 4, term: 1 };
+    await store.replaceBase(at, await snapshotOf(store, new Keyspace(), at));
+    await store.close();
+    const { records } = await reopened(directory);
+    expect(records.map(({ record }) => `${record.index}/${record.term}`).join()).toBe(
+      '5/2,6/2,7/2',
+    );
+  });
+
   it('starts a segment without waiting for a new file or the manifest', async () => {
     const directory = temporaryDirectory();
     let released = Promise.resolve();
