@@ -46,7 +46,11 @@ export const systemKeys: MemberKeys = {
     if (own === null) return 'there is no private key in PEM form, or it has a passphrase';
     const certificate = certificateIn(key);
     if (certificate === null) return 'there is no certificate in PEM form';
-    return certificate.checkPrivateKey(own) ? '' : 'the certificate is for another private key';
+    if (!certificate.checkPrivateKey(own)) return 'the certificate is for another private key';
+    // That compares only the public parts.
+    const text = Buffer.from('helios');
+    const signs = (): boolean => verify(null, text, certificate.publicKey, sign(null, text, own));
+    return readOr(false, signs) ? '' : 'the private key is damaged';
   },
   fingerprintOf: (key) => fingerprintOf(createPublicKey(createPrivateKey(key))),
   endorse(key, text) {

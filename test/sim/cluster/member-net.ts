@@ -13,11 +13,16 @@ import type { SimNet } from './net.js';
 
 const KEY = /^key [0-9a-f]{24}$/;
 
+/** With digits that tell damage, as a certificate does for a real key. */
+function keyOf(digits: string): string {
+  return `key ${digits.slice(0, 16)}${sha256(digits.slice(0, 16)).slice(0, 8)}`;
+}
+
 export function keysFrom(rng: Rng): MemberKeys {
   const digits = (): string => rng.uint32().toString(16).padStart(8, '0');
   return {
-    create: () => `key ${digits()}${digits()}${digits()}`,
-    faultOf: (key) => (KEY.test(key) ? '' : 'not a key'),
+    create: () => keyOf(digits() + digits() + digits()),
+    faultOf: (key) => (key === keyOf(key.slice('key '.length)) ? '' : 'not a key'),
     fingerprintOf,
     endorse: (key, text) => `${fingerprintOf(key)} signed ${text}`,
     endorserOf(endorsement, text) {

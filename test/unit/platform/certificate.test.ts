@@ -14,3 +14,12 @@ it('a new key has a certificate that it signed itself, without an end', () => {
   expect(certificate.validTo).toBe('Dec 31 23:59:59 9999 GMT');
   expect(systemKeys.faultOf(pem)).toBe('');
 });
+
+it('a changed bit in the private part of a key is noticed', () => {
+  const pem = systemKeys.create();
+  const key = createPrivateKey(pem);
+  const der = key.export({ type: 'pkcs8', format: 'der' });
+  der[der.indexOf(Buffer.from(key.export({ format: 'jwk' }).d!, 'base64url')) + 20]! ^= 1;
+  const damaged = pem.replace(/(?<=BEGIN PRIVATE KEY-----\n)[^-]+/, `${der.toString('base64')}\n`);
+  expect(systemKeys.faultOf(damaged)).toBe('the private key is damaged');
+});
