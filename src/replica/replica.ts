@@ -234,13 +234,14 @@ export class Replica {
     const { applier, integrity, own } = this.#parts;
     const before = this.#machine.appliedIndex;
     this.#writes.committed(this.#core.commitIndex);
+    own.trimMemoryIfAlone();
     if (!applier.run()) this.schedule();
     const applied = this.#machine.appliedIndex;
     if (integrity.applied(applied)) this.#writes.quarantineEnded();
     if (applied === before) return;
     this.#writes.applied(applied);
     this.#reads.applied(applied);
-    own.applied();
+    own.takeIfDue();
     this.schedule();
   }
 

@@ -108,9 +108,8 @@ export class OwnSnapshots {
     else if (core.role === 'leader' && due.due) this.proposeCheckpoint();
   }
 
-  /** The machine has applied entries. */
-  applied(): void {
-    this.takeIfDue();
+  /** Called in each turn. */
+  trimMemoryIfAlone(): void {
     if (this.#memory.isAlone) this.trimMemory();
   }
 
