@@ -1,8 +1,8 @@
 // `npm run bench:groups`: what several groups of one node do to the same work, and what clients
-// notice while slots move. First steps of jobs in 256 queues, with one group, two and four: the
+// notice while slots move. First steps of jobs in many queues, with one group, two and four: the
 // processor time of the busiest node. Then half of the slots move with their keys: the longest wait
 // of a client whose key stays, beside that without a move, and of one whose keys move. Options:
-// --jobs N (6000), --keys N (500000).
+// --queues N (1024), --rounds N (15), --keys N (500000).
 
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
@@ -15,18 +15,24 @@ import { run } from '../harness/programs.js';
 import { REPOSITORY } from '../harness/repository.js';
 import { ask, RespClient } from '../harness/resp-client.js';
 import { sleep } from '../harness/waiting.js';
+import { median } from './figure.js';
 import { OtherClient } from './other-client.js';
 import { processorSeconds } from './targets.js';
 
 const { values } = parseArgs({
   options: {
-    jobs: { type: 'string', default: '6000' },
+    queues: { type: 'string', default: '1024' },
+    rounds: { type: 'string', default: '15' },
     keys: { type: 'string', default: '500000' },
   },
 });
-const JOBS = Number(values.jobs);
+const QUEUES = Number(values.queues);
+const ROUNDS = Number(values.rounds);
 const KEYS = Number(values.keys);
-const QUEUES = 256;
+/** In a round. */
+const JOBS = 4096;
+/** A node has compiled its hot functions after the jobs of so many rounds. */
+const WARM_UP_ROUNDS = 3;
 const QUIET_MS = 5000;
 
 async function groupsOf(count: number): Promise<readonly Cluster[]> {
@@ -47,7 +53,7 @@ function clientOf(groups: readonly Cluster[]): ClusterClient {
   return new ClusterClient(groups.map(({ ports }) => ({ host: '127.0.0.1', port: ports[0]! })));
 }
 
-/** As many in each quarter of the slots. */
+/** In the order of their slots, and as many in each quarter of the slots. */
 function queueNames(): readonly string[] {
   const quarters: string[][] = [[], [], [], []];
   for (let at = 0; quarters.some((names) => names.length < QUEUES / 4); at++) {
@@ -57,32 +63,72 @@ function queueNames(): readonly string[] {
   return quarters.flat();
 }
 
-/** Processor time of the busiest node for adding, leasing and acknowledging jobs, s. */
-async function busiest(count: number): Promise<number> {
+/** Groups, and a client with all queues. */
+interface Store {
+  readonly groups: readonly Cluster[];
+  readonly redis: Redis | ClusterClient;
+  readonly queues: readonly JobQueue[];
+}
+
+async function storeOf(count: number): Promise<Store> {
   const groups = await groupsOf(count);
-  const client = count > 1 ? clientOf(groups) : null;
-  const redis = client ?? new Redis(groups[0]!.ports[0]!);
+  const redis = count > 1 ? clientOf(groups) : new Redis(groups[0]!.ports[0]!);
   const store = new RedisJobStore(redis);
   const queues = queueNames().map((name) => new JobQueue(store, name));
-  const work = async (jobs: number): Promise<void> => {
-    await Promise.all(
-      queues.map(async (queue) => {
-        for (let i = 0; i < jobs / QUEUES; i++) {
-          await queue.enqueue({ payload: { to: 'ann@example.org' } });
-          for (const job of await queue.lease({ max: 1 })) await queue.ack(job);
-        }
-      }),
-    );
-  };
-  // Each process compiles its hot functions first.
-  await work(JOBS * count);
-  const used = (): number[] => groups.map(processorSeconds);
-  const before = used();
-  await work(JOBS);
-  const times = used().map((seconds, at) => seconds - before[at]!);
-  redis.disconnect();
-  await Promise.all(groups.map((group) => group.stop()));
-  return Math.max(...times);
+  for (let round = 0; round < WARM_UP_ROUNDS * count; round++) await work(groups, queues);
+  return { groups, redis, queues };
+}
+
+/** Adds, leases and acknowledges the jobs of a round. Returns the processor time of each node, s. */
+async function work(groups: readonly Cluster[], queues: readonly JobQueue[]): Promise<number[]> {
+  const before = groups.map(processorSeconds);
+  await Promise.all(
+    queues.map(async (queue) => {
+      for (let i = 0; i < JOBS / QUEUES; i++) {
+        await queue.enqueue({ payload: { to: 'ann@example.org' } });
+        for (const job of await queue.lease({ max: 1 })) await queue.ack(job);
+      }
+    }),
+  );
+  return groups.map((group, at) => processorSeconds(group) - before[at]!);
+}
+
+/**
+ * As on machines of their own: each group gets its part of the work while the others have none, so
+ * that they do not take cores and caches from each other. A part counts with its busiest node.
+ */
+async function workInTurn({ groups, queues }: Store): Promise<number[]> {
+  const share = queues.length / groups.length;
+  const times: number[] = [];
+  for (const at of groups.keys()) {
+    times.push(Math.max(...(await work(groups, queues.slice(at * share, (at + 1) * share)))));
+  }
+  return times;
+}
+
+async function shares(): Promise<void> {
+  const several = [await storeOf(4), await storeOf(2)].reverse();
+  const one = await storeOf(1);
+  const wholes: number[] = [];
+  const rows = several.flatMap((store) => [
+    { store, how: 'each in turn', run: () => workInTurn(store), rounds: [] as number[][] },
+    { store, how: 'all at once', run: () => work(store.groups, store.queues), rounds: [] },
+  ]);
+  // The speed of a machine changes, so each round has its own measure.
+  for (let round = 0; round < ROUNDS; round++) {
+    const [whole = 0] = await work(one.groups, one.queues);
+    wholes.push(whole);
+    for (const { run, rounds } of rows) rounds.push((await run()).map((time) => time / whole));
+  }
+  console.log(`${JOBS} jobs in ${QUEUES} queues, one group: ${median(wholes).toFixed(2)} s`);
+  for (const { store, how, rounds } of rows) {
+    const most = Math.max(...store.groups.map((_, at) => median(rounds.map((each) => each[at]!))));
+    console.log(`${store.groups.length} groups, ${how}: the busiest node needs ${most.toFixed(2)}`);
+  }
+  for (const { groups, redis } of [one, ...several]) {
+    redis.disconnect();
+    await Promise.all(groups.map((group) => group.stop()));
+  }
 }
 
 /** The longest wait of a client that writes keys of all slots, ms, until `done` resolves. */
@@ -135,12 +181,6 @@ function ms(time: number): string {
   return `${time.toFixed(0)} ms`;
 }
 
-const one = await busiest(1);
-console.log(`${JOBS} jobs, one group: ${one.toFixed(2)} s of processor time`);
-for (const count of [2, 4]) {
-  const most = await busiest(count);
-  const share = (most / one).toFixed(2);
-  console.log(`${count} groups: the busiest node needs ${most.toFixed(2)} s, ${share} of it`);
-}
+await shares();
 await moves();
 process.exit(0);
