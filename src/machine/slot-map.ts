@@ -27,6 +27,8 @@ export class SlotMap {
   readonly groups = new Map<string, GroupPlace>();
   readonly #owners: string[] = new Array<string>(SLOTS).fill('');
   readonly #epochs: number[] = new Array<number>(SLOTS).fill(0);
+  /** Groups tell each other the map every second. Null after a change. */
+  #dump: readonly Owned[] | null = null;
 
   constructor(owned: Iterable<Owned> = [], groups: Iterable<GroupPlace> = []) {
     for (const group of groups) this.groups.set(group.id, group);
@@ -52,6 +54,7 @@ export class SlotMap {
   set(slot: number, group: string, epoch: number): void {
     this.#owners[slot] = group;
     this.#epochs[slot] = epoch;
+    this.#dump = null;
   }
 
   slotsOf(group: string): readonly number[] {
@@ -71,6 +74,7 @@ export class SlotMap {
   }
 
   dump(): readonly Owned[] {
+    if (this.#dump !== null) return this.#dump;
     const owned: [number, number, string, number][] = [];
     for (let slot = 0; slot < SLOTS; slot++) {
       const last = owned.at(-1);
@@ -78,6 +82,7 @@ export class SlotMap {
       if (last?.[2] === group && last[3] === epoch) last[1] = slot;
       else owned.push([slot, slot, group, epoch]);
     }
+    this.#dump = owned;
     return owned;
   }
 }
