@@ -31,7 +31,7 @@ async function* afterFlush(which: string, target: Target): AsyncGenerator<Figure
   await target.stop();
   const common = { unit: 'MB', goal: atMost(2) };
   yield { ...common, what: `resident memory, ${which}`, ours: resident, base: before.resident };
-  yield { ...common, what: `used_memory, ${which}`, ours: used, base: before.used };
+  yield { ...common, what: `allocator_allocated, ${which}`, ours: used, base: before.used };
 }
 
 function largest(daemons: readonly Daemon[]): number {
@@ -40,7 +40,7 @@ function largest(daemons: readonly Daemon[]): number {
 
 async function largestUsed(daemons: readonly Daemon[]): Promise<number> {
   const infos = await Promise.all(daemons.map(({ port }) => ask(port, 'INFO memory')));
-  return Math.max(...infos.map((info) => Number(fieldsOf(info).used_memory))) / 2 ** 20;
+  return Math.max(...infos.map((info) => Number(fieldsOf(info).allocator_allocated))) / 2 ** 20;
 }
 
 /** Writes and reads this client's part of the values, of the same sizes in each run. */
