@@ -1,5 +1,5 @@
 // The programs start with the code that V8 has stored for them, also under the flags of
-// bin/node-with-heap.
+// bin/node-with-heap, which leaves sizes of the heap to NODE_OPTIONS.
 
 import { expect, it } from 'vitest';
 import { run } from '../harness/programs.js';
@@ -24,8 +24,10 @@ it('the stored code is used', async () => {
   expect(output).toMatch(/^(?:false\n)+function\n$/);
 });
 
-it('a size of the heap in NODE_OPTIONS replaces only its own flag', async () => {
-  const command = ['NODE_OPTIONS=--max-old-space-size=90', 'bin/node-with-heap'];
+const SPELLINGS = ['--max-old-space-size', '--max_old_space_size'];
+
+it.each(SPELLINGS)('%s in NODE_OPTIONS replaces only its own flag', async (flag) => {
+  const command = [`NODE_OPTIONS=${flag}=90`, 'bin/node-with-heap'];
   const { output } = await run('env', [...command, '-p', 'process.execArgv.join(" ")']);
   expect(output).not.toContain('--max-old-space-size');
   expect(output).toContain('--max-semi-space-size=16');

@@ -125,18 +125,17 @@ describe('log store', () => {
   });
 
   it.each([
-    ['in its segment', false],
-    ['in the next segment', true],
-  ])('leaves no gap before a record that is truncated %s', async (_, rotates) => {
+    ['by this process', false],
+    ['before a restart', true],
+  ])('leaves no gap before a record that was truncated %s', async (_, restarts) => {
     const directory = temporaryDirectory();
     const first = await openLogStore(storeOptions(directory));
     await append(first.store, ...items(1, 5));
     await first.store.rotate();
     await append(first.store, item(6));
-    if (rotates) await first.store.rotate();
     await append(first.store, ...items(5, 7, 2));
-    await first.store.close();
-    const { store } = await openLogStore(storeOptions(directory));
+    if (restarts) await first.store.close();
+    const { store } = restarts ? await openLogStore(storeOptions(directory)) : first;
     const at = { index: 4, term: 1 };
     await store.replaceBase(at, await snapshotOf(store, new Keyspace(), at));
     await store.close();
