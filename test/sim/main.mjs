@@ -17,7 +17,7 @@ const HELP = `usage: npm run sim -- [--seeds N] [--seed S] [--profile P] [--muta
   --seed S      run this seed only
   --from F      with --seeds: begin at seed F
   --profile P   what goes wrong: one of the profiles, or "all" in turn (default swarm)
-  --ms T        simulated ms of the phase with faults (default 20000)
+  --ms T        simulated ms of the phase with faults (default 20000, with --mutants 5000)
   --mutant M    with this one-line fault built in
   --mutants     every mutant with its profile (or those of --mutant A,B), until each is caught
   --jobs N      processes at a time (default: one for each core)
@@ -34,7 +34,8 @@ const NIGHTLY_SEEDS = 5000;
 const PROGRESS = 500;
 /** Number of nightly seeds that run twice. */
 const TWICE = 200;
-/** Longest simulated duration of a run with a mutant, ms. */
+/** Simulated duration of the phase with faults, ms: of a run, and of one with a mutant. */
+const FAULTS_MS = 20_000;
 const MUTANT_MS = 5000;
 
 function fail(message) {
@@ -50,7 +51,7 @@ function options() {
         seed: { type: 'string' },
         from: { type: 'string', default: '1' },
         profile: { type: 'string', default: 'swarm' },
-        ms: { type: 'string', default: '20000' },
+        ms: { type: 'string' },
         jobs: { type: 'string', default: String(availableParallelism()) },
         mutant: { type: 'string' },
         mutants: { type: 'boolean', default: false },
@@ -119,17 +120,23 @@ function chooseMutants(all, names) {
   });
 }
 
+function firstLine(text) {
+  return text.split('\n')[0].slice(0, 90);
+}
+
 /** Runs each mutant until a seed fails, and prints a table row for each. */
 async function huntAll(mutants, ms, processes, seedsMax) {
   const waiting = [...mutants];
   const alive = [];
   const hunter = async () => {
     for (let mutant = waiting.shift(); mutant !== undefined; mutant = waiting.shift()) {
-      const { seeds, found } = await hunt(mutant, runJob, ms, seedsMax);
-      if (seeds < 0) alive.push(mutant.name);
-      const needed = seeds < 0 ? `ALIVE after ${seedsMax}` : seeds;
-      const what = found.split('\n')[0].slice(0, 90);
-      console.log(`| ${mutant.name} | ${mutant.profile} | ${needed} | ${what} |`);
+      const caught = await hunt(mutant, { runJob, ms, seedsMax });
+      let result = `ALIVE after ${seedsMax} | `;
+      if (caught?.anyway !== undefined) {
+        result = `seed ${caught.seed} FAILS WITHOUT THE MUTANT | ${firstLine(caught.anyway)}`;
+      } else if (caught !== null) result = `${caught.seed} | ${firstLine(caught.found)}`;
+      if (caught === null || caught.anyway !== undefined) alive.push(mutant.name);
+      console.log(`| ${mutant.name} | ${mutant.profile} | ${result} |`);
     }
   };
   await Promise.all(Array.from({ length: processes }, hunter));
@@ -185,7 +192,7 @@ async function main() {
     values.seed === undefined
       ? Array.from({ length: most }, (_, i) => i + from)
       : [count(values.seed, 'seed', 0)];
-  const ms = count(values.ms, 'ms');
+  const ms = count(values.ms ?? String(values.mutants ? MUTANT_MS : FAULTS_MS), 'ms');
   const processes = count(values.jobs, 'jobs');
   const base = build('base', probePatches());
   const { PROFILE_NAMES } = await import(join(base, 'test/sim/cluster/options.js'));
