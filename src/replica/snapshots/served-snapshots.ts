@@ -18,6 +18,8 @@ import { REST_MS, SLICE_MS } from './snapshot-walk.js';
 const CATCH_UP_MS = 60_000;
 /** How long a member may take to install a snapshot that it has loaded, ms. */
 const INSTALL_MS_MAX = 10_000;
+/** Least time between two snapshots in place of a log that cannot be read, ms. */
+const RENEW_MS = 10_000;
 
 export interface ServedSnapshotParts extends SnapshotParts {
   readonly own: OwnSnapshots;
@@ -42,6 +44,8 @@ export class ServedSnapshots {
   readonly #taken = new Map<string, SnapshotPosition & { readonly at: number }>();
   /** The base that was last read again because a member did not take it. */
   #examined: SnapshotFile | null = null;
+  /** Monotonic ms. */
+  #renewsFrom = Number.NEGATIVE_INFINITY;
 
   constructor(parts: ServedSnapshotParts) {
     this.#parts = parts;
@@ -50,13 +54,18 @@ export class ServedSnapshots {
 
   /** Leader: sends `peer` what it misses, and tells the core whether that worked. */
   async sendTo(peer: string): Promise<void> {
-    const { core, logger, schedule } = this.#parts;
-    const fed = await feedHistory(this.#parts, peer, this.#takenBy(peer));
+    const { core, base, logger, schedule } = this.#parts;
+    const taken = this.#takenBy(peer);
+    const fed = await feedHistory(this.#parts, peer, taken);
     if (fed === 'done') {
       if (core.role === 'leader') logger.info('Member caught up from the log on disk', { peer });
       return;
     }
-    const sent = fed === 'cannot' && (await this.#stream(peer, () => core.role === 'leader'));
+    // The member has this snapshot, or there is none: the log after it cannot be read.
+    const isUseless = fed === 'cannot' && taken?.index === base.meta?.index;
+    if (isUseless) this.#renew(peer);
+    const needsIt = fed === 'cannot' && !isUseless;
+    const sent = needsIt && (await this.#stream(peer, () => core.role === 'leader'));
     if (sent) await this.#installed(peer);
     core.snapshotSent(peer, sent);
     schedule();
@@ -99,6 +108,15 @@ export class ServedSnapshots {
     logger.warn('Snapshot not sent', { peer, reason: fault });
     void this.#examine(file);
     return false;
+  }
+
+  /** The next checkpoint may be a long time away. */
+  #renew(peer: string): void {
+    const { clock, logger, own } = this.#parts;
+    if (own.running || clock.monotonic() < this.#renewsFrom) return;
+    this.#renewsFrom = clock.monotonic() + RENEW_MS;
+    logger.warn('The log on disk does not serve a member: a snapshot is taken for it', { peer });
+    own.take(false).catch(() => {});
   }
 
   /** The snapshot of this node from which the member is catching up; null if there is none. */

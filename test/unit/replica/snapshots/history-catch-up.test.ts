@@ -19,6 +19,8 @@ const OFTEN = [
   ...['-snapshot-interval-cmds=30', '-snapshot-min-interval=0s', '-raft-snapshot-threshold=5'],
 ];
 
+const NEVER = ['-snapshot-interval-cmds=0'];
+
 /** A network of members that can be switched off: connections break, and new ones fail. */
 function switchedNet() {
   const open = new Set<Connection>();
@@ -50,7 +52,7 @@ function logged(node: TestNode, text: string): number {
   return node.log.lines.filter((line) => line.includes(text)).length;
 }
 
-async function fallBehind(args: readonly string[]) {
+async function fallBehind(args: readonly string[], saves = false) {
   const net = switchedNet();
   group = await NodeGroup.start(3, [...OFTEN, ...args], (id) =>
     id === 'node-3' ? { ...systemPlatform, memberNet: net.memberNet } : systemPlatform,
@@ -61,6 +63,7 @@ async function fallBehind(args: readonly string[]) {
   await eventually('all have it', () =>
     nodes.every(({ parts }) => parts.machine.keyspace.size > 0),
   );
+  if (saves) for (const { client } of nodes) await client.save();
   net.set(false);
   const behind = late.parts.core.lastIndex;
   const others = nodes.slice(0, 2);
@@ -128,6 +131,22 @@ describe('a member that is behind', () => {
     heal();
     await equal(nodes);
     expect(logged(late, 'Snapshot installed')).toBeGreaterThan(0);
+  });
+
+  it.each([
+    ['there is none', false],
+    ['it has all of the last one', true],
+  ])('gets a new snapshot if the log on disk is damaged and %s', async (_, saves) => {
+    const { nodes, late, others, heal } = await fallBehind(NEVER, saves);
+    for (const { parts } of others) {
+      const { path } = parts.store.files.at(-1)!;
+      const bytes = readFileSync(path);
+      bytes[bytes.indexOf('k10')]! ^= 16;
+      writeFileSync(path, bytes, { flag: 'r+' });
+    }
+    heal();
+    await equal(nodes);
+    expect(logged(late, 'Snapshot installed')).toBe(1);
   });
 
   it('gets a new snapshot if the one on disk is damaged', async () => {
