@@ -55,7 +55,7 @@ function intersectionValue(sets: Sets, limits: Limits): SetValue {
 function union(sets: Sets, limits: Limits): SetValue {
   const [first, ...others] = sets.filter((set) => set !== undefined);
   if (first === undefined) return new SetValue(limits);
-  const result = copyOfFirst(first, others, limits);
+  const result = copyOfFirst(first, limits);
   for (const set of others) {
     for (const member of set) result.add(member);
     countEdits(set.size);
@@ -64,11 +64,10 @@ function union(sets: Sets, limits: Limits): SetValue {
 }
 
 /** Its members, added one by one; a large set whose order stays the same is copied at once. */
-function copyOfFirst(first: SetValue, others: readonly SetValue[], limits: Limits): SetValue {
+function copyOfFirst(first: SetValue, limits: Limits): SetValue {
   const isLarge = first.size > Math.max(limits.setIntegers, limits.setEntries);
   if (isLarge && parseInt64(first.at(0)) === null) {
-    const expected = others.reduce((most, { size }) => Math.max(most, size), first.size);
-    return SetValue.restore(first, 'hashtable', limits, expected);
+    return first.packed === null ? first.copy() : SetValue.restore(first, 'hashtable', limits);
   }
   const result = new SetValue(limits);
   for (const member of first) result.add(member);

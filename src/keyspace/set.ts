@@ -31,18 +31,14 @@ export class SetValue extends MutableValue {
     this.#pack = pack;
   }
 
-  /**
-   * Rebuilds a set from its members in order, whatever the limits. None may be repeated.
-   * `expected`: how many members it will have, if they are many.
-   */
+  /** Rebuilds a set from its members in order, whatever the limits. None may be repeated. */
   static restore(
     members: Iterable<string>,
     encoding: SetEncoding,
     limits: Readonly<PackingLimits> = DEFAULT_LIMITS,
-    expected = 0,
   ): SetValue {
     const set = new SetValue(limits);
-    set.convertTo(encoding, expected);
+    set.convertTo(encoding);
     for (const member of members) {
       if (encoding === 'intset') set.#addInteger(parseInt64(member)!);
       else set.#append(member);
