@@ -31,6 +31,7 @@ const ROUNDS = Number(values.rounds);
 const KEYS = Number(values.keys);
 /** In a round. */
 const JOBS = 4096;
+if (QUEUES < 4 || JOBS % QUEUES !== 0) throw new Error(`--queues: a power of 2 from 4 to ${JOBS}`);
 /** A node has compiled its hot functions after the jobs of so many rounds. */
 const WARM_UP_ROUNDS = 3;
 const QUIET_MS = 5000;
