@@ -248,8 +248,8 @@ export class Machine {
 
   /**
    * Runs a command that only reads on the current state. `clock`: the time to show, ms.
-   * `permissions`: of the user who asks, null for everything. `local`: the state may be old, so
-   * keys that have expired by `clock` are gone too.
+   * `permissions`: of the user who asks, null for everything. Keys that have expired by `goneBy`
+   * are gone too, if that is after the time of the state.
    */
   read(
     command: Command,
@@ -258,7 +258,7 @@ export class Machine {
     clock: number,
     seed = 0,
     permissions: Permissions | null = null,
-    local = false,
+    goneBy = 0,
   ): Reply {
     const context = this.#readContext;
     context.permissions = permissions;
@@ -268,7 +268,7 @@ export class Machine {
       return noPermission(permissions!, command, denial);
     }
     const shown = Math.max(this.time, clock);
-    context.begin(local ? shown : this.time, shown, seed, db);
+    context.begin(Math.max(this.time, goneBy), shown, seed, db);
     context.clocksAhead = this.clocksAhead;
     return this.#execute(command, context, args);
   }

@@ -157,6 +157,11 @@ export class RaftCore<B> {
     );
   }
 
+  /** This node is the only member. */
+  get isAlone(): boolean {
+    return this.#state.soleVoter && this.#state.membership.learners.length === 0;
+  }
+
   /** See quarantine(). */
   get quarantined(): boolean {
     return this.#state.quarantined;

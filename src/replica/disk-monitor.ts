@@ -53,9 +53,10 @@ export class DiskMonitor {
     return this.#own;
   }
 
-  tick(): void {
+  /** So many ticks have passed. */
+  tick(ticks: number): void {
     const { space, core } = this.#parts;
-    const stalled = space.blocked || this.#flushHangs();
+    const stalled = space.blocked || this.#flushHangs(ticks);
     const { full } = space;
     if (full !== this.#own.full || stalled !== this.#own.stalled) this.#changed({ full, stalled });
     if (stalled && core.role === 'leader' && this.#othersCanLead() && core.resign()) {
@@ -78,13 +79,13 @@ export class DiskMonitor {
     this.#peers.delete(from);
   }
 
-  #flushHangs(): boolean {
+  #flushHangs(ticks: number): boolean {
     const flush = this.#parts.flush();
     if (flush === null || flush !== this.#flush) {
       this.#flush = flush;
       this.#flushTicks = 0;
     } else {
-      this.#flushTicks++;
+      this.#flushTicks += ticks;
     }
     return this.#flushTicks >= this.#parts.stallTicks;
   }

@@ -188,6 +188,11 @@ export interface Group {
   readonly machine: Machine;
   /** The time by which keys expire, ms since 1970 (cluster-time.ts). */
   now(): number;
+  /**
+   * Keys that have expired by this time stay gone for all clients, although no entry has it yet; 0
+   * if there are other members. `now`: from `now()`, which has just been called.
+   */
+  certainTime(now: number): number;
   readonly subscribers: SubscribersElsewhere;
   readonly reports: Reports;
   readonly appliedIndex: number;

@@ -55,6 +55,10 @@ export class LoadingGroup implements Group {
 
   expireNow(): void {}
 
+  certainTime(): number {
+    return 0;
+  }
+
   now(): number {
     return this.#clock.now();
   }

@@ -86,7 +86,9 @@ export class Replica {
   readonly #writes: WritePath;
   readonly #reads: Reads;
   readonly #transfer: StateTransfer;
-  #timers: Timer[] = [];
+  /** Null unless it runs. */
+  #poller: Timer | null = null;
+  #ticker: Timer | null = null;
   #turnScheduled = false;
   #inTurn = false;
   /** Monotonic ms when this node last knew a leader. */
@@ -116,16 +118,15 @@ export class Replica {
 
   /** Links and storage are ready. */
   start(): void {
-    this.#timers = [
-      this.#clock.every(this.#parts.tickMs, () => this.#tick()),
-      this.#clock.every(POLL_MS, () => this.#poll()),
-    ];
+    this.#keepTicking();
+    this.#poller = this.#clock.every(POLL_MS, () => this.#poll());
     this.schedule();
   }
 
   stop(): void {
-    for (const timer of this.#timers) timer.cancel();
-    this.#timers = [];
+    this.#ticker?.cancel();
+    this.#poller?.cancel();
+    this.#poller = null;
     void this.#links.stopPulse();
     this.#writes.stop();
     this.#turnScheduled = true;
@@ -150,7 +151,7 @@ export class Replica {
   }
 
   #turn(): void {
-    if (this.#timers.length === 0) return;
+    if (this.#poller === null) return;
     this.#turnScheduled = false;
     this.#inTurn = true;
     try {
@@ -218,7 +219,7 @@ export class Replica {
     for (const entry of entries) time.note(entry.body.record.time);
     durable.submit(hardState, records, () => {
       // A stopped replica says nothing: its directory may belong to another member by now.
-      if (this.#timers.length === 0) return;
+      if (this.#poller === null) return;
       for (const message of afterDurable) this.#links.send(message);
       if (token !== 0) this.#core.appended(token);
       if (admitted) stable.saveAdmitted().catch(fatal);
@@ -245,20 +246,37 @@ export class Replica {
     this.schedule();
   }
 
-  #tick(): void {
+  /**
+   * A leader without other members makes up its ticks at each poll. Nobody waits for them, and waking
+   * up for each one is most of what an idle process costs.
+   */
+  #keepTicking(): void {
+    const { tickMs } = this.#parts;
+    const { role, isAlone } = this.#core;
+    if (role === 'leader' && isAlone && tickMs < POLL_MS) {
+      this.#ticker?.cancel();
+      this.#ticker = null;
+      this.#tick(Math.round(POLL_MS / tickMs));
+    } else {
+      this.#ticker ??= this.#clock.every(tickMs, () => this.#tick(1));
+    }
+  }
+
+  #tick(ticks: number): void {
     if (this.#core.leader !== '') this.#leaderSeenAt = this.#clock.monotonic();
     this.tellTime();
     // A removed leader still ticks, so that it finds out that it has no majority any more.
     const rests = this.#members.gone && this.#core.role !== 'leader';
     this.#parts.formation.poll();
-    if (!rests) this.#core.tick();
-    this.#parts.diskMonitor.tick();
+    for (let tick = 0; tick < ticks && !rests; tick++) this.#core.tick();
+    this.#parts.diskMonitor.tick(ticks);
     this.#links.tick(this.#core.term, this.#core.leader);
     this.schedule();
   }
 
   #poll(): void {
     const { own, integrity, changes, administration, clocks } = this.#parts;
+    this.#keepTicking();
     const now = this.#clock.monotonic();
     this.#awakeMs += Math.min(now - this.#polledAt, LATE_POLL_MS);
     this.#polledAt = now;
@@ -279,6 +297,7 @@ export class Replica {
     this.#parts.ownCluster.poll();
     this.schedule();
   }
+
   #followLeaderless(): void {
     const { leaderless } = this;
     if (leaderless && !this.#wasLeaderless) this.#parts.onGap();

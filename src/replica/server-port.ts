@@ -67,6 +67,16 @@ export class ServerPort implements Group {
     return this.#parts.time.now();
   }
 
+  certainTime(now: number): number {
+    const { core } = this.#parts;
+    const { appliedIndex } = this.machine;
+    if (!core.isAlone) return 0;
+    if (core.lastIndex === appliedIndex) return now;
+    // A write that waits for the disk runs at the time of its entry, and may give a key more time.
+    const next = core.tailFrom(appliedIndex + 1).find(({ kind }) => kind === 'batch');
+    return next?.body.record.time ?? now;
+  }
+
   get appliedIndex(): number {
     return this.machine.appliedIndex;
   }

@@ -50,6 +50,31 @@ it.each([
   await cluster.stop(/E_DISK/);
 });
 
+it('a key that a node without others has shown as expired does not come back', async () => {
+  const cluster = await start(1);
+  const [daemon] = cluster.daemons as [Daemon];
+  const [holder, other] = [connect(daemon), connect(daemon)];
+  const isPast = async (at: number): Promise<boolean> => Number((await other.time())[0]) > at;
+  const inSeconds = async (): Promise<number> => Number((await other.time())[0]) + 2;
+  const end = await inSeconds();
+  for (const key of ['lock', 'plain']) await holder.set(key, 'mine', 'EXAT', end);
+  await playFault(daemon, 'stall');
+  const renewed = holder.persist('lock');
+  await eventually('its time is over', () => isPast(end));
+  const seen = await other.exists('lock');
+  await playFault(daemon, 'flow');
+  expect(seen).toBe(await renewed);
+  expect(await other.exists('plain')).toBe(0);
+
+  // With no write under way it need not wait for the disk.
+  const next = await inSeconds();
+  await holder.set('plain', 'mine', 'EXAT', next);
+  await playFault(daemon, 'stall');
+  await eventually('it is gone', async () => (await other.exists('plain')) === 0);
+  await playFault(daemon, 'flow');
+  await cluster.stop();
+});
+
 describe('three members', () => {
   let cluster: Cluster;
   let leader: Daemon;

@@ -19,7 +19,7 @@ export interface EntrySource {
   readonly appliedIndex: number;
   readonly appliedBytes: number;
   readonly sharedIndex: number;
-  readonly membership: { readonly voters: readonly string[]; readonly learners: readonly string[] };
+  readonly isAlone: boolean;
   tailFrom(index: number): readonly { index: number; body: { bytes: { length: number } } }[];
   trim(keepFrom: number): void;
 }
@@ -40,19 +40,14 @@ export class EntryMemory {
   trim(): void {
     const { appliedIndex, appliedBytes, firstIndex } = this.#core;
     const excess = appliedIndex - firstIndex - this.#entriesKept;
-    const bytesMax = this.isAlone ? ALONE_BYTES_MAX : 2 * KEPT_BYTES_MAX;
+    const bytesMax = this.#core.isAlone ? ALONE_BYTES_MAX : 2 * KEPT_BYTES_MAX;
     if (excess > EXCESS || appliedBytes > bytesMax) this.#core.trim(this.keepFrom(appliedIndex));
-  }
-
-  get isAlone(): boolean {
-    const { voters, learners } = this.#core.membership;
-    return voters.length + learners.length === 1;
   }
 
   /** The first entry at or before `index` that stays in memory; `index` + 1 for none. */
   keepFrom(index: number): number {
     const core = this.#core;
-    if (this.isAlone) return index + 1;
+    if (this.#core.isAlone) return index + 1;
     const kept = core.tailFrom(Math.max(1, index - this.#entriesKept + 1));
     const { sharedIndex } = core;
     let bytes = 0;

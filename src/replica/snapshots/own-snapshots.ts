@@ -110,7 +110,7 @@ export class OwnSnapshots {
 
   /** Called in each turn. */
   trimMemoryIfAlone(): void {
-    if (this.#memory.isAlone) this.trimMemory();
+    if (this.#parts.core.isAlone) this.trimMemory();
   }
 
   /** Called often. While a snapshot is compared, the state may have to be replaced by an older one. */

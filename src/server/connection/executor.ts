@@ -28,11 +28,8 @@ export class Executor {
   readonly #settings: Settings;
   readonly #slices: TimeSlices;
   readonly #rng: Rng;
-  /**
-   * There is no other member, whose clients could still see a key that has expired here. So reads
-   * need not wait for the next entry to find it gone.
-   */
-  alone = false;
+  /** See Group.certainTime; as of this turn. */
+  #certain = 0;
   /** For whom a read runs, if that user may not do everything. */
   reader: Client | null = null;
   /** Monotonic ms at which the last read of this turn ended; 0 when none did. */
@@ -53,6 +50,7 @@ export class Executor {
   /** Call it before commands run in a new turn; returns the time. */
   beginTurn(): number {
     this.now = this.#group.now();
+    this.#certain = this.#group.certainTime(this.now);
     this.#lastReadEnd = 0;
     return this.now;
   }
@@ -97,11 +95,12 @@ export class Executor {
     // A larger number would be an object.
     const seed = this.#rng.uint32() >>> 2;
     const { expiresOnRead } = this.#server;
-    const local = client.readOnlyMode || expiresOnRead || this.alone;
+    const { now } = this;
+    const goneBy = client.readOnlyMode || expiresOnRead ? now : this.#certain;
     if (expiresOnRead) this.#group.expireNow();
-    if (permissions === null) return machine.read(command, args, db, this.now, seed, null, local);
+    if (permissions === null) return machine.read(command, args, db, now, seed, null, goneBy);
     this.reader = client;
-    const reply = machine.read(command, args, db, this.now, seed, permissions, local);
+    const reply = machine.read(command, args, db, now, seed, permissions, goneBy);
     this.reader = null;
     return reply;
   }

@@ -299,8 +299,8 @@ export class RespServer implements SessionServer {
 
   /** Only without other members: they would read keys that have expired. */
   #stopExpiry(stops: boolean): void {
-    const { group, expiresOnRead, executor } = this;
-    const inTime = !expiresOnRead && !(stops && executor.alone);
+    const { group, expiresOnRead } = this;
+    const inTime = !expiresOnRead && !(stops && group.membership().members.length === 1);
     if (group.expiresInTime === inTime) return;
     group.expiresInTime = inTime;
     if (inTime) group.expireNow();
@@ -313,7 +313,6 @@ export class RespServer implements SessionServer {
     this.instruments.sample(this.stats, this.clock.monotonic(), bytes);
     if (this.gate !== null && this.gate.until <= this.clock.monotonic()) this.setGate(null);
     if (this.#samples++ % CHECK_EVERY !== 0) return;
-    this.executor.alone = this.group.membership().members.length === 1;
     this.#hour.sample();
     for (const session of [...this.clients.values()]) session.check(now);
     this.#memory.check();

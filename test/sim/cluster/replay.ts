@@ -44,6 +44,8 @@ export class Replay {
   readonly users = new Users(allCommands);
   time = 0;
   index = 0;
+  /** There is one member, whose reads may see a time between two entries. */
+  isAlone = false;
   /** Called with the unit's identity before it takes effect. */
   onBefore: (identity: string) => void = () => {};
   onUnit: (unit: Unit) => void = () => {};
@@ -72,6 +74,7 @@ export class Replay {
       const { settings, roster } = JSON.parse(String(this.#payload));
       this.#set(settings ?? []);
       this.users.level = roster.level;
+      this.isAlone = roster.members.length === 1;
     }
     if (record.kind !== 'batch') return;
     this.#at = 0;

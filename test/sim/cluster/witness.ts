@@ -16,6 +16,8 @@ const UNKNOWN = /^-UNKNOWN /;
 
 /** Most units in one entry. A position is index * UNITS_MAX + unit. */
 const UNITS_MAX = 2 ** 20;
+/** Of the time between two entries so much is tried, ms: after a start it may step by hours. */
+const EARLY_MS_MAX = 5000;
 
 export interface Verdict {
   acknowledged: number;
@@ -225,6 +227,7 @@ export class Witness {
     this.#tryReads(replay);
     for (const record of this.#log) {
       if (record === null) continue;
+      if (replay.isAlone) this.#tryReadsUntil(replay, record.time);
       this.#dropLate(record.index);
       this.#position = record.index * UNITS_MAX;
       replay.apply(record);
@@ -302,6 +305,15 @@ export class Witness {
       earliestReturn = Math.min(earliestReturn, read.returnedAt);
     }
     if (placed) this.#reads = this.#reads.filter((read) => this.#floors.has(read));
+  }
+
+  /** Keys expire for the reads of a lone member before the next entry, but not after its time. */
+  #tryReadsUntil(replay: Replay, end: number): void {
+    const first = Math.max(replay.time + 1, replay.keyspace.nextDeadline());
+    for (let time = first; time <= Math.min(end, first + EARLY_MS_MAX); time++) {
+      replay.time = time;
+      this.#tryReads(replay);
+    }
   }
 
   /** A read that returned before this entry was committed cannot have seen it. */

@@ -34,7 +34,7 @@ function told(deletion: Deletion, ...commands: (readonly string[])[]): readonly 
 function dumpOf(value: string): string {
   const machine = new Machine(SELF, null, dataCommands, 3);
   machine.keyspace.database(0).set('k', value, 'set', 0);
-  return String(machine.read(dataCommands.get('dump')!, ['dump', 'k'], 0, NOW, 1, null, true));
+  return String(machine.read(dataCommands.get('dump')!, ['dump', 'k'], 0, NOW, 1, null, NOW));
 }
 
 it.each(['DEL', 'UNLINK'] as const)('a key that a command uses up goes by %s', (deletion) => {

@@ -40,7 +40,7 @@ function setup(voters = ['a', 'b', 'c']) {
     logger: silentLogger,
   });
   const tick = (times: number): void => {
-    for (let i = 0; i < times; i++) monitor.tick();
+    for (let i = 0; i < times; i++) monitor.tick(1);
   };
   return { core, space, state, told, monitor, tick };
 }
@@ -61,6 +61,15 @@ describe('a flush', () => {
     tick(1);
     expect([core.stalled, monitor.own]).toEqual([false, FINE]);
     expect(told.length).toBe(4);
+  });
+
+  it('is as old as the ticks since it was first seen, if they come together', () => {
+    const { core, state, monitor } = setup(['a']);
+    state.flush = 7;
+    monitor.tick(TICKS);
+    expect(core.stalled).toBe(false);
+    monitor.tick(TICKS);
+    expect(core.stalled).toBe(true);
   });
 
   it('that ends in time is no stall, even if many follow each other', () => {

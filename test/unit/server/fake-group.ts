@@ -167,6 +167,7 @@ export class FakeGroup implements Group {
   finishSnapshot: (error?: Error) => void = () => {};
   /** The time of the next entry. */
   now: () => number = Date.now;
+  certainTime: (now: number) => number = () => 0;
   /** Called after entries were applied. */
   onBatch: () => void = () => {};
   onWrite: () => void = () => {};

@@ -13,7 +13,7 @@ function source(members: number, entryBytes: number, lacking = 0): EntrySource &
     first: 1,
     appliedIndex: last,
     sharedIndex: last - lacking,
-    membership: { voters: Array.from({ length: members }, (_, i) => `n${i}`), learners: [] },
+    isAlone: members === 1,
     get firstIndex() {
       return this.first;
     },

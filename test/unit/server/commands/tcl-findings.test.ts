@@ -7,6 +7,7 @@ import { MemoryPolicy } from '../../../../src/server/features/memory-policy.js';
 import { RawClient, resp } from '../../../harness/raw-client.js';
 import { setConfig } from '../../../harness/settings.js';
 import { until } from '../../../harness/waiting.js';
+import { MEMBERSHIP } from '../fake-group.js';
 import { startServer, type TestServer } from '../test-server.js';
 
 let it: TestServer;
@@ -59,7 +60,8 @@ describe('CLIENT KILL of the own connection', () => {
 
 test('CLIENT PAUSE keeps expired keys unless other members would read them', async () => {
   for (const alone of [false, true]) {
-    it.server.executor.alone = alone;
+    const members = MEMBERSHIP.members.slice(0, alone ? 1 : 2);
+    it.group.membership = () => ({ ...MEMBERSHIP, members });
     client.lines('CLIENT PAUSE 60000 WRITE');
     await client.expect('+OK\r\n');
     expect(it.group.expiresInTime).toBe(!alone);

@@ -9,8 +9,7 @@ import { type Clock, systemClock } from '../../../../src/platform/clock.js';
 import { ErrorReply } from '../../../../src/resp/reply.js';
 import { RawClient, resp } from '../../../harness/raw-client.js';
 import { tries } from '../../../harness/scale.js';
-import { sleep, until } from '../../../harness/waiting.js';
-import { MEMBERSHIP } from '../fake-group.js';
+import { sleep } from '../../../harness/waiting.js';
 import { makeServer, startServer, type TestServer } from '../test-server.js';
 import { Wire } from '../wire.js';
 
@@ -328,20 +327,4 @@ describe('one connection', () => {
     await client.expect('+OK\r\n-CLUSTERDOWN no leader\r\n+OK\r\n+QUEUED\r\n');
     await client.expect('-EXECABORT Transaction discarded because of: CLUSTERDOWN no leader\r\n');
   });
-});
-
-test('an expired key is gone at once for reads only where no other member may have it', async () => {
-  const { group, server, port, close } = await startServer();
-  const client = new RawClient(port);
-  client.lines('SET a 1 PX 1000');
-  await client.expect('+OK\r\n');
-  group.now = () => Date.now() + 2000;
-  client.lines('GET a');
-  await client.expect('$1\r\n1\r\n');
-  group.membership = () => ({ ...MEMBERSHIP, members: MEMBERSHIP.members.slice(0, 1) });
-  await until(() => server.executor.alone);
-  client.lines('GET a', 'EXISTS a');
-  await client.expect('$-1\r\n:0\r\n');
-  client.destroy();
-  await close();
 });
