@@ -247,8 +247,8 @@ export class Replica {
   }
 
   /**
-   * A leader without other members makes up its ticks at each poll. Nobody waits for them, and waking
-   * up for each one is most of what an idle process costs.
+   * A leader without other members makes up its ticks at each poll. Nobody waits for them, and
+   * waking up for each one is most of what an idle process costs.
    */
   #keepTicking(): void {
     const { tickMs } = this.#parts;

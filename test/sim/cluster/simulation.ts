@@ -324,7 +324,8 @@ export class Simulation {
     // A checkpoint may be committed meanwhile.
     const applied = (): boolean =>
       members.every((host) => indexOf(host) >= this.#invariants.commitIndex);
-    await this.runFor(10_000, applied);
+    // In chunks of 100 bytes a snapshot takes ten seconds, and there may be two.
+    await this.runFor(30_000, applied);
     if (this.#failure === '' && !applied()) {
       this.fail(`not all members applied the whole log: ${this.#describe(this.hosts)}`);
     }
