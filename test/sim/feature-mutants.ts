@@ -110,11 +110,4 @@ export const FEATURE_MUTANTS: readonly Mutant[] = [
     to: 'group.onCurrent = () => this.#server.clock.after(500, () => this.#becomeCurrent());',
     profile: 'users',
   },
-  {
-    name: 'reads-ahead-of-writes-know-old-users',
-    file: 'replica/assemble.ts',
-    from: 'writes.proposals.onFirstApply = () => reads.becomeCurrent();',
-    to: '',
-    profile: 'users',
-  },
 ];

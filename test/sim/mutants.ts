@@ -479,13 +479,6 @@ export const MUTANTS: readonly Mutant[] = [
     profile: 'snapshot',
   },
   {
-    name: 'own-directory-mistaken-for-plain-redis',
-    file: 'storage/foreign-files.ts',
-    from: '  if (own) return null;',
-    to: '  if (own && incr.length < 0) return null;',
-    profile: 'amnesia',
-  },
-  {
     name: 'staged-snapshot-displaced',
     file: 'replica/snapshots/state-transfer.ts',
     from: '      if (this.#staged !== null) {',

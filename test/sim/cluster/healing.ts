@@ -15,7 +15,7 @@ export function chooseCore(simulation: Simulation, atlas: Atlas): SimHost[] {
   const needed = majority(voters.length);
   // A voter that was never admitted does not vote for a candidate with a log, so it cannot complete
   // a majority.
-  const from = voters.filter((host) => host.admitted);
+  const from = voters.filter((host) => host.admitted && !host.damaged);
   if (from.length < needed || atlas.votersChange) return [...hosts];
   let size = needed + rng.below(from.length - needed + 1);
   const order = from.map((host) => ({ host, key: rng.uint32() }));
@@ -25,15 +25,16 @@ export function chooseCore(simulation: Simulation, atlas: Atlas): SimHost[] {
   // A membership that is in force but not committed may need more voters.
   while (size < order.length && !isQuorum(isCore, atlas)) size++;
   if (!isQuorum(isCore, atlas)) return [...hosts];
-  return cutsForGood(simulation) ? withoutLeader(simulation, core(), from) : core();
+  return cutsForGood(simulation, atlas) ? withoutLeader(simulation, core(), from) : core();
 }
 
 /**
- * Permanent cuts are allowed only when every host is an undamaged member. Otherwise a leader that
+ * Permanent cuts are allowed only when every host is an undamaged voter. Otherwise a leader that
  * reaches only one such host could make it a voter, and the core could no longer do without them.
  */
-function cutsForGood({ hosts, options }: Simulation): boolean {
-  return options.lastCut && hosts.every(({ admitted, damaged }) => admitted && !damaged);
+function cutsForGood({ hosts, options }: Simulation, { inForce }: Atlas): boolean {
+  const isWhole = hosts.every(({ admitted, damaged }) => admitted && !damaged);
+  return options.lastCut && isWhole && inForce.every(({ learners }) => learners.length === 0);
 }
 
 /**
@@ -59,11 +60,12 @@ export function cutRest(
   simulation: Simulation,
   core: readonly SimHost[],
   rest: readonly SimHost[],
+  atlas: Atlas,
 ): void {
   const { net, rng } = simulation;
   const leader = simulation.leaderHost();
   const inside = core.map(({ address }) => address);
-  const lastCut = cutsForGood(simulation);
+  const lastCut = cutsForGood(simulation, atlas);
   const draw = (cut: boolean): boolean => (lastCut ? rng.below(2) === 0 : cut);
   for (const host of rest) {
     const outside = host.address;

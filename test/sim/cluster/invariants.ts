@@ -284,7 +284,7 @@ export class Invariants {
     const before = this.membership;
     const counting = this.#countingTerm(process, mirror);
     let first = false;
-    for (const entry of core.tailFrom(mirror.commit + 1)) {
+    for (const entry of mirror.afterCommit(process.parts!)) {
       if (entry.index > core.commitIndex) break;
       const known = this.committed[entry.index];
       if (known === undefined || known === null) {

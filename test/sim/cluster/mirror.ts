@@ -1,7 +1,8 @@
 // The last observed state of one node: the terms of its log by index, and its counters. Events that
 // changed none of these need no checks.
 
-import type { Membership, Role } from '../../../src/raft/types.js';
+import type { LoggedRecord } from '../../../src/base/log-entry.js';
+import type { Entry, Membership, Role } from '../../../src/raft/types.js';
 import type { GroupParts } from '../../../src/replica/assemble.js';
 
 export class Mirror {
@@ -18,6 +19,8 @@ export class Mirror {
   membership: Membership | null = null;
   committedMembership: Membership | null = null;
   #fresh = true;
+  /** Of a lone member, which may commit, apply and forget them in one event. */
+  #uncommitted: readonly Entry<LoggedRecord>[] = [];
 
   constructor(commit: number, applied: number) {
     this.commit = commit;
@@ -44,6 +47,13 @@ export class Mirror {
     this.lastTerm = core.lastTerm;
     this.commit = core.commitIndex;
     this.applied = machine.appliedIndex;
+    this.#uncommitted = core.isAlone ? core.tailFrom(core.commitIndex + 1) : [];
+  }
+
+  /** The entries after the last commit that was noted. */
+  afterCommit({ core }: GroupParts): readonly Entry<LoggedRecord>[] {
+    const forgotten = this.#uncommitted.filter(({ index }) => index < core.firstIndex);
+    return [...forgotten, ...core.tailFrom(this.commit + 1)];
   }
 
   /** Removes the entries after `last`. */

@@ -248,7 +248,7 @@ export class Simulation {
     this.net.heal((path) => path.split('>').some((address) => outside.has(address)));
     for (const host of this.#core) this.#heal(host);
     for (const host of rest) if (!host.running) host.stayDown = true;
-    cutRest(this, this.#core, rest);
+    cutRest(this, this.#core, rest, this.#atlas());
   }
 
   #heal(host: SimHost): void {

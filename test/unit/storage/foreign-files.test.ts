@@ -120,6 +120,12 @@ it('another RDB file than the one that redis.conf names is left alone', async ()
   expect(await plainFiles(systemDisk, directory)).toBeNull();
 });
 
+it('a log that its manifest calls ours is not that of Redis, whatever it has', async () => {
+  const own = { ...PARTS, 'appendonlydir/x.manifest': MANIFEST.replace('\n', ' by helios\n') };
+  expect(await plainFiles(systemDisk, directoryWith(own))).toBeNull();
+  expect(await plainFiles(systemDisk, directoryWith(PARTS))).not.toBeNull();
+});
+
 it('several RDB files are refused if nobody says which it is', async () => {
   const directory = directoryWith({ 'monday.rdb': rdb(), 'tuesday.rdb': rdb() });
   await expect(plainFiles(systemDisk, directory)).rejects.toMatchObject({
