@@ -21,10 +21,10 @@ import { Contact } from './boot/contact.js';
 import { forgetKey, type MemberSecurity, readSecurity, replaceKey } from './boot/member-key.js';
 import { type OpenedMember, openMember } from './boot/open-member.js';
 import { SeedNodes, seeksCluster } from './boot/seed-nodes.js';
-import { type SettledMembers, settleMembers } from './boot/settle-members.js';
+import { configuredMembers, type SettledMembers, settleMembers } from './boot/settle-members.js';
 import { type ReplicationLimits, tickMsOf } from './boot/start-core.js';
 import type { Group } from './group.js';
-import { formatAddress, formatRoster } from './membership/member-addresses.js';
+import { formatAddress, formatMembers, formatRoster } from './membership/member-addresses.js';
 import { PeerCheck } from './membership/peer-check.js';
 import { PeerPort } from './peer-port.js';
 import { ServerPort } from './server-port.js';
@@ -356,8 +356,10 @@ export class GroupMember {
     const respAddress = formatAddress(advertiseAddr.host, advertiseAddr.port);
     const raftAddress = formatAddress(raftAdvertiseAddr.host, raftAdvertiseAddr.port);
     const { clusterId } = this.#peerCheck;
+    // This answer may be the last that another new node hears, and it compares the lists.
+    const members = formatMembers(configuredMembers(config));
     return {
-      ...{ nodeId, uuid, clusterId, standing, level, respAddress, raftAddress, members: '' },
+      ...{ nodeId, uuid, clusterId, standing, level, respAddress, raftAddress, members },
       ...profile,
     };
   }

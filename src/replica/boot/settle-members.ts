@@ -33,7 +33,7 @@ export async function settleMembers(
   const { raftNodeId: id } = config;
   const { host, port } = config.raftAdvertiseAddr;
   const joining = admission === 'joining';
-  const configured = config.raftMembers.map((peer) => ({ id: peer.id, ...peer.address }));
+  const configured = configuredMembers(config);
   // With a list of only itself a node that left its cluster would be alone again at once.
   const isAlone = configured.every((peer) => peer.id === id);
   if (configured.length > 0 && !(isAlone && opened.hasLeft)) {
@@ -53,6 +53,10 @@ export async function settleMembers(
   if (clusterId !== '') await stable.beginRejoin(id, uuid);
   await stable.saveMembership(textOf(members));
   return { members, joining: clusterId !== '', ...NO_PEERS };
+}
+
+export function configuredMembers({ raftMembers }: Config): readonly MemberAddress[] {
+  return raftMembers.map(({ id, address }) => ({ id, ...address }));
 }
 
 function textOf(members: readonly MemberAddress[]): string {
