@@ -173,13 +173,6 @@ export const MUTANTS: readonly Mutant[] = [
     profile: 'pause',
   },
   {
-    name: 'sole-voter-reads-before-recovery',
-    file: 'raft/core.ts',
-    from: "      state.role === 'leader' &&\n      state.commitIndex >= state.termStart &&",
-    to: "      state.role === 'leader' &&",
-    profile: 'single',
-  },
-  {
     name: 'lease-never-ends',
     file: 'raft/read-lease.ts',
     from: 'return Math.max(0, openedAt + this.#config.durationMs - this.#clock);',

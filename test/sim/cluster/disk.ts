@@ -25,7 +25,7 @@ export interface DiskOptions {
 
 type NameChange =
   | { readonly kind: 'link'; readonly path: string; readonly inode: Inode }
-  | { readonly kind: 'rename'; readonly from: string; readonly to: string }
+  | { readonly kind: 'rename'; readonly from: string; readonly to: string; readonly inode: Inode }
   | { readonly kind: 'unlink'; readonly path: string };
 
 /** The failures in effect now. */
@@ -146,7 +146,7 @@ export class SimDisk {
   }
 
   rename(from: string, to: string): void {
-    this.#change({ kind: 'rename', from, to });
+    this.#change({ kind: 'rename', from, to, inode: this.#names.get(from)! });
   }
 
   unlink(path: string): void {
@@ -220,11 +220,10 @@ export function noTroubles(): DiskTroubles {
 function applyTo(names: Map<string, Inode>, change: NameChange): void {
   if (change.kind === 'link') names.set(change.path, change.inode);
   else if (change.kind === 'unlink') names.delete(change.path);
-  else {
-    const inode = names.get(change.from);
-    if (inode === undefined) return;
+  else if (names.get(change.from) === change.inode) {
+    // A rename is about one file, not about another one that had the name before.
     names.delete(change.from);
-    names.set(change.to, inode);
+    names.set(change.to, change.inode);
   }
 }
 

@@ -75,7 +75,8 @@ export class MovingSlotsRun extends Stage {
     for (const { hosts } of this.#groups) for (const host of hosts) host.start();
     await this.runFor(SETTLE_MS, () => this.#groups.every(isServing));
     const address = `${this.#groups[1]!.hosts[0]!.address}:${RESP_PORT}`;
-    const isAdded = (): boolean => this.#groups.every((group) => best(group)?.machine.slots.map);
+    const isAdded = (): boolean =>
+      this.#groups.every((group) => best(group)?.machine.slots.map?.groups.size);
     while (!isAdded() && this.failure === '' && this.events.now < 1000 * SETTLE_MS) {
       this.#ask(this.#groups[0]!, ['GROUPS', 'ADD', address, 'AUTH', PASSWORDS[0]!]);
       await this.runFor(3000, isAdded);
