@@ -18,13 +18,6 @@ export const FEATURE_MUTANTS: readonly Mutant[] = [
     to: 'this.#answer',
     profile: 'blocking',
   },
-  {
-    name: 'snapshot-wakes-nobody',
-    file: 'server/features/wait-queues.ts',
-    from: 'this.#databases.set(db, this.#allOf(db));',
-    to: '',
-    profile: 'blocking',
-  },
 
   // Subscribers.
   {

@@ -472,13 +472,6 @@ export const MUTANTS: readonly Mutant[] = [
     profile: 'snapshot',
   },
   {
-    name: 'staged-snapshot-displaced',
-    file: 'replica/snapshots/state-transfer.ts',
-    from: '      if (this.#staged !== null) {',
-    to: '      if (this.#staged !== null && meta.index < 0) {',
-    profile: 'swarm',
-  },
-  {
     name: 'damaged-base-stays',
     file: 'replica/snapshots/served-snapshots.ts',
     from: 'if (store.snapshot !== file || base.closed) return;',

@@ -26,7 +26,7 @@ const LIFE_ERROR_MS = 8000;
 const SETTLE_MS = 60_000;
 /** A node that was stopped writes old messages to its log when it goes on. */
 const LATE_MS = 5000;
-/** One of so many messages is repeated late. */
+/** One of so many steps is repeated late, and every piece. */
 const LATE_EACH = 12;
 const STEPS: ReadonlySet<string> = new Set(['begin', 'complete', 'take', 'drop']);
 
@@ -217,10 +217,12 @@ export class MovingSlotsRun extends Stage {
 
   /** The group that a step of a move was told, and wrote to its log, does so again. */
   #repeatLater([, verb, ...words]: readonly string[]): void {
-    const isStep = verb === 'PIECE' || (verb === 'TELL' && STEPS.has(words[0]!));
-    if (!isStep || this.rng.below(LATE_EACH) > 0) return;
-    const change = verb === 'PIECE' ? ['piece', ...words] : words;
-    this.later(this.rng.below(LATE_MS), () => {
+    const isPiece = verb === 'PIECE';
+    const isStep = verb === 'TELL' && STEPS.has(words[0]!);
+    if (!isPiece && (!isStep || this.rng.below(LATE_EACH) > 0)) return;
+    const change = isPiece ? ['piece', ...words] : words;
+    // A piece does harm only within its own attempt, which is short.
+    this.later(this.rng.below(isPiece ? this.pick(20, 100, 500, LATE_MS) : LATE_MS), () => {
       const target = this.#groups.find((group) => best(group)?.machine.slots.self !== change[2]);
       const leader = target?.hosts.find(({ active }) => active?.parts?.core.role === 'leader');
       if (!this.#faults || leader === undefined) return;

@@ -121,6 +121,24 @@ describe('a member that is behind', () => {
     expect(logged(late, 'Snapshot installed')).toBeGreaterThan(0);
   });
 
+  it('refuses a snapshot while the one before waits for its disk', async () => {
+    const { nodes, late, others, heal } = await fallBehind(['-log-history-size=0']);
+    const { durable, transfer } = late.parts;
+    const submit = durable.submit.bind(durable);
+    const held: Parameters<typeof submit>[] = [];
+    durable.submit = (...args) => void (transfer.installing ? held.push(args) : submit(...args));
+    heal();
+    await eventually('it has one', () => transfer.installing);
+    const leader = others.find(({ parts }) => parts.core.role === 'leader')!;
+    await leader.client.set('later', '1');
+    await eventually('there is another one', () => leader.client.save().catch(() => null));
+    leader.parts.served.sendForRebuild(late.id, 0);
+    await eventually('it is refused', () => logged(leader, 'is being installed') > 0);
+    durable.submit = submit;
+    for (const args of held) submit(...args);
+    await equal(nodes);
+  });
+
   it('gets a snapshot if the log on disk cannot be read', async () => {
     const { nodes, late, others, heal } = await fallBehind([]);
     for (const { parts } of others) {
