@@ -84,7 +84,7 @@ export function decodeRecord(
   format = DATA_FORMAT,
 ): DecodedRecord | 'incomplete' | CorruptRecord {
   const isFirst = format === FIRST_FORMAT;
-  const state = header.begin(buffer, offset, isFirst ? prefixOf(format) : PREFIX);
+  const state = beginHeader(buffer, offset, format);
   if (state === 'incomplete') return 'incomplete';
   if (state !== 'whole') return corrupt(state, header.version);
   const body = header.end;
@@ -117,6 +117,12 @@ export function decodeRecord(
   return { record, end };
 }
 
+/** Whether the record at `offset` has a valid header, and the buffer ends inside its payload. */
+export function isPayloadCut(buffer: Buffer, offset: number, format: number): boolean {
+  if (decodeRecord(buffer, offset, format) !== 'incomplete') return false;
+  return beginHeader(buffer, offset, format) === 'whole';
+}
+
 /** The checksum in the header of a valid record, which covers the payload too: eight digits. */
 export function crcOf(record: Buffer): string {
   return record.latin1Slice(PREFIX.length, PREFIX.length + 8);
@@ -125,6 +131,10 @@ export function crcOf(record: Buffer): string {
 /** Shared by all calls: decoding is synchronous and keeps no state between calls. */
 const header = new HeaderReader();
 const NO_RUNS: readonly OriginRun[] = [];
+
+function beginHeader(buffer: Buffer, offset: number, format: number): string {
+  return header.begin(buffer, offset, format === FIRST_FORMAT ? prefixOf(format) : PREFIX);
+}
 
 function prefixOf(format: number): string {
   return `#HELIOS/${format} crc=`;

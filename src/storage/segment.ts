@@ -9,7 +9,7 @@ import type { LogRecord } from '../base/log-entry.js';
 import { crc32 } from '../platform/checksum.js';
 import { DATA_FORMAT, formatOfSegment, isReadable, unknownFormat } from './data-format.js';
 import { recordToFormat4 } from './format-1.js';
-import { decodeRecord } from './record.js';
+import { decodeRecord, isPayloadCut } from './record.js';
 import { foreignOwner, LogCorruptError } from './storage-errors.js';
 
 const PREFIX = `#HELIOS-SEGMENT/${DATA_FORMAT} crc=`;
@@ -148,9 +148,10 @@ export class LogAssembler {
  * Whether the bytes from `at` are a torn write: the beginning of a record, then nothing, or zeros
  * where the file was extended but its data was not written. Disks write whole sectors, so the zeros
  * start at the record or not after the start of the last sector. Fewer zeros are damage, since a
- * record never ends with a zero byte.
+ * record never ends with a zero byte. A value may have zeros anywhere.
  */
 function isTorn(bytes: Buffer, at: number, format: number): boolean {
+  if (isPayloadCut(bytes, at, format)) return true;
   let end = bytes.length;
   while (end > at && bytes[end - 1] === 0) end--;
   if (end === at) return true;

@@ -168,7 +168,8 @@ export class Operations {
 
   #large(): Command {
     const { largeValue } = this.#options;
-    const padding = 'x'.repeat(this.#rng.below(largeValue + 1));
+    // With zeros, which are also what a crash leaves of a write.
+    const padding = ''.padEnd(this.#rng.below(largeValue + 1), 'xx\0');
     return ['SET', this.#key('b'), this.#unique() + padding];
   }
 

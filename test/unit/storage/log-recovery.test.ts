@@ -43,6 +43,13 @@ describe('a torn write in the last segment', () => {
     }
   });
 
+  it('within a value that has zeros does too', () => {
+    const log = Buffer.concat([LOG, item(RECORDS + 1, 1, '\0x\0\0\0'.repeat(250)).bytes]);
+    for (let length = LOG.length; length < log.length; length++) {
+      expect(scan(log.subarray(0, length))).toEqual({ indexes: firstN(RECORDS), end: LOG.length });
+    }
+  });
+
   it('at any sector or after any record, followed by zeros, keeps the records before it', () => {
     const sectors = [512, 1024].filter((at) => at > HEADER.length && at < LOG.length);
     expect(sectors).toContain(512);
