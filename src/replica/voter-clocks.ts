@@ -42,6 +42,8 @@ const TRIP_MS_MAX = 1000;
 const SLEEP_MS_MIN = 1000;
 /** So much less a comparison is worth with each later one. */
 const AGING = 1.2;
+/** A clock that is so far behind the time of the log is wrong, and not just imprecise, ms. */
+const WRONG_MS = 1000;
 /** The operator is told when the time of the log is so far from the clocks, ms. */
 const NOTED_MS = 1000;
 
@@ -161,7 +163,7 @@ export class VoterClocks {
       // Without the others a new log can only begin with the clock here.
       time.begin(time.hasBegun ? null : 0);
     } else if (isComplete || isLate) {
-      const ahead = this.#majorityAhead(time.forEntry() - now);
+      const ahead = this.#majorityAhead(time.forEntry() - now - WRONG_MS);
       if (ahead !== null || isComplete) time.begin(ahead);
     }
   }

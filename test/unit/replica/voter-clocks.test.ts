@@ -111,6 +111,14 @@ describe('the clocks that the log follows', () => {
     expect([leader.clocks.awaited, leader.time.forEntry()]).toEqual([false, NOW]);
   });
 
+  it('are not taken for wrong where the log is a moment ahead of one', () => {
+    const leader = new Leader({ b: 3, c: 3 });
+    leader.time.note(NOW + 2);
+    leader.answer('b', HOUR);
+    leader.answer('c', 5);
+    expect([leader.clocks.awaited, leader.time.forEntry()]).toEqual([false, NOW + 5]);
+  });
+
   it('have the lower middle of an even number, and none of learners', () => {
     const leader = new Leader({ b: 3, c: 3, d: 3 }, ['l']);
     leader.answer('l', -HOUR);
