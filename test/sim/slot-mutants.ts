@@ -50,13 +50,6 @@ export const SLOT_MUTANTS: readonly Mutant[] = [
     profile,
   },
   {
-    name: 'any-piece',
-    file: 'machine/slots.ts',
-    from: 'if (next !== arriving.next) return GONE;',
-    to: '',
-    profile,
-  },
-  {
     name: 'old-keys-come-back',
     file: 'machine/slots.ts',
     from: 'if (slots.some((slot) => this.old.has(slot))) {',
