@@ -1,10 +1,13 @@
 // The least that a server in Node does, for `--only platform`: of what it reads it only counts the
 // asterisks, one for each request, and it answers a constant. With `--log FILE` it first writes
 // there what has come in a turn of the event loop, and syncs it. With `--ask PORT` it first waits
-// for an answer of another such server, as a follower does with reads, but without TLS.
+// for an answer of another such server, as a follower does with reads. That one has `--member`, and
+// TLS as members have.
 
 import { fdatasync, openSync, writeSync } from 'node:fs';
 import { parseArgs } from 'node:util';
+import { systemKeys } from '../../src/platform/member-keys.js';
+import { TlsMemberNet } from '../../src/platform/member-net.js';
 import { type Connection, tcp } from '../../src/platform/net.js';
 
 const HOST = '127.0.0.1';
@@ -36,9 +39,13 @@ function syncing(path: string): Step {
   };
 }
 
+function members(): TlsMemberNet {
+  return new TlsMemberNet({ key: systemKeys.create(), authorities: '' });
+}
+
 function asking(port: number): Step {
   let onAnswer = (): void => {};
-  const other = tcp.connect({ host: HOST, port }, () => {});
+  const other = members().connect({ host: HOST, port }, () => {});
   other.onData(() => onAnswer());
   return (_, done) => {
     onAnswer = done;
@@ -66,11 +73,16 @@ function afterEach(step: Step): (received: Received) => void {
   };
 }
 
-const options = { log: { type: 'string' }, ask: { type: 'string' } } as const;
+const options = {
+  log: { type: 'string' },
+  ask: { type: 'string' },
+  member: { type: 'boolean' },
+} as const;
 const { values, positionals } = parseArgs({ options, allowPositionals: true });
 const step = values.log ? syncing(values.log) : values.ask ? asking(Number(values.ask)) : null;
 const take = step === null ? answer : afterEach(step);
-await tcp.listen({ host: HOST, port: Number(positionals[0]) }, (connection) => {
+const at = { host: HOST, port: Number(positionals[0]), failed: console.error };
+await (values.member ? members() : tcp).listen(at, (connection: Connection) => {
   connection.onData((chunk) => take({ connection, chunk }));
 });
 console.log('Listening');

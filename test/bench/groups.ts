@@ -1,8 +1,9 @@
 // `npm run bench:groups`: what several groups of one node do to the same work, and what clients
 // notice while slots move. First steps of jobs in many queues, with one group, two and four: the
-// processor time of the busiest node. Then half of the slots move with their keys: the longest wait
-// of a client whose key stays, beside that without a move, and of one whose keys move. Options:
-// --queues N (1024), --rounds N (15), --keys N (500000).
+// processor time of the busiest node, also with four nodes that know nothing of groups. Then half
+// of the slots move with their keys: the longest wait of a client whose key stays, beside that
+// without a move, and of one whose keys move. Options: --queues N (1024), --rounds N (15),
+// --keys N (500000).
 
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
@@ -40,7 +41,7 @@ async function groupsOf(count: number): Promise<readonly Cluster[]> {
   const groups = await Promise.all(Array.from({ length: count }, () => Cluster.start(1)));
   const [first, ...others] = groups.map(({ ports }) => ports[0]!);
   for (const port of others) await helios(first!, 'groups', 'add', `127.0.0.1:${port}`);
-  if (count > 1) await helios(first!, 'groups', 'even');
+  await helios(first!, 'groups', 'even');
   return groups;
 }
 
@@ -64,20 +65,33 @@ function queueNames(): readonly string[] {
   return quarters.flat();
 }
 
-/** Groups, and a client with all queues. */
+/** Groups, and clients with all queues. */
 interface Store {
   readonly groups: readonly Cluster[];
-  readonly redis: Redis | ClusterClient;
+  readonly clients: readonly (Redis | ClusterClient)[];
   readonly queues: readonly JobQueue[];
 }
 
-async function storeOf(count: number): Promise<Store> {
+/** Each client gets an equal part of the queues. */
+async function storeOf(groups: Store['groups'], clients: Store['clients']): Promise<Store> {
+  const stores = clients.map((client) => new RedisJobStore(client));
+  const queues = queueNames().map((name, at) => {
+    return new JobQueue(stores[Math.floor((at * stores.length) / QUEUES)]!, name);
+  });
+  for (let round = 0; round < WARM_UP_ROUNDS * groups.length; round++) await work(groups, queues);
+  return { groups, clients, queues };
+}
+
+async function joined(count: number): Promise<Store> {
   const groups = await groupsOf(count);
-  const redis = count > 1 ? clientOf(groups) : new Redis(groups[0]!.ports[0]!);
-  const store = new RedisJobStore(redis);
-  const queues = queueNames().map((name) => new JobQueue(store, name));
-  for (let round = 0; round < WARM_UP_ROUNDS * count; round++) await work(groups, queues);
-  return { groups, redis, queues };
+  return storeOf(groups, [clientOf(groups)]);
+}
+
+/** Nodes that do not know each other. */
+async function separate(count: number): Promise<Store> {
+  const nodes = await Promise.all(Array.from({ length: count }, () => Cluster.start(1)));
+  const clients = nodes.map(({ ports }) => new Redis(ports[0]!));
+  return storeOf(nodes, clients);
 }
 
 /** Adds, leases and acknowledges the jobs of a round. Returns the processor time of each node, s. */
@@ -108,8 +122,8 @@ async function workInTurn({ groups, queues }: Store): Promise<number[]> {
 }
 
 async function shares(): Promise<void> {
-  const several = [await storeOf(4), await storeOf(2)].reverse();
-  const one = await storeOf(1);
+  const several = [await separate(4), await joined(4), await joined(2)].reverse();
+  const one = await separate(1);
   const wholes: number[] = [];
   const rows = several.flatMap((store) => [
     { store, how: 'each in turn', run: () => workInTurn(store), rounds: [] as number[][] },
@@ -124,10 +138,13 @@ async function shares(): Promise<void> {
   console.log(`${JOBS} jobs in ${QUEUES} queues, one group: ${median(wholes).toFixed(2)} s`);
   for (const { store, how, rounds } of rows) {
     const most = Math.max(...store.groups.map((_, at) => median(rounds.map((each) => each[at]!))));
-    console.log(`${store.groups.length} groups, ${how}: the busiest node needs ${most.toFixed(2)}`);
+    const what = store.clients.length > 1 ? 'separate nodes' : 'groups';
+    console.log(
+      `${store.groups.length} ${what}, ${how}: the busiest node needs ${most.toFixed(2)}`,
+    );
   }
-  for (const { groups, redis } of [one, ...several]) {
-    redis.disconnect();
+  for (const { groups, clients } of [one, ...several]) {
+    for (const client of clients) client.disconnect();
     await Promise.all(groups.map((group) => group.stop()));
   }
 }

@@ -77,14 +77,15 @@ export async function redisReplicated(): Promise<Target> {
 
 const BARE_SERVER = fileURLToPath(new URL('bare-server.js', import.meta.url));
 
-/** See bare-server.ts. Before it answers, it syncs or asks another one. */
-export async function bareServer(first?: 'syncs' | Target): Promise<Target> {
+/** See bare-server.ts. Before it answers, it syncs or asks another one, which is a `member`. */
+export async function bareServer(kind?: 'syncs' | 'member' | Target): Promise<Target> {
   const directory = temporaryDirectory();
   const port = await freePort();
   const place = { id: 'bare', port, raftPort: 0, dataDir: `${directory}/data` };
   const flags = [String(port)];
-  if (first === 'syncs') flags.push('--log', `${directory}/log`);
-  else if (first !== undefined) flags.push('--ask', String(first.port));
+  if (kind === 'syncs') flags.push('--log', `${directory}/log`);
+  else if (kind === 'member') flags.push('--member');
+  else if (kind !== undefined) flags.push('--ask', String(kind.port));
   const how = { command: [process.execPath, BARE_SERVER], printsWhenOpen: 'Listening' };
   const server = new Daemon(place, flags, how);
   await server.start();
