@@ -1,6 +1,6 @@
 // Brings members forward that need entries which are not in memory any more: with the log on disk
-// where that costs less, otherwise with this member's newest snapshot. At most one stream goes to
-// each member.
+// where that costs less, otherwise with this member's newest snapshot, or a new one if that or the
+// log after it is damaged. At most one stream goes to each member.
 
 import type { GreetedMember, MemberIdentity, Refusal } from '../../peer/handshake.js';
 import type { MemberAddress } from '../../peer/links.js';

@@ -4,7 +4,8 @@
 //   write is not in it. A write with an unknown outcome is in it at most once.
 // - An operation that was answered before another one was sent comes before it.
 // - A read's reply is that of the replay at some point between the operations answered before the
-//   read was sent and the read's own return.
+//   read was sent and the read's own return. At a lone member keys may have expired since then, up
+//   to the time of the next entry.
 
 import type { LogRecord } from '../../../src/base/log-entry.js';
 import { isDefinite } from '../../harness/definite-errors.js';
