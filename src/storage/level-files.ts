@@ -19,6 +19,7 @@ const TRAILER_BYTES = 5;
 const UNCOMPRESSED = 0;
 
 const LEVEL_FILE = /^(?:CURRENT|LOG|LOG\.old|MANIFEST-\d+|\d+\.(?:log|ldb|sst|dbtmp))$/;
+const FIRST_MANIFEST = 'MANIFEST-000001';
 
 /** Directory for the files of a damaged LevelDB. One copy is kept. */
 export const DAMAGED_LEVEL = 'damaged-leveldb';
@@ -44,6 +45,18 @@ export async function findLevelDamage(disk: Disk, directory: string): Promise<st
     if (fault !== '') return `${name} ${fault}`;
   }
   return '';
+}
+
+/**
+ * Removes the files of a LevelDB whose creation did not end. LevelDB deletes its first manifest
+ * before it takes a value.
+ */
+export async function removeUnfinishedLevel(disk: Disk, directory: string): Promise<void> {
+  const names = (await disk.list(directory)).filter((name) => LEVEL_FILE.test(name));
+  if (!names.includes(FIRST_MANIFEST)) return;
+  for (const name of names) if (name !== FIRST_MANIFEST) await disk.remove(`${directory}/${name}`);
+  await disk.syncDirectory(directory);
+  await disk.remove(`${directory}/${FIRST_MANIFEST}`);
 }
 
 /** Moves LevelDB's files to a subdirectory and deletes what was there before. */

@@ -12,7 +12,12 @@ import { DiskFault, isDiskFull } from '../platform/disk-fault.js';
 import type { KeyValue, OpenKeyValue } from '../platform/key-value.js';
 import { unknownFormat } from './data-format.js';
 import { FAIL_AT_ONCE, type Space } from './disk-space.js';
-import { DAMAGED_LEVEL, findLevelDamage, setLevelAside } from './level-files.js';
+import {
+  DAMAGED_LEVEL,
+  findLevelDamage,
+  removeUnfinishedLevel,
+  setLevelAside,
+} from './level-files.js';
 import { type CopyFlaw, SealFile, type SealScan } from './stable-seal.js';
 import {
   decodeSealed,
@@ -142,6 +147,7 @@ export function stableWasSetAside({ disk, directory }: StableOptions): Promise<b
 async function openOrRebuildLevel(options: StableOptions, scan: SealScan): Promise<KeyValue> {
   const { disk, directory } = options;
   const sealed = scan.newest !== null && !scan.tailDamaged;
+  if (scan.flaw === 'absent') await removeUnfinishedLevel(disk, directory);
   let wrong = await findLevelDamage(disk, directory);
   if (wrong === '') {
     try {

@@ -113,6 +113,20 @@ describe('stable store', () => {
     expect(notices).toEqual([]);
   });
 
+  it.each([
+    ['a kill', { 'MANIFEST-000001': 'half', '000001.dbtmp': 'MANIFEST-000001\n', LOG: '' }],
+    ['a power cut', { 'MANIFEST-000001': '', CURRENT: 'MANIFEST-000001\n', '000003.log': '' }],
+  ])('starts empty after %s while LevelDB was created', async (_, files) => {
+    const directory = temporaryDirectory();
+    for (const [name, text] of Object.entries(files)) writeFileSync(`${directory}/${name}`, text);
+    const store = await open(directory);
+    expect(await store.load()).toEqual(NO_STATE);
+    expect(notices).toEqual([]);
+    // Otherwise a later start could take the database for an unfinished one.
+    expect(readdirSync(directory)).not.toContain('MANIFEST-000001');
+    await store.close();
+  });
+
   it('keeps the order of saves that do not wait for each other', async () => {
     const directory = temporaryDirectory();
     const store = await open(directory);
