@@ -45,7 +45,9 @@ export class KeyspaceNotifications implements KeyspaceListener {
   }
 
   keyChanged(db: number, key: string, event: EventName): void {
-    if (this.#selected.has(event)) this.#send(db, key, event);
+    if (!this.#selected.has(event)) return;
+    // The copy of a key that moves may expire while its owner has given it more time.
+    if (!this.#server.group.machine.keyspace.isElsewhere?.(key)) this.#send(db, key, event);
   }
 
   databaseChanged(): void {}

@@ -167,6 +167,14 @@ test('notifications are made at each node, of the writes of all', async () => {
   await one.expect(event('keymiss'));
 });
 
+test('no notification is made of a key that belongs to another group', async () => {
+  await client().lines('CONFIG SET notify-keyspace-events E$').expect('+OK\r\n');
+  const one = await subscriber('__keyevent@0__:set');
+  it.group.machine.keyspace.isElsewhere = (key) => key === 'a';
+  await client().lines('SET a v', 'SET b v').expect('+OK\r\n+OK\r\n');
+  await one.expect('*3\r\n$7\r\nmessage\r\n$18\r\n__keyevent@0__:set\r\n$1\r\nb\r\n');
+});
+
 test('a missing key is reported where a client has asked for it, also in writes', async () => {
   await client().lines('CONFIG SET notify-keyspace-events Em').expect('+OK\r\n');
   const one = await subscriber('__keyevent@0__:keymiss');
