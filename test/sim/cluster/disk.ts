@@ -149,6 +149,15 @@ export class SimDisk {
     this.#change({ kind: 'rename', from, to, inode: this.#names.get(from)! });
   }
 
+  /** At once and durable, with the names in it as they are. */
+  renameDirectory(from: string, to: string): void {
+    const paths = this.files().filter((path) => path.startsWith(`${from}/`));
+    for (const path of paths) this.rename(path, to + path.slice(from.length));
+    this.#directories.delete(from);
+    this.makeDirectory(to);
+    for (const directory of [from, to]) this.syncDirectory(directory);
+  }
+
   unlink(path: string): void {
     if (this.#names.has(path)) this.#change({ kind: 'unlink', path });
   }
@@ -276,6 +285,7 @@ class DiskView implements Disk {
 
   async rename(from: string, to: string): Promise<void> {
     await this.step('rename');
+    if (this.#disk.isDirectory(from)) return this.#disk.renameDirectory(from, to);
     if (this.#disk.lookUp(from) === undefined) throw fault('rename', from, 'ENOENT');
     this.#disk.rename(from, to);
   }

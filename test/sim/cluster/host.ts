@@ -291,14 +291,14 @@ export class SimHost {
     const fatal = (error: unknown): never => this.#fatal(process, error);
     const node = new Node({
       ...{ config: this.#config, version: 'simulated', logger, fatal },
-      platform: this.#platform(process),
+      platform: this.platformOf(process),
       limits: this.#options.limits,
     });
     node.onShutdown = () => this.stop();
     return node;
   }
 
-  #platform(process: SimProcess): Platform {
+  platformOf(process: SimProcess): Platform {
     const { second } = process;
     const links = {
       ...{ net: this.#net, host: this.address, main: process, second },

@@ -1,57 +1,34 @@
 // One run of two groups that share the keys. Slots move between them while clients write, nodes
-// are killed, paths are cut, and the clocks of the groups differ. At no time do two groups own a
-// slot. No acknowledged write is lost or applied twice, no read is stale, and every move ends.
+// are killed, paths are cut, and clocks differ and jump. At no time do two groups own a slot, and
+// every move ends. slot-clients.ts and slot-handover.ts check the data.
 
-import { keySlot } from '../../../src/base/key-slot.js';
-import { dataCommands } from '../../../src/commands/registry.js';
+import { EVICT } from '../../../src/commands/eviction.js';
 import { NODE } from '../../../src/machine/users.js';
-import type { GroupParts } from '../../../src/replica/assemble.js';
 import { ServerPort } from '../../../src/replica/server-port.js';
-import { GroupLink } from '../../../src/server/features/groups/link.js';
 import { OwnWrite } from '../../../src/server/features/own-write.js';
 import type { Operation, SimClient } from './client.js';
-import { type SimHost, SimProcess } from './host.js';
-import { configOf, PASSWORDS, placesOf, RESP_PORT } from './node-config.js';
-import { type Command, type Plan, read, write } from './operations.js';
+import { SimProcess } from './host.js';
+import { configOf, PASSWORDS, placesOf } from './node-config.js';
+import { type Command, read } from './operations.js';
+import { SlotClients, SPARE_DATABASE, spareKey } from './slot-clients.js';
+import { playEpisodes, SETTLE_MS } from './slot-episodes.js';
+import { SLOTS, SlotGroup, TAGS } from './slot-groups.js';
+import { listenToMoves } from './slot-handover.js';
 import { Stage } from './stage.js';
 
-/** In braces in the names of keys: each stands for a slot. */
-const TAGS = ['a', 'b', 'c', 'd'];
-const SLOTS = TAGS.map((tag) => keySlot(`{${tag}}`));
 const CLIENTS = 6;
-/** Of the keys that expire. */
-const LIFE_MS = 30_000;
-/** How much earlier or later they may: the clock of a group stands still without a leader. */
-const LIFE_ERROR_MS = 8000;
-const SETTLE_MS = 60_000;
 /** A node that was stopped writes old messages to its log when it goes on. */
 const LATE_MS = 5000;
-/** One of so many steps is repeated late, and every piece. */
+/** One of so many steps is repeated late. */
 const LATE_EACH = 12;
-const STEPS: ReadonlySet<string> = new Set(['begin', 'complete', 'take', 'drop']);
-
-/** Called with each message between groups. */
-let onTold: (words: readonly string[]) => void = () => {};
-const { ask } = GroupLink.prototype;
-GroupLink.prototype.ask = function (this: GroupLink, ...words) {
-  onTold(words);
-  return ask.apply(this, [...words]);
-};
-
-interface Group {
-  readonly hosts: readonly SimHost[];
-  /** Which of the slots it owns by the last entry that any of its members has applied. */
-  owned: readonly boolean[];
-  index: number;
-}
+const STEPS: ReadonlySet<string> = new Set(['begin', 'piece', 'complete', 'take', 'drop']);
+const HOUR_MS = 3_600_000;
 
 export class MovingSlotsRun extends Stage {
-  readonly #groups: readonly Group[];
-  readonly #history: Operation[] = [];
-  readonly #clients: SimClient[] = [];
-  #token = 1_000_000;
-  #client = 0;
-  #faults = true;
+  readonly #groups: readonly SlotGroup[];
+  /** By source: the first piece of its last attempt. */
+  readonly #firstPieces = new Map<string, readonly string[]>();
+  #faults = false;
 
   constructor(seed: number, durationMs: number) {
     super(seed, 'slots', durationMs);
@@ -62,331 +39,190 @@ export class MovingSlotsRun extends Stage {
         host.reconfigure(configOf(place, places, this.options));
         return host;
       });
-      return { hosts, owned: SLOTS.map(() => false), index: 0 };
+      return new SlotGroup(hosts);
     });
-    const ahead = this.pick(0, 3_600_000, -3_600_000);
+    const ahead = this.pick(0, HOUR_MS, -HOUR_MS);
     for (const { clockFaults } of this.#groups[1]!.hosts) clockFaults.offset = ahead;
     this.events.afterEvent = (actor) => {
       if (actor instanceof SimProcess) this.#look(actor);
     };
+    listenToMoves({ told: (words) => this.#disturb(words), fail: (what) => this.fail(what) });
   }
 
   protected async play(): Promise<void> {
-    for (const { hosts } of this.#groups) for (const host of hosts) host.start();
-    await this.runFor(SETTLE_MS, () => this.#groups.every(isServing));
-    const address = `${this.#groups[1]!.hosts[0]!.address}:${RESP_PORT}`;
-    const isAdded = (): boolean =>
-      this.#groups.every((group) => best(group)?.machine.slots.map?.groups.size);
-    while (!isAdded() && this.failure === '' && this.events.now < 1000 * SETTLE_MS) {
-      this.#ask(this.#groups[0]!, ['GROUPS', 'ADD', address, 'AUTH', PASSWORDS[0]!]);
-      await this.runFor(3000, isAdded);
-    }
-    if (!isAdded()) this.fail(`no second group: ${this.#describe()}`);
-    for (let i = 0; i < CLIENTS; i++) this.#startClient();
-    onTold = (words) => this.#repeatLater(words);
-    this.#moveLater();
-    this.#crashLater();
-    this.#cutLater();
+    await this.#join();
+    const work = new SlotClients(this.#groups, this.rng, (what) => this.fail(what));
+    const clients = Array.from({ length: CLIENTS }, (_, at) => this.#startClient(at + 1, work));
+    const clocksJump = this.rng.below(3) === 0;
+    this.#faults = true;
+    this.#repeat(400, () => this.#move());
+    this.#repeat(3 * this.options.electionMs, () => this.#crash());
+    this.#repeat(6 * this.options.electionMs, () => this.#cut());
+    if (clocksJump) this.#repeat(1000, () => this.#jump());
     await this.runFor(this.options.durationMs, () => false);
     this.#faults = false;
     this.net.heal();
-    for (const { host } of this.#hosts) host.resume();
+    for (const { hosts } of this.#groups) for (const host of hosts) host.resume();
     await this.runFor(SETTLE_MS, () => this.#isSettled());
-    for (const client of this.#clients) client.stop();
+    for (const client of clients) client.stop();
     if (!this.#isSettled()) this.fail(`a move does not end: ${this.#describe()}`);
-    await this.runFor(this.options.writeTimeoutMs + 5000, () =>
-      this.#clients.every(({ idle }) => idle),
-    );
-    for (const client of this.#clients) client.close();
+    await this.runFor(this.options.writeTimeoutMs + 5000, () => clients.every(({ idle }) => idle));
+    for (const client of clients) client.close();
     await this.runFor(SETTLE_MS, () => this.#isSettled());
-    if (this.failure === '') this.#judge();
+    if (this.failure === '') work.judge(clocksJump ? null : this.events.now);
+    const answered = work.history.filter(({ reply }) => reply !== null && reply[0] !== '-');
+    this.counts.set('acknowledged', answered.length);
+    if (this.failure !== '' || clocksJump || this.rng.below(2) === 0) return;
+    const { events, net, options, rng } = this;
+    const [source, target] = this.#groups as [SlotGroup, SlotGroup];
+    const runFor = (ms: number, done: () => boolean) => this.runFor(ms, done);
+    const failure = await playEpisodes({ events, net, options, rng, source, target, runFor });
+    if (failure !== '') this.fail(failure);
   }
 
-  get #hosts(): readonly { readonly host: SimHost; readonly group: Group }[] {
-    return this.#groups.flatMap((group) => group.hosts.map((host) => ({ host, group })));
+  async #join(): Promise<void> {
+    const [first, second] = this.#groups as [SlotGroup, SlotGroup];
+    for (const { hosts } of this.#groups) for (const host of hosts) host.start();
+    await this.runFor(SETTLE_MS, () => first.isServing && second.isServing);
+    const isAdded = (): boolean =>
+      this.#groups.every(({ best }) => best?.machine.slots.map?.groups.size);
+    while (!isAdded() && this.failure === '' && this.events.now < 1000 * SETTLE_MS) {
+      this.#ask(first, ['GROUPS', 'ADD', second.address, 'AUTH', PASSWORDS[0]!]);
+      await this.runFor(3000, isAdded);
+    }
+    if (!isAdded()) this.fail(`no second group: ${this.#describe()}`);
   }
 
-  /** Notes what a member has applied, and that no slot has two owners. */
   #look({ host, parts }: SimProcess): void {
-    const group = this.#groups.find(({ hosts }) => hosts.includes(host))!;
-    const applied = parts?.machine.appliedIndex ?? 0;
-    if (applied <= group.index) return;
-    const { slots } = parts!.machine;
-    group.index = applied;
-    group.owned = SLOTS.map((slot) => slots.owns(slot));
+    if (parts === null) return;
+    this.#groups.find(({ hosts }) => hosts.includes(host))!.look(parts, this.events.now);
     const twice = SLOTS.find((_, i) => this.#groups.every(({ owned }) => owned[i]));
     if (twice !== undefined) this.fail(`slot ${twice} has two owners`);
   }
 
+  /** Each slot has an owner, and nothing moves. */
+  #isSettled(): boolean {
+    const isOwned = SLOTS.every((_, i) => this.#groups.some(({ owned }) => owned[i]));
+    return isOwned && this.#groups.every(({ isSettled }) => isSettled);
+  }
+
+  #describe(): string {
+    return this.#groups.map((group) => group.describe()).join('\n');
+  }
+
   // Clients and operators.
 
-  #startClient(): void {
-    const group = this.#groups[this.#client % 2]!;
-    const addresses = group.hosts.map(({ address }) => address);
-    const number = ++this.#client;
+  #startClient(number: number, work: SlotClients): SimClient {
     const client = this.makeClient({
-      ...{ number, history: this.#history, thinkMs: this.pick(5, 50), watchMs: this.pick(0, 400) },
-      ...{ targets: addresses, replyTimeoutMs: 20_000, nextPlan: () => this.#next() },
+      ...{ number, history: work.history, thinkMs: this.pick(5, 50), watchMs: this.pick(0, 400) },
+      targets: this.#groups[number % 2]!.hosts.map(({ address }) => address),
+      ...{ replyTimeoutMs: 20_000, nextPlan: () => work.next() },
     });
-    this.#clients.push(client);
     client.start();
-  }
-
-  #next(): Plan {
-    const tag = TAGS[this.rng.below(TAGS.length)]!;
-    const token = `${this.#token++},`;
-    const draw = this.rng.below(10);
-    if (draw < 4) return write([['APPEND', `{${tag}}list`, token]]);
-    if (draw < 7) return read(['GET', `{${tag}}list`]);
-    if (draw < 8) return write([this.#single(tag, token)]);
-    const key = `{${tag}}watched`;
-    return {
-      commands: [
-        ['WATCH', key],
-        ['GET', key],
-      ],
-      ...{ kind: 'watch', key },
-      next: (value) => [['MULTI'], ['SET', key, `${value}${token}`], ['EXEC']],
-    };
-  }
-
-  /** Creates a key of its own, or deletes an earlier one. */
-  #single(tag: string, token: string): Command {
-    const [name, key, , expiry] = this.#history[this.rng.below(this.#history.length)]?.plan
-      .commands[0] ?? [''];
-    if (name === 'SET' && expiry === undefined) return ['DEL', key!];
-    const expires = this.rng.below(2) === 0;
-    return ['SET', `{${tag}}${token}`, token, ...(expires ? ['PX', String(LIFE_MS)] : [])];
+    return client;
   }
 
   /** An operator asks any member of a group. */
-  #ask({ hosts }: Group, command: Command): void {
-    let asked = false;
+  #ask({ hosts }: SlotGroup, command: Command): void {
     const history: Operation[] = [];
     const client = this.makeClient({
       ...{ number: 100 + this.rng.below(100), history, thinkMs: 1, replyTimeoutMs: 20_000 },
-      targets: [hosts[this.rng.below(hosts.length)]!.address],
+      targets: [this.pick(...hosts).address],
       nextPlan: () => {
-        if (asked) client.stop();
-        asked = true;
+        if (history.length > 0) client.stop();
         return read(command);
       },
     });
     client.start();
     this.later(3000, () => {
       this.line(`${command.join(' ')}: ${history[0]?.reply}`);
+      client.stop();
       client.close();
     });
   }
 
-  #moveLater(): void {
-    this.later(this.rng.below(400), () => {
+  /** Runs `fault` again and again, after up to so many ms. */
+  #repeat(ms: number, fault: () => void): void {
+    this.later(this.rng.below(ms), () => {
       if (!this.#faults) return;
-      const from = this.rng.below(2);
-      const [source, target] = [this.#groups[from]!, this.#groups[1 - from]!];
-      const slots = SLOTS.filter((_, i) => source.owned[i] && this.rng.below(2) === 0);
-      const at = `${target.hosts[0]!.address}:${RESP_PORT}`;
-      if (this.rng.below(8) === 0) this.#ask(source, ['GROUPS', 'CANCEL']);
-      else if (slots.length > 0) this.#ask(source, ['GROUPS', 'MOVE', slots.join(), at]);
-      this.#moveLater();
+      fault();
+      this.#repeat(ms, fault);
     });
+  }
+
+  #move(): void {
+    const from = this.rng.below(2);
+    const [source, target] = [this.#groups[from]!, this.#groups[1 - from]!];
+    const slots = SLOTS.filter((_, i) => source.owned[i] && this.rng.below(2) === 0);
+    if (this.rng.below(8) === 0) this.#ask(source, ['GROUPS', 'CANCEL']);
+    else if (slots.length > 0) this.#ask(source, ['GROUPS', 'MOVE', slots.join(), target.address]);
   }
 
   // Faults.
 
-  #crashLater(): void {
-    this.later(this.rng.below(3 * this.options.electionMs), () => {
-      if (!this.#faults) return;
-      const { host, group } = this.#hosts[this.rng.below(this.#hosts.length)]!;
-      const leader = group.hosts.find(({ active }) => active?.parts?.core.role === 'leader');
-      const victim = this.rng.below(2) === 0 ? (leader ?? host) : host;
-      const fault = this.pick('kill', 'cut', 'pause', 'transfer');
-      this.count(`fault ${fault} while slots move`);
-      if (fault === 'pause') {
-        victim.pause();
-        this.later(this.rng.below(3 * this.options.electionMs), () => victim.resume());
-      } else if (fault === 'transfer') {
-        this.#ask(group, ['RAFT.TRANSFER']);
-      } else {
-        victim.crash(fault === 'cut');
-        this.startWithin(victim, 2 * this.options.electionMs);
-      }
-      this.#crashLater();
-    });
-  }
-
-  /** The group that a step of a move was told, and wrote to its log, does so again. */
-  #repeatLater([, verb, ...words]: readonly string[]): void {
-    const isPiece = verb === 'PIECE';
-    const isStep = verb === 'TELL' && STEPS.has(words[0]!);
-    if (!isPiece && (!isStep || this.rng.below(LATE_EACH) > 0)) return;
-    const change = isPiece ? ['piece', ...words] : words;
-    // A piece does harm only within its own attempt, which is short.
-    this.later(this.rng.below(isPiece ? this.pick(20, 100, 500, LATE_MS) : LATE_MS), () => {
-      const target = this.#groups.find((group) => best(group)?.machine.slots.self !== change[2]);
-      const leader = target?.hosts.find(({ active }) => active?.parts?.core.role === 'leader');
-      if (!this.#faults || leader === undefined) return;
-      this.count('late message between groups');
-      const late = new OwnWrite(['SLOTS', ...change], 0, NODE, () => {});
-      new ServerPort(leader.active!.parts!).write(late);
-    });
+  #crash(): void {
+    const group = this.pick(...this.#groups);
+    const host = this.pick(...group.hosts);
+    const victim = this.pick(group.leader ?? host, host);
+    const fault = this.pick('kill', 'cut', 'pause', 'transfer');
+    this.count(`fault ${fault} while slots move`);
+    if (fault === 'pause') {
+      victim.pause();
+      this.later(this.rng.below(3 * this.options.electionMs), () => victim.resume());
+    } else if (fault === 'transfer') {
+      this.#ask(group, ['RAFT.TRANSFER']);
+    } else {
+      victim.crash(fault === 'cut');
+      this.startWithin(victim, 2 * this.options.electionMs);
+    }
   }
 
   /** Parts the nodes in two for a while, or the groups. */
-  #cutLater(): void {
-    this.later(this.rng.below(6 * this.options.electionMs), () => {
-      if (!this.#faults) return;
-      this.net.heal();
-      const partsGroups = this.rng.below(2) === 0;
-      const sides = this.#hosts.map(({ host, group }) => {
-        const side = partsGroups ? this.#groups.indexOf(group) : this.rng.below(2);
-        return { address: host.address, side };
-      });
-      const isCut = this.rng.below(2) === 0;
-      for (const a of sides) {
-        for (const b of sides) if (isCut && a.side !== b.side) this.net.cut(a.address, b.address);
-      }
-      this.#cutLater();
-    });
-  }
-
-  // The end.
-
-  /** All members are equal and up to date, each slot has an owner, and nothing moves. */
-  #isSettled(): boolean {
-    const isOwned = SLOTS.every((_, i) => this.#groups.some(({ owned }) => owned[i]));
-    return (
-      isOwned &&
-      this.#groups.every((group) => {
-        const all = group.hosts.map(({ active }) => active?.parts);
-        return all.every((parts) => {
-          if (!parts || parts.machine.appliedIndex < group.index) return false;
-          const { leaving, arriving, given, old } = parts.machine.slots;
-          return leaving === null && arriving === null && given.length + old.size === 0;
-        });
-      })
+  #cut(): void {
+    this.net.heal();
+    if (this.rng.below(2) === 0) return;
+    const partsGroups = this.rng.below(2) === 0;
+    const sides = this.#groups.flatMap(({ hosts }, at) =>
+      hosts.map(({ address }) => ({ address, side: partsGroups ? at : this.rng.below(2) })),
     );
-  }
-
-  #describe(): string {
-    return this.#hosts
-      .map(({ host }) => {
-        const parts = host.active?.parts;
-        if (!parts) return `${host.address} down`;
-        const { leaving, arriving, given, old } = parts.machine.slots;
-        const moves = { leaving, arriving, given, old: old.size };
-        return `${host.address} ${parts.core.role} ${JSON.stringify(moves)}`;
-      })
-      .join('\n');
-  }
-
-  #judge(): void {
-    for (const [i, tag] of TAGS.entries()) {
-      const owner = best(this.#groups.find(({ owned }) => owned[i])!)!;
-      for (const key of [`{${tag}}list`, `{${tag}}watched`]) {
-        this.#checkText(key, textAt(owner, key));
-      }
-      for (const operation of this.#history) {
-        const [name, key, , expiry] = operation.plan.commands[0]!;
-        if (name !== 'SET' || !key!.startsWith(`{${tag}}`)) continue;
-        if (expiry === undefined) this.#checkSingle(owner, operation);
-        else this.#checkLife(owner, operation);
-      }
-    }
-    const answered = this.#history.filter(({ reply }) => reply !== null && reply[0] !== '-');
-    this.counts.set('acknowledged', answered.length);
-  }
-
-  /** The key grows by a text of its own with each write, so its length tells the order. */
-  #checkText(key: string, value: string): void {
-    const own = this.#history.filter(({ plan }) => plan.commands[0]![1] === key);
-    const seen: { readonly at: number; readonly length: number }[] = [];
-    for (const operation of own) {
-      const { reply, invokedAt, returnedAt } = operation;
-      const { token, length } = resultOf(operation, value);
-      const times = token === '' ? 0 : value.split(token).length - 1;
-      if (times > 1) this.fail(`${key}: ${token} was written twice`);
-      if (length === null) {
-        const isRefused = reply !== null && !reply.startsWith('-UNKNOWN');
-        if (isRefused && times > 0) this.fail(`${key}: ${token} was refused and written: ${reply}`);
-        continue;
-      }
-      if (token !== '' && times === 0) this.fail(`${key}: the write of ${token} is lost`);
-      const older = seen.find((one) => one.at < invokedAt && one.length > length);
-      if (older !== undefined) {
-        this.fail(`${key}: length ${length} at ${invokedAt / 1000} after ${older.length}`);
-      }
-      if (reply!.startsWith('$') && !value.startsWith(reply!.slice(reply!.indexOf('\n') + 1, -2))) {
-        this.fail(`${key}: read what never was`);
-      }
-      seen.push({ at: returnedAt, length });
+    for (const a of sides) {
+      for (const b of sides) if (a.side !== b.side) this.net.cut(a.address, b.address);
     }
   }
 
-  #checkSingle(owner: GroupParts, { plan, reply }: Operation): void {
-    const key = plan.commands[0]![1]!;
-    const isThere = textAt(owner, key) !== '';
-    const deletions = this.#history.filter(({ plan: { commands } }) => {
-      return commands[0]![0] === 'DEL' && commands[0]![1] === key;
-    });
-    const isDeleted = deletions.some((one) => one.reply === ':1\r\n');
-    const mayBe = deletions.some((one) => one.reply === null || one.reply.startsWith('-UNKNOWN'));
-    if (isThere && isDeleted) this.fail(`${key} was deleted and came back`);
-    if (!isThere && !isDeleted && !mayBe && reply === '+OK\r\n') this.fail(`${key} is lost`);
+  /** The clock of one member, or those of a whole group. */
+  #jump(): void {
+    const { hosts } = this.pick(...this.#groups);
+    const ms = this.pick(1, -1) * this.pick(500, 5000, HOUR_MS);
+    this.count('fault clock while slots move');
+    for (const { clockFaults } of this.pick(hosts, [this.pick(...hosts)])) clockFaults.offset += ms;
   }
 
-  #checkLife(owner: GroupParts, { plan, reply, invokedAt, returnedAt }: Operation): void {
-    const key = plan.commands[0]![1]!;
-    if (reply !== '+OK\r\n') return;
-    const now = this.events.now;
-    const left = owner.machine.keyspace.database(0).expireAt(key) - owner.time.now();
-    const [least, most] = [now - returnedAt, now - invokedAt].map((age) => LIFE_MS - age / 1000);
-    if (textAt(owner, key) === '') {
-      if (most! > LIFE_ERROR_MS) this.fail(`${key} has expired ${Math.round(most!)} ms too early`);
-    } else if (left > Math.max(0, least!) + LIFE_ERROR_MS || left < most! - LIFE_ERROR_MS) {
-      this.fail(`${key} lives for ${Math.round(left)} ms instead of ${Math.round(most!)}`);
-    }
-  }
-}
-
-/** What an operation has written, and how long the text was then; null if it was not carried out. */
-function resultOf(
-  { plan, reply, identity }: Operation,
-  value: string,
-): { token: string; length: number | null } {
-  const [name, , added] = plan.commands[0]!;
-  if (name === 'GET') {
-    if (reply === '$-1\r\n') return { token: '', length: 0 };
-    return {
-      token: '',
-      length: reply?.startsWith('$') ? Number(reply.slice(1, reply.indexOf('\r'))) : null,
+  /** Called with each message between groups: they also write what a former leader has sent. */
+  #disturb([, verb, ...words]: readonly string[]): void {
+    const change = verb === 'PIECE' ? ['piece', ...words] : words;
+    const [step, number, source, piece] = change as [string, string, string, string];
+    if (!this.#faults || (verb !== 'PIECE' && verb !== 'TELL') || !STEPS.has(step)) return;
+    const from = this.#groups.findIndex(({ best }) => best?.machine.slots.self === source);
+    if (from < 0) return;
+    const writeLate = (ms: number, command: Command, db = 0, at = 1 - from): void => {
+      this.later(ms, () => this.#write(this.#groups[at]!, command, db));
     };
+    if (this.rng.below(LATE_EACH) === 0) writeLate(this.rng.below(LATE_MS), ['SLOTS', ...change]);
+    if (step === 'piece' && piece === '0') this.#firstPieces.set(source, change);
+    if (step !== 'complete' || this.rng.below(2) === 0) return;
+    // These do harm only within their own attempt, which is short.
+    const first = this.#firstPieces.get(source);
+    if (first?.[1] === number) writeLate(0, ['SLOTS', ...first]);
+    writeLate(0, [EVICT, ...TAGS.map(spareKey)], SPARE_DATABASE);
+    if (this.rng.below(4) === 0)
+      writeLate(this.pick(1, 3, 10), ['SLOTS', 'renew', number], 0, from);
   }
-  if (name === 'APPEND') {
-    const length = reply?.startsWith(':') ? Number(reply.slice(1, -2)) : null;
-    const isThere = length === null || value.slice(0, length).endsWith(added!);
-    return { token: added!, length: isThere ? length : -1 };
+
+  #write({ leader }: SlotGroup, command: Command, db: number): void {
+    const parts = leader?.active?.parts;
+    if (!this.#faults || !parts) return;
+    this.count('late write during a move');
+    new ServerPort(parts).write(new OwnWrite(command, db, NODE, () => {}));
   }
-  const written = identity.split(' ').at(-1)!;
-  const token = written === '' ? '' : `${written.split(',').at(-2)},`;
-  return { token, length: reply === '*1\r\n+OK\r\n' ? written.length : null };
-}
-
-/** The member that has applied most. */
-function best({ hosts }: Group): GroupParts | null {
-  const all = hosts.flatMap(({ active }) => active?.parts ?? []);
-  all.sort((a, b) => b.machine.appliedIndex - a.machine.appliedIndex);
-  return all[0] ?? null;
-}
-
-function isServing(group: Group): boolean {
-  return group.hosts.every(
-    ({ process, active }) => process?.ready && active?.parts?.core.leader !== '',
-  );
-}
-
-function textAt({ machine, time }: GroupParts, key: string): string {
-  const args = ['GET', key];
-  const reply = machine.read(dataCommands.find(args)!, args, 0, time.now());
-  return typeof reply === 'string' ? reply : '';
 }

@@ -5,6 +5,7 @@ import type { Options } from './options.js';
 
 export const RESP_PORT = 6379;
 export const RAFT_PORT = 7000;
+export const DATA_DIRECTORY = '/data';
 /** Nodes are started with one of these. The first in the log becomes that of the cluster. */
 export const PASSWORDS: readonly string[] = ['sim-0', 'sim-1', 'sim-2'];
 /** Of all users but the default one. */
@@ -33,11 +34,12 @@ export function configOf(
   { id, address }: NodePlace,
   peers: readonly NodePlace[],
   options: Options,
+  directory = DATA_DIRECTORY,
 ): Config {
   const list = peers.map((peer) => `${peer.id}:${peer.address}:${RAFT_PORT}`).join(',');
   const number = Number(id.slice(1));
   const argv = [
-    '-data-dir=/data',
+    `-data-dir=${directory}`,
     `-listen=${address}:${RESP_PORT}`,
     '-raft=true',
     '-disk-reserve=0',

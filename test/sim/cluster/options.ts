@@ -503,7 +503,11 @@ const PROFILES = {
   groups: featured('groups'),
   users: featured('users'),
   formation: (_, rng) => ({ nodes: pick(rng, 2, 3, 3, 4, 5), faults: [] }),
-  slots: (_, rng) => ({ nodes: pick(rng, 1, 3, 3), faults: [], writeTimeoutMs: 3000 }),
+  slots: (_, rng) => ({
+    nodes: pick(rng, 1, 3, 3),
+    faults: [],
+    writeTimeoutMs: pick(rng, 700, 3000),
+  }),
   /** Scripts in the workload. Each node loads an interpreter, so starts are slow. */
   scripts: (options, rng) => ({
     nodes: 3,

@@ -1,0 +1,174 @@
+// What clients do in the profile `slots`, and whether their replies fit the data at the end: no
+// acknowledged write is lost or applied twice, no read is stale, and no group shows a foreign key.
+
+import type { Rng } from '../../../src/base/rng.js';
+import { dataCommands } from '../../../src/commands/registry.js';
+import type { GroupParts } from '../../../src/replica/assemble.js';
+import type { Operation } from './client.js';
+import { type Command, type Plan, read, write } from './operations.js';
+import { type SlotGroup, TAGS } from './slot-groups.js';
+
+/** Of the keys that expire. */
+const LIFE_MS = 30_000;
+/** How much earlier or later they may: the clock of a group stands still without a leader. */
+const LIFE_ERROR_MS = 8000;
+/** Its keys may be flushed and evicted, so only slot-handover.ts looks at them. */
+export const SPARE_DATABASE = 1;
+
+export function spareKey(tag: string): string {
+  return `{${tag}}spare`;
+}
+
+export class SlotClients {
+  /** Client N talks to group N % 2. */
+  readonly history: Operation[] = [];
+  readonly #groups: readonly SlotGroup[];
+  readonly #rng: Rng;
+  readonly #fail: (what: string) => void;
+  #token = 1_000_000;
+
+  constructor(groups: readonly SlotGroup[], rng: Rng, fail: (what: string) => void) {
+    this.#groups = groups;
+    this.#rng = rng;
+    this.#fail = fail;
+  }
+
+  next(): Plan {
+    const tag = TAGS[this.#rng.below(TAGS.length)]!;
+    const token = `${this.#token++},`;
+    const draw = this.#rng.below(200);
+    if (draw < 70) return write([['APPEND', `{${tag}}list`, token]]);
+    if (draw < 125) return read(['GET', `{${tag}}list`]);
+    if (draw < 145) return write([this.#single(tag, token)]);
+    if (draw < 155) return read(['KEYS', '*list']);
+    if (draw < 165) {
+      const command = draw === 164 ? ['FLUSHDB'] : ['SET', spareKey(tag), token];
+      return write([['SELECT', String(SPARE_DATABASE)], command, ['SELECT', '0']]);
+    }
+    const key = `{${tag}}watched`;
+    return {
+      commands: [
+        ['WATCH', key],
+        ['GET', key],
+      ],
+      ...{ kind: 'watch', key },
+      next: (value) => [['MULTI'], ['SET', key, `${value}${token}`], ['EXEC']],
+    };
+  }
+
+  /** Creates a key of its own, or deletes an earlier one. */
+  #single(tag: string, token: string): Command {
+    const earlier = this.history[this.#rng.below(this.history.length)];
+    const [name, key, , expiry] = earlier?.plan.commands[0] ?? [''];
+    if (name === 'SET' && expiry === undefined) return ['DEL', key!];
+    const expires = this.#rng.below(2) === 0;
+    return ['SET', `{${tag}}${token}`, token, ...(expires ? ['PX', String(LIFE_MS)] : [])];
+  }
+
+  /** When nothing moves any more. `now`: microseconds; null if clocks have jumped. */
+  judge(now: number | null): void {
+    for (const [i, tag] of TAGS.entries()) {
+      const owner = this.#groups.find(({ owned }) => owned[i])!.best!;
+      for (const key of [`{${tag}}list`, `{${tag}}watched`]) {
+        this.#checkText(key, textAt(owner, key));
+      }
+      for (const operation of this.history) {
+        const [name, key, , expiry] = operation.plan.commands[0]!;
+        if (name === 'KEYS') this.#checkShown(tag, operation);
+        if (name !== 'SET' || !key!.startsWith(`{${tag}}`)) continue;
+        if (expiry === undefined) this.#checkSingle(owner, operation);
+        else if (now !== null) this.#checkLife(owner, operation, now);
+      }
+    }
+  }
+
+  #checkShown(tag: string, { client, reply, invokedAt, returnedAt }: Operation): void {
+    if (!reply?.includes(`{${tag}}`)) return;
+    if (this.#groups[client % 2]!.hasOwned(tag, invokedAt, returnedAt)) return;
+    this.#fail(`KEYS shows {${tag}}list of the other group at ${invokedAt / 1000}`);
+  }
+
+  /** The key grows by a text of its own with each write, so its length tells the order. */
+  #checkText(key: string, value: string): void {
+    const own = this.history.filter(({ plan }) => plan.commands[0]![1] === key);
+    const seen: { readonly at: number; readonly length: number }[] = [];
+    for (const operation of own) {
+      const { reply, invokedAt, returnedAt } = operation;
+      const { token, length } = resultOf(operation, value);
+      const times = token === '' ? 0 : value.split(token).length - 1;
+      if (times > 1) this.#fail(`${key}: ${token} was written twice`);
+      if (length === null) {
+        const isRefused = reply !== null && !reply.startsWith('-UNKNOWN');
+        if (isRefused && times > 0)
+          this.#fail(`${key}: ${token} was refused and written: ${reply}`);
+        continue;
+      }
+      if (token !== '' && times === 0) this.#fail(`${key}: the write of ${token} is lost`);
+      const older = seen.find((one) => one.at < invokedAt && one.length > length);
+      if (older !== undefined) {
+        this.#fail(`${key}: length ${length} at ${invokedAt / 1000} after ${older.length}`);
+      }
+      if (reply!.startsWith('$') && !value.startsWith(reply!.slice(reply!.indexOf('\n') + 1, -2))) {
+        this.#fail(`${key}: read what never was`);
+      }
+      seen.push({ at: returnedAt, length });
+    }
+  }
+
+  #checkSingle(owner: GroupParts, { plan, reply }: Operation): void {
+    const key = plan.commands[0]![1]!;
+    const isThere = textAt(owner, key) !== '';
+    const deletions = this.history.filter(({ plan: { commands } }) => {
+      return commands[0]![0] === 'DEL' && commands[0]![1] === key;
+    });
+    const isDeleted = deletions.some((one) => one.reply === ':1\r\n');
+    const mayBe = deletions.some((one) => one.reply === null || one.reply.startsWith('-UNKNOWN'));
+    if (isThere && isDeleted) this.#fail(`${key} was deleted and came back`);
+    if (!isThere && !isDeleted && !mayBe && reply === '+OK\r\n') this.#fail(`${key} is lost`);
+  }
+
+  #checkLife(
+    owner: GroupParts,
+    { plan, reply, invokedAt, returnedAt }: Operation,
+    now: number,
+  ): void {
+    const key = plan.commands[0]![1]!;
+    if (reply !== '+OK\r\n') return;
+    const left = owner.machine.keyspace.database(0).expireAt(key) - owner.time.now();
+    const [least, most] = [now - returnedAt, now - invokedAt].map((age) => LIFE_MS - age / 1000);
+    if (textAt(owner, key) === '') {
+      if (most! > LIFE_ERROR_MS) this.#fail(`${key} has expired ${Math.round(most!)} ms too early`);
+    } else if (left > Math.max(0, least!) + LIFE_ERROR_MS || left < most! - LIFE_ERROR_MS) {
+      this.#fail(`${key} lives for ${Math.round(left)} ms instead of ${Math.round(most!)}`);
+    }
+  }
+}
+
+/** What an operation has written, and how long the text was then; null if it was not carried out. */
+function resultOf(
+  { plan, reply, identity }: Operation,
+  value: string,
+): { token: string; length: number | null } {
+  const [name, , added] = plan.commands[0]!;
+  if (name === 'GET') {
+    if (reply === '$-1\r\n') return { token: '', length: 0 };
+    return {
+      token: '',
+      length: reply?.startsWith('$') ? Number(reply.slice(1, reply.indexOf('\r'))) : null,
+    };
+  }
+  if (name === 'APPEND') {
+    const length = reply?.startsWith(':') ? Number(reply.slice(1, -2)) : null;
+    const isThere = length === null || value.slice(0, length).endsWith(added!);
+    return { token: added!, length: isThere ? length : -1 };
+  }
+  const written = identity.split(' ').at(-1)!;
+  const token = written === '' ? '' : `${written.split(',').at(-2)},`;
+  return { token, length: reply === '*1\r\n+OK\r\n' ? written.length : null };
+}
+
+function textAt({ machine, time }: GroupParts, key: string): string {
+  const args = ['GET', key];
+  const reply = machine.read(dataCommands.find(args)!, args, 0, time.now());
+  return typeof reply === 'string' ? reply : '';
+}

@@ -1,0 +1,224 @@
+// What follows the faults in some runs of the profile `slots`, because chance rarely brings it:
+// groups that lose each other just before and after a decision, and one that is restored.
+
+import type { Rng } from '../../../src/base/rng.js';
+import { restoreBackup } from '../../../src/replica/boot/restore.js';
+import { encodeCommand } from '../../../src/resp/request.js';
+import { allCommands } from '../../../src/server/commands/registry.js';
+import type { Actor, Events, SimEvent } from './events.js';
+import type { SimHost } from './host.js';
+import type { SimNet } from './net.js';
+import { configOf, DATA_DIRECTORY, PASSWORDS, RESP_PORT } from './node-config.js';
+import type { Options } from './options.js';
+import { ReplyReader } from './reply-reader.js';
+import { type SlotGroup, slotOf } from './slot-groups.js';
+
+export const SETTLE_MS = 60_000;
+/** In which a source without faults of its own ends a freeze and answers. */
+const THAW_MS = 4500;
+/** Longer than one group waits for the answer of another. */
+const NO_ANSWER_MS = 5000;
+/** Of a key that expires while the target is out of reach. */
+const BRIEF_MS = 3000;
+/** The slots of `{e}` and `{f}` are those of the source so far. */
+const MOVING = slotOf('e');
+const RESTORED = '/restored';
+const OK = '+OK\r\n';
+
+export interface Scene {
+  readonly events: Events;
+  readonly net: SimNet;
+  readonly options: Options;
+  readonly rng: Rng;
+  readonly source: SlotGroup;
+  readonly target: SlotGroup;
+  runFor(ms: number, done: () => boolean): Promise<void>;
+}
+
+class Unexpected extends Error {}
+
+/** Returns what went wrong; empty if nothing did. */
+export async function playEpisodes(scene: Scene): Promise<string> {
+  try {
+    await moveAwayAndBack(scene);
+    await restoreSource(scene);
+    return '';
+  } catch (error) {
+    if (error instanceof Unexpected) return error.message;
+    throw error;
+  }
+}
+
+async function moveAwayAndBack(scene: Scene): Promise<void> {
+  const { source, target, rng } = scene;
+  const host = source.hosts[rng.below(source.hosts.length)]!;
+  const at = (where: SimHost): Caller => new Caller(scene, where);
+  const [operator, watcher, cache, waiter] = [at(host), at(host), at(host), at(host)];
+  const [other, subscriber] = [at(target.hosts[0]!), at(target.hosts[0]!)];
+  await operator.call('CONFIG SET notify-keyspace-events Ex');
+  await subscriber.call('SUBSCRIBE __keyevent@0__:expired');
+  await watcher.call('WATCH {e}absent');
+  for (const line of ['HELLO 3', 'CLIENT TRACKING ON', 'GET {e}absent']) await cache.call(line);
+  await waiter.send('BLPOP {e}queue 0');
+  await operator.call(`SET {e}brief x PX ${BRIEF_MS}`);
+  await cutWhileFrozen(scene, host);
+  await scene.runFor(BRIEF_MS, () => false);
+  expect(!subscriber.hasHeard('{e}brief'), 'the target tells of the expiry of a copy');
+  expect(waiter.heard.length === 0, `a blocked client is sent away early: ${waiter.heard}`);
+  scene.net.heal();
+  await settle(scene, target);
+  await until(scene, 'a blocked client stays behind', () => waiter.hasHeard('-MOVED'));
+  await scene.runFor(THAW_MS, () => cache.hasHeard('invalidate'));
+  const isTold = cache.hasHeard('invalidate');
+  await other.send(`GROUPS MOVE ${MOVING} ${source.address}`);
+  await cutAfterDecision(scene, target, source);
+  await settle(scene, source);
+  await watcher.call('MULTI');
+  await watcher.call('SET {e}absent x');
+  expect((await watcher.call('EXEC')) === '*-1\r\n', 'WATCH outlasts a change of owner');
+  expect(isTold, 'a cache is not told of the move');
+}
+
+/** Writes to the frozen slot wait, others do not, and the source goes on alone. */
+async function cutWhileFrozen(scene: Scene, host: SimHost): Promise<void> {
+  const { source, target, net } = scene;
+  const [held, free] = [new Caller(scene, host), new Caller(scene, host)];
+  for (const caller of [held, free]) await caller.call('PING');
+  await new Caller(scene, host).send(`GROUPS MOVE ${MOVING} ${target.address}`);
+  await until(scene, 'no freeze', () => source.best!.machine.slots.isFrozen(MOVING));
+  cut(net, source.hosts, target.hosts);
+  const { slots } = host.active!.parts!.machine;
+  await until(scene, 'a member misses the freeze', () => slots.isFrozen(MOVING));
+  await held.send('SET {e}held x');
+  expect((await free.call('SET {f}free x')) === OK, 'a write to another slot fails');
+  await scene.runFor(THAW_MS, () => held.heard.length > 0);
+  expect(held.hasHeard(OK), `a write during the freeze gets ${held.heard[0] ?? 'no reply'}`);
+}
+
+/** The new owner waits for the decision however long it takes, and hears it from any member. */
+async function cutAfterDecision(scene: Scene, from: SlotGroup, to: SlotGroup): Promise<void> {
+  const { net } = scene;
+  await until(scene, 'no decision', () => !from.best!.machine.slots.owns(MOVING));
+  cut(net, from.hosts, to.hosts);
+  await scene.runFor(NO_ANSWER_MS, () => false);
+  net.heal();
+  if (from.hosts.length > 1) cut(net, [from.leader ?? from.hosts[0]!], to.hosts);
+  await until(scene, 'a decision does not arrive', () => to.best!.machine.slots.owns(MOVING));
+  net.heal();
+}
+
+function cut(net: SimNet, some: readonly SimHost[], others: readonly SimHost[]): void {
+  for (const { address: a } of some) {
+    for (const { address: b } of others) {
+      net.cut(a, b);
+      net.cut(b, a);
+    }
+  }
+}
+
+function settle(scene: Scene, owner: SlotGroup): Promise<void> {
+  const { source, target } = scene;
+  return until(scene, 'a move without faults does not end', () => {
+    return owner.best!.machine.slots.owns(MOVING) && source.isSettled && target.isSettled;
+  });
+}
+
+/** The backup is older than a move, and the group ends for good. */
+async function restoreSource(scene: Scene): Promise<void> {
+  const { source, target, options } = scene;
+  const host = source.hosts[0]!;
+  const process = host.process!;
+  const silent = { warn: () => {}, error: () => {} };
+  let outcome: unknown = null;
+  // A snapshot would replace the files that are read.
+  await scene.runFor(options.snapshotMinMs + THAW_MS, () => false);
+  scene.events.schedule(1, process, () => {
+    void restoreBackup({
+      ...{
+        from: DATA_DIRECTORY,
+        dataDir: RESTORED,
+        nodeId: host.id,
+        env: () => undefined,
+        moment: null,
+      },
+      ...{ platform: host.platformOf(process), commands: allCommands, skipEntry: [] },
+      logger: silent,
+    })
+      .catch((error: unknown) => error)
+      .then((result) => {
+        outcome = result;
+      });
+  });
+  await until(scene, 'a restore does not end', () => outcome !== null);
+  expect(!(outcome instanceof Error), `a restore fails: ${outcome}`);
+  await new Caller(scene, host).call(`GROUPS MOVE ${MOVING} ${target.address}`);
+  await settle(scene, target);
+  for (const each of source.hosts) each.crash(false);
+  host.reconfigure(configOf(host, [], options, RESTORED));
+  host.start();
+  await until(scene, 'a restored group does not start', () => host.process?.ready === true);
+  const owns = (slot: number): boolean => host.active!.parts!.machine.slots.owns(slot);
+  expect(!owns(MOVING), `slot ${MOVING} has two owners after a restore`);
+  const operator = new Caller(scene, host);
+  const claimed = await operator.call('GROUPS CLAIM');
+  expect(owns(slotOf('f')) && !owns(MOVING), `a claim takes other slots: ${claimed}`);
+  expect((await operator.call('GET {f}free')) === '$1\r\nx\r\n', 'a restored key is lost');
+}
+
+function expect(holds: boolean, otherwise: string): void {
+  if (!holds) throw new Unexpected(otherwise);
+}
+
+async function until(scene: Scene, otherwise: string, done: () => boolean): Promise<void> {
+  await scene.runFor(SETTLE_MS, done);
+  expect(done(), otherwise);
+}
+
+/** One connection to a node. */
+class Caller implements Actor {
+  readonly number = 250;
+  readonly alive = true;
+  readonly paused = false;
+  readonly backlog: SimEvent[] = [];
+  /** Replies and messages since the last command. */
+  heard: string[] = [];
+  readonly #scene: Scene;
+  readonly #write: (bytes: Buffer) => void;
+  #isKnown = false;
+
+  constructor(scene: Scene, { address: host }: SimHost) {
+    this.#scene = scene;
+    const reader = new ReplyReader();
+    const connection = scene.net
+      .of(`10.1.0.${this.number}`, this)
+      .connect({ host, port: RESP_PORT }, () =>
+        this.#write(encodeCommand(['AUTH', PASSWORDS[0]!])),
+      );
+    this.#write = (bytes) => connection.write(bytes);
+    connection.onData((chunk) => {
+      for (const reply of reader.push(chunk)) {
+        if (this.#isKnown) this.heard.push(reply);
+        this.#isKnown = true;
+      }
+    });
+  }
+
+  hasHeard(text: string): boolean {
+    return this.heard.some((reply) => reply.includes(text));
+  }
+
+  async send(line: string): Promise<void> {
+    if (!this.#isKnown) await until(this.#scene, 'no reply to AUTH', () => this.#isKnown);
+    this.heard = [];
+    this.#write(encodeCommand(line.split(' ')));
+  }
+
+  /** An error reply is unexpected. */
+  async call(line: string): Promise<string> {
+    await this.send(line);
+    await until(this.#scene, `no reply to ${line}`, () => this.heard.length > 0);
+    const reply = this.heard[0]!;
+    expect(!reply.startsWith('-'), `${line}: ${reply}`);
+    return reply;
+  }
+}

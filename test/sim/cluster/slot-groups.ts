@@ -1,0 +1,90 @@
+// The two groups of the profile `slots`: what their members have applied, and who owned which slot
+// when.
+
+import { keySlot } from '../../../src/base/key-slot.js';
+import type { GroupParts } from '../../../src/replica/assemble.js';
+import type { SimHost } from './host.js';
+import { RESP_PORT } from './node-config.js';
+
+/** In braces in the names of keys: each stands for a slot that moves. */
+export const TAGS = ['a', 'b', 'c', 'd'];
+export const SLOTS = TAGS.map(slotOf);
+
+export function slotOf(tag: string): number {
+  return keySlot(`{${tag}}`);
+}
+
+export class SlotGroup {
+  readonly hosts: readonly SimHost[];
+  /** The last entry that any member has applied. */
+  index = 0;
+  /** Which of SLOTS it has owned, and from when, in microseconds. */
+  readonly #owned = [{ from: 0, slots: SLOTS.map(() => false) }];
+
+  constructor(hosts: readonly SimHost[]) {
+    this.hosts = hosts;
+  }
+
+  /** Which of SLOTS it owns by the last entry. */
+  get owned(): readonly boolean[] {
+    return this.#owned.at(-1)!.slots;
+  }
+
+  get address(): string {
+    return `${this.hosts[0]!.address}:${RESP_PORT}`;
+  }
+
+  /** The member that has applied most. */
+  get best(): GroupParts | null {
+    const all = this.hosts.flatMap(({ active }) => active?.parts ?? []);
+    all.sort((a, b) => b.machine.appliedIndex - a.machine.appliedIndex);
+    return all[0] ?? null;
+  }
+
+  get leader(): SimHost | undefined {
+    return this.hosts.find(({ active }) => active?.parts?.core.role === 'leader');
+  }
+
+  get isServing(): boolean {
+    return this.hosts.every(
+      ({ process, active }) => process?.ready && active?.parts?.core.leader !== '',
+    );
+  }
+
+  /** All members are up to date, and nothing moves. */
+  get isSettled(): boolean {
+    return this.hosts.every(({ active }) => {
+      const machine = active?.parts?.machine;
+      if (machine === undefined || machine.appliedIndex < this.index) return false;
+      const { leaving, arriving, given, old } = machine.slots;
+      return leaving === null && arriving === null && given.length + old.size === 0;
+    });
+  }
+
+  /** Notes what a member has applied. */
+  look({ machine }: GroupParts, now: number): void {
+    if (machine.appliedIndex <= this.index) return;
+    this.index = machine.appliedIndex;
+    const slots = SLOTS.map((slot) => machine.slots.owns(slot));
+    if (slots.join() !== this.owned.join()) this.#owned.push({ from: now, slots });
+  }
+
+  /** Whether it has owned the slot of a tag at any time between two others. */
+  hasOwned(tag: string, since: number, until: number): boolean {
+    return this.#owned.some(({ from, slots }, at) => {
+      const to = this.#owned[at + 1]?.from ?? until;
+      return slots[TAGS.indexOf(tag)] === true && from <= until && to >= since;
+    });
+  }
+
+  describe(): string {
+    const lines = this.hosts.map(({ address, active }) => {
+      const parts = active?.parts;
+      if (!parts) return `${address} down`;
+      const { leaving, arriving, given, old } = parts.machine.slots;
+      const moves = { leaving, arriving, given, old: old.size };
+      return `${address} ${parts.core.role} ${JSON.stringify(moves)}`;
+    });
+    return lines.join('\n');
+  }
+}
