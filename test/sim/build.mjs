@@ -51,7 +51,8 @@ export function build(name, patches) {
     }
     symlinkSync(join(ROOT, 'node_modules'), join(work, 'node_modules'));
     compile(work);
-    renameSync(join(work, 'out'), target);
+    // Another run may have built the same meanwhile.
+    if (!existsSync(target)) renameSync(join(work, 'out'), target);
   } finally {
     rmSync(work, { recursive: true, force: true });
   }

@@ -5,6 +5,7 @@
 import { EVICT } from '../../../src/commands/eviction.js';
 import { NODE } from '../../../src/machine/users.js';
 import { ServerPort } from '../../../src/replica/server-port.js';
+import type { Groups } from '../../../src/server/features/groups/groups.js';
 import { OwnWrite } from '../../../src/server/features/own-write.js';
 import type { Operation, SimClient } from './client.js';
 import { SimProcess } from './host.js';
@@ -46,7 +47,11 @@ export class MovingSlotsRun extends Stage {
     this.events.afterEvent = (actor) => {
       if (actor instanceof SimProcess) this.#look(actor);
     };
-    listenToMoves({ told: (words) => this.#disturb(words), fail: (what) => this.fail(what) });
+    listenToMoves({
+      told: (words) => this.#disturb(words),
+      decides: (source) => this.#overtake(source),
+      fail: (what) => this.fail(what),
+    });
   }
 
   protected async play(): Promise<void> {
@@ -198,15 +203,15 @@ export class MovingSlotsRun extends Stage {
     for (const { clockFaults } of this.pick(hosts, [this.pick(...hosts)])) clockFaults.offset += ms;
   }
 
-  /** Called with each message between groups: they also write what a former leader has sent. */
+  /** Called with each message between groups: its target also writes what comes late. */
   #disturb([, verb, ...words]: readonly string[]): void {
     const change = verb === 'PIECE' ? ['piece', ...words] : words;
     const [step, number, source, piece] = change as [string, string, string, string];
     if (!this.#faults || (verb !== 'PIECE' && verb !== 'TELL') || !STEPS.has(step)) return;
     const from = this.#groups.findIndex(({ best }) => best?.machine.slots.self === source);
     if (from < 0) return;
-    const writeLate = (ms: number, command: Command, db = 0, at = 1 - from): void => {
-      this.later(ms, () => this.#write(this.#groups[at]!, command, db));
+    const writeLate = (ms: number, command: Command, db = 0): void => {
+      this.later(ms, () => this.#write(this.#groups[1 - from]!, command, db));
     };
     if (this.rng.below(LATE_EACH) === 0) writeLate(this.rng.below(LATE_MS), ['SLOTS', ...change]);
     if (step === 'piece' && piece === '0') this.#firstPieces.set(source, change);
@@ -215,8 +220,17 @@ export class MovingSlotsRun extends Stage {
     const first = this.#firstPieces.get(source);
     if (first?.[1] === number) writeLate(0, ['SLOTS', ...first]);
     writeLate(0, [EVICT, ...TAGS.map(spareKey)], SPARE_DATABASE);
-    if (this.rng.below(4) === 0)
-      writeLate(this.pick(1, 3, 10), ['SLOTS', 'renew', number], 0, from);
+  }
+
+  /** An operator cancels a move and begins another, and both come before the decision in the log. */
+  #overtake(source: Groups): void {
+    const { slots } = source;
+    if (!this.#faults || slots.leaving === null || this.rng.below(8) > 0) return;
+    const { number, group } = slots.leaving;
+    const all = SLOTS.filter((slot) => slots.owns(slot));
+    this.count('decision overtaken');
+    source.write('cancel', String(number)).catch(() => {});
+    source.write('move', group, all.join()).catch(() => {});
   }
 
   #write({ leader }: SlotGroup, command: Command, db: number): void {

@@ -4,11 +4,14 @@
 import { keySlot } from '../../../src/base/key-slot.js';
 import type { Keyspace } from '../../../src/keyspace/keyspace.js';
 import { Slots } from '../../../src/machine/slots.js';
+import { Groups } from '../../../src/server/features/groups/groups.js';
 import { GroupLink } from '../../../src/server/features/groups/link.js';
 
 export interface MoveListener {
   /** Called with each message between groups. */
   told(words: readonly string[]): void;
+  /** Called before a leader writes its decision to the log. */
+  decides(source: Groups): void;
   fail(what: string): void;
 }
 
@@ -26,6 +29,12 @@ const { ask } = GroupLink.prototype;
 GroupLink.prototype.ask = function (this: GroupLink, ...words) {
   listener?.told(words);
   return ask.apply(this, [...words]);
+};
+
+const { write } = Groups.prototype;
+Groups.prototype.write = function (this: Groups, step, ...args) {
+  if (step === 'give') listener?.decides(this);
+  return write.call(this, step, ...args);
 };
 
 const { change } = Slots.prototype;
