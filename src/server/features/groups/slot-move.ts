@@ -32,8 +32,10 @@ const FROZEN_PATIENCE_MS = 1000;
 const RETRY_MS = 50;
 /** Before the next attempt. */
 const FAILED_MS = 500;
-/** If the clocks of the groups move against each other by more, deadlines are sent again. */
-const CLOCK_MS_MAX = 1000;
+/** The times of the groups are compared this often. If one steps by more, the move begins anew. */
+const CLOCK_MS = 1000;
+/** Without a step they part by so many ms in one: each has half to double speed (cluster-time.ts). */
+const DRIFT_MAX = 1.5;
 
 /** What the target may answer for a while. */
 const PASSING: ReadonlySet<string> = new Set([
@@ -52,6 +54,8 @@ export class SlotMove implements KeyspaceListener {
   #number: number;
   /** Ms to add to deadlines, so that as much time is left by the clock of the target. */
   #shift = 0;
+  /** When it was measured, monotonic ms. */
+  #comparedAt = Number.NEGATIVE_INFINITY;
   /** Number of the next piece. */
   #next = 0;
   #piece: string[] = [];
@@ -118,7 +122,7 @@ export class SlotMove implements KeyspaceListener {
   async #attempt(): Promise<void> {
     const groups = this.#groups;
     const number = String(this.#number);
-    this.#shift = await this.#clockDifference();
+    await this.#compareClocks();
     await this.#tell('begin', formatSlots(this.#slots));
     await this.#sendAll();
     for (let before = Number.POSITIVE_INFINITY; this.#changed.size > FEW_KEYS; ) {
@@ -126,8 +130,7 @@ export class SlotMove implements KeyspaceListener {
       before = this.#changed.size;
       await this.#sendChanged();
     }
-    const shift = await this.#clockDifference();
-    if (Math.abs(shift - this.#shift) > CLOCK_MS_MAX) throw new Error('a clock was changed');
+    await this.#compareClocks();
     this.#patience = FROZEN_PATIENCE_MS;
     await groups.write('freeze', number);
     // What expires or is evicted still changes.
@@ -140,15 +143,19 @@ export class SlotMove implements KeyspaceListener {
     groups.logger.info('Slots moved', { number, to: this.#target, slots: this.#slots.size });
   }
 
-  /** Ms by which the clock of the target is ahead; 0 if that may be the time of the question. */
-  async #clockDifference(): Promise<number> {
+  /** Measures the shift. It is 0 if the difference may be the time of the question. */
+  async #compareClocks(): Promise<void> {
     const { group, clock } = this.#groups.server;
     const begun = clock.monotonic();
     const before = group.now();
     const { now } = await this.#insist(() => this.#groups.exchangeNews(this.#target));
     const took = clock.monotonic() - begun;
     const difference = Math.round(now - before - took / 2);
-    return Math.abs(difference) <= took / 2 + 1 ? 0 : difference;
+    const shift = Math.abs(difference) <= took / 2 + 1 ? 0 : difference;
+    const drift = DRIFT_MAX * (begun + took - this.#comparedAt);
+    if (Math.abs(shift - this.#shift) > CLOCK_MS + drift) throw new Error('a clock was changed');
+    this.#shift = shift;
+    this.#comparedAt = begun;
   }
 
   /** Ends the attempt if it cannot succeed any more. */
@@ -247,6 +254,8 @@ export class SlotMove implements KeyspaceListener {
     const { self } = this.#groups.slots;
     const head = [String(this.#number), self, String(this.#next++)];
     await this.#insist(() => this.#groups.ask(this.#target, 'PIECE', ...head, ...keys));
+    const { clock } = this.#groups.server;
+    if (clock.monotonic() - this.#comparedAt >= CLOCK_MS) await this.#compareClocks();
   }
 
   #tell(change: string, ...args: readonly string[]): Promise<string> {

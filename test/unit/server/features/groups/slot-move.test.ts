@@ -6,7 +6,7 @@ import { keySlot, SLOTS } from '../../../../../src/base/key-slot.js';
 import { Rng } from '../../../../../src/base/rng.js';
 import { SLOTS_COMMAND } from '../../../../../src/machine/slots.js';
 import { silentLogger } from '../../../../../src/observe/logger.js';
-import { systemClock } from '../../../../../src/platform/clock.js';
+import { type Clock, systemClock } from '../../../../../src/platform/clock.js';
 import { ErrorReply, type Reply } from '../../../../../src/resp/reply.js';
 import type { GroupsHost } from '../../../../../src/server/features/groups/host.js';
 import { Refused } from '../../../../../src/server/features/groups/link.js';
@@ -124,4 +124,37 @@ it('moves the times in values by the difference between the clocks', async () =>
   target.writeOwn(0, SLOTS_COMMAND, 'take', '1', 'A', '2', `0-${SLOTS - 1}`);
   expect(about(target)).toEqual(before);
   expect(JSON.stringify(before)).toContain('5000');
+});
+
+/** Each write to a log takes a second, in which the time of the target goes on by `targetMs`. */
+async function moveSlowly(targetMs: (turn: number) => number): Promise<GroupsHost> {
+  for (let i = 0; i < KEYS; i++) source.write('SET', `old:${i}`, 'x');
+  let turns = 0;
+  const host = hostOf(source, target, () => {
+    source.time += 1000;
+    target.time += targetMs(++turns);
+    source.write('SET', 'late', 'x', 'PX', '60000');
+  });
+  const clock: Clock = Object.create(systemClock, { monotonic: { value: () => 1000 * turns } });
+  Object.assign(host.server, { clock });
+  await host.write('move', 'B', `0-${SLOTS - 1}`);
+  await new SlotMove(host).run();
+  return host;
+}
+
+it.each([500, 2000])('moves while a second of the target has %i ms', async (ms) => {
+  await moveSlowly(() => ms);
+  expect(source.machine.slots.given).toMatchObject([{ number: 1 }]);
+  target.writeOwn(0, SLOTS_COMMAND, 'take', '1', 'A', '2', `0-${SLOTS - 1}`);
+  const left = source.machine.keyspace.database(0).expireAt('late') - source.time;
+  // The last steps count at the speed of the target, the dozen before them must not.
+  expect(Math.abs(Number(target.read('PTTL', 'late')) - left)).toBeLessThanOrEqual(
+    5 * Math.abs(ms - 1000),
+  );
+});
+
+it('begins anew if the time of the target steps', async () => {
+  const host = await moveSlowly((turn) => (turn === 5 ? 60_000 : 1000));
+  expect(host.problem).toBe('a clock was changed');
+  expect(source.machine.slots.leaving).toMatchObject({ number: 2, frozen: false });
 });
