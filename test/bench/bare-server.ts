@@ -2,7 +2,8 @@
 // asterisks, one for each request, and it answers a constant. With `--log FILE` it first writes
 // there what has come in a turn of the event loop, and syncs it. With `--ask PORT` it first waits
 // for an answer of another such server, as a follower does with reads. That one has `--member`, and
-// TLS as members have.
+// TLS as members have. With `--copy PORT` twice, the log also goes to two members that have one, and
+// it waits for two of the three syncs.
 
 import { fdatasync, openSync, writeSync } from 'node:fs';
 import { parseArgs } from 'node:util';
@@ -22,16 +23,24 @@ interface Received {
 /** What has to happen before the requests of a turn are answered. */
 type Step = (turn: readonly Received[], done: () => void) => void;
 
-function answer({ connection, chunk }: Received): void {
+function requestsIn(chunk: Buffer): number {
   let requests = 0;
   for (let at = 0; at < chunk.length; at++) if (chunk[at] === ASTERISK) requests++;
-  connection.write(OK.repeat(requests));
+  return requests;
+}
+
+function answer({ connection, chunk }: Received): void {
+  connection.write(OK.repeat(requestsIn(chunk)));
+}
+
+function bytesOf(turn: readonly Received[]): Buffer {
+  return Buffer.concat(turn.map(({ chunk }) => chunk));
 }
 
 function syncing(path: string): Step {
   const file = openSync(path, 'a');
   return (turn, done) => {
-    writeSync(file, Buffer.concat(turn.map(({ chunk }) => chunk)));
+    writeSync(file, bytesOf(turn));
     fdatasync(file, (error) => {
       if (error !== null) throw error;
       done();
@@ -50,6 +59,32 @@ function asking(port: number): Step {
   return (_, done) => {
     onAnswer = done;
     other.write('*');
+  };
+}
+
+function copying(sync: Step, ports: readonly string[]): Step {
+  /** Requests sent, and those that are synced here and at each of the others. */
+  let sent = 0;
+  const synced = [0, 0, 0];
+  let onMajority: (() => void) | null = null;
+  const note = (member: number, requests: number): void => {
+    synced[member]! += requests;
+    if (synced.filter((count) => count === sent).length < 2) return;
+    onMajority?.();
+    onMajority = null;
+  };
+  const others = ports.map((port, at) => {
+    const other = members().connect({ host: HOST, port: Number(port) }, () => {});
+    other.onData((chunk) => note(at + 1, chunk.length / OK.length));
+    return other;
+  });
+  return (turn, done) => {
+    const bytes = bytesOf(turn);
+    const requests = requestsIn(bytes);
+    sent += requests;
+    onMajority = done;
+    for (const other of others) other.write(bytes);
+    sync(turn, () => note(0, requests));
   };
 }
 
@@ -76,10 +111,12 @@ function afterEach(step: Step): (received: Received) => void {
 const options = {
   log: { type: 'string' },
   ask: { type: 'string' },
+  copy: { type: 'string', multiple: true },
   member: { type: 'boolean' },
 } as const;
 const { values, positionals } = parseArgs({ options, allowPositionals: true });
-const step = values.log ? syncing(values.log) : values.ask ? asking(Number(values.ask)) : null;
+const own = values.log ? syncing(values.log) : values.ask ? asking(Number(values.ask)) : null;
+const step = own !== null && values.copy ? copying(own, values.copy) : own;
 const take = step === null ? answer : afterEach(step);
 const at = { host: HOST, port: Number(positionals[0]), failed: console.error };
 await (values.member ? members() : tcp).listen(at, (connection: Connection) => {

@@ -1,8 +1,9 @@
 // `npm run bench -- --only tail`: p99 of replicated writes that come at a fixed rate, beside
 // redis-server at equal guarantees: two replicas, a sync of each write on all, WAIT 1 after each.
+// Three bare servers (bare-server.ts) show how much of the difference is that of Node.
 
 import { atMost, type Bench, type Figure, medianPair } from './figure.js';
-import { heliosThree, redisReplicated, type Target } from './targets.js';
+import { bareThree, heliosThree, redisReplicated, type Target } from './targets.js';
 
 const KEYS = 100_000;
 const SET = ['SET', 'k:#', 'v:#ab'];
@@ -10,7 +11,11 @@ const SECONDS_FULL = 2;
 const SECONDS = 4;
 
 export async function* tail({ load, rounds }: Bench): AsyncGenerator<Figure> {
-  const sides: readonly Target[] = [await heliosThree('every'), await redisReplicated()];
+  const sides: readonly Target[] = [
+    await heliosThree('every'),
+    await redisReplicated(),
+    await bareThree(),
+  ];
   const send = (side: number, rate?: number): { perSecond: number; p99: number } => {
     const seconds = rate === undefined ? SECONDS_FULL : SECONDS;
     const options = { keys: KEYS, seconds, wait: side === 1, ...(rate && { rate }) };
@@ -20,19 +25,21 @@ export async function* tail({ load, rounds }: Bench): AsyncGenerator<Figure> {
   const full: number[][] = [];
   const own: number[][] = [];
   const same: number[][] = [];
-  send(0);
-  send(1);
+  for (const side of sides.keys()) send(side);
   for (let round = 0; round < rounds; round++) {
-    const rates = [0, 1].map((side) => send(side).perSecond / 2);
+    const rates = sides.map((_, side) => send(side).perSecond / 2);
     full.push(rates);
     own.push(rates.map((rate, side) => send(side, rate).p99));
-    same.push(rates.map((_, side) => send(side, Math.min(...rates)).p99));
+    const slower = Math.min(rates[0]!, rates[1]!);
+    same.push([0, 1].map((side) => send(side, slower).p99));
   }
-  const figure = (what: string, unit: string, rows: readonly number[][]): Figure => {
-    const [ours, base] = [0, 1].map((side) => rows.map((row) => row[side]!));
+  const figure = (what: string, unit: string, rows: readonly number[][], of = 0): Figure => {
+    const [ours, base] = [of, 1].map((side) => rows.map((row) => row[side]!));
     return { what, unit, ...medianPair(ours!, base!) };
   };
   yield figure('half of what it can take: SETs', '/s', full);
   yield { ...figure('p99 at half of what it can take', 'ms', own), goal: atMost(1.2) };
   yield figure('p99, both at half of what the slower one can take', 'ms', same);
+  yield figure('bare servers: half of what they can take', '/s', full, 2);
+  yield figure('bare servers: p99 at that', 'ms', own, 2);
 }

@@ -77,19 +77,25 @@ export async function redisReplicated(): Promise<Target> {
 
 const BARE_SERVER = fileURLToPath(new URL('bare-server.js', import.meta.url));
 
-/** See bare-server.ts. Before it answers, it syncs or asks another one, which is a `member`. */
-export async function bareServer(kind?: 'syncs' | 'member' | Target): Promise<Target> {
+/** See bare-server.ts for the options; `--log` gets its file here. */
+export async function bareServer(...options: readonly string[]): Promise<Target> {
   const directory = temporaryDirectory();
   const port = await freePort();
   const place = { id: 'bare', port, raftPort: 0, dataDir: `${directory}/data` };
-  const flags = [String(port)];
-  if (kind === 'syncs') flags.push('--log', `${directory}/log`);
-  else if (kind === 'member') flags.push('--member');
-  else if (kind !== undefined) flags.push('--ask', String(kind.port));
+  const flags = [
+    String(port),
+    ...options.map((one) => one.replace('--log', `$&=${directory}/log`)),
+  ];
   const how = { command: [process.execPath, BARE_SERVER], printsWhenOpen: 'Listening' };
   const server = new Daemon(place, flags, how);
   await server.start();
   return alone('a bare server', server, directory);
+}
+
+export async function bareThree(): Promise<Target> {
+  const others = [await bareServer('--member', '--log'), await bareServer('--member', '--log')];
+  const main = await bareServer('--log', ...others.map(({ port }) => `--copy=${port}`));
+  return { ...main, daemons: [main, ...others].flatMap(({ daemons }) => daemons) };
 }
 
 type Fsync = 'every' | 'interval' | 'none';

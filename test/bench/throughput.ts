@@ -15,7 +15,9 @@ import {
 } from './targets.js';
 
 const KEYS = 100_000;
-const SECONDS = 2;
+/** The servers take turns so often in a round: the speed of a machine changes within seconds. */
+const TURNS = 5;
+const SECONDS = 0.4;
 export const SET = ['SET', 'k:#', 'v:#ab'];
 export const GET = ['GET', 'k:#'];
 
@@ -53,6 +55,14 @@ interface Ours extends Side {
   readonly goals?: Readonly<Record<number, Goal>>;
 }
 
+interface Turn {
+  readonly requests: number;
+  readonly seconds: number;
+  /** Seconds of all servers. */
+  readonly processor: number;
+}
+
+/** Of a round. */
 interface Sample {
   /** Requests per second. */
   readonly rate: number;
@@ -110,10 +120,11 @@ export function* compare(
   for (const pipeline of pipelines) {
     const samples = sides.map((): Sample[] => []);
     for (let round = 0; round <= rounds; round++) {
-      sides.forEach((side, i) => {
-        const sample = measure(load, command, side, pipeline);
-        if (round > 0) samples[i]!.push(sample);
-      });
+      const turns = Array.from({ length: TURNS }, () =>
+        sides.map((side) => measure(load, command, side, pipeline)),
+      );
+      if (round === 0) continue;
+      for (const i of sides.keys()) samples[i]!.push(sampleOf(turns.map((turn) => turn[i]!)));
     }
     const all = (i: number, key: keyof Sample): number[] => samples[i]!.map((s) => s[key]);
     for (const [i, { what, goals }] of ours.entries()) {
@@ -130,10 +141,17 @@ function measure(
   usual: readonly string[],
   { target, command = usual, port = target.port, wait = false }: Side,
   pipeline: number,
-): Sample {
+): Turn {
   const before = processorSeconds(target);
   const options = { keys: KEYS, seconds: SECONDS, pipeline, wait };
   const { requests, seconds } = load(port, command, options);
-  const cost = ((processorSeconds(target) - before) / requests) * 1e6;
-  return { rate: requests / seconds, cost };
+  return { requests, seconds, processor: processorSeconds(target) - before };
+}
+
+function sampleOf(turns: readonly Turn[]): Sample {
+  const sum = (key: keyof Turn): number => turns.reduce((all, turn) => all + turn[key], 0);
+  return {
+    rate: sum('requests') / sum('seconds'),
+    cost: (1e6 * sum('processor')) / sum('requests'),
+  };
 }
