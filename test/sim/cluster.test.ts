@@ -5,7 +5,7 @@
 import { spawn } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
-import { PROFILE_NAMES } from './cluster/options.js';
+import { PROFILE_NAMES } from './cluster/profiles.js';
 import { MUTANTS } from './mutants.js';
 import { PLACES, probeHits } from './probes.mjs';
 

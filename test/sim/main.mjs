@@ -195,7 +195,7 @@ async function main() {
   const ms = count(values.ms ?? String(values.mutants ? MUTANT_MS : FAULTS_MS), 'ms');
   const processes = count(values.jobs, 'jobs');
   const base = build('base', probePatches());
-  const { PROFILE_NAMES } = await import(join(base, 'test/sim/cluster/options.js'));
+  const { PROFILE_NAMES } = await import(join(base, 'test/sim/cluster/profiles.js'));
   const profiles = values.profile === 'all' ? PROFILE_NAMES : [values.profile];
   if (!profiles.every((name) => PROFILE_NAMES.includes(name))) {
     fail(`no profile "${values.profile}"; there are: ${PROFILE_NAMES.join(', ')}, all`);

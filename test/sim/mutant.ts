@@ -8,6 +8,6 @@ export interface Mutant {
   readonly file: string;
   readonly from: string;
   readonly to: string;
-  /** A profile of cluster/options.ts. */
+  /** A profile of cluster/profiles.ts. */
   readonly profile: string;
 }

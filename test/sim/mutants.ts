@@ -505,7 +505,7 @@ export const MUTANTS: readonly Mutant[] = [
     file: 'replica/snapshots/history-feeder.ts',
     from: 'return Math.max(1, Math.min(hint + 1, base));',
     to: 'return Math.min(hint, base) + 1;',
-    profile: 'history',
+    profile: 'tails',
   },
   {
     name: 'snapshot-streams-of-one-sender',

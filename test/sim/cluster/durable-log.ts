@@ -2,23 +2,30 @@
 // from the synced bytes of the log's segments and does not depend on what the node believes.
 
 import { decodeRecord } from '../../../src/storage/record.js';
+import { scanSeal } from '../../../src/storage/stable-seal.js';
 import type { SimDisk } from './disk.js';
 import type { Inode } from './inode.js';
 
 const SEGMENT = /\/appendonlydir\/appendonly\.aof\.(\d+)\.incr\.aof$/;
+const SEAL = '/data/raft/stable.seal';
 const LINE_FEED = 10;
 
 export class DurableLog {
   readonly #disk: SimDisk;
   #terms = new Map<number, number>();
   last = 0;
+  /** An entry that was durable before its term; 0 if there was none. */
+  beforeItsTerm = 0;
+  #checkedTerm = 0;
   /** Offset of the next record to read in each segment. */
   #read = new Map<Inode, number>();
 
   constructor(disk: SimDisk) {
     this.#disk = disk;
     disk.onSynced = (path, inode) => {
-      if (SEGMENT.test(path)) this.#scan(inode);
+      if (!SEGMENT.test(path)) return;
+      this.#scan(inode);
+      this.#checkTerm();
     };
   }
 
@@ -38,6 +45,15 @@ export class DurableLog {
       .filter(({ seq }) => seq > 0)
       .sort((a, b) => a.seq - b.seq);
     for (const { path } of segments) this.#scan(this.#disk.inode(path)!);
+  }
+
+  #checkTerm(): void {
+    const term = this.termAt(this.last);
+    const seal = this.#disk.inode(SEAL);
+    if (term === this.#checkedTerm || seal === undefined) return;
+    this.#checkedTerm = term;
+    const { newest, flaw } = scanSeal(seal.read(0, seal.syncedSize), SEAL);
+    if (flaw === '' && newest!.state.hardState.term < term) this.beforeItsTerm = this.last;
   }
 
   #scan(inode: Inode): void {

@@ -86,6 +86,7 @@ const PERFORM: { readonly [F in Fault]: Perform } = {
     healLater(simulation);
     return simulation.hosts.length > 1;
   },
+  deposeAndSave: (simulation) => deposeAndSave(simulation),
   oneWay: (simulation, host) => {
     const outwards = simulation.rng.below(2) === 0;
     for (const other of simulation.hosts) {
@@ -369,6 +370,21 @@ function isolate({ hosts, net }: Simulation, ...inside: readonly SimHost[]): voi
       net.cut(other.address, host.address);
     }
   }
+}
+
+/** The leader is isolated, and the next one takes a snapshot as soon as it leads. */
+function deposeAndSave(simulation: Simulation): boolean {
+  const leader = simulation.leaderHost();
+  if (leader === null) return false;
+  isolate(simulation, leader);
+  const look = (): void => {
+    if (!simulation.faultsAllowed) return;
+    const next = simulation.leaderHost() ?? leader;
+    if (next === leader) simulation.later(1, look);
+    else if (order(simulation, next, ['BGSAVE'])) healLater(simulation);
+  };
+  look();
+  return true;
 }
 
 /** A voter is replaced, and the network is partitioned meanwhile. */

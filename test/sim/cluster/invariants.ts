@@ -156,6 +156,9 @@ export class Invariants {
     if (parts === undefined || parts === null || parts.core.term !== term) return;
     // The entry was synced before the file rotted, and the disk no longer shows it.
     if (host.damageUnread) return;
+    if (durable.beforeItsTerm > 0) {
+      this.fail(`I13 ${follower} had entry ${durable.beforeItsTerm} on disk before its term`);
+    }
     if (index > Math.max(durable.last, parts.store.snapshot?.index ?? 0)) {
       this.fail(`I13 ${follower} accepted ${index}, durable ${durable.last}`);
     }

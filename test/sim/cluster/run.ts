@@ -5,8 +5,8 @@ import { FormationRun } from './formation.js';
 import { sealed } from './guard.js';
 import { preloadLua } from './host.js';
 import { MovingSlotsRun } from './moving-slots.js';
-import type { ProfileName } from './options.js';
 import type { Outcome } from './outcome.js';
+import type { ProfileName } from './profiles.js';
 import { Simulation } from './simulation.js';
 
 interface Job {

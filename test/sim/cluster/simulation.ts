@@ -21,8 +21,9 @@ import { spoilClocks } from './key-times.js';
 import { SimNet } from './net.js';
 import { configOf, type NodePlace, placesOf, RAFT_PORT, RESP_PORT } from './node-config.js';
 import { type Command, Operations, type Plan } from './operations.js';
-import { drawOptions, isOfMembership, type Options, type ProfileName } from './options.js';
+import { isOfMembership, type Options } from './options.js';
 import type { Outcome } from './outcome.js';
+import { drawOptions, type ProfileName } from './profiles.js';
 import { isOfDamage, isSetAside, suspicionOf } from './suspicions.js';
 import { type Verdict, Witness } from './witness.js';
 

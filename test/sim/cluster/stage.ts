@@ -8,8 +8,9 @@ import { restartNumbers, SimHost, SimProcess } from './host.js';
 import { SimNet } from './net.js';
 import { configOf, type NodePlace, RESP_PORT } from './node-config.js';
 import type { Plan } from './operations.js';
-import { drawOptions, type Options, type ProfileName } from './options.js';
+import type { Options } from './options.js';
 import type { Outcome } from './outcome.js';
+import { drawOptions, type ProfileName } from './profiles.js';
 
 export interface Writing {
   readonly number: number;
