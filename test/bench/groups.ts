@@ -1,9 +1,9 @@
 // `npm run bench:groups`: what several groups of one node do to the same work, and what clients
 // notice while slots move. First steps of jobs in many queues, with one group, two and four: the
-// processor time of the busiest node, also with four nodes that know nothing of groups. Then half
-// of the slots move with their keys: the longest wait of a client whose key stays, beside that
-// without a move, and of one whose keys move. Options: --queues N (1024), --rounds N (15),
-// --keys N (500000).
+// processor time of the busiest node, also with four nodes that know nothing of groups, and with
+// four redis-servers beside one. Then half of the slots move with their keys: the longest wait of a
+// client whose key stays, beside that without a move, and of one whose keys move. Options:
+// --queues N (1024), --rounds N (15), --keys N (500000).
 
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
@@ -13,12 +13,13 @@ import { JobQueue } from '../../src/jobs/queue.js';
 import { RedisJobStore } from '../../src/jobs/store.js';
 import { Cluster } from '../harness/cluster.js';
 import { run } from '../harness/programs.js';
+import { HAS_REDIS } from '../harness/redis-server.js';
 import { REPOSITORY } from '../harness/repository.js';
 import { ask, RespClient } from '../harness/resp-client.js';
 import { sleep } from '../harness/waiting.js';
 import { median } from './figure.js';
 import { OtherClient } from './other-client.js';
-import { processorSeconds } from './targets.js';
+import { processorSeconds, redis, type Target } from './targets.js';
 
 const { values } = parseArgs({
   options: {
@@ -67,7 +68,7 @@ function queueNames(): readonly string[] {
 
 /** Groups, and clients with all queues. */
 interface Store {
-  readonly groups: readonly Cluster[];
+  readonly groups: readonly Pick<Target, 'daemons' | 'ports' | 'stop'>[];
   readonly clients: readonly (Redis | ClusterClient)[];
   readonly queues: readonly JobQueue[];
 }
@@ -88,14 +89,17 @@ async function joined(count: number): Promise<Store> {
 }
 
 /** Nodes that do not know each other. */
-async function separate(count: number): Promise<Store> {
-  const nodes = await Promise.all(Array.from({ length: count }, () => Cluster.start(1)));
+async function separate(
+  count: number,
+  start: () => Promise<Store['groups'][number]> = () => Cluster.start(1),
+): Promise<Store> {
+  const nodes = await Promise.all(Array.from({ length: count }, start));
   const clients = nodes.map(({ ports }) => new Redis(ports[0]!));
   return storeOf(nodes, clients);
 }
 
 /** Adds, leases and acknowledges the jobs of a round. Returns the processor time of each node, s. */
-async function work(groups: readonly Cluster[], queues: readonly JobQueue[]): Promise<number[]> {
+async function work(groups: Store['groups'], queues: readonly JobQueue[]): Promise<number[]> {
   const before = groups.map(processorSeconds);
   await Promise.all(
     queues.map(async (queue) => {
@@ -121,9 +125,8 @@ async function workInTurn({ groups, queues }: Store): Promise<number[]> {
   return times;
 }
 
-async function shares(): Promise<void> {
-  const several = [await separate(4), await joined(4), await joined(2)].reverse();
-  const one = await separate(1);
+/** `what`: one of the nodes. */
+async function shares(what: string, several: readonly Store[], one: Store): Promise<void> {
   const wholes: number[] = [];
   const rows = several.flatMap((store) => [
     { store, how: 'each in turn', run: () => workInTurn(store), rounds: [] as number[][] },
@@ -135,12 +138,12 @@ async function shares(): Promise<void> {
     wholes.push(whole);
     for (const { run, rounds } of rows) rounds.push((await run()).map((time) => time / whole));
   }
-  console.log(`${JOBS} jobs in ${QUEUES} queues, one group: ${median(wholes).toFixed(2)} s`);
+  console.log(`${JOBS} jobs in ${QUEUES} queues, one ${what}: ${median(wholes).toFixed(2)} s`);
   for (const { store, how, rounds } of rows) {
     const most = Math.max(...store.groups.map((_, at) => median(rounds.map((each) => each[at]!))));
-    const what = store.clients.length > 1 ? 'separate nodes' : 'groups';
+    const which = store.clients.length > 1 ? `separate ${what}s` : 'groups';
     console.log(
-      `${store.groups.length} ${what}, ${how}: the busiest node needs ${most.toFixed(2)}`,
+      `${store.groups.length} ${which}, ${how}: the busiest node needs ${most.toFixed(2)}`,
     );
   }
   for (const { groups, clients } of [one, ...several]) {
@@ -199,6 +202,10 @@ function ms(time: number): string {
   return `${time.toFixed(0)} ms`;
 }
 
-await shares();
+await shares('node', [await joined(2), await joined(4), await separate(4)], await separate(1));
+if (HAS_REDIS) {
+  const durable = (): Promise<Target> => redis('--appendonly', 'yes', '--appendfsync', 'always');
+  await shares('redis-server', [await separate(4, durable)], await separate(1, durable));
+}
 await moves();
 process.exit(0);

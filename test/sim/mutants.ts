@@ -508,13 +508,6 @@ export const MUTANTS: readonly Mutant[] = [
     profile: 'tails',
   },
   {
-    name: 'snapshot-streams-of-one-sender',
-    profile: 'divergent',
-    file: 'replica/snapshots/served-snapshots.ts',
-    from: 'wanted() && this.#streams.get(peer) === stream',
-    to: 'wanted()',
-  },
-  {
     name: 'any-key-is-accepted',
     file: 'replica/membership/peer-check.ts',
     from: '!member.trusted && !this.#isHolder(member, row)) {',

@@ -139,6 +139,23 @@ describe('a member that is behind', () => {
     await equal(nodes);
   });
 
+  it('is sent one snapshot at a time by a member', async () => {
+    const { nodes, late, others, heal } = await fallBehind(['-log-history-size=0']);
+    const { store } = late.parts;
+    const create = store.createSnapshot.bind(store);
+    const held: (() => void)[] = [];
+    store.createSnapshot = () => new Promise<void>((go) => held.push(go)).then(create);
+    heal();
+    await eventually('a stream has begun', () => held.length > 0);
+    const leader = others.find(({ parts }) => parts.core.role === 'leader')!;
+    leader.parts.served.sendForRebuild(late.id, 0);
+    await eventually('the first one ends', () => logged(leader, 'Snapshot not sent') > 0);
+    expect(logged(leader, 'it is not needed any more')).toBeGreaterThan(0);
+    store.createSnapshot = create;
+    for (const go of held) go();
+    await equal(nodes);
+  });
+
   it('gets a snapshot if the log on disk cannot be read', async () => {
     const { nodes, late, others, heal } = await fallBehind([]);
     for (const { parts } of others) {
