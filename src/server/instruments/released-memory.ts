@@ -11,10 +11,15 @@ const PAUSE_MAX = 32;
 /** Processor time that a quiet node takes at most between two checks; a snapshot takes more. */
 const QUIET_SECONDS = 0.08;
 /**
- * After so many quiet checks, garbage is collected. V8 makes its space smaller at the second time,
- * if little was allocated since the first and for five seconds.
+ * After so many quiet checks garbage is collected, and that much later again. V8 makes its space
+ * smaller at the second time, if little was allocated since the first and for five seconds.
  */
-const QUIET_CHECKS: readonly number[] = [6, 12];
+const QUIET_CHECKS = 6;
+/**
+ * V8 also drops compiled code then, and the next work pays some tenths of a second for it. So if
+ * work comes back within so many checks, the next pause has to be twice as long.
+ */
+const SOON_CHECKS = 300;
 /** A collection of a heap up to this size takes some tens of ms, bytes. */
 const SMALL_HEAP = 64 * 2 ** 20;
 /** Nothing else runs during a collection, which takes about 1 ms for each MB that is left. */
@@ -32,6 +37,8 @@ export class ReleasedMemory {
   #seconds = 0;
   /** Checks since the node had something to do. */
   #quiet = Number.POSITIVE_INFINITY;
+  /** Quiet checks before the first collection. */
+  #patience = QUIET_CHECKS;
 
   constructor(process: Pick<ProcessFacts, 'collectGarbage' | 'cpu' | 'memory'>) {
     this.#process = process;
@@ -46,9 +53,13 @@ export class ReleasedMemory {
 
   #afterWork(): void {
     const seconds = this.#cpuSeconds();
-    this.#quiet = seconds - this.#seconds > QUIET_SECONDS ? 0 : this.#quiet + 1;
+    const isBusy = seconds - this.#seconds > QUIET_SECONDS;
     this.#seconds = seconds;
-    const isTime = QUIET_CHECKS.includes(this.#quiet);
+    if (isBusy && this.#quiet >= this.#patience) {
+      this.#patience = this.#quiet < SOON_CHECKS ? 2 * this.#quiet : QUIET_CHECKS;
+    }
+    this.#quiet = isBusy ? 0 : this.#quiet + 1;
+    const isTime = this.#quiet === this.#patience || this.#quiet === this.#patience + QUIET_CHECKS;
     if (isTime && this.#process.memory().heapUsed < SMALL_HEAP) this.#collect();
   }
 

@@ -46,26 +46,33 @@ it('it is left to V8 when little was deleted, or more is left', () => {
   expect(collections([5000, 300, 300])).toEqual([]);
 });
 
-it('garbage is collected twice when a small process is quiet after work', () => {
-  for (const [heapUsed, expected] of [
-    [30 * MB, [10, 16, 26, 32]],
-    [500 * MB, []],
-  ] as const) {
-    const found: number[] = [];
-    let check = 0;
-    let user = 0;
-    const released = new ReleasedMemory({
-      cpu: () => ({ user, system: 0 }),
-      memory: () => ({ used: heapUsed, rss: 0, heapUsed, heapTotal: 0, external: 0 }),
-      collectGarbage: () => {
-        user += 0.2;
-        return found.push(check) > 0;
-      },
-    });
-    for (; check < 60; check++) {
-      user += check < 5 || check === 20 ? 0.5 : 0.02;
-      released.check(0);
-    }
-    expect(found).toEqual(expected);
+/** The same for a process that works at some of 1,000 checks. */
+function collectionsAround(works: (check: number) => boolean, heapUsed = 30 * MB): number[] {
+  const found: number[] = [];
+  let check = 0;
+  let user = 0;
+  const released = new ReleasedMemory({
+    cpu: () => ({ user, system: 0 }),
+    memory: () => ({ used: heapUsed, rss: 0, heapUsed, heapTotal: 0, external: 0 }),
+    collectGarbage: () => {
+      user += 0.2;
+      return found.push(check) > 0;
+    },
+  });
+  for (; check < 1000; check++) {
+    user += works(check) ? 0.5 : 0.02;
+    released.check(0);
   }
+  return found;
+}
+
+it('garbage is collected twice when a small process is quiet after work', () => {
+  const works = (check: number): boolean => check < 5 || check === 500;
+  expect(collectionsAround(works)).toEqual([10, 16, 506, 512]);
+  expect(collectionsAround(works, 500 * MB)).toEqual([]);
+});
+
+it('it is not collected in each pause of work that comes in bursts, but after the last', () => {
+  const works = (check: number): boolean => (check <= 200 && check % 20 === 0) || check === 900;
+  expect(collectionsAround(works)).toEqual([6, 12, 238, 244, 906, 912]);
 });
