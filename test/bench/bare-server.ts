@@ -2,8 +2,8 @@
 // asterisks, one for each request, and it answers a constant. With `--log FILE` it first writes
 // there what has come in a turn of the event loop, and syncs it. With `--ask PORT` it first waits
 // for an answer of another such server, as a follower does with reads. That one has `--member`, and
-// TLS as members have. With `--copy PORT` twice, the log also goes to two members that have one, and
-// it waits for two of the three syncs.
+// TLS as members have. With `--copy PORT` twice, the log also goes to two members that have one,
+// and it waits for two of the three syncs.
 
 import { fdatasync, openSync, writeSync } from 'node:fs';
 import { parseArgs } from 'node:util';

@@ -172,7 +172,10 @@ export const SLOT_MUTANTS: readonly Mutant[] = [
     name: 'refused-write-runs-again',
     file: 'server/connection/proposal.ts',
     from: '(error) => this.#fill(error));',
-    to: '(error) => {\n        this.#fill(error);\n        const unheard = { beforeApply() {}, onApplied() {}, onFailed() {} };\n        group.write(Object.assign(Object.create(this), unheard));\n      });',
+    to:
+      '(error) => {\n        this.#fill(error);\n' +
+      '        const unheard = { beforeApply() {}, onApplied() {}, onFailed() {} };\n' +
+      '        group.write(Object.assign(Object.create(this), unheard));\n      });',
     profile,
   },
   {
