@@ -48,12 +48,12 @@ export async function findLevelDamage(disk: Disk, directory: string): Promise<st
 }
 
 /**
- * Removes the files of a LevelDB whose creation did not end. LevelDB deletes its first manifest
- * before it takes a value.
+ * Removes the files of a LevelDB that cannot be opened because its creation did not end. LevelDB
+ * deletes its first manifest before it takes a value.
  */
 export async function removeUnfinishedLevel(disk: Disk, directory: string): Promise<void> {
   const names = (await disk.list(directory)).filter((name) => LEVEL_FILE.test(name));
-  if (!names.includes(FIRST_MANIFEST)) return;
+  if (!names.includes(FIRST_MANIFEST) || (await findLevelDamage(disk, directory)) === '') return;
   for (const name of names) if (name !== FIRST_MANIFEST) await disk.remove(`${directory}/${name}`);
   await disk.syncDirectory(directory);
   await disk.remove(`${directory}/${FIRST_MANIFEST}`);

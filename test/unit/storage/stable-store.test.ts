@@ -230,6 +230,13 @@ describe('one copy', () => {
     expect(notices.length).toBe(2);
   });
 
+  it('of LevelDB counts beside a first manifest that a copy has brought back', async () => {
+    const directory = await voted();
+    rmSync(`${directory}/stable.seal`);
+    writeFileSync(`${directory}/MANIFEST-000001`, '');
+    await expectVoted(directory);
+  });
+
   it('may be older than the other without losing a vote', async () => {
     const directory = await voted();
     const before = temporaryDirectory();

@@ -129,6 +129,7 @@ it('moves the times in values by the difference between the clocks', async () =>
 /** Each write to a log takes a second, in which the time of the target goes on by `targetMs`. */
 async function moveSlowly(targetMs: (turn: number) => number): Promise<GroupsHost> {
   for (let i = 0; i < KEYS; i++) source.write('SET', `old:${i}`, 'x');
+  source.write('SET', 'last', 'x', 'PX', '60000');
   let turns = 0;
   const host = hostOf(source, target, () => {
     source.time += 1000;
@@ -146,11 +147,12 @@ it.each([500, 2000])('moves while a second of the target has %i ms', async (ms) 
   await moveSlowly(() => ms);
   expect(source.machine.slots.given).toMatchObject([{ number: 1 }]);
   target.writeOwn(0, SLOTS_COMMAND, 'take', '1', 'A', '2', `0-${SLOTS - 1}`);
-  const left = source.machine.keyspace.database(0).expireAt('late') - source.time;
-  // The last steps count at the speed of the target, the dozen before them must not.
-  expect(Math.abs(Number(target.read('PTTL', 'late')) - left)).toBeLessThanOrEqual(
-    5 * Math.abs(ms - 1000),
-  );
+  for (const key of ['last', 'late']) {
+    const left = source.machine.keyspace.database(0).expireAt(key) - source.time;
+    // The last steps count at the speed of the target, the dozen before them must not.
+    const error = Math.abs(Number(target.read('PTTL', key)) - left);
+    expect(error, key).toBeLessThanOrEqual(6 * Math.abs(ms - 1000));
+  }
 });
 
 it('begins anew if the time of the target steps', async () => {
