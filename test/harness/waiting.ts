@@ -4,6 +4,7 @@ export function sleep(ms: number): Promise<void> {
   return new Promise((resolve) => setTimeout(resolve, ms));
 }
 
+const WAIT_MS = 60_000;
 /** The first pause of `eventually`, and the longest. */
 const PAUSE_MS = 5;
 const PAUSE_MS_MAX = 50;
@@ -16,7 +17,7 @@ const PAUSE_MS_MAX = 50;
 export async function eventually<T>(
   what: string,
   check: () => T | Promise<T>,
-  ms = 60_000,
+  ms = WAIT_MS,
 ): Promise<Exclude<T, null | false>> {
   const begun = performance.now();
   for (;;) {
@@ -33,7 +34,11 @@ export async function eventually<T>(
   }
 }
 
-/** Waits for something that happens in this process. */
+/** Waits for something that happens in this process. It fails after a minute. */
 export async function until(condition: () => boolean): Promise<void> {
-  while (!condition()) await sleep(2);
+  const begun = performance.now();
+  while (!condition()) {
+    if (performance.now() - begun > WAIT_MS) throw new Error(`timeout: ${condition}`);
+    await sleep(2);
+  }
 }

@@ -99,13 +99,15 @@ describe('a client may send everything before it reads', () => {
 });
 
 describe('what waits is bounded', () => {
-  /** Clients that take no replies and send commands for ever, once no more of those are received. */
+  const ECHOES = 'ECHO x\r\n'.repeat(2 * MIB);
+
+  /** Clients that take no replies and send many commands, once no more of those are received. */
   async function filling(count: number): Promise<readonly RawClient[]> {
     const clients = Array.from({ length: count }, connect);
     await clients[0]!.send(resp('SET', 'k', 'v'.repeat(2 * MIB))).expect('+OK\r\n');
     for (const client of clients) {
       client.socket.pause();
-      client.send(resp('GET', 'k').repeat(5), 'ECHO x\r\n'.repeat(2 * MIB));
+      client.send(resp('GET', 'k').repeat(5), ECHOES);
     }
     let before = -1;
     await eventually('no more input is received', async () => {
@@ -136,7 +138,9 @@ describe('what waits is bounded', () => {
     client!.socket.pause();
     session.check(Date.now() + 70_000);
     expect(it.server.clients.has(session.id)).toBe(true);
-    // The system may still take what the client has made room for.
+    // It may have taken so much that the rest of its commands no longer fill its share. And the
+    // system may still take what the client has made room for.
+    client!.send(ECHOES, ECHOES);
     let ms = 70_000;
     await until(() => {
       ms += 70_000;
