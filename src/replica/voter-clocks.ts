@@ -171,20 +171,22 @@ export class VoterClocks {
   /**
    * How far the latest time that the clocks of a majority have reached is ahead of the clock here,
    * ms: the median, of an even number the lower middle. Null if too few are known. Clocks that were
-   * earlier than `least` when the monotonic clock showed 0 are wrong and count as later ones.
+   * earlier than `least` when the monotonic clock showed 0 are wrong: they help to make a majority
+   * of known ones, and the middle is that of the others.
    */
   #majorityAhead(least = Number.NEGATIVE_INFINITY): number | null {
     const { core, clock } = this.#parts;
     const { voters } = core.membership;
     const own = clock.now() - clock.monotonic();
-    const clocks = voters.map((id) => {
-      const atZero = id === core.id ? own : this.#others.get(id)?.atZero;
-      if (atZero === undefined) return Number.NEGATIVE_INFINITY;
-      return atZero < least ? Number.POSITIVE_INFINITY : atZero;
-    });
-    clocks.sort((a, b) => b - a);
-    const reached = clocks[majority(voters.length) - 1] ?? Number.NEGATIVE_INFINITY;
-    return Number.isFinite(reached) ? reached - own : null;
+    const known = voters.flatMap((id) =>
+      id === core.id ? own : (this.#others.get(id)?.atZero ?? []),
+    );
+    const clocks = known.filter((atZero) => atZero >= least).sort((a, b) => b - a);
+    const wrong = known.length - clocks.length;
+    const needed = majority(voters.length);
+    if (known.length < needed || wrong >= needed) return null;
+    const place = Math.min(majority(voters.length - wrong), clocks.length);
+    return clocks[place - 1]! - own;
   }
 
   #tellOperator(clocksAheadMs: number): void {

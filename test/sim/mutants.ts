@@ -268,15 +268,15 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: 'keys-expire-by-the-leaders-clock',
     file: 'replica/voter-clocks.ts',
-    from: 'return Number.isFinite(reached) ? reached - own : null;',
-    to: 'return Number.isFinite(reached) ? 0 : null;',
+    from: 'return clocks[place - 1]! - own;',
+    to: 'return 0 * place;',
     profile: 'clocks',
   },
   {
     name: 'latest-clock-counts',
     file: 'replica/voter-clocks.ts',
-    from: 'clocks[majority(voters.length) - 1]',
-    to: 'clocks[0]',
+    from: 'clocks[place - 1]',
+    to: 'clocks[0 * place]',
     profile: 'clocks',
   },
   {

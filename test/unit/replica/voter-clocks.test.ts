@@ -111,6 +111,16 @@ describe('the clocks that the log follows', () => {
     expect([leader.clocks.awaited, leader.time.forEntry()]).toEqual([false, NOW]);
   });
 
+  it.each<Record<string, number>>([
+    { b: -3 * HOUR, c: HOUR },
+    { b: -3 * HOUR, c: HOUR, d: HOUR, e: 0 },
+    { b: -3 * HOUR, c: -3 * HOUR, d: HOUR, e: 0 },
+  ])('make no step to a minority that is ahead while another one is behind: %o', (clocks) => {
+    const leader = new Leader(Object.fromEntries(Object.keys(clocks).map((id) => [id, 3])));
+    for (const [id, ahead] of Object.entries(clocks)) leader.answer(id, ahead);
+    expect([leader.clocks.awaited, leader.time.forEntry()]).toEqual([false, NOW]);
+  });
+
   it('are not taken for wrong where the log is a moment ahead of one', () => {
     const leader = new Leader({ b: 3, c: 3 });
     leader.time.note(NOW + 2);
