@@ -107,6 +107,7 @@ export class NodeLife {
       commands: allCommands,
       profile: profileOf(options),
       checkPorts: () => this.#checkPorts(),
+      onTurnStart: () => this.#server?.arrivals.run(),
       onTurnEnd: () => {
         this.#memoryPolicy?.check();
         this.#blocked?.serve();

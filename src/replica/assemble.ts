@@ -62,6 +62,7 @@ export interface AssemblyOptions {
   readonly reset: (reason: string) => void;
   /** See OwnOperationsParts. */
   readonly replaceKey: (() => Promise<string>) | null;
+  readonly onTurnStart: () => void;
   readonly onTurnEnd: () => void;
   readonly onGap: () => void;
   readonly fatal: (error: unknown) => void;
@@ -143,7 +144,7 @@ export function assemble(options: AssemblyOptions): GroupParts {
       tellPeer: (to, state) => links.sendDiskState(to, state),
     }),
     subscribers: new SubscriberCounts(context),
-    ...{ onTurnEnd: options.onTurnEnd, onGap: options.onGap },
+    ...{ onTurnStart: options.onTurnStart, onTurnEnd: options.onTurnEnd, onGap: options.onGap },
     ...{ tickMs: tickMsOf(config), requestTimeoutMs: config.writeTimeout },
     ...{ leaseReads: config.raftLeaseReads, raftEnabled: config.raftEnabled },
     ...{ respAddress: members.identity().respAddress, known: options.settled.members },

@@ -56,6 +56,8 @@ export interface GroupMemberOptions {
    * could not serve clients.
    */
   readonly checkPorts: () => Promise<void>;
+  /** A turn begins: requests of clients that have arrived are to be handed in. */
+  readonly onTurnStart: () => void;
   /** The replies to clients of one turn are complete: write them out. */
   readonly onTurnEnd: () => void;
   /** See Server.onGap. */

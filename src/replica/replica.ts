@@ -61,6 +61,8 @@ export interface ReplicaParts extends GroupContext {
   readonly served: ServedSnapshots;
   readonly transfer: StateTransfer;
   readonly subscribers: SubscriberCounts;
+  /** Requests of clients that have arrived are to be handed in, so that this turn has them. */
+  readonly onTurnStart: () => void;
   /** The replies of this turn are complete: write them out. */
   readonly onTurnEnd: () => void;
   /** See Server.onGap. */
@@ -152,6 +154,7 @@ export class Replica {
 
   #turn(): void {
     if (this.#poller === null) return;
+    this.#parts.onTurnStart();
     this.#turnScheduled = false;
     this.#inTurn = true;
     try {

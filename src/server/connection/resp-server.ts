@@ -21,6 +21,7 @@ import { Topology } from '../instruments/topology.js';
 import type { BackupStatus, Gate, Server, TrackingCounts } from '../server.js';
 import { Access } from '../settings/access.js';
 import type { Settings } from '../settings/settings.js';
+import { Arrivals } from './arrivals.js';
 import { ClientMemory, clientMemoryLimit } from './client-memory.js';
 import { CommandTable } from './command-table.js';
 import { dispatch } from './dispatch.js';
@@ -67,6 +68,10 @@ export class RespServer implements SessionServer {
   readonly table: CommandTable;
   readonly slices: TimeSlices;
   readonly executor: Executor;
+  readonly arrivals = new Arrivals(
+    () => this.executor.beginTurn(),
+    () => this.#scheduleTurn(),
+  );
   readonly watches: WatchTable;
   readonly undecided: UndecidedSlots;
   subscriptions: SubscriptionCounts = { channels: 0, patterns: 0, shardChannels: 0 };
@@ -267,6 +272,7 @@ export class RespServer implements SessionServer {
 
   /** Happens at the end of each turn in any case. */
   flushOutputs(): void {
+    this.arrivals.endTurn();
     if (this.#woken.length > 0) {
       const woken = this.#woken;
       this.#woken = [];

@@ -20,6 +20,7 @@ import { ErrorReply, type Reply, SeveralReplies } from '../../resp/reply.js';
 import type { SharedPush } from '../../resp/shared-push.js';
 import type { TrackingState } from '../client.js';
 import type { Server } from '../server.js';
+import type { Arrivals } from './arrivals.js';
 import type { CommandEntry, CommandTable } from './command-table.js';
 import type { Executor } from './executor.js';
 import { HOLD, type Hold } from './hold.js';
@@ -41,6 +42,7 @@ const READ_BYTES = 64 * 1024;
 /** What connections share; resp-server.ts implements it. */
 export interface SessionServer extends Server {
   readonly table: CommandTable;
+  readonly arrivals: Arrivals;
   readonly executor: Executor;
   readonly slices: TimeSlices;
   readonly watches: WatchTable;
@@ -239,27 +241,29 @@ export class Session implements Sharer, OutputOwner, QueueOwner, IntakeOwner {
 
   #received(chunk: Buffer): void {
     if (this.closed) return;
-    this.server.stats.bytesIn += chunk.length;
-    this.lastActiveAt = this.server.executor.beginTurn();
     this.decoder.feed(chunk);
-    if (this.#holds === 0) this.#process();
-    else this.#intake.steer();
-    if (this.decoder.reserved > LONG_INPUT) this.#shareInput(chunk.length);
+    this.#arrived(chunk.length);
   }
 
   /** Most of a large value, or input that waits; there is nothing to decode yet. */
   #absorb(lent: Buffer): boolean {
     if (this.closed || !this.decoder.absorb(lent)) return false;
-    this.server.stats.bytesIn += lent.length;
-    this.lastActiveAt = this.server.executor.beginTurn();
-    if (this.#holds !== 0) this.#intake.steer();
-    if (this.decoder.reserved > LONG_INPUT) this.#shareInput(lent.length);
+    this.#arrived(lent.length);
     return true;
   }
 
-  /** While much arrives, reading from the socket waits for its share of the time. */
-  #shareInput(bytes: number): void {
-    const { slices } = this.server;
+  runInput(): void {
+    this.lastActiveAt = this.server.executor.now;
+    if (this.#holds === 0) this.#process();
+    else if (!this.closed) this.#intake.steer();
+  }
+
+  #arrived(bytes: number): void {
+    const { stats, arrivals, slices } = this.server;
+    stats.bytesIn += bytes;
+    arrivals.add(this, this.decoder.buffered);
+    if (this.decoder.reserved <= LONG_INPUT) return;
+    // While much arrives, reading from the socket waits for its share of the time.
     slices.chargeBytes(bytes);
     if (!slices.over) return;
     this.#waitForSlice(this.decoder.buffered, false);
@@ -271,6 +275,7 @@ export class Session implements Sharer, OutputOwner, QueueOwner, IntakeOwner {
    * command is taken to have left.
    */
   #peerEnded(): void {
+    this.server.arrivals.run();
     if (this.#late !== null) {
       this.close('now');
       return;

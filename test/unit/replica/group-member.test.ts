@@ -25,6 +25,7 @@ function memberIn(directory: string): GroupMember {
     platform: systemPlatform,
     profile: { httpUrl: '', program: '1', tlsPort: '' },
     logger: silentLogger,
+    onTurnStart: () => {},
     onTurnEnd: () => {},
     checkPorts: () => Promise.resolve(),
     onGap: () => {},

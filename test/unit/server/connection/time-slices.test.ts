@@ -180,12 +180,13 @@ test('long writes of others are not all in the log ahead of a small one', async 
   const small = client();
   await small.lines('SET a 1').expect('+OK\r\n');
   const others = Array.from({ length: CLIENTS }, () => client());
-  for (const each of others) await each.lines('SUNIONSTORE t s').expect(':0\r\n');
+  // After two of them a connection is known for long commands.
+  const twice = ['SUNIONSTORE t s', 'SUNIONSTORE t s'];
+  for (const each of others) await each.lines(...twice).expect(':0\r\n:0\r\n');
   for (const each of others) each.lines('SUNIONSTORE t s');
-  await until(() => longWrites > CLIENTS);
-  const before = longWrites;
+  await until(() => longWrites > 2 * CLIENTS);
   await small.lines('INCR a').expect(':2\r\n');
-  expect(longWrites - before).toBeLessThanOrEqual(LONG_AHEAD_MAX);
+  expect(longWrites - 2 * CLIENTS).toBeLessThanOrEqual(CLIENTS / 2);
 });
 
 test('a write that takes longer than all others gets its turn', () => {
