@@ -34,8 +34,8 @@ const KEYS = Number(values.keys);
 /** In a round. */
 const JOBS = 4096;
 if (QUEUES < 4 || JOBS % QUEUES !== 0) throw new Error(`--queues: a power of 2 from 4 to ${JOBS}`);
-/** A node has compiled its hot functions after the jobs of so many rounds. */
-const WARM_UP_ROUNDS = 3;
+/** These do not count: V8 compiles, and more of a node's time goes to that if it has less work. */
+const WARM_UP_ROUNDS = 5;
 const QUIET_MS = 5000;
 
 async function groupsOf(count: number): Promise<readonly Cluster[]> {
@@ -74,12 +74,11 @@ interface Store {
 }
 
 /** Each client gets an equal part of the queues. */
-async function storeOf(groups: Store['groups'], clients: Store['clients']): Promise<Store> {
+function storeOf(groups: Store['groups'], clients: Store['clients']): Store {
   const stores = clients.map((client) => new RedisJobStore(client));
   const queues = queueNames().map((name, at) => {
     return new JobQueue(stores[Math.floor((at * stores.length) / QUEUES)]!, name);
   });
-  for (let round = 0; round < WARM_UP_ROUNDS * groups.length; round++) await work(groups, queues);
   return { groups, clients, queues };
 }
 
@@ -133,10 +132,13 @@ async function shares(what: string, several: readonly Store[], one: Store): Prom
     { store, how: 'all at once', run: () => work(store.groups, store.queues), rounds: [] },
   ]);
   // The speed of a machine changes, so each round has its own measure.
-  for (let round = 0; round < ROUNDS; round++) {
+  for (let round = -WARM_UP_ROUNDS; round < ROUNDS; round++) {
     const [whole = 0] = await work(one.groups, one.queues);
-    wholes.push(whole);
-    for (const { run, rounds } of rows) rounds.push((await run()).map((time) => time / whole));
+    if (round >= 0) wholes.push(whole);
+    for (const { run, rounds } of rows) {
+      const times = await run();
+      if (round >= 0) rounds.push(times.map((time) => time / whole));
+    }
   }
   console.log(`${JOBS} jobs in ${QUEUES} queues, one ${what}: ${median(wholes).toFixed(2)} s`);
   for (const { store, how, rounds } of rows) {

@@ -9,6 +9,14 @@ const KEYS = 100_000;
 const SET = ['SET', 'k:#', 'v:#ab'];
 const SECONDS_FULL = 2;
 const SECONDS = 4;
+/** V8 has compiled most code after so long, with three snapshots. It is a row of its own. */
+const SECONDS_COLD = 35;
+
+interface Sample {
+  readonly perSecond: number;
+  /** Ms. */
+  readonly p99: number;
+}
 
 export async function* tail({ load, rounds }: Bench): AsyncGenerator<Figure> {
   const sides: readonly Target[] = [
@@ -16,16 +24,16 @@ export async function* tail({ load, rounds }: Bench): AsyncGenerator<Figure> {
     await redisReplicated(),
     await bareThree(),
   ];
-  const send = (side: number, rate?: number): { perSecond: number; p99: number } => {
-    const seconds = rate === undefined ? SECONDS_FULL : SECONDS;
-    const options = { keys: KEYS, seconds, wait: side === 1, ...(rate && { rate }) };
+  const send = (side: number, rate = 0, seconds = rate > 0 ? SECONDS : SECONDS_FULL): Sample => {
+    const options = { keys: KEYS, seconds, wait: side === 1, ...(rate > 0 && { rate }) };
     const { requests, seconds: took, p99 } = load(sides[side]!.port, SET, options);
     return { perSecond: requests / took, p99 };
   };
   const full: number[][] = [];
   const own: number[][] = [];
   const same: number[][] = [];
-  for (const side of sides.keys()) send(side);
+  // Helios is last, so that no long pause comes between this and its rounds.
+  const cold = [2, 1, 0].map((side) => send(side, send(side).perSecond / 2, SECONDS_COLD).p99);
   for (let round = 0; round < rounds; round++) {
     const rates = sides.map((_, side) => send(side).perSecond / 2);
     full.push(rates);
@@ -37,6 +45,7 @@ export async function* tail({ load, rounds }: Bench): AsyncGenerator<Figure> {
     const [ours, base] = [of, 1].map((side) => rows.map((row) => row[side]!));
     return { what, unit, ...medianPair(ours!, base!) };
   };
+  yield { what: 'p99 at half load, first half minute', unit: 'ms', ours: cold[2]!, base: cold[1]! };
   yield figure('half of what it can take: SETs', '/s', full);
   yield { ...figure('p99 at half of what it can take', 'ms', own), goal: atMost(1.2) };
   yield figure('p99, both at half of what the slower one can take', 'ms', same);
