@@ -15,6 +15,8 @@ setFlagsFromString('--no-expose-gc');
 for (const size of ['max-old-space', 'initial-old-space', 'max-semi-space']) {
   setFlagsFromString(`--${size}-size=0`);
 }
+// This one is still needed; see node-with-heap.
+setFlagsFromString('--no-memory-reducer-for-small-heaps');
 
 // The way of a command leads through many small functions. With more of them in one piece of
 // machine code a read takes a tenth less time.

@@ -16,8 +16,9 @@ const QUIET_SECONDS = 0.08;
  */
 const QUIET_CHECKS = 6;
 /**
- * V8 also drops compiled code then, and the next work pays some tenths of a second for it. So if
- * work comes back within so many checks, the next pause has to be twice as long.
+ * V8 also drops compiled code then, and the next work pays up to some seconds for it. So a pause
+ * has to be as long as the work since the last collection, or so many checks. If work comes back
+ * within them, the next pause has to be twice as long.
  */
 const SOON_CHECKS = 300;
 /** A collection of a heap up to this size takes some tens of ms, bytes. */
@@ -39,6 +40,8 @@ export class ReleasedMemory {
   #quiet = Number.POSITIVE_INFINITY;
   /** Quiet checks before the first collection. */
   #patience = QUIET_CHECKS;
+  /** Checks with work since the last such pause. */
+  #worked = 0;
 
   constructor(process: Pick<ProcessFacts, 'collectGarbage' | 'cpu' | 'memory'>) {
     this.#process = process;
@@ -57,7 +60,9 @@ export class ReleasedMemory {
     this.#seconds = seconds;
     if (isBusy && this.#quiet >= this.#patience) {
       this.#patience = this.#quiet < SOON_CHECKS ? 2 * this.#quiet : QUIET_CHECKS;
+      this.#worked = 0;
     }
+    if (isBusy) this.#patience = Math.max(this.#patience, Math.min(++this.#worked, SOON_CHECKS));
     this.#quiet = isBusy ? 0 : this.#quiet + 1;
     const isTime = this.#quiet === this.#patience || this.#quiet === this.#patience + QUIET_CHECKS;
     if (isTime && this.#process.memory().heapUsed < SMALL_HEAP) this.#collect();

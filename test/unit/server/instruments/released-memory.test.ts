@@ -72,6 +72,11 @@ it('garbage is collected twice when a small process is quiet after work', () => 
   expect(collectionsAround(works, 500 * MB)).toEqual([]);
 });
 
+it('a pause has to be as long as the work before it, or five minutes', () => {
+  expect(collectionsAround((check) => check < 40 || check === 60)).toEqual([101, 107]);
+  expect(collectionsAround((check) => check < 500)).toEqual([799, 805]);
+});
+
 it('it is not collected in each pause of work that comes in bursts, but after the last', () => {
   const works = (check: number): boolean => (check <= 200 && check % 20 === 0) || check === 900;
   expect(collectionsAround(works)).toEqual([6, 12, 238, 244, 906, 912]);
