@@ -34,8 +34,8 @@ const KEYS = Number(values.keys);
 /** In a round. */
 const JOBS = 4096;
 if (QUEUES < 4 || JOBS % QUEUES !== 0) throw new Error(`--queues: a power of 2 from 4 to ${JOBS}`);
-/** These do not count: V8 compiles, and more of a node's time goes to that if it has less work. */
-const WARM_UP_ROUNDS = 5;
+/** V8 has little left to compile when a node has had the jobs of so many rounds. */
+const WARM_UP_ROUNDS = 8;
 const QUIET_MS = 5000;
 
 async function groupsOf(count: number): Promise<readonly Cluster[]> {
@@ -124,6 +124,13 @@ async function workInTurn({ groups, queues }: Store): Promise<number[]> {
   return times;
 }
 
+/** Each node gets the same number of jobs. They take turns: in a long pause V8 drops its code. */
+async function warmUp(stores: readonly Store[]): Promise<void> {
+  for (let round = 0; round < WARM_UP_ROUNDS; round++) {
+    for (const { groups, queues } of stores) for (const _ of groups) await work(groups, queues);
+  }
+}
+
 /** `what`: one of the nodes. */
 async function shares(what: string, several: readonly Store[], one: Store): Promise<void> {
   const wholes: number[] = [];
@@ -131,14 +138,12 @@ async function shares(what: string, several: readonly Store[], one: Store): Prom
     { store, how: 'each in turn', run: () => workInTurn(store), rounds: [] as number[][] },
     { store, how: 'all at once', run: () => work(store.groups, store.queues), rounds: [] },
   ]);
+  await warmUp([one, ...several]);
   // The speed of a machine changes, so each round has its own measure.
-  for (let round = -WARM_UP_ROUNDS; round < ROUNDS; round++) {
+  for (let round = 0; round < ROUNDS; round++) {
     const [whole = 0] = await work(one.groups, one.queues);
-    if (round >= 0) wholes.push(whole);
-    for (const { run, rounds } of rows) {
-      const times = await run();
-      if (round >= 0) rounds.push(times.map((time) => time / whole));
-    }
+    wholes.push(whole);
+    for (const { run, rounds } of rows) rounds.push((await run()).map((time) => time / whole));
   }
   console.log(`${JOBS} jobs in ${QUEUES} queues, one ${what}: ${median(wholes).toFixed(2)} s`);
   for (const { store, how, rounds } of rows) {
