@@ -1,9 +1,9 @@
 // `npm run bench:groups`: what several groups of one node do to the same work, and what clients
 // notice while slots move. First steps of jobs in many queues, with one group, two and four: the
-// processor time of the busiest node, also with four nodes that know nothing of groups, and with
-// four redis-servers beside one. Then half of the slots move with their keys: the longest wait of a
-// client whose key stays, beside that without a move, and of one whose keys move. Options:
-// --queues N (1024), --rounds N (15), --keys N (500000).
+// processor time of the busiest node, summed over the rounds; the same with four redis-servers.
+// Then half of the slots move with their keys: the longest wait of a client whose key stays, beside
+// that without a move, and of one whose keys move. Options: --queues N (1024), --rounds N (15),
+// --keys N (500000).
 
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
@@ -33,7 +33,7 @@ const ROUNDS = Number(values.rounds);
 const KEYS = Number(values.keys);
 /** In a round. */
 const JOBS = 4096;
-if (QUEUES < 4 || JOBS % QUEUES !== 0) throw new Error(`--queues: a power of 2 from 4 to ${JOBS}`);
+if (QUEUES < 4 || (JOBS / 4) % QUEUES !== 0) throw new Error('--queues: a power of 2, 4 to 1024');
 /** V8 has little left to compile when a node has had the jobs of so many rounds. */
 const WARM_UP_ROUNDS = 8;
 const QUIET_MS = 5000;
@@ -97,12 +97,12 @@ async function separate(
   return storeOf(nodes, clients);
 }
 
-/** Adds, leases and acknowledges the jobs of a round. Returns the processor time of each node, s. */
-async function work(groups: Store['groups'], queues: readonly JobQueue[]): Promise<number[]> {
+/** Adds, leases and acknowledges `part` of a round's jobs. Returns the time of each node, s. */
+async function work({ groups, queues }: Store, part = 1): Promise<readonly number[]> {
   const before = groups.map(processorSeconds);
   await Promise.all(
     queues.map(async (queue) => {
-      for (let i = 0; i < JOBS / QUEUES; i++) {
+      for (let i = 0; i < (part * JOBS) / QUEUES; i++) {
         await queue.enqueue({ payload: { to: 'ann@example.org' } });
         for (const job of await queue.lease({ max: 1 })) await queue.ack(job);
       }
@@ -111,46 +111,56 @@ async function work(groups: Store['groups'], queues: readonly JobQueue[]): Promi
   return groups.map((group, at) => processorSeconds(group) - before[at]!);
 }
 
+/** Processor time of a node of several, and of one node for all the work, s. */
+type Pair = readonly [part: number, whole: number];
+
 /**
  * As on machines of their own: each group gets its part of the work while the others have none, so
- * that they do not take cores and caches from each other. A part counts with its busiest node.
+ * that they do not take cores and caches from each other. The speed of a machine changes within a
+ * second, so `one` does as many jobs right before each, in all queues.
  */
-async function workInTurn({ groups, queues }: Store): Promise<number[]> {
-  const share = queues.length / groups.length;
-  const times: number[] = [];
-  for (const at of groups.keys()) {
-    times.push(Math.max(...(await work(groups, queues.slice(at * share, (at + 1) * share)))));
+async function inTurn(store: Store, one: Store): Promise<readonly Pair[]> {
+  const count = store.groups.length;
+  const pairs: Pair[] = [];
+  for (let from = 0; from < QUEUES; from += QUEUES / count) {
+    const [time = 0] = await work(one, 1 / count);
+    const queues = store.queues.slice(from, from + QUEUES / count);
+    pairs.push([Math.max(...(await work({ ...store, queues }))), count * time]);
   }
-  return times;
+  return pairs;
+}
+
+async function atOnce(store: Store, one: Store): Promise<readonly Pair[]> {
+  const [whole = 0] = await work(one);
+  return (await work(store)).map((time) => [time, whole]);
 }
 
 /** Each node gets the same number of jobs. They take turns: in a long pause V8 drops its code. */
 async function warmUp(stores: readonly Store[]): Promise<void> {
   for (let round = 0; round < WARM_UP_ROUNDS; round++) {
-    for (const { groups, queues } of stores) for (const _ of groups) await work(groups, queues);
+    for (const store of stores) for (const _ of store.groups) await work(store);
   }
 }
 
 /** `what`: one of the nodes. */
 async function shares(what: string, several: readonly Store[], one: Store): Promise<void> {
-  const wholes: number[] = [];
   const rows = several.flatMap((store) => [
-    { store, how: 'each in turn', run: () => workInTurn(store), rounds: [] as number[][] },
-    { store, how: 'all at once', run: () => work(store.groups, store.queues), rounds: [] },
+    { store, how: 'each in turn', run: inTurn, rounds: [] as (readonly Pair[])[] },
+    { store, how: 'all at once', run: atOnce, rounds: [] },
   ]);
   await warmUp([one, ...several]);
-  // The speed of a machine changes, so each round has its own measure.
   for (let round = 0; round < ROUNDS; round++) {
-    const [whole = 0] = await work(one.groups, one.queues);
-    wholes.push(whole);
-    for (const { run, rounds } of rows) rounds.push((await run()).map((time) => time / whole));
+    for (const { store, run, rounds } of rows) rounds.push(await run(store, one));
   }
-  console.log(`${JOBS} jobs in ${QUEUES} queues, one ${what}: ${median(wholes).toFixed(2)} s`);
+  const whole = median(rows[1]!.rounds.map(([first]) => first![1]));
+  console.log(`${JOBS} jobs in ${QUEUES} queues, one ${what}: ${whole.toFixed(2)} s`);
   for (const { store, how, rounds } of rows) {
-    const most = Math.max(...store.groups.map((_, at) => median(rounds.map((each) => each[at]!))));
+    const sum = (at: number, side: 0 | 1): number =>
+      rounds.reduce((all, pairs) => all + pairs[at]![side], 0);
+    const each = store.groups.map((_, at) => (sum(at, 0) / sum(at, 1)).toFixed(2)).sort();
     const which = store.clients.length > 1 ? `separate ${what}s` : 'groups';
     console.log(
-      `${store.groups.length} ${which}, ${how}: the busiest node needs ${most.toFixed(2)}`,
+      `${each.length} ${which}, ${how}: the busiest needs ${each.at(-1)}, the idlest ${each[0]}`,
     );
   }
   for (const { groups, clients } of [one, ...several]) {
@@ -209,7 +219,7 @@ function ms(time: number): string {
   return `${time.toFixed(0)} ms`;
 }
 
-await shares('node', [await joined(2), await joined(4), await separate(4)], await separate(1));
+await shares('node', [await joined(2), await joined(4)], await separate(1));
 if (HAS_REDIS) {
   const durable = (): Promise<Target> => redis('--appendonly', 'yes', '--appendfsync', 'always');
   await shares('redis-server', [await separate(4, durable)], await separate(1, durable));
