@@ -3,7 +3,7 @@
 // processor time of the busiest node, summed over the rounds; the same with four redis-servers.
 // Then half of the slots move with their keys: the longest wait of a client whose key stays, beside
 // that without a move, and of one whose keys move. Options: --queues N (1024), --rounds N (15),
-// --keys N (500000).
+// --warm-up N (32), --keys N (500000).
 
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
@@ -25,17 +25,18 @@ const { values } = parseArgs({
   options: {
     queues: { type: 'string', default: '1024' },
     rounds: { type: 'string', default: '15' },
+    'warm-up': { type: 'string', default: '32' },
     keys: { type: 'string', default: '500000' },
   },
 });
 const QUEUES = Number(values.queues);
 const ROUNDS = Number(values.rounds);
+/** Each node has had the jobs of so many rounds before. V8 still compiles after eight. */
+const WARM_UP_ROUNDS = Number(values['warm-up']);
 const KEYS = Number(values.keys);
 /** In a round. */
 const JOBS = 4096;
 if (QUEUES < 4 || (JOBS / 4) % QUEUES !== 0) throw new Error('--queues: a power of 2, 4 to 1024');
-/** V8 has little left to compile when a node has had the jobs of so many rounds. */
-const WARM_UP_ROUNDS = 8;
 const QUIET_MS = 5000;
 
 async function groupsOf(count: number): Promise<readonly Cluster[]> {
@@ -136,8 +137,8 @@ async function atOnce(store: Store, one: Store): Promise<readonly Pair[]> {
 }
 
 /** Each node gets the same number of jobs. They take turns: in a long pause V8 drops its code. */
-async function warmUp(stores: readonly Store[]): Promise<void> {
-  for (let round = 0; round < WARM_UP_ROUNDS; round++) {
+async function warmUp(stores: readonly Store[], rounds: number): Promise<void> {
+  for (let round = 0; round < rounds; round++) {
     for (const store of stores) for (const _ of store.groups) await work(store);
   }
 }
@@ -148,7 +149,7 @@ async function shares(what: string, several: readonly Store[], one: Store): Prom
     { store, how: 'each in turn', run: inTurn, rounds: [] as (readonly Pair[])[] },
     { store, how: 'all at once', run: atOnce, rounds: [] },
   ]);
-  await warmUp([one, ...several]);
+  await warmUp([one, ...several], what === 'node' ? WARM_UP_ROUNDS : 1);
   for (let round = 0; round < ROUNDS; round++) {
     for (const { store, run, rounds } of rows) rounds.push(await run(store, one));
   }
