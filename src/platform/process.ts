@@ -4,6 +4,7 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { arch, hostname, networkInterfaces, release, totalmem, type } from 'node:os';
 import { basename } from 'node:path';
+import { setFlagsFromString } from 'node:v8';
 import { OperationalError } from '../base/errors.js';
 
 /** Memory in bytes. */
@@ -43,11 +44,17 @@ export interface ProcessFacts {
   uptime(): number;
   /** Runs a full garbage collection. False if the runtime does not allow it (no --expose-gc). */
   collectGarbage(): boolean;
+  /**
+   * Whether the collections that V8 makes by itself in a pause keep compiled code, instead of
+   * giving memory back. Only Node 24 is known to have this choice.
+   */
+  keepCode?(keeps: boolean): void;
 }
 
 const ARCH_NAMES: Readonly<Record<string, string>> = { x64: 'x86_64', arm64: 'aarch64' };
 
-const SMALL_HEAP = 32 * 2 ** 20;
+/** A collection of a heap up to this size takes some tens of ms, bytes. */
+export const SMALL_HEAP = 64 * 2 ** 20;
 const LAST_RESORT = { type: 'major', execution: 'sync', flavor: 'last-resort' } as const;
 
 export const systemProcess: ProcessFacts = {
@@ -73,6 +80,10 @@ export const systemProcess: ProcessFacts = {
     // Node 24 keeps the free pages otherwise. This takes several collections, so not of much.
     if (process.memoryUsage().heapUsed < SMALL_HEAP) globalThis.gc(LAST_RESORT);
     return true;
+  },
+  keepCode(keeps) {
+    if (!process.versions.node.startsWith('24.')) return;
+    setFlagsFromString(`--${keeps ? 'no-' : ''}memory-reducer-favors-memory`);
   },
 };
 

@@ -2,7 +2,7 @@
 // was busy. V8 looks for garbage when memory is allocated, so in a quiet process it would stay.
 // Only in a quiet process V8 also makes the space for new objects smaller.
 
-import type { ProcessFacts } from '../../platform/process.js';
+import { type ProcessFacts, SMALL_HEAP } from '../../platform/process.js';
 
 /** Less than this is not worth a collection, bytes. */
 const WORTH = 32 * 2 ** 20;
@@ -21,13 +21,13 @@ const QUIET_CHECKS = 6;
  * within them, the next pause has to be twice as long.
  */
 const SOON_CHECKS = 300;
-/** A collection of a heap up to this size takes some tens of ms, bytes. */
-const SMALL_HEAP = 64 * 2 ** 20;
 /** Nothing else runs during a collection, which takes about 1 ms for each MB that is left. */
 const LEFT_MAX = 128 * 2 ** 20;
 
+type Runtime = Pick<ProcessFacts, 'collectGarbage' | 'keepCode' | 'cpu' | 'memory'>;
+
 export class ReleasedMemory {
-  readonly #process: Pick<ProcessFacts, 'collectGarbage' | 'cpu' | 'memory'>;
+  readonly #process: Runtime;
   readonly #usedAtStart: number;
   /** The most data there was since the last release, bytes. */
   #most = 0;
@@ -42,19 +42,20 @@ export class ReleasedMemory {
   #patience = QUIET_CHECKS;
   /** Checks with work since the last such pause. */
   #worked = 0;
+  #keepsCode = false;
 
-  constructor(process: Pick<ProcessFacts, 'collectGarbage' | 'cpu' | 'memory'>) {
+  constructor(process: Runtime) {
     this.#process = process;
     this.#usedAtStart = process.memory().used;
   }
 
   /** To be called once a second with the bytes of all data. */
   check(bytes: number): void {
-    this.#afterWork();
+    this.#afterWork(bytes);
     this.#afterDeletion(bytes);
   }
 
-  #afterWork(): void {
+  #afterWork(bytes: number): void {
     const seconds = this.#cpuSeconds();
     const isBusy = seconds - this.#seconds > QUIET_SECONDS;
     this.#seconds = seconds;
@@ -64,8 +65,19 @@ export class ReleasedMemory {
     }
     if (isBusy) this.#patience = Math.max(this.#patience, Math.min(++this.#worked, SOON_CHECKS));
     this.#quiet = isBusy ? 0 : this.#quiet + 1;
+    if (this.#quiet <= 1) this.#tellRuntime(bytes);
     const isTime = this.#quiet === this.#patience || this.#quiet === this.#patience + QUIET_CHECKS;
     if (isTime && this.#process.memory().heapUsed < SMALL_HEAP) this.#collect();
+  }
+
+  /**
+   * V8 would give memory back in much shorter pauses. That is left to it only if the heap is not
+   * small. With little data, most of a large one is garbage.
+   */
+  #tellRuntime(bytes: number): void {
+    const keeps = bytes < SMALL_HEAP / 2 || this.#process.memory().heapUsed < SMALL_HEAP;
+    if (keeps !== this.#keepsCode) this.#process.keepCode?.(keeps);
+    this.#keepsCode = keeps;
   }
 
   /** The time that this takes is not work. */

@@ -81,3 +81,26 @@ it('it is not collected in each pause of work that comes in bursts, but after th
   const works = (check: number): boolean => (check <= 200 && check % 20 === 0) || check === 900;
   expect(collectionsAround(works)).toEqual([6, 12, 238, 244, 906, 912]);
 });
+
+it('V8 keeps compiled code in its own collections, unless data makes the heap large', () => {
+  const told: boolean[] = [];
+  let heapUsed = 0;
+  let user = 0;
+  const released = new ReleasedMemory({
+    cpu: () => ({ user: user++, system: 0 }),
+    memory: () => ({ used: heapUsed, rss: 0, heapUsed, heapTotal: 0, external: 0 }),
+    collectGarbage: () => true,
+    keepCode: (keeps) => told.push(keeps),
+  });
+  const toldAt = (data: number, heap: number): readonly boolean[] => {
+    heapUsed = heap * MB;
+    released.check(data * MB);
+    return told.splice(0);
+  };
+  expect([toldAt(1, 120), toldAt(500, 30), toldAt(500, 400), toldAt(1, 400)]).toEqual([
+    [true],
+    [],
+    [false],
+    [true],
+  ]);
+});
