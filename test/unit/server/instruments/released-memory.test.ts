@@ -87,7 +87,7 @@ it('V8 keeps compiled code in its own collections, unless data makes the heap la
   let heapUsed = 0;
   let user = 0;
   const released = new ReleasedMemory({
-    cpu: () => ({ user: user++, system: 0 }),
+    cpu: () => ({ user: ++user, system: 0 }),
     memory: () => ({ used: heapUsed, rss: 0, heapUsed, heapTotal: 0, external: 0 }),
     collectGarbage: () => true,
     keepCode: (keeps) => told.push(keeps),
