@@ -3,7 +3,7 @@
 // processor time of the busiest node, summed over the rounds; the same with four redis-servers.
 // Then half of the slots move with their keys: the longest wait of a client whose key stays, beside
 // that without a move, and of one whose keys move. Options: --queues N (1024), --rounds N (15),
-// --warm-up N (32), --keys N (500000).
+// --warm-up N (16), --keys N (500000).
 
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
@@ -25,7 +25,7 @@ const { values } = parseArgs({
   options: {
     queues: { type: 'string', default: '1024' },
     rounds: { type: 'string', default: '15' },
-    'warm-up': { type: 'string', default: '32' },
+    'warm-up': { type: 'string', default: '16' },
     keys: { type: 'string', default: '500000' },
   },
 });
