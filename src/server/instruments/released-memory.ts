@@ -42,7 +42,8 @@ export class ReleasedMemory {
   #patience = QUIET_CHECKS;
   /** Checks with work since the last such pause. */
   #worked = 0;
-  #keepsCode = false;
+  /** Null at first: an earlier server of this process may have told the runtime something. */
+  #keepsCode: boolean | null = null;
 
   constructor(process: Runtime) {
     this.#process = process;

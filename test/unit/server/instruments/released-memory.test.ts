@@ -97,6 +97,8 @@ it('V8 keeps compiled code in its own collections, unless data makes the heap la
     released.check(data * MB);
     return told.splice(0);
   };
+  // The server that answered while the data was loaded may have said otherwise.
+  expect(toldAt(500, 400)).toEqual([false]);
   expect([toldAt(1, 120), toldAt(500, 30), toldAt(500, 400), toldAt(1, 400)]).toEqual([
     [true],
     [],
