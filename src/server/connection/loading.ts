@@ -21,7 +21,7 @@ export function waitsForData(
 ): ErrorReply | 'waits' | null {
   if (server.readiness.opening) {
     if (entry.withoutGroup) return null;
-  } else if (entry.whileLoading || !server.readiness.isLoading) {
+  } else if (needsNothingLoaded(server, entry) || !server.readiness.isLoading) {
     return null;
   } else if (session.readOnlyMode && entry.route === 'read') {
     return null;
@@ -29,6 +29,11 @@ export function waitsForData(
   const now = server.clock.monotonic();
   session.dataWantedAt ??= now;
   return now - session.dataWantedAt < PATIENCE_MS ? 'waits' : LOADING;
+}
+
+/** The feature level is in the log too, also in that of a new cluster. */
+function needsNothingLoaded(server: SessionServer, entry: CommandEntry): boolean {
+  return entry.whileLoading && entry.level <= server.group.machine.level;
 }
 
 /** To be called often while the node loads: commands that have waited for long go on. */

@@ -48,6 +48,16 @@ it('commands that need no data are answered, and the others when it is loaded', 
   expect((await replies(connect('INFO persistence'), 1))[0]).toContain('loading:0');
 });
 
+it('a command of a feature level that is not known yet waits, and is not called too new', async () => {
+  made.group.machine.level = 1;
+  const wire = connect('GROUPS CROSSSLOT');
+  await sleep(20);
+  expect(wire.replies).toEqual([]);
+  made.group.machine.level = 3;
+  await made.server.readiness.tryLoaded();
+  expect(await replies(wire, 1)).toEqual(['']);
+});
+
 it('after five seconds they are refused', async () => {
   const wire = connect('SET a 1', 'GET a');
   skipped = 3000;
