@@ -1,27 +1,104 @@
 // The hash slot in which Redis Cluster keeps a key: CRC-16 (XMODEM) of the key or of its hash tag.
 
+import { areEqual } from './latin1.js';
+
 export const SLOTS = 16_384;
 
-/** The checksum of each byte. */
-const CRC = Uint16Array.from({ length: 256 }, (_, byte) => {
-  let crc = byte << 8;
-  for (let bit = 0; bit < 8; bit++) crc = (crc & 0x8000) === 0 ? crc << 1 : (crc << 1) ^ 0x1021;
-  return crc;
-});
+const OPEN = 0x7b;
+const CLOSE = 0x7d;
 
 export function keySlot(key: string): number {
-  const open = key.indexOf('{');
-  const close = open < 0 ? -1 : key.indexOf('}', open + 1);
-  // Of the first pair of braces, unless it is empty.
-  return (close > open + 1 ? crc16(key, open + 1, close) : crc16(key, 0, key.length)) % SLOTS;
+  const slot = key.includes('{') ? slotBetween(key, key) : -1;
+  if (slot >= 0) return slot;
+  let crc = 0;
+  for (let i = 0; i < key.length; i++) crc = crcWith(crc, key.charCodeAt(i));
+  return crc % SLOTS;
 }
 
-function crc16(text: string, start: number, end: number): number {
+/**
+ * If two keys begin alike up to the end of a tag, so do all that are sorted between them. Returns
+ * their slot, or -1. The tag is in the first pair of braces, unless that is empty.
+ */
+function slotBetween(first: string, last: string): number {
+  const end = Math.min(first.length, last.length);
+  let open = -1;
   let crc = 0;
-  for (let i = start; i < end; i++) {
-    crc = ((crc << 8) & 0xffff) ^ CRC[((crc >>> 8) ^ text.charCodeAt(i)) & 0xff]!;
+  for (let i = 0; i < end; i++) {
+    const byte = first.charCodeAt(i);
+    if (byte !== last.charCodeAt(i)) break;
+    if (open < 0) open = byte === OPEN ? i : -1;
+    else if (byte === CLOSE) return i > open + 1 ? crc % SLOTS : -1;
+    else crc = crcWith(crc, byte);
   }
-  return crc;
+  return -1;
+}
+
+/** The keys from the first to the last of a command, in sorted order. */
+export class KeySpan {
+  #first = '~';
+  #last = '';
+
+  /** Takes the keys at these positions, one or more. Returns the slot of the whole span, or -1. */
+  setTo(args: readonly string[], positions: readonly number[]): number {
+    let first = args[positions[0]!]!;
+    let last = first;
+    for (let i = 1; i < positions.length; i++) {
+      const key = args[positions[i]!]!;
+      if (key < first) first = key;
+      else if (key > last) last = key;
+    }
+    this.#first = first;
+    this.#last = last;
+    return slotBetween(first, last);
+  }
+
+  clear(): void {
+    this.#first = '~';
+    this.#last = '';
+  }
+
+  has(key: string): boolean {
+    return key >= this.#first && key <= this.#last;
+  }
+}
+
+/** The slots of keys that are still parts of a request. Several mostly have one tag. */
+export class SlotsInBytes {
+  readonly #bytes: Buffer;
+  /** Of the last key: where it is, its length up to the end of its tag (0: none), its slot. */
+  #start = 0;
+  #length = 0;
+  #slot = 0;
+
+  constructor(bytes: Buffer) {
+    this.#bytes = bytes;
+  }
+
+  slotOf(start: number, end: number): number {
+    const bytes = this.#bytes;
+    const length = this.#length;
+    const mayBeAlike = length > 0 && length <= end - start;
+    if (mayBeAlike && areEqual(bytes, this.#start, start, length)) return this.#slot;
+    let open = start;
+    while (open < end && bytes[open] !== OPEN) open++;
+    let close = open + 1;
+    while (close < end && bytes[close] !== CLOSE) close++;
+    const hasTag = close < end && close > open + 1;
+    const to = hasTag ? close : end;
+    let crc = 0;
+    for (let i = hasTag ? open + 1 : start; i < to; i++) crc = crcWith(crc, bytes[i]!);
+    this.#start = start;
+    this.#length = hasTag ? close + 1 - start : 0;
+    this.#slot = crc % SLOTS;
+    return this.#slot;
+  }
+}
+
+/** One step of the polynomial 0x1021. A table would leave the cache between two commands. */
+function crcWith(crc: number, byte: number): number {
+  let x = ((crc >>> 8) ^ byte) & 0xff;
+  x ^= x >>> 4;
+  return ((crc << 8) ^ (x << 12) ^ (x << 5) ^ x) & 0xffff;
 }
 
 const RANGE = /^(\d{1,5})(?:-(\d{1,5}))?$/;

@@ -123,3 +123,12 @@ export function copyPiece(from: Buffer, start: number, end: number, to: Buffer, 
   for (; i + 4 <= end; i += 4) target.setInt32(i + shift, source.getInt32(i));
   for (; i < end; i++) to[i + shift] = from[i]!;
 }
+
+/** Whether `length` bytes at two places of a buffer are the same. For many short pieces of it. */
+export function areEqual(bytes: Buffer, one: number, other: number, length: number): boolean {
+  const view = viewOf(bytes);
+  let i = 0;
+  while (i + 4 <= length && view.getInt32(one + i, true) === view.getInt32(other + i, true)) i += 4;
+  while (i < length && bytes[one + i] === bytes[other + i]) i++;
+  return i === length;
+}

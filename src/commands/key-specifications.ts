@@ -57,7 +57,7 @@ export function keysFrom(
   { lastKey = -1, step = 1 } = {},
 ): KeySpecification {
   const place: KeyPlace = { type: 'range', begin, lastKey, step };
-  const find = (args: Args): number[] => {
+  const find = (args: Args): readonly number[] => {
     const last = lastKey < 0 ? args.length + lastKey : begin + lastKey;
     return positions(begin, last, step);
   };
@@ -72,7 +72,7 @@ export function shardChannels(begin: number, lastKey: number): KeySpecification 
 
 /** `numkeys key [key ...]`, the number at argument `begin`. With `step` 2 each key has a value. */
 export function countedKeys(begin: number, use: KeyUse, step = 1): KeySpecification {
-  const find = (args: Args): number[] | null => {
+  const find = (args: Args): readonly number[] | null => {
     const count = Number.parseInt(args[begin] ?? '', 10);
     return count >= 1 && begin + count * step < args.length
       ? positions(begin + 1, begin + count * step, step)
@@ -87,7 +87,7 @@ export function streamKeys(
   use: KeyUse,
   keysAt: (args: Args) => number,
 ): KeySpecification {
-  const find = (args: Args): number[] | null => {
+  const find = (args: Args): readonly number[] | null => {
     const first = keysAt(args);
     const count = (args.length - first) / 2;
     return first > 0 && count >= 1 && Number.isInteger(count)
@@ -120,7 +120,17 @@ export function optionKeys(
   return { place: { type: 'unknown' }, use, useIn: () => use, find };
 }
 
-function positions(first: number, last: number, step: number): number[] {
+/** Short lists are kept, since with several groups each call of a script needs one. */
+const KEPT = 32;
+const kept = new Array<readonly number[] | undefined>(KEPT * KEPT);
+
+function positions(first: number, last: number, step: number): readonly number[] {
+  if (step !== 1 || last < first || last >= KEPT) return listOf(first, last, step);
+  kept[first * KEPT + last] ??= listOf(first, last, step);
+  return kept[first * KEPT + last]!;
+}
+
+function listOf(first: number, last: number, step: number): readonly number[] {
   const found: number[] = [];
   for (let at = first; at <= last; at += step) found.push(at);
   return found;
@@ -160,8 +170,16 @@ export function keyRange(keys: readonly KeySpecification[]): KeyRange {
   return { first: first.begin, last: end, step: first.step };
 }
 
+/** The position of the key if every call has exactly one; otherwise 0. */
+export function onlyKeyOf(keys: readonly KeySpecification[]): number {
+  if (keys.length !== 1) return 0;
+  const { place, use } = keys[0]!;
+  return place.type === 'range' && place.lastKey === 0 && use !== 'not_key' ? place.begin : 0;
+}
+
 /** Where these keys are. It allocates little: with several groups every command needs it. */
 export function keyPositions(keys: readonly KeySpecification[], args: Args): readonly number[] {
   if (keys.length === 1) return keys[0]!.find(args) ?? [];
-  return keysOf(keys, args).map(({ at }) => at);
+  const found = keys.map(({ find }) => find(args));
+  return found.includes(null) ? [] : found.flatMap((positions) => positions!);
 }

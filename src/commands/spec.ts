@@ -9,7 +9,7 @@ import type { Keyspace } from '../keyspace/keyspace.js';
 import type { RegisteredFunction } from '../lua/library-engine.js';
 import type { Reply } from '../resp/reply.js';
 import type { ClientTimes } from './client-times.js';
-import type { KeySpecification } from './key-specifications.js';
+import { type KeySpecification, onlyKeyOf } from './key-specifications.js';
 import type { Waits } from './key-wait.js';
 import type { Script, ScriptRights } from './scripting-shebang.js';
 
@@ -176,6 +176,8 @@ export interface Command extends OptionalFacts {
   readonly arity: number;
   readonly flags: readonly CommandFlag[];
   readonly group: CommandGroup;
+  /** The argument that is its only key; 0 if it has none, or may have several. */
+  readonly onlyKeyAt: number;
   /** What the machine runs: for clients, unless the server answers them itself, and for scripts. */
   readonly run: Run;
   /** The Redis version that introduced the command. */
@@ -221,6 +223,7 @@ export function rowsOf(group: CommandGroup): MakeRow {
       arity,
       flags: hasMovableKeys ? [...flags, 'movablekeys'] : flags,
       group,
+      onlyKeyAt: onlyKeyOf(facts.keys ?? []),
       run,
       since,
       complexity,

@@ -448,6 +448,7 @@ export class Machine {
     args: readonly string[],
   ): ErrorReply | null {
     const { slots } = this;
+    if (context.inScript && slots.isLikeScript(command, args)) return null;
     const writes = context === this.#writeContext && !command.flags.includes('readonly');
     if (context.inScript) return slots.refusalInScript(command, args, writes);
     return slots.refusal(command, args, writes);

@@ -8,7 +8,7 @@
 // away, and this entry is the move. Until then the source can cancel alone. The target serves the
 // slots once it has recorded the decision.
 
-import { formatSlots, keySlot, parseSlots, SLOTS } from '../base/key-slot.js';
+import { formatSlots, KeySpan, keySlot, parseSlots, SLOTS } from '../base/key-slot.js';
 import { keyPositions } from '../commands/key-specifications.js';
 import type { Command, CommandContext } from '../commands/spec.js';
 import type { Keyspace } from '../keyspace/keyspace.js';
@@ -86,6 +86,8 @@ export class Slots implements Part {
   readonly common: CommonState;
   /** A message of another group is being published. */
   relays = false;
+  /** Keys of the last command, if they could be written. In a script that stays true. */
+  readonly #writable = new KeySpan();
   readonly #keyspace: Keyspace;
   readonly #listeners: (() => void)[] = [];
   readonly #changes: Readonly<Record<string, Change>> = {
@@ -132,20 +134,39 @@ export class Slots implements Part {
 
   /** What keeps a command from running here, as the data is now; null if nothing does. */
   refusal(command: Command, args: readonly string[], writes: boolean): ErrorReply | null {
-    const { map } = this;
-    if (map === null) return null;
-    for (const at of keyPositions(command.keys, args)) {
-      const refused = this.refusalOf(keySlot(args[at]!), writes);
+    if (this.map === null) return null;
+    const positions = keyPositions(command.keys, args);
+    const slot = positions.length > 1 ? this.#writable.setTo(args, positions) : -1;
+    if (slot >= 0 && this.owns(slot) && !this.isFrozen(slot)) return null;
+    this.#writable.clear();
+    return this.#refusalOfEach(command, args, positions, writes);
+  }
+
+  /** For a command of the script that `refusal` has just admitted. */
+  refusalInScript(command: Command, args: readonly string[], writes: boolean): ErrorReply | null {
+    const refused = this.#refusalOfEach(command, args, keyPositions(command.keys, args), writes);
+    return refused === null || refused instanceof Undecided ? refused : NOT_LOCAL;
+  }
+
+  /** A quick look at the same: most commands of a script use one key that is like its own. */
+  isLikeScript({ onlyKeyAt }: Command, args: readonly string[]): boolean {
+    return onlyKeyAt > 0 && this.#writable.has(args[onlyKeyAt]!);
+  }
+
+  #refusalOfEach(
+    command: Command,
+    args: readonly string[],
+    positions: readonly number[],
+    writes: boolean,
+  ): ErrorReply | null {
+    for (const at of positions) {
+      const key = args[at]!;
+      const refused = this.#writable.has(key) ? null : this.refusalOf(keySlot(key), writes);
       if (refused !== null) return refused;
     }
     if (!writes) return null;
     if (command.changesCommon) return this.refusalOf(COMMON_SLOT, true);
     return changesAll(command) && this.isUndecided ? new Undecided(-1) : null;
-  }
-
-  refusalInScript(command: Command, args: readonly string[], writes: boolean): ErrorReply | null {
-    const refused = this.refusal(command, args, writes);
-    return refused === null || refused instanceof Undecided ? refused : NOT_LOCAL;
   }
 
   refusalOf(slot: number, writes: boolean): ErrorReply | null {

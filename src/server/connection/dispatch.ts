@@ -69,7 +69,7 @@ export function dispatch(server: SessionServer, session: Session): void {
     return;
   }
   if (server.group.machine.slots.map !== null) {
-    const place = placeOf(session, entry!, request.arguments());
+    const place = placeOf(session, entry!);
     if (place === 'waits') session.postpone(HOLD.GATE);
     else if (place !== null) refuseElsewhere(server, session, entry!, place);
     if (place !== null) return;

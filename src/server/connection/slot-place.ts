@@ -2,10 +2,11 @@
 // have changed when it runs, so the machine checks each command again. While there is one group,
 // only `noteCrossing` runs.
 
-import { keySlot } from '../../base/key-slot.js';
+import { keySlot, SlotsInBytes } from '../../base/key-slot.js';
 import { keyPositions } from '../../commands/key-specifications.js';
 import type { Command } from '../../commands/spec.js';
 import { changesAll, type Slots, Undecided } from '../../machine/slots.js';
+import type { RequestDecoder } from '../../resp/decoder.js';
 import { ErrorReply } from '../../resp/reply.js';
 import { nextCommand } from '../../resp/request.js';
 import type { CommandEntry } from './command-table.js';
@@ -32,11 +33,36 @@ class Use {
       this.#key = key;
     }
   }
+
+  /** The only command. Its keys and values stay bytes: as text they would cost a script 3 %. */
+  set(row: Command, request: RequestDecoder): void {
+    this.changesAll = changesAll(row);
+    const slots = new SlotsInBytes(request.chunk);
+    let before = 0;
+    for (const at of keyPositions(row.keys, placingWords(row, request))) {
+      const slot = slots.slotOf(request.argumentStart(at), request.argumentEnd(at));
+      if (this.slot >= 0 && this.slot !== slot) {
+        this.crossing ??= [request.argument(before), request.argument(at)];
+      }
+      this.slot = slot;
+      before = at;
+    }
+  }
 }
 
-function useOf({ transaction }: Session, entry: CommandEntry, args: readonly string[]): Use {
+/** The arguments that say where the keys are. The others may be missing. */
+function placingWords({ keys }: Command, request: RequestDecoder): readonly string[] {
+  const words = new Array<string>(request.count);
+  for (const { place } of keys) {
+    if (place.type === 'keynum') words[place.begin] = request.argument(place.begin);
+    else if (place.type !== 'range') return request.arguments();
+  }
+  return words;
+}
+
+function useOf({ transaction, decoder }: Session, entry: CommandEntry): Use {
   const use = new Use();
-  if (entry.route !== 'exec') use.add(entry.row, args);
+  if (entry.route !== 'exec') use.set(entry.row, decoder);
   else {
     transaction?.visitAll(({ row }, chunk, start) => use.add(row, nextCommand(chunk, start).args));
   }
@@ -52,11 +78,10 @@ const SCRIPT_LENGTH = 60;
 export function noteCrossing(session: Session, entry: CommandEntry): void {
   const isFrequent = ++entry.severalKeys > ALL;
   if (isFrequent && entry.severalKeys % EACH !== 0) return;
-  const args = session.decoder.arguments();
-  const { crossing } = useOf(session, entry, args);
+  const { crossing } = useOf(session, entry);
   if (crossing === null) return;
   const script = entry.runsScript
-    ? ` ${args[1]!.slice(0, SCRIPT_LENGTH).replace(/\s+/g, ' ')}`
+    ? ` ${session.decoder.argument(1).slice(0, SCRIPT_LENGTH).replace(/\s+/g, ' ')}`
     : '';
   const { slotCrossings } = session.server.instruments;
   slotCrossings.note(entry.name + script, crossing, isFrequent ? EACH : 1);
@@ -66,14 +91,10 @@ export function noteCrossing(session: Session, entry: CommandEntry): void {
  * Null if a request may go on. `waits`: it is to be dispatched again when it is known whose the
  * slot is. It has no number yet, so no other write waits for it.
  */
-export function placeOf(
-  session: Session,
-  entry: CommandEntry,
-  args: readonly string[],
-): ErrorReply | 'waits' | null {
+export function placeOf(session: Session, entry: CommandEntry): ErrorReply | 'waits' | null {
   const { transaction, server } = session;
   const { slots } = server.group.machine;
-  const use = useOf(session, entry, args);
+  const use = useOf(session, entry);
   if (use.crossing !== null) return CROSS_SLOT;
   const isQueued = transaction !== null && entry.route !== 'exec';
   const writes = !isQueued && (entry.mayWrite || transaction?.mayWrite === true);

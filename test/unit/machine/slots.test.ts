@@ -5,8 +5,10 @@ import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { beforeEach, describe, expect, it } from 'vitest';
 import { keySlot } from '../../../src/base/key-slot.js';
+import { keyPositions } from '../../../src/commands/key-specifications.js';
 import { SLOTS_COMMAND } from '../../../src/machine/slots.js';
 import { ErrorReply, OK } from '../../../src/resp/reply.js';
+import { allCommands } from '../../../src/server/commands/registry.js';
 import { movedParts } from '../../../src/storage/rdb/moved-value.js';
 import { LoneMachine } from '../../harness/lone-machine.js';
 import { temporaryDirectory } from '../../harness/temporary-directory.js';
@@ -77,6 +79,37 @@ it('moves a slot with its keys, and has one owner at each moment', () => {
   expect(target.write('SET', 'k', 'new')).toBe(OK);
   expect(source.machine.keyspace.size).toBe(1);
   expect(source.read('RANDOMKEY')).toBe(null);
+});
+
+describe('a script', () => {
+  const SET = "return redis.call('set', ARGV[1], 'new')";
+  const set = (key: string, ...declared: string[]): string =>
+    textOf(source.write('EVAL', SET, String(declared.length), ...declared, key));
+
+  it('uses the keys of this group, declared or not, whatever the one before could use', () => {
+    expect(set('{k}b', '{k}a', '{k}c')).toBe('no error');
+    copyAndFreeze('1');
+    expect(set('{k}b')).toMatch(/^TRYAGAIN /);
+    expect(set('{j}a', '{k}a', '{k}c')).toMatch(/^TRYAGAIN /);
+    expect(source.read('EVAL_RO', "return redis.call('get', '{k}b')", '1', '{k}b')).toBe('new');
+    tell(source, 'give', '1');
+    expect(set('{k}b')).toMatch(/non local key/);
+    expect(set('{k}b', '{j}a', '{l}a')).toMatch(/non local key/);
+    expect(set('{j}a', '{j}a', '{k}a', '{l}a')).toMatch(/^MOVED /);
+    expect(source.read('EXISTS', '{j}a')).toBe(0);
+    expect(set('{l}a', '{j}a', '{j}c')).toBe('no error');
+  });
+
+  it('is told the only key of a command as COMMAND GETKEYS would', () => {
+    const single = allCommands.firstWords
+      .flatMap((command) => [command, ...allCommands.childrenOf(command)])
+      .filter(({ onlyKeyAt }) => onlyKeyAt > 0);
+    expect(single.length).toBeGreaterThan(100);
+    for (const { name, keys, onlyKeyAt, changesCommon } of single) {
+      const found = keyPositions(keys, new Array<string>(9).fill('1'));
+      expect([found, changesCommon], name).toEqual([[onlyKeyAt], false]);
+    }
+  });
 });
 
 describe('a move', () => {

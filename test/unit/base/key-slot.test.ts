@@ -1,0 +1,56 @@
+// The quick ways to a slot give what the specification of Redis Cluster says.
+
+import { expect, it } from 'vitest';
+import { KeySpan, keySlot, SLOTS, SlotsInBytes } from '../../../src/base/key-slot.js';
+import { Rng } from '../../../src/base/rng.js';
+
+function specified(key: string): number {
+  const tag = /^[^{]*\{([^}]*)\}/.exec(key)?.[1] || key;
+  let crc = 0;
+  for (const byte of Buffer.from(tag, 'latin1')) {
+    crc ^= byte << 8;
+    for (let bit = 0; bit < 8; bit++)
+      crc = crc & 0x8000 ? ((crc << 1) ^ 0x1021) & 0xffff : crc << 1;
+  }
+  return crc % SLOTS;
+}
+
+/** Lists of keys that begin alike, with braces at any place. */
+function* keyLists(): Generator<readonly string[]> {
+  const rng = new Rng(35);
+  const text = (longest: number): string =>
+    Array.from({ length: rng.below(longest + 1) }, () => '{}{}ab~\xff'[rng.below(8)]).join('');
+  for (let list = 0; list < 5000; list++) {
+    const start = text(10);
+    yield Array.from({ length: 4 }, () => start.slice(0, 3 + rng.below(16)) + text(3));
+  }
+}
+
+it('of a key as text, and as bytes behind others', () => {
+  for (const keys of keyLists()) {
+    const slots = new SlotsInBytes(Buffer.from(keys.join(''), 'latin1'));
+    let end = 0;
+    const inBytes = keys.map(({ length }) => {
+      end += length;
+      return slots.slotOf(end - length, end);
+    });
+    const expected = keys.map(specified);
+    expect([inBytes, keys.map(keySlot)], keys.join(' ')).toEqual([expected, expected]);
+  }
+});
+
+it('a span with a slot has its own keys, and none of another slot', () => {
+  const span = new KeySpan();
+  let between = 0;
+  for (const keys of keyLists()) {
+    const slot = span.setTo(keys, [0, 1, 2]);
+    if (slot < 0) continue;
+    const had = keys.filter((key) => span.has(key));
+    expect(had.slice(0, 3)).toEqual(keys.slice(0, 3));
+    expect(had.map(specified)).toEqual(had.map(() => slot));
+    between += had.length - 3;
+    span.clear();
+    expect([...keys, '', '~'].some((key) => span.has(key))).toBe(false);
+  }
+  expect(between).toBeGreaterThan(100);
+});
