@@ -1,6 +1,8 @@
 // Where a command's keys are and what it does to them. Rows use the functions below; COMMAND INFO,
 // COMMAND GETKEYS and the cost of a command in a script follow from what they return.
 
+import { parseSafeInteger } from '../base/numbers.js';
+
 type Args = readonly string[];
 
 /** What is done to a key, in the words of COMMAND INFO. */
@@ -73,7 +75,9 @@ export function shardChannels(begin: number, lastKey: number): KeySpecification 
 /** `numkeys key [key ...]`, the number at argument `begin`. With `step` 2 each key has a value. */
 export function countedKeys(begin: number, use: KeyUse, step = 1): KeySpecification {
   const find = (args: Args): readonly number[] | null => {
-    const count = Number.parseInt(args[begin] ?? '', 10);
+    const word = args[begin] ?? '';
+    // parseInt is a call into C++.
+    const count = parseSafeInteger(word) ?? Number.parseInt(word, 10);
     return count >= 1 && begin + count * step < args.length
       ? positions(begin + 1, begin + count * step, step)
       : null;
@@ -180,6 +184,11 @@ export function onlyKeyOf(keys: readonly KeySpecification[]): number {
 /** Where these keys are. It allocates little: with several groups every command needs it. */
 export function keyPositions(keys: readonly KeySpecification[], args: Args): readonly number[] {
   if (keys.length === 1) return keys[0]!.find(args) ?? [];
-  const found = keys.map(({ find }) => find(args));
-  return found.includes(null) ? [] : found.flatMap((positions) => positions!);
+  const found: number[] = [];
+  for (const { find } of keys) {
+    const own = find(args);
+    if (own === null) return [];
+    for (const at of own) found.push(at);
+  }
+  return found;
 }

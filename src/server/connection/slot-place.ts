@@ -34,7 +34,7 @@ class Use {
     }
   }
 
-  /** The only command. Its keys and values stay bytes: as text they would cost a script 3 %. */
+  /** The only command. Its keys and values stay bytes: decoding takes longer than all else here. */
   set(row: Command, request: RequestDecoder): void {
     this.changesAll = changesAll(row);
     const slots = new SlotsInBytes(request.chunk);
