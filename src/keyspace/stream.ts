@@ -243,7 +243,8 @@ export class StreamValue extends MutableValue {
 
   copy(): StreamValue {
     const copy = new StreamValue(this.#limits);
-    for (const node of this.#nodes) copy.addNode(node.copy());
+    copy.#shared = this.#shared = new WeakSet(this.#nodes);
+    for (const node of this.#nodes) copy.addNode(node);
     for (const group of this.groups) copy.#groups.add(group.name, group.copy(copy.#tally));
     copy.#takeCounters(this);
     countCopy(this.bytes);
