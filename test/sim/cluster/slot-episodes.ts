@@ -213,11 +213,12 @@ class Caller implements Actor {
     this.#write(encodeCommand(line.split(' ')));
   }
 
-  /** An error reply is unexpected. */
-  async call(line: string): Promise<string> {
+  /** An error reply is unexpected, unless it says to try again, as on a slow network. */
+  async call(line: string, tries = 5): Promise<string> {
     await this.send(line);
     await until(this.#scene, `no reply to ${line}`, () => this.heard.length > 0);
     const reply = this.heard[0]!;
+    if (tries > 1 && reply.includes('these slots: try again')) return this.call(line, tries - 1);
     expect(!reply.startsWith('-'), `${line}: ${reply}`);
     return reply;
   }

@@ -22,14 +22,20 @@ export interface Claim {
 /** Resolves with the slots. Rejects with a sentence for the operator. */
 export async function claimSlots(groups: GroupsHost, claim: Claim): Promise<string> {
   if (claim.with !== null) await groups.meet(claim.with);
-  const answers = await askAll(groups);
+  const refusals = new Map<string, Refused>();
+  const answers = await askAll(groups, refusals);
   const { slots, place } = groups;
   const addressOf = (id: string): string => formatEndpoint(slots.map!.groups.get(id)!.members[0]!);
   const silent = [...answers].find(([id, news]) => news === null && id !== slots.former);
   if (silent !== undefined && !claim.force) {
+    const refusal = refusals.get(silent[0]);
+    const [state, remedy] =
+      refusal === undefined
+        ? ['does not answer', 'start it']
+        : [`runs but answers ${refusal.code}`, 'try again'];
     throw new Refused(
-      `ERR the group at ${addressOf(silent[0])} does not answer, and may serve these slots: ` +
-        'start it, or add FORCE (helios-cli: --force) if it has ended for good',
+      `ERR the group at ${addressOf(silent[0])} ${state}, and may serve these slots: ` +
+        `${remedy}, or add FORCE (helios-cli: --force) if it has ended for good`,
     );
   }
   const latest = latestOf(slots.map!, answers.values());
@@ -51,12 +57,20 @@ export async function claimSlots(groups: GroupsHost, claim: Claim): Promise<stri
   return text;
 }
 
-/** Also the groups that only others know. Null for those that do not answer. */
-async function askAll(groups: GroupsHost): Promise<ReadonlyMap<string, News | null>> {
+/** Also the groups that only others know. Null for those that refuse, or do not answer. */
+async function askAll(
+  groups: GroupsHost,
+  refusals: Map<string, Refused>,
+): Promise<ReadonlyMap<string, News | null>> {
+  const ask = (id: string): Promise<News | null> =>
+    groups.exchangeNews(id).catch((error: unknown) => {
+      if (error instanceof Refused) refusals.set(id, error);
+      return null;
+    });
   const answers = new Map<string, News | null>();
   const known = groups.slots.map!.groups;
   for (let left = [...known.keys()]; left.length > 0; ) {
-    const asked = await Promise.all(left.map((id) => groups.exchangeNews(id).catch(() => null)));
+    const asked = await Promise.all(left.map(ask));
     for (const [at, id] of left.entries()) answers.set(id, asked[at]!);
     for (const place of asked.flatMap((news) => news?.others ?? [])) {
       const isNew = place.id !== groups.place.id && !known.has(place.id);
