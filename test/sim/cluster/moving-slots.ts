@@ -23,6 +23,8 @@ const LATE_MS = 5000;
 /** One of so many steps is repeated late. */
 const LATE_EACH = 12;
 const STEPS: ReadonlySet<string> = new Set(['begin', 'piece', 'complete', 'take', 'drop']);
+/** So long an operator waits for a reply. */
+const OPERATOR_MS = 3000;
 const HOUR_MS = 3_600_000;
 
 export class MovingSlotsRun extends Stage {
@@ -78,6 +80,9 @@ export class MovingSlotsRun extends Stage {
     const answered = work.history.filter(({ reply }) => reply !== null && reply[0] !== '-');
     this.counts.set('acknowledged', answered.length);
     if (this.failure !== '' || clocksJump || this.rng.below(2) === 0) return;
+    // The last move that an operator has asked for may not have begun yet.
+    await this.runFor(OPERATOR_MS, () => false);
+    await this.runFor(SETTLE_MS, () => this.#isSettled());
     const { events, net, options, rng } = this;
     const [source, target] = this.#groups as [SlotGroup, SlotGroup];
     const runFor = (ms: number, done: () => boolean) => this.runFor(ms, done);
@@ -139,7 +144,7 @@ export class MovingSlotsRun extends Stage {
       },
     });
     client.start();
-    this.later(3000, () => {
+    this.later(OPERATOR_MS, () => {
       this.line(`${command.join(' ')}: ${history[0]?.reply}`);
       client.stop();
       client.close();
