@@ -1,4 +1,4 @@
-// "Queue Distribution" of RivetQ's guide to clusters, with two groups of three: any node takes a
+// "Queue Distribution" of RivetQ's guide to clusters, with two groups of three: each node takes a
 // job, the name of its queue decides which group keeps it, and each member of that one has a copy.
 
 import { afterAll, beforeAll, expect, it } from 'vitest';
