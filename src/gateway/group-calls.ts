@@ -12,7 +12,10 @@ import { ReplyError } from './exchange.js';
 export function upToDate(group: Group): Promise<void> {
   if (group.canReadNow) return Promise.resolve();
   return new Promise((resolve, reject) => {
-    group.read({ onReadable: resolve, onFailed: ({ text }) => reject(new ReplyError(text)) });
+    group.read({
+      onReadable: () => resolve(),
+      onFailed: ({ text }) => reject(new ReplyError(text)),
+    });
   });
 }
 

@@ -26,8 +26,13 @@ export interface PendingWrite extends WriteBytes {
 }
 
 export interface PendingRead {
-  /** A read of the machine's present state is linearizable. */
-  onReadable(): void;
+  /** There is time to read the present state, which may turn out to be too old. */
+  runEarly?(): void;
+  /**
+   * A read of the machine's present state is linearizable. `earlyCounts`: so is what runEarly has
+   * read.
+   */
+  onReadable(earlyCounts: boolean): void;
   onFailed(error: ErrorReply): void;
 }
 

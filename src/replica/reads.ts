@@ -1,6 +1,9 @@
 // Linearizable reads of this node's clients. The reads that arrive while a ReadIndex request is
 // under way share the next one. They run when the machine has applied the index in the answer. A
 // refused or lost request is repeated until the reads time out.
+//
+// Mostly the machine has that index already when the request leaves. So reads may run early, while
+// it is under way; what they have found counts only if the answer says so.
 
 import { RingBuffer } from '../base/ring-buffer.js';
 import type { ErrorReply } from '../resp/reply.js';
@@ -13,6 +16,8 @@ interface ReadBatch {
   /** In the time of `dispatch` and `poll`, ms. */
   readonly arrivedAt: number;
   askedAt: number;
+  /** The applied index when its first request had left; -1 before, and after that has failed. */
+  earlyIndex: number;
 }
 
 interface ConfirmedBatch {
@@ -41,6 +46,10 @@ export class Reads {
   /** Reads that waited in the last turn, and the turns for which they have. */
   #gathered = 0;
   #gatheredTurns = 0;
+  /** Dispatched in this turn. */
+  #fresh: ReadBatch | null = null;
+  /** The last batch could have run early. A member that is behind would do its reads twice. */
+  #wasInTime = false;
   /** Asked and not answered, by id. */
   readonly #asked = new Map<number, ReadBatch>();
   /** Refused: repeated at the next poll. */
@@ -83,12 +92,22 @@ export class Reads {
    */
   dispatch(now: number): void {
     if (this.#turn.length === 0 || this.#asked.size > 0) return;
-    const batch: ReadBatch = { id: 0, reads: this.#turn, arrivedAt: now, askedAt: now };
+    const batch = { id: 0, reads: this.#turn, arrivedAt: now, askedAt: now, earlyIndex: -1 };
     this.#readsPerRequest += (this.#turn.length - this.#readsPerRequest) / RECENT;
     this.#turn = [];
     this.#gathered = 0;
     this.#gatheredTurns = 0;
+    this.#fresh = batch;
     this.#send(batch, now);
+  }
+
+  /** Called when the request of this turn has left. */
+  runEarly(appliedIndex: number): void {
+    const batch = this.#fresh;
+    this.#fresh = null;
+    if (batch === null || !this.#asked.has(batch.id)) return;
+    batch.earlyIndex = appliedIndex;
+    if (this.#wasInTime) for (const read of batch.reads) read.runEarly?.();
   }
 
   /** The answer to a request; `index` is -1 if it is refused. */
@@ -96,10 +115,11 @@ export class Reads {
     const batch = this.#asked.get(id);
     if (batch === undefined) return;
     this.#asked.delete(id);
+    this.#wasInTime = index >= 0 && index <= batch.earlyIndex;
     if (index < 0) {
       this.#refused.push(batch);
     } else if (index <= appliedIndex && this.#confirmed.length === 0) {
-      this.#run(batch.reads);
+      this.#run(batch.reads, this.#wasInTime);
     } else {
       this.#confirmed.push({ index, arrivedAt: batch.arrivedAt, reads: batch.reads });
     }
@@ -110,7 +130,7 @@ export class Reads {
     for (let next = this.#confirmed.peek(); next !== undefined; next = this.#confirmed.peek()) {
       if (next.index > index) return;
       this.#confirmed.shift();
-      this.#run(next.reads);
+      this.#run(next.reads, false);
     }
   }
 
@@ -145,14 +165,15 @@ export class Reads {
     this.onCurrent();
   }
 
-  #run(reads: readonly PendingRead[]): void {
+  #run(reads: readonly PendingRead[], earlyCounts: boolean): void {
     this.becomeCurrent();
-    for (const read of reads) read.onReadable();
+    for (const read of reads) read.onReadable(earlyCounts);
   }
 
   #send(batch: ReadBatch, now: number): void {
     batch.id = this.#nextId++;
     batch.askedAt = now;
+    batch.earlyIndex = -1;
     this.#asked.set(batch.id, batch);
     this.#ask(batch.id);
   }

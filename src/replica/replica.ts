@@ -177,6 +177,7 @@ export class Replica {
       this.#apply();
       this.#inTurn = false;
       this.#parts.onTurnEnd();
+      if (!this.#isDataReplaced) this.#reads.runEarly(this.#machine.appliedIndex);
     } catch (error) {
       this.#parts.fatal(error);
     }
@@ -232,9 +233,13 @@ export class Replica {
     });
   }
 
+  /** Data in quarantine is replaced too, not continued. */
+  get #isDataReplaced(): boolean {
+    return this.#transfer.installing || this.#core.quarantined;
+  }
+
   #apply(): void {
-    // Data in quarantine is replaced, not continued.
-    if (this.#transfer.installing || this.#core.quarantined) return;
+    if (this.#isDataReplaced) return;
     const { applier, integrity, own } = this.#parts;
     const before = this.#machine.appliedIndex;
     this.#writes.committed(this.#core.commitIndex);

@@ -166,6 +166,13 @@ export const MUTANTS: readonly Mutant[] = [
     profile: 'swarm',
   },
   {
+    name: 'early-read-of-an-old-state-counts',
+    file: 'replica/reads.ts',
+    from: 'this.#wasInTime = index >= 0 && index <= batch.earlyIndex;',
+    to: 'this.#wasInTime = index >= 0 && batch.earlyIndex >= 0;',
+    profile: 'swarm',
+  },
+  {
     name: 'any-leader-reads-at-once',
     file: 'raft/core.ts',
     from: '(state.soleVoter || leaseMsLeft(state) > 0)',

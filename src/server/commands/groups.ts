@@ -294,7 +294,7 @@ function forGroups(work: Work): ServerCommand['serve'] {
 function current({ server }: Groups): Promise<void> {
   return new Promise((resolve, reject) => {
     const onFailed = (error: ErrorReply): void => reject(new Refused(error.text));
-    server.group.read({ onReadable: resolve, onFailed });
+    server.group.read({ onReadable: () => resolve(), onFailed });
   });
 }
 

@@ -16,6 +16,7 @@ import { CommandStats, type ServerStats } from '../instruments/stats.js';
 import type { Server } from '../server.js';
 import type { Settings } from '../settings/settings.js';
 import type { CommandEntry } from './command-table.js';
+import type { QueuedRead } from './reply-queue.js';
 import type { TimeSlices } from './time-slices.js';
 
 export class Executor {
@@ -75,6 +76,34 @@ export class Executor {
     this.#lastReadEnd = this.#clock.monotonic();
     const micros = (this.#lastReadEnd - started) * 1000;
     this.record(client, entry, micros, reply instanceof ErrorReply, args);
+    return reply;
+  }
+
+  readQueued(client: Client, read: QueuedRead, follows: boolean): Reply {
+    // The data may have turned out to be wrong since the group admitted the read.
+    const { quarantine } = this.#group;
+    if (quarantine !== null) return quarantine;
+    if (read.task !== null) return read.task();
+    if (read.hasRun) return this.#readAgain(client, read);
+    return this.read(client, read.entry, read.args, read.db, follows);
+  }
+
+  /** Not for a client that gets pushes: the reply would follow those about later changes. */
+  mayReadEarly(client: Client): boolean {
+    if (this.#slices.over || client.tracking !== null || client.subscribed) return false;
+    return this.#group.machine.keyspace.onMiss === null;
+  }
+
+  /** Counts nothing but its time. */
+  #readAgain(client: Client, { entry, args, db }: QueuedRead): Reply {
+    const { stats } = this.#group.machine.keyspace;
+    const { hits, misses } = stats;
+    const started = this.#clock.monotonic();
+    const reply = this.#readUntouched(client, entry.data!, args, db);
+    this.#lastReadEnd = this.#clock.monotonic();
+    this.#slices.charge(client, (this.#lastReadEnd - started) * 1000);
+    stats.hits = hits;
+    stats.misses = misses;
     return reply;
   }
 

@@ -10,6 +10,10 @@
 // same pass is applied next (the state then has everything acknowledged before the pass began).
 // Passes are the runs of the connection's decoder, numbered; one number (#readablePass) says up to
 // which of them reads may run.
+//
+// Short reads in the first slots also run early, while their ticket waits (replica/reads.ts). The
+// ticket keeps the replies. They are sent only if the group confirms them and no slot was answered
+// meanwhile, so that no reply shows an older state than the one before it.
 
 import { RingBuffer } from '../../base/ring-buffer.js';
 import type { Group, PendingRead } from '../../replica/group.js';
@@ -37,6 +41,8 @@ export interface QueueOwner {
   readonly closed: boolean;
   /** Bytes of all replies so far. */
   readonly sentBytes: number;
+  /** A read may run before it is known whether its reply is sent. */
+  readonly mayReadEarly: boolean;
   /** `follows`: right after another read. */
   read(read: QueuedRead, follows?: boolean): Reply;
   send(reply: Reply): void;
@@ -66,6 +72,8 @@ export class QueuedRead {
   readonly held: number;
   /** What to run instead of the command (WATCH, EXEC); else null. */
   readonly task: (() => Reply) | null;
+  /** It has run early, and was counted then. */
+  hasRun = false;
 
   constructor(
     entry: CommandEntry,
@@ -90,18 +98,29 @@ export class QueuedRead {
 const UNKNOWN = Symbol('unknown');
 type Slot = Reply | QueuedRead | typeof UNKNOWN | typeof NOTHING;
 
+/** Of the slots from number `first` on. */
+interface EarlyReplies {
+  readonly first: number;
+  readonly replies: readonly Reply[];
+}
+
 /** A request to the group: from when on may reads up to `pass` run? */
 class ReadTicket implements PendingRead {
   readonly #queue: ReplyQueue;
   readonly #pass: number;
+  #early: EarlyReplies | null = null;
 
   constructor(queue: ReplyQueue, pass: number) {
     this.#queue = queue;
     this.#pass = pass;
   }
 
-  onReadable(): void {
-    this.#queue.readable(this.#pass);
+  runEarly(): void {
+    this.#early = this.#queue.runEarly(this.#pass);
+  }
+
+  onReadable(earlyCounts: boolean): void {
+    this.#queue.readable(this.#pass, earlyCounts ? this.#early : null);
   }
 
   onFailed(error: ErrorReply): void {
@@ -322,9 +341,28 @@ export class ReplyQueue {
     }
   }
 
-  readable(pass: number): void {
+  runEarly(pass: number): EarlyReplies {
+    const replies: Reply[] = [];
+    for (let read = this.#slots.peek(); read instanceof QueuedRead; ) {
+      const isShort = read.entry.fast && read.task === null;
+      if (!isShort || read.hasRun || read.pass > pass || !this.#owner.mayReadEarly) break;
+      replies.push(this.#owner.read(read, replies.length > 0));
+      read.hasRun = true;
+      read = this.#slots.at(replies.length);
+    }
+    return { first: this.#first, replies };
+  }
+
+  readable(pass: number, early: EarlyReplies | null): void {
     if (this.#owner.closed) return;
     if (pass > this.#readablePass) this.#readablePass = pass;
+    if (early?.first === this.#first && this.#group.quarantine === null) {
+      for (const reply of early.replies) {
+        const read = this.#slots.peek();
+        if (!(read instanceof QueuedRead) || !this.#mayRun(read)) break;
+        this.#sendFirst(reply, read.held);
+      }
+    }
     this.advance();
   }
 

@@ -373,7 +373,6 @@ export class Session implements Sharer, OutputOwner, QueueOwner, IntakeOwner {
     return this.meanMicros + usual;
   }
 
-  /** `entry`: the command that waits. */
   waitForSlice(entry: CommandEntry): void {
     this.#waitForSlice(this.expectedMicros(entry), this.writes(entry));
   }
@@ -499,11 +498,12 @@ export class Session implements Sharer, OutputOwner, QueueOwner, IntakeOwner {
     return this.server.undecided.errorFor(this, error);
   }
 
-  read({ entry, args, db, task }: QueuedRead, follows = false): Reply {
-    // The data may have turned out to be wrong since the group admitted the read.
-    const { quarantine } = this.server.group;
-    if (quarantine !== null) return quarantine;
-    return task === null ? this.server.executor.read(this, entry, args, db, follows) : task();
+  get mayReadEarly(): boolean {
+    return this.server.executor.mayReadEarly(this);
+  }
+
+  read(read: QueuedRead, follows = false): Reply {
+    return this.server.executor.readQueued(this, read, follows);
   }
 
   chargeOutput(bytes: number): void {

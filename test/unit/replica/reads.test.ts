@@ -1,6 +1,6 @@
 // Reads wait for their index, share requests, and time out.
 
-import { describe, expect, it } from 'vitest';
+import { beforeEach, describe, expect, it } from 'vitest';
 import { Reads } from '../../../src/replica/reads.js';
 
 function read(log: string[], name: string) {
@@ -91,4 +91,51 @@ it('a request of many clients waits while each turn brings more, but not for eve
   expect([add(5), add(5), add(0)]).toEqual([true, true, false]);
   reads.dispatch(0);
   expect(Array.from({ length: 5 }, () => add(1))).toEqual([true, true, true, true, false]);
+});
+
+describe('reads that run early', () => {
+  const log: string[] = [];
+  let id = 0;
+  let reads: Reads;
+
+  function ask(appliedIndex: number): void {
+    log.length = 0;
+    reads.add({
+      runEarly: () => void log.push('early'),
+      onReadable: (earlyCounts) => void log.push(earlyCounts ? 'counts' : 'runs'),
+      onFailed() {},
+    });
+    reads.dispatch(0);
+    reads.runEarly(appliedIndex);
+  }
+
+  beforeEach(() => {
+    reads = new Reads((asked) => {
+      id = asked;
+    });
+    ask(5);
+    reads.answered(id, 5, 5);
+  });
+
+  it('count if the machine had the index of the answer then', () => {
+    ask(5);
+    reads.answered(id, 5, 9);
+    expect(log).toEqual(['early', 'counts']);
+  });
+
+  it('do not count if it got there later, and then the next ones wait', () => {
+    ask(5);
+    reads.answered(id, 6, 6);
+    expect(log).toEqual(['early', 'runs']);
+    ask(6);
+    expect(log).toEqual([]);
+  });
+
+  it('do not count after their request was repeated', () => {
+    ask(5);
+    reads.poll(400, -1000);
+    reads.runEarly(5);
+    reads.answered(id, 5, 5);
+    expect(log).toEqual(['early', 'runs']);
+  });
 });

@@ -172,7 +172,8 @@ export class FakeGroup implements Group {
   onBatch: () => void = () => {};
   onWrite: () => void = () => {};
   readonly writes: PendingWrite[] = [];
-  readonly reads: { readonly read: PendingRead; readonly index: number }[] = [];
+  /** `earlyIndex`: the applied index when it ran early, or -1. */
+  readonly reads: { readonly read: PendingRead; readonly index: number; earlyIndex: number }[] = [];
   /** Payloads of the entries applied so far (the last thousand). */
   readonly log: Buffer[] = [];
   #committed: Entry[] = [];
@@ -225,7 +226,7 @@ export class FakeGroup implements Group {
   }
 
   read(read: PendingRead): void {
-    this.reads.push({ read, index: this.commitIndex });
+    this.reads.push({ read, index: this.commitIndex, earlyIndex: -1 });
     this.#schedule();
   }
 
@@ -275,12 +276,21 @@ export class FakeGroup implements Group {
     this.onBatch();
   }
 
+  /** The read requests that wait have left, if they had not before. */
+  runEarly(): void {
+    for (const each of this.reads.filter(({ earlyIndex }) => earlyIndex < 0)) {
+      each.earlyIndex = this.appliedIndex;
+      each.read.runEarly?.();
+    }
+  }
+
   /** Answers the read requests that may be answered. */
   admitReads(): void {
     while (this.reads.length > 0 && this.reads[0]!.index <= this.appliedIndex) {
       this.onCurrent();
       this.onCurrent = () => {};
-      this.reads.shift()!.read.onReadable();
+      const { read, index, earlyIndex } = this.reads.shift()!;
+      read.onReadable(index <= earlyIndex);
     }
     this.onBatch();
   }

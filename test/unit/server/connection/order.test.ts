@@ -17,7 +17,7 @@ type Step =
   | { readonly do: 'send'; readonly who: number; readonly what: readonly Op[] }
   | { readonly do: 'finish'; readonly who: number }
   | { readonly do: 'commit'; readonly count: number }
-  | { readonly do: 'foreign' | 'apply' | 'admit' | 'flip' | 'turn' };
+  | { readonly do: 'foreign' | 'apply' | 'early' | 'admit' | 'flip' | 'turn' };
 type Op = 'incr' | 'get' | 'getrange' | 'ping' | 'select' | 'multi' | 'multiget' | 'watch' | 'skip';
 
 const ops = fc.array(
@@ -34,6 +34,7 @@ const steps: fc.Arbitrary<Step[]> = fc.array(
     fc.record({ do: fc.constant('commit' as const), count: fc.integer({ min: 1, max: 4 }) }),
     fc.record({ do: fc.constantFrom('foreign' as const, 'apply' as const, 'apply' as const) }),
     fc.record({ do: fc.constantFrom('admit' as const, 'flip' as const, 'turn' as const) }),
+    fc.record({ do: fc.constant('early' as const) }),
   ),
   { maxLength: 60 },
 );
@@ -144,6 +145,7 @@ function run(schedule: readonly Step[], seed: number | null): void {
       group.foreign('INCR', 'n');
       known = ++committed;
     } else if (step.do === 'apply') group.applyNext();
+    else if (step.do === 'early') group.runEarly();
     else if (step.do === 'admit') group.admitReads();
     else if (step.do === 'turn') clock.turn();
     else group.canReadNow = group.commitIndex === group.appliedIndex && !group.canReadNow;
