@@ -63,8 +63,9 @@ async function askAll(
   refusals: Map<string, Refused>,
 ): Promise<ReadonlyMap<string, News | null>> {
   const ask = (id: string): Promise<News | null> =>
-    groups.exchangeNews(id).catch((error: unknown) => {
-      if (error instanceof Refused) refusals.set(id, error);
+    groups.exchangeNews(id).catch((error: Error) => {
+      const reason = error.cause ?? error;
+      if (reason instanceof Refused) refusals.set(id, reason);
       return null;
     });
   const answers = new Map<string, News | null>();

@@ -305,7 +305,7 @@ export class Groups implements GroupsHost {
         return link;
       } catch (error) {
         link.close();
-        failure = new Error(`${member.host}:${member.port}: ${sentence(error)}`);
+        failure = new Error(`${member.host}:${member.port}: ${sentence(error)}`, { cause: error });
       }
     }
     throw failure;
