@@ -17,7 +17,7 @@ import type { Server } from '../server.js';
 import type { Settings } from '../settings/settings.js';
 import type { CommandEntry } from './command-table.js';
 import type { QueuedRead } from './reply-queue.js';
-import type { TimeSlices } from './time-slices.js';
+import { SMALL_MICROS, type TimeSlices } from './time-slices.js';
 
 export class Executor {
   readonly stats: ServerStats;
@@ -88,10 +88,13 @@ export class Executor {
     return this.read(client, read.entry, read.args, read.db, follows);
   }
 
-  /** Not for a client that gets pushes: the reply would follow those about later changes. */
-  mayReadEarly(client: Client): boolean {
-    if (this.#slices.over || client.tracking !== null || client.subscribed) return false;
-    return this.#group.machine.keyspace.onMiss === null;
+  /**
+   * Only for a client that is known for small commands, and gets no pushes: the reply would follow
+   * those about later changes.
+   */
+  mayReadEarly({ meanMicros, tracking, subscribed }: Client): boolean {
+    if (this.#slices.over || meanMicros >= SMALL_MICROS) return false;
+    return tracking === null && !subscribed && this.#group.machine.keyspace.onMiss === null;
   }
 
   /** Counts nothing but its time. */

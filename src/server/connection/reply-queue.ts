@@ -35,6 +35,11 @@ const SLOT_BYTES = 200;
 const SLOTS_FIRST = 1000;
 /** All reads that are ahead of a write run at once when it is applied: so much of them. */
 const AHEAD_MICROS_MAX = 8000;
+/**
+ * No read runs early behind a longer reply. Sending such replies takes the time, so a connection
+ * that had only run them would pass for one with small commands, and go before others.
+ */
+const EARLY_BYTES_MAX = 4096;
 
 /** The connection, as its queue sees it. */
 export interface QueueOwner {
@@ -346,8 +351,11 @@ export class ReplyQueue {
     for (let read = this.#slots.peek(); read instanceof QueuedRead; ) {
       const isShort = read.entry.fast && read.task === null;
       if (!isShort || read.hasRun || read.pass > pass || !this.#owner.mayReadEarly) break;
-      replies.push(this.#owner.read(read, replies.length > 0));
+      const reply = this.#owner.read(read, replies.length > 0);
+      replies.push(reply);
       read.hasRun = true;
+      const mayBeLong = typeof reply === 'object' && reply !== null;
+      if (mayBeLong || sizeOf(reply) > EARLY_BYTES_MAX) break;
       read = this.#slots.at(replies.length);
     }
     return { first: this.#first, replies };

@@ -2,6 +2,7 @@
 // they are counted once.
 
 import { afterEach, beforeEach, expect, test } from 'vitest';
+import { systemClock } from '../../../../src/platform/clock.js';
 import { ErrorReply } from '../../../../src/resp/reply.js';
 import { resp } from '../../../harness/raw-client.js';
 import { makeServer } from '../test-server.js';
@@ -11,12 +12,15 @@ let made: ReturnType<typeof makeServer>;
 let wire: Wire;
 
 beforeEach(() => {
-  made = makeServer([]);
+  // No command takes time, so a connection is known for small ones after its first.
+  made = makeServer([], { ...systemClock, monotonic: () => 1 });
   made.group.automatic = false;
   made.group.canReadNow = false;
   wire = new Wire();
   made.server.accept(wire);
   write('old');
+  send('PING');
+  replies();
 });
 afterEach(() => made.server.close());
 
@@ -79,6 +83,26 @@ test('a long read waits, and so do those behind it', () => {
   write('new');
   made.group.admitReads();
   expect(replies()).toEqual(['old', 'new', 'new']);
+});
+
+test('none runs behind a long reply', () => {
+  const long = 'x'.repeat(5000);
+  write(long);
+  send('GET a', 'GET a');
+  made.group.runEarly();
+  write('new');
+  made.group.admitReads();
+  expect(replies()).toEqual([long, 'new']);
+});
+
+test('those of a new connection wait', () => {
+  wire = new Wire();
+  made.server.accept(wire);
+  send('GET a');
+  made.group.runEarly();
+  write('new');
+  made.group.admitReads();
+  expect(replies()).toEqual(['new']);
 });
 
 test('a client with a cache does not get a value after the news that it has changed', () => {
