@@ -112,6 +112,8 @@ it('moves the times in values by the difference between the clocks', async () =>
   target.time = source.time + 500_000;
   source.write('XREADGROUP', 'GROUP', 'g', 'reader', 'STREAMS', 's', '>');
   const host = hostOf(source, target, () => {});
+  // The time of the two machines stands still, so a question must take none.
+  Object.assign(host.server, { clock: { ...systemClock, monotonic: () => 0 } });
   const about = (group: LoneMachine): unknown =>
     [
       ['XINFO', 'CONSUMERS', 's', 'g'],
