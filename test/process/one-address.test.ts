@@ -70,6 +70,8 @@ describe.skipIf(!hasPrograms('haproxy'))('HAProxy in front of the store', () => 
     try {
       await client.call(['AUTH', PASSWORD]);
       return await client.call(['INCR', WAYS[at]!]);
+    } catch (cause) {
+      throw new Error(`HAProxy says:\n${output[WAYS[at]!]}`, { cause });
     } finally {
       client.close();
     }
