@@ -1,8 +1,8 @@
 // Runs one Raft group on this node: gives the core what has arrived and does what the core asks
 // for. It works in turns, one at the end of an event-loop turn: new writes go to the leader and
 // into the log, reads are sent off, each Ready of the core is carried out, committed entries are
-// applied, replies are written. Nothing in a turn waits. When a disk or network operation ends, it
-// starts the next turn.
+// applied, replies are written, the reads that were sent off run early. Nothing in a turn waits.
+// When a disk or network operation ends, it starts the next turn.
 
 import type { LoggedRecord } from '../base/log-entry.js';
 import type { Machine } from '../machine/machine.js';

@@ -105,12 +105,16 @@ test('those of a new connection wait', () => {
   expect(replies()).toEqual(['new']);
 });
 
-test('a client with a cache does not get a value after the news that it has changed', () => {
-  send('CLIENT TRACKING ON BCAST');
-  expect(replies()).toEqual(['OK']);
+test.each([
+  ['a cache', 'CLIENT TRACKING ON OPTIN'],
+  ['a subscription', 'SUBSCRIBE news'],
+])('those of a client with %s wait', (_, command) => {
+  // The parser of the wire knows only RESP2.
+  wire.write = () => true;
+  send('HELLO 3', command);
+  made.group.admitReads();
   send('GET a');
   made.group.runEarly();
-  write('new');
-  made.group.admitReads();
-  expect(replies().at(-1)).toBe('new');
+  expect(made.group.reads).toHaveLength(1);
+  expect(made.group.keyspace.stats.hits).toBe(0);
 });
