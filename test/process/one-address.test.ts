@@ -87,12 +87,21 @@ describe.skipIf(!hasPrograms('haproxy'))('HAProxy in front of the store', () => 
     expect(await Promise.all([count(0), count(1)])).toEqual([1, 1]);
     await leader.kill();
     const name = `node${cluster.daemons.indexOf(leader) + 1}`;
-    for (const [at, way] of WAYS.entries()) {
+    const goOn = async (way: (typeof WAYS)[number], at: number): Promise<void> => {
+      const isDown = (): Promise<unknown> =>
+        eventually('it is known to be down', () => output[way].includes(`${name} is DOWN`));
+      // When HAProxy marks a node down, it closes a connection that it is trying there just then.
+      const onceMore = async (error: Error): Promise<unknown> => {
+        await isDown();
+        if (!/is DOWN\..* 1 sessions active/.test(output[way])) throw error;
+        return count(at);
+      };
       // The first one may wait for the new leader; none is refused.
-      for (let next = 2; next < 8; next++) expect(await count(at), way).toBe(next);
-      await eventually('it is known to be down', () => output[way].includes(`${name} is DOWN`));
+      for (let next = 2; next < 8; next++) expect(await count(at).catch(onceMore), way).toBe(next);
+      await isDown();
       // HAProxy prints it twice.
       expect(new Set(output[way].match(/node\d is DOWN/g))).toEqual(new Set([`${name} is DOWN`]));
-    }
+    };
+    await Promise.all(WAYS.map(goOn));
   });
 });
