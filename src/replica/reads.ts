@@ -28,11 +28,6 @@ interface ConfirmedBatch {
 
 /** A request is repeated after this time without an answer, ms. */
 const ASK_AGAIN_MS = 200;
-/** With fewer clients in a request, on average, it does not wait for more. */
-const WORTH_SHARING = 4;
-/** Requests in that average, and the turns for which one waits at most. */
-const RECENT = 16;
-const GATHER_TURNS = 4;
 
 export class Reads {
   /** Called once, before the first read may run: this member knows the state of the cluster. */
@@ -41,11 +36,6 @@ export class Reads {
   readonly #ask: (id: number) => void;
   #turn: PendingRead[] = [];
   #nextId = 1;
-  /** A moving average. */
-  #readsPerRequest = 0;
-  /** Reads that waited in the last turn, and the turns for which they have. */
-  #gathered = 0;
-  #gatheredTurns = 0;
   /** Dispatched in this turn. */
   #fresh: ReadBatch | null = null;
   /** The last batch could have run early. A member that is behind would do its reads twice. */
@@ -70,20 +60,13 @@ export class Reads {
     return this.#isCurrent;
   }
 
-  /** There are reads for which dispatch() would send a request. */
-  get ready(): boolean {
-    return this.#turn.length > 0 && this.#asked.size === 0;
+  /** Reads for which no request was sent yet. */
+  get waiting(): number {
+    return this.#turn.length;
   }
 
-  /**
-   * Called once in a turn: whether the next request waits for one more. Clients that were answered
-   * together ask again together, so it does while each turn brings more.
-   */
-  awaitsMore(): boolean {
-    if (!this.ready || this.#readsPerRequest < WORTH_SHARING) return false;
-    const hasGrown = this.#turn.length > this.#gathered;
-    this.#gathered = this.#turn.length;
-    return hasGrown && this.#gatheredTurns++ < GATHER_TURNS;
+  get isAsking(): boolean {
+    return this.#asked.size > 0;
   }
 
   /**
@@ -93,10 +76,7 @@ export class Reads {
   dispatch(now: number): void {
     if (this.#turn.length === 0 || this.#asked.size > 0) return;
     const batch = { id: 0, reads: this.#turn, arrivedAt: now, askedAt: now, earlyIndex: -1 };
-    this.#readsPerRequest += (this.#turn.length - this.#readsPerRequest) / RECENT;
     this.#turn = [];
-    this.#gathered = 0;
-    this.#gatheredTurns = 0;
     this.#fresh = batch;
     this.#send(batch, now);
   }

@@ -22,6 +22,7 @@ import type { Formation } from './membership/formation.js';
 import type { LeaderChanges } from './membership/leader-changes.js';
 import type { Members } from './membership/members.js';
 import type { OwnCluster } from './membership/own-cluster.js';
+import { ReadPace } from './read-pace.js';
 import type { Reads } from './reads.js';
 import { logRole } from './role-log.js';
 import type { Integrity } from './snapshots/integrity.js';
@@ -87,6 +88,7 @@ export class Replica {
   readonly #members: Members;
   readonly #writes: WritePath;
   readonly #reads: Reads;
+  readonly #readPace = new ReadPace();
   readonly #transfer: StateTransfer;
   /** Null unless it runs. */
   #poller: Timer | null = null;
@@ -164,12 +166,11 @@ export class Replica {
       if (!lag.unsure) this.#writes.forward();
       this.#writes.append(now);
       this.#carryOut();
-      if (this.#reads.awaitsMore()) {
-        this.schedule();
-      } else if (this.#reads.ready) {
+      if (this.#readPace.asksNow(this.#reads.waiting, this.#reads.isAsking, now)) {
         this.#reads.dispatch(this.#awakeMs);
         this.#carryOut();
       }
+      if (this.#readPace.needsTurn) this.schedule();
       this.#transfer.dropUnwanted();
       this.#parts.subscribers.flush();
       if (this.#links.hasNews || !this.#writes.holdsNotices) this.#links.flush();

@@ -77,22 +77,6 @@ describe('linearizable reads', () => {
   });
 });
 
-it('a request of many clients waits while each turn brings more, but not for ever', () => {
-  const reads = new Reads((id) => reads.answered(id, 0, 0));
-  const add = (count: number): boolean => {
-    for (let i = 0; i < count; i++) reads.add({ onReadable() {}, onFailed() {} });
-    return reads.awaitsMore();
-  };
-  expect(add(50)).toBe(false);
-  for (let request = 0; request < 5; request++) {
-    add(50);
-    reads.dispatch(0);
-  }
-  expect([add(5), add(5), add(0)]).toEqual([true, true, false]);
-  reads.dispatch(0);
-  expect(Array.from({ length: 5 }, () => add(1))).toEqual([true, true, true, true, false]);
-});
-
 describe('reads that run early', () => {
   const log: string[] = [];
   let id = 0;
