@@ -65,6 +65,10 @@ export class FieldReader {
     return this.#buffer[this.#at++]!;
   }
 
+  flag(): boolean {
+    return this.u8() === 1;
+  }
+
   u32(): number {
     if (!this.#has(4)) return 0;
     const value = this.#buffer.readUInt32LE(this.#at);

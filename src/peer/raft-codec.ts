@@ -1,15 +1,23 @@
-// Encodes Raft messages: u8 type; then the fields in the order of LAYOUTS, with numbers as float64,
+// Encodes Raft messages: u8 type; the term and the fields of LAYOUTS, with numbers as float64,
 // flags as u8, and words as u8 length and latin1 characters; for an append, the number of entries
 // and their lengths (u32 each); then a CRC-32 of all that. The records of an append follow
 // unchanged and are not copied; each has its own CRC. Sender and receiver are known from the
 // handshake.
 //
-// The CRC costs 0.2 to 0.5 us per message. TCP's checksum misses one damaged segment in 65,536, and
-// a wrong commit index would apply entries that are not committed.
+// TCP's checksum misses one damaged segment in 65,536, and a wrong commit index would apply entries
+// that are not committed.
 
+import { assert } from '../base/assert.js';
 import type { LoggedRecord } from '../base/log-entry.js';
-import { crc32 } from '../platform/checksum.js';
-import type { Append, Message, MessageType } from '../raft/messages.js';
+import { crc32Within } from '../platform/checksum.js';
+import type {
+  Append,
+  Message,
+  MessageOf,
+  MessageType,
+  VoteRequest,
+  VoteResponse,
+} from '../raft/messages.js';
 import type { Entry } from '../raft/types.js';
 import { FieldReader, FieldWriter } from './fields.js';
 import { BODY_AT, FrameKind, frameHead } from './frame.js';
@@ -17,92 +25,136 @@ import { BODY_AT, FrameKind, frameHead } from './frame.js';
 export type PeerMessage = Message<LoggedRecord>;
 type PeerEntry = Entry<LoggedRecord>;
 
-type NumberField =
-  | 'lastIndex'
-  | 'lastTerm'
-  | 'prevIndex'
-  | 'prevTerm'
-  | 'commitIndex'
-  | 'index'
-  | 'hintIndex'
-  | 'hintTerm'
-  | 'readRound'
-  | 'id';
-type WordField = 'voterUuid';
-type FlagField = 'transfer' | 'granted' | 'accepted' | 'promised' | 'admitted';
+type SentType = Exclude<MessageType, 'snapshot'>;
+type Field = number | boolean | string;
 
-interface Layout {
+/** `read` takes the fields in the order in which `fields` gives them. */
+interface Layout<M> {
   readonly code: number;
-  readonly numbers: readonly NumberField[];
-  readonly flags: readonly FlagField[];
-  readonly words: readonly WordField[];
+  fields(message: M): readonly Field[];
+  read(reader: FieldReader, from: string, to: string, term: number): M;
 }
 
 const CRC_BYTES = 4;
 
-const VOTE: Omit<Layout, 'code'> = {
-  numbers: ['lastIndex', 'lastTerm'],
-  flags: ['transfer'],
-  words: ['voterUuid'],
+/** A `snapshot` is never sent: the receiver's driver creates it when a snapshot has arrived. */
+const LAYOUTS: { readonly [type in SentType]: Layout<MessageOf<LoggedRecord, type>> } = {
+  vote: voteLayout(1, 'vote'),
+  preVote: voteLayout(2, 'preVote'),
+  voteResponse: grantLayout(3, 'voteResponse'),
+  preVoteResponse: grantLayout(4, 'preVoteResponse'),
+  append: {
+    code: 5,
+    fields: (m) => [m.prevIndex, m.prevTerm, m.commitIndex],
+    read(r, from, to, term) {
+      const [prevIndex, prevTerm, commitIndex] = [r.number(), r.number(), r.number()];
+      return { type: 'append', from, to, term, prevIndex, prevTerm, commitIndex, entries: [] };
+    },
+  },
+  appendResponse: {
+    code: 6,
+    fields: (m) => [m.index, m.hintIndex, m.hintTerm, m.accepted],
+    read(r, from, to, term) {
+      const [index, hintIndex, hintTerm, accepted] = [r.number(), r.number(), r.number(), r.flag()];
+      return { type: 'appendResponse', from, to, term, index, hintIndex, hintTerm, accepted };
+    },
+  },
+  heartbeat: {
+    code: 7,
+    fields: (m) => [m.commitIndex, m.readRound],
+    read(r, from, to, term) {
+      return { type: 'heartbeat', from, to, term, commitIndex: r.number(), readRound: r.number() };
+    },
+  },
+  heartbeatResponse: {
+    code: 8,
+    fields: (m) => [m.readRound, m.promised, m.admitted],
+    read(r, from, to, term) {
+      const [readRound, promised, admitted] = [r.number(), r.flag(), r.flag()];
+      return { type: 'heartbeatResponse', from, to, term, readRound, promised, admitted };
+    },
+  },
+  readIndex: {
+    code: 9,
+    fields: (m) => [m.id],
+    read: (r, from, to, term) => ({ type: 'readIndex', from, to, term, id: r.number() }),
+  },
+  readIndexResponse: {
+    code: 10,
+    fields: (m) => [m.id, m.index],
+    read(r, from, to, term) {
+      return { type: 'readIndexResponse', from, to, term, id: r.number(), index: r.number() };
+    },
+  },
+  timeoutNow: {
+    code: 11,
+    fields: (m) => [m.lastIndex, m.lastTerm],
+    read(r, from, to, term) {
+      return { type: 'timeoutNow', from, to, term, lastIndex: r.number(), lastTerm: r.number() };
+    },
+  },
 };
-const GRANT: Omit<Layout, 'code'> = { numbers: [], flags: ['granted'], words: [] };
 
-const LAYOUTS: { readonly [type in MessageType]: Layout | null } = {
-  vote: { code: 1, ...VOTE },
-  preVote: { code: 2, ...VOTE },
-  voteResponse: { code: 3, ...GRANT },
-  preVoteResponse: { code: 4, ...GRANT },
-  append: layout(5, ['prevIndex', 'prevTerm', 'commitIndex']),
-  appendResponse: layout(6, ['index', 'hintIndex', 'hintTerm'], ['accepted']),
-  heartbeat: layout(7, ['commitIndex', 'readRound']),
-  heartbeatResponse: layout(8, ['readRound'], ['promised', 'admitted']),
-  readIndex: layout(9, ['id']),
-  readIndexResponse: layout(10, ['id', 'index']),
-  timeoutNow: layout(11, ['lastIndex', 'lastTerm']),
-  // Never sent: the receiver's driver creates it when a snapshot has arrived.
-  snapshot: null,
-};
-
-function layout(
+function voteLayout<T extends VoteRequest['type']>(
   code: number,
-  numbers: readonly NumberField[],
-  flags: readonly FlagField[] = [],
-): Layout {
-  return { code, numbers, flags, words: [] };
+  type: T,
+): Layout<VoteRequest & { readonly type: T }> {
+  return {
+    code,
+    fields: (m) => [m.lastIndex, m.lastTerm, m.transfer, m.voterUuid],
+    read(r, from, to, term) {
+      const [lastIndex, lastTerm] = [r.number(), r.number()];
+      return { type, from, to, term, lastIndex, lastTerm, transfer: r.flag(), voterUuid: r.word() };
+    },
+  };
 }
 
-const TYPES = new Map<number, { type: MessageType; layout: Layout }>();
-for (const [type, layout] of Object.entries(LAYOUTS)) {
-  if (layout !== null) TYPES.set(layout.code, { type: type as MessageType, layout });
+function grantLayout<T extends VoteResponse['type']>(
+  code: number,
+  type: T,
+): Layout<VoteResponse & { readonly type: T }> {
+  return {
+    code,
+    fields: (m) => [m.granted],
+    read: (r, from, to, term) => ({ type, from, to, term, granted: r.flag() }),
+  };
 }
+
+const BY_CODE: Layout<PeerMessage>[] = [];
+for (const layout of Object.values(LAYOUTS)) BY_CODE[layout.code] = layout;
 
 /** The frame of a message, as buffers to write in order. */
 export function encodeRaft(message: PeerMessage): Buffer[] {
-  const layout = LAYOUTS[message.type]!;
-  const fields = message as unknown as Record<NumberField, number> &
-    Record<FlagField, boolean> &
-    Record<WordField, string>;
+  assert(message.type !== 'snapshot', 'a snapshot has a connection of its own');
+  const layout: Layout<PeerMessage> = LAYOUTS[message.type];
+  const fields = layout.fields(message);
   const entries = message.type === 'append' ? message.entries : [];
-  const listBytes = message.type === 'append' ? 4 + 4 * entries.length : 0;
-  let fixed = 9 + 8 * layout.numbers.length + layout.flags.length + listBytes + CRC_BYTES;
-  for (const name of layout.words) fixed += 1 + fields[name].length;
+  let fixed = 9 + (message.type === 'append' ? 4 + 4 * entries.length : 0) + CRC_BYTES;
+  for (const field of fields) fixed += bytesOf(field);
   let recordBytes = 0;
   for (const entry of entries) recordBytes += entry.body.bytes.length;
   const head = frameHead(FrameKind.raft, fixed + recordBytes, fixed);
   const writer = new FieldWriter(head, BODY_AT);
   writer.u8(layout.code);
   writer.number(message.term);
-  for (const name of layout.numbers) writer.number(fields[name]);
-  for (const name of layout.flags) writer.u8(fields[name] ? 1 : 0);
-  for (const name of layout.words) writer.word(fields[name]);
+  for (const field of fields) {
+    if (typeof field === 'number') writer.number(field);
+    else if (typeof field === 'boolean') writer.u8(field ? 1 : 0);
+    else writer.word(field);
+  }
   if (message.type === 'append') {
     writer.u32(entries.length);
     for (const entry of entries) writer.u32(entry.body.bytes.length);
   }
-  writer.u32(crc32(head.subarray(BODY_AT, writer.at)));
+  writer.u32(crc32Within(head, BODY_AT, writer.at));
   const buffers: Buffer[] = [head];
   for (const entry of entries) buffers.push(entry.body.bytes);
   return buffers;
+}
+
+function bytesOf(field: Field): number {
+  if (typeof field === 'number') return 8;
+  return typeof field === 'boolean' ? 1 : 1 + field.length;
 }
 
 /** Decodes one record to an entry, or says what is wrong. */
@@ -116,28 +168,24 @@ export function decodeRaft(
   decodeEntry: EntryDecoder,
 ): PeerMessage | string {
   const reader = new FieldReader(body);
-  const known = TYPES.get(reader.u8());
-  if (known === undefined) return `unknown message type ${body[0] ?? 'none'}`;
-  const { type, layout } = known;
-  const message: Record<string, unknown> = { type, from, to, term: reader.number() };
-  for (const name of layout.numbers) message[name] = reader.number();
-  for (const name of layout.flags) message[name] = reader.u8() === 1;
-  for (const name of layout.words) message[name] = reader.word();
+  const layout = BY_CODE[reader.u8()];
+  if (layout === undefined) return `unknown message type ${body[0] ?? 'none'}`;
+  const message = layout.read(reader, from, to, reader.number());
+  const { type } = message;
   const lengths = type === 'append' ? decodeLengths(reader) : [];
   if (typeof lengths === 'string') return lengths;
   const end = reader.at;
   const sum = reader.u32();
-  if (reader.ok && sum !== crc32(body.subarray(0, end))) return `${type} message with a wrong CRC`;
+  if (reader.ok && sum !== crc32Within(body, 0, end)) return `${type} message with a wrong CRC`;
   if (type === 'append') {
     const entries = decodeEntries(reader, lengths, decodeEntry);
     if (typeof entries === 'string') return entries;
-    message.entries = entries;
-    const fault = checkAppend(message as unknown as Append<LoggedRecord>);
+    const fault = checkAppend(Object.assign(message, { entries }));
     if (fault !== null) return fault;
   }
   if (!reader.ok) return `${type} message cut short or with a number out of range`;
   if (reader.left > 0) return `${type} message with ${reader.left} bytes too many`;
-  return message as unknown as PeerMessage;
+  return message;
 }
 
 function decodeLengths(reader: FieldReader): number[] | string {

@@ -8,6 +8,15 @@ export function crc32(bytes: Uint8Array, seed = 0): number {
   return zlibCrc32(bytes, seed);
 }
 
+/** Up to so many bytes a call into C++ costs more than the work. */
+const SHORT = 64;
+
+/** CRC-32 of the bytes [start, end). */
+export function crc32Within(bytes: Uint8Array, start: number, end: number): number {
+  if (end - start > SHORT) return zlibCrc32(bytes.subarray(start, end));
+  return crcByTable(IEEE, bytes, start, end);
+}
+
 /** SHA-256 (FIPS 180-4) of a latin1 string, as 64 hexadecimal digits. */
 export function sha256(text: string): string {
   return createHash('sha256').update(text, 'latin1').digest('hex');
@@ -26,15 +35,22 @@ export function sameText(a: string, b: string): boolean {
 
 /** CRC-32C (Castagnoli, RFC 3720 appendix B.4), which LevelDB uses. */
 export function crc32c(bytes: Uint8Array): number {
-  let crc = 0xffffffff;
-  for (let i = 0; i < bytes.length; i++) {
-    crc = CASTAGNOLI[(crc ^ bytes[i]!) & 0xff]! ^ (crc >>> 8);
-  }
-  return (crc ^ 0xffffffff) >>> 0;
+  return crcByTable(CASTAGNOLI, bytes, 0, bytes.length);
 }
 
-const CASTAGNOLI = Uint32Array.from({ length: 256 }, (_, byte) => {
-  let crc = byte;
-  for (let bit = 0; bit < 8; bit++) crc = crc & 1 ? (crc >>> 1) ^ 0x82f63b78 : crc >>> 1;
-  return crc >>> 0;
-});
+function crcByTable(table: Int32Array, bytes: Uint8Array, start: number, end: number): number {
+  let crc = -1;
+  for (let i = start; i < end; i++) crc = table[(crc ^ bytes[i]!) & 0xff]! ^ (crc >>> 8);
+  return ~crc >>> 0;
+}
+
+function tableOf(polynomial: number): Int32Array {
+  return Int32Array.from({ length: 256 }, (_, byte) => {
+    let crc = byte;
+    for (let bit = 0; bit < 8; bit++) crc = crc & 1 ? (crc >>> 1) ^ polynomial : crc >>> 1;
+    return crc;
+  });
+}
+
+const IEEE = tableOf(0xedb88320);
+const CASTAGNOLI = tableOf(0x82f63b78);

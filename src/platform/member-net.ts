@@ -75,7 +75,9 @@ class MemberConnection extends SocketConnection {
   override writev(buffers: readonly Uint8Array[]): boolean {
     let bytes = 0;
     for (const buffer of buffers) bytes += buffer.length;
-    if (bytes <= PIECE_BYTES) return this.write(Buffer.concat(buffers, bytes));
+    if (bytes <= PIECE_BYTES) {
+      return this.write(buffers.length === 1 ? buffers[0]! : Buffer.concat(buffers, bytes));
+    }
     let hasRoom = true;
     for (const buffer of buffers) {
       for (let at = 0; at < buffer.length; at += PIECE_BYTES) {

@@ -51,7 +51,10 @@ export class PeerPort implements LinkEvents {
     const { replica, core } = running;
     replica.tellTime();
     core.step(message);
-    replica.schedule();
+    const isForReads =
+      message.type === 'readIndex' || (message.type === 'heartbeat' && message.readRound > 0);
+    if (isForReads) replica.answerAtOnce();
+    else replica.schedule();
   }
 
   onProposal(from: string, proposal: Proposal): void {

@@ -143,6 +143,26 @@ export class Replica {
     this.#clock.endOfTurn(() => this.#turn());
   }
 
+  /**
+   * Reads at another member wait for what the core has to say. It leaves now, without a turn,
+   * unless one is about to begin.
+   */
+  answerAtOnce(): void {
+    if (this.#turnScheduled || this.#inTurn || this.#poller === null) {
+      this.schedule();
+      return;
+    }
+    this.#inTurn = true;
+    try {
+      this.#carryOut();
+      this.#links.flush();
+      this.#inTurn = false;
+      if (this.#core.commitIndex > this.#machine.appliedIndex) this.schedule();
+    } catch (error) {
+      this.#parts.fatal(error);
+    }
+  }
+
   /** No leader has been known for longer than a client waits. */
   get leaderless(): boolean {
     if (this.#core.leader !== '') return false;
