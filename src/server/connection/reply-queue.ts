@@ -35,10 +35,7 @@ const SLOT_BYTES = 200;
 const SLOTS_FIRST = 1000;
 /** All reads that are ahead of a write run at once when it is applied: so much of them. */
 const AHEAD_MICROS_MAX = 8000;
-/**
- * No read runs early behind a longer reply. Sending such replies takes the time, so a connection
- * that had only run them would pass for one with small commands, and go before others.
- */
+/** No read runs early behind a longer reply: the time of that counts only when it is sent. */
 const EARLY_BYTES_MAX = 4096;
 
 /** The connection, as its queue sees it. */

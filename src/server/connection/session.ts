@@ -27,7 +27,7 @@ import { HOLD, type Hold } from './hold.js';
 import { Intake, type IntakeOwner } from './intake.js';
 import { Output, type OutputOwner } from './output.js';
 import { type QueuedRead, type QueueOwner, ReplyQueue } from './reply-queue.js';
-import { LEFT, type Sharer, SMALL_MICROS, type TimeSlices } from './time-slices.js';
+import { LEFT, microsOfAll, type Sharer, SMALL_MICROS, type TimeSlices } from './time-slices.js';
 import type { Transaction } from './transaction.js';
 import type { UndecidedSlots } from './undecided.js';
 import { Watch, type WatchTable } from './watches.js';
@@ -276,12 +276,9 @@ export class Session implements Sharer, OutputOwner, QueueOwner, IntakeOwner {
    */
   #peerEnded(): void {
     this.server.arrivals.run();
-    if (this.#late !== null) {
-      this.close('now');
-      return;
-    }
     this.#allReceived = true;
-    this.wake();
+    if (this.#late === null) this.wake();
+    else this.close('now');
   }
 
   /** Decodes and dispatches until the input is used up or a command has to wait. */
@@ -374,7 +371,9 @@ export class Session implements Sharer, OutputOwner, QueueOwner, IntakeOwner {
   }
 
   waitForSlice(entry: CommandEntry): void {
-    this.#waitForSlice(this.expectedMicros(entry), this.writes(entry));
+    const { buffered, start, end } = this.decoder;
+    const commands = Math.max(1, this.replies.length) + buffered / Math.max(1, end - start);
+    this.#waitForSlice(microsOfAll(this.expectedMicros(entry), commands), this.writes(entry));
   }
 
   #waitForSlice(micros: number, writes: boolean): void {
@@ -507,7 +506,7 @@ export class Session implements Sharer, OutputOwner, QueueOwner, IntakeOwner {
   }
 
   chargeOutput(bytes: number): void {
-    this.server.slices.chargeBytes(bytes);
+    this.server.slices.chargeOutput(this, bytes);
   }
 
   needsFlush(): void {

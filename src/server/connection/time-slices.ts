@@ -1,8 +1,8 @@
 // Shares the time of the event loop between connections. Commands run in slices of a few ms. When a
 // slice is used up, connections whose commands take little go on for as long again, and all others
 // wait for the next slice. Before that one begins, the event loop has served timers, members and
-// new input. It goes first to those whose commands take the least time, so that a client with small
-// commands waits for one or two long ones of others, however many there are.
+// new input. It goes first to those whose waiting commands take the least time, so that a client
+// with small commands waits for one or two long ones of others, however many there are.
 
 import type { Clock } from '../../platform/clock.js';
 import { ErrorReply } from '../../resp/reply.js';
@@ -26,7 +26,7 @@ const REST_SHARE = 0.25;
 const REST_MS_MAX = 20;
 /** Weight of a command in the mean of its connection. */
 const WEIGHT = 1 / 8;
-/** Of a long command that arrives: reading and copying them takes a microsecond. */
+/** Of a long command or reply: receiving or sending them takes a microsecond. */
 const BYTES_PER_MICRO = 300;
 /** Long writes in the log are executed before all later ones. Above this no more are added. */
 const WRITES_MICROS = 30_000;
@@ -84,7 +84,13 @@ export class TimeSlices {
     if (this.#used > SLICE_MICROS) this.#end(micros);
   }
 
-  /** Counts bytes that arrived of a long command, or that left of a long reply. */
+  /** Counts long replies, which may take far more time than their commands. */
+  chargeOutput(client: Client, bytes: number): void {
+    client.meanMicros += (bytes / BYTES_PER_MICRO - client.meanMicros) * WEIGHT;
+    this.chargeBytes(bytes);
+  }
+
+  /** Counts bytes of a long command that have arrived. */
   chargeBytes(bytes: number): void {
     this.#used += bytes / BYTES_PER_MICRO;
     if (this.#used > SLICE_MICROS) this.#end(0);
@@ -171,6 +177,11 @@ export class TimeSlices {
     }
     this.#resuming = false;
   }
+}
+
+/** Of so many commands that wait. Many small ones still go before a long one. */
+export function microsOfAll(each: number, commands: number): number {
+  return Math.max(each, Math.min(LONG_MICROS, each * commands));
 }
 
 /** Short work first. */

@@ -118,3 +118,21 @@ test.each([
   expect(made.group.reads).toHaveLength(1);
   expect(made.group.keyspace.stats.hits).toBe(0);
 });
+
+test.each([
+  ['misses are announced', () => Object.assign(made.group.keyspace, { onMiss() {} })],
+  ['the slice is used up', () => Object.assign(made.server.slices, { over: true })],
+])('none runs while %s', (_, change) => {
+  send('GET a');
+  change();
+  made.group.runEarly();
+  expect(made.group.keyspace.stats.hits).toBe(0);
+});
+
+test('none is sent once the data has turned out to be wrong', () => {
+  send('GET a');
+  made.group.runEarly();
+  Object.assign(made.group, { quarantine: new ErrorReply('CLUSTERDOWN in quarantine') });
+  made.group.admitReads();
+  expect(String(replies())).toMatch(/quarantine/);
+});

@@ -2,20 +2,25 @@
 
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { systemClock } from '../../../../src/platform/clock.js';
-import { type Sharer, TimeSlices } from '../../../../src/server/connection/time-slices.js';
+import {
+  type Sharer,
+  SMALL_MICROS,
+  TimeSlices,
+} from '../../../../src/server/connection/time-slices.js';
 import { RawClient, resp } from '../../../harness/raw-client.js';
 import { until } from '../../../harness/waiting.js';
 import { startServer, type TestServer } from '../test-server.js';
 
 /** Longer than a slice. */
 const LONG_MS = 12;
+const SMALL_MS = 0.2;
 const CLIENTS = 24;
 const MIB = 1024 * 1024;
 /** Long commands of others that may run between a small command and its reply. */
 const LONG_AHEAD_MAX = 4;
 
-function spin(): void {
-  const end = performance.now() + LONG_MS;
+function spin(ms = LONG_MS): void {
+  const end = performance.now() + ms;
   while (performance.now() < end);
 }
 
@@ -28,6 +33,7 @@ beforeEach(async () => {
   const read = machine.read.bind(machine);
   machine.read = (command, ...rest) => {
     if (command.name === 'hgetall') spin();
+    if (command.name === 'strlen') spin(SMALL_MS);
     if (command.name === 'keys') for (let i = 0; i < 3; i++) spin();
     return read(command, ...rest);
   };
@@ -79,6 +85,17 @@ describe.each([
       expect(longRuns() - before).toBeLessThanOrEqual(LONG_AHEAD_MAX);
     }
     await Promise.all(others.map((each) => each.expect('*0\r\n*0\r\n')));
+  });
+
+  test('a new client does not wait behind many small commands of each of the others', async () => {
+    const runs = (): number => it.server.stats.commands.get('strlen')?.calls ?? 0;
+    const others = Array.from({ length: CLIENTS }, () => client());
+    for (const each of others) await each.lines('STRLEN a').expect(':0\r\n');
+    for (const each of others) each.send(resp('STRLEN', 'a').repeat(2000));
+    await until(() => runs() > CLIENTS * 20);
+    const before = runs();
+    await client().lines('GET a').expect('$-1\r\n');
+    expect(runs() - before).toBeLessThan(CLIENTS * 100);
   });
 
   test('a write behind long reads of its connection does not make them run at once', async () => {
@@ -145,6 +162,15 @@ test('a write does not make all long reads of a new connection run at once', asy
   one.send(resp('HGETALL', 'h').repeat(CLIENTS) + resp('INCR', 'a'));
   await one.expect(`${'*0\r\n'.repeat(CLIENTS)}:1\r\n`);
   expect(most).toBeLessThan(CLIENTS / 4);
+});
+
+test('a client that asks for large values does not pass for one with small commands', async () => {
+  const value = 'x'.repeat(2 * MIB);
+  const one = client();
+  await one.send(resp('SET', 'a', value)).expect('+OK\r\n');
+  for (let i = 0; i < 8; i++) await one.lines('GET a').expect(`$${value.length}\r\n${value}\r\n`);
+  const [session] = it.server.clients.values();
+  expect(session!.meanMicros).toBeGreaterThan(SMALL_MICROS);
 });
 
 test('long commands that arrive do not keep small ones waiting', async () => {
