@@ -43,7 +43,9 @@ describe('whole nodes', { timeout: 900_000 }, () => {
   });
 
   it('fail when a mutant is built in', async () => {
-    const { code, output } = await sim('--mutants', '--mutant', SAMPLE, '--ms', '1500');
+    // A second process would go on with its seeds after the first one has found it.
+    const args = ['--mutants', '--mutant', SAMPLE, '--ms', '1500', '--jobs', '1'];
+    const { code, output } = await sim(...args);
     expect(output).toContain('1 mutants, alive: none');
     expect(code).toBe(0);
   });
