@@ -12,7 +12,7 @@ const QUIET_TURNS = 6;
 /** Nor does it wait longer for the next client, ms. */
 const QUIET_MS = 0.05;
 /**
- * Waking a process takes a third of the way to a member nearby and back. So the node goes on making
+ * Waking up takes a quarter of the way to a member nearby and back. So the node goes on making
  * turns while the answer is due: for about half of the time that its clients take, ms.
  */
 const AWAKE_MS_EACH = 0.006;
