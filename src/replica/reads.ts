@@ -1,6 +1,7 @@
 // Linearizable reads of this node's clients. The reads that arrive while a ReadIndex request is
 // under way share the next one. They run when the machine has applied the index in the answer. A
-// refused or lost request is repeated until the reads time out.
+// refused or lost request is repeated until the reads time out. When a request leaves is up to
+// read-pace.ts.
 //
 // Mostly the machine has that index already when the request leaves. So reads may run early, while
 // it is under way; what they have found counts only if the answer says so.

@@ -2,7 +2,8 @@
 // for. It works in turns, one at the end of an event-loop turn: new writes go to the leader and
 // into the log, reads are sent off, each Ready of the core is carried out, committed entries are
 // applied, replies are written, the reads that were sent off run early. Nothing in a turn waits.
-// When a disk or network operation ends, it starts the next turn.
+// When a disk or network operation ends, it starts the next turn. Only what reads at another member
+// wait for is answered between turns.
 
 import type { LoggedRecord } from '../base/log-entry.js';
 import type { Machine } from '../machine/machine.js';

@@ -67,7 +67,7 @@ export interface Client {
   /** Is shown the commands of others (MONITOR). */
   monitoring: boolean;
   commandsProcessed: number;
-  /** Microseconds that a command of this connection takes: a mean in which the last ones count most. */
+  /** Microseconds that its commands and long replies take: a mean in which the last count most. */
   meanMicros: number;
   /** In a transaction: between MULTI and EXEC, or in EXEC. */
   readonly inMulti: boolean;
