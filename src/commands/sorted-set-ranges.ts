@@ -173,11 +173,10 @@ function removeRange(kind: RangeKind): Run {
     const sortedSet = editSortedSet(context, args[1]!);
     if (sortedSet === undefined) return 0;
     const { start, end } = find(sortedSet);
-    const members: string[] = [];
-    sortedSet.take(start, end, members, []);
-    countLookups(members.length);
-    if (members.length > 0) settle(context, args[1]!, sortedSet, REMOVAL_EVENTS[kind]);
-    return members.length;
+    const removed = sortedSet.removeRange(start, end);
+    countLookups(removed);
+    if (removed > 0) settle(context, args[1]!, sortedSet, REMOVAL_EVENTS[kind]);
+    return removed;
   };
 }
 

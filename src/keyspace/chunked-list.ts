@@ -4,6 +4,7 @@
 // Invariants: no chunk is empty or longer than CHUNK_MAX; the chunk lengths add up to `length`.
 
 import { assert } from '../base/assert.js';
+import { arrayFor } from '../base/long-array.js';
 import { ownChunk } from './own-chunk.js';
 import { countReads } from './work.js';
 
@@ -156,15 +157,15 @@ export class ChunkedList {
 
   /** The elements in [start, end), which must be within [0, length]. */
   slice(start: number, end: number): string[] {
-    const result: string[] = [];
-    if (start >= end) return result;
+    if (start >= end) return [];
+    const length = end - start;
+    const result = arrayFor<string>(length);
     this.#locate(start);
     let offset = this.#offset;
-    for (let i = this.#chunk, left = end - start; left > 0; i++) {
+    for (let i = this.#chunk, at = 0; at < length; i++) {
       const chunk = this.#chunks[i]!;
-      const stop = Math.min(chunk.length, offset + left);
-      left -= stop - offset;
-      for (; offset < stop; offset++) result.push(chunk[offset]!);
+      const stop = Math.min(chunk.length, offset + length - at);
+      for (; offset < stop; offset++) result[at++] = chunk[offset]!;
       offset = 0;
     }
     return result;

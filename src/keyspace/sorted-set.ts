@@ -97,15 +97,18 @@ export class SortedSetValue extends MutableValue {
     return this.#members.remove(member);
   }
 
-  /**
-   * Removes the members at ranks [start, end), limited to the size, and appends them and their
-   * scores to the arrays in ascending order.
-   */
-  take(start: number, end: number, members: string[], scores: number[]): void {
+  /** Removes the members at ranks [start, end), limited to the size. Returns their number. */
+  removeRange(start: number, end: number): number {
     const [from, to] = [Math.max(0, start), Math.min(end, this.size)];
-    if (from >= to) return;
-    this.#members.collect(from, to, members, scores);
+    if (from >= to) return 0;
     this.#members.removeRange(from, to);
+    return to - from;
+  }
+
+  /** As removeRange, and appends the members and their scores to the arrays in ascending order. */
+  take(start: number, end: number, members: string[], scores: number[]): void {
+    this.collect(start, end, members, scores);
+    this.removeRange(start, end);
   }
 
   /** The rank in ascending order, from 0; -1 when the member does not exist. */

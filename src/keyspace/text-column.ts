@@ -1,6 +1,7 @@
 // Texts by position. They are in chunks, so that a table of millions grows without copying them and
 // can share them (own-chunk.ts).
 
+import { arrayFor } from '../base/long-array.js';
 import { ownChunk } from './own-chunk.js';
 
 const CHUNK_BITS = 10;
@@ -46,8 +47,9 @@ export class TextColumn {
   toArray(): string[] {
     const [first = []] = this.#chunks;
     if (this.#chunks.length <= 1) return first.slice();
-    const texts: string[] = [];
-    for (const chunk of this.#chunks) for (const text of chunk) texts.push(text);
+    const texts = arrayFor<string>(this.#length);
+    let at = 0;
+    for (const chunk of this.#chunks) for (const text of chunk) texts[at++] = text;
     return texts;
   }
 

@@ -1,6 +1,6 @@
 // Hashes, lists, sets and sorted sets: what comparisons with Redis cannot show, such as limits.
 
-import { beforeEach, describe, expect, it } from 'vitest';
+import { beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { Rng } from '../../../src/base/rng.js';
 import { hashCommands } from '../../../src/commands/hashes.js';
 import { listCommands } from '../../../src/commands/lists.js';
@@ -8,6 +8,7 @@ import { setCommands } from '../../../src/commands/sets.js';
 import { sortedSetCommands } from '../../../src/commands/sorted-sets.js';
 import type { CommandContext } from '../../../src/commands/spec.js';
 import { Keyspace } from '../../../src/keyspace/keyspace.js';
+import { RankedMembers } from '../../../src/keyspace/ranked-members.js';
 import { SetValue } from '../../../src/keyspace/set.js';
 import { ErrorReply, type Reply, SetReply } from '../../../src/resp/reply.js';
 import { spanOf } from '../../harness/span.js';
@@ -159,6 +160,16 @@ describe.each(FAMILIES)('a $name', ({ fill, add, remove, scan, width }) => {
     run(remove, 'k', 'a');
     expect(events).toEqual([`${remove} k`, 'del k']);
   });
+});
+
+it('removes most of a large sorted set without reading what it removes', () => {
+  run('zadd', 'k', ...numbered(1000, '').flatMap((score) => [score, `m${score}`]));
+  const collect = vi.spyOn(RankedMembers.prototype, 'collect');
+  onTestFinished(() => collect.mockRestore());
+  expect(run('zremrangebyscore', 'k', '-inf', '(998')).toBe(998);
+  expect(collect).not.toHaveBeenCalled();
+  expect(run('zrange', 'k', '0', '-1')).toEqual(['m998', 'm999']);
+  expect(collect).toHaveBeenCalled();
 });
 
 describe('ZSCAN inside a script', () => {
