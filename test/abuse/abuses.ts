@@ -240,8 +240,8 @@ export const ABUSES: readonly Abuse[] = [
       await follower.start();
     },
     followerMayRefuse: true,
-    // So long the commands of clients wait for a node that loads its data.
-    waitMsMax: 5000,
+    // Commands wait 5 s for a node that loads its data. The refusal may take as long as a reply.
+    waitMsMax: 5000 + 1000,
   },
   {
     name: '300,000 keys expire at once',

@@ -43,9 +43,10 @@ async function limitOf({ longest, waitMsMax = WAIT_MS_MAX, data }: Abuse): Promi
 /** What is wrong; empty if nothing is. */
 function faultsOf(abuse: Abuse, scene: Scene, seen: readonly Seen[], limit: number): string[] {
   const faults: string[] = [];
-  for (const { port, longestMs, errors } of seen) {
+  for (const { port, longestMs, longest, errors } of seen) {
     const at = port === scene.leader.port ? 'leader' : `follower ${port}`;
-    if (SCALE === 1 && longestMs > limit) faults.push(`a client of the ${at} waited too long`);
+    const isLate = SCALE === 1 && longestMs > limit;
+    if (isLate) faults.push(`a client of the ${at} waited too long: ${longest}`);
     const mayRefuse = abuse.followerMayRefuse === true && port === scene.follower.port;
     const bad = errors.filter((error) => !mayRefuse || !isHarmless(error));
     if (bad.length > 0) faults.push(`${bad.length} errors at the ${at}: ${bad[0]}`);
