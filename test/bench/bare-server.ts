@@ -1,15 +1,16 @@
-// The least that a server in Node does, for `--only platform`: of what it reads it only counts the
-// asterisks, one for each request, and it answers a constant. With `--log FILE` it first writes
-// there what has come in a turn of the event loop, and syncs it. With `--ask PORT` it first waits
-// for an answer of another such server, as a follower does with reads. That one has `--member`, and
-// TLS as members have. With `--copy PORT` twice, the log also goes to two members that have one,
-// and it waits for two of the three syncs.
+// The least that a server in Node does: of what it reads it only counts the asterisks, one for each
+// request, and it answers a constant. With `--log FILE` it first writes there what has come in a
+// turn of the event loop, and syncs it. With `--ask PORT` it first waits for an answer of another
+// such server, at the pace at which a follower asks for reads. That one has `--member`, and TLS as
+// members have. With `--copy PORT` twice, the log also goes to two members that have one, and it
+// waits for two of the three syncs.
 
 import { fdatasync, openSync, writeSync } from 'node:fs';
 import { parseArgs } from 'node:util';
 import { systemKeys } from '../../src/platform/member-keys.js';
 import { TlsMemberNet } from '../../src/platform/member-net.js';
 import { type Connection, tcp } from '../../src/platform/net.js';
+import { ReadPace } from '../../src/replica/read-pace.js';
 
 const HOST = '127.0.0.1';
 const OK = '+OK\r\n';
@@ -88,23 +89,32 @@ function copying(sync: Step, ports: readonly string[]): Step {
   };
 }
 
-/** One step is under way at a time. */
-function afterEach(step: Step): (received: Received) => void {
+/** One step is under way at a time. Without a pace the next one begins as soon as it can. */
+function afterEach(step: Step, pace: ReadPace | null): (received: Received) => void {
   let waiting: Received[] = [];
   let isBusy = false;
+  let isScheduled = false;
+  const schedule = (): void => {
+    if (!isScheduled) setImmediate(next);
+    isScheduled = true;
+  };
   const next = (): void => {
-    if (isBusy || waiting.length === 0) return;
+    isScheduled = false;
+    const mayBegin = pace?.asksNow(waiting.length, isBusy, performance.now()) ?? !isBusy;
+    if (pace?.needsTurn) schedule();
+    if (!mayBegin || waiting.length === 0) return;
     const turn = waiting;
     waiting = [];
     isBusy = true;
     step(turn, () => {
       isBusy = false;
       turn.forEach(answer);
-      setImmediate(next);
+      schedule();
     });
   };
   return (received) => {
-    if (waiting.push(received) === 1) setImmediate(next);
+    waiting.push(received);
+    schedule();
   };
 }
 
@@ -117,7 +127,7 @@ const options = {
 const { values, positionals } = parseArgs({ options, allowPositionals: true });
 const own = values.log ? syncing(values.log) : values.ask ? asking(Number(values.ask)) : null;
 const step = own !== null && values.copy ? copying(own, values.copy) : own;
-const take = step === null ? answer : afterEach(step);
+const take = step === null ? answer : afterEach(step, values.ask ? new ReadPace() : null);
 const at = { host: HOST, port: Number(positionals[0]), failed: console.error };
 await (values.member ? members() : tcp).listen(at, (connection: Connection) => {
   connection.onData((chunk) => take({ connection, chunk }));

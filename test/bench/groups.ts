@@ -1,9 +1,9 @@
 // `npm run bench:groups`: what several groups of one node do to the same work, and what clients
 // notice while slots move. First steps of jobs in many queues, with one group, two and four: the
-// processor time of the busiest node, summed over the rounds; the same with four redis-servers.
-// Then half of the slots move with their keys: the longest wait of a client whose key stays, beside
-// that without a move, and of one whose keys move. Options: --queues N (1024), --rounds N (15),
-// --warm-up N (16), --keys N (500000).
+// processor time of the busiest node, summed over the rounds; the same with four nodes that are no
+// groups, and with four redis-servers. Then half of the slots move with their keys: the longest
+// wait of a client whose key stays, beside that without a move, and of one whose keys move.
+// Options: --queues N (1024), --rounds N (15), --warm-up N (16), --keys N (500000).
 
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
@@ -220,7 +220,7 @@ function ms(time: number): string {
   return `${time.toFixed(0)} ms`;
 }
 
-await shares('node', [await joined(2), await joined(4)], await separate(1));
+await shares('node', [await joined(2), await joined(4), await separate(4)], await separate(1));
 if (HAS_REDIS) {
   const durable = (): Promise<Target> => redis('--appendonly', 'yes', '--appendfsync', 'always');
   await shares('redis-server', [await separate(4, durable)], await separate(1, durable));

@@ -13,7 +13,8 @@
 //
 // A connection sends its next batch when all replies to the last one are there. With -r, a latency
 // counts from the moment at which the batch was due, so that a server that stops for a while does
-// not hide the requests that would have come meanwhile.
+// not hide the requests that would have come meanwhile. The time begins when the server has
+// answered a PING on each connection.
 
 #define _GNU_SOURCE
 #include <arpa/inet.h>
@@ -182,6 +183,13 @@ static int wait_for(int poll, struct epoll_event *events, double us) {
   return epoll_wait(poll, events, connections, 0);
 }
 
+/** Returns when the server has accepted the connection. */
+static void greet(struct connection *c) {
+  static const char ping[] = "*1\r\n$4\r\nPING\r\n";
+  if (write(c->fd, ping, strlen(ping)) != (ssize_t)strlen(ping)) fail("cannot send");
+  for (c->replies = 1; c->replies > 0;) receive(c);
+}
+
 static double run(int port) {
   int poll = epoll_create1(0);
   struct connection *all = calloc(connections, sizeof *all);
@@ -189,6 +197,7 @@ static double run(int port) {
   struct epoll_event *events = calloc(connections, sizeof *events);
   long idle_count = 0;
   for (long i = 0; i < connections; i++) connect_to(idle[idle_count++] = &all[i], port, poll, i);
+  for (long i = 0; i < connections; i++) greet(&all[i]);
   double start = now(), end = start + seconds * 1e6;
   for (;;) {
     double time = now(), due = time;

@@ -18,12 +18,11 @@ import { jobs } from './jobs.js';
 import { compileLoad } from './load-client.js';
 import { loading } from './loading.js';
 import { memory } from './memory.js';
-import { platform } from './platform.js';
 import { publish } from './publish.js';
 import { streams } from './streams.js';
 import { tail } from './tail.js';
 import { stopTargets } from './targets.js';
-import { reads, throttle, writes } from './throughput.js';
+import { platform, reads, throttle, writes } from './throughput.js';
 
 interface Row {
   readonly about: string;
@@ -47,7 +46,7 @@ const ROWS: Readonly<Record<string, Row>> = {
   reads: { about: 'GET, 50 connections', run: reads },
   writes: { about: 'SET, 50 connections', run: writes },
   platform: {
-    about: 'the most that a server in Node can reach',
+    about: 'the most synced writes that a server in Node can reach',
     run: platform,
     measures: 'bare server',
   },

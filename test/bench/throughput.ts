@@ -1,11 +1,12 @@
-// `npm run bench -- --only reads`, `--only writes` and `--only throttle`: requests per second from
-// 50 connections that always wait for a reply, and the processor time that all servers together
-// need for one.
+// `npm run bench -- --only reads`, `writes`, `platform` and `throttle`: requests per second from 50
+// connections that always wait for a reply, and the processor time that all servers together need
+// for one. Bare servers (bare-server.ts) show what Node allows.
 
 import { createHash } from 'node:crypto';
 import { atLeast, type Bench, type Figure, type Goal, medianPair } from './figure.js';
 import type { Load } from './load-client.js';
 import {
+  bareServer,
   heliosOne,
   heliosThree,
   processorSeconds,
@@ -18,8 +19,10 @@ const KEYS = 100_000;
 /** The servers take turns so often in a round: the speed of a machine changes within seconds. */
 const TURNS = 5;
 const SECONDS = 0.4;
-export const SET = ['SET', 'k:#', 'v:#ab'];
-export const GET = ['GET', 'k:#'];
+/** They do not count. V8 compiles what runs once for many requests only after some seconds. */
+const WARM_UP_ROUNDS = 3;
+const SET = ['SET', 'k:#', 'v:#ab'];
+const GET = ['GET', 'k:#'];
 
 /** Often used keys, of which each may be taken 100 times a second. */
 const LIMIT = ['9', '100', '1'];
@@ -76,10 +79,13 @@ export async function* reads(bench: Bench): AsyncGenerator<Figure> {
   const port = three.ports.find((each) => each !== three.port)!;
   const goals = { 1: atLeast(0.6), 16: atLeast(0.6) };
   const alone = { 1: atLeast(0.8), 16: atLeast(0.7) };
+  const asked = `--ask=${(await bareServer('--member')).port}`;
   yield* compare(bench, GET, { target: await redis() }, [
     { what: 'GET, one node', target: one, goals: alone },
+    { what: 'a bare server', target: await bareServer() },
     { what: 'linearizable GET, leader of three', target: three, goals },
     { what: 'linearizable GET, follower of three', target: three, port, goals },
+    { what: 'a bare server that asks another', target: await bareServer(asked) },
   ]);
 }
 
@@ -95,6 +101,13 @@ export async function* writes(bench: Bench): AsyncGenerator<Figure> {
   yield* compare(bench, SET, replicated, ours, [1, 16, 64]);
 }
 
+export async function* platform(bench: Bench): AsyncGenerator<Figure> {
+  const durable = { target: await redis('--appendonly', 'yes', '--appendfsync', 'always') };
+  yield* compare(bench, SET, durable, [
+    { what: 'SET, each turn synced', target: await bareServer('--log') },
+  ]);
+}
+
 export async function* throttle(bench: Bench): AsyncGenerator<Figure> {
   const everysec = await redis('--appendonly', 'yes');
   bench.load(everysec.port, ['SCRIPT', 'LOAD', GCRA], { keys: 1, connections: 1, requests: 1 });
@@ -105,8 +118,8 @@ export async function* throttle(bench: Bench): AsyncGenerator<Figure> {
   ]);
 }
 
-/** Measures `base` and all of ours in turn, after a round that warms them up. */
-export function* compare(
+/** Measures `base` and all of ours in turn, after rounds that warm them up. */
+function* compare(
   { load, rounds }: Bench,
   command: readonly string[],
   base: Side,
@@ -119,11 +132,11 @@ export function* compare(
   }
   for (const pipeline of pipelines) {
     const samples = sides.map((): Sample[] => []);
-    for (let round = 0; round <= rounds; round++) {
+    for (let round = -WARM_UP_ROUNDS; round < rounds; round++) {
       const turns = Array.from({ length: TURNS }, () =>
         sides.map((side) => measure(load, command, side, pipeline)),
       );
-      if (round === 0) continue;
+      if (round < 0) continue;
       for (const i of sides.keys()) samples[i]!.push(sampleOf(turns.map((turn) => turn[i]!)));
     }
     const all = (i: number, key: keyof Sample): number[] => samples[i]!.map((s) => s[key]);
