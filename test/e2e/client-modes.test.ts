@@ -4,7 +4,7 @@
 
 import { join } from 'node:path';
 import { Redis, Cluster as RedisCluster } from 'ioredis';
-import { afterAll, beforeAll, expect, it } from 'vitest';
+import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest';
 import { Cluster } from '../harness/cluster.js';
 import { type Daemon, startAlone } from '../harness/daemon.js';
 import { freePorts } from '../harness/ports.js';
@@ -72,6 +72,9 @@ const CHANGES: Record<string, (leader: Daemon) => Promise<unknown>> = {
 };
 
 it.each(Object.keys(CHANGES))('no command fails while the leader is %s', async (how) => {
+  // The failover detector of ioredis has no handler for errors of its connections, and prints them.
+  const printed = vi.spyOn(console, 'error').mockImplementation(() => {});
+  onTestFinished(() => printed.mockRestore());
   const leader = await cluster.leader();
   const [follower] = cluster.others(leader);
   const clients = [
@@ -93,6 +96,11 @@ it.each(Object.keys(CHANGES))('no command fails while the leader is %s', async (
   for (const client of clients) client.disconnect();
   await leader.start();
   await cluster.leader();
+  for (const words of printed.mock.calls) {
+    expect(words.join(' ')).toMatch(
+      /^\[ioredis\] Unhandled error event: .* ECONN(?:REFUSED|RESET)/,
+    );
+  }
 });
 
 it('a leader that stops accepts clients until others name another one', async () => {

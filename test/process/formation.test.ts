@@ -161,9 +161,13 @@ describe('three nodes that each served alone, and are started again with peers',
       await daemon.prints('refuses clients until all its peers can join it');
       expect(daemon.output).toContain(`RAFT.RESET ${other.id} at ${other.id}`);
       expect(daemon.output).toContain('start this node without peers');
-      expect(await ask(daemon.port, 'GET kept')).toMatch(/^LOADING/);
-      expect(await ask(daemon.port, 'SET kept 3')).toMatch(/^LOADING/);
     }
+    // Each command waits for some seconds first.
+    const replies = [one, two].flatMap(({ port }) => [
+      ask(port, 'GET kept'),
+      ask(port, 'SET kept 3'),
+    ]);
+    for (const reply of await Promise.all(replies)) expect(reply).toMatch(/^LOADING/);
     await three.prints('No first election yet');
     expect(await raft(two, 'RESET node-2')).toContain('deletes its data');
     for (const daemon of [one, two, three]) await voters(daemon, 3);
