@@ -12,6 +12,7 @@ import { addPeer, voters } from '../harness/membership.js';
 import { freePorts } from '../harness/ports.js';
 import { cli, hasPrograms, run } from '../harness/programs.js';
 import { RespClient, raftInfo } from '../harness/resp-client.js';
+import { WITH_SLOW } from '../harness/scale.js';
 import { eventually } from '../harness/waiting.js';
 import { endProcess } from './smtp/node.js';
 
@@ -138,7 +139,7 @@ describe.skipIf(!hasPrograms('nginx', 'redis-cli', 'curl'))('three web nodes', (
     }
   });
 
-  it('the test script of the example passes, and fails when a node is missing', async () => {
+  it.runIf(WITH_SLOW)('the script of the example passes, and fails without a node', async () => {
     const script = (): ReturnType<typeof run> => run(`${EXAMPLE}/test_multi_node.sh`, [front]);
     const passed = await script();
     expect(passed.output).not.toContain('FAILED');

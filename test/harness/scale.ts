@@ -1,4 +1,7 @@
-// How much the random and exhaustive tests try.
+// How much the tests try.
+
+/** The slowest tests run in `.ci/run`. With them `npm test` would take more than ten minutes. */
+export const WITH_SLOW = process.env.HELIOS_TEST_SLOW === 'yes';
 
 /** 1 in `npm test`, more in `npm run test:long`. */
 export const SCALE = Number(process.env.HELIOS_TEST_SCALE ?? 1);

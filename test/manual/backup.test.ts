@@ -8,6 +8,7 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { commandsOf } from '../harness/manual.js';
 import { installPackage } from '../harness/package.js';
 import { hasPrograms } from '../harness/programs.js';
+import { WITH_SLOW } from '../harness/scale.js';
 import { temporaryDirectory } from '../harness/temporary-directory.js';
 import { eventually } from '../harness/waiting.js';
 import { Box, FAULT, whyNoBox } from './box.js';
@@ -20,24 +21,6 @@ const OF_A_COPY = /^cp /;
 
 let directory: string;
 let box: Box;
-
-beforeEach(() => {
-  if (reason !== null) return;
-  directory = temporaryDirectory();
-  const env =
-    WEED === undefined
-      ? {}
-      : {
-          ...{ AWS_ACCESS_KEY_ID: 'key', AWS_SECRET_ACCESS_KEY: 'secret' },
-          AWS_ENDPOINT_URL: 'http://127.0.0.1:8333',
-        };
-  box = new Box(installPackage(directory), env);
-});
-afterEach(async () => {
-  if (reason !== null) return;
-  await box.close();
-  rmSync(directory, { recursive: true });
-});
 
 /** The command of the page that begins so. */
 function command(start: string): string {
@@ -80,7 +63,23 @@ async function startStore(): Promise<void> {
   await box.until(`node ${program}`, /^200$/m);
 }
 
-describe.skipIf(reason !== null)('the page about backups', () => {
+describe.skipIf(reason !== null || !WITH_SLOW)('the page about backups', () => {
+  beforeEach(() => {
+    directory = temporaryDirectory();
+    const env =
+      WEED === undefined
+        ? {}
+        : {
+            ...{ AWS_ACCESS_KEY_ID: 'key', AWS_SECRET_ACCESS_KEY: 'secret' },
+            AWS_ENDPOINT_URL: 'http://127.0.0.1:8333',
+          };
+    box = new Box(installPackage(directory), env);
+  });
+  afterEach(async () => {
+    await box.close();
+    rmSync(directory, { recursive: true });
+  });
+
   it('brings back what was deleted by mistake', async () => {
     const starts = commandsOf('docs/backup.md').filter((each) => each.endsWith(' &'));
     if (WEED !== undefined) await startStore();

@@ -7,6 +7,7 @@ import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from
 import { commandsOf, PAGES } from '../harness/manual.js';
 import { installPackage } from '../harness/package.js';
 import { hasPrograms } from '../harness/programs.js';
+import { WITH_SLOW } from '../harness/scale.js';
 import { temporaryDirectory } from '../harness/temporary-directory.js';
 import { Box, FAULT, whyNoBox } from './box.js';
 
@@ -165,7 +166,7 @@ describe.skipIf(reason !== null)('the commands of the manual', () => {
     }
   });
 
-  it.each(ALONE)('work on %s', async (page) => {
+  it.runIf(WITH_SLOW).each(ALONE)('work on %s', async (page) => {
     await runPage(page);
   });
 });

@@ -9,6 +9,7 @@ import { commandsOf } from '../harness/manual.js';
 import { installPackage } from '../harness/package.js';
 import { hasPrograms } from '../harness/programs.js';
 import { REPOSITORY } from '../harness/repository.js';
+import { WITH_SLOW } from '../harness/scale.js';
 import { temporaryDirectory } from '../harness/temporary-directory.js';
 import { Box, whyNoBox } from './box.js';
 
@@ -26,7 +27,7 @@ function commandsFor(node: number): string[] {
   );
 }
 
-describe.skipIf(reason !== null)('the page about upgrades', () => {
+describe.skipIf(reason !== null || !WITH_SLOW)('the page about upgrades', () => {
   it.each(['718ad9e', '9769456'])('leads from %s to this version', async (release) => {
     const home = join(directory, release);
     mkdirSync(home);

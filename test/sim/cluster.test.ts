@@ -1,10 +1,11 @@
-// The part of the whole-node simulation that every test run includes: a short seed of every
-// profile, one seed run twice, and a mutant. Each runs in a process of its own, because a
-// simulation replaces global functions (cluster/guard.ts).
+// The part of the whole-node simulation that the tests include: a short seed of every profile, one
+// seed run twice, and a mutant. Each runs in a process of its own, because a simulation replaces
+// global functions (cluster/guard.ts).
 
 import { spawn } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
+import { WITH_SLOW } from '../harness/scale.js';
 import { PROFILE_NAMES } from './cluster/profiles.js';
 import { MUTANTS } from './mutants.js';
 import { PLACES, probeHits } from './probes.mjs';
@@ -42,7 +43,7 @@ describe('whole nodes', { timeout: 900_000 }, () => {
     expect(code).toBe(0);
   });
 
-  it('fail when a mutant is built in', async () => {
+  it.runIf(WITH_SLOW)('fail when a mutant is built in', async () => {
     // A second process would go on with its seeds after the first one has found it.
     const args = ['--mutants', '--mutant', SAMPLE, '--ms', '1500', '--jobs', '1'];
     const { code, output } = await sim(...args);
