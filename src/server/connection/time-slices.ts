@@ -179,9 +179,9 @@ export class TimeSlices {
   }
 }
 
-/** Of so many commands that wait. Many small ones still go before a long one. */
+/** Of so many commands that wait. Many small ones go before a long one, and one before many. */
 export function microsOfAll(each: number, commands: number): number {
-  return Math.max(each, Math.min(LONG_MICROS, each * commands));
+  return each + Math.min(LONG_MICROS, each * (commands - 1));
 }
 
 /** Short work first. */

@@ -87,16 +87,24 @@ describe.each([
     await Promise.all(others.map((each) => each.expect('*0\r\n*0\r\n')));
   });
 
-  test('a new client does not wait behind many small commands of each of the others', async () => {
-    const runs = (): number => it.server.stats.commands.get('strlen')?.calls ?? 0;
-    const others = Array.from({ length: CLIENTS }, () => client());
-    for (const each of others) await each.lines('STRLEN a').expect(':0\r\n');
-    for (const each of others) each.send(resp('STRLEN', 'a').repeat(2000));
-    await until(() => runs() > CLIENTS * 20);
-    const before = runs();
-    await client().lines('GET a').expect('$-1\r\n');
-    expect(runs() - before).toBeLessThan(CLIENTS * 100);
-  });
+  test.each([
+    ['another command', 'GET a', '$-1\r\n', 200],
+    ['the same command, which is usually long', 'STRLEN a', ':0\r\n', 5000],
+  ])(
+    'a new client does not wait behind pipelines, with %s',
+    async (_, line, reply, usualMicros) => {
+      const others = Array.from({ length: CLIENTS }, () => client());
+      for (const each of others) await each.lines('STRLEN a').expect(':0\r\n');
+      const stats = it.server.stats.commands.get('strlen')!;
+      Object.assign(stats, { micros: 1e6 * usualMicros, calls: 1e6 });
+      const runs = (): number => stats.calls - 1e6;
+      for (const each of others) each.send(resp('STRLEN', 'a').repeat(2000));
+      await until(() => runs() > CLIENTS * 20);
+      const before = runs();
+      await client().lines(line).expect(reply);
+      expect(runs() - before).toBeLessThan(CLIENTS * 100);
+    },
+  );
 
   test('a write behind long reads of its connection does not make them run at once', async () => {
     const small = client();
