@@ -147,6 +147,7 @@ export class RespServer implements SessionServer {
    */
   accept(connection: Connection, login: Login | null = null): void {
     this.stats.connectionsReceived++;
+    this.slices.noteConnection();
     const { maxclients } = this.settings.values;
     if (maxclients > 0 && this.clients.size >= maxclients && !this.#makeRoom()) {
       this.#refuse(connection, TOO_MANY);

@@ -32,6 +32,8 @@ const BYTES_PER_MICRO = 300;
 const WRITES_MICROS = 30_000;
 /** One slice in so many goes first to who has waited longest, so that nobody waits for ever. */
 const IN_ORDER_EVERY = 4;
+/** Node accepts one connection in a turn. While more come, a slice waits so many turns at most. */
+const ACCEPTING_TURNS = 32;
 
 export interface Sharer extends Client {
   readonly closed: boolean;
@@ -70,6 +72,7 @@ export class TimeSlices {
   #resuming = false;
   /** The next slice will begin. */
   #scheduled = false;
+  #hasAccepted = false;
 
   /** `beforeSlice` is called when connections that waited are about to go on. */
   constructor(clock: Clock, beforeSlice: () => void) {
@@ -132,6 +135,11 @@ export class TimeSlices {
     this.#waiting.push({ session, micros, writes, place: this.#nextPlace++ });
   }
 
+  /** A connection was accepted. Others may wait behind it. */
+  noteConnection(): void {
+    this.#hasAccepted = true;
+  }
+
   /** The event loop goes on to new input: a slice that is not used up begins again. */
   endTurn(): void {
     if (!this.over) this.#used = 0;
@@ -154,10 +162,17 @@ export class TimeSlices {
     // The first of these ends this turn; by the second one the event loop has read new input.
     this.#clock.endOfTurn(() =>
       this.#clock.endOfTurn(() => {
-        if (restMs === 0) this.#begin();
-        else this.#clock.after(restMs, () => this.#begin());
+        if (restMs === 0) this.#beginAfterAccepting();
+        else this.#clock.after(restMs, () => this.#beginAfterAccepting());
       }),
     );
+  }
+
+  #beginAfterAccepting(turns = ACCEPTING_TURNS): void {
+    const waits = this.#hasAccepted && turns > 0;
+    this.#hasAccepted = false;
+    if (waits) this.#clock.endOfTurn(() => this.#beginAfterAccepting(turns - 1));
+    else this.#begin();
   }
 
   #begin(): void {

@@ -223,6 +223,30 @@ test('long writes of others are not all in the log ahead of a small one', async 
   expect(longWrites - 2 * CLIENTS).toBeLessThanOrEqual(CLIENTS / 2);
 });
 
+test('connections that come together are not accepted two for each slice', async () => {
+  const runs = (): number => it.server.stats.commands.get('strlen')?.calls ?? 0;
+  client().send(resp('STRLEN', 'a').repeat(5000));
+  await until(() => runs() > 0);
+  const before = runs();
+  const last = Array.from({ length: 64 }, () => client()).at(-1)!;
+  await last.lines('GET a').expect('$-1\r\n');
+  // A slice has at most 80 of them.
+  expect(runs() - before).toBeLessThan(8 * 80);
+});
+
+test('a slice begins although connections keep coming', () => {
+  const due: (() => void)[] = [];
+  let begun = 0;
+  const clock = { ...systemClock, endOfTurn: (run: () => void) => void due.push(run) };
+  const slices = new TimeSlices(clock, () => begun++);
+  slices.chargeBytes(100 * MIB);
+  for (let turn = 0; turn < 100; turn++) {
+    slices.noteConnection();
+    for (const run of due.splice(0)) run();
+  }
+  expect(begun).toBe(1);
+});
+
 test('a write that takes longer than all others gets its turn', () => {
   const due: (() => void)[] = [];
   const slices = new TimeSlices(
