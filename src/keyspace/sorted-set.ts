@@ -101,14 +101,18 @@ export class SortedSetValue extends MutableValue {
   removeRange(start: number, end: number): number {
     const [from, to] = [Math.max(0, start), Math.min(end, this.size)];
     if (from >= to) return 0;
+    // Earlier versions count this as work (work.ts), and all have to count alike.
+    this.packed?.seek(2 * from);
     this.#members.removeRange(from, to);
     return to - from;
   }
 
   /** As removeRange, and appends the members and their scores to the arrays in ascending order. */
   take(start: number, end: number, members: string[], scores: number[]): void {
-    this.collect(start, end, members, scores);
-    this.removeRange(start, end);
+    const [from, to] = [Math.max(0, start), Math.min(end, this.size)];
+    if (from >= to) return;
+    this.#members.collect(from, to, members, scores);
+    this.#members.removeRange(from, to);
   }
 
   /** The rank in ascending order, from 0; -1 when the member does not exist. */

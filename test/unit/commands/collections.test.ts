@@ -10,6 +10,7 @@ import type { CommandContext } from '../../../src/commands/spec.js';
 import { Keyspace } from '../../../src/keyspace/keyspace.js';
 import { RankedMembers } from '../../../src/keyspace/ranked-members.js';
 import { SetValue } from '../../../src/keyspace/set.js';
+import { work } from '../../../src/keyspace/work.js';
 import { ErrorReply, type Reply, SetReply } from '../../../src/resp/reply.js';
 import { spanOf } from '../../harness/span.js';
 
@@ -170,6 +171,17 @@ it('removes most of a large sorted set without reading what it removes', () => {
   expect(collect).not.toHaveBeenCalled();
   expect(run('zrange', 'k', '0', '-1')).toEqual(['m998', 'm999']);
   expect(collect).toHaveBeenCalled();
+});
+
+// Members of different versions have to stop a script at the same place.
+it.each([
+  [100, 300],
+  [1000, 250],
+])('counts the work of removing a range of %i members as earlier versions do', (size, units) => {
+  run('zadd', 'k', ...numbered(size, '').flatMap((score) => [score, `m${score}`]));
+  const before = work.units;
+  expect(run('zremrangebyrank', 'k', '30', '39')).toBe(10);
+  expect(work.units - before).toBe(units);
 });
 
 describe('ZSCAN inside a script', () => {
