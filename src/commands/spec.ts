@@ -165,9 +165,10 @@ export type Effects = (change: Change, tell: Tell) => void;
  * users remember ended logins, and the keys that WATCH has to know have a limit in bytes. Level 3:
  * the audit log is no key, scripts of users with `~*` cannot use the keys of own-keys.ts, RESTORE
  * takes what Redis 7.4 and 8 and Valkey 9 dump, and scripts have another budget and cannot change
- * the metatables of read-only tables.
+ * the metatables of read-only tables. Level 4: each change has a named gate, a constant that ends in
+ * `_LEVEL`, next to the code that it guards.
  */
-export const FEATURE_LEVEL = 3;
+export const FEATURE_LEVEL = 4;
 
 export interface Command extends OptionalFacts {
   /** Lower case; `parent|child` for a subcommand. */
