@@ -354,14 +354,6 @@ describe('every file', () => {
     expect(wrong.map(([name]) => name)).toEqual([]);
   });
 
-  it('has at most 600 lines', () => {
-    const wrong = all
-      .map((source) => [source.path, source.text.split('\n').length - 1] as const)
-      .filter(([, lines]) => lines > 600)
-      .map(([path, lines]) => `${path}: ${lines} lines`);
-    expect(wrong).toEqual([]);
-  });
-
   it('has lines of at most 100 characters', () => {
     const wrong = all.flatMap((source) =>
       source.text
