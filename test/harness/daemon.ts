@@ -64,7 +64,7 @@ export class Daemon implements Place {
   readonly unexpectedExits: string[] = [];
   paused = false;
   readonly #flags: readonly string[];
-  readonly #options: DaemonOptions;
+  #options: DaemonOptions;
   #child: ChildProcess | null = null;
   #endRequested = false;
   /** Length of the log when the daemon was last started. */
@@ -134,6 +134,13 @@ export class Daemon implements Place {
   async start(): Promise<void> {
     this.launch();
     await this.prints(this.#options.printsWhenOpen ?? PRINTS_WHEN_OPEN);
+  }
+
+  /** Stops the process and starts it on the same data with other options, such as a version. */
+  async restartAs(options: DaemonOptions): Promise<void> {
+    await this.end('SIGTERM');
+    this.#options = { ...this.#options, ...options };
+    await this.start();
   }
 
   /** Resolves when its output since the last start contains `text`; rejects if it ends before. */

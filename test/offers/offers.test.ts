@@ -3,12 +3,12 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { beforeAll, expect, it } from 'vitest';
+import { RELEASES } from '../harness/releases.js';
 import { REPOSITORY } from '../harness/repository.js';
 import { linesOf } from './list.js';
 import { lossesIn, type Offer, readOffers } from './offer.js';
 
 const DIRECTORY = join(REPOSITORY, 'test/released');
-const RELEASED = ['718ad9e', '9769456'];
 
 function read(name: string): string {
   return readFileSync(join(DIRECTORY, `${name}.txt`), 'utf8');
@@ -27,19 +27,19 @@ beforeAll(async () => {
   present = readOffers((await linesOf(REPOSITORY)).join('\n'));
 });
 
-it.each(RELEASED)('what %s offers', (version) => {
+it.each(RELEASES)('what %s offers', (version) => {
   const losses = lossesIn(readOffers(read(version)), present);
   expect(losses.filter((loss) => !exceptions.has(loss))).toEqual([]);
 });
 
 it('has a version that no release has', () => {
   const { version } = JSON.parse(readFileSync(join(REPOSITORY, 'package.json'), 'utf8'));
-  const released = RELEASED.map((commit) => /\(version ([\d.]+)\)/.exec(read(commit))?.[1]);
+  const released = RELEASES.map((commit) => /\(version ([\d.]+)\)/.exec(read(commit))?.[1]);
   expect(released).not.toContain(undefined);
   expect(released).not.toContain(version);
 });
 
 it('has no exception without need', () => {
-  const losses = RELEASED.flatMap((version) => lossesIn(readOffers(read(version)), present));
+  const losses = RELEASES.flatMap((version) => lossesIn(readOffers(read(version)), present));
   expect([...exceptions.keys()].filter((loss) => !losses.includes(loss!))).toEqual([]);
 });

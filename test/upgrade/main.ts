@@ -14,6 +14,7 @@ import { freePlaces } from '../harness/cluster.js';
 import { type Daemon, type Place, unexpectedErrors } from '../harness/daemon.js';
 import { digestsOfOneIndex } from '../harness/digests.js';
 import { freePorts } from '../harness/ports.js';
+import { builtRelease, RELEASES, type Release } from '../harness/releases.js';
 import { REPOSITORY } from '../harness/repository.js';
 import { ask } from '../harness/resp-client.js';
 import { temporaryDirectory } from '../harness/temporary-directory.js';
@@ -22,7 +23,6 @@ import { Jobs } from './jobs.js';
 import { Load } from './load.js';
 import { makeData } from './make-data.js';
 import { memberOf, startMailNode } from './released-nodes.js';
-import { builtRelease, RELEASES, type Release } from './releases.js';
 import { hasScript, storeData, storedData } from './stored-data.js';
 
 const WORK_MS = 2000;

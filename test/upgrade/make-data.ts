@@ -12,11 +12,11 @@ import { endProcess } from '../e2e/smtp/node.js';
 import { freePlaces } from '../harness/cluster.js';
 import { Daemon } from '../harness/daemon.js';
 import { freePorts } from '../harness/ports.js';
+import { builtRelease, type Release } from '../harness/releases.js';
 import { REPOSITORY } from '../harness/repository.js';
 import { ask } from '../harness/resp-client.js';
 import { eventually } from '../harness/waiting.js';
 import { memberOf, startMailNode } from './released-nodes.js';
-import { builtRelease, type Release } from './releases.js';
 import { storeData, storedData } from './stored-data.js';
 
 const MESSAGES = 3;
