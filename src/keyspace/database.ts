@@ -28,6 +28,7 @@ export interface DatabaseOwner {
   dirty: number;
   readonly stats: { hits: number; misses: number; expired: number; expiredFields: number };
   readonly onMiss: ((db: number, key: string) => void) | null;
+  readonly onDirty: ((db: number, key: string) => void) | null;
   readonly onFieldExpired: ((db: number, key: string, field: string) => void) | null;
   readonly isElsewhere: ((key: string) => boolean) | null;
   readonly observer: ChangeObserver | null;
@@ -165,10 +166,11 @@ export class Database {
     this.#keyspace.changed(this.index, key, event);
   }
 
-  /** Stores a value that has got another encoding but no other content. Nobody is notified. */
+  /** Stores a value that has got another encoding but no other content. No listener is notified. */
   keep(key: string, value: Value): void {
     const slot = this.#table.find(key);
     if (slot >= 0) this.#table.setValue(slot, value);
+    this.#keyspace.onDirty?.(this.index, key);
   }
 
   /**
@@ -364,6 +366,7 @@ export class Database {
     }
     this.#keyspace.noteAccess(this.#table, slot);
     this.#keyspace.observer?.beforeChange(this.#table, slot);
+    this.#keyspace.onDirty?.(this.index, key);
     return slot;
   }
 

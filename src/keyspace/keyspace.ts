@@ -42,6 +42,11 @@ export class Keyspace implements DatabaseOwner {
   dirty = 0;
   /** Called with each field of a hash that expires, if somebody needs its name. */
   onFieldExpired: DatabaseOwner['onFieldExpired'] = null;
+  /**
+   * Set during a slot migration. Called for every key that is changed or looked up for writing,
+   * including changes that WATCH, tracking and notifications ignore.
+   */
+  onDirty: DatabaseOwner['onDirty'] = null;
   /** Set while a snapshot is written. */
   observer: ChangeObserver | null = null;
   /**
@@ -113,6 +118,7 @@ export class Keyspace implements DatabaseOwner {
   changed(db: number, key: string, event: EventName): void {
     this.dirty++;
     this.touches.record(db, key, this.#applyingIndex);
+    this.onDirty?.(db, key);
     // On the hot path: calling `notify` without listeners would cost 4 % of a SET.
     if (this.#listeners.length > 0) this.notify(db, key, event);
   }

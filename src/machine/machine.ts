@@ -33,7 +33,7 @@ import { Import } from './import.js';
 import { Origins } from './origins.js';
 import { fieldOf, type Part } from './parts.js';
 import { isSelect, PayloadReader } from './payload.js';
-import { SLOTS_COMMAND, Slots } from './slots.js';
+import { SLOTS_COMMAND, Slots, withoutRetry } from './slots.js';
 import { type User, Users } from './users.js';
 
 /** Receives the results of this node's own writes, in sequence order. */
@@ -433,7 +433,17 @@ export class Machine {
       if (refusal !== null) return refusal;
     }
     if (context.outOfMemory && command.flags.includes('denyoom')) return OUT_OF_MEMORY;
+    if (this.slots.map !== null) return this.#runInShard(command, args, inExec);
     return this.#execute(command, context, args);
+  }
+
+  /** Only the reply is rewritten, so this needs no feature level. */
+  #runInShard(command: Command, args: readonly string[], inExec: boolean): Reply {
+    const before = this.slots.writes;
+    const reply = this.#execute(command, this.#writeContext, args);
+    // A script counts as one write itself.
+    const hadEffects = inExec || this.slots.writes > before + 1;
+    return hadEffects ? withoutRetry(reply) : reply;
   }
 
   #changeSlots(args: readonly string[]): Reply {

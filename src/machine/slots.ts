@@ -1,12 +1,13 @@
-// Several groups share the keys: which slots this one owns, and those that are on their way to it
-// or from it. Null while there is only one group.
+// The replicated state of sharding: which slots this shard owns, and which are migrating to or
+// from it.
 //
-// Only logs decide. A move has a number that its source never uses again. The target records that
-// it imports, and takes the numbered pieces in order; the keys exist for nobody until the slots
-// are its own. When little is left the source freezes the slots: they are read and not written.
-// The target records that it has everything. Then the source records that it has given the slots
-// away, and this entry is the move. Until then the source can cancel alone. The target serves the
-// slots once it has recorded the decision.
+// Only log entries decide. Each migration attempt has a number that its source never reuses:
+// 1. `begin`, `piece`: the target stores the numbered pieces in order. No command sees these keys.
+// 2. `freeze`: when little is left to copy, the source stops writes to the slots.
+// 3. `complete`: the target records that it has every key. It must keep them until it knows the
+//    source's decision.
+// 4. `give`: the source decides. Until this entry, it can cancel on its own.
+// 5. `take`: the target records the decision and serves the slots.
 
 import { formatSlots, KeySpan, keySlot, parseSlots, SLOTS } from '../base/key-slot.js';
 import { keyPositions } from '../commands/key-specifications.js';
@@ -16,6 +17,7 @@ import { ErrorReply, OK, type Reply } from '../resp/reply.js';
 import { ArrivingValue } from '../storage/rdb/moved-value.js';
 import type { CommonState } from './common-state.js';
 import type { Part } from './parts.js';
+import { isWellFormed, MORE, type SlotChange } from './slot-arguments.js';
 import { type GroupPlace, type Owned, SlotMap } from './slot-map.js';
 import {
   type Arriving,
@@ -37,8 +39,10 @@ const UNKNOWN_FATE =
   'it has ended for good (GROUPS CLAIM)';
 export const JOINED = 'it is one of several groups already, which can remove it (GROUPS REMOVE)';
 
-/** In place of the expiry of a key whose value is not complete. */
-export const MORE = '+';
+/** From this level on, `apply` itself rejects migration steps that are late or out of order. */
+const STEP_GUARDS_LEVEL = 4;
+
+const NOT_EXECUTED = 'TRYAGAIN The slot was about to move. The command was not executed';
 
 /** The answer to a write whose slot may be about to move: it was not executed. */
 export class Undecided extends ErrorReply {
@@ -46,7 +50,7 @@ export class Undecided extends ErrorReply {
   readonly slot: number;
 
   constructor(slot: number) {
-    super('TRYAGAIN The slot was about to move. The command was not executed');
+    super(NOT_EXECUTED);
     this.slot = slot;
   }
 }
@@ -56,6 +60,8 @@ const NOT_LOCAL = new ErrorReply(
   'ERR Script attempted to access a non local key in a cluster node',
 );
 const GONE = new ErrorReply('GONE there is no such move: it has ended, or another began');
+const AWAITS_DECISION = new ErrorReply('BUSY the previous migration still awaits its decision');
+const MALFORMED = refusal('malformed message between shards');
 const ALONE = refusal('there is only one group');
 
 /** Changes that say nothing about slots. */
@@ -86,16 +92,18 @@ export class Slots implements Part {
   readonly common: CommonState;
   /** A message of another group is being published. */
   relays = false;
+  /** Counts the commands that may have had an effect, those in scripts included. Not replicated. */
+  writes = 0;
   /** Keys of the last command, if they could be written. In a script that stays true. */
   readonly #writable = new KeySpan();
   readonly #keyspace: Keyspace;
   readonly #listeners: (() => void)[] = [];
-  readonly #changes: Readonly<Record<string, Change>> = {
+  readonly #changes: Readonly<Record<SlotChange, Change>> = {
     found: ([self, secret]) => this.#found(self!, secret!),
     join: ([facts]) => this.#join(JSON.parse(facts!) as SlotsDump),
     leave: () => this.#leaveAll(),
     group: ([place]) => this.#place(JSON.parse(place!) as GroupPlace),
-    forget: ([group]) => this.#forget(group!),
+    forget: ([group], { level }) => this.#forget(group!, level),
     claim: ([self, epoch, slots]) => this.#claim(self!, Number(epoch), slots!),
     learn: ([owned]) => this.#learn(JSON.parse(owned!) as readonly Owned[]),
     move: ([group, slots]) => this.#move(group!, slots!),
@@ -104,7 +112,9 @@ export class Slots implements Part {
     give: ([number]) => this.#give(Number(number)),
     cancel: ([number]) => this.#cancel(Number(number)),
     told: ([number]) => this.#told(Number(number)),
-    begin: ([number, group, slots]) => this.#begin(Number(number), group!, slots!),
+    begin: ([number, group, slots], { level }) => {
+      return this.#begin(Number(number), group!, slots!, level);
+    },
     piece: ([number, group, next, ...keys]) => {
       return this.#piece(Number(number), group!, Number(next), keys);
     },
@@ -115,7 +125,7 @@ export class Slots implements Part {
     drop: ([number, group]) => this.#drop(Number(number), group!),
     abandon: ([number, group]) => this.#abandon(Number(number), group!),
     delete: (keys) => this.#delete(keys),
-    deleted: ([slots]) => this.#deleted(slots!),
+    deleted: ([slots, stamp], { level }) => this.#deleted(slots!, stamp, level),
     adopt: ([version, dump]) => this.#adopt(Number(version), dump!),
     publish: ([channel, message], context) => this.#publish(channel!, message!, context),
   };
@@ -204,6 +214,7 @@ export class Slots implements Part {
 
   /** To be called before each write: it may change all keys, also those on their way here. */
   beforeWrite(command: Command): void {
+    if (!command.flags.includes('readonly')) this.writes += 1;
     if (command.changesCommon) this.common.version += 1;
     if (this.arriving === null || !changesAll(command)) return;
     this.#drop(this.arriving.number, this.arriving.group);
@@ -219,14 +230,23 @@ export class Slots implements Part {
 
   // Changes.
 
+  /**
+   * Why a node must not propose this change; null if it may. Members of 0.3.0 would apply it
+   * without these checks.
+   */
+  refusalToPropose(name: string, args: readonly string[]): ErrorReply | null {
+    if (!isWellFormed(name, args)) return MALFORMED;
+    const isEarly = name === 'begin' && this.#awaitsDecision(parseSlots(args[2]!)!);
+    return isEarly ? AWAITS_DECISION : null;
+  }
+
   /** `args`: those of the log. The command is one of a node. */
   change(args: readonly string[], context: CommandContext): Reply {
-    const [, name, ...rest] = args;
-    const run = this.#changes[name!];
-    if (run === undefined) return refusal(`unknown change of slots '${name}'`);
+    const [, name = '', ...rest] = args;
+    if (!isWellFormed(name, rest)) return MALFORMED;
     if (this.map === null && name !== 'found' && name !== 'join') return ALONE;
-    const reply = run(rest, context);
-    if (!QUIET.has(name!)) this.#changed();
+    const reply = this.#changes[name](rest, context);
+    if (!QUIET.has(name)) this.#changed();
     return reply;
   }
 
@@ -279,12 +299,14 @@ export class Slots implements Part {
     return OK;
   }
 
-  #forget(group: string): Reply {
+  #forget(group: string, level: number): Reply {
     const owned = this.map!.slotsOf(group).length;
     if (owned > 0) return refusal(`the group owns ${owned} slots: move them first`);
     const moves = [this.leaving, this.arriving, ...this.given];
     if (moves.some((move) => move?.group === group)) return refusal('slots are being moved');
     this.map!.groups.delete(group);
+    // If the shard is added again, it numbers its migrations from 1.
+    if (level >= STEP_GUARDS_LEVEL) this.#seen.delete(group);
     return OK;
   }
 
@@ -405,13 +427,14 @@ export class Slots implements Part {
 
   // Slots that arrive.
 
-  #begin(number: number, group: string, text: string): Reply {
+  #begin(number: number, group: string, text: string, level: number): Reply {
     const slots = parseSlots(text) ?? [];
     // It may come late, after the move has ended.
     if (number <= (this.#seen.get(group) ?? 0)) return GONE;
     if (this.arriving !== null && this.arriving.group !== group) {
       return new ErrorReply('BUSY the group takes over slots of another one');
     }
+    if (level >= STEP_GUARDS_LEVEL && this.#awaitsDecision(slots)) return AWAITS_DECISION;
     if (this.arriving !== null) this.#drop(this.arriving.number, group);
     const own = slots.find((slot) => this.owns(slot));
     if (own !== undefined) return refusal(`the group owns slot ${own} already`);
@@ -421,6 +444,16 @@ export class Slots implements Part {
     this.#seen.set(group, number);
     this.arriving = { number, group, slots: new Set(slots), next: 0, begun: null, complete: false };
     return OK;
+  }
+
+  /**
+   * Whether a complete arrival may hold the only copy of its keys. It does not if the source offers
+   * the same slots again, because the source then still owns them.
+   */
+  #awaitsDecision(offered: readonly number[]): boolean {
+    const { arriving } = this;
+    if (arriving?.complete !== true) return false;
+    return offered.filter((slot) => arriving.slots.has(slot)).length < arriving.slots.size;
   }
 
   #arrivingAs(number: number, group: string): Arriving | null {
@@ -504,9 +537,16 @@ export class Slots implements Part {
     return OK;
   }
 
-  /** No key of these slots is left. */
-  #deleted(text: string): Reply {
+  /** Changes whenever keys of these slots may have returned, by a migration or a claim. */
+  arrivalStamp(slots: ReadonlySet<number>): string {
+    const epochs = [...slots].reduce((sum, slot) => sum + this.map!.epochOf(slot), 0);
+    return [epochs, ...this.#seen.values()].join();
+  }
+
+  /** A leader found no key of these slots. `stamp` is the `arrivalStamp` from before its scan. */
+  #deleted(text: string, stamp: string | undefined, level: number): Reply {
     const slots = new Set(parseSlots(text));
+    if (level >= STEP_GUARDS_LEVEL && stamp !== this.arrivalStamp(slots)) return GONE;
     this.old = new Set([...this.old].filter((slot) => !slots.has(slot)));
     return OK;
   }
@@ -586,6 +626,18 @@ export class Slots implements Part {
     this.#keyspace.isElsewhere = hides ? (key) => !this.owns(keySlot(key)) : null;
     for (const listener of this.#listeners) listener();
   }
+}
+
+/**
+ * Clients retry after TRYAGAIN. If a script reaches a frozen slot after something was written, this
+ * replaces its error with one that they do not retry.
+ */
+export function withoutRetry(reply: Reply): Reply {
+  if (!(reply instanceof ErrorReply && reply.text.startsWith(NOT_EXECUTED))) return reply;
+  const location = reply.text.slice(NOT_EXECUTED.length);
+  return refusal(
+    `Script attempted to write an undeclared key in a migrating slot; earlier writes stay.${location}`,
+  );
 }
 
 /** FLUSHALL and its like. */

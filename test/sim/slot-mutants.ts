@@ -73,7 +73,7 @@ export const SLOT_MUTANTS: readonly Mutant[] = [
   {
     name: 'deadlines-as-they-are',
     file: 'server/features/groups/slot-move.ts',
-    from: 'const deadline = expireAt === 0 ? 0 : Math.max(1, expireAt + this.#shift);',
+    from: 'const deadline = expireAt === 0 ? 0 : Math.max(1, expireAt + this.#offset.ms);',
     to: 'const deadline = expireAt;',
     profile,
   },

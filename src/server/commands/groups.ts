@@ -317,6 +317,8 @@ const TOLD: ReadonlySet<string> = new Set([
 ]);
 
 async function tell(groups: Groups, [change, ...args]: Args): Promise<Reply> {
+  // The check before `begin` is proposed must see whether the previous migration is complete.
+  if (change === 'begin') await current(groups);
   return TOLD.has(change!) ? groups.write(change!, ...args) : SYNTAX;
 }
 

@@ -8,6 +8,7 @@ import type { CommandEntry } from './command-table.js';
 import { HOLD } from './hold.js';
 import { Proposal } from './proposal.js';
 import type { Session, SessionServer } from './session.js';
+import { redirectionOf } from './slot-place.js';
 import { Transaction } from './transaction.js';
 
 const NESTED_MULTI = new ErrorReply('ERR MULTI calls can not be nested');
@@ -150,7 +151,9 @@ function execHere(
     const touched = watch !== null && watches.isTouched(watch, executor.now);
     if (watch !== null) watches.remove(watch);
     executor.record(session, entry, 0, false, null);
-    return touched ? NULL_ARRAY : transaction.runHere(session, executor);
+    if (touched) return NULL_ARRAY;
+    const redirection = redirectionOf(transaction, server.group.machine.slots);
+    return redirection ?? transaction.runHere(session, executor);
   });
   // Until it has run, the watch belongs to the connection, which removes it when it ends.
   if (isWatched && session.replies.length > 0) session.hold(HOLD.ORDER);

@@ -11,6 +11,7 @@ import { ErrorReply } from '../../resp/reply.js';
 import { nextCommand } from '../../resp/request.js';
 import type { CommandEntry } from './command-table.js';
 import type { Session } from './session.js';
+import type { Transaction } from './transaction.js';
 
 const CROSS_SLOT = new ErrorReply("CROSSSLOT Keys in request don't hash to the same slot");
 
@@ -32,6 +33,10 @@ class Use {
       this.slot = slot;
       this.#key = key;
     }
+  }
+
+  addAll(transaction: Transaction): void {
+    transaction.visitAll(({ row }, chunk, start) => this.add(row, nextCommand(chunk, start).args));
   }
 
   /** The only command. Its keys and values stay bytes: decoding takes longer than all else here. */
@@ -63,9 +68,7 @@ function placingWords({ keys }: Command, request: RequestDecoder): readonly stri
 function useOf({ transaction, decoder }: Session, entry: CommandEntry): Use {
   const use = new Use();
   if (entry.route !== 'exec') use.set(entry.row, decoder);
-  else {
-    transaction?.visitAll(({ row }, chunk, start) => use.add(row, nextCommand(chunk, start).args));
-  }
+  else if (transaction !== null) use.addAll(transaction);
   return use;
 }
 
@@ -102,6 +105,17 @@ export function placeOf(session: Session, entry: CommandEntry): ErrorReply | 'wa
   if (isUndecided && server.undecided.mayWait) return 'waits';
   if (use.slot >= 0) return slots.refusalOf(use.slot, writes);
   return isUndecided ? new Undecided(-1) : null;
+}
+
+/**
+ * The reply to a read-only transaction whose slot migrated while EXEC waited for its read index.
+ * Clients follow MOVED only if it is the whole reply.
+ */
+export function redirectionOf(transaction: Transaction, slots: Slots): ErrorReply | null {
+  if (slots.map === null) return null;
+  const use = new Use();
+  use.addAll(transaction);
+  return use.slot < 0 ? null : slots.refusalOf(use.slot, false);
 }
 
 function waits(slots: Slots, { slot, changesAll }: Use, writes: boolean): boolean {

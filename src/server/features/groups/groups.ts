@@ -222,7 +222,10 @@ export class Groups implements GroupsHost {
         if (reply instanceof ErrorReply) reject(new Refused(reply.text));
         else resolve(reply);
       };
-      this.server.group.write(new OwnWrite(command, 0, NODE, onEnd));
+      const [name, change = '', ...args] = command;
+      const refused = name === SLOTS_COMMAND ? this.slots.refusalToPropose(change, args) : null;
+      if (refused !== null) onEnd(refused);
+      else this.server.group.write(new OwnWrite(command, 0, NODE, onEnd));
     });
   }
 

@@ -12,6 +12,7 @@ const DELETED = 200;
 export async function deleteOldKeys(groups: GroupsHost): Promise<void> {
   const { server, slots } = groups;
   const old = slots.old;
+  const stamp = slots.arrivalStamp(old);
   const { databases } = server.group.machine.keyspace;
   const tables = databases.map(({ table }) => table);
   let found = 0;
@@ -33,5 +34,5 @@ export async function deleteOldKeys(groups: GroupsHost): Promise<void> {
   }
   // Only a look at everything that finds nothing proves that nothing is left.
   const isSame = databases.every(({ table }, index) => table === tables[index]);
-  if (found === 0 && isSame && groups.leads) await groups.write('deleted', formatSlots(old));
+  if (found === 0 && isSame && groups.leads) await groups.write('deleted', formatSlots(old), stamp);
 }

@@ -1,15 +1,18 @@
-// Moves slots with their keys to another group while clients use them. The leader of the source
-// sends all keys, then those that have changed, until few are left. Then it freezes the slots,
-// sends the rest, and decides (machine/slots.ts). If anything fails before the decision, the move
-// begins anew with another number, which ends the freeze; the next leader does the same.
+// Migrates slots to another shard while clients use them. The leader of the source sends all keys,
+// then the dirty ones, until few are left. Then it freezes the slots, sends the rest, and decides
+// (machine/slots.ts). After a failure or a failover before the decision, the migration restarts
+// under a new number, which lifts the freeze.
 
+import { assert } from '../../../base/assert.js';
 import { formatSlots, keySlot } from '../../../base/key-slot.js';
 import { STRING_BYTES_MAX } from '../../../base/latin1.js';
 import type { Database } from '../../../keyspace/database.js';
 import type { KeyspaceListener } from '../../../keyspace/events.js';
-import { COMMON_SLOT, MORE } from '../../../machine/slots.js';
+import { MORE } from '../../../machine/slot-arguments.js';
+import { COMMON_SLOT } from '../../../machine/slots.js';
 import { pause, within } from '../../../platform/deadline.js';
 import { movedParts } from '../../../storage/rdb/moved-value.js';
+import { ClockOffset, type ClockSample } from './clock-offset.js';
 import type { GroupsHost } from './host.js';
 import { Refused, sentence } from './link.js';
 
@@ -32,10 +35,6 @@ const FROZEN_PATIENCE_MS = 1000;
 const RETRY_MS = 50;
 /** Before the next attempt. */
 const FAILED_MS = 500;
-/** The times of the groups are compared this often. If one steps by more, the move begins anew. */
-const CLOCK_MS = 1000;
-/** Without a step they part by so many ms in one: each has half to double speed (cluster-time.ts). */
-const DRIFT_MAX = 1.5;
 
 /** What the target may answer for a while. */
 const PASSING: ReadonlySet<string> = new Set([
@@ -47,15 +46,12 @@ interface ChangedKey {
   readonly key: string;
 }
 
-export class SlotMove implements KeyspaceListener {
+export class SlotMove {
   readonly #groups: GroupsHost;
   readonly #slots: ReadonlySet<number>;
   readonly #target: string;
   #number: number;
-  /** Ms to add to deadlines, so that as much time is left by the clock of the target. */
-  #shift = 0;
-  /** When it was measured, monotonic ms. */
-  #comparedAt = Number.NEGATIVE_INFINITY;
+  readonly #offset: ClockOffset;
   /** Number of the next piece. */
   #next = 0;
   #piece: string[] = [];
@@ -73,14 +69,14 @@ export class SlotMove implements KeyspaceListener {
     this.#number = number;
     this.#slots = slots;
     this.#target = group;
+    this.#offset = new ClockOffset(() => groups.server.clock.monotonic());
   }
 
   async run(): Promise<void> {
     const { server, slots, logger } = this.#groups;
-    const { keyspace } = server.group.machine;
     // An attempt of the leader before has ended in the middle.
     if (slots.leaving?.frozen === true) await this.#renew();
-    keyspace.addListener(this);
+    const stopTracking = this.#trackDirtyKeys();
     try {
       await this.#attempt();
     } catch (error) {
@@ -95,18 +91,30 @@ export class SlotMove implements KeyspaceListener {
       await this.#renew();
       await pause(server.clock, FAILED_MS);
     } finally {
-      keyspace.removeListener(this);
+      stopTracking();
     }
   }
 
-  keyChanged(index: number, key: string): void {
-    if (!this.#slots.has(keySlot(key))) return;
-    const db = this.#groups.server.group.machine.keyspace.database(index);
-    this.#changed.set(`${index} ${key}`, { db, key });
-  }
-
-  databaseChanged(): void {
-    this.#lost = true;
+  /** Returns the function that stops the tracking. */
+  #trackDirtyKeys(): () => void {
+    const { keyspace } = this.#groups.server.group.machine;
+    const listener: KeyspaceListener = {
+      keyChanged: () => {},
+      databaseChanged: () => {
+        this.#lost = true;
+      },
+    };
+    const markDirty = (index: number, key: string): void => {
+      if (!this.#slots.has(keySlot(key))) return;
+      this.#changed.set(`${index} ${key}`, { db: keyspace.database(index), key });
+    };
+    assert(keyspace.onDirty === null, 'a shard sends one migration at a time');
+    keyspace.onDirty = markDirty;
+    keyspace.addListener(listener);
+    return () => {
+      keyspace.onDirty = null;
+      keyspace.removeListener(listener);
+    };
   }
 
   /** The target forgets what it has of a move that was cancelled. */
@@ -122,6 +130,7 @@ export class SlotMove implements KeyspaceListener {
   async #attempt(): Promise<void> {
     const groups = this.#groups;
     const number = String(this.#number);
+    await this.#deliverDecisions();
     await this.#compareClocks();
     await this.#tell('begin', formatSlots(this.#slots));
     await this.#sendAll();
@@ -143,19 +152,32 @@ export class SlotMove implements KeyspaceListener {
     groups.logger.info('Slots moved', { number, to: this.#target, slots: this.#slots.size });
   }
 
-  /** Measures the shift. It is 0 if the difference may be the time of the question. */
-  async #compareClocks(): Promise<void> {
-    const { group, clock } = this.#groups.server;
-    const begun = clock.monotonic();
-    const before = group.now();
-    const { now } = await this.#insist(() => this.#groups.exchangeNews(this.#target));
-    const took = clock.monotonic() - begun;
-    const difference = Math.round(now - before - took / 2);
-    const shift = Math.abs(difference) <= took / 2 + 1 ? 0 : difference;
-    const drift = DRIFT_MAX * (begun + took - this.#comparedAt);
-    if (Math.abs(shift - this.#shift) > CLOCK_MS + drift) throw new Error('a clock was changed');
-    this.#shift = shift;
-    this.#comparedAt = begun;
+  /**
+   * A target of 0.3.0 discards the keys of the previous migration when the next one begins, unless
+   * it knows the decision by then.
+   */
+  async #deliverDecisions(): Promise<void> {
+    const { given, self } = this.#groups.slots;
+    for (const { number, group, epoch, slots } of given) {
+      if (group !== this.#target) continue;
+      const decision = [String(number), self, String(epoch), formatSlots(slots)];
+      try {
+        await this.#insist(() => this.#groups.tell(group, 'take', ...decision));
+      } catch (error) {
+        // GONE: the target has no keys of that migration to lose. `doctor` reports the slots.
+        if (!(error instanceof Refused && error.code === 'GONE')) throw error;
+      }
+    }
+  }
+
+  #compareClocks(): Promise<void> {
+    const { group } = this.#groups.server;
+    const sample = async (): Promise<ClockSample> => {
+      const sentAt = group.now();
+      const { now: remote } = await this.#groups.exchangeNews(this.#target);
+      return { sentAt, receivedAt: group.now(), remote };
+    };
+    return this.#offset.measure(() => this.#insist(sample));
   }
 
   /** Ends the attempt if it cannot succeed any more. */
@@ -209,8 +231,8 @@ export class SlotMove implements KeyspaceListener {
     const value = db.peek(key, this.#groups.server.group.machine.time);
     if (value === undefined) return this.#add(head, '0', '');
     const expireAt = db.expireAt(key);
-    const deadline = expireAt === 0 ? 0 : Math.max(1, expireAt + this.#shift);
-    const parts = movedParts(value, this.#shift);
+    const deadline = expireAt === 0 ? 0 : Math.max(1, expireAt + this.#offset.ms);
+    const parts = movedParts(value, this.#offset.ms);
     const first = parts.next();
     if (first.done !== true) return this.#sendLong(head, String(deadline), parts, first);
     const text = first.value;
@@ -254,8 +276,7 @@ export class SlotMove implements KeyspaceListener {
     const { self } = this.#groups.slots;
     const head = [String(this.#number), self, String(this.#next++)];
     await this.#insist(() => this.#groups.ask(this.#target, 'PIECE', ...head, ...keys));
-    const { clock } = this.#groups.server;
-    if (clock.monotonic() - this.#comparedAt >= CLOCK_MS) await this.#compareClocks();
+    if (this.#offset.isDue) await this.#compareClocks();
   }
 
   #tell(change: string, ...args: readonly string[]): Promise<string> {
