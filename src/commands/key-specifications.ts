@@ -15,20 +15,26 @@ export type KeyUse =
   | 'RW access update'
   | 'RW access update variable_flags'
   | 'RW delete'
+  | 'RW delete variable_flags'
   | 'RW insert'
   | 'RW update'
+  | 'RW update delete'
   | 'OW insert'
   | 'OW update'
   | 'RM delete'
   | 'not_key';
 
-/** The place of keys as COMMAND INFO describes it. Arguments are counted from the name, which is 0. */
+/**
+ * The place of keys as COMMAND INFO describes it. Arguments are counted from the name, which is 0.
+ */
 export type KeyPlace =
   /** `lastKey` is a distance from the first key, or if negative from the end of the arguments. */
   | Readonly<{ type: 'range'; begin: number; lastKey: number; step: number }>
   /** Argument `begin` is the number of the keys that follow it. */
   | Readonly<{ type: 'keynum'; begin: number; step: number }>
-  /** Arguments behind `word`, which is argument `begin` or a later one; negative: from the end back. */
+  /**
+   * Arguments behind `word`, which is argument `begin` or a later one; negative: from the end back.
+   */
   | Readonly<{ type: 'keyword'; begin: number; word: string; which: 'next' | 'half' | 'all' }>
   | Readonly<{ type: 'unknown' }>;
 
@@ -116,7 +122,9 @@ export function optionKey(
   return { place: { type: 'keyword', begin, word, which: 'next' }, use, useIn: () => use, find };
 }
 
-/** Keys that options name; `find` returns their positions, none for keys that depend on the data. */
+/**
+ * Keys that options name; `find` returns their positions, none for keys that depend on the data.
+ */
 export function optionKeys(
   use: KeyUse,
   find: KeySpecification['find'] = () => [],

@@ -23,6 +23,7 @@ import { sortCommands } from './sort.js';
 import { sortedSetCommands } from './sorted-sets.js';
 import type { Command } from './spec.js';
 import { streamClaimCommands } from './stream-claims.js';
+import { streamDeletionCommands } from './stream-deletion.js';
 import { streamGroupCommands } from './stream-groups.js';
 import { streamInfoCommands } from './stream-info.js';
 import { streamReadCommands } from './stream-reads.js';
@@ -48,6 +49,7 @@ export const dataRows: readonly Command[] = [
   ...streamReadCommands,
   ...streamGroupCommands,
   ...streamClaimCommands,
+  ...streamDeletionCommands,
   ...streamInfoCommands,
   ...databaseCommands,
   ...objectCommands,

@@ -3,12 +3,18 @@
 import { argument } from './arguments.js';
 import { futureDeadline, type TimeUnit } from './deadlines.js';
 import { SYNTAX } from './errors.js';
+import {
+  isValueCondition,
+  VALUE_CONDITIONS,
+  VALUE_CONDITIONS_LEVEL,
+  type ValueCondition,
+} from './value-conditions.js';
 
 type ExpiryWord = 'ex' | 'px' | 'exat' | 'pxat';
 
 interface Options {
-  condition: '' | 'nx' | 'xx' | 'ifeq';
-  /** What the value must be for `ifeq`. */
+  condition: '' | 'nx' | 'xx' | ValueCondition;
+  /** The string or digest that a ValueCondition compares with. */
   expected: string;
   get: boolean;
   /** At most one kind; if it is repeated, the last one counts. */
@@ -27,9 +33,14 @@ const MSETEX_ONLY = ['nx', 'xx', 'keepttl'];
 export const MSETEX_OPTIONS: ReadonlySet<string> = new Set([...Object.keys(TIMES), ...MSETEX_ONLY]);
 /** Below feature level 3. */
 const OLD_SET_OPTIONS: ReadonlySet<string> = new Set([...MSETEX_OPTIONS, 'get']);
-const NEW_SET_OPTIONS: ReadonlySet<string> = new Set([...OLD_SET_OPTIONS, 'ifeq']);
-export const setOptions = (level: number): ReadonlySet<string> =>
-  level < 3 ? OLD_SET_OPTIONS : NEW_SET_OPTIONS;
+const LEVEL_3_SET_OPTIONS: ReadonlySet<string> = new Set([...OLD_SET_OPTIONS, 'ifeq']);
+const SET_OPTIONS: ReadonlySet<string> = new Set([...OLD_SET_OPTIONS, ...VALUE_CONDITIONS]);
+
+export function setOptions(level: number): ReadonlySet<string> {
+  if (level >= VALUE_CONDITIONS_LEVEL) return SET_OPTIONS;
+  return level < 3 ? OLD_SET_OPTIONS : LEVEL_3_SET_OPTIONS;
+}
+
 export const GETEX_OPTIONS: ReadonlySet<string> = new Set([...Object.keys(TIMES), 'persist']);
 
 /** Parses args[from] and what follows. Throws SYNTAX if an option is unknown or excluded. */
@@ -47,8 +58,10 @@ export function parseOptions(
     } else if (word === 'nx' || word === 'xx') {
       if (options.condition !== '' && options.condition !== word) throw SYNTAX;
       options.condition = word;
-    } else if (word === 'ifeq') {
-      if (options.condition !== '') throw SYNTAX;
+    } else if (isValueCondition(word)) {
+      // Valkey, which introduced IFEQ, refuses a repeated condition. Redis takes the last one.
+      const isRepeated = options.condition === word && word !== 'ifeq';
+      if (options.condition !== '' && !isRepeated) throw SYNTAX;
       options.condition = word;
       options.expected = argument(args, ++i);
     } else {

@@ -3,30 +3,64 @@
 
 import type { ConsumerGroup } from '../keyspace/consumer-group.js';
 import { StreamValue } from '../keyspace/stream.js';
-import { formatId, ID_MIN, isSameId, type StreamId } from '../keyspace/stream-id.js';
+import { formatId, ID_MIN, isBefore, isSameId, type StreamId } from '../keyspace/stream-id.js';
 import { ItemsReply, type Reply } from '../resp/reply.js';
-import type { CommandContext, Effects, Tell } from './spec.js';
+import type { Change, CommandContext, Effects, Tell } from './spec.js';
 import { intervalStart, parseId } from './stream-arguments.js';
 import { parseRead } from './stream-read-options.js';
+import type { ReferencePolicy } from './stream-references.js';
 import { trimOptions } from './stream-trimming.js';
 
+const IDS_PER_COMMAND = 1000;
+
+/**
+ * The entries that a request has trimmed with DELREF or ACKED, keyed by its arguments. Neither the
+ * reply nor the trimmed stream identifies them.
+ */
+export const trimmedIds = new WeakMap<readonly string[], readonly StreamId[]>();
+
 /** As it is now, without counting as read. */
-function streamAt({ db, now }: CommandContext, key: string): StreamValue | undefined {
+export function streamAt({ db, now }: CommandContext, key: string): StreamValue | undefined {
   const value = db.peek(key, now);
   return value instanceof StreamValue ? value : undefined;
 }
 
-export const xaddEffects: Effects = ({ context, args, reply }, tell) => {
-  const { strategy, end } = trimOptions(args, true);
+export const xaddEffects: Effects = (change, tell) => {
+  const { context, args, reply } = change;
+  const { strategy, policy, end } = trimOptions(args, true, context.level);
   const length = String(streamAt(context, args[1]!)?.size ?? 0);
-  const trimming = strategy === null ? [] : ['MAXLEN', '=', length];
+  const trimming = strategy === null || policy !== null ? [] : ['MAXLEN', '=', length];
   tell(['XADD', args[1]!, ...trimming, String(reply), ...args.slice(end + 1)]);
+  if (strategy !== null && policy !== null) tellTrimming(change, policy, tell);
 };
 
-export const xtrimEffects: Effects = ({ context, args }, tell) => {
-  const length = streamAt(context, args[1]!)?.size ?? 0;
-  tell(['XTRIM', args[1]!, 'MAXLEN', '=', String(length)]);
+export const xtrimEffects: Effects = (change, tell) => {
+  const { policy } = trimOptions(change.args, false, change.context.level);
+  tellTrimming(change, policy, tell);
 };
+
+function tellTrimming({ context, args }: Change, policy: ReferencePolicy | null, tell: Tell): void {
+  const key = args[1]!;
+  const stream = streamAt(context, key);
+  if (stream === undefined) return;
+  const removed = policy === 'delref' || policy === 'acked' ? trimmedIds.get(args)! : [];
+  if (policy === 'delref') {
+    const ids = removed.map(formatId);
+    for (const { name } of stream.groups) tellForIds(['XACK', key, name], ids, tell);
+  }
+  // ACKED skips pending entries. The gaps after them need XDEL, which also raises the replica's
+  // max-deleted-entry-id.
+  const gaps = stream.size === 0 ? [] : removed.filter((id) => isBefore(stream.firstId, id));
+  tellForIds(['XDEL', key], gaps.map(formatId), tell);
+  tell(['XTRIM', key, 'MAXLEN', '=', String(stream.size)]);
+}
+
+/** Sends `command` followed by the ids, in batches. Sends nothing if there are no ids. */
+export function tellForIds(command: readonly string[], ids: readonly string[], tell: Tell): void {
+  for (let at = 0; at < ids.length; at += IDS_PER_COMMAND) {
+    tell([...command, ...ids.slice(at, at + IDS_PER_COMMAND)]);
+  }
+}
 
 export const xreadgroupEffects: Effects = (change, tell) => {
   const { args, context, reply } = change;

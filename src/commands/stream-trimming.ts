@@ -7,6 +7,11 @@ import { ErrorReply } from '../resp/reply.js';
 import { integer } from './arguments.js';
 import { SYNTAX } from './errors.js';
 import { streamId } from './stream-arguments.js';
+import {
+  isReferencePolicy,
+  type ReferencePolicy,
+  STREAM_REFERENCES_LEVEL,
+} from './stream-references.js';
 
 const TWO_STRATEGIES = new ErrorReply(
   'ERR syntax error, MAXLEN and MINID options at the same time are not compatible',
@@ -37,6 +42,7 @@ export interface TrimOptions {
   approximate: boolean;
   /** Null if it is not given. */
   limit: number | null;
+  policy: ReferencePolicy | null;
   /** NOMKSTREAM. */
   onlyExisting: boolean;
   /** Where the first argument is that is no option. */
@@ -44,13 +50,14 @@ export interface TrimOptions {
 }
 
 /** Reads options from args[2] on. XADD ends them with an id, which is not an error here. */
-export function trimOptions(args: readonly string[], isAdd: boolean): TrimOptions {
+export function trimOptions(args: readonly string[], isAdd: boolean, level: number): TrimOptions {
   const options: TrimOptions = {
     strategy: null,
     length: 0,
     first: ID_MIN,
     approximate: false,
     limit: null,
+    policy: null,
     onlyExisting: false,
     end: 2,
   };
@@ -63,6 +70,12 @@ export function trimOptions(args: readonly string[], isAdd: boolean): TrimOption
       options.limit = nonNegativeOr(args[++options.end]!, NEGATIVE_LIMIT);
     } else if (isAdd && word === 'nomkstream') {
       options.onlyExisting = true;
+    } else if (
+      isReferencePolicy(word) &&
+      options.policy === null &&
+      level >= STREAM_REFERENCES_LEVEL
+    ) {
+      options.policy = word;
     } else if (isAdd) {
       break;
     } else {

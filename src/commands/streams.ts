@@ -1,6 +1,6 @@
 // Stream commands without consumer groups. A stream keeps existing when it has no entries left.
 
-import type { StreamEntry } from '../keyspace/stream.js';
+import type { StreamEntry, Trimming } from '../keyspace/stream.js';
 import { StreamValue } from '../keyspace/stream.js';
 import {
   formatId,
@@ -28,7 +28,8 @@ import {
   streamId,
   streamIds,
 } from './stream-arguments.js';
-import { xaddEffects, xtrimEffects } from './stream-effects.js';
+import { trimmedIds, xaddEffects, xtrimEffects } from './stream-effects.js';
+import { type ReferencePolicy, trimByPolicy } from './stream-references.js';
 import { trimmingOf, trimOptions } from './stream-trimming.js';
 
 const LOWEST_ID = new ErrorReply('ERR The ID specified in XADD must be greater than 0-0');
@@ -85,8 +86,21 @@ function newId({ ms, seq }: GivenId, last: StreamId, now: number): StreamId {
   return last.seq === UINT64_MAX ? last : idAfter(last)!;
 }
 
+/** Returns the number of removed entries. */
+function trim(
+  stream: StreamValue,
+  trimming: Trimming,
+  policy: ReferencePolicy | null,
+  args: Args,
+): number {
+  if (policy === null || policy === 'keepref') return stream.trim(trimming);
+  const removed = trimByPolicy(stream, trimming, policy);
+  trimmedIds.set(args, removed);
+  return removed.length;
+}
+
 function xadd(context: CommandContext, args: Args): Reply {
-  const options = trimOptions(args, true);
+  const options = trimOptions(args, true, context.level);
   const from = options.end + 1;
   const given = givenId(args[options.end]);
   const trimming = trimmingOf(options, true, context.keyspace.limits);
@@ -104,7 +118,7 @@ function xadd(context: CommandContext, args: Args): Reply {
   for (let i = from; i < args.length; i++) bytes += args[i]!.length;
   if (bytes > ENTRY_BYTES_MAX) return TOO_LARGE;
   stream.append(id, args, from);
-  const trimmed = trimming === null ? 0 : stream.trim(trimming);
+  const trimmed = trimming === null ? 0 : trim(stream, trimming, options.policy, args);
   context.db.update(args[1]!, stream, 'xadd');
   if (trimmed > 0) context.db.notify(args[1]!, 'xtrim');
   return formatId(id);
@@ -141,10 +155,11 @@ function xdel(context: CommandContext, args: Args): Reply {
 }
 
 function xtrim(context: CommandContext, args: Args): Reply {
-  const trimming = trimmingOf(trimOptions(args, false), false, context.keyspace.limits)!;
+  const options = trimOptions(args, false, context.level);
+  const trimming = trimmingOf(options, false, context.keyspace.limits)!;
   const stream = editStream(context, args[1]!);
   if (stream === undefined) return 0;
-  const trimmed = stream.trim(trimming);
+  const trimmed = trim(stream, trimming, options.policy, args);
   if (trimmed > 0) context.db.update(args[1]!, stream, 'xtrim');
   else context.db.keep(args[1]!, stream);
   return trimmed;

@@ -13,6 +13,7 @@ import { asExpiry, asOther, asValues } from './effects.js';
 import { STRING_TOO_LONG, SYNTAX, wrongArity } from './errors.js';
 import { countedKeys, type KeyUse, key, keysFrom } from './key-specifications.js';
 import { lcsCommand } from './lcs.js';
+import { noPermission } from './permissions.js';
 import {
   GETEX_OPTIONS,
   MSETEX_OPTIONS,
@@ -22,11 +23,19 @@ import {
 } from './set-options.js';
 import { type Command, type CommandContext, type Effects, rowsOf } from './spec.js';
 import { throttleCommand } from './throttle.js';
+import {
+  conditionHolds,
+  isValueCondition,
+  stringDigest,
+  VALUE_CONDITIONS_LEVEL,
+} from './value-conditions.js';
 
 type Args = readonly string[];
 
 const OFFSET_OUT_OF_RANGE = new ErrorReply('ERR offset is out of range');
 const BAD_NUMKEYS = new ErrorReply('ERR invalid numkeys value or out of range');
+const NOT_A_STRING = new ErrorReply('ERR Key should be of string type if conditions are specified');
+const BAD_CONDITION = new ErrorReply('ERR Invalid condition. Use IFEQ, IFNE, IFDEQ, or IFDNE');
 
 function get(context: CommandContext, args: Args): Reply {
   return readString(context, args[1]!) ?? null;
@@ -40,12 +49,16 @@ function set(context: CommandContext, args: Args): Reply {
   }
   const options = parseOptions(setOptions(context.level), args, 3);
   const at = optionDeadline('set', options, context.now);
-  const reads = options.get || options.condition === 'ifeq';
+  const { condition } = options;
+  const compares = condition !== '' && isValueCondition(condition);
+  const refusal = compares && condition !== 'ifeq' ? refusalToCompare(context, key) : null;
+  if (refusal !== null) return refusal;
+  const reads = options.get || compares;
   const current = reads ? (readString(context, key) ?? null) : null;
   const old = options.get ? current : null;
   const found = reads ? current !== null : context.db.has(key, context.now);
-  if (options.condition === (found ? 'nx' : 'xx')) return old;
-  if (options.condition === 'ifeq' && current !== options.expected) return old;
+  if (condition === (found ? 'nx' : 'xx')) return old;
+  if (compares && !conditionHolds(condition, options.expected, current)) return old;
   if (options.expiry === 'keepttl') {
     context.db.lookupWrite(key, context.now);
     context.db.update(key, args[2]!, 'set');
@@ -53,6 +66,17 @@ function set(context: CommandContext, args: Args): Reply {
     store(context, key, args[2]!, at);
   }
   return options.get ? old : OK;
+}
+
+/**
+ * Every condition reveals the value, so it needs the same permission as IFEQ. `useInSet` cannot
+ * require that: it also applies below VALUE_CONDITIONS_LEVEL, where the reply is a syntax error.
+ */
+function refusalToCompare({ permissions, db }: CommandContext, key: string): ErrorReply | null {
+  if (permissions === null) return null;
+  const command = plainCommands.find(({ name }) => name === 'set')!;
+  const denial = permissions.denial(command, ['set', key, '', 'ifeq', ''], db.index);
+  return denial === null ? null : noPermission(permissions, command, denial);
 }
 
 /** Stores a value with an expiry; 0 for none. */
@@ -96,6 +120,25 @@ function delifeq(context: CommandContext, args: Args): Reply {
   if (readString(context, args[1]!) !== args[2]!) return 0;
   context.db.delete(args[1]!);
   return 1;
+}
+
+function delex(context: CommandContext, args: Args): Reply {
+  if (args.length !== 2 && args.length !== 4) throw wrongArity('delex');
+  const value = context.db.lookupWrite(args[1]!, context.now);
+  if (value === undefined) return 0;
+  if (args.length === 4) {
+    if (typeof value === 'object' && value.type !== 'string') throw NOT_A_STRING;
+    const condition = args[2]!.toLowerCase();
+    if (!isValueCondition(condition)) throw BAD_CONDITION;
+    if (!conditionHolds(condition, args[3]!, textOf(value))) return 0;
+  }
+  context.db.delete(args[1]!);
+  return 1;
+}
+
+function digest(context: CommandContext, args: Args): Reply {
+  const value = readString(context, args[1]!);
+  return value === undefined ? null : stringDigest(value);
 }
 
 function getex(context: CommandContext, args: Args): Reply {
@@ -218,6 +261,11 @@ function useInSet(args: Args): KeyUse {
   return gets ? 'RW access update' : 'OW update';
 }
 
+/** A condition reveals the value, so it needs read permission. */
+function useInDelex(args: Args): KeyUse {
+  return args.length > 2 ? 'RW access delete' : 'RM delete';
+}
+
 /** With KEEPTTL followers keep what they have too. */
 const setEffects: Effects = (change, tell) => {
   const { args, context } = change;
@@ -271,6 +319,16 @@ const plainCommands: readonly Command[] = [
     keys: [key(1, 'RM delete')],
     level: 3,
     docs: ['9.0.0', 'O(1)', 'Deletes a key if its string is the expected one.'],
+  }),
+  row('delex', -2, ['write', 'fast'], delex, {
+    keys: [key(1, 'RW delete variable_flags', useInDelex)],
+    level: VALUE_CONDITIONS_LEVEL,
+    docs: ['8.4.0', 'O(N) for N bytes', 'Deletes a key if its value or digest meets a condition.'],
+  }),
+  row('digest', 2, ['readonly', 'fast'], digest, {
+    keys: [key(1, 'RO access')],
+    level: VALUE_CONDITIONS_LEVEL,
+    docs: ['8.4.0', 'O(N) for N bytes', 'Returns the XXH3 hash of a string, for IFDEQ and IFDNE.'],
   }),
   row('getex', -2, ['write', 'fast'], getex, {
     keys: [key(1, 'RW access update')],

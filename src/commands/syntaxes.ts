@@ -44,7 +44,9 @@ append key value
 cl.throttle key max-burst count period [quantity]
 decr key
 decrby key decrement
+delex key [IFEQ ifeq-value | IFNE ifne-value | IFDEQ ifdeq-digest | IFDNE ifdne-digest]
 delifeq key value
+digest key
 get key
 getdel key
 getex key [EX seconds | PX milliseconds | EXAT unix-time-seconds | PXAT unix-time-milliseconds
@@ -61,7 +63,8 @@ msetex numkeys <key value> ... [NX | XX] [EX seconds | PX milliseconds | EXAT un
   | PXAT unix-time-milliseconds | KEEPTTL]
 msetnx <key value> ...
 psetex key milliseconds value
-set key value [NX | XX | IFEQ comparison-value] [GET] [EX seconds | PX milliseconds
+set key value [NX | XX | IFEQ comparison-value | IFNE ifne-value | IFDEQ ifdeq-digest
+  | IFDNE ifdne-digest] [GET] [EX seconds | PX milliseconds
   | EXAT unix-time-seconds | PXAT unix-time-milliseconds | KEEPTTL]
 setex key seconds value
 setnx key value
@@ -211,11 +214,14 @@ geosearchstore destination source <FROMMEMBER member | FROMLONLAT longitude lati
   [COUNT count [ANY]] [STOREDIST]
 
 xack key group id ...
-xadd key [NOMKSTREAM] [<MAXLEN | MINID> [= | ~] threshold [LIMIT count]] <* | id> <field value> ...
+xackdel key group [KEEPREF | DELREF | ACKED] IDS numids id ...
+xadd key [NOMKSTREAM] [KEEPREF | DELREF | ACKED]
+  [<MAXLEN | MINID> [= | ~] threshold [LIMIT count]] <* | id> <field value> ...
 xautoclaim key group consumer min-idle-time start [COUNT count] [JUSTID]
 xclaim key group consumer min-idle-time id ... [IDLE ms] [TIME unix-time-milliseconds]
   [RETRYCOUNT count] [FORCE] [JUSTID] [LASTID lastid]
 xdel key id ...
+xdelex key [KEEPREF | DELREF | ACKED] IDS numids id ...
 xgroup|create key group <id | $> [MKSTREAM] [ENTRIESREAD entries-read]
 xgroup|createconsumer key group consumer
 xgroup|delconsumer key group consumer
@@ -231,7 +237,7 @@ xread [COUNT count] [BLOCK milliseconds] STREAMS key ... id ...
 xreadgroup GROUP group consumer [COUNT count] [BLOCK milliseconds] [NOACK] STREAMS key ... id ...
 xrevrange key end start [COUNT count]
 xsetid key last-id [ENTRIESADDED entries-added] [MAXDELETEDID max-deleted-id]
-xtrim key <MAXLEN | MINID> [= | ~] threshold [LIMIT count]
+xtrim key <MAXLEN | MINID> [= | ~] threshold [LIMIT count] [KEEPREF | DELREF | ACKED]
 
 psubscribe pattern ...
 publish channel message

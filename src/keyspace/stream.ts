@@ -232,6 +232,41 @@ export class StreamValue extends MutableValue {
     return before - this.#size;
   }
 
+  /**
+   * Like `trim`, but removes only the entries that `mayRemove` accepts, and returns their ids. Nodes
+   * that begin after `last` are not examined. As in Redis, this trims inside a node even if
+   * `approximate` is set, and stops after the first node that could not have been removed whole.
+   */
+  trimSelected(
+    trimming: Trimming,
+    last: StreamId,
+    mayRemove: (id: StreamId) => boolean,
+  ): StreamId[] {
+    const { length, first, limit } = trimming;
+    const removed: StreamId[] = [];
+    const select = (id: StreamId): boolean => {
+      if (!mayRemove(id)) return false;
+      removed.push(id);
+      return true;
+    };
+    let visited = 0;
+    let kept = 0;
+    for (let isWhole = true; isWhole && visited < this.#nodes.length; visited++) {
+      const { id, live, lastId } = this.#nodes[visited]!;
+      if (length !== null && this.#size <= length) break;
+      if (removed.length + live > limit || isBefore(last, id)) break;
+      isWhole = length === null ? isBefore(lastId, first) : this.#size - live >= length;
+      const node = this.#own(visited);
+      countReads(NODE_READS + 10 * live);
+      this.#trimNode(node, trimming, select);
+      if (isWhole && node.live === 0) this.#tally.bytes -= NODE_BYTES + node.pack.length;
+      else this.#nodes[kept++] = node;
+    }
+    this.#nodes.splice(kept, visited - kept);
+    if (removed.length > 0) this.findFirst();
+    return removed;
+  }
+
   /** Sets `firstId`. To be called after nodes were loaded. */
   findFirst(): void {
     this.firstId = ID_MIN;
@@ -345,13 +380,17 @@ export class StreamValue extends MutableValue {
   }
 
   /** Deletes entries from the beginning of a node. */
-  #trimNode(node: StreamNode, { length, first }: Trimming): void {
+  #trimNode(
+    node: StreamNode,
+    { length, first }: Trimming,
+    select?: (id: StreamId) => boolean,
+  ): void {
     let deleted = 0;
     for (let at = node.first; at < node.end; at = node.after(at)) {
       const isKept =
         length === null ? !isBefore(node.idAt(at), first) : this.#size - deleted <= length;
       if (isKept) break;
-      if (node.isDeleted(at)) continue;
+      if (node.isDeleted(at) || select?.(node.idAt(at)) === false) continue;
       node.mark(at);
       deleted++;
     }

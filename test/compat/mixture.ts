@@ -155,6 +155,24 @@ const STREAMS = [
   command('xtrim', key, 'maxlen', count),
 ];
 
+const policy = fc.constantFrom('keepref', 'delref', 'acked');
+/** The first digest is that of the empty string. */
+const digest = fc.constantFrom('2d06800538d394c2', '0000000000000000');
+const valueCondition = fc.oneof(
+  command(fc.constantFrom('ifeq', 'ifne'), value),
+  command(fc.constantFrom('ifdeq', 'ifdne'), digest),
+);
+
+/** Options that a server has if it has the named command. */
+const OPTION_CAME_WITH: ReadonlyMap<string, string> = new Map([
+  ['ifne', 'delex'],
+  ['ifdeq', 'delex'],
+  ['ifdne', 'delex'],
+  ['keepref', 'xdelex'],
+  ['delref', 'xdelex'],
+  ['acked', 'xdelex'],
+]);
+
 /** Commands about the time of fields. */
 export const FIELD_TIMES = /^h(?:p?expire|persist|p?ttl|setex|getex|getdel)/;
 
@@ -183,6 +201,13 @@ const NEWER = [
   command('hgetdel', key, fields),
   command('set', key, value, 'ifeq', value),
   command('delifeq', key, value),
+  command('set', key, value, valueCondition, some(1, 'get', time)),
+  command('delex', key, some(1, valueCondition)),
+  command('digest', key),
+  command('xdelex', key, some(1, policy), 'ids', '2', id, id),
+  command('xackdel', key, 'g', some(1, policy), 'ids', '2', id, id),
+  command('xadd', key, policy, 'maxlen', '2', id, field, value),
+  command('xtrim', key, 'maxlen', count, policy),
   command('msetex', fc.constantFrom('1', '2', '0', 'x'), key, value, key, value, time),
 ];
 
@@ -237,7 +262,8 @@ export function steps({ newer, known }: Mixture): fc.Arbitrary<readonly Command[
     // Fields that expire are those of Redis, which had them first.
     if (!known.has(name) || (isValkey && FIELD_TIMES.test(name))) return false;
     if (args.includes('withscore') && !knowsWithScore) return false;
-    return isValkey || name !== 'set' || !args.includes('ifeq');
+    if (!args.every((arg) => known.has(OPTION_CAME_WITH.get(arg) ?? name))) return false;
+    return isValkey || known.has('delex') || name !== 'set' || !args.includes('ifeq');
   });
   const through = (...caller: string[]) => one.map((args): Command[] => [[...caller, ...args]]);
   return fc.oneof(
@@ -255,7 +281,7 @@ export function steps({ newer, known }: Mixture): fc.Arbitrary<readonly Command[
     through('fcall', 'read', '0').filter(([args]) => args![3] !== 'pfcount'),
     // Here a user needs to read a key for IFEQ, which tells what the value is.
     one
-      .filter((args) => !args.includes('ifeq'))
+      .filter((args) => !args.some((arg) => /^ifd?(?:eq|ne)$/.test(arg)))
       .map((args): Command[] => [['auth', 'limited', 'x'], args, ['auth', 'default', 'x']]),
   );
 }

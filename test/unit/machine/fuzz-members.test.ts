@@ -47,6 +47,8 @@ const COMMANDS = `
   geosearch G fromlonlat F F bybox O O km withdist; bitcount K N
   hscan H 0 novalues; zscan Z 0 noscores
   xadd X 5-* P; xadd X maxlen I 5-* P; xadd X maxlen ~ I 5-* P; xadd X minid W 5-* P
+  xdelex X delref ids 2 W W; xackdel X g acked ids 3 W W W; xtrim X maxlen I acked
+  xtrim X minid W delref; set K T ifne T; delex K ifne T; digest K
   xdel X W W W; xtrim X maxlen I; xtrim X minid ~ W; xsetid X W; xack X g W W W W W W
   xgroup create X g W mkstream; xgroup setid X g W; xgroup destroy X g
   xgroup createconsumer X g T; xgroup delconsumer X g C; xreadgroup group g C streams X W

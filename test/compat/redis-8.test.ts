@@ -1,0 +1,73 @@
+// Compares the lock and queue commands of Redis 8 with a real server. It needs Redis 8.4 or later:
+//
+//   HELIOS_REDIS_SERVER=/path/to/redis-server npx vitest run test/compat/redis-8
+
+import fc from 'fast-check';
+import { afterAll, beforeAll, describe, it } from 'vitest';
+import { stringDigest } from '../../src/commands/value-conditions.js';
+import { DEFAULT_LIMITS } from '../../src/keyspace/packing-limits.js';
+import { IS_VALKEY, REDIS_VERSION } from '../harness/redis-server.js';
+import { Bench } from './comparison.js';
+import { command, some } from './generators.js';
+import { STREAM_DELETIONS, STREAM_SETUP, STREAM_STATE } from './stream-deletions.js';
+
+const isRecent = (REDIS_VERSION ?? '').localeCompare('8.4', 'en', { numeric: true }) >= 0;
+
+describe.skipIf(IS_VALKEY || !isRecent)('against Redis 8', () => {
+  let bench: Bench;
+  beforeAll(async () => {
+    bench = await Bench.start();
+    await bench.oracle.send([['config', 'set', 'stream-node-max-entries', '3']]);
+    bench.subject.limits = { ...DEFAULT_LIMITS, streamNodeEntries: 3 };
+  });
+  afterAll(() => bench.stop());
+
+  it('DIGEST agrees for every length up to two blocks', async () => {
+    const commands = Array.from({ length: 2200 }, (_, length) => [
+      ['append', 'k', length === 0 ? '' : String.fromCharCode((length * 167) % 256)],
+      ['digest', 'k'],
+    ]);
+    await bench.compare(commands.flat());
+  });
+
+  it('SET and DELEX agree on conditions', async () => {
+    const values = ['1', '01', 'x', ''];
+    const value = fc.constantFrom(...values);
+    const digest = fc.constantFrom(...values.map(stringDigest), stringDigest('x').toUpperCase());
+    const condition = fc.oneof(
+      command(fc.constantFrom('ifeq', 'IFNE', 'if'), value),
+      command(fc.constantFrom('ifdeq', 'IFDNE'), digest),
+    );
+    const generators = [
+      command('set', 'k', value),
+      command(
+        'set',
+        'k',
+        value,
+        condition,
+        some(2, 'get', 'keepttl', command('exat', '4102444800')),
+      ),
+      command('set', 'k', value, some(1, 'nx', 'xx'), 'ifdeq', some(1, 'short')),
+      command('delex', 'k', some(2, condition, 'ifeq', command('ifdne', 'short'))),
+      command('rpush', 'k', 'element'),
+      command('digest', 'k'),
+    ];
+    await bench.differential({ generators, runs: 300, seed: 1 });
+  });
+
+  it('XDELEX, XACKDEL, XADD and XTRIM agree on consumer group references', async () => {
+    const word = fc.constantFrom('ids', 'ids', '1', '2', '0', 'x', 'acked', 'delref');
+    await bench.differential({
+      setup: STREAM_SETUP,
+      generators: [
+        ...STREAM_DELETIONS,
+        fc.constantFrom(...STREAM_STATE),
+        command('xdelex', fc.constantFrom('s', 'missing'), word, word, word, some(2, word)),
+      ],
+      // Redis 8 reports more fields.
+      ignore: ([name]) => name === 'xinfo',
+      runs: 1000,
+      seed: 1,
+    });
+  });
+});
