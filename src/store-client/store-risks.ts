@@ -4,7 +4,9 @@
 /** `info` is its reply to INFO. */
 export function storeRisks(info: string): string[] {
   const risks: string[] = [];
-  if (!/^maxmemory:0\r?$/m.test(info) && /^maxmemory_policy:allkeys/m.test(info)) {
+  const evicts = !/^maxmemory:0\r?$/m.test(info) && /^maxmemory_policy:allkeys/m.test(info);
+  // The versions of Helios that report this field never evict a queue.
+  if (evicts && !/^effective_maxmemory:/m.test(info)) {
     risks.push('it deletes keys when its memory is full; expected maxmemory-policy noeviction');
   }
   if (/^aof_enabled:0\r?$/m.test(info)) {

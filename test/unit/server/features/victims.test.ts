@@ -2,7 +2,10 @@
 
 import { expect, test } from 'vitest';
 import { Rng } from '../../../../src/base/rng.js';
+import type { Database } from '../../../../src/keyspace/database.js';
+import { HashValue } from '../../../../src/keyspace/hash.js';
 import { Keyspace } from '../../../../src/keyspace/keyspace.js';
+import { SetValue } from '../../../../src/keyspace/set.js';
 import {
   type Victim,
   VictimChoice,
@@ -105,4 +108,78 @@ test('rare keys with an expiry are chosen in steps', () => {
   expect(first.length).toBeGreaterThan(15);
   expect(first.length).toBeLessThan(150);
   expect(choice.choose([database], database.bytes).length).toBeGreaterThan(15);
+});
+
+function hashWith(field: string): HashValue {
+  const hash = new HashValue();
+  hash.set(field, '1');
+  return hash;
+}
+
+function setWith(member: string): SetValue {
+  const set = new SetValue();
+  set.add(member);
+  return set;
+}
+
+test.each(['helios:jobs:', '', 'shop-', '{shop}:jobs:'])(
+  'queue and cluster keys under the prefix "%s" are spared, similar cache keys are not',
+  (prefix) => {
+    const database = new Keyspace().database(0);
+    const spared = {
+      '{emails}:counts': hashWith('enqueued'),
+      '{emails}:job:a}:b': 'payload',
+      '{nightly}:settings': hashWith('schedule:report'),
+      '{first}:job:a:0': 'part',
+      '{q}:attempts': hashWith('a'),
+      '{q}:body:a:0': 'mail of 0.1.0',
+      '{cluster}:lock:a': '1 owner',
+      queues: setWith('emails'),
+      schedules: setWith('nightly'),
+    };
+    const cached = {
+      '{ann}:state': hashWith('name'),
+      '{ann}:settings': hashWith('theme'),
+      '{ann}:counts': hashWith('visits'),
+      '{l}:ip:192.0.2.1': '3',
+      'ann:schedules': setWith('monday'),
+    };
+    for (const [key, value] of Object.entries({ ...spared, ...cached })) {
+      database.set(prefix + key, value);
+    }
+    const chosen = keysOf(choiceBy(OLDEST_FIRST).choose([database], 2 ** 20));
+    expect(new Set(chosen)).toEqual(new Set(Object.keys(cached).map((key) => prefix + key)));
+  },
+);
+
+test('the list of queues is spared when its queues are on another shard', () => {
+  const database = new Keyspace().database(0);
+  database.set('shop:queues', setWith('emails'));
+  const choice = choiceBy(OLDEST_FIRST);
+  choice.isElsewhere = (key) => key.includes('{emails}');
+  expect(choice.choose([database], 1)).toEqual([]);
+});
+
+function longQueue(): Database {
+  const database = new Keyspace().database(0);
+  database.set('{emails}:counts', hashWith('enqueued'));
+  for (let i = 0; i < 50_000; i++) database.set(`{emails}:job:${i}`, 'payload');
+  return database;
+}
+
+test('a single cache key behind a long queue is evicted before the database is ruled out', () => {
+  const database = longQueue();
+  database.set('cached', 'value');
+  const choice = choiceBy(OLDEST_FIRST);
+  for (let calls = 0; choice.evictable([database]).length > 0; calls++) {
+    expect(calls).toBeLessThan(50);
+    for (const { key } of choice.choose([database], 1)) database.delete(key);
+  }
+  expect(database.has('cached', 0)).toBe(false);
+  expect(database.size).toBe(50_001);
+
+  database.set('cached later', 'value');
+  for (let calls = 0; choice.evictable([database]).length === 0; calls++) {
+    expect(calls).toBeLessThan(1_000);
+  }
 });
