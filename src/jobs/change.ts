@@ -2,7 +2,7 @@
 
 import { DATA_BYTES_MAX, DELAY_MS_MAX, integer, type NewJob, payloadTextOf, word } from './job.js';
 import * as lua from './lua/texts.js';
-import { queueScript } from './lua.js';
+import { NEW_WORK, queueScript } from './lua.js';
 import type { StoreValue } from './store.js';
 
 /** What is left out stays as it is. */
@@ -10,7 +10,7 @@ export type JobChanges<Payload = unknown> = Partial<
   Pick<NewJob<Payload>, 'payload' | 'priority' | 'delayMs' | 'group' | 'attempts'>
 >;
 
-export const change = queueScript('jobs_change', lua.change, { DATA_BYTES_MAX });
+export const change = queueScript('jobs_change', lua.change, { ...NEW_WORK, DATA_BYTES_MAX });
 
 export function argsOf({ payload, priority, delayMs, group, attempts }: JobChanges): StoreValue[] {
   return [

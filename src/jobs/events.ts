@@ -4,6 +4,7 @@
 import { EventEmitter } from 'node:events';
 import type { Clock } from '../platform/clock.js';
 import { EventFeed, type StoredEvent } from './event-feed.js';
+import { writeEvenIfFull } from './full-store.js';
 import type { QueueKeys } from './keys.js';
 import { resultOf } from './results.js';
 import type { JobStore } from './store.js';
@@ -119,7 +120,7 @@ export class JobEvents<Result = unknown> extends EventEmitter<EventMap<Result>> 
   async #say(): Promise<void> {
     const [seconds] = (await this.#store.command('time')) as [string, string];
     const until = Number(seconds) * 1_000 + SILENT_MS;
-    await this.#store.command('hset', this.#keys.named('settings'), 'listened', until);
+    await writeEvenIfFull(this.#store, 'hset', this.#keys.named('settings'), 'listened', until);
   }
 
   async #describe({ id, at, text }: StoredEvent, event: JobEventName): Promise<JobEvent<Result>> {

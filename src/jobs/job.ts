@@ -4,7 +4,7 @@ import { OperationalError } from '../base/errors.js';
 import { systemEntropy } from '../platform/entropy.js';
 import { JsonText } from './json-text.js';
 import type { KeysOfJob } from './keys.js';
-import { INLINE_BYTES_MAX } from './lua.js';
+import { HELD_UNTIL, INLINE_BYTES_MAX } from './lua.js';
 
 export interface NewJob<Payload = unknown> {
   /** Anything that JSON can express; a JsonText is stored as it is. */
@@ -13,6 +13,8 @@ export interface NewJob<Payload = unknown> {
   /** 0 to 9, the highest first; 5 by default. */
   readonly priority?: number;
   readonly delayMs?: number;
+  /** No worker gets the job until `admin.release()` is called for it. Overrides `delayMs`. */
+  readonly held?: boolean;
   /**
    * How often it may fail before it is dead. With the delays of the queue the default, 20, is
    * enough for an outage of an hour.
@@ -150,6 +152,7 @@ export function prepareAll(
   if (children.length > 0 && (job.delayMs ?? 0) > 0) {
     throw invalid('a job with children begins when they are done; delayMs must be 0');
   }
+  if (children.length > 0 && job.held === true) throw invalid('a job with children cannot be held');
   const ms = job.keepResult === true ? resultMs : 0;
   const part = parent === undefined ? '0' : `${parent.part}${parent.isTolerant ? '?' : ''}`;
   const link = `${children.length > 0 ? 1 : 0} ${ms} ${part} ${parent?.id ?? ''}`;
@@ -177,7 +180,7 @@ export function prepare(
   const { payload, headers = {}, priority = 5, attempts = 20, idempotencyKey } = job;
   const children = job.children?.length ?? 0;
   // One with children is never ready at once.
-  const delayMs = children > 0 ? 1 : (job.delayMs ?? 0);
+  const delayMs = children > 0 ? 1 : delayOf(job);
   for (const [name, value] of Object.entries(headers)) {
     if (typeof value !== 'string') throw invalid(`header ${name} must be a string`);
   }
@@ -193,11 +196,15 @@ export function prepare(
   const args = [
     ...[id, 9 - integer('priority', priority, 0, 9)],
     job.group === undefined || job.group === '' ? '' : word('group', job.group),
-    integer('delayMs', delayMs, 0, DELAY_MS_MAX),
+    delayMs,
     hasKeys ? (link === '' ? keys : `${keys} ${link}`) : '',
     `${tries} ${integer('attempts', attempts, 1, 1_000)} ${size} ${parts + children} ${lineOf(reason)}\n${data}`,
   ];
   return { id, parts, isInline, idempotencyKey, args, size, isReady: delayMs === 0 };
+}
+
+function delayOf({ held, delayMs }: NewJob): number {
+  return held === true ? HELD_UNTIL : integer('delayMs', delayMs ?? 0, 0, DELAY_MS_MAX);
 }
 
 /** A reason as a part of the state. */

@@ -44,6 +44,7 @@ const QUEUE_VALUES = {
   KEY_COUNT: KEY_NAMES.length,
   STEP_KEY,
   FIRST_KEY,
+  READ_STEP: 'GETEX',
   LEASE_EXPIRED: `'${LEASE_EXPIRED}'`,
   HELD_UNTIL,
   LOOK_MS,
@@ -57,7 +58,10 @@ const QUEUE_VALUES = {
   EVENT_BYTES_MAX: 1_000,
 } as const;
 
-/** A step with the keys of a queue. */
+/** Values for a step that a store refuses when it is out of memory. */
+export const NEW_WORK = { READ_STEP: 'GET' } as const;
+
+/** A step with the keys of a queue. By default it runs even if the store is out of memory. */
 export function queueScript(name: string, text: string, more: Values = {}): Script {
   return script(name, text, { ...QUEUE_VALUES, ...more });
 }

@@ -3,6 +3,7 @@
 
 import type { Clock, Timer } from '../platform/clock.js';
 import { systemEntropy } from '../platform/entropy.js';
+import { writeEvenIfFull } from './full-store.js';
 import type { QueueKeys } from './keys.js';
 import type { JobStore } from './store.js';
 
@@ -21,7 +22,7 @@ const JOBS_MAX = 100;
 const KEPT_MS = 86_400_000;
 
 export class Presence {
-  readonly #store: Commands;
+  readonly #store: JobStore;
   readonly #key: string;
   readonly #clock: Clock;
   readonly #name: string;
@@ -32,7 +33,7 @@ export class Presence {
   #isBusy = false;
   #timer: Timer | null = null;
 
-  constructor(store: Commands, keys: QueueKeys, clock: Clock, name: string) {
+  constructor(store: JobStore, keys: QueueKeys, clock: Clock, name: string) {
     this.#store = store;
     this.#key = keys.workers;
     this.#clock = clock;
@@ -86,7 +87,7 @@ export class Presence {
 
   /** Whoever works goes on without it. */
   async #send(command: string, ...args: readonly string[]): Promise<void> {
-    await this.#store.command(command, this.#key, ...args).catch(() => {});
+    await writeEvenIfFull(this.#store, command, this.#key, ...args).catch(() => {});
   }
 }
 

@@ -19,6 +19,7 @@ import { systemEntropy } from '../platform/entropy.js';
 import { argsOf, change, type JobChanges } from './change.js';
 import { EventFeed } from './event-feed.js';
 import { JobEvents } from './events.js';
+import { writeEvenIfFull } from './full-store.js';
 import {
   DELAY_MS_MAX,
   dataOf,
@@ -44,7 +45,7 @@ import { QueueAdmin } from './queue-admin.js';
 import { queueName } from './queue-names.js';
 import { type JobState, loadData, loadStates, readStates } from './records.js';
 import { JobResults, type ResultOptions, resultOf, textOf } from './results.js';
-import { drop, enqueue, extend, nack, progress } from './scripts.js';
+import { drop, enqueue, enqueueEvenIfFull, extend, nack, progress } from './scripts.js';
 import { SharedLeases } from './shared-leases.js';
 import { JobSlots } from './slots.js';
 import { Batch, type StepOptions, Steps } from './steps.js';
@@ -68,6 +69,8 @@ export interface QueueOptions extends StepOptions {
 export interface AddOptions {
   /** Ends the wait for the store. */
   readonly signal?: AbortSignal;
+  /** Adds the job even if the store is out of memory. For a job that replaces a finished one. */
+  readonly evenIfFull?: boolean;
 }
 
 export interface LeaseOptions {
@@ -228,15 +231,15 @@ export class JobQueue<Payload = unknown, Result = unknown> {
    * if the job is not valid, and with EnqueueLimited. An aborted `signal` ends the wait; the job
    * may be there all the same, unless it was aborted before.
    */
-  async enqueue(job: NewJob<Payload>, { signal }: AddOptions = {}): Promise<string> {
+  async enqueue(job: NewJob<Payload>, { signal, evenIfFull }: AddOptions = {}): Promise<string> {
     signal?.throwIfAborted();
     const { clock, resultMs } = this.#options;
     const jobs = prepareAll(job, clock.now(), resultMs);
     const [own] = jobs as [PreparedJob];
     const adding =
-      jobs.length === 1
+      jobs.length === 1 && !evenIfFull
         ? this.#added.add(own)
-        : this.#enqueue(jobs, true).then(([first]) => first!);
+        : this.#enqueue(jobs, { isWhole: true, evenIfFull }).then(([first]) => first!);
     return this.#idOf(own, await unlessAborted(adding, signal));
   }
 
@@ -246,14 +249,17 @@ export class JobQueue<Payload = unknown, Result = unknown> {
    */
   async enqueueAll(
     jobs: readonly NewJob<Payload>[],
-    { signal }: AddOptions = {},
+    { signal, evenIfFull }: AddOptions = {},
   ): Promise<string[]> {
     const { clock, resultMs } = this.#options;
     const families = jobs.map((job) => prepareAll(job, clock.now(), resultMs));
     const ids: string[] = [];
     for (const step of stepsOf(families)) {
       signal?.throwIfAborted();
-      const words = await unlessAborted(this.#enqueue(step.flat(), true), signal);
+      const words = await unlessAborted(
+        this.#enqueue(step.flat(), { isWhole: true, evenIfFull }),
+        signal,
+      );
       let at = 0;
       for (const family of step) {
         ids.push(this.#idOf(family[0]!, words[at]!));
@@ -351,6 +357,11 @@ export class JobQueue<Payload = unknown, Result = unknown> {
     return (await this.#giveBack(lease, 'release', [0, 0, 1], { reason: '' })) !== 'lost';
   }
 
+  /** Makes a waiting worker of this process look for jobs now, along with this turn's acks. */
+  wakeWorker(): void {
+    this.#wakeUps.call();
+  }
+
   get clock(): Clock {
     return this.#options.clock;
   }
@@ -377,7 +388,7 @@ export class JobQueue<Payload = unknown, Result = unknown> {
         await this.#store.command('del', this.#keys.workers);
         return true;
       }
-      await this.#list();
+      await this.#list(true);
       if (onlyEmpty) return false;
     }
     throw invalid(`queue ${this.name} gets new jobs all the time; stop what adds them first`);
@@ -404,26 +415,34 @@ export class JobQueue<Payload = unknown, Result = unknown> {
   }
 
   /** `isWhole`: all or none. */
-  async #enqueue(jobs: readonly PreparedJob[], isWhole = false): Promise<string[]> {
+  async #enqueue(
+    jobs: readonly PreparedJob[],
+    {
+      isWhole = false,
+      evenIfFull = false,
+    }: { isWhole?: boolean; evenIfFull?: boolean | undefined } = {},
+  ): Promise<string[]> {
     // Before the first job, so that no queue with jobs is missing in the list.
-    await (this.#listed ??= this.#list());
+    await (evenIfFull ? this.#list(true) : (this.#listed ??= this.#list()));
     const args = [this.#options.idempotencyMs, ...jobs.flatMap((job) => job.args)];
     if (isWhole) args.push('all');
     const keys = jobs.flatMap((job) => this.#keysOf(job));
     // A worker of this process that waits gets its job in the same step.
-    const isTaken = jobs.some(({ isReady }) => isReady) && this.#wakeUps.call();
+    const isTaken = !evenIfFull && jobs.some(({ isReady }) => isReady) && this.#wakeUps.call();
     const adding = isTaken
       ? this.#steps.handOver(args, keys)
-      : this.#steps.run(enqueue, args, keys);
+      : this.#steps.run(evenIfFull ? enqueueEvenIfFull : enqueue, args, keys);
     const words = (await adding).split(' ');
     // Somebody may have deleted it since it was listed.
-    if (words.length > jobs.length) await this.#list();
+    if (words.length > jobs.length) await this.#list(true);
     return words;
   }
 
-  async #list(): Promise<void> {
+  async #list(evenIfFull = false): Promise<void> {
+    const key = `${this.#options.prefix}queues`;
     try {
-      await this.#store.command('sadd', `${this.#options.prefix}queues`, this.name);
+      if (evenIfFull) await writeEvenIfFull(this.#store, 'sadd', key, this.name);
+      else await this.#store.command('sadd', key, this.name);
     } catch (error) {
       this.#listed = null;
       throw error;

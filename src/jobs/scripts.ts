@@ -5,13 +5,14 @@
 // ARGV.
 
 import * as lua from './lua/texts.js';
-import { queueScript } from './lua.js';
+import { NEW_WORK, queueScript } from './lua.js';
 
-export const enqueue = queueScript('jobs_enqueue', lua.enqueue);
+export const enqueue = queueScript('jobs_enqueue', lua.enqueue, NEW_WORK);
+export const enqueueEvenIfFull = queueScript('jobs_enqueue', lua.enqueue);
 export const lease = queueScript('jobs_lease', lua.lease);
 export const ack = queueScript('jobs_ack', lua.ack);
 export const next = queueScript('jobs_next', lua.next);
-export const handOver = queueScript('jobs_hand_over', lua.handOver);
+export const handOver = queueScript('jobs_hand_over', lua.handOver, NEW_WORK);
 export const progress = queueScript('jobs_progress', lua.progress);
 export const extend = queueScript('jobs_extend', lua.extend);
 export const nack = queueScript('jobs_nack', lua.nack);

@@ -5,11 +5,11 @@
 import type { PreparedJob } from './job.js';
 import type { QueueKeys } from './keys.js';
 import * as lua from './lua/texts.js';
-import { queueScript } from './lua.js';
+import { NEW_WORK, queueScript } from './lua.js';
 import type { Steps } from './steps.js';
 import type { JobStore } from './store.js';
 
-const take = queueScript('jobs_slot', lua.takeSlot);
+const take = queueScript('jobs_slot', lua.takeSlot, NEW_WORK);
 
 export interface Slot {
   /** By the clock of the store, ms. */

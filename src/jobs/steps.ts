@@ -3,6 +3,7 @@
 
 import type { Clock } from '../platform/clock.js';
 import { systemEntropy } from '../platform/entropy.js';
+import { isOutOfMemory } from './full-store.js';
 import type { QueueKeys } from './keys.js';
 import type { Script } from './lua.js';
 import { eachJob, isForeignType, setForeignAside } from './repair.js';
@@ -133,6 +134,8 @@ export class Steps {
       return [lines.slice(end + 1), ...states];
     } catch (error) {
       reject(error);
+      // Only the new jobs were refused.
+      if (isOutOfMemory(error)) return this.ask(lease, args);
       throw error;
     }
   }

@@ -3,6 +3,7 @@
 // back for the next one. If a worker dies in between, the others look after a while.
 
 import type { Clock } from '../platform/clock.js';
+import { writeEvenIfFull } from './full-store.js';
 import { type JobStore, lookMsOf, type Waiter } from './store.js';
 
 const PAUSE_MS = 200;
@@ -84,6 +85,6 @@ export class WakeUps {
 
   /** Nobody is left here who could look. */
   async #ring(): Promise<void> {
-    await this.#store.command('zadd', this.#key, 0, 1).catch(() => {});
+    await writeEvenIfFull(this.#store, 'zadd', this.#key, 0, 1).catch(() => {});
   }
 }

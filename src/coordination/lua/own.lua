@@ -1,4 +1,6 @@
---- Keys that another program has replaced are renamed.
+--- Keys that another program has replaced are renamed. Scripts that include this file also run when
+--- the store is out of memory.
+--- include ../../jobs/lua/allow-oom
 local call = redis.call
 --- include ../../jobs/lua/clock
 local function own(key, kind)

@@ -34,7 +34,7 @@ local function add(key, at, seq)
   if delay == '0' then
     toReady(id, group, position)
   else
-    delayed[#delayed + 1] = now + delay
+    delayed[#delayed + 1] = math.min(now + delay, HELD_UNTIL)
     delayed[#delayed + 1] = id
   end
   states[used + 1] = id

@@ -4,13 +4,18 @@
 local key = KEYS[STEP_KEY + 1]
 local id, payload, digit, delay, group, attempts = idOf(key), unpack(ARGV, 2, 6)
 local job = parse(call('HGET', STATE, id))
-if not job or job.place ~= 'w' or tokenOf(id, job) then return done('0') end
+if not job or job.place ~= 'w' or tokenOf(id, job) then
+  --- include allow-oom
+  return done('0')
+end
 local data
 if payload ~= '' then
   data = job.data ~= '' and sub(job.data, 2) or call('GET', key) or ''
   data = '{"payload":' .. payload .. (match(data, '^.*(,"headers":{.*)$') or ',"headers":{},"at":0}')
   if #data > DATA_BYTES_MAX then return done(tostring(#data)) end
 end
+-- A full store checks only the first write, and has to refuse a payload that grows.
+if data and #data > tonumber(match(job.sizes, '%d+')) then call('INCR', SEQ) end
 local due = call('ZSCORE', DELAYED, id)
 leave(id, job)
 if data then

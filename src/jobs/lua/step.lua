@@ -1,8 +1,11 @@
 --- Names of the keys. A step that was executed already returns its recorded reply. A part of a step
 --- has no number.
+---
+--- READ_STEP is GETEX, which counts as a write and so lets the step run when the store is out of
+--- memory (see allow-oom.lua). It is GET in steps that add new work.
 local KEY_NAMES, STEP = unpack(KEYS, 1, STEP_KEY)
 local call = redis.call
-local last = ARGV[1] ~= '' and call('GET', STEP)
+local last = ARGV[1] ~= '' and call('READ_STEP', STEP)
 if last then
   local number, reply = string.match(last, '^(%d+) (.*)$')
   if number == ARGV[1] then return reply end

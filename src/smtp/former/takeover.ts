@@ -4,6 +4,7 @@
 
 import { reasonOf } from '../../base/errors.js';
 import { prolong } from '../../coordination/scripts.js';
+import { writeEvenIfFull } from '../../jobs/full-store.js';
 import { PARTS_MAX, prepare } from '../../jobs/job.js';
 import { QueueKeys } from '../../jobs/keys.js';
 import type { JobStore } from '../../jobs/store.js';
@@ -109,13 +110,14 @@ export class Takeover {
     const { store, namespace, log, clock } = this.#options;
     if (await this.#former.isEmpty()) return;
     const lock = this.#former.key('lock');
-    if ((await store.command('set', lock, this.#token, 'PX', LOCK_MS, 'NX')) === null) return;
+    const locked = await writeEvenIfFull(store, 'set', lock, this.#token, 'PX', LOCK_MS, 'NX');
+    if (locked === null) return;
     const holdFor = (ms: number): Promise<unknown> =>
       store.script(prolong, [lock], [this.#token, ms], 0).catch(() => {});
     const timer = clock.every(LOCK_MS / 3, () => void holdFor(LOCK_MS));
     const counts = { waiting: 0, failed: 0 };
     try {
-      await store.command('sadd', `${namespace}queues`, 'q');
+      await writeEvenIfFull(store, 'sadd', `${namespace}queues`, 'q');
       for await (const page of this.#former.pages()) {
         for (const some of portions(page, bytesOf, BATCH_BYTES)) await this.#take(some, counts);
         if (this.#isStopping) return;

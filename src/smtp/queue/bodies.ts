@@ -5,7 +5,7 @@
 import type { Job } from '../../jobs/job.js';
 import { QueueKeys } from '../../jobs/keys.js';
 import { JobQueue, type QueueOptions } from '../../jobs/queue.js';
-import { readState } from '../../jobs/records.js';
+import { loadData, loadStates, readState } from '../../jobs/records.js';
 import type { JobStore } from '../../jobs/store.js';
 
 export interface LargeBody {
@@ -34,12 +34,14 @@ export function messageIdOf(job: string): string {
 export class Bodies {
   readonly #queue: JobQueue;
   readonly #store: JobStore;
+  readonly #keys: QueueKeys;
   /** Where the jobs that deliver messages are. */
   readonly #states: string;
 
   constructor(store: JobStore, mail: string, options: Partial<QueueOptions> & { prefix: string }) {
     this.#store = store;
     this.#queue = new JobQueue(store, 'bodies', options);
+    this.#keys = new QueueKeys(options.prefix, 'bodies');
     this.#states = new QueueKeys(options.prefix, mail).named('state');
   }
 
@@ -88,6 +90,16 @@ export class Bodies {
   async release(body: LargeBody): Promise<void> {
     if (body.jobs > 1 && (await this.#isNeeded(body))) return;
     await this.#queue.admin.remove([body.id]);
+  }
+
+  /** Deletes the bodies of those messages that have no jobs left. */
+  async releaseUnused(messages: readonly string[]): Promise<void> {
+    const ids = [...new Set(messages)];
+    const states = await loadStates(this.#store, this.#keys, ids);
+    const data = await loadData(this.#store, this.#keys, ids, states);
+    const bodies = data.flatMap((each) => (each === null ? [] : [each.payload as LargeBody]));
+    const needed = await Promise.all(bodies.map((body) => this.#isNeeded(body)));
+    await this.#queue.admin.remove(bodies.filter((_, at) => !needed[at]).map(({ id }) => id));
   }
 
   /** Deletes the bodies that are due for a check and have no jobs any more. */

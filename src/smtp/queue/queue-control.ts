@@ -160,8 +160,15 @@ export class QueueControl {
   #changeJobs(what: MailChange, ids: readonly string[]): Promise<boolean[]> {
     const { admin } = this.#jobs;
     if (what === 'retry') return admin.hurry(ids);
-    if (what === 'delete') return admin.remove(ids);
+    if (what === 'delete') return this.#delete(ids);
     return what === 'hold' ? admin.hold(ids) : admin.release(ids);
+  }
+
+  /** Frees large bodies at once: operators delete mail to make room. */
+  async #delete(ids: readonly string[]): Promise<boolean[]> {
+    const removed = await this.#jobs.admin.remove(ids);
+    await this.#bodies.releaseUnused(ids.filter((_, at) => removed[at]).map(messageIdOf));
+    return removed;
   }
 
   /** Changes all that fit. Calls `tell` with their number now and then, and resolves with it. */

@@ -81,8 +81,8 @@ export interface QueueDepth {
 }
 
 export interface QueueSettings {
-  /** Recipients with the same destination share a job. */
-  readonly destinationOf: (recipient: string) => string;
+  /** Recipients with the same destination share a job. The sender of a bounce is ''. */
+  readonly destinationOf: (recipient: string, sender: string) => string;
   /** How long a commit is repeated while its outcome is unknown. */
   readonly commitTimeoutMs: number;
   /** Time after which the parts of an uncommitted message expire. */
@@ -143,20 +143,21 @@ export class MailQueue {
    * Makes the message visible. `body` is the whole message, or the number of parts already stored.
    * Resolves with its id, or with that of the message that came before with the same `once`.
    * Rejects if the outcome is unknown after `commitTimeoutMs`; the message must not be accepted
-   * then.
+   * then. With `isHeld` the message is on hold until an operator releases it.
    */
   async commit(
     id: string,
     facts: MessageFacts,
     body: Buffer | number,
     once?: string,
+    isHeld = false,
   ): Promise<string> {
     const jobs = await this.jobsOf(id, facts, body);
     // Jobs that are added in the same turn share a step, up to 1,000.
     const ids = await Promise.all(
       jobs.map((job, at) => {
         const key = once === undefined ? {} : { idempotencyKey: jobIdOf(once, at) };
-        return this.#intake.enqueue({ ...job, ...key });
+        return this.#intake.enqueue({ ...job, ...key, held: isHeld });
       }),
     );
     return ids[0] ?? id;
@@ -167,7 +168,8 @@ export class MailQueue {
    * commit(), or null if nothing is left of it.
    */
   async jobsOf(id: string, facts: MessageFacts, body: Buffer | number | null): Promise<MailJob[]> {
-    const groups = this.#groupsOf(facts.envelope.to, this.#settings.destinationOf);
+    const { from, to: recipients } = facts.envelope;
+    const groups = this.#groupsOf(recipients, (to) => this.#settings.destinationOf(to, from));
     const lost = { large: { id, parts: 1, jobs: groups.length } };
     const stored = body === null ? lost : await this.#store(id, body, groups.length);
     return groups.map(([group, to], at) =>
@@ -244,7 +246,7 @@ export class MailQueue {
 
   /** False if another worker has the lease. The sender is told by `notice`. */
   async ack(job: Job, notice: NewMessage | null = null): Promise<boolean> {
-    if (notice !== null) await this.jobs.enqueue(this.#jobOfNew(notice));
+    if (notice !== null) await this.jobs.enqueue(this.#jobOfNew(notice), { evenIfFull: true });
     const isOurs = await this.jobs.ack(job);
     if (isOurs) await this.#release(job);
     return isOurs;
@@ -306,7 +308,7 @@ export class MailQueue {
   }
 
   #jobOfNew({ id, facts, body }: NewMessage): NewJob {
-    const group = this.#settings.destinationOf(facts.envelope.to[0] ?? '');
+    const group = this.#settings.destinationOf(facts.envelope.to[0] ?? '', facts.envelope.from);
     return jobOf(id, group, facts, { body: body.toString('base64') });
   }
 }

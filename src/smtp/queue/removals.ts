@@ -1,9 +1,10 @@
 // Messages that operators delete, for the mail log. helios-cli has none, so each goes through the
 // store to one of the nodes.
 
+import { writeEvenIfFull } from '../../jobs/full-store.js';
 import type { JobStore } from '../../jobs/store.js';
 
-type Commands = Pick<JobStore, 'command'>;
+type Commands = Pick<JobStore, 'command' | 'script'>;
 
 /** Of those that no node has written down yet. */
 const KEPT_MAX = 100_000;
@@ -21,7 +22,9 @@ export class Removals {
 
   async add(ids: readonly string[]): Promise<void> {
     if (ids.length === 0) return;
-    await this.#store.command('RPUSH', this.#key, ...ids);
+    for (let at = 0; at < ids.length; at += AT_ONCE) {
+      await writeEvenIfFull(this.#store, 'RPUSH', this.#key, ...ids.slice(at, at + AT_ONCE));
+    }
     await this.#store.command('LTRIM', this.#key, -KEPT_MAX, -1);
   }
 
