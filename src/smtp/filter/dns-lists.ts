@@ -1,15 +1,17 @@
-// Refuses strangers whom public lists name as senders of spam (RFC 5782). A list that gives no
-// answer has nobody, and so has one that names every client, as lists do when they are given up.
+// Refuses unauthenticated clients that DNSBLs list (RFC 5782). A DNSBL is ignored if it does not
+// answer, or if it lists every address, as abandoned lists do. Account keys in zone names appear
+// neither in replies nor in the log.
 
 import { Resolver } from 'node:dns/promises';
 import { reasonOf } from '../../base/errors.js';
-import type { Logger } from '../../observe/logger.js';
+import type { LogFields, Logger } from '../../observe/logger.js';
 import type { Clock } from '../../platform/clock.js';
 import { RecentAnswers } from '../../platform/recent-answers.js';
 import { canonicalIp } from '../address/ip-address.js';
+import { LocalLimiter } from '../limits/local-limiter.js';
 import type { MailConfig } from '../settings.js';
 import { SmtpReply } from '../smtp-reply.js';
-import { counts, type DnsZone, nameIn } from './dns-zone.js';
+import { counts, type DnsZone, isErrorAnswer, nameIn, withoutKey } from './dns-zone.js';
 
 type Settings = 'dnsLists' | 'dnsListsThreshold' | 'nextHopDns';
 
@@ -21,10 +23,14 @@ const REMEMBERED_MAX = 10_000;
 /** No list has it, unless it has everybody. */
 const NOBODY = '127.0.0.1';
 const REASON_MAX = 200;
+/** For each zone and kind of warning. */
+const WARNINGS = { max: 1, windowMs: 60_000 };
 
 export class DnsLists {
   readonly #config: Pick<MailConfig, Settings>;
   readonly #log: Logger;
+  readonly #clock: Clock;
+  readonly #warned = new LocalLimiter();
   readonly #resolver = new Resolver({ timeout: TIMEOUT_MS, tries: TRIES });
   readonly #recent: RecentAnswers<SmtpReply | null>;
 
@@ -32,6 +38,7 @@ export class DnsLists {
     this.#config = config;
     this.#recent = new RecentAnswers(clock, REMEMBERED_MS, REMEMBERED_MAX);
     this.#log = log;
+    this.#clock = clock;
     if (config.nextHopDns.length > 0) this.#resolver.setServers(config.nextHopDns);
   }
 
@@ -50,14 +57,15 @@ export class DnsLists {
     const worst = found.reduce((a, b) => (b.weight > a.weight ? b : a), found[0]!);
     if (found.length === 0 || score < dnsListsThreshold) return null;
     const why = await this.#reasonOf(worst, client);
-    const text = `Service unavailable; Client host [${client}] blocked using ${worst.zone}`;
+    const list = withoutKey(worst, worst.zone);
+    const text = `Service unavailable; Client host [${client}] blocked using ${list}`;
     return new SmtpReply(554, `5.7.1 ${text}${why === '' ? '' : `; ${why}`}`);
   }
 
   async #has(zone: DnsZone, client: string): Promise<boolean> {
     if (!(await this.#names(zone, client))) return false;
     if (client === NOBODY || !(await this.#names(zone, NOBODY))) return true;
-    this.#log.warn('A list names every client, so it does not count', { zone: zone.zone });
+    this.#warn('DNSBL lists every address; ignoring it', zone);
     return false;
   }
 
@@ -65,21 +73,29 @@ export class DnsLists {
     try {
       const answers = await this.#resolver.resolve4(nameIn(zone, client));
       if (answers.some((one) => counts(zone, one))) return true;
-      this.#log.debug('Answer without a meaning', { zone: zone.zone, client, answers });
+      const answer = answers.find((one) => isErrorAnswer(one) || !one.startsWith('127.'));
+      if (answer !== undefined) {
+        const advice = 'check the zone and its key, and use your own resolver (next_hop.dns)';
+        this.#warn('DNSBL answers with an error and blocks nothing', zone, { answer, advice });
+      }
     } catch (error) {
       const { code = '' } = error as NodeJS.ErrnoException;
       if (code === 'ENOTFOUND' || code === 'ENODATA') return false;
-      this.#log.warn('No answer from a list', { zone: zone.zone, reason: reasonOf(error) });
+      this.#warn('DNSBL does not answer', zone, { reason: withoutKey(zone, reasonOf(error)) });
     }
     return false;
+  }
+
+  #warn(event: string, zone: DnsZone, fields: LogFields = {}): void {
+    if (this.#warned.take(`${zone.zone} ${event}`, WARNINGS, this.#clock.monotonic()) > 0) return;
+    this.#log.warn(event, { zone: withoutKey(zone, zone.zone), ...fields });
   }
 
   /** What the list says to the client; empty if nothing. */
   async #reasonOf(zone: DnsZone, client: string): Promise<string> {
     try {
       const [text = []] = await this.#resolver.resolveTxt(nameIn(zone, client));
-      return text
-        .join('')
+      return withoutKey(zone, text.join(''))
         .replace(/[^ -~]+/g, ' ')
         .slice(0, REASON_MAX)
         .trim();

@@ -57,9 +57,33 @@ export function nameIn({ zone }: DnsZone, client: string): string {
 /** Whether an answer says that the zone has the client. */
 export function counts({ answers }: DnsZone, answer: string): boolean {
   const numbers = answer.split('.').map(Number);
-  // Others are of somebody who answers for all names. Zones report errors with 127.255.255.x.
-  if (numbers[0] !== 127 || answer.startsWith('127.255.255.')) return false;
+  // An answer outside 127.0.0.0/8 comes from a wildcard, as on a parked domain.
+  if (numbers[0] !== 127 || isErrorAnswer(answer)) return false;
   return answers.every((ranges, at) =>
     ranges.some(([least, most]) => least <= numbers[at]! && numbers[at]! <= most),
   );
+}
+
+/** Labels of this length are taken for account keys wherever they stand. */
+const KEY_LENGTH_MIN = 12;
+
+/**
+ * Removes the zone's account key from a text. Paid lists put the key in front of the list's name,
+ * as in `KEY.zen.dq.spamhaus.net`, so the first of four or more labels is treated as secret too.
+ */
+export function withoutKey({ zone }: DnsZone, text: string): string {
+  const labels = zone.split('.');
+  const keys = labels
+    .slice(0, -2)
+    .filter((label, at) => label.length >= KEY_LENGTH_MIN || (at === 0 && labels.length > 3));
+  // Labels contain no character that is special in a regular expression.
+  return keys.reduce((rest, key) => {
+    const edge = key.length < KEY_LENGTH_MIN ? '\\b' : '';
+    return rest.replace(new RegExp(`${edge}${key}${edge}\\.?`, 'gi'), '');
+  }, text);
+}
+
+/** DNSBLs answer 127.255.255.x to a wrong key, a public resolver or too many queries. */
+export function isErrorAnswer(answer: string): boolean {
+  return answer.startsWith('127.255.255.');
 }

@@ -3,8 +3,8 @@
 import { headerOf } from '../message/message-head.js';
 
 export type HeaderChange =
-  /** `which` of this name, from 1, or from the end if it is negative; 0: all. */
-  | { readonly do: 'remove'; readonly name: string; readonly which: number }
+  /** `positions` among the fields of this name: from 1, from the end if negative, 0 for all. */
+  | { readonly do: 'remove'; readonly name: string; readonly positions: readonly number[] }
   /** The first of this name; a new one if there is none. */
   | { readonly do: 'replace'; readonly name: string; readonly value: string }
   /** `at`: how many fields stand above it, or below it if it is negative. */
@@ -40,9 +40,11 @@ function apply(fields: string[], change: HeaderChange): void {
     fields.splice(found[0] ?? fields.length, found.length === 0 ? 0 : 1, fieldOf(change));
     return;
   }
-  const { which } = change;
-  const removed = which === 0 ? found : [found.at(which > 0 ? which - 1 : which) ?? -1];
-  for (const at of removed.reverse()) if (at >= 0) fields.splice(at, 1);
+  const positions = new Set(change.positions);
+  const removed = found.filter(
+    (_, nth) => positions.has(0) || positions.has(nth + 1) || positions.has(nth - found.length),
+  );
+  for (const at of removed.reverse()) fields.splice(at, 1);
 }
 
 /** One character for each byte. Further lines begin with white space, so they are no fields. */

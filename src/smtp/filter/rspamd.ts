@@ -25,8 +25,12 @@ export interface Candidate {
 
 const REPLY_BYTES_MAX = 16 * 1024 * 1024;
 const PASSED: Verdict = {
-  ...{ action: 'none', score: 0 },
-  ...{ refusal: null, isDropped: false, changes: [] },
+  action: 'none',
+  score: 0,
+  refusal: null,
+  isDropped: false,
+  isHeld: false,
+  changes: [],
 };
 
 export class Rspamd {

@@ -11,12 +11,22 @@ import { mailConfigOf } from '../../../harness/settings.js';
 
 const at = (...addresses: string[]) => ({ addresses });
 const SIX = '1.0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.8.b.d.0.1.0.0.2';
+const KEY = 'k7f3q9x2m4b8c1d5e6g0h2j4n6';
 let dns: DnsServer;
 beforeAll(async () => {
   dns = await DnsServer.start({
     '9.2.0.192.bad.test': at('127.0.0.4'),
     [`${SIX}.bad.test`]: at('127.0.0.2'),
     '9.2.0.192.worse.test': { ...at('127.0.0.10'), txt: 'sent\r\n250 spam' },
+    [`9.2.0.192.${KEY}.zen.dq.paid.test`]: {
+      ...at('127.0.0.2'),
+      txt: `see /q?k=${KEY.toUpperCase()}`,
+    },
+    [`9.2.0.192.${KEY}.paid.test`]: at('127.0.0.2'),
+    '9.2.0.192.short.zen.paid.test': at('127.0.0.2'),
+    '9.2.0.192.zen.paid.test': at('127.0.0.2'),
+    [`9.2.0.192.${KEY}.error.test`]: at('127.255.255.250'),
+    [`9.2.0.192.${KEY}.broken.test`]: { fails: true },
     '9.2.0.192.good.test': at('127.0.5.1'),
     '9.2.0.192.error.test': at('127.255.255.254'),
     '9.2.0.192.sold.test': at('192.0.2.80'),
@@ -56,6 +66,23 @@ it('without an answer, or with one for everybody, let mail pass', async () => {
   );
   expect(log).toContainEqual(expect.objectContaining({ zone: 'broken.test' }));
   expect(log).toContainEqual(expect.objectContaining({ zone: 'dead.test' }));
+});
+
+it.each([
+  [`${KEY}.zen.dq.paid.test`, 'zen.dq.paid.test; see /q?k='],
+  [`${KEY}.paid.test`, 'paid.test'],
+  ['short.zen.paid.test', 'zen.paid.test'],
+  ['zen.paid.test', 'zen.paid.test'],
+])('a refusal by %s shows no account key', async (zone, shown) => {
+  expect((await ask(zone))?.split('blocked using ')[1]).toBe(shown);
+});
+
+it('warnings quote an error answer, and show no account key', async () => {
+  const log: LogLine[] = [];
+  expect(await ask(`${KEY}.error.test, ${KEY}.broken.test`, '192.0.2.9', 1, log)).toBe(null);
+  expect(log).toHaveLength(2);
+  expect(log).toContainEqual(expect.objectContaining({ answer: '127.255.255.250' }));
+  expect(JSON.stringify(log)).not.toContain(KEY);
 });
 
 it.each([
