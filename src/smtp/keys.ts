@@ -6,6 +6,7 @@
 //   <ns>{cluster}:...      cluster/scripts.ts
 //   <ns>policy:{cluster}:...  the same for policy servers of Postfix
 //   <ns>mta-sts:<domain>   string, the policy of a domain (deliver/mta-sts.ts)
+//   <ns>recipient:<address>  string, a cached result of recipient verification
 //   <ns>proxy-key          string, the key of the connections between proxies and nodes
 //   <ns>removed            list, ids of deleted messages for the mail log
 
@@ -22,6 +23,7 @@ export function limitPrefix(ratePrefix: string, { isCluster }: Pick<Store, 'isCl
 export interface MailKeys {
   readonly sessions: string;
   readonly proxyKey: string;
+  recipient(address: string): string;
   session(id: string): string;
   stsPolicy(domain: string): string;
 }
@@ -31,6 +33,7 @@ export function mailKeys(namespace: string): MailKeys {
   return {
     sessions: `${namespace}sessions`,
     proxyKey: `${namespace}proxy-key`,
+    recipient: (address) => `${namespace}recipient:${address}`,
     session: (id) => `${namespace}session:${id}`,
     stsPolicy: (domain) => `${namespace}mta-sts:${domain}`,
   };

@@ -15,7 +15,7 @@ import { loadMailConfig } from './config.js';
 import { readFiles } from './key-files.js';
 import { SmtpNode } from './node.js';
 import { hashPassword } from './receive/password-hash.js';
-import { MAIL, mailSettings } from './settings.js';
+import { MAIL, type MailConfig, mailSettings } from './settings.js';
 import { obeySignals } from './signals.js';
 import { openMailLog } from './status/mail-log-lines.js';
 
@@ -31,10 +31,12 @@ export async function main(input: MainInput): Promise<number | null> {
   try {
     if (input.argv.some((word) => HASH_PASSWORD.test(word))) return await printHash(input);
     const command = loadMailConfig(input, systemProcess.hostname);
-    if (command.do === 'check') readFiles(command.config.values);
     if (command.do !== 'run') {
+      const notes =
+        command.do === 'check'
+          ? [...command.config.notes, ...checkFiles(command.config.values)]
+          : [];
       input.out(answerText(MAIL, command));
-      const notes = command.do === 'check' ? command.config.notes : [];
       for (const note of notes) input.err(`helios-smtp: ${note}\n`);
       return 0;
     }
@@ -62,6 +64,11 @@ export async function main(input: MainInput): Promise<number | null> {
     for (const line of error.message.split('\n')) input.err(`helios-smtp: ${line}\n`);
     return error instanceof ConfigError ? 2 : 1;
   }
+}
+
+/** Returns the warnings that a node would log at start. Throws ConfigError. */
+function checkFiles(config: MailConfig): readonly string[] {
+  return readFiles(config).recipientFile?.warnings ?? [];
 }
 
 async function printHash({ out, err }: MainInput): Promise<number> {

@@ -1,6 +1,6 @@
-// Asks the next hop whether it takes mail for an address: MAIL and RCPT without a message. All
-// nodes share the answers, in `<ns>recipient:<address>`. An answer that says yes is used while the
-// next hop is away, and is asked for again after a day.
+// Recipient verification: probes the next hop with MAIL and RCPT, without a message. All nodes
+// share the results in `<ns>recipient:<address>`. A positive result is refreshed after a day, and
+// stays valid while the next hop is unavailable.
 
 import { reasonOf } from '../../base/errors.js';
 import { Turns } from '../../base/turns.js';
@@ -10,10 +10,13 @@ import { settledWithin } from '../../platform/deadline.js';
 import type { Store } from '../../store-client/store.js';
 import type { Destination } from '../deliver/routing.js';
 import { SendError } from '../deliver/send-error.js';
+import { mailKeys } from '../keys.js';
+import { LocalLimiter } from '../limits/local-limiter.js';
+import { type Existence, existenceOf } from './probe-reply.js';
 
 /** What is known about an address. `unsure`: the next hop does not say now. */
 export interface Answer {
-  readonly is: 'known' | 'unknown' | 'unsure';
+  readonly is: Existence;
   /** The reply of the next hop, or why there is none. */
   readonly reason: string;
 }
@@ -41,6 +44,8 @@ const ASKED_AT_ONCE = 10;
 const WAITING_MAX = 1_000;
 /** A line of SMTP has room for it. */
 const REASON_MAX = 300;
+/** For each destination. */
+const WARNINGS = { max: 1, windowMs: 60_000 };
 
 export class AskedRecipients {
   readonly #options: AskedRecipientsOptions;
@@ -48,6 +53,7 @@ export class AskedRecipients {
   readonly #open = new Map<string, Promise<Answer>>();
   /** Why destinations gave no answer, and until when that counts. */
   readonly #silent = new Map<string, { readonly reason: string; readonly until: number }>();
+  readonly #warned = new LocalLimiter();
   readonly #turns = new Turns(ASKED_AT_ONCE);
 
   constructor(options: AskedRecipientsOptions) {
@@ -92,14 +98,21 @@ export class AskedRecipients {
       return { is: 'unsure', reason: silent.reason };
     }
     try {
-      const reason = (await nextHops.ask(to, recipient)).slice(0, REASON_MAX);
+      const reply = await nextHops.ask(to, recipient);
       this.#silent.delete(to.name);
-      const is = reason.startsWith('2') ? 'known' : reason.startsWith('5') ? 'unknown' : 'unsure';
+      const is = existenceOf(reply);
+      const reason = reply.slice(0, REASON_MAX);
       if (is !== 'unsure') await this.#remember(address, { is, reason });
+      else if (
+        reply.startsWith('5') &&
+        this.#warned.take(to.name, WARNINGS, clock.monotonic()) === 0
+      ) {
+        log.warn('Recipient not verified: the probe was refused', { nextHop: to.name, reason });
+      }
       return { is, reason };
     } catch (error) {
       const reason = reasonOf(error);
-      // Mail would come back for the same reason, but perhaps not in a minute.
+      // The address is malformed, or DNS says that its domain takes no mail.
       if (error instanceof SendError && error.code >= 500) return { is: 'unknown', reason };
       this.#silent.set(to.name, { reason, until: clock.monotonic() + SILENT_MS });
       log.warn('The next hop does not say who exists', { nextHop: to.name, reason });
@@ -112,8 +125,9 @@ export class AskedRecipients {
     try {
       const text = await store.run('get', (client) => client.get(this.#key(address)));
       const [, at = '', reason = ''] = /^(\d+) (.+)$/.exec(text ?? '') ?? [];
-      if (reason === '') return null;
-      const is = reason.startsWith('2') ? 'known' : 'unknown';
+      const is = existenceOf(reason);
+      // Version 0.3.0 caches every 5xx reply.
+      if (is === 'unsure') return null;
       return { is, reason, ageMs: clock.now() - Number(at) };
     } catch {
       // The message will need the store as well.
@@ -133,6 +147,6 @@ export class AskedRecipients {
   }
 
   #key(address: string): string {
-    return `${this.#options.namespace}recipient:${address}`;
+    return mailKeys(this.#options.namespace).recipient(address);
   }
 }

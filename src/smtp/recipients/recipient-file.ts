@@ -8,6 +8,7 @@ import { decodeText } from '../../base/text-encoding.js';
 import type { Logger } from '../../observe/logger.js';
 import type { Clock, Timer } from '../../platform/clock.js';
 import { readSmallFile } from '../../platform/small-file.js';
+import { formatWarnings } from '../list-file.js';
 import { type RecipientTable, readRecipients } from './recipient-table.js';
 
 /** About two million addresses. */
@@ -18,12 +19,11 @@ const LOOKS_WITHOUT_END = 10;
 const DOUBT_MS = 3_600_000;
 /** Shorter lists are written at once. */
 const DOUBTED_MIN = 10;
-const LINES_SHOWN = 10;
 
 export interface FileContents {
   readonly table: RecipientTable;
-  /** Numbers of lines that list nobody. */
-  readonly wrong: readonly number[];
+  /** About lines that were skipped or are ambiguous, as `path:line: what`. */
+  readonly warnings: readonly string[];
   readonly isEnded: boolean;
   /** Of the file when it was read. */
   readonly state: string;
@@ -35,9 +35,13 @@ export function readRecipientFile(path: string): FileContents {
   const bytes = readSmallFile(path, BYTES_MAX);
   if (bytes === null) throw new Error(`is larger than ${BYTES_MAX} bytes`);
   const text = decodeText(bytes);
-  const contents = { ...readRecipients(text), isEnded: /[\r\n]$/.test(text), state };
-  if (contents.table.size === 0) throw new Error('has no address; expected one a line');
-  return contents;
+  const { table, warnings } = readRecipients(text);
+  if (table.size === 0) {
+    const [first] = warnings;
+    const why = first === undefined ? 'expected one per line' : `line ${first.line}: ${first.what}`;
+    throw new Error(`has no address; ${why}`);
+  }
+  return { table, warnings: formatWarnings(path, warnings), isEnded: /[\r\n]$/.test(text), state };
 }
 
 /** Changes with each write to the file, and when another takes its place. */
@@ -102,19 +106,16 @@ export class RecipientFile {
     } catch (error) {
       const reason = reasonOf(error);
       this.problem = `it goes on with old recipients: ${this.#path}: ${reason}`;
-      this.#log.warn('Recipients not read again, those before count', { file: this.#path, reason });
+      this.#log.warn('Recipient file reload failed; keeping the previous list', {
+        file: this.#path,
+        reason,
+      });
     }
     this.#known = state;
   }
 
-  #take({ table, wrong }: FileContents): RecipientTable {
-    if (wrong.length > 0) {
-      const lines = wrong.slice(0, LINES_SHOWN).join(', ');
-      const more = wrong.length > LINES_SHOWN ? ', ...' : '';
-      const right = 'an address such as ann@example.org, or @example.org';
-      const where = { file: this.#path, lines: lines + more, expected: right };
-      this.#log.warn('Lines without a recipient are ignored', where);
-    }
+  #take({ table, warnings }: FileContents): RecipientTable {
+    for (const what of warnings) this.#log.warn('Unclear line in the recipient file', { what });
     return table;
   }
 

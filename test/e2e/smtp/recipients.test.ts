@@ -10,7 +10,7 @@ import { temporaryDirectory } from '../../harness/temporary-directory.js';
 import { sendOne } from './client.js';
 import { refuse, type Sink, startSink } from './next-hop.js';
 import { startNode, testYaml } from './node.js';
-import { emptyStore, removeStore, startStore, urlOf } from './store.js';
+import { emptyStore, inspect, removeStore, startStore, urlOf } from './store.js';
 
 const directory = temporaryDirectory();
 let store: Daemon;
@@ -74,7 +74,18 @@ it('the next hop is asked once for all nodes', async () => {
 });
 
 it('a full mailbox is not called an unknown one', async () => {
-  expect(await to(await start('{}'), 'full@ours.test')).toMatch(/^550 5\.2\.2 .*mailbox full/);
+  expect(await to(await start('{}'), 'full@ours.test')).toMatch(/^250 /);
+  const strict = await start('{ ask_next_hop: always }');
+  expect(await to(strict, 'full@ours.test')).toMatch(/^450 4\.1\.1 .*mailbox full/);
+  expect(asked).toEqual(['full@ours.test', 'full@ours.test']);
+});
+
+it('a refused probe that 0.3.0 has cached does not count', async () => {
+  const redis = inspect(store);
+  const cached = `${Date.now()} 554 5.7.1 <>: Sender address rejected`;
+  await redis.set('helios:mail:recipient:ann@ours.test', cached);
+  redis.disconnect();
+  expect(await to(await start('{}'), 'ann@ours.test')).toMatch(/^250 /);
 });
 
 it('a next hop that gives no answer does not stop mail, unless it must be asked', async () => {

@@ -26,13 +26,37 @@ describe('a list', () => {
     ['SMTP:ann@example.org'],
     ['bob@example.org, ann@example.org;'],
     ['"ann"@example.org OK'],
+    ['Ann Smith,ann@example.org'],
+    ['Smith;Ann;ann@example.org;512'],
+    ['"Smith, Ann","ann@example.org","example.org"'],
+    ['Ann Smith\tann@example.org\t550'],
+    ['Room #5,ann@example.org'],
+    ['ann@example.org\t512'],
+    ['ann@example.org 550 MB'],
+    ['ann@example.org\t500\tSales'],
+    ['ann@example.org,example.org'],
+    ['example.org,ann@example.org'],
+    ['example.org\tann@example.org'],
+    ['bob@example.org ann@example.org'],
+    ['bob@example.org,Bob Lee,ann@example.org'],
+    ['Bob <bob@example.org>; Ann <ann@example.org>'],
+    ['"SMTP:bob@example.org;smtp:ann@example.org;SIP:eve@example.org"'],
+    ['Ann   {SMTP:ann@example.org, smtp:a@example.org}'],
+    ['| 7 | ann@example.org | example.org |'],
+    ["'ann@example.org'"],
+    ['mail: ann@example.org'],
+    ['mailto:ann@example.org'],
+    ['ann@example.org:{SHA}abc=:5000:5000::/home/ann'],
+    ['ann@example.org # was eve@example.org'],
+    [',,\rann@example.org\r;;'],
+    ['team@example.org bob@example.org,\n  ann@example.org, joe@example.net'],
   ])('has ann in %j', (line) => {
-    const { table, wrong } = readRecipients(`# people\n${line}\n`);
+    const { table, warnings } = readRecipients(`# people\n${line}\n`);
     expect(table.has('ann@example.org')).toBe(true);
     expect(table.has('ANN+news@Example.Org')).toBe(true);
     expect(table.has('eve@example.org')).toBe(false);
     expect(table.has('ann@example.net')).toBe(null);
-    expect(wrong).toEqual([]);
+    expect(warnings).toEqual([]);
   });
 
   it.each([['@example.org'], ['example.org OK'], ['@EXAMPLE.ORG\tx']])('has all in %j', (line) => {
@@ -48,9 +72,44 @@ describe('a list', () => {
   it('names the lines without a recipient', () => {
     const text =
       'ann@example.org\r\n\r\nbob\r\n# x\r\nann example.org\r\neve@example.org OK\r\n  more\r\n';
-    const { table, wrong } = readRecipients(text);
-    expect(wrong).toEqual([3, 5]);
+    const { table, warnings } = readRecipients(text);
+    expect(warnings.map(({ line }) => line)).toEqual([3, 5]);
     expect(table.size).toBe(2);
+  });
+
+  it.each([
+    'max,example.org',
+    'max.lee,example.org',
+    'max,@example.org',
+    ',example.org,512',
+    'max@example.org,@example.org',
+    'max@example.org, joe@',
+    'max@example.org 550',
+    'max@example.org 512 Sales',
+    '/^.*@example\\.org$/ OK',
+  ])('warns about %j, and does not make it a catch-all', (line) => {
+    const { table, warnings } = readRecipients(`ann@example.org\r${line}\r`);
+    expect(warnings).toMatchObject([{ line: 2 }]);
+    expect(table.has('eve@example.org')).toBe(false);
+  });
+
+  it.each([
+    ['prvs=0123abcdef=ann', true],
+    ['prvs=ann=0123abcdef', true],
+    ['btv1==5a1b2c3d4e5==ann+shop', true],
+    ['msprvs1=19abcDEF=ann', true],
+    ['prvs=0123abcdef=eve', false],
+    ['SRS0=a+B1=7Q=far.example=joe', null],
+    ['SRS1=kf3x=hop.example==aB12=7Q=far.example=joe', null],
+    ['srs0', false],
+  ])('looks up the return address %s', (local, exists) => {
+    expect(readRecipients('ann@example.org').table.has(`${local}@example.org`)).toBe(exists);
+  });
+
+  // With quadratic cost, any of these lines would run into the timeout of the test.
+  it.each(['a@', '<', '"', ' ', 'a,', 'a:', '"\\'])('reads a long line of %j', (piece) => {
+    const { warnings } = readRecipients(`<${piece.repeat(400_000)}; #`);
+    expect(warnings).toMatchObject([{ line: 1 }]);
   });
 
   it('has names that are not ASCII, however they are written', () => {

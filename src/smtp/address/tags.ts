@@ -1,0 +1,47 @@
+// The tags that mail systems add to the local part of an address: BATV, SRS, VERP and `+tag`.
+// All functions expect lower case.
+
+const BATV_FORMS = [
+  /^prvs=\d{4}[0-9a-f]{6}=(.+)$/,
+  // Early implementations put the signature last.
+  /^prvs=(.+)[=/]\d{4}[0-9a-f]{5,6}$/,
+  /^(?:prvs|msprvs1)=[^=]+=(.+)$/,
+  /^btv1==[^=]+==(.+)$/,
+];
+const SRS = /^srs(?:0|1[=+-][^=]+=[^=]+=)[=+-][^=]+=[^=]+=([^=]+=.+)$/;
+/** A counter, a timestamp or a random message id. */
+const SERIAL = /^(?:\d+|(?=.*\d)(?:[0-9a-f]{4,}|.{12,}))$/;
+
+/** `ann` for `prvs=0123abcdef=ann`. */
+export function withoutBatv(local: string): string {
+  for (const form of BATV_FORMS) {
+    const [, mailbox] = form.exec(local) ?? [];
+    if (mailbox !== undefined) return mailbox;
+  }
+  return local;
+}
+
+/** True for the return address of forwarded mail (Sender Rewriting Scheme). */
+export function isSrs(local: string): boolean {
+  return SRS.test(local);
+}
+
+/** The local part with one `+tag` after the other removed: `a+b+c`, `a+b`, `a`. */
+export function tagPrefixes(local: string): string[] {
+  const prefixes = [local];
+  for (let at = local.lastIndexOf('+'); at > 0; at = local.lastIndexOf('+', at - 1)) {
+    prefixes.push(local.slice(0, at));
+  }
+  return prefixes;
+}
+
+/** A sender address without the parts that may change between two attempts of one message. */
+export function stableSender(sender: string): string {
+  const at = sender.lastIndexOf('@');
+  if (at === -1) return sender;
+  const unsigned = withoutBatv(sender.slice(0, at));
+  const local = (SRS.exec(unsigned)?.[1] ?? unsigned)
+    .replace(/(?<=.)\+.*/, '')
+    .replace(/[0-9a-z]+/g, (word) => (SERIAL.test(word) ? '#' : word));
+  return local + sender.slice(at);
+}
