@@ -1,14 +1,19 @@
-// IMPORT: takes over the data of another server while that is in use. helios-cli sends it. Each
-// piece says which part of the source's data it continues, so that it is applied once.
+// IMPORT: the server side of `helios-cli import`. Each batch names the offset that it continues
+// from, so a retried batch is applied only once.
 
+import { DATABASE_COUNT } from '../keyspace/keyspace.js';
 import { ErrorReply, type Reply } from '../resp/reply.js';
 import { integer } from './arguments.js';
+import { arityMatches } from './catalogue.js';
 import { SYNTAX } from './errors.js';
+import { noPermission } from './permissions.js';
 import {
   type Command,
   type CommandContext,
+  type CommandLookup,
   type ForeignCommand,
   type ImportHost,
+  type Permissions,
   rowsOf,
 } from './spec.js';
 
@@ -17,13 +22,48 @@ const SHARED = new ErrorReply(
     'group, remove the others, and add them again afterwards',
 );
 const NOT_HERE = new ErrorReply('ERR IMPORT is not available here');
+const NEEDS_ALL_KEYS = new ErrorReply(
+  'NOPERM IMPORT requires permission to read and RESTORE every key in every database',
+);
+/** The position of the first carried command in IMPORT APPLY. */
+const COMMANDS_AT = 6;
+
+/**
+ * Returns the error for a restricted user who may not run this IMPORT subcommand, or null. An
+ * import locks and flushes whole databases, and each carried command needs its own permissions.
+ */
+export function importRefusal(
+  user: Permissions,
+  { name, flags }: Command,
+  args: readonly string[],
+  catalogue: CommandLookup,
+): ErrorReply | null {
+  if (!name.startsWith('import|') || !flags.includes('write')) return null;
+  for (let db = 0; db < DATABASE_COUNT; db++) {
+    // Only a pattern that matches every key matches the empty key.
+    if (!user.readsAllKeys(['restore', '', '0', ''], db)) return NEEDS_ALL_KEYS;
+  }
+  if (name !== 'import|apply') return null;
+  try {
+    for (const carried of commandsIn(args.slice(COMMANDS_AT))) {
+      const command = catalogue.find(carried.args);
+      if (command === null || !arityMatches(command, carried.args.length)) continue;
+      const denial = user.denial(command, carried.args, carried.db);
+      if (denial !== null) return noPermission(user, command, denial);
+    }
+    return null;
+  } catch (error) {
+    if (error instanceof ErrorReply) return error;
+    throw error;
+  }
+}
 
 function hostOf({ imports }: CommandContext): ImportHost {
   if (imports === undefined) throw NOT_HERE;
   return imports;
 }
 
-/** Each command comes behind its database and the number of its arguments. */
+/** Each command is preceded by its database and its argument count. */
 function commandsIn(words: readonly string[]): readonly ForeignCommand[] {
   const commands: ForeignCommand[] = [];
   for (let at = 0; at < words.length; ) {

@@ -15,12 +15,20 @@ type RunForeign = (args: readonly string[], db: number) => Reply;
 /** The stream while the keys are copied: its offsets count pieces. */
 const COPY = 'copy';
 
+/**
+ * From this level on, `apply` checks the importing user's permissions and every database that a
+ * carried command touches, and stream consumers get the real time as their last activity.
+ */
+export const CHECKED_IMPORT_LEVEL = 4;
+
 const NONE = new ErrorReply('IMPORTGONE there is no such import: it has ended, or another began');
 
 export class Import implements ImportHost, Part {
   readonly name = 'import';
   readonly since = 3;
   status: ImportStatus | null = null;
+  /** The feature level of the cluster. */
+  level = 1;
   readonly #keyspace: Keyspace;
   readonly #commands: Catalogue;
   readonly #run: RunForeign;
@@ -79,11 +87,15 @@ export class Import implements ImportHost, Part {
   #refusal({ args, db }: ForeignCommand, { databases }: ImportStatus): string | null {
     const name = `'${args[0]!.slice(0, 128)}'`;
     const command = this.#commands.find(args);
-    if (command === null) return `Helios does not have the command ${name}`;
+    if (command === null || command.level > this.level) {
+      return `Helios does not have the command ${name}`;
+    }
     const { flags } = command;
     const isChange = flags.includes('write') ? !flags.includes('admin') : flags.includes('pubsub');
     if (!isChange) return `${name} is no change that can be taken over`;
-    return databases.includes(db) ? null : `${name} is for database ${db}, which is in use here`;
+    const others = this.level < CHECKED_IMPORT_LEVEL ? [] : (command.databases?.(args, db) ?? []);
+    const used = [db, ...others].find((index) => !databases.includes(index));
+    return used === undefined ? null : `${name} is for database ${used}, which is in use here`;
   }
 
   /** Stops at the first command that fails, and says how; null if none does. */
