@@ -1,7 +1,7 @@
 // The Raft group in the terms of Redis replication (ROLE, REPLICAOF), and what servers send that
 // follow this node (REPLCONF, SYNC, PSYNC).
 
-import { SYNTAX } from '../../commands/errors.js';
+import { printable, SYNTAX } from '../../commands/errors.js';
 import type { CommandFlag } from '../../commands/spec.js';
 import { OK, type Reply } from '../../resp/reply.js';
 import type { Client } from '../client.js';
@@ -68,6 +68,15 @@ function replconf(client: Client, args: Args, server: Server): ServerResult {
       replicas.acknowledged(client, Number(value));
       return NOTHING;
     }
+    if (name === 'rdb-filter-only') {
+      const filters = value.split(' ').filter((word) => word !== '');
+      const unknown = filters.find((word) => word.toLowerCase() !== 'functions');
+      if (unknown !== undefined) {
+        return refusal(`Unsupported rdb-filter-only option: ${printable(unknown)}`);
+      }
+      options.contents = filters.length > 0 ? 'functions' : 'nothing';
+      continue;
+    }
     if (name === 'listening-port') options.port = Number(value);
     else if (name === 'ip-address') options.address = value;
     else if (name === 'rdb-only') options.wantsFileOnly = value !== '0';
@@ -89,6 +98,8 @@ function psync(client: Client, [, id, next]: Args, server: Server): ServerResult
   return follow(client, server, offset > 0 ? { id: id!, offset } : null, true);
 }
 
+const FILTER_NEEDS_RDB_ONLY = refusal('rdb-filter-only requires rdb-only');
+
 function follow(
   client: Client,
   server: Server,
@@ -98,7 +109,10 @@ function follow(
   const { quarantine } = server.group;
   if (quarantine !== null) return quarantine;
   if (client.isReplica) return NOTHING;
-  RedisReplicas.of(server).add(client, from, tellsPlace);
+  const replicas = RedisReplicas.of(server);
+  const { contents, wantsFileOnly } = replicas.optionsOf(client);
+  if (contents !== 'all' && !wantsFileOnly) return FILTER_NEEDS_RDB_ONLY;
+  replicas.add(client, from, tellsPlace);
   return NOTHING;
 }
 

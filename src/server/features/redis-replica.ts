@@ -22,6 +22,8 @@ export interface ReplicaOptions {
   isValkey: boolean;
   /** It leaves when it has the RDB file. */
   wantsFileOnly: boolean;
+  /** What the RDB file contains (REPLCONF rdb-filter-only). */
+  contents: 'all' | 'functions' | 'nothing';
 }
 
 export class RedisReplica implements ReplicaStatus {
@@ -33,8 +35,10 @@ export class RedisReplica implements ReplicaStatus {
   offset = 0;
   /** Its connection has ended, or is about to. */
   gone = false;
-  /** Monotonic ms at which it last told. */
+  /** Monotonic time of its last acknowledgement or keepalive, ms. */
   heardAt: number;
+  /** `client.receivedBytes` at the last liveness check. */
+  #receivedBytes = 0;
   readonly #tellsPlace: boolean;
   /** What it gets after the file; null before the file has a state. */
   #held: Buffer[] | null = null;
@@ -60,6 +64,16 @@ export class RedisReplica implements ReplicaStatus {
 
   get lagSeconds(): number {
     return Math.floor((this.#clock.monotonic() - this.heardAt) / 1000);
+  }
+
+  /**
+   * Any input counts as a keepalive: a replica sends only newlines while it loads the RDB file.
+   * Clients of the older SYNC command never acknowledge, so they never time out.
+   */
+  hasTimedOut(now: number, timeoutMs: number): boolean {
+    if (this.client.receivedBytes > this.#receivedBytes) this.heardAt = now;
+    this.#receivedBytes = this.client.receivedBytes;
+    return this.state === 'online' && this.#tellsPlace && now - this.heardAt > timeoutMs;
   }
 
   /** Its file has the state at this offset of a stream. */

@@ -2,6 +2,7 @@
 // some time after the last one has left, nothing is recorded.
 
 import { sha1Hex } from '../../base/sha1.js';
+import { functionsRdb } from '../../commands/dump.js';
 import type { Timer } from '../../platform/clock.js';
 import type { Client } from '../client.js';
 import type { Replication, Server } from '../server.js';
@@ -71,8 +72,13 @@ export class RedisReplicas implements Replication {
   optionsOf(client: Client): ReplicaOptions {
     const known = this.#options.get(client);
     if (known !== undefined) return known;
-    const options = {
-      ...{ port: 0, address: '', knowsIds: false, isValkey: false, wantsFileOnly: false },
+    const options: ReplicaOptions = {
+      port: 0,
+      address: '',
+      knowsIds: false,
+      isValkey: false,
+      wantsFileOnly: false,
+      contents: 'all',
     };
     this.#options.set(client, options);
     return options;
@@ -93,6 +99,10 @@ export class RedisReplicas implements Replication {
   add(client: Client, from: { id: string; offset: number } | null, tellsPlace: boolean): void {
     const options = this.optionsOf(client);
     const replica = new RedisReplica(client, options, this.#server.clock, tellsPlace);
+    if (options.contents !== 'all') {
+      this.#sendWithoutKeys(replica);
+      return;
+    }
     this.#record();
     this.#flush();
     Object.assign(client, { isReplica: true, replyMode: 'off', noEvict: true });
@@ -100,6 +110,18 @@ export class RedisReplicas implements Replication {
     const missing = from?.id === this.id ? this.#stream.after(from.offset) : null;
     if (missing === null) void this.#copyAll();
     else replica.goOn(this.id, from!.offset, missing);
+  }
+
+  /** Serves `redis-cli --functions-rdb`. The file is small enough to build in memory. */
+  #sendWithoutKeys(replica: RedisReplica): void {
+    const { client, options } = replica;
+    const libraries = this.#server.group.machine.scripting?.functions.libraries ?? [];
+    const wanted = options.contents === 'functions' ? libraries : [];
+    const file = functionsRdb(wanted.map(({ code }) => code));
+    Object.assign(client, { isReplica: true, replyMode: 'off' });
+    replica.begin(this.id, this.offset);
+    client.sendBytes([Buffer.from(`$${file.length}\r\n`), file]);
+    client.close('soon');
   }
 
   /** One file for all replicas of a kind that wait for one. */
@@ -184,9 +206,10 @@ export class RedisReplicas implements Replication {
   #check(): void {
     const now = this.#server.clock.monotonic();
     const silentMax = this.#milliseconds('repl-timeout');
-    for (const { client, state, heardAt } of this.#replicas.values()) {
+    for (const replica of this.#replicas.values()) {
+      const { client, state } = replica;
       if (state === 'wait_bgsave') client.sendBytes(SIGN_OF_LIFE);
-      if (state === 'online' && now - heardAt > silentMax) {
+      if (replica.hasTimedOut(now, silentMax)) {
         client.disconnect('is a replica that has not answered for repl-timeout');
       }
     }
