@@ -5,7 +5,7 @@ import { HashValue } from '../keyspace/hash.js';
 import type { Value } from '../keyspace/value.js';
 import { countBytes } from '../keyspace/work.js';
 import { ErrorReply, OK, type Reply } from '../resp/reply.js';
-import { dumpValue, restoreValue, UnsupportedValue } from '../storage/rdb/dump.js';
+import { dumpValue, functionsRdb, restoreValue, UnsupportedValue } from '../storage/rdb/dump.js';
 import { argument, integer } from './arguments.js';
 import type { ClientTimes } from './client-times.js';
 import { asValues } from './effects.js';
@@ -13,7 +13,7 @@ import { SYNTAX } from './errors.js';
 import { key } from './key-specifications.js';
 import { type Command, type CommandContext, type Effects, rowsOf } from './spec.js';
 
-export { dumpValue };
+export { dumpValue, functionsRdb };
 
 const BUSY_KEY = new ErrorReply('BUSYKEY Target key name already exists.');
 const TOO_LARGE = new ErrorReply('ERR the value is larger than 512 MB and cannot be dumped');

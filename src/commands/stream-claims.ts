@@ -115,13 +115,12 @@ function claim(
   place: number,
   consumer: Consumer,
   { id, items }: StreamEntry,
-  now: number,
   { deliveredAt, deliveries, justId }: ClaimOptions,
 ): Row {
   group.reassign(place, id, consumer);
   const more = justId ? 0 : 1;
   group.setDelivery(place, deliveredAt, deliveries ?? group.deliveriesAt(place) + more);
-  consumer.activeAt = now;
+  consumer.activeAt = consumer.seenAt;
   return justId ? formatId(id) : entryRow({ id, items });
 }
 
@@ -191,9 +190,9 @@ function xclaim(context: CommandContext, args: Args): Reply {
       if (!options.force) continue;
       place = group.assign(id, consumer);
       group.setDelivery(place, now, 1);
-      claimed.push(claim(group, place, consumer, { id, items }, now, options));
+      claimed.push(claim(group, place, consumer, { id, items }, options));
     } else if (idle === 0 || now - group.deliveredAt(place) >= idle) {
-      claimed.push(claim(group, place, consumer, { id, items }, now, options));
+      claimed.push(claim(group, place, consumer, { id, items }, options));
     }
   }
   countEdits(options.ids.length);
@@ -232,7 +231,7 @@ function xautoclaim(context: CommandContext, args: Args): Reply {
     }
     if (idle === 0 || now - group.deliveredAt(at) >= idle) {
       const options = { deliveredAt: now, deliveries: null, justId };
-      claimed.push(claim(group, at, consumer, { id, items }, now, options));
+      claimed.push(claim(group, at, consumer, { id, items }, options));
     }
     at = pending.next(at);
   }

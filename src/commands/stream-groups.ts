@@ -30,18 +30,18 @@ export function wrongSubcommand(args: Args): ErrorReply {
 
 /** The consumer with this name, which is created if there is none. */
 export function consumerFor(
-  { db, now }: CommandContext,
+  { db, clock }: CommandContext,
   key: string,
   group: ConsumerGroup,
   name: string,
 ): Consumer {
   const found = group.consumer(name);
   if (found !== undefined) {
-    found.seenAt = now;
+    found.seenAt = clock;
     return found;
   }
   db.notify(key, 'xgroup-createconsumer');
-  return group.addConsumer(name, now);
+  return group.addConsumer(name, clock);
 }
 
 interface GroupOptions {
@@ -124,7 +124,7 @@ function createconsumer(context: CommandContext, args: Args): Reply {
   const stream = streamFor(context, args);
   const group = groupFor(stream, args);
   if (group.consumer(args[4]!) !== undefined) return 0;
-  group.addConsumer(args[4]!, context.now);
+  group.addConsumer(args[4]!, context.clock);
   context.db.amend(args[2]!, stream, 'xgroup-createconsumer');
   return 1;
 }

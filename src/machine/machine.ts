@@ -8,6 +8,7 @@ import type { LogRecord, OriginRun } from '../base/log-entry.js';
 import type { Catalogue } from '../commands/catalogue.js';
 import { execAbort, OUT_OF_MEMORY, TAKES_IMPORT } from '../commands/errors.js';
 import { EVICT, evict } from '../commands/eviction.js';
+import { importRefusal } from '../commands/import.js';
 import { noPermission, noPermissionInExec } from '../commands/permissions.js';
 import { dataCommands } from '../commands/registry.js';
 import type { Execute } from '../commands/scripting-run.js';
@@ -29,7 +30,7 @@ import { ClusterSettings } from './cluster-settings.js';
 import { CommonState } from './common-state.js';
 import { EffectRecorder, type EffectsListener } from './effects.js';
 import { ExecutionContext, execute } from './executor.js';
-import { Import } from './import.js';
+import { CHECKED_IMPORT_LEVEL, Import } from './import.js';
 import { Origins } from './origins.js';
 import { fieldOf, type Part } from './parts.js';
 import { isSelect, PayloadReader } from './payload.js';
@@ -318,6 +319,7 @@ export class Machine {
     if (level > this.#levelMax) throw levelTooHigh(level, this.#levelMax);
     this.level = level;
     this.users.level = level;
+    this.imports.level = level;
     if (this.scripting !== null) this.scripting.level = level;
     if (level > 1) this.keyspace.touches.limitLength();
     this.#writeContext.level = level;
@@ -487,7 +489,8 @@ export class Machine {
   #runForeign(args: readonly string[], db: number): Reply {
     const context = this.#writeContext;
     const { db: before, now } = context;
-    Object.assign(context, { db: this.keyspace.database(db), now: 0, clock: 0 });
+    const clock = this.level < CHECKED_IMPORT_LEVEL ? 0 : now;
+    Object.assign(context, { db: this.keyspace.database(db), now: 0, clock });
     const reply = this.#execute(this.#commands.find(args)!, context, args);
     Object.assign(context, { db: before, now, clock: now });
     return reply;
@@ -501,7 +504,10 @@ export class Machine {
     inExec: boolean,
   ): ErrorReply | null {
     const denial = user.denial(command, args, this.#writeContext.db.index);
-    if (denial === null) return null;
+    if (denial === null) {
+      if (this.level < CHECKED_IMPORT_LEVEL) return null;
+      return importRefusal(user, command, args, this.#commands);
+    }
     this.onDenied(user, command, args, denial, inExec ? 'multi' : 'toplevel');
     return inExec ? noPermissionInExec(denial) : noPermission(user, command, denial);
   }

@@ -45,6 +45,8 @@ export interface Client {
   /** ms since 1970. */
   readonly connectedAt: number;
   lastActiveAt: number;
+  /** Total bytes read from the connection. */
+  readonly receivedBytes: number;
   name: string;
   libName: string;
   libVersion: string;

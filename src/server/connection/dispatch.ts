@@ -5,6 +5,7 @@
 import { arityMatches } from '../../commands/catalogue.js';
 import { withEarlierTimes } from '../../commands/client-times.js';
 import { NOT_IN_MULTI, OUT_OF_MEMORY, wrongArity } from '../../commands/errors.js';
+import { importRefusal } from '../../commands/import.js';
 import { noPermission } from '../../commands/permissions.js';
 import { wouldWrite } from '../../commands/scripting-run.js';
 import type { RequestDecoder } from '../../resp/decoder.js';
@@ -215,7 +216,7 @@ function denialOf(
   const permissions = session.user.permissions!;
   const args = request.arguments();
   const denial = permissions.denial(row, args, session.db);
-  if (denial === null) return null;
+  if (denial === null) return importRefusal(permissions, row, args, server.commands);
   const context = session.transaction === null ? 'toplevel' : 'multi';
   noteDenial(server, session, permissions, row, args, denial, context);
   return noPermission(permissions, row, denial);

@@ -77,6 +77,7 @@ export class Session implements Sharer, OutputOwner, QueueOwner, IntakeOwner {
   readonly local: string;
   readonly connectedAt: number;
   lastActiveAt: number;
+  receivedBytes = 0;
   name = '';
   libName = '';
   libVersion = '';
@@ -261,6 +262,7 @@ export class Session implements Sharer, OutputOwner, QueueOwner, IntakeOwner {
   #arrived(bytes: number): void {
     const { stats, arrivals, slices } = this.server;
     stats.bytesIn += bytes;
+    this.receivedBytes += bytes;
     arrivals.add(this, this.decoder.buffered);
     if (this.decoder.reserved <= LONG_INPUT) return;
     // While much arrives, reading from the socket waits for its share of the time.

@@ -100,6 +100,18 @@ export function dumpLibraries(codes: readonly string[]): string {
   return body.latin1Slice() + footerOf(body, RDB_VERSION);
 }
 
+/** A complete RDB file that contains these libraries and no keys. */
+export function functionsRdb(codes: readonly string[]): Buffer {
+  const out = new RdbOutput();
+  out.raw(`REDIS00${RDB_VERSION}`);
+  for (const code of codes) writeLibrary(out, code);
+  out.byte(OPCODE.eof);
+  const body = Buffer.concat(out.drain());
+  const crc = new Crc64();
+  crc.update(body);
+  return Buffer.concat([body, crc.digest()]);
+}
+
 /** Returns the code of each library, or what is wrong with the payload. */
 export function restoreLibraries(payload: string): readonly string[] | string {
   const bytes = Buffer.from(payload, 'latin1');

@@ -88,6 +88,7 @@ export class FakeClient implements Client {
   readonly local = '127.0.0.1:6379';
   readonly connectedAt = NOW - 5000;
   lastActiveAt = NOW - 1000;
+  receivedBytes = 0;
   name = '';
   libName = '';
   libVersion = '';
