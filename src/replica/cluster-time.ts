@@ -1,9 +1,9 @@
-// The time of the log, by which keys expire. The time of an entry is that of the last one, carried
-// on by the leader's monotonic clock. It follows the clocks of a majority (voter-clocks.ts) at half
-// to double speed, so that a clock that steps or is wrong makes no key live or die much too early
-// or too late. It never goes back. The other members carry on what the leader tells them. Only if
-// the leader has just started, and nobody has told it, the time steps forward to the clocks: it
-// stood still while all were down.
+// Cluster time: the time of the log, by which keys expire. It advances with the leader's monotonic
+// clock and never goes back. When a quorum of the voters' clocks is ahead of it, or a quorum is
+// behind it (voter-clocks.ts), it slews towards them at half to double speed. A clock that steps or
+// is wrong therefore makes no key expire much too early or too late. Followers extrapolate what the
+// leader tells them. Time steps forward only after a full restart, because it stood still while all
+// members were down.
 //
 // Clients compute absolute times (PEXPIREAT) by their own clocks. While the time of the log is far
 // from the clocks, `clocksAhead` says how far.
@@ -28,6 +28,8 @@ export class ClusterTime {
   isCurrent = false;
   /** Leader: how far the clocks that it follows are ahead of its own, ms; null if unknown. */
   #aheadOfOwn: number | null = null;
+  /** Leader: cluster time may be this far past #aheadOfOwn before a quorum is behind it, ms. */
+  #spread = 0;
   /** Others: what these clocks show when the monotonic clock shows 0; null if unknown. */
   #goalAtZero: number | null = null;
 
@@ -70,11 +72,13 @@ export class ClusterTime {
   }
 
   /**
-   * This node leads. `ahead`: how far the clocks of a majority are ahead of its own, ms; null if
-   * that is not known.
+   * This node leads. The clocks of a quorum are at least `ahead` ms ahead of its own (null if that
+   * is unknown), and those of a quorum at most `ahead + spread` ms. Within that range time does not
+   * slew.
    */
-  lead(ahead: number | null): void {
+  lead(ahead: number | null, spread = 0): void {
     this.#carryOn();
+    this.#spread = spread;
     this.#leads = true;
     this.#aheadOfOwn = ahead;
     this.#goalAtZero = null;
@@ -113,7 +117,14 @@ export class ClusterTime {
 
   /** What the clocks show that the log follows, ms since 1970; -1 if that is not known. */
   get goal(): number {
-    if (this.#aheadOfOwn !== null) return this.#clock.now() + this.#aheadOfOwn;
+    return this.#goalNearest(this.#time);
+  }
+
+  #goalNearest(time: number): number {
+    if (this.#aheadOfOwn !== null) {
+      const earliest = this.#clock.now() + this.#aheadOfOwn;
+      return Math.min(Math.max(time, earliest), earliest + this.#spread);
+    }
     return this.#goalAtZero === null ? -1 : this.#goalAtZero + this.#at;
   }
 
@@ -138,7 +149,7 @@ export class ClusterTime {
     const at = this.#clock.monotonic();
     const passed = at - this.#at;
     this.#at = at;
-    const { goal } = this;
+    const goal = this.#goalNearest(this.#time + passed);
     const missing = goal < 0 ? passed : goal - this.#time;
     const isClose = Math.abs(missing - passed) < CLOSE_MS;
     const most = isClose ? Math.max(0, missing) : Math.min(missing, 2 * passed);

@@ -58,6 +58,7 @@ export class VoterClocks {
   /** Enough voters can be asked. */
   #canKnow = false;
   #isFar = false;
+  #isDisputed = false;
   /** How far the clock was ahead of the monotonic one at the last look, ms. */
   #ahead: number;
   /** See Clock. */
@@ -91,7 +92,9 @@ export class VoterClocks {
     this.#compare();
   }
 
-  /** The time that a laptop slept has passed for clients too. A clock that was set shows nothing. */
+  /**
+   * The time that a laptop slept has passed for clients too. A clock that was set shows nothing.
+   */
   #noticeSleep(): void {
     const { clock, time } = this.#parts;
     const ahead = clock.now() - clock.monotonic();
@@ -144,8 +147,11 @@ export class VoterClocks {
     this.#canKnow = able.length >= majority(voters.length);
     if (core.role === 'leader') {
       if (!time.isCurrent) this.#begin(able);
-      time.lead(this.#majorityAhead());
+      const spread = this.#spread();
+      time.lead(this.#majorityAhead(), spread);
+      if (time.isCurrent) this.#reportDispute(spread);
     } else {
+      this.#isDisputed = false;
       this.#leadsSince = null;
       time.follow();
     }
@@ -178,15 +184,46 @@ export class VoterClocks {
     const { core, clock } = this.#parts;
     const { voters } = core.membership;
     const own = clock.now() - clock.monotonic();
-    const known = voters.flatMap((id) =>
-      id === core.id ? own : (this.#others.get(id)?.atZero ?? []),
-    );
-    const clocks = known.filter((atZero) => atZero >= least).sort((a, b) => b - a);
+    const known = this.#knownClocks(own);
+    const clocks = known.filter((atZero) => atZero >= least);
     const wrong = known.length - clocks.length;
     const needed = majority(voters.length);
     if (known.length < needed || wrong >= needed) return null;
     const place = Math.min(majority(voters.length - wrong), clocks.length);
     return clocks[place - 1]! - own;
+  }
+
+  /** What the voters' clocks showed when the monotonic clock here showed 0, latest first. */
+  #knownClocks(own: number): readonly number[] {
+    const { core } = this.#parts;
+    return core.membership.voters
+      .flatMap((id) => (id === core.id ? own : (this.#others.get(id)?.atZero ?? [])))
+      .sort((a, b) => b - a);
+  }
+
+  /**
+   * The width of the range in which no quorum of all voters is ahead and none is behind, ms. It is
+   * 0 if the number of voters is odd and all their clocks are known.
+   */
+  #spread(): number {
+    const { core, clock } = this.#parts;
+    const clocks = this.#knownClocks(clock.now() - clock.monotonic());
+    const quorum = majority(core.membership.voters.length);
+    return clocks.length < quorum ? 0 : clocks.at(-quorum)! - clocks[quorum - 1]!;
+  }
+
+  #reportDispute(spread: number): void {
+    const { logger } = this.#parts;
+    const isDisputed = spread >= (this.#isDisputed ? NOTED_MS / 2 : NOTED_MS);
+    if (isDisputed === this.#isDisputed) return;
+    this.#isDisputed = isDisputed;
+    if (isDisputed) {
+      logger.warn('No quorum of clocks agrees; cluster time runs at monotonic speed', {
+        differenceMs: Math.round(spread),
+      });
+    } else {
+      logger.info('A quorum of clocks agrees again');
+    }
   }
 
   #tellOperator(clocksAheadMs: number): void {

@@ -24,6 +24,7 @@ class Leader {
   };
   readonly time = new ClusterTime(this.clock);
   readonly machine = { clocksAhead: 0 };
+  readonly warnings: string[] = [];
   readonly questions: string[] = [];
   /** The times of the log that it has told. */
   readonly told: number[] = [];
@@ -47,7 +48,7 @@ class Leader {
       },
     } as unknown as VoterClocksParts['links'];
     const { clock, time, machine } = this;
-    const logger = { info() {}, warn() {} };
+    const logger = { info() {}, warn: (text: string) => void this.warnings.push(text) };
     const core = { ...this.core, membership };
     this.clocks = new VoterClocks({ core, links, clock, time, machine, logger });
     time.note(NOW - HOUR);
@@ -57,6 +58,17 @@ class Leader {
   answer(from: string, aheadMs: number): void {
     const clock = NOW + aheadMs;
     this.clocks.onAnswer(from, { askedAt: 1000, clock, time: -1, goal: -1 });
+  }
+
+  /** Lets `ms` pass, and returns how far cluster time has advanced. */
+  run(ms: number): number {
+    const before = this.time.forEntry();
+    for (let passed = 0; passed < ms; passed += 100) {
+      this.clock.wall += 100;
+      this.clock.passed += 100;
+      this.clocks.poll();
+    }
+    return this.time.forEntry() - before;
   }
 
   /** How far the clocks that count are ahead of the leader's; null if they are not known. */
@@ -147,6 +159,34 @@ describe('the clocks that the log follows', () => {
     expect(leader.followed).toBe(500);
     leader.answer('b', -HOUR);
     expect(leader.followed).toBe(0);
+  });
+});
+
+describe('while a voter is missing', () => {
+  /** A new leader that knows cluster time from its predecessor and never hears from `c`. */
+  function leaderWith(ownAheadMs: number, otherAheadMs: number): Leader {
+    const leader = new Leader({ b: 3, c: 3 });
+    leader.time.told(NOW, NOW, 0);
+    leader.clock.wall += ownAheadMs;
+    leader.answer('b', otherAheadMs);
+    return leader;
+  }
+
+  it.each([
+    [0, -HOUR],
+    [-HOUR, 0],
+    [0, HOUR],
+    [HOUR, 0],
+    [HOUR, -HOUR],
+  ])('clocks that are off by %i and %i ms cause a warning and no slew', (own, other) => {
+    const leader = leaderWith(own, other);
+    expect(leader.run(3000)).toBe(3000);
+    expect(leader.machine.clocksAhead).toBe(0);
+    expect(leader.warnings).toEqual([expect.stringContaining('No quorum of clocks agrees')]);
+  });
+
+  it.each([1, -1])('time slews only as far as both clocks agree: direction %i', (sign) => {
+    expect(leaderWith(sign * 2000, sign * HOUR).run(10_000)).toBe(10_000 + sign * 2000);
   });
 });
 
