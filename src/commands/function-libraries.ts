@@ -7,11 +7,19 @@ import { sha1Hex } from '../base/sha1.js';
 import { LibraryEngine, type RegisteredFunction } from '../lua/library-engine.js';
 import type { LuaInterpreter } from '../lua/lua-vm.js';
 import { ErrorReply, type Reply } from '../resp/reply.js';
+import { restoreLibraries } from '../storage/rdb/dump.js';
 import { errorText } from './scripting-conversion.js';
 import { redisLibrary } from './scripting-redis.js';
 import { checkRights, type ScriptRun } from './scripting-run.js';
 import { rightsOf, type ScriptRights } from './scripting-shebang.js';
 import type { CommandContext, FunctionHost, FunctionLibrary, RestorePolicy } from './spec.js';
+
+/**
+ * From this level on, the function index depends only on the list of libraries. Below it, FUNCTION
+ * RESTORE REPLACE can drop a function that moves between libraries from the index, and another
+ * library can then register the same name.
+ */
+export const FUNCTION_INDEX_LEVEL = 4;
 
 interface Library extends FunctionLibrary {
   /** For the engine: the name of its image, and the code after the header. */
@@ -35,13 +43,22 @@ export class FunctionLibraries implements FunctionHost {
   readonly #interpreter: LuaInterpreter;
   readonly #run: ScriptRun;
   #engine: LibraryEngine | null = null;
+  #hasExactIndex = false;
+  /** True if a function name is registered twice. The library that was loaded last provides it. */
+  #hasDuplicates = false;
 
   constructor(interpreter: LuaInterpreter, run: ScriptRun) {
     this.#interpreter = interpreter;
     this.#run = run;
   }
 
-  /** Not before there is a library. */
+  /** The feature level of the cluster. Reaching FUNCTION_INDEX_LEVEL recovers dropped functions. */
+  set level(level: number) {
+    this.#hasExactIndex = level >= FUNCTION_INDEX_LEVEL;
+    if (this.#hasExactIndex) this.#rebuildIndex();
+  }
+
+  /** The engine starts with the first library. */
   #start(): LibraryEngine {
     this.#engine ??= new LibraryEngine(this.#interpreter, [(vm) => redisLibrary(vm, this.#run)]);
     return this.#engine;
@@ -74,7 +91,9 @@ export class FunctionLibraries implements FunctionHost {
     return this.#functions.get(functionName.toLowerCase())?.rights ?? null;
   }
 
-  /** Throws if the library is invalid, exists and may not be replaced, or has a function of another. */
+  /**
+   * Throws if the library is invalid, exists and may not be replaced, or has a function of another.
+   */
   add(code: string, replace: boolean): string {
     const { name, body } = headerOf(code);
     if (!replace && this.#libraries.has(name)) throw failure(`Library '${name}' already exists`);
@@ -84,11 +103,8 @@ export class FunctionLibraries implements FunctionHost {
   }
 
   restore(codes: readonly string[], policy: RestorePolicy): void {
-    const added = new FunctionLibraries(this.#interpreter, this.#run);
-    added.#engine = this.#start();
-    for (const code of codes) added.add(code, false);
+    const libraries = this.#compileAll(codes);
     if (policy === 'flush') this.#clear();
-    const libraries = [...added.#libraries.values()];
     if (policy === 'append') {
       const known = libraries.find(({ name }) => this.#libraries.has(name));
       if (known !== undefined) throw failure(`Library ${known.name} already exists`);
@@ -96,7 +112,30 @@ export class FunctionLibraries implements FunctionHost {
     this.#join(libraries);
   }
 
+  /**
+   * The function that restoring `payload` with REPLACE would drop below FUNCTION_INDEX_LEVEL, or
+   * null. Throws if a library is invalid.
+   */
+  droppedByReplace(payload: string): string | null {
+    const codes = restoreLibraries(payload);
+    if (typeof codes === 'string') return null;
+    const restored = new Set<string>();
+    for (const library of this.#compileAll(codes)) {
+      const replaced = this.#libraries.get(library.name)?.functions ?? [];
+      const dropped = replaced.find(({ name }) => restored.has(name.toLowerCase()));
+      if (dropped !== undefined) return dropped.name;
+      for (const { name } of library.functions) restored.add(name.toLowerCase());
+    }
+    return null;
+  }
+
   delete(name: string): boolean {
+    const existed = this.#remove(name);
+    if (this.#hasExactIndex && this.#hasDuplicates) this.#rebuildIndex();
+    return existed;
+  }
+
+  #remove(name: string): boolean {
     const library = this.#libraries.get(name);
     if (library === undefined) return false;
     this.#libraries.delete(name);
@@ -115,14 +154,29 @@ export class FunctionLibraries implements FunctionHost {
   }
 
   load(codes: readonly string[] = []): void {
-    this.flush();
-    for (const code of codes) {
-      try {
-        this.add(code, false);
-      } catch (error) {
-        assert(!(error instanceof ErrorReply), `a kept library can be loaded: ${code}`);
-        throw error;
-      }
+    const problem = this.replaceAll(codes);
+    assert(problem === null, `stored libraries can be loaded: ${problem?.text}`);
+  }
+
+  /**
+   * Replaces all libraries with those of a dump, or returns an error and changes nothing. Duplicate
+   * function names are accepted, because 0.3.0 can store them.
+   */
+  replaceAll(codes: readonly string[]): ErrorReply | null {
+    this.#engine?.forgetImages();
+    try {
+      const libraries = codes.map((code) => {
+        const { name, body } = headerOf(code);
+        const known = this.#libraries.get(name);
+        return known?.code === code ? known : this.#make(name, code, body);
+      });
+      this.#libraries.clear();
+      for (const library of libraries) this.#libraries.set(library.name, library);
+      this.#rebuildIndex();
+      return null;
+    } catch (error) {
+      if (error instanceof ErrorReply) return error;
+      throw error;
     }
   }
 
@@ -148,6 +202,28 @@ export class FunctionLibraries implements FunctionHost {
     this.#functions.clear();
   }
 
+  #rebuildIndex(): void {
+    this.#functions.clear();
+    let registered = 0;
+    for (const library of this.#libraries.values()) {
+      this.#index(library);
+      registered += library.functions.length;
+    }
+    this.#hasDuplicates = registered > this.#functions.size;
+  }
+
+  #index(library: Library): void {
+    for (const each of library.functions) this.#functions.set(...callableOf(library, each));
+  }
+
+  /** Throws if a library is invalid, or conflicts with another one in `codes`. */
+  #compileAll(codes: readonly string[]): readonly Library[] {
+    const compiled = new FunctionLibraries(this.#interpreter, this.#run);
+    compiled.#engine = this.#start();
+    for (const code of codes) compiled.add(code, false);
+    return [...compiled.#libraries.values()];
+  }
+
   #make(name: string, code: string, body: string): Library {
     const program = { name: sha1Hex(code), code: body };
     const functions = this.#start().load(program.name, body);
@@ -165,11 +241,13 @@ export class FunctionLibraries implements FunctionHost {
         throw failure(`Function ${name} already exists`);
       }
     }
+    if (this.#hasExactIndex) for (const name of names) this.#remove(name);
     for (const library of libraries) {
-      this.delete(library.name);
+      this.#remove(library.name);
       this.#libraries.set(library.name, library);
-      for (const each of library.functions) this.#functions.set(...callableOf(library, each));
+      this.#index(library);
     }
+    if (this.#hasExactIndex && this.#hasDuplicates) this.#rebuildIndex();
   }
 }
 

@@ -1,9 +1,23 @@
 // What a user is told who may not run a command, letter for letter as Redis 7.2 does.
 
 import { ErrorReply } from '../resp/reply.js';
-import type { Command, Denial, Permissions } from './spec.js';
+import type { Command, CommandContext, Denial, Permissions } from './spec.js';
 
 type Args = readonly string[];
+
+/** Below this level, the commands of a script are checked as if database 0 were selected. */
+export const SCRIPT_DATABASE_LEVEL = 4;
+
+/** Why the user of the running script may not call a command; null if the call is allowed. */
+export function denialInScript(
+  context: CommandContext,
+  command: Command,
+  args: Args,
+): Denial | null {
+  if (context.permissions === null) return null;
+  const db = context.level < SCRIPT_DATABASE_LEVEL ? 0 : context.db.index;
+  return context.permissions.denial(command, args, db);
+}
 
 /** Without the names of keys and channels, which would let a client probe for them. */
 function textOf({ userName }: Permissions, command: Command, { reason }: Denial): string {

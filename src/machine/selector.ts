@@ -112,7 +112,7 @@ export class Selector {
 
   denial(command: Command, args: Args, guardsOwnKeys: boolean, db: number): Denial | null {
     if (!this.#allows(command, args)) return COMMAND_DENIED;
-    if (this.#databases !== null && !databasesOf(command, args, db).every(this.#allowsDatabase)) {
+    if (this.#databases !== null && !databasesOf(command, args, db).every(this.allowsDatabase)) {
       return { reason: 'database', at: 0 };
     }
     const guards = guardsOwnKeys && args.some(isOwnKey) && !this.#changesUsers;
@@ -125,7 +125,7 @@ export class Selector {
     return command.channels === null ? null : this.#channelDenial(command, args);
   }
 
-  readonly #allowsDatabase = (db: number): boolean => this.#databases?.includes(db) ?? true;
+  readonly allowsDatabase = (db: number): boolean => this.#databases?.includes(db) ?? true;
 
   get readsAllKeys(): boolean {
     return this.#keys === null || ((this.#keys.get('*') ?? 0) & READ) !== 0;

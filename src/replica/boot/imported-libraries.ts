@@ -41,8 +41,13 @@ export class ImportedLibraries {
     if (what === 'load') this.add(args.at(-1)!);
     if (what !== 'restore') return;
     const codes = restoreLibraries(args[2] ?? '');
-    if (typeof codes === 'string') this.#leftOut.set('?', codes);
-    else for (const code of codes) this.add(code);
+    if (typeof codes === 'string') {
+      this.#leftOut.set('?', codes);
+      return;
+    }
+    // Delete all replaced libraries first: a function may have moved from one to another.
+    for (const code of codes) this.#delete(nameOf(code));
+    for (const code of codes) this.add(code);
   }
 
   #flush(): void {

@@ -23,6 +23,7 @@ import type { Session, SessionServer } from './session.js';
 import { noteCrossing, placeOf } from './slot-place.js';
 import { LEFT, LONG_MICROS } from './time-slices.js';
 import type { Transaction } from './transaction.js';
+import { refusalDuringUpgrade, UNGUARDED_LEVEL } from './upgrade-guards.js';
 
 const NO_AUTH = new ErrorReply('NOAUTH Authentication required.');
 /** Memory to find a command that waits by one of its keys. */
@@ -187,6 +188,10 @@ function refusalOf(
   const { machine, quarantine, outOfMemory, growthRefusal } = group;
   // Without a leader this node may not know the level yet.
   if (entry.level > machine.level) return group.refusal() ?? levelTooLow(entry, machine.level);
+  if (machine.level < UNGUARDED_LEVEL) {
+    const unsafe = refusalDuringUpgrade(machine, session, entry, request);
+    if (unsafe !== null) return unsafe;
+  }
   if (quarantine !== null && usesData(entry)) return quarantine;
   if (outOfMemory && deniedWithoutMemory(session, entry)) return OUT_OF_MEMORY;
   if (growthRefusal !== null && deniedWithoutRoom(session, entry)) return growthRefusal;

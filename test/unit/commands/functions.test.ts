@@ -5,7 +5,9 @@ import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { beforeEach, describe, expect, it } from 'vitest';
 import { WORK_PER_MS } from '../../../src/keyspace/work.js';
+import { ImportedLibraries } from '../../../src/replica/boot/imported-libraries.js';
 import { ErrorReply, OK, type Reply } from '../../../src/resp/reply.js';
+import { dumpLibraries } from '../../../src/storage/rdb/dump.js';
 import { LoneMachine } from '../../harness/lone-machine.js';
 import { temporaryDirectory } from '../../harness/temporary-directory.js';
 
@@ -142,6 +144,53 @@ describe('a function', () => {
     expect(errorOf(member.write('function', 'load', library('b', 'f')))).toMatch(/^OOM /);
     expect(errorOf(member.read('fcall_ro', 'plain', '1', 'a'))).toMatch(/^ERR Can not execute a/);
     expect(member.write('function', 'flush')).toBe(OK);
+  });
+});
+
+describe('a function that FUNCTION RESTORE moves to another library', () => {
+  const payload = dumpLibraries([library('a', 'f', 'g'), library('b', 'h')]);
+  const restore = ['function', 'restore', payload, 'replace'];
+
+  beforeEach(() => {
+    member.write('function', 'load', library('a', 'g'));
+    member.write('function', 'load', library('b', 'f', 'h'));
+  });
+
+  it('can be called, and keeps its name reserved', () => {
+    member.raise(4);
+    expect(member.write(...restore)).toBe(OK);
+    expect(member.write('fcall', 'f', '0')).toBe('a.f');
+    expect(errorOf(member.write('function', 'load', library('c', 'f')))).toMatch(/already exists/);
+  });
+
+  it('is dropped at level 3 as in 0.3.0, and returns at level 4', () => {
+    member.write(...restore);
+    expect(errorOf(member.write('fcall', 'f', '0'))).toBe('ERR Function not found');
+    member.raise(4);
+    expect(member.write('fcall', 'f', '0')).toBe('a.f');
+  });
+
+  it.each([
+    [['delete', 'a'], 'c.f'],
+    [['delete', 'c'], 'a.f'],
+    [['load', 'replace', library('a', 'g')], 'c.f'],
+  ])('may be in a snapshot twice, and survives FUNCTION %j', async (change, result) => {
+    member.write(...restore);
+    expect(member.write('function', 'load', library('c', 'f'))).toBe('c');
+    const directory = temporaryDirectory();
+    await member.reload(join(directory, 'snapshot.rdb'));
+    rmSync(directory, { recursive: true });
+    expect(member.write('fcall', 'f', '0')).toBe('c.f');
+    member.raise(4);
+    member.write('function', ...change);
+    expect(member.write('fcall', 'f', '0')).toBe(result);
+  });
+
+  it('is kept when the append-only file of a Redis server is loaded', () => {
+    const imported = new ImportedLibraries(member.machine.scripting!.functions);
+    imported.run(restore);
+    expect(imported.leftOut).toEqual([]);
+    expect(member.write('fcall', 'f', '0')).toBe('a.f');
   });
 });
 
