@@ -8,7 +8,7 @@ import type { LuaVm } from '../lua/lua-vm.js';
 import { ErrorReply, type Reply } from '../resp/reply.js';
 import { arityMatches, type Catalogue } from './catalogue.js';
 import { NOT_FROM_SCRIPTS, OUT_OF_MEMORY } from './errors.js';
-import { noPermissionInScript } from './permissions.js';
+import { denialInScript, noPermissionInScript } from './permissions.js';
 import { cText, errorText, type RespVersion, replyOf } from './scripting-conversion.js';
 import type { ScriptCalls } from './scripting-redis.js';
 import type { ScriptRights } from './scripting-shebang.js';
@@ -135,7 +135,7 @@ export class ScriptRun implements ScriptCalls {
     const { flags } = command;
     if (!arityMatches(command, args.length)) return WRONG_COUNT;
     if (flags.includes('noscript')) return NOT_FROM_SCRIPTS;
-    const denial = context.permissions?.denial(command, args) ?? null;
+    const denial = denialInScript(context, command, args);
     if (denial !== null) {
       this.onDenied(context.permissions!, command, args, denial);
       return noPermissionInScript(context.permissions!, command, denial);
@@ -170,7 +170,7 @@ export class ScriptRun implements ScriptCalls {
   mayCall(args: readonly string[]): boolean | null {
     const command = this.#commands.find(args);
     if (command === null) return null;
-    return (this.#context!.permissions?.denial(command, args) ?? null) === null;
+    return denialInScript(this.#context!, command, args) === null;
   }
 }
 

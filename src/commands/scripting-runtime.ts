@@ -57,6 +57,7 @@ export class Scripting implements ScriptHost {
     const isStrict = level >= 3;
     if (isStrict !== this.#isStrict) this.#engine = null;
     this.#isStrict = isStrict;
+    this.functions.level = level;
   }
 
   /** What Lua uses; 0 before it runs. */
