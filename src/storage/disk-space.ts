@@ -94,6 +94,16 @@ export class DiskSpace implements Space {
     return this.#freeBytes;
   }
 
+  /** What can be written before the disk counts as full; negative if it already does. */
+  get spareBytes(): number {
+    return this.#freeBytes - this.#options.freeBytesMin;
+  }
+
+  /** Measures the free space now, after files were deleted. */
+  refresh(): void {
+    if (this.#timer !== null) void this.#check();
+  }
+
   /**
    * Starts to watch the disk and creates the reserve. Before this call, a write that finds the disk
    * full may use the reserve but does not wait.

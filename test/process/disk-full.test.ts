@@ -128,6 +128,28 @@ describe('a single node with a full disk', () => {
     expect(await daemon.end('SIGTERM')).toBe(0);
   });
 
+  it('compacts a log that would fill the disk', async ({ skip }) => {
+    const disk = smallDisk(48);
+    if (disk === null) return skip('no small file system can be mounted');
+    const daemon = await start(disk, ['-disk-free-min=8mb', '-disk-reserve=1mb']);
+    const client = connect(daemon.port);
+    for (let i = 0; i < 1000; i++) await client.set(`big:${i % 10}`, `${i}${BIG}`);
+    await daemon.kill();
+    await daemon.start();
+    expect(await eventually('a read', () => client.get('big:9'))).toBe(`999${BIG}`);
+  });
+
+  it('accepts writes again once the data that filled the disk is deleted', async ({ skip }) => {
+    const disk = smallDisk(24);
+    if (disk === null) return skip('no small file system can be mounted');
+    const daemon = await start(disk, ['-disk-free-min=8mb', '-disk-reserve=1mb']);
+    const client = connect(daemon.port);
+    const { accepted } = await writeUntilRefused(client);
+    expect(daemon.output).not.toContain('compacting the log');
+    for (let i = 10; i < accepted; i++) await client.del(`big:${i}`);
+    await eventually('a write', async () => (await outcome(client.set('after', 'x'))) === 'OK');
+  });
+
   it('deletes a snapshot that finds no space, and writes it later', async ({ skip }) => {
     const disk = smallDisk(24);
     if (disk === null) return skip('no small file system can be mounted');

@@ -5,10 +5,12 @@
 import { dirname } from 'node:path';
 import { waitUntil } from '../../platform/wait-until.js';
 import type { SnapshotMeta } from '../../raft/types.js';
+import type { DiskSpace } from '../../storage/disk-space.js';
 import { nameDump } from '../../storage/dump-file.js';
 import type { KeyFile, PersistenceStatus } from '../group.js';
 import type { LagMonitor } from '../lag-monitor.js';
 import type { Applier } from '../writes/applier.js';
+import { compactionHelps, type DiskUse, isDiskLow } from './disk-pressure.js';
 import { EntryMemory } from './entry-memory.js';
 import { writeKeyFile } from './key-file.js';
 import type { SnapshotParts } from './snapshot-base.js';
@@ -16,8 +18,7 @@ import type { SnapshotSchedule } from './snapshot-schedule.js';
 import { SnapshotWalk } from './snapshot-walk.js';
 
 export interface OwnSnapshotParts extends SnapshotParts {
-  /** Of the disk. `hasRoomFor` is false if that many bytes would take the last room. */
-  readonly space: { readonly full: boolean; hasRoomFor(bytes: number): boolean };
+  readonly space: DiskSpace;
   readonly applier: Applier;
   readonly lag: Pick<LagMonitor, 'behind'>;
   readonly due: SnapshotSchedule;
@@ -55,6 +56,10 @@ export class OwnSnapshots {
   #written = { index: 0, digest: '' };
   #lastMs = 0;
   #failures = 0;
+  /** By how much the last snapshot was larger than the keyspace, for example because of scripts. */
+  #extraBytes = 0;
+  /** The running snapshot was started for lack of disk space. */
+  #compacting = false;
   /** The last checkpoint that this node appended as the leader. */
   #proposed = { index: 0, term: 0 };
 
@@ -97,12 +102,19 @@ export class OwnSnapshots {
 
   /**
    * Called often. Leader: appends a checkpoint when one is due, so that every member takes a
-   * snapshot. Every member takes one by itself when its last one failed or its log is too long.
+   * snapshot. Every member takes one by itself when its last one failed, its log is too long, or
+   * its disk space is low.
    */
   takeIfDue(): void {
     const { store, space, core, base, due, integrity } = this.#parts;
-    if (space.full) this.#removeHistory();
+    const use = this.#diskUse();
+    const isLow = space.full || isDiskLow(use);
+    if (isLow) this.#removeHistory();
     if (this.#running || base.adopting || this.#ending || integrity.quarantined) return;
+    if (isLow && !space.blocked && (this.#lastOk || due.retryDue) && compactionHelps(use)) {
+      this.#compact(use);
+      return;
+    }
     if (!space.hasRoomFor(store.snapshot?.bytes ?? store.logBytes)) return;
     if (due.retryDue || due.overdue) this.take(false).catch(() => {});
     else if (core.role === 'leader' && due.due) this.proposeCheckpoint();
@@ -201,13 +213,40 @@ export class OwnSnapshots {
     await this.#attempt.catch(() => {});
   }
 
+  #diskUse(): DiskUse {
+    const { space, store, machine } = this.#parts;
+    return {
+      free: space.freeBytes,
+      spare: space.spareBytes,
+      log: store.logBytes,
+      history: store.historyBytes,
+      snapshot: store.snapshot?.bytes ?? 0,
+      nextSnapshot: machine.keyspace.bytes + this.#extraBytes,
+    };
+  }
+
+  #compact({ free, log }: DiskUse): void {
+    const { space, logger } = this.#parts;
+    logger.info('Disk space is low; compacting the log', { freeBytes: free, logBytes: log });
+    this.#compacting = true;
+    const done = (): void => {
+      this.#compacting = false;
+      space.refresh();
+    };
+    this.take(space.full).then(done, done);
+  }
+
   #removeHistory(): void {
-    const { store, logger } = this.#parts;
+    const { store, space, logger } = this.#parts;
     const bytes = store.historyBytes;
     if (bytes === 0) return;
     // The store reports a failure by itself, which ends the process.
-    store.dropHistory().catch(() => {});
-    logger.warn('Removed the history of the log: the disk is full', { bytes });
+    store.dropHistory().then(
+      () => space.refresh(),
+      () => {},
+    );
+    if (space.full) logger.warn('Removed the history of the log: the disk is full', { bytes });
+    else logger.info('Disk space is low; removed the log history', { bytes });
   }
 
   /** The machine has just applied a checkpoint: the snapshot is taken at exactly this index. */
@@ -235,9 +274,10 @@ export class OwnSnapshots {
     const applied = { writes: machine.writes, work: machine.work };
     try {
       const { index, term } = await work();
+      // A compaction is local, and must not postpone the checkpoint that the others wait for.
+      if (!this.#compacting || !this.#lastOk) due.succeeded(applied);
       this.#lastOk = true;
       this.#lastMs = clock.monotonic() - begun;
-      due.succeeded(applied);
       const bytes = store.snapshot?.bytes ?? 0;
       logger.info('Snapshot written', { index, term, bytes, ms: Math.round(this.#lastMs) });
     } catch (error) {
@@ -289,6 +329,7 @@ export class OwnSnapshots {
     const { generation } = base;
     const isVoid = (): boolean => generation !== base.generation || base.closed;
     const begun = clock.monotonic();
+    const dataBytes = this.#parts.machine.keyspace.bytes;
     const sink = await walk.write(() => store.createSnapshot());
     if (compared && !this.#ending && !isVoid()) {
       const walkMs = clock.monotonic() - begun;
@@ -306,6 +347,7 @@ export class OwnSnapshots {
       await store.replaceBase(meta, sink);
       await this.#nameDump(store.snapshot!.path);
       base.meta = meta;
+      this.#extraBytes = Math.max(0, store.snapshot!.bytes - dataBytes);
       this.#written = { index: meta.index, digest: walk.digest };
       core.compact(meta, this.#memory.keepFrom(meta.index));
       // A new member gets the snapshot, so it need not know which entry was skipped.

@@ -1,0 +1,31 @@
+// Decides when a member compacts its log because its disk is filling up. It has to start early:
+// the new snapshot needs space before the old files are deleted, and writes continue meanwhile.
+
+/** All in bytes. */
+export interface DiskUse {
+  readonly free: number;
+  /** Free space above `disk_free_min`; negative below it. */
+  readonly spare: number;
+  readonly log: number;
+  readonly history: number;
+  readonly snapshot: number;
+  /** Estimated size of a snapshot taken now. */
+  readonly nextSnapshot: number;
+}
+
+/** A compaction must free this many bytes, and this share of what it writes. */
+const GAIN_MIN = 2 ** 20;
+const GAIN_SHARE_MIN = 0.25;
+/** Allows for an estimate that is too low. */
+const MARGIN = 1.1;
+
+/** The log and its history take more than half of the space that they could grow into. */
+export function isDiskLow({ spare, log, history, nextSnapshot }: DiskUse): boolean {
+  return spare - nextSnapshot < log + history;
+}
+
+/** A new snapshot fits on the disk and frees enough space to be worth writing. */
+export function compactionHelps({ free, log, snapshot, nextSnapshot }: DiskUse): boolean {
+  const gain = log + snapshot - nextSnapshot;
+  return gain >= Math.max(GAIN_MIN, GAIN_SHARE_MIN * nextSnapshot) && free > MARGIN * nextSnapshot;
+}
