@@ -1,5 +1,6 @@
-// Times that a cron expression names, in a time zone. Where the clock skips a time for summer, the
-// first moment after the gap counts; a time that comes twice counts the first time.
+// The times of a cron expression in a time zone. Daylight saving time is handled as in Vixie cron.
+// For fixed times, a skipped time runs right after the gap and a repeated time runs once. An
+// expression with a wildcard in its time of day follows the clock.
 
 import { Cron } from 'croner';
 
@@ -10,18 +11,43 @@ export interface Times {
   latest(ms: number): number | null;
 }
 
+/** In lower case. Checking a name allocates a formatter, which is large and collected late. */
+const knownZones = new Set<string>();
+
 /** Throws an error that names what is wrong. `timeZone` is a name such as Europe/Berlin. */
 export function cronTimes(expression: string, timeZone: string): Times {
   try {
-    new Intl.DateTimeFormat('en', { timeZone });
+    if (!knownZones.has(timeZone.toLowerCase())) new Intl.DateTimeFormat('en', { timeZone });
+    knownZones.add(timeZone.toLowerCase());
   } catch {
     throw new Error(`${JSON.stringify(timeZone)} is no time zone; expected one like Europe/Berlin`);
   }
-  const cron = new Cron(expression, { timezone: timeZone });
+  // Errors quote the expression as it was written.
+  new Cron(expression);
+  const listed = listSteppedTimes(expression);
+  // A parsed expression takes about 80 KB, so an idle schedule keeps only the text.
+  const parse = (): Cron => new Cron(listed, { timezone: timeZone, fixedTimeRule: 'no-wildcard' });
   return {
-    next: (ms) => cron.nextRun(new Date(ms))?.getTime() ?? null,
-    latest: (ms) => cron.previousRuns(1, new Date(ms + 1))[0]?.getTime() ?? null,
+    next: (ms) => parse().nextRun(new Date(ms))?.getTime() ?? null,
+    latest: (ms) =>
+      parse()
+        .previousRuns(1, new Date(ms + 1))[0]
+        ?.getTime() ?? null,
   };
+}
+
+/** Turns `0-4/2` into `0,2,4` in the time of day, because croner treats any step as a wildcard. */
+function listSteppedTimes(expression: string): string {
+  const fields = expression.trim().split(/\s+/);
+  const timeFields = fields.length > 5 ? 3 : 2;
+  const list = (range: string, from: string, to: string, step: string): string => {
+    const values: number[] = [];
+    for (let value = Number(from); value <= Number(to); value += Number(step)) values.push(value);
+    return values.join(',') || range;
+  };
+  return fields
+    .map((field, at) => (at < timeFields ? field.replace(/(\d+)-(\d+)\/(\d+)/g, list) : field))
+    .join(' ');
 }
 
 /** Multiples of `everyMs` since 1970, so that all processes mean the same ones. */
