@@ -2,7 +2,7 @@
 // count if DNSSEC also vouches for the mail exchangers of the domain and the address of the server.
 
 import { createHash, type X509Certificate } from 'node:crypto';
-import type { TlsaData } from 'dns-packet';
+import type { RecordType, TlsaData } from 'dns-packet';
 import { reasonOf } from '../../base/errors.js';
 import type { MailServer } from './mail-servers.js';
 import type { SecureAnswer, SecureDns } from './secure-dns.js';
@@ -13,6 +13,15 @@ const AUTHORITY = 2;
 /** The certificate of the server, whatever its name and dates. */
 const OWN = 3;
 const DIGESTS = ['', 'sha256', 'sha512'] as const;
+
+/** Further certificates that a server presents are ignored. */
+const CHAIN_MAX = 20;
+
+export interface TlsaRecords {
+  /** The host name under which the records were found. */
+  readonly baseDomain: string;
+  readonly records: readonly TlsaData[];
+}
 
 export class Dane {
   readonly #dns: Pick<SecureDns, 'isUsable' | 'ask'>;
@@ -25,7 +34,7 @@ export class Dane {
    * The records for a mail exchanger of `domain`; null if it has none, or none that count. Rejects
    * with SendError if that is not known: somebody may want to hide them.
    */
-  async recordsOf(domain: string, server: MailServer): Promise<readonly TlsaData[] | null> {
+  async recordsOf(domain: string, server: MailServer): Promise<TlsaRecords | null> {
     if (!this.#dns.isUsable) return null;
     const exchangers = await this.#ask(domain, 'MX', server);
     if (!exchangers.isSecure) return null;
@@ -36,15 +45,27 @@ export class Dane {
       const text = `4.7.0 ${server.name} is no mail exchanger of ${domain} in signed records`;
       throw new SendError(0, text, server.name);
     }
-    // Some servers of zones without signatures do not answer questions for TLSA.
-    if (!(await this.#ask(server.name, 'A', server)).isSecure) return null;
-    const name = `_${server.port}._tcp.${server.name}`;
-    const { records, isSecure } = await this.#ask(name, 'TLSA', server);
-    if (!isSecure || records.length === 0) return null;
-    return records.flatMap((one) => (one.type === 'TLSA' ? [one.data] : []));
+    for (const baseDomain of await this.#baseDomainsOf(server)) {
+      const answer = await this.#ask(`_${server.port}._tcp.${baseDomain}`, 'TLSA', server);
+      const records = answer.records.flatMap((one) => (one.type === 'TLSA' ? [one.data] : []));
+      if (answer.isSecure && records.length > 0) return { baseDomain, records };
+    }
+    return null;
   }
 
-  async #ask(name: string, type: 'MX' | 'A' | 'TLSA', at: MailServer): Promise<SecureAnswer> {
+  /**
+   * Where to look for TLSA records, in order (RFC 7672, 2.2.2). Unsigned zones are skipped, because
+   * some of their name servers never answer a TLSA query.
+   */
+  async #baseDomainsOf(server: MailServer): Promise<string[]> {
+    const { name } = server;
+    const { isSecure, target } = await this.#ask(name, 'A', server);
+    if (target === undefined) return isSecure ? [name] : [];
+    if (isSecure) return [target, name];
+    return (await this.#ask(name, 'CNAME', server)).isSecure ? [name] : [];
+  }
+
+  async #ask(name: string, type: RecordType, at: MailServer): Promise<SecureAnswer> {
     try {
       return await this.#dns.ask(name, type);
     } catch (error) {
@@ -75,15 +96,28 @@ export function isDescribed(
     usable.some((one) => one.usage === usage && isOf(one, certificate));
   if (usable.length === 0 || has(OWN, own)) return true;
   if (!names.some((name) => own.checkHost(name) !== undefined)) return false;
-  for (let below = own; isValidAt(below, now); ) {
+  const presented = presentedWith(own);
+  // Servers send their chain in any order. The loop also visits the issuers that it adds.
+  const reached = new Set([own]);
+  for (const below of reached) {
+    if (!isValidAt(below, now)) continue;
     if (has(AUTHORITY, below)) return true;
-    const above = below.issuerCertificate;
-    const isIssuer =
-      above?.ca === true && below.checkIssued(above) && below.verify(above.publicKey);
-    if (!isIssuer || above.fingerprint256 === below.fingerprint256) return false;
-    below = above;
+    for (const above of presented) {
+      if (above.ca && below.checkIssued(above) && below.verify(above.publicKey)) reached.add(above);
+    }
   }
   return false;
+}
+
+/** `issuerCertificate` is the next certificate that the server sent, whether or not an issuer. */
+function presentedWith(leaf: X509Certificate): X509Certificate[] {
+  const chain: X509Certificate[] = [];
+  let next = leaf.issuerCertificate;
+  while (next !== undefined && chain.length < CHAIN_MAX) {
+    chain.push(next);
+    next = next.issuerCertificate;
+  }
+  return chain;
 }
 
 function isOf(

@@ -80,10 +80,10 @@ export class NextHops {
    * about the address. Each question has a connection of its own, since servers slow down clients
    * that ask for much and send nothing.
    */
-  async ask(to: Destination, recipient: string): Promise<string> {
+  async ask(to: Destination, recipient: string, sender = ''): Promise<string> {
     const opened = await this.#open(to, [...(await this.#servers.find(to))], []);
     if (opened === null) throw new SendError(0, `${to.name}: no server`);
-    return this.#askOn(opened, recipient);
+    return this.#askOn(opened, recipient, sender);
   }
 
   /** Aborts transmissions and closes connections, but waits for the answers to whole messages. */
@@ -99,14 +99,14 @@ export class NextHops {
     for (const connection of this.#busy) connection.close();
   }
 
-  async #askOn({ smtp, at }: OpenConnection, recipient: string): Promise<string> {
+  async #askOn({ smtp, at }: OpenConnection, recipient: string, sender: string): Promise<string> {
     const server = nameOf(at);
     const address = asciiDomain(recipient);
     const say = (line: string): Promise<string> => step(smtp, (done) => smtp.ask(line, done));
     this.#busy.add(smtp);
     try {
       if (/[\r\n<>]/.test(address)) throw new SendError(553, '5.1.3 no address');
-      const begun = await say(`MAIL FROM:<>${isAscii(address) ? '' : ' SMTPUTF8'}`);
+      const begun = await say(`MAIL FROM:<${sender}>${isAscii(address) ? '' : ' SMTPUTF8'}`);
       if (!begun.startsWith('2')) throw new SendError(0, `${server}: ${oneLine(begun)}`, server);
       const reply = oneLine(await say(`RCPT TO:<${address}>`));
       smtp.quit();
@@ -263,7 +263,7 @@ export class NextHops {
     return {
       host: address,
       port,
-      ...(isIP(name) === 0 ? { servername: name } : {}),
+      ...(isIP(name) === 0 ? { servername: demand.serverName ?? name } : {}),
       name: ownName,
       secure: tls === 'implicit',
       ignoreTLS: tls === 'none',

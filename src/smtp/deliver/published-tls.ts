@@ -20,6 +20,8 @@ export interface TlsDemand {
   readonly problemOf: (tls: TLSSocket | null) => string | null;
   /** Behind the reason of a failure. */
   readonly hint: string;
+  /** The name for SNI under DANE, which may be the target of a CNAME. */
+  readonly serverName?: string | undefined;
 }
 
 export const NO_DEMAND: TlsDemand = {
@@ -47,7 +49,7 @@ export class PublishedTls {
   /** Rejects with SendError if the server may not be used. */
   async demandOf(domain: string, server: MailServer): Promise<TlsDemand> {
     const { dane, mtaSts, clock } = this.#options;
-    const [records, policy] = await Promise.all([
+    const [tlsa, policy] = await Promise.all([
       dane.recordsOf(domain, server),
       mtaSts.policyOf(domain),
     ]);
@@ -57,22 +59,29 @@ export class PublishedTls {
     if (isEnforced && !isKnown) {
       throw new SendError(0, `4.7.0 ${server.name}: ${stranger}`, server.name);
     }
-    const isRequired = records !== null || isEnforced;
+    const isRequired = tlsa !== null || isEnforced;
     const problemOf = (tls: TLSSocket | null): string | null => {
       if (policy?.mode === 'testing') {
         const reason = isKnown ? weaknessOf(tls) : stranger;
         if (reason !== null) this.#tell(domain, server, reason);
       }
-      if (records === null) return null;
+      if (tlsa === null) return null;
       const certificate = tls?.getPeerX509Certificate();
-      const names = [server.name, domain];
-      return certificate && isDescribed(certificate, records, names, clock.now())
+      const names = [tlsa.baseDomain, server.name, domain];
+      return certificate && isDescribed(certificate, tlsa.records, names, clock.now())
         ? null
         : 'its certificate is not the one of its TLSA records (DANE)';
     };
-    const rule = `${domain} demands TLS by ${records === null ? 'MTA-STS' : 'DANE'}`;
+    const rule = `${domain} demands TLS by ${tlsa === null ? 'MTA-STS' : 'DANE'}`;
     const hint = isRequired ? ` (${rule}; a rule in next_hop.tls_rules comes first)` : '';
-    return { isRequired, isValid: isEnforced, isDescribed: records !== null, problemOf, hint };
+    return {
+      isRequired,
+      isValid: isEnforced,
+      isDescribed: tlsa !== null,
+      problemOf,
+      hint,
+      serverName: tlsa?.baseDomain,
+    };
   }
 
   #tell(domain: string, { name }: MailServer, reason: string): void {

@@ -23,6 +23,8 @@ export interface SecureAnswer {
   readonly records: readonly Answer[];
   /** Whether the signatures say so, also that there are none. */
   readonly isSecure: boolean;
+  /** The end of the CNAME chain, if the name is an alias. */
+  readonly target?: string | undefined;
 }
 
 const TRIES = 2;
@@ -58,7 +60,8 @@ export class SecureDns {
           const { answers = [], ...reply } = await this.#askAt(server, name, type);
           const code = (reply as { rcode?: string }).rcode ?? '';
           if (!FINAL.includes(code)) throw new Error(`${type} of ${name}: ${code}`);
-          return { records: answers.filter((one) => one.type === type), isSecure: reply.flag_ad };
+          const records = answers.filter((one) => one.type === type);
+          return { records, isSecure: reply.flag_ad, target: targetOf(answers) };
         } catch (error) {
           last = error;
         }
@@ -80,6 +83,12 @@ export class SecureDns {
     const short = await overUdp(server, question, isAnswer, this.#timeoutMs);
     return short.flag_tc ? overTcp(server, question, isAnswer, this.#timeoutMs) : short;
   }
+}
+
+function targetOf(answers: readonly Answer[]): string | undefined {
+  const aliases = answers.flatMap((one) => (one.type === 'CNAME' ? [one] : []));
+  const owners = new Set(aliases.map(({ name }) => name.toLowerCase()));
+  return aliases.map(({ data }) => data.toLowerCase()).find((name) => !owners.has(name));
 }
 
 type Check = (reply: DecodedPacket) => boolean;

@@ -6,7 +6,7 @@ import type { SMTPConnectionSendInfo, SMTPEnvelope } from 'nodemailer/lib/smtp-c
 import { reasonOf } from '../../base/errors.js';
 import { asciiDomain, isAscii } from '../address/domains.js';
 import { type DsnRequest, rcptParameters, recipientDsn } from '../message/dsn.js';
-import { isSevenBit, toSevenBit } from '../message/seven-bit.js';
+import { isSevenBit, NestedTooDeeply, toSevenBit } from '../message/seven-bit.js';
 import type { RecipientFailure } from '../queue/queue.js';
 import type { SmtpClient } from './smtp-client.js';
 
@@ -83,6 +83,7 @@ export class Sending {
       const refused = (info.rejectedErrors ?? []).map(asFailure).map(orLater);
       return { accepted: info.accepted.map(given), refused, reply: oneLine(info.response) };
     } catch (error) {
+      if (error instanceof NestedTooDeeply) return allRefused(to, 554, `5.6.5 ${error.message}`);
       const code = codeOf(error);
       const own = this.connection.refusalsBefore(error).map(asFailure);
       if (own.length === 0 || code === 0 || code === 421) throw error;

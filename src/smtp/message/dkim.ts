@@ -1,19 +1,20 @@
-// Signs mail with DKIM (RFC 6376), so that receivers can tell that it comes from the domain of its
-// author. A key for example.org also signs mail from the domains below it. nodemailer makes the
-// canonical form and the signature.
+// Signs mail with DKIM (RFC 6376), using RSA or Ed25519 keys (RFC 8463). Every key of the author's
+// domain adds a signature. The keys of example.org also sign for subdomains that have no key.
+// nodemailer does the canonicalization.
 
-import type { KeyObject } from 'node:crypto';
+import { createHash, type KeyObject, sign } from 'node:crypto';
 import { finished } from 'node:stream/promises';
 import parseAddresses from 'nodemailer/lib/addressparser';
 import RelaxedBody from 'nodemailer/lib/dkim/relaxed-body';
-import sign from 'nodemailer/lib/dkim/sign';
+import signer from 'nodemailer/lib/dkim/sign';
 import { domainOf, findDomain } from '../address/domains.js';
+import { headerOf } from './message-head.js';
 
 export interface DkimKey {
   readonly domain: string;
   /** The public key is in DNS at `<selector>._domainkey.<domain>`. */
   readonly selector: string;
-  /** RSA. */
+  /** RSA or Ed25519. */
   readonly privateKey: KeyObject;
 }
 
@@ -24,12 +25,33 @@ interface HeaderLine {
   readonly line: string;
 }
 
+/** Signed if present. One-click unsubscription requires both of its fields (RFC 8058). */
+const SIGNED_FIELDS = [
+  'From:Sender:Reply-To:To:Cc:Subject:Date:Message-ID:In-Reply-To:References',
+  'MIME-Version:Content-Type:Content-Transfer-Encoding:Content-ID:Content-Description',
+  'Resent-From:Resent-Sender:Resent-To:Resent-Cc:Resent-Date:Resent-Message-ID',
+  'List-Id:List-Help:List-Subscribe:List-Post:List-Owner:List-Archive',
+  'List-Unsubscribe:List-Unsubscribe-Post:OTP-Token',
+].join(':');
+
+/** Receivers ignore other key types, and shorter RSA keys (RFC 8301). */
+export function isSigningKey({ asymmetricKeyType, asymmetricKeyDetails }: KeyObject): boolean {
+  if (asymmetricKeyType === 'ed25519') return true;
+  return asymmetricKeyType === 'rsa' && (asymmetricKeyDetails?.modulusLength ?? 0) >= 1_024;
+}
+
 export class DkimKeys {
-  readonly #keys: ReadonlyMap<string, DkimKey>;
+  readonly #keys = new Map<string, readonly DkimKey[]>();
 
   constructor(keys: readonly DkimKey[]) {
-    const below = keys.map((key) => [`.${key.domain}`, key] as const);
-    this.#keys = new Map([...keys.map((key) => [key.domain, key] as const), ...below]);
+    for (const key of keys) {
+      const ofDomain = [...(this.#keys.get(key.domain) ?? []), key];
+      this.#keys.set(key.domain, ofDomain).set(`.${key.domain}`, ofDomain);
+    }
+  }
+
+  signsFor(domain: string): boolean {
+    return findDomain(this.#keys, domain) !== undefined;
   }
 
   /** Null if there is no key for the domain of the author. `header` ends with its last line. */
@@ -38,8 +60,18 @@ export class DkimKeys {
     const lines = linesOf(header);
     const from = lines.findLast(({ key }) => key === 'from')?.line.slice('from:'.length) ?? '';
     const [author] = parseAddresses(from, { flatten: true });
-    const key = findDomain(this.#keys, domainOf(author?.address ?? ''));
-    return key === undefined ? null : new Signature(lines, key);
+    const keys = findDomain(this.#keys, domainOf(author?.address ?? ''));
+    return keys === undefined ? null : new Signature(lines, keys);
+  }
+
+  /** Signs a complete message for the first of `domains` that has keys. Null if none has. */
+  async sign(message: Buffer, domains: readonly string[]): Promise<string | null> {
+    const keys = domains.map((domain) => findDomain(this.#keys, domain)).find(Boolean);
+    if (keys === undefined) return null;
+    const header = headerOf(message);
+    const signature = new Signature(linesOf(header), keys);
+    await signature.add(message.subarray(header.length + '\r\n\r\n'.length));
+    return signature.end();
   }
 }
 
@@ -52,20 +84,20 @@ function linesOf(header: Buffer): HeaderLine[] {
 
 export class Signature {
   #header: HeaderLine[];
-  readonly #key: DkimKey;
+  readonly #keys: readonly DkimKey[];
   readonly #body = new RelaxedBody();
   #bodyHash = '';
 
-  constructor(header: HeaderLine[], key: DkimKey) {
+  constructor(header: HeaderLine[], keys: readonly DkimKey[]) {
     this.#header = header;
-    this.#key = key;
+    this.#keys = keys;
     this.#body.on('hash', (hash: string) => {
       this.#bodyHash = hash;
     });
     this.#body.resume();
   }
 
-  /** For a header that has changed since. */
+  /** Replaces the header, after the content filter has changed it. */
   useHeader(header: Buffer): void {
     this.#header = linesOf(header);
   }
@@ -75,12 +107,29 @@ export class Signature {
     return new Promise((resolve) => this.#body.write(bytes, () => resolve()));
   }
 
-  /** The line for the top of the message. */
+  /** The DKIM-Signature fields for the top of the message, one per key. */
   async end(): Promise<string> {
     this.#body.end();
     await finished(this.#body);
-    const { domain: domainName, selector: keySelector, privateKey } = this.#key;
-    const options = { domainName, keySelector, privateKey };
-    return `${sign(this.#header, 'sha256', this.#bodyHash, options)}\r\n`;
+    return this.#keys.map((key) => this.#fieldOf(key)).join('');
+  }
+
+  #fieldOf({ domain, selector, privateKey }: DkimKey): string {
+    const { headers, fieldNames } = signer.relaxedHeaders(this.#header, SIGNED_FIELDS);
+    const type = privateKey.asymmetricKeyType;
+    const lines = [
+      `v=1; a=${type}-sha256; c=relaxed/relaxed;`,
+      `d=${domain}; q=dns/txt; s=${selector};`,
+      `bh=${this.#bodyHash};`,
+      ...(`h=${fieldNames};`.match(/.{1,74}[:;]/g) ?? []),
+      'b=',
+    ];
+    const signed = Buffer.from(`${headers}dkim-signature:${lines.join(' ')}`, 'latin1');
+    const signature =
+      type === 'ed25519'
+        ? sign(null, createHash('sha256').update(signed).digest(), privateKey)
+        : sign('sha256', signed, privateKey);
+    const folded = signature.toString('base64').replace(/.{72}(?=.)/g, '$&\r\n ');
+    return `DKIM-Signature: ${lines.join('\r\n ')}${folded}\r\n`;
   }
 }

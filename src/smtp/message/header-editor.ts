@@ -2,7 +2,11 @@
 // is and wherever its chunks end. Scripts and devices also send a text without a header, or the
 // separator of an mbox file before it; like Postfix, this keeps their text out of the header.
 
+import { withAuthorDomain } from './author-domain.js';
+
 const LF = 10;
+/** A longer From field is passed on unchanged. */
+const AUTHOR_BYTES_MAX = 1_000;
 /** A line that has no colon until here is no field. */
 const NAME_BYTES_MAX = 1_000;
 /** Of the fields that somebody reads. */
@@ -23,6 +27,8 @@ export interface HeaderFacts {
 export interface HeaderRules {
   /** Names of fields that are removed, in lower case. */
   readonly removed: ReadonlySet<string>;
+  /** Completes the address in the first From field if it has no domain. */
+  readonly authorDomain?: string | undefined;
   /** The fields to add at the end, each with CR LF. It may throw, which refuses the message. */
   readonly added: (facts: HeaderFacts) => string;
 }
@@ -47,6 +53,8 @@ export class HeaderEditor {
   #field = '';
   /** The present line goes on. */
   #isInLine = false;
+  /** The From field is held back until its last line, since it may need a domain. */
+  #holdsAuthor = false;
   #isOver = false;
 
   constructor(rules: HeaderRules) {
@@ -69,9 +77,14 @@ export class HeaderEditor {
         this.#rest = line;
         break;
       }
+      if (this.#holdsAuthor && !this.#isInLine && !/[ \t]/.test(line.toString('latin1', 0, 1))) {
+        kept.push(this.#releaseAuthor());
+      }
       if (!this.#isInLine && !this.#begins(line)) return this.#end(kept, bytes.subarray(from));
-      if (this.#field !== '' && !this.#rules.removed.has(this.#field)) kept.push(line);
       if (this.#field === 'from') this.#read(line);
+      if (this.#holdsAuthor) {
+        if (this.#from[0]!.length > AUTHOR_BYTES_MAX) kept.push(this.#releaseAuthor());
+      } else if (this.#field !== '' && !this.#rules.removed.has(this.#field)) kept.push(line);
       this.#isInLine = lf < 0;
       from += line.length;
     }
@@ -81,7 +94,8 @@ export class HeaderEditor {
   /** What is left of a message that ends here. */
   end(): Pieces {
     const last = this.#rest.length > 0 ? this.add(EMPTY_LINE) : { header: NOTHING, text: NOTHING };
-    return this.#isOver ? last : this.#end([last.header], NOTHING);
+    if (this.#isOver) return last;
+    return this.#end([last.header, this.#holdsAuthor ? this.#releaseAuthor() : NOTHING], NOTHING);
   }
 
   /** Whether a line belongs to the header. */
@@ -98,8 +112,21 @@ export class HeaderEditor {
     this.#field = name;
     this.#names.add(name);
     if (name === 'received') this.#received += 1;
-    if (name === 'from') this.#from.push('');
+    if (name === 'from') {
+      this.#holdsAuthor = this.#from.length === 0 && this.#rules.authorDomain !== undefined;
+      this.#from.push('');
+    }
     return true;
+  }
+
+  #releaseAuthor(): Buffer {
+    const [field = ''] = this.#from;
+    const { authorDomain = '' } = this.#rules;
+    const completed =
+      field.length > AUTHOR_BYTES_MAX ? field : withAuthorDomain(field, authorDomain);
+    this.#from[0] = completed;
+    this.#holdsAuthor = false;
+    return Buffer.from(completed, 'latin1');
   }
 
   #read(line: Buffer): void {

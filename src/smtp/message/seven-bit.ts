@@ -8,6 +8,15 @@ const LINE_MAX = 76;
 const LINE = /[^\n]*\n|[^\n]+$/g;
 const ENCODING = /^content-transfer-encoding:\s*(?:8bit|binary)\b/i;
 
+/** Most multipart entities inside each other, as with mime_nesting_limit of Postfix. */
+export const NESTING_MAX = 100;
+
+export class NestedTooDeeply extends Error {
+  constructor() {
+    super(`cannot convert to 7 bit: MIME parts are nested more than ${NESTING_MAX} levels deep`);
+  }
+}
+
 /** Reads the message to its first byte that needs 8BITMIME. */
 export async function isSevenBit(message: AsyncIterable<Buffer>): Promise<boolean> {
   for await (const bytes of message) {
@@ -16,6 +25,7 @@ export async function isSevenBit(message: AsyncIterable<Buffer>): Promise<boolea
   return true;
 }
 
+/** Rejects with NestedTooDeeply. */
 export async function* toSevenBit(message: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
   const converter = new Converter();
   let rest = Buffer.alloc(0);
@@ -32,8 +42,10 @@ export async function* toSevenBit(message: AsyncIterable<Buffer>): AsyncGenerato
 
 /** All text has one character for each byte. */
 class Converter {
-  /** Of the parts that the present one is in, with the dashes in front. */
-  #boundaries: readonly string[] = [];
+  /** Boundaries of the enclosing multiparts, outermost first, with the leading dashes. */
+  readonly #boundaries: string[] = [];
+  /** The positions of each boundary in that list, so that a line costs the same at any depth. */
+  readonly #depths = new Map<string, number[]>();
   /** The lines of a header that has not ended; null in a body. */
   #header: string[] | null = [];
   #isQuoted = false;
@@ -52,7 +64,7 @@ class Converter {
     if (depth >= 0) {
       const before = this.end();
       const isLast = line.startsWith(`${this.#boundaries[depth]}--`);
-      this.#boundaries = this.#boundaries.slice(0, isLast ? depth : depth + 1);
+      this.#leaveTo(isLast ? depth : depth + 1);
       this.#header = isLast ? null : [];
       this.#isQuoted = false;
       return before + line;
@@ -66,7 +78,24 @@ class Converter {
   }
 
   #depthOf(line: string): number {
-    return this.#boundaries.findLastIndex((one) => line === one || line === `${one}--`);
+    const innermost = (boundary: string): number => this.#depths.get(boundary)?.at(-1) ?? -1;
+    return Math.max(innermost(line), line.endsWith('--') ? innermost(line.slice(0, -2)) : -1);
+  }
+
+  #enter(boundary: string): void {
+    if (this.#boundaries.length >= NESTING_MAX) throw new NestedTooDeeply();
+    const depths = this.#depths.get(boundary) ?? [];
+    depths.push(this.#boundaries.length);
+    this.#depths.set(boundary, depths);
+    this.#boundaries.push(boundary);
+  }
+
+  #leaveTo(depth: number): void {
+    for (const boundary of this.#boundaries.splice(depth)) {
+      const depths = this.#depths.get(boundary) ?? [];
+      depths.pop();
+      if (depths.length === 0) this.#depths.delete(boundary);
+    }
   }
 
   #endHeader(lines: readonly string[]): string {
@@ -76,7 +105,7 @@ class Converter {
     const [, inQuotes, bare] = /;\s*boundary\s*=\s*(?:"([^"]+)"|([^\s;]+))/i.exec(type) ?? [];
     const boundary = inQuotes ?? bare;
     if (/multipart/i.test(kind) && boundary !== undefined) {
-      this.#boundaries = [...this.#boundaries, `--${boundary}`];
+      this.#enter(`--${boundary}`);
     }
     this.#header = /^content-type:\s*message\/(?:rfc822|global)\b/i.test(type) ? [] : null;
     this.#isQuoted = kind === '' && fields.some((field) => ENCODING.test(field));

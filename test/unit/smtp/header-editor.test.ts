@@ -75,3 +75,30 @@ describe.each([1, 2, 7, 1_000_000])('a message in chunks of %d', (chunkBytes) =>
     });
   });
 });
+
+it.each([
+  ['root (Cron Daemon)', 'root@a.test (Cron Daemon)'],
+  ['www-data', 'www-data@a.test'],
+  ['"(Cron <x> Daemon)" <root>', '"(Cron <x> Daemon)" <root@a.test>'],
+  ['Cron Daemon\r\n <root>', 'Cron Daemon\r\n <root@a.test>'],
+  ['Ann\r\n <ann@b.test>', null],
+  ['Cron Daemon', null],
+  ['nobody:;', null],
+  [`root\r\n (${'x'.repeat(2_000)})\r\n <ann@b.test>`, null],
+])('only an author without a domain is completed (%#)', (given, completed) => {
+  for (const size of [1, 10_000]) {
+    for (const rest of ['', 'To: x\r\n']) {
+      const editor = new HeaderEditor({
+        removed: new Set(),
+        added: () => '',
+        authorDomain: 'a.test',
+      });
+      const bytes = Buffer.from(`From: ${given}\r\n${rest}`);
+      let header = '';
+      for (let at = 0; at < bytes.length; at += size) {
+        header += editor.add(bytes.subarray(at, at + size)).header;
+      }
+      expect(header + editor.end().header).toBe(`From: ${completed ?? given}\r\n${rest}\r\n`);
+    }
+  }
+});

@@ -26,12 +26,22 @@ const directory = temporaryDirectory();
 const authority = certificate(directory, 'authority');
 const pem = (file: string): string => readFileSync(file, 'utf8');
 
+const intermediate = certificate(directory, 'intermediate', authority);
+const leaf = certificate(directory, 'x.test', intermediate);
+const presenting = (...chain: { cert: string }[]) => ({
+  cert: [leaf, ...chain].map(({ cert }) => pem(cert)).join(''),
+  key: pem(leaf.key),
+});
+
 /** The certificates of mail servers, with all above them. */
 const CHAINS = {
   /** For mx.x.test, by the authority. */
   valid: chainOf('mx.x.test'),
   /** For another name, by the authority. */
   other: chainOf('mx.other.test'),
+  reversed: presenting(authority, intermediate),
+  repeated: presenting(leaf, intermediate, authority),
+  incomplete: presenting(authority),
   /** By itself. */
   own: (({ cert, key }) => ({ cert: pem(cert), key: pem(key) }))(certificate(directory, 'own')),
 };
@@ -125,6 +135,7 @@ async function send(chain: keyof typeof CHAINS | null, nextHop = ''): Promise<st
   const { port } = mail.server.address() as AddressInfo;
   const { tlsa = [], ...rest } = dns.zones.tlsa ?? {};
   dns.zones[`_${port}._tcp.mx.x.test`] = { tlsa, ...rest };
+  dns.zones[`_${port}._tcp.mx.other.test`] = dns.zones.targetTlsa ?? {};
   const hops = nodeFor(port);
   opened.push(hops);
   const config = mailConfigOf(`next_hop: { ${nextHop} }`);
@@ -168,6 +179,9 @@ describe('DANE', () => {
     ['one of two certificates', [byAuthority, byKey], 'own', /encrypted/],
     ['the whole certificate', [[3, 0, 0, new X509Certificate(CHAINS.own.cert).raw]], 'own', /encr/],
     ['the authority of its certificate', [byAuthority], 'valid', /encrypted/],
+    ['the root of a chain that is out of order', [byAuthority], 'reversed', /encrypted/],
+    ['the root of a chain that repeats the leaf', [byAuthority], 'repeated', /encrypted/],
+    ['a root that the chain does not lead to', [byAuthority], 'incomplete', NOT_IT],
     ['another key', [byKey], 'valid', NOT_IT],
     ['the authority, which has certified another name', [byAuthority], 'other', NOT_IT],
     ['an authority that has not certified it', [byAuthority], 'own', NOT_IT],
@@ -201,6 +215,17 @@ describe('DANE', () => {
     expect(await send('valid', "tls_rules: ['x.test:opportunistic']")).toMatch(/encrypted/);
     dns.zones.tlsa = { tlsa: [byKey] };
     expect(await send('valid')).toMatch(/encrypted/);
+  });
+
+  it('is looked up at the target of a CNAME first, then at the MX name', async () => {
+    dns.zones['mx.x.test'] = { alias: 'mx.other.test' };
+    dns.zones['mx.other.test'] = { addresses: ['127.0.0.1'] };
+    sign('x.test', 'mx.x.test', 'mx.other.test');
+    dns.zones.tlsa = { tlsa: [byKey], isSigned: true };
+    expect(await send('other')).toMatch(NOT_IT);
+    dns.zones.targetTlsa = { tlsa: [byAuthority], isSigned: true };
+    expect(await send('other')).toMatch(/encrypted/);
+    expect(await send('own')).toMatch(NOT_IT);
   });
 
   it('that cannot be looked up lets mail wait', async () => {

@@ -1,7 +1,7 @@
 // Messages for servers that take no 8-bit text.
 
 import { expect, it } from 'vitest';
-import { isSevenBit, toSevenBit } from '../../../src/smtp/message/seven-bit.js';
+import { isSevenBit, NESTING_MAX, toSevenBit } from '../../../src/smtp/message/seven-bit.js';
 
 async function* chunks(text: string, size: number): AsyncGenerator<Buffer> {
   const bytes = Buffer.from(text, 'latin1');
@@ -72,4 +72,16 @@ it('what has no declared encoding stays as it is', async () => {
 it('only messages with 8-bit bytes need it', async () => {
   expect(await isSevenBit(chunks(MIXED, 50))).toBe(false);
   expect(await isSevenBit(chunks('Content-Transfer-Encoding: 8bit\r\n\r\nx\r\n', 50))).toBe(true);
+});
+
+it('converts parts up to the nesting limit, and refuses deeper ones', async () => {
+  const nested = (depth: number): string =>
+    Array.from({ length: depth }, (_, at) =>
+      lines(`Content-Type: multipart/mixed; boundary=b${at}`, '', `--b${at}`),
+    ).join('');
+  const part = lines('Content-Transfer-Encoding: 8bit', '', '\xe9');
+  // The outermost boundary closes all inner parts, whose boundaries are ordinary text afterwards.
+  const text = nested(NESTING_MAX) + part + lines('--b0') + part + lines('--b7', '\xe9', '--b0--');
+  expect((await convert(text, 999)).match(/=E9/g)).toHaveLength(3);
+  await expect(convert(nested(NESTING_MAX + 1), 999)).rejects.toThrow(/more than 100 levels/);
 });
