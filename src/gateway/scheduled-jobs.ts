@@ -5,7 +5,7 @@ import { reasonOf } from '../base/errors.js';
 import type { JobQueue } from '../jobs/queue.js';
 import { isQueueName } from '../jobs/queue-names.js';
 import { JobSchedule, repeatedJob } from '../jobs/schedule.js';
-import { type KeptJob, type Plan, plansIn } from '../jobs/slots.js';
+import { planOf, planTextsIn } from '../jobs/slots.js';
 import type { JobStore } from '../jobs/store.js';
 import type { Logger } from '../observe/logger.js';
 import type { Clock, Timer } from '../platform/clock.js';
@@ -22,10 +22,16 @@ export interface ScheduledJobsOptions {
   readonly logger: Logger;
 }
 
+interface ScheduledQueue {
+  readonly queue: JobQueue;
+  /** By name, with the stored plan. `schedule` is null if this node does not run the plan. */
+  readonly schedules: Map<string, { readonly text: string; readonly schedule: JobSchedule | null }>;
+}
+
 export class ScheduledJobs {
   readonly #options: ScheduledJobsOptions;
-  /** By queue, name and plan. A schedule ends with its queue. */
-  readonly #running = new Map<string, JobQueue | null>();
+  /** By queue name. Closing a queue stops its schedules. */
+  readonly #running = new Map<string, ScheduledQueue>();
   readonly #timer: Timer;
   #isLooking = false;
 
@@ -54,39 +60,51 @@ export class ScheduledJobs {
     for (const name of (await reads.command('smembers', `${prefix}schedules`)) as string[]) {
       if (!isQueueName(name)) continue;
       const settings = await reads.command('hgetall', `${prefix}{${name}}:settings`);
-      for (const { name: of, plan } of plansIn(settings)) {
-        if (plan.job === undefined) continue;
-        const key = JSON.stringify([name, of, plan]);
-        wanted.add(key);
-        if (!this.#running.has(key)) this.#running.set(key, this.#begin(name, of, plan, plan.job));
-      }
+      const texts = planTextsIn(settings);
+      if (texts.size === 0) continue;
+      wanted.add(name);
+      this.#update(name, texts);
     }
     this.#keepOnly(wanted);
   }
 
-  /** Null for a plan that cannot be: it was damaged, or a later version has written it. */
-  #begin(name: string, of: string, plan: Plan, kept: KeptJob): JobQueue | null {
-    const { logger, open } = this.#options;
-    const queue = open(name);
-    const about = { queue: name, schedule: of };
+  #update(name: string, texts: ReadonlyMap<string, string>): void {
+    if (!this.#running.has(name)) {
+      this.#running.set(name, { queue: this.#options.open(name), schedules: new Map() });
+    }
+    const { queue, schedules } = this.#running.get(name)!;
+    for (const [of, { text, schedule }] of schedules) {
+      if (texts.get(of) === text) continue;
+      schedule?.stop();
+      schedules.delete(of);
+    }
+    for (const [of, text] of texts) {
+      if (!schedules.has(of)) schedules.set(of, { text, schedule: this.#begin(queue, of, text) });
+    }
+  }
+
+  /** Null for a plan that programs run themselves, is damaged, or comes from a later version. */
+  #begin(queue: JobQueue, of: string, text: string): JobSchedule | null {
+    const plan = planOf(text);
+    if (plan?.job === undefined) return null;
+    const { logger } = this.#options;
+    const about = { queue: queue.name, schedule: of };
     const onError = (error: unknown): void =>
       logger.warn('A repeated job is late', { ...about, reason: reasonOf(error) });
-    const { job: _, ...times } = plan;
+    const { job, ...times } = plan;
     try {
       const options = { ...times, onError };
-      new JobSchedule(queue, of, options, repeatedJob(kept), plan);
-      return queue;
+      return new JobSchedule(queue, of, options, repeatedJob(job), plan);
     } catch (error) {
-      queue.close();
       logger.warn('A schedule cannot run', { ...about, reason: reasonOf(error) });
       return null;
     }
   }
 
   #keepOnly(wanted: ReadonlySet<string>): void {
-    for (const [key, queue] of this.#running) {
+    for (const [key, { queue }] of this.#running) {
       if (wanted.has(key)) continue;
-      queue?.close();
+      queue.close();
       this.#running.delete(key);
     }
   }

@@ -71,6 +71,8 @@ export class JobSchedule<Payload = unknown, Result = unknown> {
   readonly #clock: Clock;
   #timer: Timer | null = null;
   #stopped = false;
+  readonly #signals: readonly (AbortSignal | undefined)[];
+  readonly #onAbort = (): void => this.stop();
 
   /**
    * Begins at once. `job` may be a function, which gets the time of the job in ms. `kept`: the plan in
@@ -97,8 +99,9 @@ export class JobSchedule<Payload = unknown, Result = unknown> {
       ((error) => process.emitWarning(`schedule ${name}: ${reasonOf(error)}`, 'HeliosWarning'));
     // Throws for a job that cannot be.
     if (typeof job !== 'function') this.#prepare(0);
-    for (const end of [queue.closing, signal]) {
-      end?.addEventListener('abort', () => this.stop());
+    this.#signals = [queue.closing, signal];
+    for (const end of this.#signals) {
+      end?.addEventListener('abort', this.#onAbort);
       if (end?.aborted) this.#stopped = true;
     }
     void this.#run();
@@ -108,6 +111,7 @@ export class JobSchedule<Payload = unknown, Result = unknown> {
   stop(): void {
     this.#stopped = true;
     this.#timer?.cancel();
+    for (const end of this.#signals) end?.removeEventListener('abort', this.#onAbort);
   }
 
   async #run(): Promise<void> {

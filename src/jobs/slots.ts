@@ -47,14 +47,27 @@ export interface ListedSlot {
 
 const PLAN = 'schedule:';
 
-/** Those in the reply to HGETALL that others have not damaged. */
-export function plansIn(settings: unknown): ListedSlot[] {
+function fieldsIn(settings: unknown): Map<string, string> {
   // ioredis makes an object of the reply.
-  const fields = Array.isArray(settings)
+  return Array.isArray(settings)
     ? new Map(
         (settings as string[]).flatMap((name, at) => (at % 2 ? [] : [[name, settings[at + 1]]])),
       )
     : new Map(Object.entries(settings as Record<string, string>));
+}
+
+/** The unparsed plans in the reply to HGETALL, by schedule name. */
+export function planTextsIn(settings: unknown): Map<string, string> {
+  const texts = new Map<string, string>();
+  for (const [field, text] of fieldsIn(settings)) {
+    if (field.startsWith(PLAN)) texts.set(field.slice(PLAN.length), text);
+  }
+  return texts;
+}
+
+/** The schedules in the reply to HGETALL, without damaged ones. */
+export function plansIn(settings: unknown): ListedSlot[] {
+  const fields = fieldsIn(settings);
   return [...fields]
     .filter(([field]) => field.startsWith(PLAN))
     .flatMap(([field, text]) => {
@@ -66,7 +79,7 @@ export function plansIn(settings: unknown): ListedSlot[] {
     .sort((a, b) => (a.name < b.name ? -1 : 1));
 }
 
-function planOf(text: string): Plan | null {
+export function planOf(text: string): Plan | null {
   try {
     const plan: unknown = JSON.parse(text);
     return typeof plan === 'object' ? (plan as Plan | null) : null;

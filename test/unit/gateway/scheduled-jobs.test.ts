@@ -1,0 +1,63 @@
+// The schedules that nodes run: following changes in the store, and what idle ones cost.
+
+import { setFlagsFromString } from 'node:v8';
+import { runInNewContext } from 'node:vm';
+import { beforeEach, expect, test } from 'vitest';
+import { ScheduledJobs } from '../../../src/gateway/scheduled-jobs.js';
+import { JobQueue } from '../../../src/jobs/queue.js';
+import { keptPlan } from '../../../src/jobs/schedule.js';
+import { silentLogger } from '../../../src/observe/logger.js';
+import { MemoryJobStore } from '../../../src/testing/memory-store.js';
+import { TestClock } from '../../../src/testing/test-clock.js';
+
+const JOB = { headers: {}, priority: 5, group: '', attempts: 1, keepResult: false };
+
+let clock: TestClock;
+let queue: JobQueue;
+
+beforeEach(() => {
+  clock = new TestClock(Date.UTC(2030, 0));
+  const store = new MemoryJobStore(clock);
+  queue = new JobQueue(store, 'q');
+  const scheduled = new ScheduledJobs({
+    reads: () => store,
+    prefix: 'helios:jobs:',
+    open: (name) => new JobQueue(store, name),
+    clock,
+    logger: silentLogger,
+  });
+  return () => scheduled.close();
+});
+
+function keep(name: string, cron: string, payload = name): Promise<void> {
+  const job = { ...JOB, payloadText: JSON.stringify(payload) };
+  return queue.slots.keep(name, keptPlan(name, { cron, timeZone: 'Europe/Berlin' }, job));
+}
+
+function liveBytes(): number {
+  setFlagsFromString('--expose-gc');
+  (runInNewContext('gc') as () => void)();
+  return process.memoryUsage().heapUsed;
+}
+
+test('changing or deleting a schedule leaves the others of its queue running', async () => {
+  for (const name of ['kept', 'changed', 'deleted']) await keep(name, '10 * * * * *');
+  await clock.advance(2_000);
+  await keep('changed', '10 * * * * *', 'new payload');
+  await queue.slots.forget('deleted');
+  await clock.advance(10_000);
+  const jobs = await queue.lease({ max: 10 });
+  expect(jobs.map(({ payload }) => payload).sort()).toEqual(['kept', 'new payload']);
+});
+
+test('an idle schedule takes a few kilobytes', async () => {
+  const count = 500;
+  await keep('warm-up', '0 3 * * *');
+  await clock.advance(2_000);
+  const before = liveBytes();
+  for (let i = 0; i < count; i++) await keep(`report-${i}`, `${i % 60} 3 ${1 + (i % 23)} * *`);
+  // The test clock keeps cancelled timeouts until their time has passed.
+  await clock.advance(12_000);
+  expect((await queue.slots.all()).filter(({ last }) => last !== null)).toHaveLength(count + 1);
+  expect((liveBytes() - before) / count).toBeLessThan(8_000);
+});
