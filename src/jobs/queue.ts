@@ -4,6 +4,7 @@
 // Every job is done at least once. It is done twice only if a lease ends before its holder has
 // acknowledged: because the holder died, or because it took longer than the lease.
 
+import { setMaxListeners } from 'node:events';
 import { OperationalError } from '../base/errors.js';
 import {
   aFunction,
@@ -39,6 +40,7 @@ import {
   word,
 } from './job.js';
 import { QueueKeys } from './keys.js';
+import { OpenLeases } from './open-leases.js';
 import { JobParts } from './parts.js';
 import { Presence } from './presence.js';
 import { QueueAdmin } from './queue-admin.js';
@@ -181,6 +183,8 @@ export class JobQueue<Payload = unknown, Result = unknown> {
   readonly events: JobEvents<Result>;
   /** The times of repeated jobs, for JobSchedule. */
   readonly slots: JobSlots;
+  /** For JobWorker. */
+  readonly openLeases = new OpenLeases();
   readonly #options: Required<QueueOptions>;
   readonly #store: JobStore;
   readonly #keys: QueueKeys;
@@ -196,6 +200,8 @@ export class JobQueue<Payload = unknown, Result = unknown> {
 
   constructor(store: JobStore, name: string, options: Partial<QueueOptions> = {}) {
     this.name = queueName(name);
+    // Each schedule listens, and Node.js warns above 10 listeners.
+    setMaxListeners(0, this.#closing.signal);
     const own = store.clock === undefined ? {} : { clock: store.clock };
     this.#options = { ...DEFAULTS, ...own, ...checkOptions('E_JOB', options, KINDS) };
     const { prefix, clock, timeoutMs } = this.#options;
@@ -335,6 +341,7 @@ export class JobQueue<Payload = unknown, Result = unknown> {
    * the lease is lost.
    */
   ack(lease: Lease, result?: Result): Promise<boolean> {
+    this.openLeases.delete(lease);
     return this.#acked.add({ lease, text: result === undefined ? null : textOf(result) });
   }
 
@@ -483,6 +490,7 @@ export class JobQueue<Payload = unknown, Result = unknown> {
     const args = [token, what, ...delay, lineOf(reason)];
     args.push(data === undefined ? '' : dataOf(data, { keepsResult, children }));
     const next = follower && prepare(follower, this.#options.clock.now());
+    this.openLeases.delete({ id, token });
     const reply = await this.#steps.run(
       nack,
       [...args, ...(next?.args ?? [])],

@@ -1,9 +1,9 @@
 // Takes jobs from a queue and gives them to a function, several at a time. Leases are extended
 // while the function runs, so they only end early if this process dies or loses the store.
 
-import { setMaxListeners } from 'node:events';
 import { reasonOf } from '../base/errors.js';
 import {
+  aFlag,
   aFunction,
   anObject,
   aSignal,
@@ -15,21 +15,12 @@ import {
 import type { Clock } from '../platform/clock.js';
 import { pause, settledWithin } from '../platform/deadline.js';
 import { systemProcess } from '../platform/process.js';
+import { ABORT_MS, Attempt, type Handler } from './attempt.js';
 import type { Job } from './job.js';
 import type { Presence } from './presence.js';
 import { type JobQueue, LEASE_MS_MAX } from './queue.js';
 
-/**
- * The job is done when this returns or resolves, and has failed if it throws or rejects. It may
- * have called ack(), nack() or release() itself. It should end soon after `signal`.
- */
-export type Handler<Payload = unknown, Result = unknown> = (
-  job: Job<Payload>,
-  signal: AbortSignal,
-) => Result | typeof LEFT | Promise<Result | typeof LEFT>;
-
-/** A handler that resolves with this leaves the job to its lease. */
-export const LEFT = Symbol('left to its lease');
+export { type Handler, LEFT } from './attempt.js';
 
 export interface WorkerOptions<Payload = unknown> {
   /** Most jobs at the same time; 1 by default. */
@@ -38,10 +29,17 @@ export interface WorkerOptions<Payload = unknown> {
   readonly leaseMs: number;
   /** The same for a job that runs, when its lease is extended; `leaseMs` by default. */
   readonly leaseMsOf: (job: Job<Payload>) => number;
+  /** An attempt that takes longer is aborted and counts as failed. No limit by default. */
+  readonly timeLimitMs?: number;
+  /**
+   * For handlers whose work cannot be undone halfway: a lost lease does not abort the signal, and
+   * stop() does not release a job while its handler runs.
+   */
+  readonly managesLeases?: boolean;
   /** What operators see of it; by default its machine and process. */
   readonly name: string;
   /**
-   * Told of errors of the store and of jobs that have failed, with the job if there is one. The
+   * Called for store errors, failed attempts and lost leases, with the job if there is one. The
    * worker goes on. By default Node.js prints a warning.
    */
   readonly onError: (error: unknown, job: Job<Payload> | null) => void;
@@ -64,6 +62,8 @@ const KINDS: OptionKinds<WorkerOptions> = {
   concurrency: numberFrom(1),
   leaseMs: numberFrom(1, LEASE_MS_MAX),
   leaseMsOf: aFunction,
+  timeLimitMs: numberFrom(1, 2 ** 31 - 1),
+  managesLeases: aFlag,
   name: aText,
   onError: aFunction,
   clock: anObject,
@@ -72,16 +72,15 @@ const KINDS: OptionKinds<WorkerOptions> = {
 
 const WAIT_MS = 3_600_000;
 const PAUSE_MS = 500;
-/** Time for what should end soon after a signal. */
-const ABORT_MS = 2_000;
 
 export class JobWorker<Payload = unknown, Result = unknown> {
   readonly #queue: JobQueue<Payload, Result>;
   readonly #handler: Handler<Payload, Result>;
   readonly #options: WorkerOptions<Payload>;
-  readonly #running = new Set<Promise<void>>();
+  readonly #running = new Map<Attempt<Payload, Result>, Promise<void>>();
   readonly #stopping = new AbortController();
-  readonly #aborting = new AbortController();
+  /** Settles when the jobs that outlasted a stop have been aborted and released. */
+  #aborted: Promise<void> | null = null;
   readonly #taking: Promise<void>;
   readonly #presence: Presence;
   /** Jobs whose handler has not ended. */
@@ -100,8 +99,6 @@ export class JobWorker<Payload = unknown, Result = unknown> {
     const { leaseMs } = { ...DEFAULTS, ...given };
     const { clock } = queue;
     this.#options = { ...DEFAULTS, clock, leaseMsOf: () => leaseMs, ...given };
-    // Each job may have a listener. Node.js warns of more than 10 by default.
-    setMaxListeners(0, this.#aborting.signal);
     this.#presence = queue.presence(this.#options.name);
     given.signal?.addEventListener('abort', () => void this.stop());
     if (given.signal?.aborted) this.#stopping.abort();
@@ -114,8 +111,8 @@ export class JobWorker<Payload = unknown, Result = unknown> {
   }
 
   /**
-   * Takes no more jobs, gives the running ones `drainMs` to end, and gives the others back. May be
-   * called again to wait for those that go on.
+   * Takes no more jobs, and gives the running ones `drainMs` to finish. The rest are aborted and
+   * released without using up an attempt. Call it again to wait for handlers that still run.
    */
   async stop(drainMs = 10_000): Promise<void> {
     this.#stopping.abort();
@@ -123,10 +120,19 @@ export class JobWorker<Payload = unknown, Result = unknown> {
     const { clock } = this.#options;
     // While the store is down, the step that leases jobs goes on.
     await settledWithin(clock, this.#taking, ABORT_MS);
-    const ended = Promise.all(this.#running).finally(() => this.#presence.close());
-    if ((await settledWithin(clock, ended, drainMs)) || this.#aborting.signal.aborted) return;
-    this.#aborting.abort();
-    await settledWithin(clock, ended, ABORT_MS);
+    const ended = Promise.all(this.#running.values()).finally(() => this.#presence.close());
+    if (await settledWithin(clock, ended, drainMs)) return;
+    this.#aborted ??= this.#abort(ended);
+    await this.#aborted;
+  }
+
+  async #abort(ended: Promise<unknown>): Promise<void> {
+    const { clock, managesLeases } = this.#options;
+    for (const attempt of this.#running.keys()) attempt.stop();
+    if ((await settledWithin(clock, ended, ABORT_MS)) || managesLeases) return;
+    this.#presence.close();
+    const released = [...this.#running.keys()].map((attempt) => attempt.abandon());
+    await settledWithin(clock, Promise.all(released), ABORT_MS);
   }
 
   async #take(): Promise<void> {
@@ -152,47 +158,15 @@ export class JobWorker<Payload = unknown, Result = unknown> {
   #begin(job: Job<Payload>): void {
     this.#busy += 1;
     this.#presence.took(job.id, Number.POSITIVE_INFINITY);
-    const run = this.#run(job).finally(() => {
-      this.#presence.ended(job.id);
-      this.#running.delete(run);
-    });
-    this.#running.add(run);
-  }
-
-  /** Never rejects. */
-  async #run(job: Job<Payload>): Promise<void> {
-    const { clock, leaseMs, leaseMsOf, onError } = this.#options;
-    const extend = (): void => {
-      this.#queue.extend(job, leaseMsOf(job)).catch((error: unknown) => onError(error, job));
-    };
-    const timer = clock.every(leaseMs / 3, extend);
-    const end = await this.#handle(job);
-    try {
-      // The next job is asked for in the same turn, so that the store gets both at once.
-      const recorded = end();
+    const attempt = new Attempt(this.#queue, job, this.#options);
+    const onFree = (): void => {
       this.#busy -= 1;
       this.#onFree();
-      await recorded;
-    } catch (error) {
-      // The lease will end, and somebody does the job again.
-      onError(error, job);
-    } finally {
-      timer.cancel();
-    }
-  }
-
-  /** Resolves with what tells the store how it ended. */
-  async #handle(job: Job<Payload>): Promise<() => Promise<unknown>> {
-    const queue = this.#queue;
-    const stopped = this.#aborting.signal;
-    try {
-      const result = await this.#handler(job, stopped);
-      if (result === LEFT) return () => Promise.resolve();
-      return () => (job.keepsResult ? queue.ack(job, result as Result) : queue.ack(job));
-    } catch (error) {
-      if (stopped.aborted) return () => queue.release(job);
-      this.#options.onError(error, job);
-      return () => queue.nack(job, { reason: reasonOf(error) });
-    }
+    };
+    const run = attempt.run(this.#handler, onFree).finally(() => {
+      this.#presence.ended(job.id);
+      this.#running.delete(attempt);
+    });
+    this.#running.set(attempt, run);
   }
 }
