@@ -57,7 +57,7 @@ export class DeliveryWorker {
     this.#limitDestinations().catch((error: unknown) => onError(error, null));
     const deliver = (job: Job, signal: AbortSignal): Promise<unknown> => this.#run(job, signal);
     const leaseMsOf = (job: Job): number => this.#delivery.leaseMsOf(job);
-    const options = { concurrency, leaseMs, leaseMsOf, clock, onError, name };
+    const options = { concurrency, leaseMs, leaseMsOf, clock, onError, name, managesLeases: true };
     this.#worker = new JobWorker(queue.jobs, deliver, options);
   }
 
