@@ -6,6 +6,34 @@ const profile = 'slots';
 
 export const SLOT_MUTANTS: readonly Mutant[] = [
   {
+    name: 'next-migration-overtakes-the-decision',
+    file: 'server/features/groups/slot-move.ts',
+    from: 'await this.#deliverDecisions();',
+    to: '',
+    profile,
+  },
+  {
+    name: 'complete-arrival-is-discarded',
+    file: 'machine/slots.ts',
+    from: 'if (arriving?.complete !== true) return false;',
+    to: 'return false;',
+    profile,
+  },
+  {
+    name: 'silent-changes-are-not-sent',
+    file: 'server/features/groups/slot-move.ts',
+    from: 'keyspace.onDirty = markDirty;',
+    to: 'listener.keyChanged = markDirty;',
+    profile,
+  },
+  {
+    name: 'script-is-retried-after-a-write',
+    file: 'machine/machine.ts',
+    from: 'return hadEffects ? withoutRetry(reply) : reply;',
+    to: 'return reply;',
+    profile,
+  },
+  {
     name: 'target-decides',
     file: 'machine/slots.ts',
     from: 'this.arriving = { ...arriving, complete: true };',

@@ -1,6 +1,7 @@
-// One run of two groups that share the keys. Slots move between them while clients write, nodes
-// are killed, paths are cut, and clocks differ and jump. At no time do two groups own a slot, and
-// every move ends. slot-clients.ts and slot-handover.ts check the data.
+// One run of three shards. Slots migrate between them while clients write, nodes are killed, the
+// network is partitioned, single steps are delayed or dropped, and clocks differ and jump. No slot
+// ever has two owners, and every migration finishes. slot-clients.ts and slot-handover.ts check the
+// data.
 
 import { EVICT } from '../../../src/commands/eviction.js';
 import { NODE } from '../../../src/machine/users.js';
@@ -14,15 +15,28 @@ import { type Command, read } from './operations.js';
 import { SlotClients, SPARE_DATABASE, spareKey } from './slot-clients.js';
 import { playEpisodes, SETTLE_MS } from './slot-episodes.js';
 import { SLOTS, SlotGroup, TAGS } from './slot-groups.js';
-import { listenToMoves } from './slot-handover.js';
+import { listenToMoves, type StepFault } from './slot-handover.js';
 import { Stage } from './stage.js';
 
-const CLIENTS = 6;
+const CLIENTS = 9;
 /** A node that was stopped writes old messages to its log when it goes on. */
 const LATE_MS = 5000;
 /** One of so many steps is repeated late. */
 const LATE_EACH = 12;
 const STEPS: ReadonlySet<string> = new Set(['begin', 'piece', 'complete', 'take', 'drop']);
+const ALL_STEPS = [
+  ...STEPS,
+  'news',
+  'fate',
+  'renew',
+  'freeze',
+  'give',
+  'told',
+  'delete',
+  'deleted',
+];
+/** The longest time for which a step stays broken. */
+const STEP_FAULT_MS = 1500;
 /** So long an operator waits for a reply. */
 const OPERATOR_MS = 3000;
 const HOUR_MS = 3_600_000;
@@ -31,11 +45,13 @@ export class MovingSlotsRun extends Stage {
   readonly #groups: readonly SlotGroup[];
   /** By source: the first piece of its last attempt. */
   readonly #firstPieces = new Map<string, readonly string[]>();
+  readonly #stepFaults = new Map<string, StepFault>();
+  readonly #hasLegacyTargets = this.rng.below(2) === 0;
   #faults = false;
 
   constructor(seed: number, durationMs: number) {
     super(seed, 'slots', durationMs);
-    this.#groups = ['10.0.0', '10.2.0'].map((network) => {
+    this.#groups = ['10.0.0', '10.2.0', '10.3.0'].map((network) => {
       const places = placesOf(network, this.options.nodes);
       const hosts = places.map((place) => {
         const host = this.makeHost(place, `${place.id} of ${network}`);
@@ -50,7 +66,10 @@ export class MovingSlotsRun extends Stage {
       if (actor instanceof SimProcess) this.#look(actor);
     };
     listenToMoves({
-      told: (words) => this.#disturb(words),
+      hasLegacyTargets: this.#hasLegacyTargets,
+      told: (target, change) => this.#disturb(target, change),
+      faultOf: (step) => this.#faultOf(step),
+      decided: (source) => this.#followUp(source),
       decides: (source) => this.#overtake(source),
       fail: (what) => this.fail(what),
     });
@@ -62,7 +81,8 @@ export class MovingSlotsRun extends Stage {
     const clients = Array.from({ length: CLIENTS }, (_, at) => this.#startClient(at + 1, work));
     const clocksJump = this.rng.below(3) === 0;
     this.#faults = true;
-    this.#repeat(400, () => this.#move());
+    this.#repeat(300, () => this.#move());
+    this.#repeat(1000, () => this.#breakStep());
     this.#repeat(3 * this.options.electionMs, () => this.#crash());
     this.#repeat(6 * this.options.electionMs, () => this.#cut());
     if (clocksJump) this.#repeat(1000, () => this.#jump());
@@ -91,22 +111,23 @@ export class MovingSlotsRun extends Stage {
   }
 
   async #join(): Promise<void> {
-    const [first, second] = this.#groups as [SlotGroup, SlotGroup];
+    const [first, ...others] = this.#groups as [SlotGroup, ...SlotGroup[]];
     for (const { hosts } of this.#groups) for (const host of hosts) host.start();
-    await this.runFor(SETTLE_MS, () => first.isServing && second.isServing);
-    const isAdded = (): boolean =>
-      this.#groups.every(({ best }) => best?.machine.slots.map?.groups.size);
-    while (!isAdded() && this.failure === '' && this.events.now < 1000 * SETTLE_MS) {
-      this.#ask(first, ['GROUPS', 'ADD', second.address, 'AUTH', PASSWORDS[0]!]);
-      await this.runFor(3000, isAdded);
+    await this.runFor(SETTLE_MS, () => this.#groups.every(({ isServing }) => isServing));
+    for (const other of others) {
+      const isAdded = (): boolean => first.best?.machine.slots.map?.groups.has(other.id) === true;
+      while (!isAdded() && this.failure === '' && this.events.now < 2000 * SETTLE_MS) {
+        this.#ask(first, ['GROUPS', 'ADD', other.address, 'AUTH', PASSWORDS[0]!]);
+        await this.runFor(3000, isAdded);
+      }
+      if (!isAdded()) this.fail(`a shard is not added: ${this.#describe()}`);
     }
-    if (!isAdded()) this.fail(`no second group: ${this.#describe()}`);
   }
 
   #look({ host, parts }: SimProcess): void {
     if (parts === null) return;
     this.#groups.find(({ hosts }) => hosts.includes(host))!.look(parts, this.events.now);
-    const twice = SLOTS.find((_, i) => this.#groups.every(({ owned }) => owned[i]));
+    const twice = SLOTS.find((_, i) => this.#groups.filter(({ owned }) => owned[i]).length > 1);
     if (twice !== undefined) this.fail(`slot ${twice} has two owners`);
   }
 
@@ -125,7 +146,7 @@ export class MovingSlotsRun extends Stage {
   #startClient(number: number, work: SlotClients): SimClient {
     const client = this.makeClient({
       ...{ number, history: work.history, thinkMs: this.pick(5, 50), watchMs: this.pick(0, 400) },
-      targets: this.#groups[number % 2]!.hosts.map(({ address }) => address),
+      targets: this.#groups[number % this.#groups.length]!.hosts.map(({ address }) => address),
       ...{ replyTimeoutMs: 20_000, nextPlan: () => work.next() },
     });
     client.start();
@@ -161,8 +182,8 @@ export class MovingSlotsRun extends Stage {
   }
 
   #move(): void {
-    const from = this.rng.below(2);
-    const [source, target] = [this.#groups[from]!, this.#groups[1 - from]!];
+    const source = this.pick(...this.#groups);
+    const target = this.pick(...this.#groups.filter((group) => group !== source));
     const slots = SLOTS.filter((_, i) => source.owned[i] && this.rng.below(2) === 0);
     if (this.rng.below(8) === 0) this.#ask(source, ['GROUPS', 'CANCEL']);
     else if (slots.length > 0) this.#ask(source, ['GROUPS', 'MOVE', slots.join(), target.address]);
@@ -208,15 +229,45 @@ export class MovingSlotsRun extends Stage {
     for (const { clockFaults } of this.pick(hosts, [this.pick(...hosts)])) clockFaults.offset += ms;
   }
 
-  /** Called with each message between groups: its target also writes what comes late. */
-  #disturb([, verb, ...words]: readonly string[]): void {
-    const change = verb === 'PIECE' ? ['piece', ...words] : words;
+  /** For a while, one step of the protocol is slow or fails, at every shard. */
+  #breakStep(): void {
+    const step = this.pick(...ALL_STEPS);
+    const drops = this.rng.below(2) === 0;
+    const hits = this.pick<StepFault['hits']>('request', 'reply');
+    this.#stepFaults.set(step, { hits, drops, delayMs: drops ? 20 : this.pick(100, 600, 2500) });
+    this.later(this.rng.below(STEP_FAULT_MS), () => this.#stepFaults.delete(step));
+  }
+
+  #faultOf(step: string): StepFault | null {
+    const fault = this.#stepFaults.get(step);
+    if (!this.#faults || fault === undefined) return null;
+    this.count(`fault ${step} is ${fault.drops ? 'dropped' : 'delayed'}`);
+    return fault;
+  }
+
+  /** The next migration to the same target follows at once, as during a rebalance. */
+  #followUp(source: Groups): void {
+    const { slots } = source;
+    const slot = SLOTS.find((each) => slots.owns(each));
+    const target = this.#groups.find(({ id }) => id === slots.given.at(-1)?.group);
+    if (!this.#faults || slot === undefined || !target || this.rng.below(2) === 0) return;
+    this.count('back-to-back migration');
+    // A source of 0.3.0 begins without waiting until the target knows the previous decision.
+    const isLegacySource = !this.#hasLegacyTargets && this.rng.below(3) === 0;
+    const begin = (number: unknown): void => {
+      const command = ['SLOTS', 'begin', String(number), slots.self, String(slot)];
+      if (isLegacySource) this.later(0, () => this.#write(target, command, 0));
+    };
+    source.write('move', target.id, String(slot)).then(begin, () => {});
+  }
+
+  /** Called with each message between shards: its target also writes late duplicates. */
+  #disturb(targetId: string, change: readonly string[]): void {
     const [step, number, source, piece] = change as [string, string, string, string];
-    if (!this.#faults || (verb !== 'PIECE' && verb !== 'TELL') || !STEPS.has(step)) return;
-    const from = this.#groups.findIndex(({ best }) => best?.machine.slots.self === source);
-    if (from < 0) return;
+    const target = this.#groups.find(({ id }) => id === targetId);
+    if (!this.#faults || !STEPS.has(step) || target === undefined) return;
     const writeLate = (ms: number, command: Command, db = 0): void => {
-      this.later(ms, () => this.#write(this.#groups[1 - from]!, command, db));
+      this.later(ms, () => this.#write(target, command, db));
     };
     if (this.rng.below(LATE_EACH) === 0) writeLate(this.rng.below(LATE_MS), ['SLOTS', ...change]);
     if (step === 'piece' && piece === '0') this.#firstPieces.set(source, change);

@@ -4,6 +4,7 @@
 import type { Rng } from '../../../src/base/rng.js';
 import { dataCommands } from '../../../src/commands/registry.js';
 import type { GroupParts } from '../../../src/replica/assemble.js';
+import { fixtureFor, randomCall, WRITE_COMMANDS } from '../../harness/every-write.js';
 import type { Operation } from './client.js';
 import { type Command, type Plan, read, write } from './operations.js';
 import { type SlotGroup, TAGS } from './slot-groups.js';
@@ -15,28 +16,44 @@ const LIFE_ERROR_MS = 8000;
 /** Its keys may be flushed and evicted, so only slot-handover.ts looks at them. */
 export const SPARE_DATABASE = 1;
 
+/** Commands without keys, such as FLUSHDB, run only in the spare database. */
+const KEYED_WRITES = WRITE_COMMANDS.filter(({ keys }) => keys.length > 0);
+const WITH_UNDECLARED_KEY =
+  "redis.call('APPEND', KEYS[1], ARGV[1]) return redis.call('INCR', ARGV[2])";
+/** The errors that cluster clients retry. */
+const RETRIED = /^-(?:TRYAGAIN|MOVED|CLUSTERDOWN|LOADING) /;
+
 export function spareKey(tag: string): string {
   return `{${tag}}spare`;
 }
 
 export class SlotClients {
-  /** Client N talks to group N % 2. */
+  /** Client N talks to shard N modulo the number of shards. */
   readonly history: Operation[] = [];
   readonly #groups: readonly SlotGroup[];
   readonly #rng: Rng;
   readonly #fail: (what: string) => void;
+  /** Each run favours one command group, so that its commands meet each other's keys. */
+  readonly #favourites: typeof KEYED_WRITES;
   #token = 1_000_000;
 
   constructor(groups: readonly SlotGroup[], rng: Rng, fail: (what: string) => void) {
     this.#groups = groups;
     this.#rng = rng;
     this.#fail = fail;
+    const { group } = KEYED_WRITES[rng.below(KEYED_WRITES.length)]!;
+    this.#favourites = KEYED_WRITES.filter((command) => command.group === group);
   }
 
   next(): Plan {
     const tag = TAGS[this.#rng.below(TAGS.length)]!;
     const token = `${this.#token++},`;
-    const draw = this.#rng.below(200);
+    const draw = this.#rng.below(340);
+    if (draw >= 230) return write(this.#anyWrite(tag));
+    if (draw >= 200) {
+      const undeclared = `{${TAGS[this.#rng.below(TAGS.length)]}}undeclared`;
+      return write([['EVAL', WITH_UNDECLARED_KEY, '1', `{${tag}}scripted`, token, undeclared]]);
+    }
     if (draw < 70) return write([['APPEND', `{${tag}}list`, token]]);
     if (draw < 125) return read(['GET', `{${tag}}list`]);
     if (draw < 145) return write([this.#single(tag, token)]);
@@ -54,6 +71,15 @@ export class SlotClients {
       ...{ kind: 'watch', key },
       next: (value) => [['MULTI'], ['SET', key, `${value}${token}`], ['EXEC']],
     };
+  }
+
+  /** slot-handover.ts checks the results of these commands. */
+  #anyWrite(tag: string): readonly Command[] {
+    const rng = this.#rng;
+    const commands = rng.below(3) === 0 ? KEYED_WRITES : this.#favourites;
+    const command = commands[rng.below(commands.length)]!;
+    const call = randomCall(command, tag, rng);
+    return rng.below(6) === 0 ? [call, ...fixtureFor(command, tag)] : [call];
   }
 
   /** Creates a key of its own, or deletes an earlier one. */
@@ -74,6 +100,7 @@ export class SlotClients {
       }
       for (const operation of this.history) {
         const [name, key, , expiry] = operation.plan.commands[0]!;
+        if (name === 'EVAL') this.#checkScript(owner, tag, operation);
         if (name === 'KEYS') this.#checkShown(tag, operation);
         if (name !== 'SET' || !key!.startsWith(`{${tag}}`)) continue;
         if (expiry === undefined) this.#checkSingle(owner, operation);
@@ -82,9 +109,17 @@ export class SlotClients {
     }
   }
 
+  #checkScript(owner: GroupParts, tag: string, { plan, reply }: Operation): void {
+    const [, , , key, token] = plan.commands[0]!;
+    if (key !== `{${tag}}scripted` || reply === null) return;
+    const times = textAt(owner, key).split(token!).length - 1;
+    const isWrong = RETRIED.test(reply) ? times > 0 : reply.startsWith(':') && times !== 1;
+    if (isWrong) this.#fail(`${key}: a script wrote ${times} times and got ${reply}`);
+  }
+
   #checkShown(tag: string, { client, reply, invokedAt, returnedAt }: Operation): void {
     if (!reply?.includes(`{${tag}}`)) return;
-    if (this.#groups[client % 2]!.hasOwned(tag, invokedAt, returnedAt)) return;
+    if (this.#groups[client % this.#groups.length]!.hasOwned(tag, invokedAt, returnedAt)) return;
     this.#fail(`KEYS shows {${tag}}list of the other group at ${invokedAt / 1000}`);
   }
 

@@ -1,4 +1,4 @@
-// The two groups of the profile `slots`: what their members have applied, and who owned which slot
+// The shards of the profile `slots`: what their members have applied, and who owned which slot
 // when.
 
 import { keySlot } from '../../../src/base/key-slot.js';
@@ -28,6 +28,11 @@ export class SlotGroup {
   /** Which of SLOTS it owns by the last entry. */
   get owned(): readonly boolean[] {
     return this.#owned.at(-1)!.slots;
+  }
+
+  /** Empty while the shard has not joined or no member runs. */
+  get id(): string {
+    return this.best?.machine.slots.self ?? '';
   }
 
   get address(): string {

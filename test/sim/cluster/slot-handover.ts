@@ -1,67 +1,131 @@
-// Listens to the steps of moves in the profile `slots`. When a target takes slots, it has the keys
-// that the source had when it gave them away.
+// Hooks into each step of a migration in the profile `slots`, to delay or drop it. Checks that a
+// target takes exactly the keys that the source had when it decided.
 
 import { keySlot } from '../../../src/base/key-slot.js';
 import type { Keyspace } from '../../../src/keyspace/keyspace.js';
+import type { Value } from '../../../src/keyspace/value.js';
 import { Slots } from '../../../src/machine/slots.js';
+import { pause } from '../../../src/platform/deadline.js';
 import { Groups } from '../../../src/server/features/groups/groups.js';
-import { GroupLink } from '../../../src/server/features/groups/link.js';
+import { Refused } from '../../../src/server/features/groups/link.js';
+import { RdbOutput } from '../../../src/storage/rdb/output.js';
+import { writeValue } from '../../../src/storage/rdb/value-writer.js';
+
+export interface StepFault {
+  readonly hits: 'request' | 'reply';
+  readonly delayMs: number;
+  /** After the delay, the step fails. */
+  readonly drops: boolean;
+}
 
 export interface MoveListener {
-  /** Called with each message between groups. */
-  told(words: readonly string[]): void;
-  /** Called before a leader writes its decision to the log. */
+  /** Targets accept steps as 0.3.0 does, so only the guards of the source protect the keys. */
+  readonly hasLegacyTargets: boolean;
+  /** Called with each message to another shard. `change` begins with the name of the step. */
+  told(target: string, change: readonly string[]): void;
+  /** Called before and after a leader writes its decision to the log. */
   decides(source: Groups): void;
+  decided(source: Groups): void;
+  faultOf(step: string): StepFault | null;
   fail(what: string): void;
 }
 
+const LEGACY_LEVEL = 3;
+
 let listener: MoveListener | null = null;
-/** By source and number of the move. */
+/** By source and number of the migration. */
 const given = new Map<string, ReadonlyMap<string, string>>();
 
-/** In place of the listener of the run before. */
+/** Replaces the listener of the previous run. */
 export function listenToMoves(next: MoveListener): void {
   listener = next;
   given.clear();
 }
 
-const { ask } = GroupLink.prototype;
-GroupLink.prototype.ask = function (this: GroupLink, ...words) {
-  listener?.told(words);
-  return ask.apply(this, [...words]);
+async function withFault<T>({ server }: Groups, step: string, run: () => Promise<T>): Promise<T> {
+  const fault = listener?.faultOf(step) ?? null;
+  const strike = async ({ delayMs, drops }: StepFault): Promise<void> => {
+    await pause(server.clock, delayMs);
+    if (drops) throw new Refused(`UNKNOWN the simulator dropped ${step}`);
+  };
+  if (fault?.hits === 'request') await strike(fault);
+  const reply = await run();
+  if (fault?.hits === 'reply') await strike(fault);
+  return reply;
+}
+
+const { ask, exchangeNews, write } = Groups.prototype;
+Groups.prototype.ask = function (this: Groups, target, ...words) {
+  const [verb = '', ...args] = words;
+  const change = verb === 'TELL' ? args : [verb.toLowerCase(), ...args];
+  return withFault(this, change[0]!, () => {
+    listener?.told(target, change);
+    return ask.call(this, target, ...words);
+  });
 };
 
-const { write } = Groups.prototype;
+Groups.prototype.exchangeNews = function (this: Groups, ...args) {
+  return withFault(this, 'news', () => exchangeNews.apply(this, args));
+};
+
 Groups.prototype.write = function (this: Groups, step, ...args) {
-  if (step === 'give') listener?.decides(this);
-  return write.call(this, step, ...args);
+  return withFault(this, step, async () => {
+    if (step === 'give') listener?.decides(this);
+    const reply = await write.call(this, step, ...args);
+    if (step === 'give') listener?.decided(this);
+    return reply;
+  });
 };
 
-const { change } = Slots.prototype;
+const { change, refusalToPropose } = Slots.prototype;
+Slots.prototype.refusalToPropose = function (this: Slots, name, args) {
+  return listener?.hasLegacyTargets ? null : refusalToPropose.call(this, name, args);
+};
+
 Slots.prototype.change = function (this: Slots, args, context) {
   const { leaving, arriving } = this;
-  const reply = change.call(this, args, context);
+  const isLegacy = args[1] === 'begin' && listener?.hasLegacyTargets;
+  const reply = change.call(this, args, isLegacy ? { ...context, level: LEGACY_LEVEL } : context);
   if (args[1] === 'give' && leaving !== null && this.leaving === null) {
     given.set(`${this.self} ${leaving.number}`, lastingKeys(context.keyspace, leaving.slots));
   }
-  if (args[1] === 'take' && arriving !== null && this.arriving === null) {
-    const taken = lastingKeys(context.keyspace, arriving.slots);
-    for (const [key, value] of given.get(`${arriving.group} ${arriving.number}`) ?? []) {
-      if (taken.get(key) !== value) listener?.fail(`${key} has not arrived as it was`);
-    }
-  }
+  const expected = arriving && given.get(`${arriving.group} ${arriving.number}`);
+  if (!expected || this.arriving?.number === arriving.number) return reply;
+  if (args[1] !== 'take') listener?.fail(`${args[1]} discards the keys of a decided migration`);
+  else compare(expected, lastingKeys(context.keyspace, arriving.slots));
   return reply;
 };
 
-/** The values of those that do not expire, by database and name. */
+function compare(expected: ReadonlyMap<string, string>, taken: ReadonlyMap<string, string>): void {
+  for (const [key, value] of expected) {
+    if (taken.get(key) !== value) listener?.fail(`${key} has not arrived as it was`);
+  }
+  for (const key of taken.keys()) {
+    // The source may evict a spare key after it has sent the last piece.
+    if (!expected.has(key) && !key.includes('spare')) listener?.fail(`${key} came back`);
+  }
+}
+
+/** The values of keys without a TTL, by name and database. */
 function lastingKeys(keyspace: Keyspace, slots: ReadonlySet<number>): Map<string, string> {
   const keys = new Map<string, string>();
   for (const db of keyspace.databases) {
     for (const at of db.table.slots()) {
       const key = db.table.keyAt(at)!;
       if (!slots.has(keySlot(key)) || db.expireAt(key) !== 0) continue;
-      keys.set(`${key} of database ${db.index}`, String(db.peek(key, 0)));
+      keys.set(`${key} of database ${db.index}`, withoutTimes(db.peek(key, 0)!));
     }
   }
   return keys;
+}
+
+/** A migration shifts the times in streams and hashes by the offset between the clocks. */
+function withoutTimes(value: Value): string {
+  if (typeof value === 'object' && value.type === 'hash') {
+    return JSON.stringify([...value, value.volatileSize]);
+  }
+  const out = new RdbOutput();
+  out.timeShift = Number.NEGATIVE_INFINITY;
+  writeValue(out, value);
+  return Buffer.concat(out.drain()).toString('latin1');
 }

@@ -100,6 +100,15 @@ describe('a script', () => {
     expect(set('{l}a', '{j}a', '{j}c')).toBe('no error');
   });
 
+  it.each([
+    "redis.call('incr', KEYS[1]) redis.call('set', 'k', 'x')",
+    "local failure = redis.pcall('set', 'k', 'x') redis.call('incr', KEYS[1]) return failure",
+  ])('gets no error that clients retry once it has written: %s', (script) => {
+    copyAndFreeze('1');
+    expect(textOf(source.write('EVAL', script, '1', 'count'))).toMatch(/^ERR .*migrating slot/);
+    expect([source.read('GET', 'count'), source.read('GET', 'k')]).toEqual(['1', 'v']);
+  });
+
   it('is told the only key of a command as COMMAND GETKEYS would', () => {
     const single = allCommands.firstWords
       .flatMap((command) => [command, ...allCommands.childrenOf(command)])
@@ -241,4 +250,65 @@ it('a decision is forgotten when its slots have had another owner since', () => 
   tell(source, 'give', '1');
   tell(source, 'learn', JSON.stringify([[Number(SLOT), Number(SLOT), 'B2', 9]]));
   expect(source.machine.slots.given).toEqual([]);
+});
+
+describe('a target with a complete arrival', () => {
+  beforeEach(() => copyAndFreeze('1'));
+
+  it('keeps it when the next migration begins before the decision is known', () => {
+    target.raise(4);
+    expect(textOf(tell(target, 'begin', '2', 'A', '5'))).toMatch(/^BUSY /);
+    expect(tell(target, 'take', '1', 'A', '2', SLOT)).toBe(OK);
+    expect(tell(target, 'begin', '2', 'A', '5')).toBe(OK);
+    expect(target.read('GET', 'k')).toBe('v');
+  });
+
+  it('does not propose that step at level 3, but replays it as 0.3.0 does', () => {
+    const { slots } = target.machine;
+    expect(textOf(slots.refusalToPropose('begin', ['2', 'A', '5']))).toMatch(/^BUSY /);
+    expect(slots.refusalToPropose('begin', ['2', 'A', SLOT])).toBe(null);
+    expect(tell(target, 'begin', '2', 'A', '5')).toBe(OK);
+  });
+});
+
+it('accepts the first migration of a shard that was removed and added again', () => {
+  source.raise(4);
+  tell(source, 'learn', JSON.stringify([[5, 6, 'B', 2]]));
+  tell(source, 'deleted', '5-6', source.machine.slots.arrivalStamp(new Set([5, 6])));
+  tell(source, 'group', JSON.stringify(place('C', 3)));
+  expect(tell(source, 'begin', '7', 'C', '5')).toBe(OK);
+  tell(source, 'drop', '7', 'C');
+  expect(tell(source, 'forget', 'C')).toBe(OK);
+  tell(source, 'group', JSON.stringify(place('C', 3)));
+  expect(tell(source, 'begin', '1', 'C', '6')).toBe(OK);
+});
+
+it("ignores a deposed leader's late report that old keys are deleted", () => {
+  target.raise(4);
+  const { slots } = target.machine;
+  tell(target, 'begin', '1', 'A', SLOT);
+  tell(target, 'drop', '1', 'A');
+  const stamp = slots.arrivalStamp(slots.old);
+  expect(tell(target, 'deleted', SLOT, stamp)).toBe(OK);
+  tell(source, 'renew', '1');
+  copyAndFreeze('2');
+  tell(target, 'drop', '2', 'A');
+  tell(target, 'deleted', SLOT, stamp);
+  expect([...slots.old]).toEqual([Number(SLOT)]);
+});
+
+it.each([
+  'join {}',
+  'join {',
+  'constructor',
+  'group {"id":"C"}',
+  'learn [[0,1e12,"C",9]]',
+  'delete 16 k',
+  'piece 1 A 0 0 k',
+])('refuses the malformed change %s', (line) => {
+  const [change = '', ...args] = line.split(' ');
+  const before = target.machine.slots.dump();
+  expect(textOf(tell(target, change, ...args))).toMatch(/malformed/);
+  expect(textOf(target.machine.slots.refusalToPropose(change, args))).toMatch(/malformed/);
+  expect(target.machine.slots.dump()).toEqual(before);
 });

@@ -41,3 +41,20 @@ it.each([
   expect(await replyTo(`${alike.replace('queue:{tag}:2', 'tag')}\r\n`)).toContain(moved);
   expect(await replyTo(`${alike.replace('{tag}:2', '{tags}')}\r\n`)).toContain('CROSSSLOT');
 });
+
+it('redirects a read-only transaction as a whole if its slot leaves during EXEC', async () => {
+  const map = group.machine.slots.map!;
+  const slot = keySlot('leaving');
+  map.set(slot, 'A', 2);
+  group.canReadNow = false;
+  const wire = new Wire('127.0.0.1:5');
+  server.accept(wire);
+  wire.send('MULTI\r\nGET leaving\r\nEXEC\r\n');
+  expect(group.reads).toHaveLength(1);
+  map.set(slot, 'B', 3);
+  group.admitReads();
+  server.flushOutputs();
+  await until(() => wire.replies.length === 3);
+  expect(Array.isArray(wire.replies[2])).toBe(false);
+  expect(String(wire.replies[2])).toContain(`MOVED ${slot}`);
+});

@@ -5,54 +5,24 @@ import { beforeEach, expect, it } from 'vitest';
 import { keySlot, SLOTS } from '../../../../../src/base/key-slot.js';
 import { Rng } from '../../../../../src/base/rng.js';
 import { SLOTS_COMMAND } from '../../../../../src/machine/slots.js';
-import { silentLogger } from '../../../../../src/observe/logger.js';
 import { type Clock, systemClock } from '../../../../../src/platform/clock.js';
-import { ErrorReply, type Reply } from '../../../../../src/resp/reply.js';
+import { ErrorReply } from '../../../../../src/resp/reply.js';
 import type { GroupsHost } from '../../../../../src/server/features/groups/host.js';
-import { Refused } from '../../../../../src/server/features/groups/link.js';
 import { deleteOldKeys } from '../../../../../src/server/features/groups/old-keys.js';
 import { SlotMove } from '../../../../../src/server/features/groups/slot-move.js';
-import { LoneMachine } from '../../../../harness/lone-machine.js';
+import type { LoneMachine } from '../../../../harness/lone-machine.js';
 import { dumpExactly, fillKeyspace } from '../../../storage/rdb/contents.js';
+import { hostOf, twoShards } from './two-shards.js';
 
 const KEYS = 1500;
 /** The first half of the slots moves. */
 const MOVED = `0-${SLOTS / 2 - 1}`;
 
-/** `meanwhile` runs before each write to a log. */
-function hostOf(source: LoneMachine, target: LoneMachine, meanwhile: () => void): GroupsHost {
-  const change = async (group: LoneMachine, args: readonly string[]): Promise<Reply> => {
-    meanwhile();
-    const reply = group.writeOwn(0, SLOTS_COMMAND, ...args);
-    if (reply instanceof ErrorReply) throw new Refused(reply.text);
-    return reply;
-  };
-  const { machine } = source;
-  const group = { machine, now: () => source.time };
-  const host = {
-    ...{ slots: machine.slots, logger: silentLogger, leads: true },
-    server: { clock: systemClock, group },
-    write: (...args: string[]) => change(source, args),
-    ask: (_group: string, ...[, ...args]: string[]) => change(target, ['piece', ...args]),
-    tell: (_group: string, ...args: string[]) => change(target, args),
-    exchangeNews: async () => ({ now: target.time }),
-    tellDecisions: () => {},
-    tellCommon: async () => {},
-  };
-  return host as unknown as GroupsHost;
-}
-
 let source: LoneMachine;
 let target: LoneMachine;
 
 beforeEach(() => {
-  [source, target] = [new LoneMachine(), new LoneMachine()];
-  for (const group of [source, target]) group.raise(3);
-  source.writeOwn(0, SLOTS_COMMAND, 'found', 'A', 'secret');
-  source.writeOwn(0, SLOTS_COMMAND, 'group', JSON.stringify({ id: 'B', members: [] }));
-  const owned = source.machine.slots.map!.dump();
-  const facts = { self: 'B', secret: 'secret', groups: [{ id: 'A', members: [] }], owned };
-  target.writeOwn(0, SLOTS_COMMAND, 'join', JSON.stringify(facts));
+  [source, target] = twoShards(3);
 });
 
 it('takes along every key, however many are written meanwhile', async () => {
@@ -161,4 +131,14 @@ it('begins anew if the time of the target steps', async () => {
   const host = await moveSlowly((turn) => (turn === 5 ? 60_000 : 1000));
   expect(host.problem).toBe('a clock was changed');
   expect(source.machine.slots.leaving).toMatchObject({ number: 2, frozen: false });
+});
+
+it('delivers the previous decision before a target at level 3 begins the next migration', async () => {
+  const host = hostOf(source, target, () => {});
+  for (const key of ['first', 'second']) {
+    source.write('SET', key, 'precious');
+    await host.write('move', 'B', String(keySlot(key)));
+    await new SlotMove(host).run();
+  }
+  expect(target.read('GET', 'first')).toBe('precious');
 });
