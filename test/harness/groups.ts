@@ -12,8 +12,12 @@ export class GroupNodes {
   readonly #started: Daemon[] = [];
 
   /** A node with the data directory `name`, which is new or was restored. */
-  async start(name: string, options?: DaemonOptions): Promise<Daemon> {
-    const daemon = await startAlone(join(this.directory, name), [], options);
+  async start(
+    name: string,
+    options?: DaemonOptions,
+    flags: readonly string[] = [],
+  ): Promise<Daemon> {
+    const daemon = await startAlone(join(this.directory, name), flags, options);
     this.#started.push(daemon);
     return daemon;
   }

@@ -5,6 +5,7 @@ import { type Finding, findingsIn } from './findings.js';
 import { mailFindings } from './mail-findings.js';
 import { policyFindings } from './mail-limits.js';
 import type { Session } from './session.js';
+import { slotFindings } from './slot-findings.js';
 
 /** `namespace`: that of the mail nodes; null: only the members count. Problems come first. */
 export async function allFindings(
@@ -13,7 +14,8 @@ export async function allFindings(
   namespace: string | null,
 ): Promise<Finding[]> {
   const users = namespace === null ? [] : await findingsOfUsers(session, view, namespace);
-  const found = [...users, ...findingsIn(view)];
+  const slots = namespace === null ? [] : await slotFindings(session);
+  const found = [...slots, ...users, ...findingsIn(view)];
   return found.sort((a, b) => Number(b.level === 'problem') - Number(a.level === 'problem'));
 }
 

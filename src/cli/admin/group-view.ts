@@ -17,6 +17,9 @@ export interface GroupView {
   readonly members: readonly string[];
 }
 
+/** The fields of a line of GROUPS MOVES. */
+export type Move = Readonly<Record<string, string>>;
+
 /** Commands that use keys of several slots. */
 export interface Crossing {
   /** With the beginning of a script, or its digest. */
@@ -123,7 +126,15 @@ export class Groups {
       .map(String)
       .map(peerFields)
       .find(({ self }) => self === 'yes');
-    return parseSlots(own?.slots ?? '') ?? [];
+    if (own?.id !== group.id) {
+      throw new Unreachable(`another shard has the address of ${group.id.slice(0, 8)}`, false);
+    }
+    return parseSlots(own.slots ?? '') ?? [];
+  }
+
+  async movesOf(group: GroupView): Promise<readonly Move[]> {
+    const lines = (await this.ask(group, ['GROUPS', 'MOVES'])) as readonly unknown[];
+    return lines.map(String).map(peerFields);
   }
 
   async useOf(group: GroupView): Promise<GroupUse> {

@@ -5,15 +5,13 @@ import { systemClock } from '../../platform/clock.js';
 import { pause } from '../../platform/deadline.js';
 import { Refusal, Unreachable } from './errors.js';
 import { emptyingMoves, evenMoves, type GroupLoad, type PlannedMove } from './group-plan.js';
-import { Groups, type GroupUse, type GroupView } from './group-view.js';
-import { peerFields } from './members.js';
+import { Groups, type GroupUse, type GroupView, type Move } from './group-view.js';
 import type { Session } from './session.js';
 import { amountText, bytesText, countText, table } from './table.js';
 import { wordsOf } from './values.js';
 import { type Answer, STATUS, type Verb } from './verb.js';
 
 type Given = Readonly<Record<string, unknown>>;
-type Move = Readonly<Record<string, string>>;
 
 interface Known {
   readonly session: Session;
@@ -103,7 +101,7 @@ async function list({ session, groups, all }: Known): Promise<Answer> {
   if (all.length === 0) return alone(session, groups);
   const shown = await Promise.all(
     all.map(async (group) => {
-      const moves = await ifReached(movesOf(groups, group));
+      const moves = await ifReached(groups.movesOf(group));
       if (moves instanceof Unreachable) return { ...group, problem: moves.message };
       return { ...group, ...(await groups.useOf(group)), moves };
     }),
@@ -151,11 +149,6 @@ function ifReached<T>(asked: Promise<T>): Promise<T | Unreachable> {
 function withProblems(answer: Answer, problems: readonly string[]): Answer {
   if (problems.length === 0) return answer;
   return { ...answer, lines: [...answer.lines, '', ...problems], status: STATUS.failed };
-}
-
-async function movesOf(groups: Groups, group: GroupView): Promise<readonly Move[]> {
-  const lines = (await groups.ask(group, ['GROUPS', 'MOVES'])) as readonly unknown[];
-  return lines.map((line) => peerFields(String(line)));
 }
 
 /** As `512 copying to 1f2e3d4c`. */
@@ -209,7 +202,7 @@ async function claim({ session }: Known, args: readonly string[], given: Given):
 async function stop({ groups, all }: Known): Promise<Answer> {
   const ended = await Promise.all(
     all.map(async (group) => {
-      const moves = await ifReached(movesOf(groups, group));
+      const moves = await ifReached(groups.movesOf(group));
       if (moves instanceof Unreachable) return moves.message;
       if (!moves.some(isOpen)) return 0;
       await groups.ask(group, ['GROUPS', 'CANCEL']);
@@ -297,7 +290,7 @@ async function carryOut(
 
 /** Until then they count as keys and memory of the group, and their slots cannot come back. */
 async function oldKeysGone(groups: Groups, source: GroupView): Promise<void> {
-  while ((await movesOf(groups, source)).some(({ state }) => state === 'deleting')) {
+  while ((await groups.movesOf(source)).some(({ state }) => state === 'deleting')) {
     await pause(systemClock, LOOK_MS);
   }
 }
@@ -309,23 +302,30 @@ async function moveSome(
   to: string,
   slots: readonly number[],
 ): Promise<void> {
-  await groups.ask(source, ['GROUPS', 'MOVE', formatSlots(slots), to]);
+  const text = formatSlots(slots);
+  await groups.ask(source, ['GROUPS', 'MOVE', text, to]);
   for (let isTold = false, since = Date.now(); ; ) {
-    const move = (await movesOf(groups, source)).find(isOpen);
+    // The migration has succeeded only when the target has confirmed the decision.
+    const moves = await groups.movesOf(source);
+    const move = moves.find((each) => each.to === to && each.slots === text);
     if (move === undefined) break;
-    const { problem = '' } = move;
-    if (problem === '') since = Date.now();
+    const warning = warningAbout(move);
+    if (warning === '') since = Date.now();
     if (!isTold && Date.now() - since > PROBLEM_MS) {
       isTold = true;
-      session.terminal.error(
-        `The move to ${nameOf(to)} does not go on: ${problem}. It is tried again and again, and the ` +
-          'slots stay where they are until then. "groups stop" ends it.',
-      );
+      session.terminal.error(`The migration to ${nameOf(to)} is stuck: ${warning}`);
     }
     await pause(systemClock, LOOK_MS);
   }
   if ((await groups.slotsOf(source)).includes(slots[0]!))
     throw new Refusal('somebody has cancelled the move');
+}
+
+/** Empty while a migration makes progress. */
+function warningAbout({ state, problem }: Move): string {
+  if (state === 'given') return 'the target has not confirmed the handover. Run "doctor".';
+  if (problem === undefined) return '';
+  return `${problem}. The source keeps the slots and retries. "groups stop" cancels the migration.`;
 }
 
 /** The source may still end it. */
