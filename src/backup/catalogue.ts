@@ -4,7 +4,7 @@ import { OperationalError, reasonOf } from '../base/errors.js';
 import { isoTime } from '../platform/iso-time.js';
 import { type Description, parseDescription } from './description.js';
 import { type InTime, isWithin, type Moment } from './moment.js';
-import { DESCRIPTION, piecesAmong, SNAPSHOT, type StoredPiece } from './names.js';
+import { DESCRIPTION, piecesAmong, SNAPSHOT, type StoredPiece, startOf } from './names.js';
 import { type Place, pathIn, readWhole, type StoredFile } from './place.js';
 
 export interface StoredBackup {
@@ -24,7 +24,7 @@ export interface StoredBackup {
 export interface BrokenBackup {
   readonly folder: string;
   readonly files: readonly StoredFile[];
-  /** It was complete once. */
+  /** False only if the backup is known to be unfinished. */
   readonly isComplete: boolean;
   /** A sentence without its subject. */
   readonly problem: string;
@@ -55,16 +55,21 @@ export async function catalogueOf(place: Place): Promise<Catalogue> {
   const backups: StoredBackup[] = [];
   const broken: BrokenBackup[] = [];
   for (const folder of folders) {
-    const files = folder === '' ? own : await place.files(folder);
+    let files: readonly StoredFile[] | null = null;
     try {
+      files = folder === '' ? own : await place.files(folder);
       backups.push(await backupOf(place, folder, files));
     } catch (error) {
       if (!(error instanceof OperationalError)) throw error;
-      // A member may remove old backups at this moment.
-      if ((await place.files(folder)).length === 0) continue;
-      if (!OF_A_BACKUP.has(error.code)) throw error;
-      const isComplete = files.some(({ name }) => name === DESCRIPTION);
-      broken.push({ folder, files, isComplete, problem: reasonOf(error) });
+      // A member may be removing this backup right now.
+      if (files !== null && (await place.files(folder)).length === 0) continue;
+      // Rejects if the whole place has become unavailable, rather than this one backup.
+      if (files === null) await place.files('');
+      const isComplete = files?.some(({ name }) => name === DESCRIPTION) ?? true;
+      const subject = OF_A_BACKUP.has(error.code)
+        ? ''
+        : `${titleOf(place, folder)} is unreadable: `;
+      broken.push({ folder, files: files ?? [], isComplete, problem: subject + reasonOf(error) });
     }
   }
   backups.sort((a, b) => a.about.through - b.about.through || a.about.made - b.about.made);
@@ -73,15 +78,24 @@ export async function catalogueOf(place: Place): Promise<Catalogue> {
 
 const OF_A_BACKUP: ReadonlySet<string> = new Set(['E_BACKUP', 'E_FORMAT_VERSION']);
 
+const DESCRIPTION_BYTES_MAX = 2 ** 20;
+
+function titleOf(place: Place, folder: string): string {
+  return folder === '' ? place.title : `${place.title}/${folder}`;
+}
+
 async function backupOf(
   place: Place,
   folder: string,
   files: readonly StoredFile[],
 ): Promise<StoredBackup> {
-  const title = folder === '' ? place.title : `${place.title}/${folder}`;
+  const title = titleOf(place, folder);
   const sizeOf = (wanted: string): number => files.find(({ name }) => name === wanted)?.bytes ?? -1;
   if (sizeOf(DESCRIPTION) < 0) {
     throw new OperationalError('E_BACKUP', `${title} is not complete: it has no ${DESCRIPTION}`);
+  }
+  if (sizeOf(DESCRIPTION) > DESCRIPTION_BYTES_MAX) {
+    throw new OperationalError('E_BACKUP', `${title}/${DESCRIPTION} is damaged: it is too large`);
   }
   const path = pathIn(folder, DESCRIPTION);
   const about = parseDescription(await readWhole(place, path), `${title}/${DESCRIPTION}`);
@@ -123,9 +137,13 @@ export async function noBackups(place: Place): Promise<OperationalError> {
 
 /**
  * The newest backup that begins at or before the moment, or the newest one. Rejects with E_BACKUP,
- * with the reason.
+ * with the reason. `onSkipped` is called for each newer backup that is damaged or unreadable.
  */
-export async function backupWith(place: Place, moment: Moment | null): Promise<StoredBackup> {
+export async function backupWith(
+  place: Place,
+  moment: Moment | null,
+  onSkipped: (problem: string) => void = () => {},
+): Promise<StoredBackup> {
   const { backups, broken } = await catalogueOf(place);
   if (backups.length === 0) {
     const problem = broken.at(-1)?.problem;
@@ -145,8 +163,11 @@ export async function backupWith(place: Place, moment: Moment | null): Promise<S
     );
   }
   const found = backups.findLast(({ about }) => isWithin(about, moment));
-  if (found !== undefined) return found;
-  throw beginsLater(place.title, backups[0]!.about);
+  if (found === undefined) throw beginsLater(place.title, backups[0]!.about);
+  for (const { folder, isComplete, problem } of broken) {
+    if (isComplete && startOf(folder) >= startOf(found.folder)) onSkipped(problem);
+  }
+  return found;
 }
 
 export function beginsLater(what: string, { index, time }: InTime): OperationalError {

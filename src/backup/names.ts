@@ -7,7 +7,7 @@
 //
 // Further pieces of the log may follow later.
 
-import { isoTime } from '../platform/iso-time.js';
+import { isoTime, parseIsoTime } from '../platform/iso-time.js';
 import type { Position } from './moment.js';
 import type { StoredFile } from './place.js';
 
@@ -30,6 +30,11 @@ export function backupName(now: number, chance: Buffer): string {
   const time = isoTime(now).replace(/\..*/, '').replaceAll(':', '');
   const [date, clock] = time.split('T');
   return `${date}T${clock}Z-${chance.toString('hex')}`;
+}
+
+/** When the backup with this name began, as Unix time in ms. */
+export function startOf(name: string): number {
+  return parseIsoTime(name.replace(/T(\d\d)(\d\d)(\d\d)Z.*/, 'T$1:$2:$3Z'));
 }
 
 export function isBackupName(name: string): boolean {

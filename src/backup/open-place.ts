@@ -13,6 +13,6 @@ export function isBucket(text: string): boolean {
 export async function openPlace(text: string, disk: Disk, env: Variables): Promise<Place> {
   if (!isBucket(text)) return new Directory(disk, text.replace(/(?<=.)\/+$/, ''));
   // Loaded only where it is used.
-  const { Bucket } = await import('./bucket.js');
-  return new Bucket(text, env);
+  const { openBucket } = await import('./bucket.js');
+  return openBucket(text, disk, env);
 }

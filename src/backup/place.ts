@@ -25,6 +25,8 @@ export interface Place {
    */
   write(name: string, bytes: number, chunks: AsyncIterable<Uint8Array>): Promise<void>;
   remove(folder: string, files: readonly StoredFile[]): Promise<void>;
+  /** Buckets only: aborts the multipart uploads of backups that began before this time (ms). */
+  abortUploads?(before: number): Promise<void>;
 }
 
 /** Reads a whole file of a place. */

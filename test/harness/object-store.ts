@@ -8,6 +8,19 @@ import type { AddressInfo } from 'node:net';
 
 const PAGE_NAMES = 3;
 
+/** May damage the body or the connection. Returns true if it has answered the request itself. */
+export type Interceptor = (
+  request: IncomingMessage,
+  response: ServerResponse,
+  body: Buffer,
+) => boolean;
+
+interface Upload {
+  readonly name: string;
+  readonly initiated: Date;
+  readonly parts: Map<number, Buffer>;
+}
+
 export class ObjectStore {
   readonly key = { id: 'key', secret: 'secret' };
   readonly bucket = 'bucket';
@@ -16,7 +29,9 @@ export class ObjectStore {
   readonly failures: (readonly [status: number, code: string])[] = [];
   /** Requests as `PUT name?query`. */
   readonly requests: string[] = [];
-  readonly #uploads = new Map<string, Map<number, Buffer>>();
+  /** Unfinished multipart uploads, by id. */
+  readonly uploads = new Map<string, Upload>();
+  intercept: Interceptor = () => false;
   readonly #server: Server;
 
   private constructor() {
@@ -53,6 +68,9 @@ export class ObjectStore {
     const [, bucket, ...words] = decodeURIComponent(url.pathname).split('/');
     const name = words.join('/');
     this.requests.push(`${request.method} ${name}${url.search}`);
+    const body = Buffer.concat(chunks);
+    if (this.intercept(request, response, body)) return;
+    const checksum = request.headers['content-md5'];
     const failure = this.failures.shift();
     const refuse = (status: number, code: string): void => {
       const text = `<Error><Code>${code}</Code><Message>no</Message></Error>`;
@@ -61,8 +79,21 @@ export class ObjectStore {
     if (failure !== undefined) refuse(...failure);
     else if (!this.#isSigned(request, url)) refuse(403, 'SignatureDoesNotMatch');
     else if (bucket !== this.bucket) refuse(404, 'NoSuchBucket');
+    // As in a bucket with Object Lock, every upload needs a checksum.
+    else if (
+      request.method === 'PUT' &&
+      checksum !== createHash('md5').update(body).digest('base64')
+    ) {
+      refuse(400, checksum === undefined ? 'InvalidRequest' : 'BadDigest');
+    } else if (
+      url.searchParams.has('uploadId') &&
+      !this.uploads.has(url.searchParams.get('uploadId')!)
+    ) {
+      refuse(404, 'NoSuchUpload');
+    } else if (name === '' && url.searchParams.has('uploads'))
+      response.end(this.#listUploads(url.searchParams));
     else if (name === '') response.end(this.#list(url.searchParams));
-    else if (!this.#answer(request, response, name, url.searchParams, Buffer.concat(chunks))) {
+    else if (!this.#answer(request, response, name, url.searchParams, body)) {
       refuse(404, 'NoSuchKey');
     }
   }
@@ -75,10 +106,10 @@ export class ObjectStore {
     body: Buffer,
   ): boolean {
     const id = query.get('uploadId') ?? '';
-    const parts = this.#uploads.get(id);
+    const parts = this.uploads.get(id)?.parts;
     if (query.has('uploads')) {
       const uploadId = String(this.requests.length);
-      this.#uploads.set(uploadId, new Map());
+      this.uploads.set(uploadId, { name, initiated: new Date(), parts: new Map() });
       response.end(`<X><UploadId>${uploadId}</UploadId></X>`);
     } else if (method === 'PUT' && parts !== undefined) {
       parts.set(Number(query.get('partNumber')), body);
@@ -88,14 +119,14 @@ export class ObjectStore {
         Number(n),
       );
       this.objects.set(name, Buffer.concat(numbers.map((number) => parts.get(number)!)));
-      this.#uploads.delete(id);
-      response.end('<X></X>');
+      this.uploads.delete(id);
+      response.end('<CompleteMultipartUploadResult></CompleteMultipartUploadResult>');
     } else if (method === 'PUT') {
       this.objects.set(name, body);
       response.end();
     } else if (method === 'DELETE') {
       if (id === '') this.objects.delete(name);
-      this.#uploads.delete(id);
+      this.uploads.delete(id);
       response.writeHead(204).end();
     } else {
       const object = this.objects.get(name);
@@ -106,6 +137,17 @@ export class ObjectStore {
       response.writeHead(from === undefined ? 200 : 206).end(method === 'HEAD' ? undefined : part);
     }
     return true;
+  }
+
+  #listUploads(query: URLSearchParams): string {
+    const items = [...this.uploads]
+      .filter(([, { name }]) => name.startsWith(query.get('prefix') ?? ''))
+      .map(
+        ([id, { name, initiated }]) =>
+          `<Upload><Key>${name}</Key><UploadId>${id}</UploadId>` +
+          `<Initiated>${initiated.toISOString()}</Initiated></Upload>`,
+      );
+    return `<ListMultipartUploadsResult>${items.join('')}</ListMultipartUploadsResult>`;
   }
 
   #list(query: URLSearchParams): string {

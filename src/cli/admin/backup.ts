@@ -2,6 +2,7 @@
 // to the directory or the bucket, and the nodes do not.
 
 import { randomBytes } from 'node:crypto';
+import { abortStaleUploads } from '../../backup/abandoned.js';
 import { catalogueOf, noBackups } from '../../backup/catalogue.js';
 import { openPlace } from '../../backup/open-place.js';
 import { systemDisk } from '../../platform/disk.js';
@@ -90,6 +91,7 @@ async function create(session: Session, to: string): Promise<Answer> {
       progress: (bytes, of, entry, through) =>
         session.progress(`${bytesText(bytes)} of ${bytesText(of)}, entry ${entry} of ${through}`),
     });
+    await abortStaleUploads(place, Date.now(), (message) => terminal.error(message));
     const time = isoTime(last.time);
     const data = { backup: title, node, bytes: about.bytes, index: last.index, time };
     return { lines: [`${title}: up to entry ${last.index} of ${time}, from ${node}`], data };

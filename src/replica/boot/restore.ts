@@ -89,7 +89,9 @@ async function load(options: RestoreOptions, machine: Machine): Promise<Loaded> 
   const own = { libraries: [], plain: null, from };
   const place = await openPlace(from, disk, env);
   if (isBucket(from) || (await hasBackups(place))) {
-    const backup = await backupWith(place, moment);
+    const backup = await backupWith(place, moment, (problem) =>
+      options.logger.warn('Skipping a newer backup', { problem }),
+    );
     const reached = await loadStoredData(options, backup, machine, moment);
     return { ...own, ...reached, cutBytes: 0, from: backup.title };
   }

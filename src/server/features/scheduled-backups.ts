@@ -6,6 +6,7 @@
 // Between backups new entries follow, a piece for each log interval. They belong to the newest
 // backup, so that each backup and what follows it can be restored and deleted alone.
 
+import { abortStaleUploads, isAbandoned } from '../../backup/abandoned.js';
 import { catalogueOf, type StoredBackup } from '../../backup/catalogue.js';
 import type { LogCopy } from '../../backup/copy.js';
 import { backupName, SNAPSHOT } from '../../backup/names.js';
@@ -232,19 +233,21 @@ export class ScheduledBackups {
     await this.#removeOld(duty.place);
   }
 
-  /** Also what was never finished before the oldest backup that is kept. */
+  /** Applies the retention limit and removes the leftovers of interrupted backups. */
   async #removeOld(place: Place): Promise<void> {
-    const { keep, logger } = this.#options;
+    const { keep, logger, server } = this.#options;
     const own = await this.#own(place);
-    const oldest = own.at(-keep)?.folder;
-    if (oldest === undefined) return;
-    const { broken } = await catalogueOf(place);
-    const old = own.slice(0, -keep);
-    for (const { folder } of old) {
+    for (const { folder } of own.slice(0, -keep)) {
       await place.remove(folder, await place.files(folder));
       logger.info('Old backup removed', { backup: `${place.title}/${folder}` });
     }
-    const unfinished = broken.filter(({ folder, isComplete }) => folder < oldest && !isComplete);
-    for (const { folder, files } of unfinished) await place.remove(folder, files);
+    const now = server.clock.now();
+    const oldestKept = own.at(-keep)?.folder ?? '';
+    for (const backup of (await catalogueOf(place)).broken) {
+      const { folder, files, isComplete, problem } = backup;
+      if (isComplete) logger.warn('Retention skips an unusable backup', { problem });
+      if (folder < oldestKept && isAbandoned(backup, now)) await place.remove(folder, files);
+    }
+    await abortStaleUploads(place, now, (message) => logger.warn(message));
   }
 }

@@ -291,6 +291,20 @@ describe('an object store', () => {
     expect(names()).toEqual(kept);
   });
 
+  it('with one unreadable backup.json still offers the other backups, and says so', async () => {
+    const place = places.get('a bucket')!;
+    const [older, newer] = (await catalogueOf(place)).backups as [StoredBackup, StoredBackup];
+    store.intercept = ({ url }, response) => {
+      if (url!.endsWith(`${newer.folder}/backup.json`)) response.writeHead(403).end();
+      return response.writableEnded;
+    };
+    const skipped: string[] = [];
+    const found = await backupWith(place, null, (problem) => skipped.push(problem));
+    store.intercept = () => false;
+    expect(found.folder).toBe(older.folder);
+    expect(skipped).toEqual([expect.stringContaining(`${newer.folder} is unreadable`)]);
+  });
+
   it('is asked again when it is busy', async () => {
     store.failures.push([503, 'SlowDown']);
     expect(await places.get('a bucket')!.folders()).toHaveLength(2);
@@ -306,7 +320,7 @@ describe('an object store', () => {
     ['another bucket', 's3://other/a', {}, /there is no bucket other$/],
     ['no key', 's3://bucket', { AWS_ACCESS_KEY_ID: '' }, /needs AWS_ACCESS_KEY_ID and/],
     ['no bucket', 's3:///a', {}, /names no bucket: expected s3:\/\/bucket\/prefix$/],
-    ['a wrong address', 's3://bucket', { AWS_ENDPOINT_URL: 'store' }, /store is no URL/],
+    ['a wrong address', 's3://bucket', { AWS_ENDPOINT_URL: 'store' }, /store is not an http/],
   ])('with %s is refused', async (_, title, variables, message) => {
     const env: Variables = (name) => ({ ...store.env, ...variables })[name];
     const asked = openPlace(title, disk, env).then((place) => place.folders());

@@ -5,6 +5,8 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { catalogueOf, type StoredBackup } from '../../../src/backup/catalogue.js';
 import { Directory } from '../../../src/backup/directory.js';
+import { backupName } from '../../../src/backup/names.js';
+import { writeWhole } from '../../../src/backup/place.js';
 import { writeBackup } from '../../../src/backup/write-backup.js';
 import { silentLogger } from '../../../src/observe/logger.js';
 import type { Disk } from '../../../src/platform/disk.js';
@@ -129,6 +131,18 @@ it('a clock that has jumped back does not end the schedule', async () => {
   await until(() => schedule.status.madeAt > 0);
   await schedule.stop();
   expect(await areWhole(to)).toBe(2);
+});
+
+it('retention removes an abandoned backup, but not one that another shard is writing', async () => {
+  const to = new Directory(disk, join(directory, 'shared'));
+  const abandoned = backupName(Date.now() - 48 * 3_600_000, entropy.bytes(3));
+  const running = backupName(Date.now() - 3_600_000, entropy.bytes(3));
+  for (const folder of [abandoned, running])
+    await writeWhole(to, `${folder}/snapshot.rdb`, Buffer.from('data'));
+  const schedule = scheduleOf(group.nodes[0]!, to);
+  await eventually('the cleanup', async () => !(await to.folders()).includes(abandoned));
+  await schedule.stop();
+  expect(await to.folders()).toContain(running);
 });
 
 /** Of a member that believes that it is alone. */
