@@ -25,6 +25,7 @@ import { tlsConnector } from './platform/tls-connector.js';
 import { waitUntil } from './platform/wait-until.js';
 import type { GroupParts } from './replica/assemble.js';
 import { electionTicksOf, type ReplicationLimits } from './replica/boot/start-core.js';
+import { estimateCapacity } from './replica/capacity.js';
 import type { Group } from './replica/group.js';
 import { GroupMember, type RestartOrder } from './replica/group-member.js';
 import { LoadingGroup } from './replica/loading-group.js';
@@ -42,6 +43,7 @@ import { KnownUsers } from './server/features/known-users.js';
 import { announceLeaders } from './server/features/leader-news.js';
 import { MaintenanceNews } from './server/features/maintenance-news.js';
 import { MemoryPolicy } from './server/features/memory-policy.js';
+import { MemoryWarnings } from './server/features/memory-warnings.js';
 import { PubSub } from './server/features/pubsub.js';
 import type { ScheduledBackups } from './server/features/scheduled-backups.js';
 import { SharedSettings } from './server/features/shared-settings.js';
@@ -75,9 +77,10 @@ const SETTLE_MS_MAX = 2000;
 /** Between two attempts to answer after the start. */
 const LOOK_MS = 20;
 
-function profileOf({ config, version: program }: LifeOptions): MemberProfile {
+function profileOf({ config, platform, version: program }: LifeOptions): MemberProfile {
   const tlsPort = config.tlsPort === 0 ? '' : String(config.tlsPort);
-  return { httpUrl: httpUrlOf(config), program, tlsPort };
+  const capacity = String(estimateCapacity(config, platform.process));
+  return { httpUrl: httpUrlOf(config), program, tlsPort, capacity };
 }
 
 export class NodeLife {
@@ -385,6 +388,7 @@ export class NodeLife {
       isUpgraded = true;
     });
     this.#shared = shared;
+    const memoryWarnings = new MemoryWarnings(server, logger.child('memory'));
     const tick = (): void => {
       // While it is not certain which members have data, the way back stays open.
       if (isUpgraded && group.quarantine === null) {
@@ -394,6 +398,7 @@ export class NodeLife {
         );
       }
       this.#memoryPolicy!.tick();
+      memoryWarnings.tick();
       this.#blocked!.tick();
       shared.poll();
     };

@@ -29,6 +29,14 @@ export interface OriginRun extends WriteRun {
   readonly incarnation: number;
 }
 
+/** Limits on Keyspace.bytes, which the leader sets for the writes of an entry. */
+export interface MemoryLimits {
+  /** Writes that may grow the data are refused above this size. */
+  readonly refuseAbove: number;
+  /** The smallest capacity among the voters. */
+  readonly hard: number;
+}
+
 /** An entry as the state machine sees it. The payload never changes. */
 export interface LogRecord {
   readonly index: number;
@@ -46,6 +54,8 @@ export interface LogRecord {
    * member.
    */
   readonly outOfMemory: boolean;
+  /** Only in batches, from feature level 4 on. */
+  readonly memoryLimits?: MemoryLimits | undefined;
   readonly runs: readonly OriginRun[];
   /**
    * For `batch`, the writes counted by `runs`, as RESP (machine/payload.ts). For `config`, the

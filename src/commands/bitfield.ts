@@ -4,7 +4,7 @@
 import { narrow } from '../base/numbers.js';
 import type { StringValue } from '../keyspace/value.js';
 import { ErrorReply, type Reply } from '../resp/reply.js';
-import { bytesOf, editRaw, editString, readStringValue } from './access.js';
+import { bytesOf, editRaw, editString, lengthOf, readStringValue } from './access.js';
 import { int64 } from './arguments.js';
 import { bitOffset } from './bits.js';
 import { SYNTAX } from './errors.js';
@@ -130,6 +130,7 @@ function runWrite(context: CommandContext, key: string, steps: readonly Step[]):
   for (const step of steps) {
     if (step.action !== 'get') end = Math.max(end, step.offset + step.bits);
   }
+  context.memory.checkAllocation(Math.ceil(end / 8) - lengthOf(value ?? ''));
   const raw = editRaw(value);
   const grew = raw.growTo(Math.ceil(end / 8));
   const bytes = raw.view();

@@ -43,6 +43,7 @@ function setbit(context: CommandContext, args: Args): Reply {
   const byte = value === undefined ? 0 : byteAt(value, at);
   const old = (byte >> shift) & 1;
   const grows = value === undefined || at >= lengthOf(value);
+  if (grows) context.memory.checkAllocation(at - lengthOf(value ?? ''));
   if (grows || old !== bit) {
     const raw = editRaw(value);
     raw.setByte(at, (byte & ~(1 << shift)) | (bit << shift));

@@ -2,7 +2,7 @@
 // expiry.ts, OBJECT in object.ts.
 
 import type { Database } from '../keyspace/database.js';
-import { typeName } from '../keyspace/value.js';
+import { typeName, valueBytes } from '../keyspace/value.js';
 import { OK, type Reply, SimpleString } from '../resp/reply.js';
 import { argument, database } from './arguments.js';
 import { copyOf } from './copy-value.js';
@@ -112,6 +112,7 @@ function copy(context: CommandContext, args: Args): Reply {
   if (target === db && from === to) throw SAME_OBJECT;
   const value = db.lookup(from, now);
   if (value === undefined || (!replace && target.has(to, now))) return 0;
+  context.memory.checkAllocation(valueBytes(value));
   const copied = copyOf(value, context.level);
   target.set(to, copied, 'copy_to', db.expireAt(from));
   return 1;

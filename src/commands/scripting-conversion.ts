@@ -187,6 +187,7 @@ function replyOfItem(vm: LuaVm, state: number, walk: Walk): Reply {
 
 function replyOfValue(vm: LuaVm, state: number, walk: Walk): Reply {
   vm.charge(FUEL_PER_VALUE);
+  vm.countCopy();
   walk.cut ||= walk.depth > DEPTH_MAX || vm.lua.lua_checkstack(state, 4) === 0;
   if (walk.cut) return STACK_LIMIT;
   switch (vm.lua.lua_type(state, -1)) {

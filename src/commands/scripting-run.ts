@@ -4,11 +4,12 @@
 import { assert } from '../base/assert.js';
 import { WORK_PER_MS, work } from '../keyspace/work.js';
 import type { LuaEngine, RunHandlers, StopReason } from '../lua/lua-engine.js';
-import type { LuaVm } from '../lua/lua-vm.js';
+import { type LuaVm, OutOfMemory } from '../lua/lua-vm.js';
 import { ErrorReply, type Reply } from '../resp/reply.js';
 import { arityMatches, type Catalogue } from './catalogue.js';
 import { NOT_FROM_SCRIPTS, OUT_OF_MEMORY } from './errors.js';
 import { denialInScript, noPermissionInScript } from './permissions.js';
+import { ScriptBudget, type ScriptLimits } from './script-budget.js';
 import { cText, errorText, type RespVersion, replyOf } from './scripting-conversion.js';
 import type { ScriptCalls } from './scripting-redis.js';
 import type { ScriptRights } from './scripting-shebang.js';
@@ -16,16 +17,6 @@ import type { Command, CommandContext, DeniedCall } from './spec.js';
 
 /** Runs a command; errors are replies. */
 export type Execute = (command: Command, context: CommandContext, args: readonly string[]) => Reply;
-
-export interface ScriptLimits {
-  /** `busy-reply-threshold`: how much a script may do without writing, as the ms it takes. */
-  readonly luaTimeLimit: number;
-  /** A lower threshold stops no script earlier. */
-  readonly luaTimeLimitMin: number;
-}
-
-/** The meter of the interpreter has 32 bits. A node that is busy for much longer counts as dead. */
-const FUEL_MAX = 2 ** 31 - 1;
 
 /** A script that takes longer than this is a long one, ms. */
 const LONG_MS = 50;
@@ -44,9 +35,11 @@ export function wouldWrite(reply: Reply): boolean {
 }
 
 const STOPPED: Readonly<Record<StopReason, string>> = {
-  fuel: 'script did more than busy-reply-threshold allows and was stopped; what it wrote before stays',
-  depth: 'script matched a pattern with too many parts and was stopped; what it wrote before stays',
-  fault: 'script was stopped by a fault of the interpreter; what it wrote before stays',
+  fuel: 'ERR script did more than busy-reply-threshold allows and was stopped; what it wrote before stays',
+  depth:
+    'ERR script matched a pattern with too many parts and was stopped; what it wrote before stays',
+  memory: 'OOM script exceeded its memory reserve and was stopped; what it wrote before stays',
+  fault: 'ERR script was stopped by a fault of the interpreter; what it wrote before stays',
 };
 
 /** What runs, for error messages and the engine. */
@@ -56,6 +49,8 @@ export interface Runnable {
   readonly rights: ScriptRights;
   /** From EVAL_RO, EVALSHA_RO or FCALL_RO. */
   readonly readOnly: boolean;
+  readonly keys: readonly string[];
+  readonly args: readonly string[];
 }
 
 export class ScriptRun implements ScriptCalls {
@@ -66,50 +61,51 @@ export class ScriptRun implements ScriptCalls {
   onDenied: (...denied: DeniedCall) => void = () => {};
   /** Called with each command that a script runs, if somebody wants to know. */
   onCall: ((command: Command, args: readonly string[], db: number) => void) | null = null;
+  readonly budget: ScriptBudget;
   readonly #commands: Catalogue;
   readonly #execute: Execute;
-  readonly #limits: ScriptLimits;
   #vm: LuaVm | null = null;
   #context: CommandContext | null = null;
   #readOnly = false;
   /** Commands that need memory are refused until the script has written something. */
   #outOfMemory = false;
+  #deniesAllWrites = false;
   /** With less fuel than this the script is a long one, and may get more. */
   #longBelow = 0;
   #isLong = false;
   /** It has written since it got fuel. */
   #hasWritten = false;
-  /** What it has after it has written, as long as the reserve lasts. */
-  #fuelMax = 0;
-  #reserve = 0;
 
   constructor(commands: Catalogue, execute: Execute, limits: ScriptLimits) {
     this.#commands = commands;
     this.#execute = execute;
-    this.#limits = limits;
+    this.budget = new ScriptBudget(limits);
   }
 
   /** `start` runs the code on `engine`, with so much fuel. */
   run(
     context: CommandContext,
     engine: LuaEngine,
-    { name, rights, readOnly }: Runnable,
+    { name, rights, readOnly, keys, args }: Runnable,
     start: (fuel: number, handlers: RunHandlers<Reply>) => Reply,
   ): Reply {
     assert(this.#context === null, 'a script does not run inside a script');
     const { vm } = engine;
-    const { db } = context;
-    const { fuel, reserve } = fuelFor(this.#limits, context.level);
+    const { db, memory } = context;
+    const { budget } = this;
+    if (budget.admit(context.level)) this.#isLong = false;
+    const { fuel, reserve } = budget;
     const before = work.units;
-    this.#longBelow = fuel - LONG_MS * WORK_PER_MS;
-    this.#isLong = false;
+    this.#longBelow = budget.full - LONG_MS * WORK_PER_MS;
     this.#hasWritten = false;
-    this.#fuelMax = fuel;
-    this.#reserve = reserve;
+    memory.allowFor(keys);
+    memory.allowFor(args);
+    engine.copyBytesMax = memory.scriptCopyBytesMax;
     this.#vm = vm;
     this.#context = context;
     this.#readOnly = readOnly || rights.noWrites;
     this.#outOfMemory = context.outOfMemory && !rights.allowOom;
+    this.#deniesAllWrites = memory.deniesAllWrites(keys);
     this.resp = 2;
     engine.random.startFrom(() => context.rng.uint32());
     context.inScript = true;
@@ -117,10 +113,11 @@ export class ScriptRun implements ScriptCalls {
       return start(fuel, {
         value: (state) => replyOf(vm, state, this.resp),
         failure: (state) => failureOf(vm, state, name),
-        stopped: (reason) => new ErrorReply(`ERR ${STOPPED[reason]}. script: ${name}`),
+        stopped: (reason) => new ErrorReply(`${STOPPED[reason]}. script: ${name}`),
       });
     } finally {
-      work.units = before + fuel + reserve - this.#reserve - vm.fuel;
+      budget.fuel = vm.fuel;
+      work.units = before + fuel + reserve - budget.reserve - budget.fuel;
       context.db = db;
       context.inScript = false;
       this.#context = null;
@@ -143,7 +140,11 @@ export class ScriptRun implements ScriptCalls {
     const writes = flags.includes('write');
     if (this.#readOnly && (writes || command.logged)) return READ_ONLY;
     if (writes) {
-      if (this.#outOfMemory && flags.includes('denyoom')) return OUT_OF_MEMORY;
+      if (this.#deniesAllWrites) return OUT_OF_MEMORY;
+      if (flags.includes('denyoom')) {
+        if (this.#outOfMemory) return OUT_OF_MEMORY;
+        if (context.memory.isSpent) throw new OutOfMemory();
+      }
       this.#outOfMemory = false;
       this.#hasWritten = true;
     }
@@ -161,10 +162,11 @@ export class ScriptRun implements ScriptCalls {
     this.#isLong = true;
     if (!this.#hasWritten) return;
     this.#hasWritten = false;
-    const added = Math.min(this.#fuelMax - vm.fuel, this.#reserve);
-    this.#reserve -= added;
+    const { budget } = this;
+    const added = Math.min(budget.full - vm.fuel, budget.reserve);
+    budget.reserve -= added;
     vm.addFuel(added);
-    if (this.#reserve === 0) this.#longBelow = Number.NEGATIVE_INFINITY;
+    if (budget.reserve === 0) this.#longBelow = Number.NEGATIVE_INFINITY;
   }
 
   mayCall(args: readonly string[]): boolean | null {
@@ -172,20 +174,6 @@ export class ScriptRun implements ScriptCalls {
     if (command === null) return null;
     return denialInScript(this.#context!, command, args) === null;
   }
-}
-
-/**
- * Redis lets a script go on after the threshold. So a low one, which is meant to warn early, must
- * not stop scripts that people run, and a million writes can take longer than the default. A script
- * that writes nothing for long is probably in a loop without end.
- */
-function fuelFor(
-  { luaTimeLimit, luaTimeLimitMin }: ScriptLimits,
-  level: number,
-): { readonly fuel: number; readonly reserve: number } {
-  if (level < 3) return { fuel: Math.min(luaTimeLimit * WORK_PER_MS, FUEL_MAX), reserve: 0 };
-  const fuel = Math.min(Math.max(luaTimeLimit, luaTimeLimitMin) * WORK_PER_MS, FUEL_MAX);
-  return { fuel, reserve: Math.min(Math.floor(fuel / 2), FUEL_MAX - fuel) };
 }
 
 /** Throws if a script with these rights may not begin. */

@@ -7,9 +7,10 @@ import { ScriptEngine } from '../lua/script-engine.js';
 import { ErrorReply, type Reply } from '../resp/reply.js';
 import type { Catalogue } from './catalogue.js';
 import { FunctionLibraries } from './function-libraries.js';
+import type { ScriptLimits } from './script-budget.js';
 import { errorText } from './scripting-conversion.js';
 import { evalFunctions, redisLibrary } from './scripting-redis.js';
-import { checkRights, type Execute, type ScriptLimits, ScriptRun } from './scripting-run.js';
+import { checkRights, type Execute, ScriptRun } from './scripting-run.js';
 import { parseHeader, type Script, type ScriptRights } from './scripting-shebang.js';
 import type { CommandContext, ScriptHost } from './spec.js';
 
@@ -157,7 +158,8 @@ export class Scripting implements ScriptHost {
     const engine = this.#start();
     const image = engine.compile(name, body.slice(rights.length));
     if (typeof image === 'string') throw new ErrorReply(errorText(`${COMPILE_FAILED}${image}`));
-    return this.running.run(context, engine, { name, rights, readOnly }, (fuel, handlers) =>
+    const runnable = { name, rights, readOnly, keys, args };
+    return this.running.run(context, engine, runnable, (fuel, handlers) =>
       engine.run(image, { keys, args, fuel }, handlers),
     );
   }

@@ -11,6 +11,7 @@ import type { Reply } from '../resp/reply.js';
 import type { ClientTimes } from './client-times.js';
 import { type KeySpecification, onlyKeyOf } from './key-specifications.js';
 import type { Waits } from './key-wait.js';
+import type { MemoryBudget } from './memory-budget.js';
 import type { Script, ScriptRights } from './scripting-shebang.js';
 
 /** Redis' names, in the order in which COMMAND INFO prints them. */
@@ -165,8 +166,8 @@ export type Effects = (change: Change, tell: Tell) => void;
  * users remember ended logins, and the keys that WATCH has to know have a limit in bytes. Level 3:
  * the audit log is no key, scripts of users with `~*` cannot use the keys of own-keys.ts, RESTORE
  * takes what Redis 7.4 and 8 and Valkey 9 dump, and scripts have another budget and cannot change
- * the metatables of read-only tables. Level 4: each change has a named gate, a constant that ends in
- * `_LEVEL`, next to the code that it guards.
+ * the metatables of read-only tables. Level 4: each change has a named gate, a constant that ends
+ * in `_LEVEL`, next to the code that it guards.
  */
 export const FEATURE_LEVEL = 4;
 
@@ -255,6 +256,7 @@ export interface CommandContext {
   inScript: boolean;
   /** Memory is exhausted: commands flagged `denyoom` are refused. False in a read. */
   readonly outOfMemory: boolean;
+  readonly memory: MemoryBudget;
   /** The feature level of the cluster: commands above it do not exist for scripts. */
   readonly level: number;
   readonly publish: Publish;

@@ -12,7 +12,7 @@ type Atlas = Loaded<AtlasSettings>;
 type Key = keyof AtlasSettings;
 
 export const RULES: readonly Rule<AtlasSettings>[] = [
-  { about: ['maxmemory'], check: maxmemoryHasUnit },
+  { about: ['maxmemory'], check: memorySizesHaveUnits },
   { about: ['raftEnabled', 'raftNodeId'], check: requireNodeId },
   { about: ['raftEnabled', 'raftPeers'], check: peersNeedRaft },
   { about: ['raftHeartbeatTimeout', 'raftElectionTimeout'], check: heartbeatBelowElection },
@@ -35,10 +35,12 @@ function isSet({ origins }: Atlas, key: Key): boolean {
   return origins[key].source !== 'default';
 }
 
-function maxmemoryHasUnit({ values, origins, problems }: Atlas): void {
-  if (values.maxmemory === 0 || values.maxmemory >= 1024 ** 2) return;
-  const { label, text } = origins.maxmemory;
-  problems.add(label, `${text} is hardly anything; expected 1mb or more, as in 512mb, or 0`);
+function memorySizesHaveUnits({ values, origins, problems }: Atlas): void {
+  for (const key of ['maxmemory', 'memoryLimit', 'memoryCapacity'] as const) {
+    if (values[key] === 0 || values[key] >= 1024 ** 2) continue;
+    const { label, text } = origins[key];
+    problems.add(label, `${text} is hardly anything; expected 1mb or more, as in 512mb, or 0`);
+  }
 }
 
 function requireNodeId(atlas: Atlas): void {

@@ -86,8 +86,12 @@ export class Keyspace implements DatabaseOwner {
     return database;
   }
 
+  /** Decides which writes are refused, so it must be equal on all members, however they loaded. */
   get bytes(): number {
-    return this.databases.reduce((sum, database) => sum + database.bytes, 0);
+    const { databases } = this;
+    let sum = 0;
+    for (let i = 0; i < DATABASE_COUNT; i++) sum += databases[i]!.bytes;
+    return sum;
   }
 
   get size(): number {

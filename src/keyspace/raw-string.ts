@@ -8,7 +8,6 @@ import { countCopy } from './work.js';
 export class RawString extends MutableValue {
   readonly type = 'string';
   readonly packed = null;
-  bytes = 0;
   #buffer: Buffer;
   #length: number;
 
@@ -16,7 +15,6 @@ export class RawString extends MutableValue {
     super();
     this.#buffer = Buffer.from(text, 'latin1');
     this.#length = text.length;
-    this.#account();
   }
 
   /** Uses the buffer without copying it, so the caller must not use it any more. */
@@ -24,8 +22,12 @@ export class RawString extends MutableValue {
     const raw = new RawString('');
     raw.#buffer = bytes;
     raw.#length = bytes.length;
-    raw.#account();
     return raw;
+  }
+
+  /** Excludes spare capacity: a member that loaded this value from a snapshot must count the same. */
+  get bytes(): number {
+    return this.#length;
   }
 
   get length(): number {
@@ -87,10 +89,5 @@ export class RawString extends MutableValue {
       this.#buffer = grown;
     }
     this.#length = length;
-    this.#account();
-  }
-
-  #account(): void {
-    this.bytes = 96 + this.#buffer.length;
   }
 }

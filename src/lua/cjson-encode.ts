@@ -53,6 +53,7 @@ export class JsonEncoder {
   #value(depth: number): void {
     const { lua } = this.#vm;
     this.#vm.charge(FUEL_PER_VALUE);
+    this.#vm.countCopy();
     const type = lua.lua_type(this.#state, -1);
     switch (type) {
       case LUA_TSTRING:

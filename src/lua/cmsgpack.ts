@@ -83,6 +83,7 @@ function packAll(vm: LuaVm, state: number): number {
 /** Packs the value on top of the stack, without popping it. */
 function packed(vm: LuaVm, state: number, level: number): string {
   vm.charge(FUEL_PER_VALUE);
+  vm.countCopy();
   const { lua } = vm;
   const type = lua.lua_type(state, -1);
   if (type === LUA_TSTRING) return packedString(vm.toText(state, -1) ?? '');

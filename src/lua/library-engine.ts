@@ -24,6 +24,9 @@ export interface RegisteredFunction {
 }
 
 export class LibraryEngine extends LuaEngine {
+  /** The fuel that the last `load` used. It depends only on the code. */
+  lastLoadFuel = 0;
+
   constructor(interpreter: LuaInterpreter, makers: readonly LibraryMaker[]) {
     super(interpreter, makers, { code: LIBRARY_PRELUDE, results: RUN, errorFuel: ERROR_FUEL });
   }
@@ -52,6 +55,8 @@ export class LibraryEngine extends LuaEngine {
     } catch (error) {
       const isLong = this.reasonOf(error) === 'fuel';
       return failed(isLong ? 'ERR FUNCTION LOAD timeout' : 'ERR the library cannot be run');
+    } finally {
+      this.lastLoadFuel = LOAD_FUEL - vm.fuel;
     }
   }
 

@@ -1,7 +1,7 @@
 // The environment of Redis in a Lua VM, and runs of code in it. What is compiled becomes an image
 // of the VM's memory, and each run starts from an image (lua-vm.ts explains why). A run ends with a
-// value, a Lua error, or a stop because of used up fuel, deep recursion or a fault in the VM. None
-// of these is fatal for the process.
+// value, a Lua error, or a stop because of exhausted fuel or memory, deep recursion or a fault in
+// the VM. None of these is fatal for the process.
 
 import { AssertionError, assert } from '../base/assert.js';
 import { bit } from './bit.js';
@@ -10,7 +10,7 @@ import { cmsgpack } from './cmsgpack.js';
 import type { HostFunction } from './host-functions.js';
 import type { Library, LibraryMaker } from './library.js';
 import { LUA_GLOBALSINDEX } from './lua-api.js';
-import { type Image, type LuaInterpreter, LuaVm, OutOfFuel } from './lua-vm.js';
+import { type Image, type LuaInterpreter, LuaVm, OutOfFuel, OutOfMemory } from './lua-vm.js';
 import { mathRandom, RandomSequence } from './math-random.js';
 import { struct } from './struct.js';
 
@@ -23,7 +23,7 @@ export const ERROR_FUEL = 250;
 export const GLOBALS = 1;
 export const HANDLER = 2;
 
-export type StopReason = 'fuel' | 'depth' | 'fault';
+export type StopReason = 'fuel' | 'memory' | 'depth' | 'fault';
 
 export interface RunInput {
   readonly keys: readonly string[];
@@ -55,6 +55,8 @@ export interface Prelude {
 export class LuaEngine {
   readonly vm: LuaVm;
   readonly random = new RandomSequence();
+  /** The limit of LuaVm.countCopy for the next run. */
+  copyBytesMax = Number.POSITIVE_INFINITY;
   /** Before anything was compiled. */
   protected readonly base: Image;
   /** Least recently used first. */
@@ -111,11 +113,12 @@ export class LuaEngine {
     handlers: RunHandlers<T>,
   ): T {
     const { vm } = this;
-    vm.restore(image, fuel);
+    vm.restore(image, fuel, this.copyBytesMax);
     for (let i = 0; i < this.#begins.length; i++) this.#begins[i]!();
     const { lua, state } = vm;
     try {
       const failed = lua.lua_pcall(state, prepare(state), 1, HANDLER) !== 0;
+      vm.resetCopies();
       return failed ? handlers.failure(state) : handlers.value(state);
     } catch (error) {
       return handlers.stopped(this.reasonOf(error));
@@ -125,6 +128,7 @@ export class LuaEngine {
   /** The reason for an exception from the VM. Failed assertions are thrown again. */
   protected reasonOf(error: unknown): StopReason {
     if (error instanceof AssertionError) throw error;
+    if (error instanceof OutOfMemory) return 'memory';
     if (error instanceof OutOfFuel || this.vm.fuel < 0) return 'fuel';
     return this.vm.tooDeep ? 'depth' : 'fault';
   }

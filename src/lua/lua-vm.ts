@@ -32,6 +32,8 @@ const DATA_START = 1024;
 const SCRATCH_BYTES = 2 ** 16;
 const FUEL_UNLIMITED = 2 ** 31 - 1;
 const BYTES_PER_FUEL = 64;
+/** Approximate heap cost of one converted Lua value, without its text. */
+const VALUE_BYTES = 48;
 const CHARGE_BATCH = 2048;
 const NOT_ENOUGH_MEMORY = 'not enough memory';
 
@@ -75,6 +77,9 @@ export interface Image {
  */
 export class OutOfFuel {}
 
+/** Thrown in a host function to stop a script that needs too much memory. pcall cannot catch it. */
+export class OutOfMemory {}
+
 export class LuaVm {
   readonly #interpreter: LuaInterpreter;
   /** See `instantiate`. */
@@ -94,6 +99,8 @@ export class LuaVm {
   #firstFunction = 0;
   /** Fuel charged but not subtracted yet. */
   #owed = 0;
+  #copiedBytes = 0;
+  #copyBytesMax = Number.POSITIVE_INFINITY;
 
   /**
    * Calls `makeFunctions` immediately; the functions it returns may use the VM only when they are
@@ -106,7 +113,10 @@ export class LuaVm {
   ) {
     this.#interpreter = interpreter;
     this.#errorFuel = errorFuel;
-    this.#functions = makeFunctions(this);
+    this.#functions = makeFunctions(this).map((run) => (state) => {
+      this.resetCopies();
+      return run(state);
+    });
     this.#wasm = this.#instantiate();
     this.#dataEnd = this.#wasm.emscripten_stack_get_end();
     this.#heapStart = this.#wasm.emscripten_stack_get_base();
@@ -137,7 +147,7 @@ export class LuaVm {
   }
 
   /** Restores the memory from an image and sets the available fuel. */
-  restore(image: Image, fuel: number): void {
+  restore(image: Image, fuel: number, copyBytesMax = Number.POSITIVE_INFINITY): void {
     if (this.#wasm.memory.buffer.byteLength > MEMORY_KEPT) this.#wasm = this.#instantiate();
     this.#refresh();
     const missing = this.#heapStart + image.heap.length - this.#bytes.length;
@@ -151,6 +161,8 @@ export class LuaVm {
     this.#wasm[FUEL_EXPORT].value = fuel;
     this.#wasm[DEPTH_EXPORT].value = 0;
     this.#owed = 0;
+    this.#copyBytesMax = copyBytesMax;
+    this.resetCopies();
   }
 
   /** Bytes that Lua uses in it, as Redis counts them. */
@@ -186,6 +198,19 @@ export class LuaVm {
     if (left < 0) throw new OutOfFuel();
   }
 
+  /**
+   * Counts memory that one host function, or the reply, takes outside the interpreter. MEMORY_MAX
+   * does not bound it, because a small table can refer to the same large value many times.
+   */
+  countCopy(bytes = VALUE_BYTES): void {
+    this.#copiedBytes += bytes;
+    if (this.#copiedBytes > this.#copyBytesMax) throw new OutOfMemory();
+  }
+
+  resetCopies(): void {
+    this.#copiedBytes = 0;
+  }
+
   pushString(state: number, text: string): void {
     const length = text.length;
     if (length > SCRATCH_BYTES) {
@@ -207,6 +232,7 @@ export class LuaVm {
     this.#refresh();
     const length = this.#words[this.#scratch >>> 2]!;
     if (length > 1024) this.charge(Math.ceil(length / BYTES_PER_FUEL));
+    this.countCopy(length);
     return latin1(this.#bytes, at, at + length);
   }
 

@@ -1,6 +1,6 @@
 // The settings that all members share (config/cluster-settings.ts), as of this place in the log.
 
-import type { ScriptLimits } from '../commands/scripting-run.js';
+import type { ScriptLimits } from '../commands/script-budget.js';
 import {
   clusterSettings,
   initialText,

@@ -5,6 +5,7 @@ import { AssertionError } from '../base/assert.js';
 import { Rng } from '../base/rng.js';
 import { arityMatches } from '../commands/catalogue.js';
 import { wrongArity } from '../commands/errors.js';
+import { MemoryBudget } from '../commands/memory-budget.js';
 import type {
   Command,
   CommandContext,
@@ -28,6 +29,7 @@ export class ExecutionContext implements CommandContext {
   clocksAhead = 0;
   inScript = false;
   outOfMemory = false;
+  readonly memory: MemoryBudget;
   level = 1;
   publish: Publish = () => 0;
   stop: (ms: number) => void = () => {};
@@ -47,6 +49,7 @@ export class ExecutionContext implements CommandContext {
     imports?: ImportHost,
   ) {
     this.keyspace = keyspace;
+    this.memory = new MemoryBudget(keyspace);
     this.scripting = scripting;
     this.settings = settings;
     this.users = users;

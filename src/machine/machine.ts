@@ -4,13 +4,15 @@
 
 import { assert } from '../base/assert.js';
 import { OperationalError } from '../base/errors.js';
-import type { LogRecord, OriginRun } from '../base/log-entry.js';
+import type { LogRecord, MemoryLimits, OriginRun } from '../base/log-entry.js';
 import type { Catalogue } from '../commands/catalogue.js';
 import { execAbort, OUT_OF_MEMORY, TAKES_IMPORT } from '../commands/errors.js';
 import { EVICT, evict } from '../commands/eviction.js';
 import { importRefusal } from '../commands/import.js';
+import { MEMORY_LIMITS_LEVEL } from '../commands/memory-budget.js';
 import { noPermission, noPermissionInExec } from '../commands/permissions.js';
 import { dataCommands } from '../commands/registry.js';
+import { SHARED_BUDGET_LEVEL } from '../commands/script-budget.js';
 import type { Execute } from '../commands/scripting-run.js';
 import { Scripting } from '../commands/scripting-runtime.js';
 import {
@@ -121,6 +123,8 @@ export class Machine {
   writes = 0;
   /** The work of long ones, in the units of keyspace/work. */
   work = 0;
+  /** The hard limit of the last entry that let the data grow; 0 if this process applied none. */
+  lastHardLimit = 0;
   /** Writes of other nodes are being applied. */
   appliesForeign = false;
   /** Called with each command that reads keys, also within transactions and scripts. */
@@ -151,6 +155,8 @@ export class Machine {
   readonly #readContext: ExecutionContext;
   /** Who made the writes that run; null for what the nodes write themselves. */
   #user: User | null = null;
+  /** The leader has refused growth for the whole entry. */
+  #entryIsOutOfMemory = false;
 
   /**
    * Without an interpreter EVAL answers an error: a member of a cluster always has one. `commands`
@@ -219,7 +225,7 @@ export class Machine {
     work.units = 0;
     this.#reader.reset(record.payload);
     this.#writeContext.begin(this.time, this.time, record.seed, 0);
-    this.#writeContext.outOfMemory = record.outOfMemory;
+    this.#limitWrites(record);
     for (const run of record.runs) this.#applyRun(run, sink);
     assert(this.#reader.isAtEnd(), 'an entry has the writes its runs count');
     this.work += work.units;
@@ -272,6 +278,22 @@ export class Machine {
     context.begin(Math.max(this.time, goneBy), shown, seed, db);
     context.clocksAhead = this.clocksAhead;
     return this.#execute(command, context, args);
+  }
+
+  /** Runs the reads of one transaction, whose scripts share a budget. */
+  readTogether(reads: () => Reply): Reply {
+    const budget = this.scripting?.running.budget;
+    budget?.begin();
+    try {
+      return reads();
+    } finally {
+      budget?.end();
+    }
+  }
+
+  /** Sets the limits for read-only scripts. Writes get their limits from the log. */
+  limitReads(limits: MemoryLimits): void {
+    this.#readContext.memory.limits = limits;
   }
 
   /** The last sequence number applied for an incarnation of a node. */
@@ -342,6 +364,13 @@ export class Machine {
     this.keyspace.beginEntry(record.index);
   }
 
+  #limitWrites({ outOfMemory, memoryLimits }: LogRecord): void {
+    const limits = this.level >= MEMORY_LIMITS_LEVEL ? (memoryLimits ?? null) : null;
+    this.#entryIsOutOfMemory = outOfMemory;
+    this.#writeContext.memory.limits = limits;
+    if (limits !== null && !outOfMemory) this.lastHardLimit = limits.hard;
+  }
+
   #isOwn({ node, incarnation }: OriginRun): boolean {
     return node === this.#self.node && incarnation === this.#self.incarnation;
   }
@@ -352,12 +381,17 @@ export class Machine {
     const user = this.users.authorOf(run);
     this.#user = user;
     this.appliesForeign = !own;
+    const context = this.#writeContext;
+    const budget = this.level >= SHARED_BUDGET_LEVEL ? this.scripting?.running.budget : undefined;
     for (let i = 0; i < run.count; i++) {
       const seq = run.firstSeq + i;
       const fresh = origin?.admit(seq) ?? false;
       if (own && fresh) sink.beforeApply(seq);
       const isGone = user?.deleted === true;
+      context.outOfMemory = context.memory.beginWrite() || this.#entryIsOutOfMemory;
+      budget?.begin();
       const reply = this.#applyWrite(run, fresh && !isGone);
+      budget?.end();
       this.#effects?.endWrite(this.time);
       if (own && fresh) sink.applied(seq, isGone ? NO_USER : reply);
     }
@@ -435,6 +469,10 @@ export class Machine {
       if (refusal !== null) return refusal;
     }
     if (context.outOfMemory && command.flags.includes('denyoom')) return OUT_OF_MEMORY;
+    if (inExec && command.flags.includes('denyoom')) {
+      if (context.memory.isSpent) return OUT_OF_MEMORY;
+      context.memory.allowFor(args);
+    }
     if (this.slots.map !== null) return this.#runInShard(command, args, inExec);
     return this.#execute(command, context, args);
   }
@@ -449,6 +487,8 @@ export class Machine {
   }
 
   #changeSlots(args: readonly string[]): Reply {
+    // Libraries that another shard has accepted must load here too, whatever they cost.
+    this.scripting?.running.budget.end();
     const run = (): Reply => this.slots.change(args, this.#writeContext);
     return this.#effects === null ? run() : this.#effects.passOver(run);
   }

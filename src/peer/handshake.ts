@@ -22,7 +22,7 @@ export type RefusalCode = '' | 'removed' | 'again';
 
 const ADMISSIONS: readonly unknown[] = ['new', 'joining', 'admitted'] satisfies Admission[];
 
-/** What a member says of itself for people and clients, not for members; texts, empty for none. */
+/** What a member says of itself besides its identity; texts, empty for none. */
 export interface MemberProfile {
   /** Where its HTTP API is. */
   readonly httpUrl: string;
@@ -30,6 +30,8 @@ export interface MemberProfile {
   readonly program: string;
   /** Its port for clients with TLS. */
   readonly tlsPort: string;
+  /** Bytes of data that fit into its memory. Missing before version 0.4.0. */
+  readonly capacity?: string;
 }
 
 export interface MemberIdentity extends Partial<MemberProfile> {
@@ -140,7 +142,7 @@ const IDENTITY_FIELDS = [
   ...['nodeId', 'uuid', 'clusterId', 'standing', 'respAddress', 'raftAddress', 'members', 'level'],
   ...['proofs', 'vouchers'],
 ] as const;
-const PROFILE_FIELDS = ['httpUrl', 'program', 'tlsPort'] as const;
+const PROFILE_FIELDS = ['httpUrl', 'program', 'tlsPort', 'capacity'] as const;
 /** Members refuse a greeting with a longer text. */
 export const FIELD_LENGTH_MAX = 4096;
 

@@ -4,8 +4,9 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { arch, hostname, networkInterfaces, release, totalmem, type } from 'node:os';
 import { basename } from 'node:path';
-import { setFlagsFromString } from 'node:v8';
+import { getHeapStatistics, setFlagsFromString } from 'node:v8';
 import { OperationalError } from '../base/errors.js';
+import { cgroupMemoryLimit } from './memory-limit.js';
 
 /** Memory in bytes. */
 export interface MemoryUse {
@@ -38,6 +39,8 @@ export interface ProcessFacts {
   readonly runtime: string;
   /** What the machine, or the container, has for this process, in bytes. */
   readonly totalMemory: number;
+  /** The size at which V8's heap overflows, in bytes. */
+  readonly heapLimit?: number;
   memory(): MemoryUse;
   cpu(): CpuUse;
   /** Seconds since the process started, with fractions. */
@@ -64,7 +67,12 @@ export const systemProcess: ProcessFacts = {
   os: `${type()} ${release()} ${ARCH_NAMES[arch()] ?? arch()}`,
   archBits: arch() === 'ia32' || arch() === 'arm' ? 32 : 64,
   runtime: `node ${process.versions.node}`,
-  totalMemory: Math.min(totalmem(), process.constrainedMemory() || Number.POSITIVE_INFINITY),
+  totalMemory: Math.min(
+    totalmem(),
+    cgroupMemoryLimit(),
+    process.constrainedMemory() || Number.POSITIVE_INFINITY,
+  ),
+  heapLimit: getHeapStatistics().heap_size_limit,
   memory() {
     const { rss, heapUsed, heapTotal, external } = process.memoryUsage();
     return { rss, used: heapUsed + external, heapUsed, heapTotal, external };

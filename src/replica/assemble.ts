@@ -13,6 +13,7 @@ import type { DiskSpace } from '../storage/disk-space.js';
 import type { OpenedMember } from './boot/open-member.js';
 import type { SettledMembers } from './boot/settle-members.js';
 import { electionTicksOf, type ReplicationLimits, startCore, tickMsOf } from './boot/start-core.js';
+import { Capacities, reportedCapacity } from './capacity.js';
 import { ClusterTime } from './cluster-time.js';
 import { DiskMonitor } from './disk-monitor.js';
 import { BEHIND, QUARANTINED } from './errors.js';
@@ -99,7 +100,8 @@ export function assemble(options: AssemblyOptions): GroupParts {
     ...{ logger, schedule, fatal },
   };
   followCommands(context);
-  const { members, changes } = makeMembership(options, context);
+  const membership = makeMembership(options, context);
+  const { members, changes } = membership;
   const origin = originName(nodeId, opened.uuid);
   const clocks = new VoterClocks({ ...context, time });
   const writing = { origin, incarnation: opened.incarnation, maker, time, clocks };
@@ -122,9 +124,9 @@ export function assemble(options: AssemblyOptions): GroupParts {
     writes.proposals.refuseQueued(BEHIND);
     reads.failAll(BEHIND);
   };
-  const administration = new Administration({ ...options, ...context, members, changes });
+  const administration = new Administration({ ...options, ...context, ...membership });
   const parts = {
-    ...{ ...context, stable, space, members, changes, time, clocks, writes, reads, durable },
+    ...{ ...context, ...membership, stable, space, time, clocks, writes, reads, durable },
     lag: new LagMonitor({ ...context, onBehind }),
     applier: new Applier(core, machine, entries, writes.proposals, clock),
     integrity: new Integrity({ ...context, onQuarantine }),
@@ -176,7 +178,7 @@ function timeOf({ opened, platform }: AssemblyOptions): ClusterTime {
 function makeMembership(
   options: AssemblyOptions,
   context: GroupContext,
-): Pick<ReplicaParts, 'members' | 'changes'> {
+): Pick<ReplicaParts, 'members' | 'changes' | 'capacities'> {
   const { config, platform, opened, settled } = options;
   const { advertiseAddr, raftAdvertiseAddr } = config;
   const parts = {
@@ -188,7 +190,8 @@ function makeMembership(
     newUuid: () => platform.entropy.uuid(),
   };
   const members = new Members(parts);
-  return { members, changes: new LeaderChanges({ ...parts, members }) };
+  const capacities = new Capacities(context, options.peerCheck, reportedCapacity(options.profile));
+  return { members, capacities, changes: new LeaderChanges({ ...parts, members, capacities }) };
 }
 
 function makeSnapshots(

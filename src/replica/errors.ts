@@ -26,6 +26,10 @@ export const BEHIND = new ErrorReply(
   'CLUSTERDOWN This node is behind the others and is catching up; the command was not executed. ' +
     'Connect to another node, or use READONLY for old data',
 );
+export const OUTGROWN = new ErrorReply(
+  'CLUSTERDOWN This replica has too little memory for the data and has stopped replicating; ' +
+    'the command was not executed. Connect to another node',
+);
 export const QUARANTINED = new ErrorReply(
   "LOADING The data of this node differs from the majority's and is being replaced; the command " +
     'was not executed. Connect to another node',

@@ -2,6 +2,7 @@
 // the order of the calls, and never inside a call.
 
 import type { DataCopy, LogCopy } from '../backup/copy.js';
+import type { MemoryLimits } from '../base/log-entry.js';
 import type { Machine } from '../machine/machine.js';
 import type { WriteBytes } from '../machine/payload.js';
 import type { AdminOutcome } from '../peer/admin-codec.js';
@@ -208,6 +209,10 @@ export interface Group {
    * node makes as the leader. The server sets it.
    */
   outOfMemory: boolean;
+  /** Sets the limits for the entries that this node makes as the leader. */
+  limitMemory(limits: MemoryLimits): void;
+  /** Bytes of data that fit on this node, and on every voter (capacity.ts). */
+  readonly capacities: { readonly own: number; readonly hardLimit: number };
   /**
    * As the leader this node lets keys expire in time. Without it they expire with the next write,
    * or with `expireNow`. For tests.

@@ -36,6 +36,7 @@ export class LoadingGroup implements Group {
   readonly appliedIndex = 0;
   readonly growthRefusal = null;
   outOfMemory = false;
+  readonly capacities = { own: 0, hardLimit: 0 };
   expiresInTime = true;
   readonly leads = false;
   readonly removed = false;
@@ -52,6 +53,8 @@ export class LoadingGroup implements Group {
     this.#nodeId = nodeId;
     this.#clock = clock;
   }
+
+  limitMemory(): void {}
 
   expireNow(): void {}
 

@@ -47,7 +47,7 @@ export class PeerPort implements LinkEvents {
 
   onMessage(message: PeerMessage): void {
     const { running } = this;
-    if (running === null) return;
+    if (running === null || running.capacities.outgrown) return;
     const { replica, core } = running;
     replica.tellTime();
     core.step(message);
@@ -107,7 +107,8 @@ export class PeerPort implements LinkEvents {
   }
 
   onBulkFrame(link: AcceptedLink, kind: number, body: Buffer): void {
-    this.running?.transfer.receiver.onFrame(link, kind, body);
+    if (this.running?.capacities.outgrown) link.close();
+    else this.running?.transfer.receiver.onFrame(link, kind, body);
   }
 
   onBulkClose(link: AcceptedLink): void {

@@ -13,6 +13,7 @@ import type { RaftCore } from '../raft/core.js';
 import type { Ready } from '../raft/ready.js';
 import type { RoleChange } from '../raft/types.js';
 import type { StableStore } from '../storage/stable-store.js';
+import type { Capacities } from './capacity.js';
 import type { ClusterTime } from './cluster-time.js';
 import type { DiskMonitor } from './disk-monitor.js';
 import { lostLog } from './errors.js';
@@ -46,6 +47,7 @@ export interface ReplicaParts extends GroupContext {
   readonly leaseReads: boolean;
   readonly stable: StableStore;
   readonly members: Members;
+  readonly capacities: Capacities;
   readonly changes: LeaderChanges;
   readonly administration: Administration;
   readonly formation: Formation;
@@ -321,6 +323,7 @@ export class Replica {
     }
     this.#followLeaderless();
     clocks.poll();
+    this.#parts.capacities.poll();
     changes.poll();
     integrity.poll();
     administration.poll();

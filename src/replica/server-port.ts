@@ -2,6 +2,7 @@
 // why not, and describes the group.
 
 import type { DataCopy, LogCopy } from '../backup/copy.js';
+import type { MemoryLimits } from '../base/log-entry.js';
 import type { Machine } from '../machine/machine.js';
 import type { AdminOutcome } from '../peer/admin-codec.js';
 import { waitUntil } from '../platform/wait-until.js';
@@ -14,6 +15,7 @@ import {
   CLUSTER_DOWN,
   DISK_BLOCKED,
   DISK_FULL,
+  OUTGROWN,
   QUARANTINED,
   REMOVED,
   SHUTTING_DOWN,
@@ -45,6 +47,7 @@ export class ServerPort implements Group {
   readonly machine: Machine;
   readonly subscribers: SubscribersElsewhere;
   readonly reports: Reports;
+  readonly capacities: Group['capacities'];
   readonly #parts: GroupParts;
   readonly #replica: Replica;
   readonly #writes: WritePath;
@@ -56,6 +59,7 @@ export class ServerPort implements Group {
     this.machine = parts.machine;
     this.subscribers = parts.subscribers;
     this.reports = parts.administration.reports;
+    this.capacities = parts.capacities;
     this.#parts = parts;
     this.#replica = parts.replica;
     this.#writes = parts.writes;
@@ -93,6 +97,10 @@ export class ServerPort implements Group {
     this.#writes.outOfMemory = exhausted;
   }
 
+  limitMemory(limits: MemoryLimits): void {
+    this.#writes.memoryLimits = limits;
+  }
+
   get expiresInTime(): boolean {
     return this.#writes.expiresInTime;
   }
@@ -128,7 +136,8 @@ export class ServerPort implements Group {
   }
 
   get quarantine(): ErrorReply | null {
-    const { integrity, ownCluster } = this.#parts;
+    const { integrity, ownCluster, capacities } = this.#parts;
+    if (capacities.outgrown) return OUTGROWN;
     return integrity.quarantined ? QUARANTINED : ownCluster.refusal;
   }
 

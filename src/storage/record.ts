@@ -10,6 +10,8 @@
 // unless both are 0. A line that would exceed LINE_MAX ends with " +" and continues in the next
 // line after "#+ ". A config record has len=0 and its JSON in "#= " lines of the header, because
 // Redis skips every line that starts with "#".
+// Memory limits are written as a first run without writes, memory:refuseAbove:hard:0. Version 0.3.0
+// can parse that, so it reports the feature level instead of treating the log as damaged.
 // Invariants: every line is shorter than 1024 bytes including CRLF (the size of Redis' buffer for
 // annotations); a record never ends with a zero byte. Decoding never throws, and never uses a
 // length before its checksum was verified.
@@ -26,6 +28,7 @@ const NODE_ID_MAX = 200;
 const PREFIX = prefixOf(DATA_FORMAT);
 /** Offset of the part covered by `crc`. */
 const COVERED_FROM = PREFIX.length + 8;
+const LIMITS_RUN = 'memory';
 const MORE = ' +\r\n';
 const KINDS: readonly EntryKind[] = ['batch', 'noop', 'config', 'tick', 'checkpoint'];
 const EMPTY: Uint8Array = Buffer.alloc(0);
@@ -55,8 +58,9 @@ export function encodeRecord(record: LogRecord, payloadChunks: readonly Uint8Arr
   }
   const inHeader = record.kind === 'config';
   assert(length === 0 || inHeader || record.kind === 'batch', 'only batch and config have payload');
-  let header = fixedFields(record, inHeader ? 0 : length, sum);
-  if (record.runs.length > 0) header = withRuns(header, record.runs);
+  const runs = runsWithLimits(record);
+  let header = `${fixedFields(record, inHeader ? 0 : length, sum)} runs=${runs.length}`;
+  if (runs.length > 0) header = withRuns(header, runs);
   if (inHeader) header = withJson(header, payloadChunks);
   header += '\r\n';
   const body = header.length;
@@ -114,7 +118,22 @@ export function decodeRecord(
   const payload = kind === 'config' ? json : buffer.subarray(body, end);
   if (crc32(payload) !== sum) return corrupt('payload checksum does not match');
   const record = { index, term, kind, time, seed, outOfMemory: outOfMemory === 1, runs, payload };
-  return { record, end };
+  return { record: withLimitsFromRuns(record), end };
+}
+
+function runsWithLimits({ runs, memoryLimits }: LogRecord): readonly OriginRun[] {
+  if (memoryLimits === undefined) return runs;
+  const { refuseAbove: incarnation, hard: firstSeq } = memoryLimits;
+  return [{ node: LIMITS_RUN, incarnation, firstSeq, count: 0, watchIndex: 0, user: 0 }, ...runs];
+}
+
+function withLimitsFromRuns(record: LogRecord): LogRecord {
+  const first = record.runs[0];
+  if (first?.count !== 0 || first.node !== LIMITS_RUN) return record;
+  const { index, term, kind, time, seed, outOfMemory, payload } = record;
+  const memoryLimits = { refuseAbove: first.incarnation, hard: first.firstSeq };
+  const runs = record.runs.slice(1);
+  return { index, term, kind, time, seed, outOfMemory, memoryLimits, runs, payload };
 }
 
 /** Whether the record at `offset` has a valid header, and the buffer ends inside its payload. */
@@ -172,7 +191,7 @@ function fixedFields(record: LogRecord, length: number, sum: number): string {
   assert(valid && index > 0 && term > 0, 'record numbers are safe integers');
   return (
     `${PREFIX}00000000 ${record.kind} index=${index} term=${term} time=${time} seed=${seed}` +
-    ` oom=${record.outOfMemory ? 1 : 0} len=${length} sum=${hex8(sum)} runs=${record.runs.length}`
+    ` oom=${record.outOfMemory ? 1 : 0} len=${length} sum=${hex8(sum)}`
   );
 }
 

@@ -5,6 +5,7 @@
 import { Rng } from '../../src/base/rng.js';
 import { arityMatches } from '../../src/commands/catalogue.js';
 import { wrongArity } from '../../src/commands/errors.js';
+import { MemoryBudget } from '../../src/commands/memory-budget.js';
 import { dataCommands } from '../../src/commands/registry.js';
 import { type Command, type CommandContext, FEATURE_LEVEL } from '../../src/commands/spec.js';
 import { Keyspace } from '../../src/keyspace/keyspace.js';
@@ -37,6 +38,7 @@ export class Subject {
       rng: this.rng,
       inScript: this.inScript,
       outOfMemory: false,
+      memory: new MemoryBudget(this.keyspace),
       level: FEATURE_LEVEL,
       publish: () => 0,
       stop: () => {},

@@ -1,7 +1,7 @@
 // A state machine without a log: each write is an entry of its own.
 
 import { writeFileSync } from 'node:fs';
-import type { LogRecord } from '../../src/base/log-entry.js';
+import type { LogRecord, MemoryLimits } from '../../src/base/log-entry.js';
 import { dataCommands } from '../../src/commands/registry.js';
 import { LuaInterpreter } from '../../src/lua/lua-vm.js';
 import { Machine } from '../../src/machine/machine.js';
@@ -27,10 +27,21 @@ export class LoneMachine {
   machine = newMachine();
   time = 1_000_000;
   outOfMemory = false;
+  memoryLimits: MemoryLimits | undefined;
   #seq = 0;
 
   write(...args: string[]): Reply {
     return this.#process('apply', args);
+  }
+
+  /** Several writes in one entry; returns their replies. */
+  pipeline(commands: readonly (readonly string[])[]): Reply[] {
+    return this.#enter('apply', Buffer.concat(commands.map(encodeCommand)), commands.length);
+  }
+
+  transaction(commands: readonly (readonly string[])[]): Reply {
+    const payload = Buffer.concat([['MULTI'], ...commands, ['EXEC']].map(encodeCommand));
+    return this.#enter('apply', payload, 1)[0] ?? null;
   }
 
   /** A write of the node itself. */
@@ -71,26 +82,26 @@ export class LoneMachine {
 
   #record(what: Pick<LogRecord, 'kind' | 'runs' | 'payload'>): LogRecord {
     const { appliedIndex } = this.machine;
-    const { time, outOfMemory } = this;
+    const { time, outOfMemory, memoryLimits } = this;
     const head = { index: appliedIndex + 1, term: 1, seed: 77 + appliedIndex };
-    return { ...head, time, outOfMemory, ...what };
+    return { ...head, time, outOfMemory, memoryLimits, ...what };
   }
 
   #process(how: 'apply' | 'skip', args: readonly string[], db = 0, user = 0): Reply {
-    let answer: Reply = null;
     const select = (to: number): Buffer => encodeCommand(['SELECT', String(to)]);
     const command = encodeCommand(args);
-    const record = this.#record({
-      kind: 'batch',
-      runs: [{ ...SELF, firstSeq: ++this.#seq, count: 1, watchIndex: 0, user }],
-      payload: db === 0 ? command : Buffer.concat([select(db), command, select(0)]),
-    });
-    this.machine[how](record, {
+    const payload = db === 0 ? command : Buffer.concat([select(db), command, select(0)]);
+    return this.#enter(how, payload, 1, user)[0] ?? null;
+  }
+
+  #enter(how: 'apply' | 'skip', payload: Buffer, count: number, user = 0): Reply[] {
+    const replies: Reply[] = [];
+    const runs = [{ ...SELF, firstSeq: this.#seq + 1, count, watchIndex: 0, user }];
+    this.#seq += count;
+    this.machine[how](this.#record({ kind: 'batch', runs, payload }), {
       beforeApply: () => {},
-      applied: (_seq, reply) => {
-        answer = reply;
-      },
+      applied: (_seq, reply) => replies.push(reply),
     });
-    return answer;
+    return replies;
   }
 }

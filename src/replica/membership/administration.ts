@@ -17,6 +17,7 @@ import { waitUntil } from '../../platform/wait-until.js';
 import { allMembers, isJoint } from '../../raft/membership.js';
 import { rosterMember } from '../../raft/roster.js';
 import type { Membership, MembershipRefusal } from '../../raft/types.js';
+import { type Capacities, reportedCapacity } from '../capacity.js';
 import { askToJoin } from './join-request.js';
 import type { LeaderChanges } from './leader-changes.js';
 import { done, LeaderRequests, refused, unknown } from './leader-requests.js';
@@ -39,6 +40,7 @@ import { OwnOperations, type OwnOperationsParts } from './own-operations.js';
 import { untrusted } from './peer-check.js';
 
 export interface AdministrationParts extends OwnOperationsParts {
+  readonly capacities: Capacities;
   readonly changes: LeaderChanges;
 }
 
@@ -297,11 +299,13 @@ export class Administration {
   }
 
   /** The operator vouches for the address, but where there is a secret, the node must know it. */
-  #askToJoin(to: MemberAddress): Promise<GreetedMember | string> {
-    const { members, net, clock, nodeId } = this.#parts;
+  async #askToJoin(to: MemberAddress): Promise<GreetedMember | string> {
+    const { members, net, clock, nodeId, capacities } = this.#parts;
     const check = (node: GreetedMember): Refusal | null =>
       node.trusted || !net.demandsTrust ? null : untrusted(node.nodeId, nodeId);
-    return askToJoin({ to, self: () => members.invitation(to), check, net, clock });
+    const answer = await askToJoin({ to, self: () => members.invitation(to), check, net, clock });
+    if (typeof answer === 'string') return answer;
+    return capacities.refusal(to.id, reportedCapacity(answer)) ?? answer;
   }
 
   async change(plan: (membership: Membership, facts: Facts) => Plan): Promise<AdminOutcome> {

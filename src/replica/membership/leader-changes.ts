@@ -4,6 +4,7 @@
 import { allMembers } from '../../raft/membership.js';
 import { withVouchers } from '../../raft/roster.js';
 import type { Membership, PeerStatus, Roster } from '../../raft/types.js';
+import type { Capacities } from '../capacity.js';
 import { formatAddress, parseAddress } from './member-addresses.js';
 import type { Members, MembersParts } from './members.js';
 import {
@@ -16,6 +17,7 @@ import {
 
 export interface LeaderChangesParts extends MembersParts {
   readonly members: Members;
+  readonly capacities: Capacities;
   readonly newUuid: () => string;
 }
 
@@ -35,6 +37,8 @@ export class LeaderChanges {
   #leads = false;
   /** Members that have taken entries of this leader. */
   readonly #replicating = new Set<string>();
+  /** Members that were reported as too small for the data. */
+  readonly #tooSmall = new Set<string>();
 
   constructor(parts: LeaderChangesParts) {
     this.#parts = parts;
@@ -94,6 +98,7 @@ export class LeaderChanges {
     const { peers } = core.status();
     this.#logReplication(peers);
     this.#lookAtLearners(peers);
+    this.#logTooSmall(peers);
     const change = planChange(core.membership, this.#allFacts(peers));
     if (change === null) return;
     const { what, member } = change;
@@ -107,6 +112,19 @@ export class LeaderChanges {
       if (state !== 'replicate' || this.#replicating.has(id)) continue;
       this.#replicating.add(id);
       this.#parts.logger.info('Log replication successful', { peer: id, matchIndex: match });
+    }
+  }
+
+  #logTooSmall(peers: readonly PeerStatus[]): void {
+    const { capacities, logger } = this.#parts;
+    for (const { id } of peers) {
+      const reason = capacities.refusal(id);
+      if (reason === null) {
+        this.#tooSmall.delete(id);
+      } else if (!this.#tooSmall.has(id)) {
+        this.#tooSmall.add(id);
+        logger.warn('Member has too little memory for the data', { member: id, reason });
+      }
     }
   }
 
@@ -148,6 +166,7 @@ export class LeaderChanges {
     const alive = links.isUp(id) && (peer?.alive ?? false);
     const endpoint = links.endpointOf(id);
     const reachedAt = endpoint === null ? '' : formatAddress(endpoint.host, endpoint.port);
-    return { seen, alive, caughtUp: this.#caughtUp.has(id), reachedAt, knownAddress };
+    const tooSmall = this.#parts.capacities.refusal(id);
+    return { seen, alive, caughtUp: this.#caughtUp.has(id), tooSmall, reachedAt, knownAddress };
   }
 }

@@ -19,6 +19,8 @@ export interface MemberFacts {
   readonly alive: boolean;
   /** It has what the log held a moment ago. */
   readonly caughtUp: boolean;
+  /** Why the data does not fit into its memory, if it does not. */
+  readonly tooSmall?: string | null;
   /** Raft address at which it answers; empty if it does not. */
   readonly reachedAt: string;
   /** Raft address to use if the roster has none. */
@@ -98,8 +100,8 @@ function planIdentity(membership: Membership, facts: Facts): PlannedChange | nul
 function planNewDirectory(membership: Membership, facts: Facts): PlannedChange | null {
   const { voters, learners, roster } = membership;
   for (const row of roster.members) {
-    const { seen, alive } = facts(row.id);
-    if (seen === null || !seen.fresh || seen.admitted || alive) continue;
+    const { seen, alive, tooSmall } = facts(row.id);
+    if (seen === null || !seen.fresh || seen.admitted || alive || tooSmall) continue;
     if (seen.uuid === row.uuid || roster.removed.includes(seen.uuid)) continue;
     const staying = voters.filter((id) => id !== row.id);
     if (!hasQuorum(staying, facts)) continue;
@@ -118,8 +120,8 @@ function planNewDirectory(membership: Membership, facts: Facts): PlannedChange |
 function planPromotion(membership: Membership, facts: Facts): PlannedChange | null {
   const { voters, learners, roster } = membership;
   const ready = learners.find((id) => {
-    const { alive, caughtUp } = facts(id);
-    return (rosterMember(roster, id)?.promote ?? false) && alive && caughtUp;
+    const { alive, caughtUp, tooSmall } = facts(id);
+    return (rosterMember(roster, id)?.promote ?? false) && alive && caughtUp && !tooSmall;
   });
   if (ready === undefined) return null;
   return {

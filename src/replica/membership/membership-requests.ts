@@ -113,7 +113,8 @@ export function planPromote(membership: Membership, facts: Facts, id: string): P
   const row = rosterMember(roster, id);
   if (row === null) return unknown(membership, id);
   if (voters.includes(id)) return `${id} is a voter already`;
-  const { alive, caughtUp } = facts(id);
+  const { alive, caughtUp, tooSmall } = facts(id);
+  if (tooSmall) return tooSmall;
   if (!alive) return `${id} cannot be reached at ${row.address}: bring it back first`;
   if (!caughtUp) {
     if (row.promote) return `${id} is not caught up; it becomes a voter by itself when it is`;

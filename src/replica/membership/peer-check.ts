@@ -24,6 +24,8 @@ export interface LastGreeting {
   readonly address: string;
   /** The members it knows, as in a greeting. */
   readonly members: string;
+  /** See MemberProfile. */
+  readonly capacity: string | undefined;
   /** Monotonic ms. */
   readonly at: number;
 }
@@ -95,12 +97,22 @@ export class PeerCheck {
     // It has not proven that it is this member, or is its old directory.
     if (refusal?.cause === 'key' || refusal?.code === 'removed') return refusal;
     const { nodeId: id, uuid, key, clusterId, standing, level, members } = member;
-    const { raftAddress: address } = member;
+    const { raftAddress: address, capacity } = member;
     const before = this.#greetings.get(id)?.address ?? this.unlisted.get(id);
     if (before !== address) this.changes++;
     if (allMembers(this.#parts.membership()).includes(id)) {
       const at = this.#parts.now();
-      this.#greetings.set(id, { uuid, key, clusterId, standing, level, address, members, at });
+      this.#greetings.set(id, {
+        uuid,
+        key,
+        clusterId,
+        standing,
+        level,
+        address,
+        members,
+        capacity,
+        at,
+      });
     } else if (refusal === null) {
       // A node without a cluster accepts anybody, so the leader may come after others.
       this.unlisted.delete(id);

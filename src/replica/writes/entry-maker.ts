@@ -1,5 +1,5 @@
 // What the leader decides for an entry, so that it is the same on every member: the time, the seed,
-// and whether memory is exhausted. The entry's bytes are made once.
+// and the memory limits. The entry's bytes are made once.
 
 import type { LoggedRecord, LogRecord } from '../../base/log-entry.js';
 import type { Entropy } from '../../platform/entropy.js';
@@ -20,7 +20,7 @@ export class EntryMaker {
   }
 
   make(head: EntryHead, chunks: readonly Uint8Array[]): LoggedRecord {
-    const { index, term, kind, outOfMemory, runs } = head;
+    const { index, term, kind, outOfMemory, memoryLimits, runs } = head;
     const time = this.#time.forEntry();
     const seed = this.#entropy.seed48();
     const withoutPayload: LogRecord = {
@@ -30,6 +30,7 @@ export class EntryMaker {
       time,
       seed,
       outOfMemory,
+      memoryLimits,
       runs,
       payload: EMPTY,
     };
@@ -40,6 +41,9 @@ export class EntryMaker {
       for (const chunk of chunks) length += chunk.length;
       payload = bytes.subarray(bytes.length - length);
     }
-    return { record: { index, term, kind, time, seed, outOfMemory, runs, payload }, bytes };
+    return {
+      record: { index, term, kind, time, seed, outOfMemory, memoryLimits, runs, payload },
+      bytes,
+    };
   }
 }

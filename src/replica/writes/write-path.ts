@@ -2,7 +2,8 @@
 // leader, again if need be, until this node has applied them; here on the leader, the batches of
 // all members become entries. A write without a known leader waits.
 
-import type { LoggedRecord } from '../../base/log-entry.js';
+import type { LoggedRecord, MemoryLimits } from '../../base/log-entry.js';
+import { MEMORY_LIMITS_LEVEL } from '../../commands/memory-budget.js';
 import type { Machine } from '../../machine/machine.js';
 import { originName } from '../../machine/origins.js';
 import { checkPayload } from '../../machine/payload.js';
@@ -38,6 +39,8 @@ export class WritePath {
   readonly timer: CommitTimer;
   /** Entries made here say that memory is exhausted. */
   outOfMemory = false;
+  /** The limits for entries made here. */
+  memoryLimits: MemoryLimits | undefined;
   /** In this turn followers need not be told of a commit: the next entry is about to follow. */
   holdsNotices = false;
   readonly #parts: WritePathParts;
@@ -99,9 +102,12 @@ export class WritePath {
     while (this.#core.role === 'leader' && !this.#pipelineFull()) {
       const content = this.#sequencer.peek();
       if (content === null) return;
+      const { outOfMemory } = this;
+      const { level } = this.#core.membership.roster;
+      const memoryLimits = level >= MEMORY_LIMITS_LEVEL ? this.memoryLimits : undefined;
       const entry = this.#core.propose('batch', content.bytes, (index, term) =>
         this.#parts.maker.make(
-          { index, term, kind: 'batch', outOfMemory: this.outOfMemory, runs: content.runs },
+          { index, term, kind: 'batch', outOfMemory, memoryLimits, runs: content.runs },
           content.chunks,
         ),
       );

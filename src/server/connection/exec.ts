@@ -153,7 +153,9 @@ function execHere(
     executor.record(session, entry, 0, false, null);
     if (touched) return NULL_ARRAY;
     const redirection = redirectionOf(transaction, server.group.machine.slots);
-    return redirection ?? transaction.runHere(session, executor);
+    return (
+      redirection ?? server.group.machine.readTogether(() => transaction.runHere(session, executor))
+    );
   });
   // Until it has run, the watch belongs to the connection, which removes it when it ends.
   if (isWatched && session.replies.length > 0) session.hold(HOLD.ORDER);

@@ -1,14 +1,17 @@
-// maxmemory. When the data exceeds the limit, the leader evicts keys through the log, so that all
-// members drop the same keys. Commands that need memory are refused only when nothing may be
-// evicted. The limit applies to Keyspace.bytes, which is equal on all members, and not to the
-// memory of the process.
+// Applies maxmemory and the hard limit. When the data exceeds the lower of the two, the leader
+// evicts keys through the log, so that all members drop the same keys. If nothing may be evicted,
+// commands that need memory are refused. The limits apply to Keyspace.bytes, which is equal on all
+// members, and not to the memory of the process.
 
+import type { MemoryLimits } from '../../base/log-entry.js';
 import type { Rng } from '../../base/rng.js';
 import { EVICT } from '../../commands/eviction.js';
+import { RESERVE_BYTES } from '../../commands/memory-budget.js';
 import type { Database } from '../../keyspace/database.js';
 import { KEY_BYTES } from '../../keyspace/memory.js';
 import { NODE } from '../../machine/users.js';
 import type { Group } from '../../replica/group.js';
+import { effectiveMaxmemory } from '../info/memory-limit.js';
 import type { Server } from '../server.js';
 import type { Settings } from '../settings/settings.js';
 import { AccessStamps } from './access-stamps.js';
@@ -16,7 +19,11 @@ import { OwnWrite } from './own-write.js';
 import { type Victim, VictimChoice } from './victims.js';
 import { WritePace } from './write-pace.js';
 
+/** Eviction follows the write that needs it, so the data may exceed its limit by this share. */
+const OVERSHOOT = 1 / 16;
+
 export class MemoryPolicy {
+  readonly #server: Server;
   readonly #group: Group;
   readonly #settings: Settings;
   readonly #stamps: AccessStamps;
@@ -24,8 +31,12 @@ export class MemoryPolicy {
   readonly #pace: WritePace;
   /** Bytes of the keys whose eviction is in the log and not applied yet. */
   #leaving = 0;
+  #limits: MemoryLimits = { refuseAbove: 0, hard: 0 };
+  /** The last hard limit under which this node has served data that fitted. */
+  #fittedUnder = 0;
 
   constructor(server: Server, rng: Rng) {
+    this.#server = server;
     this.#group = server.group;
     this.#settings = server.settings;
     this.#stamps = new AccessStamps(rng);
@@ -70,20 +81,41 @@ export class MemoryPolicy {
   check(): void {
     const { maxmemory } = this.#settings.values;
     const { keyspace } = this.#group.machine;
-    if (maxmemory === 0) {
-      this.#group.outOfMemory = keyspace.isFull;
-      this.#pace.stop();
-      return;
-    }
-    // Without room for another key it is full.
-    const excess = keyspace.bytes + KEY_BYTES - maxmemory;
-    const databases = excess > 0 ? this.#evictable() : [];
+    const { hardLimit } = this.#group.capacities;
+    const limit = effectiveMaxmemory(this.#server);
+    const { bytes } = keyspace;
+    if (bytes <= hardLimit && !this.#server.readiness.loading) this.#fittedUnder = hardLimit;
+    // The store is full when it has no room for another key.
+    const excess = bytes + KEY_BYTES - limit;
+    const mayEvict = this.#mayEvict(bytes);
+    const databases = mayEvict && excess > 0 ? this.#evictable() : [];
     this.#group.outOfMemory = (excess > 0 && databases.length === 0) || keyspace.isFull;
-    this.#pace.update(excess, maxmemory, databases.length > 0);
-    const missing = excess - this.#leaving;
-    if (missing <= 0 || databases.length === 0) return;
-    if (!this.#group.leads || this.#group.refusal() !== null) return;
-    this.#choice.isElsewhere = keyspace.isElsewhere;
+    const withOvershoot = limit + Math.max(RESERVE_BYTES, Math.floor(limit * OVERSHOOT));
+    this.#setLimits(mayEvict ? Math.max(hardLimit, withOvershoot) : limit, hardLimit);
+    // Evictions enter the log ahead of the writes that backpressure releases.
+    if (databases.length > 0) this.#makeRoom(databases, excess - this.#leaving);
+    if (maxmemory === 0 && 2 * bytes < limit) this.#pace.stop();
+    else this.#pace.update(excess, limit, databases.length > 0);
+  }
+
+  /** A hard limit that has dropped below the data, as on a smaller machine, evicts nothing. */
+  #mayEvict(bytes: number): boolean {
+    const { maxmemory, maxmemoryPolicy } = this.#settings.values;
+    if (maxmemory === 0 || maxmemoryPolicy === 'noeviction') return false;
+    const { hardLimit } = this.#group.capacities;
+    if (maxmemory <= hardLimit || bytes <= hardLimit * (1 + OVERSHOOT)) return true;
+    return hardLimit === this.#fittedUnder || hardLimit === this.#group.machine.lastHardLimit;
+  }
+
+  #setLimits(refuseAbove: number, hard: number): void {
+    if (refuseAbove === this.#limits.refuseAbove && hard === this.#limits.hard) return;
+    this.#limits = { refuseAbove, hard };
+    this.#group.limitMemory(this.#limits);
+    this.#group.machine.limitReads(this.#limits);
+  }
+
+  #makeRoom(databases: readonly Database[], missing: number): void {
+    if (missing <= 0 || !this.#group.leads || this.#group.refusal() !== null) return;
     const victims = this.#choice.choose(databases, missing);
     for (const database of databases) {
       const here = victims.filter((victim) => victim.database === database);
@@ -97,11 +129,13 @@ export class MemoryPolicy {
 
   /** The databases with keys that may be evicted. */
   #evictable(): readonly Database[] {
-    if (this.#settings.values.maxmemoryPolicy === 'noeviction') return [];
-    const { databases } = this.#group.machine.keyspace;
-    return databases.filter(
-      ({ volatileSize, size }) => (this.#isVolatile ? volatileSize : size) > 0,
+    const { databases, isElsewhere } = this.#group.machine.keyspace;
+    this.#choice.isElsewhere = isElsewhere;
+    const candidates = databases.filter(
+      ({ takesImport, volatileSize, size }) =>
+        !takesImport && (this.#isVolatile ? volatileSize : size) > 0,
     );
+    return this.#choice.evictable(candidates);
   }
 
   #evict({ index }: Database, victims: readonly Victim[]): void {

@@ -7,6 +7,7 @@ import { type Connected, modeFor } from '../instruments/client-port.js';
 import { REDIS_VERSION } from '../instruments/instruments.js';
 import type { Server } from '../server.js';
 import { humanBytes, type InfoField, percentOf, ratioOf } from './format.js';
+import { effectiveMaxmemory } from './memory-limit.js';
 
 const DAY_SECONDS = 86_400;
 
@@ -126,10 +127,10 @@ export function memoryReport(server: Server): MemoryReport {
 export function memoryFields(server: Server): InfoField[] {
   const report = memoryReport(server);
   const { used: allocated, rss, dataset: used, active } = report;
-  const { settings, instruments } = server;
+  const { settings, instruments, group } = server;
   const peak = Math.max(instruments.dataPeak, used);
   const { maxmemory, maxmemoryPolicy } = settings.values;
-  const total = instruments.process.totalMemory;
+  const total = settings.values.memoryLimit || instruments.process.totalMemory;
   return [
     ['used_memory', used],
     ['used_memory_human', humanBytes(used)],
@@ -150,6 +151,10 @@ export function memoryFields(server: Server): InfoField[] {
     ['maxmemory', maxmemory],
     ['maxmemory_human', humanBytes(maxmemory)],
     ['maxmemory_policy', maxmemoryPolicy],
+    ['effective_maxmemory', effectiveMaxmemory(server)],
+    ['memory_capacity', group.capacities.own],
+    ['memory_hard_limit', group.capacities.hardLimit],
+    ['memory_full', group.outOfMemory ? 1 : 0],
     ['allocator_frag_ratio', ratioOf(active, allocated)],
     ['allocator_frag_bytes', Math.max(0, active - allocated)],
     ['allocator_rss_ratio', ratioOf(rss, active)],

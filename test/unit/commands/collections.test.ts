@@ -4,6 +4,7 @@ import { beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { Rng } from '../../../src/base/rng.js';
 import { hashCommands } from '../../../src/commands/hashes.js';
 import { listCommands } from '../../../src/commands/lists.js';
+import { MemoryBudget } from '../../../src/commands/memory-budget.js';
 import { setCommands } from '../../../src/commands/sets.js';
 import { sortedSetCommands } from '../../../src/commands/sorted-sets.js';
 import type { CommandContext } from '../../../src/commands/spec.js';
@@ -35,6 +36,7 @@ function makeContext(seed = 1): CommandContext {
     rng: new Rng(seed),
     inScript: false,
     outOfMemory: false,
+    memory: new MemoryBudget(keyspace),
     level: 1,
     publish: () => 0,
     stop: () => {},

@@ -7,6 +7,7 @@ import { describe, expect, it } from 'vitest';
 import { Rng } from '../../../src/base/rng.js';
 import { copyOf } from '../../../src/commands/copy-value.js';
 import { keyspaceDigest } from '../../../src/commands/digest.js';
+import { MemoryBudget } from '../../../src/commands/memory-budget.js';
 import { dataCommands } from '../../../src/commands/registry.js';
 import { Keyspace } from '../../../src/keyspace/keyspace.js';
 import { RawString } from '../../../src/keyspace/raw-string.js';
@@ -98,6 +99,7 @@ class Member {
           rng: new Rng(index),
           inScript: true,
           outOfMemory: false,
+          memory: new MemoryBudget(this.keyspace),
           level: 1,
           publish: () => 0,
           stop: () => {},

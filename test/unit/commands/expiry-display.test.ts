@@ -2,6 +2,7 @@
 
 import { describe, expect, it } from 'vitest';
 import { Rng } from '../../../src/base/rng.js';
+import { MemoryBudget } from '../../../src/commands/memory-budget.js';
 import { dataCommands } from '../../../src/commands/registry.js';
 import type { CommandContext } from '../../../src/commands/spec.js';
 import { Keyspace } from '../../../src/keyspace/keyspace.js';
@@ -13,6 +14,7 @@ function context(keyspace: Keyspace, clock: number): CommandContext {
   const fixed = {
     inScript: false,
     outOfMemory: false,
+    memory: new MemoryBudget(keyspace),
     clocksAhead: 0,
     level: 1,
     publish: () => 0,

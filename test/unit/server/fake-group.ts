@@ -4,7 +4,7 @@
 // another node, and `applyNext` applies one entry. A read request is answered once everything is
 // applied that was committed when it was made.
 
-import type { OriginRun } from '../../../src/base/log-entry.js';
+import type { MemoryLimits, OriginRun } from '../../../src/base/log-entry.js';
 import { FEATURE_LEVEL } from '../../../src/commands/spec.js';
 import type { Keyspace } from '../../../src/keyspace/keyspace.js';
 import type { LuaInterpreter } from '../../../src/lua/lua-vm.js';
@@ -126,6 +126,8 @@ const DISCARDS: ResultSink = { beforeApply() {}, applied() {} };
 export class FakeGroup implements Group {
   growthRefusal: ErrorReply | null = null;
   outOfMemory = false;
+  readonly capacities = { own: 2 ** 32, hardLimit: 2 ** 32 };
+  #memoryLimits: MemoryLimits | undefined;
   expiresInTime = true;
   /** Calls of `expireNow`. */
   ticks = 0;
@@ -215,6 +217,10 @@ export class FakeGroup implements Group {
     return this.machine.appliedIndex + this.#committed.length;
   }
 
+  limitMemory(limits: MemoryLimits): void {
+    this.#memoryLimits = limits;
+  }
+
   expireNow(): void {
     this.ticks++;
   }
@@ -268,6 +274,7 @@ export class FakeGroup implements Group {
         time: this.now(),
         seed: index,
         outOfMemory: this.outOfMemory,
+        memoryLimits: this.#memoryLimits,
         runs: entry.runs,
         payload: entry.payload,
       },
