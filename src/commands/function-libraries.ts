@@ -24,6 +24,7 @@ export const FUNCTION_INDEX_LEVEL = 4;
 interface Library extends FunctionLibrary {
   /** For the engine: the name of its image, and the code after the header. */
   readonly program: { readonly name: string; readonly code: string };
+  readonly loadFuel: number;
 }
 
 interface Callable {
@@ -192,7 +193,9 @@ export class FunctionLibraries implements FunctionHost {
     const { library, name, rights } = callable;
     checkRights(context, rights, readOnly);
     const engine = this.#start();
-    return this.#run.run(context, engine, { name, rights, readOnly }, (fuel, handlers) =>
+    this.#run.budget.enterLibrary(library.name, library.loadFuel);
+    const runnable = { name, rights, readOnly, keys, args };
+    return this.#run.run(context, engine, runnable, (fuel, handlers) =>
       engine.run(library.program, name, { keys, args, fuel }, handlers),
     );
   }
@@ -226,10 +229,11 @@ export class FunctionLibraries implements FunctionHost {
 
   #make(name: string, code: string, body: string): Library {
     const program = { name: sha1Hex(code), code: body };
-    const functions = this.#start().load(program.name, body);
+    const engine = this.#start();
+    const functions = this.#run.budget.meterLoad(engine, () => engine.load(program.name, body));
     if (typeof functions === 'string') throw failure(functions);
     if (functions.length === 0) throw failure('No functions registered');
-    return { name, code, functions, program };
+    return { name, code, functions, program, loadFuel: engine.lastLoadFuel };
   }
 
   /** Adds libraries in place of those with the same names. */

@@ -249,6 +249,7 @@ function setrange(context: CommandContext, args: Args): Reply {
   const value = editString(context, key);
   if (text.length === 0) return value === undefined ? 0 : lengthOf(value);
   if (offset + text.length > STRING_BYTES_MAX) throw STRING_TOO_LONG;
+  context.memory.checkAllocation(offset - lengthOf(value ?? ''));
   const raw = editRaw(value);
   raw.write(offset, text);
   context.db.update(key, raw, 'setrange');

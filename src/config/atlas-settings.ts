@@ -219,10 +219,28 @@ export const atlasSettings = {
     'lets members that are new, or lost their disk, join; several while it is changed',
     { secret: true, hasAnyBytes: true },
   ),
-  maxmemory: setting('atlas.maxmemory', size(), '0', 'memory for keys and values; 0: no limit', {
-    set: 'live',
-    scope: 'cluster',
-  }),
+  maxmemory: setting(
+    'atlas.maxmemory',
+    size(),
+    '0',
+    'memory for keys and values; 0: as much as fits',
+    {
+      set: 'live',
+      scope: 'cluster',
+    },
+  ),
+  memoryLimit: setting(
+    'atlas.memory_limit',
+    size(),
+    '0',
+    'memory that this process may use; 0: the cgroup limit or the physical memory',
+  ),
+  memoryCapacity: setting(
+    'atlas.memory_capacity',
+    size(),
+    '0',
+    'keys and values that fit on this node; 0: estimated from memory_limit',
+  ),
   maxmemoryPolicy: setting(
     'atlas.maxmemory_policy',
     evictionPolicy,

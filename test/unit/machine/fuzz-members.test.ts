@@ -139,10 +139,10 @@ function nextWrite(rng: Rng): string[] {
   return isWrite && rng.below(2) === 0 ? args : ['eval', ONCE, '0', ...args];
 }
 
-function observed(member: LoneMachine, run: () => Reply): { reply: string; work: number } {
+function observed(member: LoneMachine, run: () => Reply) {
   const before = member.machine.work;
   const reply = encodeReply(run(), 3);
-  return { reply, work: member.machine.work - before };
+  return { reply, work: member.machine.work - before, bytes: member.machine.keyspace.bytes };
 }
 
 const directory = temporaryDirectory();
