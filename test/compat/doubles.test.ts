@@ -4,7 +4,7 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { formatDouble } from '../../src/base/numbers.js';
 import { Rng } from '../../src/base/rng.js';
-import { HAS_REDIS } from '../harness/redis-server.js';
+import { HAS_REDIS, HAS_REDIS_7_2 } from '../harness/redis-server.js';
 import { Bench } from './comparison.js';
 
 const EDGES = [5e-324, Number.MAX_VALUE, 2 ** -1022, 2 ** -1023, 0.5, 2 ** 52 - 0.5, 1e21, 0.1];
@@ -32,11 +32,8 @@ describe.skipIf(!HAS_REDIS)('doubles against redis-server', () => {
   });
   afterAll(() => bench.stop());
 
-  it('print the same digits', async () => {
-    if (!bench.oracle.isCurrent) {
-      console.warn('redis-server before 7.2 prints doubles with 17 digits: skipped');
-      return;
-    }
+  // redis-server before 7.2 prints doubles with 17 digits.
+  it.skipIf(!HAS_REDIS_7_2)('print the same digits', async () => {
     const rng = new Rng(51);
     for (let round = 0; round < 8; round++) {
       const values = [...EDGES];

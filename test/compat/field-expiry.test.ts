@@ -4,13 +4,15 @@
 
 import fc from 'fast-check';
 import { afterAll, beforeAll, describe, it } from 'vitest';
-import { REDIS_VERSION } from '../harness/redis-server.js';
+import { HAS_FIELD_TIMES, isRedisAtLeast } from '../harness/redis-server.js';
 import { Bench, type Command } from './comparison.js';
 import { anyWriter, command, key, some, text } from './generators.js';
 
 const field = fc.constantFrom('f', 'g', 'h', '', 'exat');
 
-describe.skipIf((REDIS_VERSION ?? '') < '8')('fields that expire against redis-server', () => {
+const CAN_RUN = HAS_FIELD_TIMES && isRedisAtLeast('8.0');
+
+describe.skipIf(!CAN_RUN)('fields that expire against redis-server', () => {
   let bench: Bench;
   beforeAll(async () => {
     bench = await Bench.start();

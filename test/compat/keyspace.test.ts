@@ -2,7 +2,7 @@
 
 import fc from 'fast-check';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { HAS_REDIS } from '../harness/redis-server.js';
+import { HAS_REDIS, HAS_REDIS_7_2 } from '../harness/redis-server.js';
 import { Bench } from './comparison.js';
 import { anyWriter, command, key, some, text } from './generators.js';
 
@@ -56,7 +56,7 @@ describe.skipIf(!HAS_REDIS)('keys against redis-server', () => {
   // Relative expiries depend on each side's clock. Redis 7.0 formats scores differently in its
   // digest.
   const ignore = (args: readonly string[]) =>
-    args[0] === 'pexpiretime' || (args[0] === 'debug' && !bench.oracle.isCurrent);
+    args[0] === 'pexpiretime' || (args[0] === 'debug' && !HAS_REDIS_7_2);
 
   const settings = { generators: keyCommands, ignore };
 
@@ -73,8 +73,7 @@ describe.skipIf(!HAS_REDIS)('keys against redis-server', () => {
   it('agree with RESP2', () =>
     bench.differential({ ...settings, runs: 300, seed: 32, protocol: 2 }));
 
-  it('agree on the digest of every type', async () => {
-    if (!bench.oracle.isCurrent) return;
+  it.skipIf(!HAS_REDIS_7_2)('agree on the digest of every type', async () => {
     const score = fc
       .double({ noNaN: true })
       .map((value) => String(value).replace('Infinity', 'inf'));
@@ -146,11 +145,8 @@ describe.skipIf(!HAS_REDIS)('keys against redis-server', () => {
     command('sort', key, 'alpha', 'store', key),
   ];
 
-  it('agree on expiry, with the clock standing still', async () => {
-    if (!bench.oracle.isCurrent) {
-      console.warn('the clock of a redis-server before 7.2 runs inside a transaction: skipped');
-      return;
-    }
+  // The clock of a redis-server before 7.2 runs inside a transaction.
+  it.skipIf(!HAS_REDIS_7_2)('agree on expiry, with the clock standing still', async () => {
     await bench.differential({ generators: expiryCommands, runs: 1500, seed: 33, frozen: true });
   });
 

@@ -2,7 +2,7 @@
 
 import fc from 'fast-check';
 import { afterAll, beforeAll, describe, it } from 'vitest';
-import { HAS_REDIS } from '../harness/redis-server.js';
+import { HAS_REDIS, HAS_REDIS_7_2 } from '../harness/redis-server.js';
 import { Bench, type Command } from './comparison.js';
 import { anyWriter, command, integerText, key, some, text } from './generators.js';
 
@@ -43,7 +43,7 @@ describe.skipIf(!HAS_REDIS)('lists against redis-server', () => {
     command('object', 'encoding', key),
   ];
   /** Redis 7.0 has only one encoding. */
-  const ignore = (args: Command) => args[0] === 'object' && !bench.oracle.isCurrent;
+  const ignore = (args: Command) => args[0] === 'object' && !HAS_REDIS_7_2;
   /** Redis truncates the index of LSET to 32 bits, and Redis 7.0 accepts any RANK for LPOS. */
   const admissible = (args: Command): Command =>
     (args[0] === 'lset' && args[2]!.length > 9) ||
@@ -96,19 +96,17 @@ describe.skipIf(!HAS_REDIS)('lists against redis-server', () => {
       ignore: (args) => args[0] === 'lpos' && args[4] === '0',
     }));
 
-  it('agree on the smallest RANK', async () => {
-    if (!bench.oracle.isCurrent) return;
+  it.skipIf(!HAS_REDIS_7_2)('agree on the smallest RANK', async () => {
     await bench.compare([['lpos', 'a', 'x', 'rank', '-9223372036854775808']]);
   });
 
-  it('convert at the same sizes', async () => {
+  it.skipIf(!HAS_REDIS_7_2)('convert at the same sizes', async () => {
     const encoding = ['object', 'encoding', 'k'];
     const push = (count: number, length: number): Command => [
       'rpush',
       'k',
       ...Array.from({ length: count }, () => 'v'.repeat(length)),
     ];
-    if (!bench.oracle.isCurrent) return;
     await bench.compare([push(1, 8192), encoding]);
     await bench.compare([push(1, 8185), encoding, ['lpush', 'k', ''], encoding]);
     await bench.compare([push(1, 8186), encoding, ['lpop', 'k']]);

@@ -2,7 +2,7 @@
 
 import { rmSync } from 'node:fs';
 import { connect, type Socket } from 'node:net';
-import { REDIS_VERSION, RedisServer } from '../harness/redis-server.js';
+import { HAS_REDIS_7_2, RedisServer } from '../harness/redis-server.js';
 import { temporaryDirectory } from '../harness/temporary-directory.js';
 import { noteCompared } from './compared.js';
 import { type Protocol, parseTree, type Tree } from './resp-tree.js';
@@ -32,7 +32,7 @@ export class Oracle {
 
   /** False for Redis 7.0, which Debian has: it differs from 7.2 in a few known places. */
   get isCurrent(): boolean {
-    return REDIS_VERSION! >= '7.2';
+    return HAS_REDIS_7_2;
   }
 
   /** Sends the commands in one write; their replies in order. */

@@ -7,7 +7,13 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { absentCommands } from '../../src/commands/absent-commands.js';
 import { infoText } from '../../src/server/info/sections.js';
 import { callPlain, plain } from '../harness/plain-reply.js';
-import { HAS_REDIS, IS_VALKEY, REDIS_VERSION, RedisServer } from '../harness/redis-server.js';
+import {
+  HAS_REDIS,
+  IS_VALKEY,
+  isRedisAtLeast,
+  REDIS_VERSION,
+  RedisServer,
+} from '../harness/redis-server.js';
 import { temporaryDirectory } from '../harness/temporary-directory.js';
 import { FakeServer } from '../unit/server/fake-server.js';
 import { noteCompared } from './compared.js';
@@ -138,7 +144,7 @@ describe.skipIf(!HAS_REDIS)('server commands against redis-server', () => {
   }
 
   // Redis 8 has commands of its own.
-  it.skipIf(!IS_VALKEY && REDIS_VERSION! >= '8')('has every command, or says why not', async () => {
+  it.skipIf(!IS_VALKEY && isRedisAtLeast('8.0'))('has every command, or says why not', async () => {
     const docs = mapIn(await redis('command', 'docs'));
     const subcommands = (doc: unknown) => mapIn(mapIn(doc).get('subcommands') ?? []).keys();
     const names = [...docs].flatMap(([name, doc]) => [name, ...subcommands(doc)]) as string[];

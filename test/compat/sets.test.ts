@@ -2,7 +2,7 @@
 
 import fc from 'fast-check';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { HAS_REDIS } from '../harness/redis-server.js';
+import { HAS_REDIS, HAS_REDIS_7_2 } from '../harness/redis-server.js';
 import { Bench, type Command } from './comparison.js';
 import { anyWriter, command, integerText, key, some, text } from './generators.js';
 
@@ -38,8 +38,7 @@ describe.skipIf(!HAS_REDIS)('sets against redis-server', () => {
     command('object', 'encoding', key),
   ];
   /** Redis 7.0 has no listpack encoding for sets. */
-  const ignore = (args: Command) =>
-    (args[0] === 'object' && !bench.oracle.isCurrent) || isRandom(args);
+  const ignore = (args: Command) => (args[0] === 'object' && !HAS_REDIS_7_2) || isRandom(args);
 
   for (const protocol of [2, 3] as const) {
     it(`agree while small, RESP${protocol}`, () =>
@@ -87,8 +86,7 @@ describe.skipIf(!HAS_REDIS)('sets against redis-server', () => {
       ignore,
     }));
 
-  it('start with the encoding that fits the arguments', async () => {
-    if (!bench.oracle.isCurrent) return;
+  it.skipIf(!HAS_REDIS_7_2)('start with the encoding that fits the arguments', async () => {
     const encoding = ['object', 'encoding', 'k'];
     const floods = [
       integers(0, 512),
@@ -124,7 +122,10 @@ describe.skipIf(!HAS_REDIS)('sets against redis-server', () => {
     expect(run(['spop', 'k', '290'])).toMatchObject({ items: { length: 290 } });
     expect(run(['scard', 'k'])).toBe(10);
     expect(run(['object', 'encoding', 'k'])).toBe('listpack');
-    if (!bench.oracle.isCurrent) return;
+  });
+
+  it.skipIf(!HAS_REDIS_7_2)('return to a smaller encoding in Redis too', async () => {
+    await bench.reset();
     const trees = await bench.oracle.send([
       ['sadd', 'k', ...names(0, 400)],
       ['spop', 'k', '390'],

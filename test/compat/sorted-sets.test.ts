@@ -2,12 +2,11 @@
 
 import fc from 'fast-check';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { HAS_REDIS, REDIS_VERSION } from '../harness/redis-server.js';
+import { HAS_REDIS, HAS_REDIS_7_2 } from '../harness/redis-server.js';
 import { Bench, type Command } from './comparison.js';
 import { anyWriter, command, floatText, integerText, key, some, text } from './generators.js';
 
 /** Redis 7.0 prints scores with 17 digits, so only short binary fractions look the same there. */
-const isCurrent = (REDIS_VERSION ?? '') >= '7.2';
 const shortScore = fc.constantFrom(
   '0',
   '1',
@@ -21,14 +20,14 @@ const shortScore = fc.constantFrom(
   '3e10',
 );
 const fraction = fc.double({ noNaN: true }).map((n) => String(n).replace('Infinity', 'inf'));
-const score = isCurrent
+const score = HAS_REDIS_7_2
   ? fc.oneof(
       shortScore,
       floatText,
       fc.constantFrom('-0', '0.1', '1e-7', '1.5e300', '4611686018427387904'),
     )
   : fc.oneof(shortScore, fc.constantFrom('nan', '1e400', '', ' 1', 'x'));
-const validScore = isCurrent ? fc.oneof(shortScore, fraction) : shortScore;
+const validScore = HAS_REDIS_7_2 ? fc.oneof(shortScore, fraction) : shortScore;
 
 const member = fc.constantFrom('a', 'b', 'c', 'ab', '', '\xff', '7', 'z'.repeat(65));
 const option = fc.constantFrom('nx', 'XX', 'gt', 'lt', 'ch', 'incr');
@@ -92,7 +91,7 @@ function isRandom(args: Command): boolean {
  * Redis 7.0 has other encodings of lists and sets, and checks the arguments of ZADD differently.
  */
 function hasOtherEncodings(args: Command): boolean {
-  return args[0] === 'object' && !isCurrent;
+  return args[0] === 'object' && !HAS_REDIS_7_2;
 }
 
 /**
@@ -184,16 +183,16 @@ describe.skipIf(!HAS_REDIS)('sorted sets against redis-server', () => {
     const scan = ['zscan', 'k', '0', 'count', '1000'];
     const read = ['zrange', 'k', '0', '-1', 'withscores'];
     const grow = ['zadd', 'k', '1', 'x'.repeat(65)];
-    const ignore = (args: Command) => args[0] === 'zrange' && !isCurrent;
+    const ignore = (args: Command) => args[0] === 'zrange' && !HAS_REDIS_7_2;
     await bench.compare([grow, ...adds, scan], { order, ignore });
-    if (isCurrent) await bench.compare([...adds, scan, read, grow, scan, read], { order });
+    if (HAS_REDIS_7_2) await bench.compare([...adds, scan, read, grow, scan, read], { order });
   });
 
   it('convert by the number of arguments', async () => {
     const encoding = ['object', 'encoding', 'k'];
     const same = (count: number): Command => ['zadd', 'k', ...Array(count).fill(['1', 'm']).flat()];
     await bench.compare([same(128), encoding]);
-    if (isCurrent) await bench.compare([same(128), same(129), encoding]);
+    if (HAS_REDIS_7_2) await bench.compare([same(128), same(129), encoding]);
     await bench.compare([
       ['zadd', 'k', ...pairs(0, 128, (n) => n)],
       encoding,
@@ -207,8 +206,7 @@ describe.skipIf(!HAS_REDIS)('sorted sets against redis-server', () => {
     ]);
   });
 
-  it('give the rank with its score', async () => {
-    if (!isCurrent) return;
+  it.skipIf(!HAS_REDIS_7_2)('give the rank with its score', async () => {
     for (const protocol of [2, 3] as const) {
       const commands = ['zrank', 'zrevrank'].flatMap((name): Command[] => [
         [name, 'k', 'a', 'withscore'],

@@ -5,11 +5,11 @@
 
 import fc from 'fast-check';
 import { afterAll, beforeAll, describe, it } from 'vitest';
-import { REDIS_VERSION } from '../harness/redis-server.js';
+import { IS_VALKEY, isRedisAtLeast } from '../harness/redis-server.js';
 import { Bench } from './comparison.js';
 import { anyWriter, command, integerText, key, some } from './generators.js';
 
-describe.skipIf((REDIS_VERSION ?? '') < '9')('newer options against valkey-server', () => {
+describe.skipIf(!IS_VALKEY || !isRedisAtLeast('9.0'))('newer options against valkey-server', () => {
   let bench: Bench;
   beforeAll(async () => {
     bench = await Bench.start();

@@ -17,7 +17,14 @@ export const REDIS_VERSION: string | null = version;
 export const HAS_REDIS = REDIS_VERSION !== null;
 export const IS_VALKEY = product === 'Valkey';
 /** Whether fields of hashes can expire there. */
-export const HAS_FIELD_TIMES = (REDIS_VERSION ?? '') >= (IS_VALKEY ? '9' : '7.4');
+export const HAS_FIELD_TIMES = isRedisAtLeast(IS_VALKEY ? '9.0' : '7.4');
+/** Helios follows Redis 7.2. Debian's Redis 7.0 differs from it in a few known places. */
+export const HAS_REDIS_7_2 = isRedisAtLeast('7.2');
+
+/** Compares `major.minor` as numbers, so that 10.0 is later than 9.1. False without a server. */
+export function isRedisAtLeast(least: string): boolean {
+  return REDIS_VERSION !== null && REDIS_VERSION.localeCompare(least, 'en', { numeric: true }) >= 0;
+}
 
 function describeServer(): readonly string[] {
   const { stdout } = spawnSync(BINARY, ['--version'], { encoding: 'latin1' });
