@@ -49,7 +49,8 @@ export function lossesIn(released: readonly Offer[], present: readonly Offer[]):
   return released.flatMap(({ name, facts }) => {
     const now = byName.get(name) ?? present.find((other) => hasFlagOf(other, name));
     if (now === undefined) return [name];
-    const kept = [...facts].filter(([word]) => word !== 'needs');
+    // `is` is the text of a declaration. types.test.ts has the compiler compare those.
+    const kept = [...facts].filter(([word]) => word !== 'needs' && word !== 'is');
     const wrong = kept.map(([word, values]) => {
       const others = now.facts.get(word) ?? [];
       return [

@@ -43,3 +43,11 @@ it('has no exception without need', () => {
   const losses = RELEASES.flatMap((version) => lossesIn(readOffers(read(version)), present));
   expect([...exceptions.keys()].filter((loss) => !losses.includes(loss!))).toEqual([]);
 });
+
+it('has only exceptions of the accepted kinds', () => {
+  const latest = lossesIn(readOffers(read(RELEASES.at(-1)!)), present);
+  for (const [loss, why] of exceptions) {
+    expect(why, loss).toMatch(/^(?:Wrong result|Unsafe default|Superseded): /);
+    if (why!.startsWith('Superseded')) expect(latest).not.toContain(loss);
+  }
+});
