@@ -34,6 +34,7 @@ export default defineConfig({
     exclude: ['test/clients/**'],
     // Tests with processes spend half of their time waiting, so two cores have work for four.
     maxWorkers: 4,
+    globalSetup: ['test/harness/fresh-build.ts'],
     sequence: { sequencer: LongFirst },
     // A new process for each file would take longer than most of the files.
     isolate: false,

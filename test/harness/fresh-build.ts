@@ -1,0 +1,84 @@
+// Vitest's global setup: rebuilds dist/ if it is older than the source and one of the selected test
+// files uses it. It runs before any worker starts, so no test sees a half-written build.
+
+import { execFileSync } from 'node:child_process';
+import {
+  existsSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs';
+import { dirname, join } from 'node:path';
+import type { TestProject } from 'vitest/node';
+import { REPOSITORY } from './repository.js';
+
+/** A successful `npm run build` leaves this file, with the time at which the build began. */
+const BUILT = 'dist/.built';
+const PROGRAMS_BUILT = 'dist/programs/.built';
+const BUILD_INPUTS = [
+  'src',
+  'bin',
+  'package.json',
+  'package-lock.json',
+  'tsconfig.json',
+  'tsconfig.build.json',
+  '.lua.mjs',
+  '.rolldown.mjs',
+];
+
+/** The ways in which a test reaches dist/. */
+const USES_BUILD =
+  /bin\/helios-|['/]dist['/]|\bATLASD\b|\b(?:startAlone|new Daemon|atlasd|installPackage|runCompiled)\(/;
+const USES_PROGRAMS = /\brunCompiled\(/;
+/** These files define the names above. Tests also import them to run other programs. */
+const DEFINITIONS = /\/harness\/(?:daemon|programs|fresh-build)\.ts$/;
+
+/** Whether a file was changed, added or removed below one of `inputs` since `stamp` was written. */
+export function isStale(root: string, stamp: string, inputs: readonly string[]): boolean {
+  const built = statSync(join(root, stamp), { throwIfNoEntry: false });
+  if (built === undefined) return true;
+  const isNewer = (path: string): boolean => {
+    const stats = statSync(path, { throwIfNoEntry: false });
+    if (stats === undefined || path.endsWith('/node_modules')) return false;
+    if (stats.mtimeMs > built.mtimeMs) return true;
+    return stats.isDirectory() && readdirSync(path).some((name) => isNewer(join(path, name)));
+  };
+  return inputs.some((input) => isNewer(join(root, input)));
+}
+
+/** Whether one of the test files, or test code that they import, matches `use`. */
+export function usesBuild(files: readonly string[], use = USES_BUILD): boolean {
+  const reached = new Set(files);
+  for (const file of reached) {
+    if (!file.startsWith(join(REPOSITORY, 'test/')) || DEFINITIONS.test(file)) continue;
+    if (!existsSync(file)) continue;
+    const text = readFileSync(file, 'utf8');
+    if (use.test(text)) return true;
+    for (const [, name] of text.matchAll(/'(\.\.?\/[^']+)\.js'/g)) {
+      reached.add(join(dirname(file), `${name}.ts`));
+    }
+  }
+  return false;
+}
+
+function refresh(files: readonly string[]): void {
+  const options = { cwd: REPOSITORY, stdio: 'inherit' } as const;
+  if (!usesBuild(files)) return;
+  if (isStale(REPOSITORY, BUILT, BUILD_INPUTS)) {
+    console.log('dist/ is out of date; building');
+    execFileSync('npm', ['run', '--silent', 'build'], options);
+  }
+  if (usesBuild(files, USES_PROGRAMS) && isStale(REPOSITORY, PROGRAMS_BUILT, ['src', 'test'])) {
+    const begun = join(REPOSITORY, 'dist/.building');
+    writeFileSync(begun, '');
+    execFileSync('node_modules/.bin/tsc', ['-p', 'test/tsconfig.programs.json'], options);
+    renameSync(begun, join(REPOSITORY, PROGRAMS_BUILT));
+  }
+}
+
+export function setup(project: TestProject): void {
+  refresh(project.vitest.state.getPaths());
+  project.onTestsRerun((files) => refresh(files.map(({ moduleId }) => moduleId)));
+}
