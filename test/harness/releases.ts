@@ -1,6 +1,6 @@
-// Builds of released versions, for tests that mix them with this one. `npm run releases` builds them
-// from the git history into the user's cache directory. Tests never build one, since that needs the
-// registry: they use `skipIf(!hasRelease(commit))`.
+// Builds of released versions, for tests that mix them with this one. `npm run releases` builds
+// them from the git history into the user's cache directory. Tests never build one, since that
+// needs the registry: they use `skipIf(!hasRelease(commit))`.
 
 import { execFileSync } from 'node:child_process';
 import { existsSync, mkdirSync, rmSync, writeFileSync } from 'node:fs';
@@ -24,6 +24,10 @@ export function releaseDirectory(commit: Release): string {
 
 export function hasRelease(commit: Release): boolean {
   return existsSync(join(releaseDirectory(commit), COMPLETE));
+}
+
+export function supportsShards(commit: Release): boolean {
+  return RELEASES.indexOf(commit) >= RELEASES.indexOf('d5a4145');
 }
 
 /** Options for `startAlone`, `Cluster.start` and `Daemon.restartAs` that select a version. */

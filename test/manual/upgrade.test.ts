@@ -8,6 +8,7 @@ import { afterAll, describe, expect, it } from 'vitest';
 import { commandsOf } from '../harness/manual.js';
 import { installPackage } from '../harness/package.js';
 import { hasPrograms } from '../harness/programs.js';
+import { RELEASES } from '../harness/releases.js';
 import { REPOSITORY } from '../harness/repository.js';
 import { WITH_SLOW } from '../harness/scale.js';
 import { temporaryDirectory } from '../harness/temporary-directory.js';
@@ -28,7 +29,7 @@ function commandsFor(node: number): string[] {
 }
 
 describe.skipIf(reason !== null || !WITH_SLOW)('the page about upgrades', () => {
-  it.each(['718ad9e', '9769456'])('leads from %s to this version', async (release) => {
+  it.each(RELEASES)('leads from %s to this version', async (release) => {
     const home = join(directory, release);
     mkdirSync(home);
     const installed = installPackage(home);

@@ -11,6 +11,7 @@ import { startNode } from '../e2e/smtp/node.js';
 import { Cluster, freePlaces } from '../harness/cluster.js';
 import { type Daemon, startAlone } from '../harness/daemon.js';
 import { run } from '../harness/programs.js';
+import { RELEASES } from '../harness/releases.js';
 import { REPOSITORY } from '../harness/repository.js';
 import { ask } from '../harness/resp-client.js';
 import { temporaryDirectory } from '../harness/temporary-directory.js';
@@ -43,7 +44,7 @@ async function contentsAt(port: number): Promise<string[]> {
   return lines;
 }
 
-describe.each(['718ad9e', '9769456'])('data of version %s', (release) => {
+describe.each(RELEASES)('data of version %s', (release) => {
   const file = join(REPOSITORY, `test/released/${release}.json`);
   const held = JSON.parse(readFileSync(file, 'utf8')) as Held;
 

@@ -1,6 +1,6 @@
 // `npm run test:upgrade`: builds the released versions from the history of the repository and
-// upgrades clusters of them to this one, with data, users, jobs and mail. --make-data writes the
-// files that `npm test` opens instead.
+// upgrades clusters of them to this one, with data, users, jobs and mail. --from COMMIT selects one
+// release, --only-shards the sharded scenario, and --make-data writes the fixtures instead.
 
 import type { ChildProcess } from 'node:child_process';
 import { rmSync } from 'node:fs';
@@ -14,7 +14,7 @@ import { freePlaces } from '../harness/cluster.js';
 import { type Daemon, type Place, unexpectedErrors } from '../harness/daemon.js';
 import { digestsOfOneIndex } from '../harness/digests.js';
 import { freePorts } from '../harness/ports.js';
-import { builtRelease, RELEASES, type Release } from '../harness/releases.js';
+import { builtRelease, RELEASES, type Release, supportsShards } from '../harness/releases.js';
 import { REPOSITORY } from '../harness/repository.js';
 import { ask } from '../harness/resp-client.js';
 import { temporaryDirectory } from '../harness/temporary-directory.js';
@@ -23,6 +23,7 @@ import { Jobs } from './jobs.js';
 import { Load } from './load.js';
 import { makeData } from './make-data.js';
 import { memberOf, startMailNode } from './released-nodes.js';
+import { upgradeShards } from './sharded.js';
 import { hasScript, storeData, storedData } from './stored-data.js';
 
 const WORK_MS = 2000;
@@ -203,12 +204,29 @@ async function refusesOldVersion(service: Service, old: string): Promise<void> {
   await service.run(0, REPOSITORY);
 }
 
-const { values } = parseArgs({ options: { 'make-data': { type: 'boolean', default: false } } });
-for (const release of RELEASES) {
-  console.log(values['make-data'] ? `Data of ${release}` : `Upgrade from ${release}`);
-  if (values['make-data']) await makeData(release);
-  else if (release === '718ad9e') await upgradeAtOnce(release);
-  else await upgradeOneByOne(release);
+const { values } = parseArgs({
+  options: {
+    from: { type: 'string' },
+    'only-shards': { type: 'boolean', default: false },
+    'make-data': { type: 'boolean', default: false },
+  },
+});
+const releases = RELEASES.filter((release) => release === (values.from ?? release));
+if (releases.length === 0) throw new Error(`--from takes one of ${RELEASES.join(', ')}`);
+for (const release of releases) {
+  if (values['make-data']) {
+    console.log(`Data of ${release}`);
+    await makeData(release);
+    continue;
+  }
+  if (!values['only-shards']) {
+    console.log(`Upgrade from ${release}`);
+    await (release === '718ad9e' ? upgradeAtOnce(release) : upgradeOneByOne(release));
+  }
+  if (supportsShards(release)) {
+    console.log(`Upgrade of two shards from ${release}`);
+    await upgradeShards(release);
+  }
 }
 console.log('Done');
 process.exit(0);

@@ -12,10 +12,11 @@ import { endProcess } from '../e2e/smtp/node.js';
 import { freePlaces } from '../harness/cluster.js';
 import { Daemon } from '../harness/daemon.js';
 import { freePorts } from '../harness/ports.js';
-import { builtRelease, type Release } from '../harness/releases.js';
+import { builtRelease, type Release, supportsShards } from '../harness/releases.js';
 import { REPOSITORY } from '../harness/repository.js';
 import { ask } from '../harness/resp-client.js';
 import { eventually } from '../harness/waiting.js';
+import { makeMoreData } from './make-more-data.js';
 import { memberOf, startMailNode } from './released-nodes.js';
 import { storeData, storedData } from './stored-data.js';
 
@@ -33,7 +34,8 @@ export async function makeData(release: Release): Promise<void> {
     };
     writeFileSync(`${target}.json`, `${JSON.stringify(held, null, 1)}\n`);
     const left = ['--exclude=helios.reserve', '--exclude=*.lock', '--owner=0', '--group=0'];
-    for (const name of ['one', 'three']) {
+    if (supportsShards(release)) await makeMoreData(release, join(directory, 'more'));
+    for (const name of supportsShards(release) ? ['one', 'three', 'more'] : ['one', 'three']) {
       const files = ['-C', directory, '-cf', '-', name];
       const tar = execFileSync('tar', [...left, ...files], { maxBuffer: 2 ** 28 });
       writeFileSync(`${target}-${name}.tgz`, execFileSync('gzip', ['-9n'], { input: tar }));

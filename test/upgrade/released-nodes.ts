@@ -3,7 +3,7 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { join } from 'node:path';
 import { peerList } from '../harness/cluster.js';
-import { Daemon, memberFlags, type Place } from '../harness/daemon.js';
+import { Daemon, END_WITH_PARENT, memberFlags, type Place } from '../harness/daemon.js';
 
 /** A member of a cluster. `checkout`: of the version that it runs. */
 export function memberOf(
@@ -26,16 +26,22 @@ export interface MailPlan {
   readonly stores: string;
   readonly smtpPort: number;
   readonly nextHopPort: number;
+  readonly flags?: readonly string[];
 }
 
 /** A mail node with flags and a variable that all versions know. It listens after a moment. */
 export function startMailNode(checkout: string, plan: MailPlan): ChildProcess {
   const flags = [
-    ...[`--node-id=${plan.id}`, '--smtp-host=127.0.0.1', `--smtp-port=${plan.smtpPort}`],
-    ...['--next-hop-host=127.0.0.1', `--next-hop-port=${plan.nextHopPort}`, '--metrics-port=0'],
+    `--node-id=${plan.id}`,
+    '--smtp-host=127.0.0.1',
+    `--smtp-port=${plan.smtpPort}`,
+    '--next-hop-host=127.0.0.1',
+    `--next-hop-port=${plan.nextHopPort}`,
+    '--metrics-port=0',
+    ...(plan.flags ?? []),
   ];
   return spawn(join(checkout, 'bin/helios-smtp'), flags, {
-    env: { ...process.env, VALKEY_URL: `valkey://${plan.stores}` },
-    stdio: ['ignore', 'inherit', 'inherit'],
+    env: { ...process.env, NODE_OPTIONS: END_WITH_PARENT, VALKEY_URL: `valkey://${plan.stores}` },
+    stdio: ['pipe', 'inherit', 'inherit'],
   });
 }
