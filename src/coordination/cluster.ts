@@ -14,7 +14,7 @@ import {
   oneOf,
   orNull,
 } from '../base/options.js';
-import { answeredWithin, type JobStore } from '../jobs/store.js';
+import { answeredWithin, type JobStore, storeTime } from '../jobs/store.js';
 import { type Clock, systemClock, type Timer } from '../platform/clock.js';
 import { systemEntropy } from '../platform/entropy.js';
 import { Duties, type LeaderWork } from './duties.js';
@@ -112,18 +112,13 @@ export async function lookAtCluster(
   now?: number,
 ): Promise<ClusterView> {
   const [time, leader, records] = await Promise.all([
-    now ?? timeOf(store),
+    now ?? storeTime(store),
     store.command('get', keyOf(prefix, 'leader')),
     store.command('hgetall', keyOf(prefix, 'nodes')),
   ]);
   // ioredis makes an object of this reply.
   const flat = Array.isArray(records) ? records : Object.entries(records as object).flat();
   return readView([time, String(leader ?? ''), flat as string[]]);
-}
-
-async function timeOf(store: Pick<JobStore, 'command'>): Promise<number> {
-  const [seconds, micros] = (await store.command('time')) as readonly [string, string];
-  return Number(seconds) * 1_000 + Math.floor(Number(micros) / 1_000);
 }
 
 /** Asks a node to leave for maintenance, or to come back. It does so at its next heartbeat. */

@@ -5,7 +5,7 @@ import type { Clock, Timer } from '../platform/clock.js';
 import { systemEntropy } from '../platform/entropy.js';
 import { writeEvenIfFull } from './full-store.js';
 import type { QueueKeys } from './keys.js';
-import type { JobStore } from './store.js';
+import { type JobStore, storeTime } from './store.js';
 
 export interface WorkerInfo {
   readonly name: string;
@@ -111,6 +111,5 @@ function read(text: string, now: number): WorkerInfo[] {
 }
 
 async function timeOf(store: Commands): Promise<number> {
-  const [seconds] = (await store.command('time')) as [string, string];
-  return Number(seconds) * 1_000;
+  return Math.floor((await storeTime(store)) / 1_000) * 1_000;
 }

@@ -6,7 +6,7 @@ import type { KeyName, QueueKeys } from './keys.js';
 import { HELD_UNTIL, RECENT_MINUTES } from './lua.js';
 import { type WorkerInfo, workersOf } from './presence.js';
 import { type JobState, loadData, loadStates, PAYLOAD_AT } from './records.js';
-import type { JobStore } from './store.js';
+import { type JobStore, storeTime } from './store.js';
 
 type Commands = Pick<JobStore, 'command'>;
 
@@ -281,9 +281,8 @@ export class QueueView<Payload = unknown> {
   }
 
   /** The clock of the store, ms. */
-  async now(): Promise<number> {
-    const [seconds, micros] = (await this.store.command('time')) as [string, string];
-    return Number(seconds) * 1_000 + Math.floor(Number(micros) / 1_000);
+  now(): Promise<number> {
+    return storeTime(this.store);
   }
 
   /** Those that exist. */

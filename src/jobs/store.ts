@@ -31,6 +31,26 @@ export function lookMsOf({ isAlone = false }: JobStore): number {
   return isAlone ? 3_600_000 : LOOK_MS;
 }
 
+/**
+ * The store's clock, in ms. Falls back to INFO for users who may not run TIME, such as the
+ * `readonly` users that 0.2.0 created, and to the local clock if they may run neither.
+ */
+export async function storeTime(store: Pick<JobStore, 'command'>): Promise<number> {
+  const time = await store.command('time').catch(nullIfDenied);
+  if (time !== null) {
+    const [seconds, micros] = time as readonly [string, string];
+    return Number(seconds) * 1_000 + Math.floor(Number(micros) / 1_000);
+  }
+  const info = await store.command('info', 'server').catch(nullIfDenied);
+  const micros = /^server_time_usec:(\d+)/m.exec(String(info))?.[1];
+  return micros === undefined ? systemClock.now() : Math.floor(Number(micros) / 1_000);
+}
+
+function nullIfDenied(error: unknown): null {
+  if (error instanceof Error && error.message.startsWith('NOPERM')) return null;
+  throw error;
+}
+
 export interface Waiter {
   /** Runs a command that answers within `ms`. Without this, events are looked for all the time. */
   ask?(ms: number, name: string, ...args: readonly StoreValue[]): Promise<unknown>;

@@ -52,9 +52,17 @@ export async function askOfGroups(
       .map(String)
       .map(peerFields);
   } catch (error) {
-    if (ONE_GROUP.test((error as Error).message)) return [];
+    const { message } = error as Error;
+    if (ONE_GROUP.test(message)) return [];
+    if (message.includes('NOPERM') && (await isUnsharded(session))) return [];
     throw error;
   }
+}
+
+/** For users who may run INFO but not GROUPS, such as those with the role `readonly`. */
+async function isUnsharded(session: Session): Promise<boolean> {
+  const info = await session.ask(['INFO', 'cluster']).catch(() => '');
+  return /^(?:cluster_enabled|helios_sharded):0/m.test(String(info));
 }
 
 /** Throws Unreachable. */

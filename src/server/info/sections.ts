@@ -29,8 +29,11 @@ const SECTIONS: readonly Section[] = [
 ];
 
 function clusterFields({ settings, group }: Server): InfoField[] {
-  const isCluster = settings.values.clusterEnabled || group.machine.slots.map !== null;
-  return [['cluster_enabled', isCluster ? 1 : 0]];
+  const isSharded = group.machine.slots.map !== null;
+  return [
+    ['cluster_enabled', isSharded || settings.values.clusterEnabled ? 1 : 0],
+    ['helios_sharded', isSharded ? 1 : 0],
+  ];
 }
 
 /** The sections named, in the order of the table. Unknown names are ignored. */

@@ -17,7 +17,7 @@
 
 import { HELD_UNTIL } from '../../jobs/lua.js';
 import type { JobOutline, Place } from '../../jobs/queue-view.js';
-import type { JobStore } from '../../jobs/store.js';
+import { type JobStore, storeTime } from '../../jobs/store.js';
 import type { Content, MessageFacts, RecipientFailure } from '../queue/queue.js';
 import { dropMessage } from './scripts.js';
 
@@ -185,9 +185,8 @@ export class FormerQueue {
   }
 
   /** The clock of the store, ms. */
-  async now(): Promise<number> {
-    const [seconds, micros] = (await this.#store.command('time')) as [string, string];
-    return Number(seconds) * 1_000 + Math.floor(Number(micros) / 1_000);
+  now(): Promise<number> {
+    return storeTime(this.#store);
   }
 
   async *#scan(command: 'zscan' | 'hscan', key: string): AsyncGenerator<string[]> {

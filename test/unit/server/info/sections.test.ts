@@ -53,7 +53,7 @@ describe('sections', () => {
 
   it('are separated by an empty line and end with one newline', () => {
     expect(infoText(server, { local: '' }, ['cluster', 'keyspace'])).toBe(
-      '# Cluster\r\ncluster_enabled:0\r\n\r\n# Keyspace\r\n',
+      '# Cluster\r\ncluster_enabled:0\r\nhelios_sharded:0\r\n\r\n# Keyspace\r\n',
     );
   });
 });
