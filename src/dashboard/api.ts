@@ -170,6 +170,11 @@ export interface MailNode {
   /** SMTP sessions. */
   readonly connections: number;
   readonly deliveries: number;
+  /** The size of the shared queue and its limit, 0 for none. Older nodes do not report them. */
+  readonly queue_bytes?: number;
+  readonly queue_max_bytes?: number;
+  /** Why new mail gets 452; empty if it is accepted. */
+  readonly queue_refusal?: string;
   /** `active` if it takes mail, `draining` before `maintenance`, `failed` if it died. */
   readonly state: string;
   /** Only of one that does not run, ms since 1970. */

@@ -4,7 +4,7 @@ import type { MailNode } from './api.js';
 import type { Connection } from './connection.js';
 import { ask } from './dialog.js';
 import { button, byId, setText } from './element.js';
-import { count, duration, moment } from './format.js';
+import { bytes, count, duration, moment } from './format.js';
 import { type Column, ItemTable } from './item-table.js';
 
 function stateOf({ state, silent_since: since }: MailNode): string {
@@ -17,11 +17,19 @@ function running(text: (node: MailNode) => string): (node: MailNode) => string {
   return (node) => (node.silent_since === undefined ? text(node) : '–');
 }
 
+function queueSizeOf(node: MailNode): string {
+  const { queue_bytes: used, queue_max_bytes: max, queue_refusal: refusal } = node;
+  if (used === undefined) return '–';
+  const size = max ? `${bytes(used)} of ${bytes(max)}` : bytes(used);
+  return refusal ? `${size}, refusing mail` : size;
+}
+
 const columns: readonly Column<MailNode>[] = [
   { name: 'Mail node', text: ({ node_id }) => node_id },
   { name: 'State', text: stateOf, odd: ({ state }) => state !== 'active' },
   { name: 'Sessions', text: running(({ connections }) => count(connections)) },
   { name: 'Deliveries', text: running(({ deliveries }) => count(deliveries)) },
+  { name: 'Queue size', text: running(queueSizeOf), odd: (node) => Boolean(node.queue_refusal) },
   { name: 'Region', text: ({ region }) => region || '–' },
   {
     name: 'Running for',

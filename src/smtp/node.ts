@@ -22,6 +22,7 @@ import { ProxyPort } from './receive/proxy-port.js';
 import { logRules } from './receive/relay-policy.js';
 import { configAfter, logReload } from './reload.js';
 import type { MailConfig } from './settings.js';
+import { addCapacityMetrics } from './status/capacity-metrics.js';
 import {
   addClusterMetrics,
   clusterStatus,
@@ -84,6 +85,7 @@ export class SmtpNode {
     });
     this.#status = this.#statusOf(new QueueControl(store, config.namespace, clock));
     addClusterMetrics(this.metrics.registry, () => this.cluster.view);
+    addCapacityMetrics(this.metrics.registry, () => service.capacity.use);
     this.metrics.watch({
       storeUp: () => store.up,
       activeConnections: () => this.#listener.active,
@@ -131,6 +133,7 @@ export class SmtpNode {
   /** Delivers mail for a server that is not known here. The other nodes do not hear of this one. */
   async deliver(): Promise<void> {
     await this.service.store.waitUntilUp(this.#config.commandTimeoutMs);
+    await this.service.capacity.measure();
     if (this.#stopping !== null) return;
     await this.#duty.start();
     this.service.start();
@@ -142,6 +145,7 @@ export class SmtpNode {
       if (!(await this.service.store.waitUntilUp(this.#config.commandTimeoutMs))) {
         this.#log.warn('Starting without the store: mail is refused with 451 until it is up');
       }
+      await this.service.capacity.measure();
       if (this.#stopping !== null) return;
       const { smtpHost: host, proxyPort: port } = this.#config;
       await listenOrExplain({ host, port }, 'helios-proxy', (at) =>
@@ -217,6 +221,7 @@ export class SmtpNode {
   #openCluster({ clock, log, config }: MailParts): Cluster {
     const startedAt = clock.now();
     const load = loadMeter();
+    const { capacity } = this.service;
     return new Cluster(this.service.store, config.nodeId, {
       ...{ prefix: config.namespace, heartbeatMs: HEARTBEAT_MS, failureMs: FAILURE_MS, clock },
       forgetMs: FORGET_MS,
@@ -232,6 +237,9 @@ export class SmtpNode {
         connections: this.#listener.active,
         accepted: this.service.callbacks.accepted,
         deliveries: this.#duty.deliveries,
+        queue_bytes: capacity.use.bytes,
+        queue_max_bytes: capacity.use.maxBytes,
+        queue_refusal: capacity.use.refusal,
         load: load(),
         refused: this.service.refusals.counts,
         problems: this.service.problems,
@@ -265,7 +273,7 @@ export class SmtpNode {
     );
   }
 
-  /** Why mail cannot be accepted now. */
+  /** Why this node takes no sessions. With a full queue it still does, and replies with 452. */
   #unready(): string[] {
     return [
       ...(this.service.store.up ? [] : ['the store is not connected']),
@@ -275,10 +283,10 @@ export class SmtpNode {
   }
 
   #statusOf(messages: QueueControl): HttpHandler {
-    const { queue } = this.service;
+    const { queue, capacity } = this.service;
     return statusHandler(
       {
-        unready: () => this.#unready(),
+        unready: () => [...this.#unready(), capacity.use.refusal].filter((why) => why !== ''),
         metrics: () => metricsText(this.metrics.registry),
         metricsType: this.metrics.registry.contentType,
         sessions: async () => ({

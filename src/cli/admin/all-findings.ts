@@ -4,6 +4,7 @@ import type { ClusterView } from './cluster-view.js';
 import { type Finding, findingsIn } from './findings.js';
 import { mailFindings } from './mail-findings.js';
 import { policyFindings } from './mail-limits.js';
+import { queueSizeFindings } from './queue-size-findings.js';
 import type { Session } from './session.js';
 import { slotFindings } from './slot-findings.js';
 
@@ -29,6 +30,7 @@ async function findingsOfUsers(
   try {
     return [
       ...(await mailFindings(session, namespace)),
+      ...(await queueSizeFindings(session, namespace)),
       ...(await policyFindings(session, namespace)),
     ];
   } catch (error) {

@@ -14,6 +14,8 @@ export interface LargeBody {
   readonly parts: number;
   /** How many jobs deliver the message. */
   readonly jobs: number;
+  /** Size of the message. Older versions do not record it. */
+  readonly bytes?: number;
 }
 
 export class PartMissing extends Error {}
@@ -100,6 +102,12 @@ export class Bodies {
     const bodies = data.flatMap((each) => (each === null ? [] : [each.payload as LargeBody]));
     const needed = await Promise.all(bodies.map((body) => this.#isNeeded(body)));
     await this.#queue.admin.remove(bodies.filter((_, at) => !needed[at]).map(({ id }) => id));
+  }
+
+  /** Deletes the body of a refused message, unless some of its jobs were added. */
+  async rollBack(id: string, parts: number): Promise<void> {
+    const [kept] = await loadStates(this.#store, this.#keys, [id]);
+    await (kept === null ? this.discard(id, parts) : this.releaseUnused([id]));
   }
 
   /** Deletes the bodies that are due for a check and have no jobs any more. */

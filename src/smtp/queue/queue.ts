@@ -171,7 +171,8 @@ export class MailQueue {
     const { from, to: recipients } = facts.envelope;
     const groups = this.#groupsOf(recipients, (to) => this.#settings.destinationOf(to, from));
     const lost = { large: { id, parts: 1, jobs: groups.length } };
-    const stored = body === null ? lost : await this.#store(id, body, groups.length);
+    const stored =
+      body === null ? lost : await this.#store(id, body, groups.length, facts.sizeBytes);
     return groups.map(([group, to], at) =>
       jobOf(jobIdOf(id, at), group, factsFor(facts, to), stored),
     );
@@ -182,14 +183,14 @@ export class MailQueue {
     return this.#bodies.isKept(id, time);
   }
 
-  async #store(id: string, body: Buffer | number, jobs: number): Promise<Body> {
+  async #store(id: string, body: Buffer | number, jobs: number, bytes: number): Promise<Body> {
     if (typeof body !== 'number' && body.length * jobs <= PART_BYTES) {
       return { body: body.toString('base64') };
     }
     if (typeof body !== 'number') await this.putPart(id, 0, body);
     const large = { id, jobs, parts: typeof body === 'number' ? body : 1 };
     const { orphanTtlMs, commitTimeoutMs } = this.#settings;
-    await this.#bodies.keep(large, orphanTtlMs + commitTimeoutMs);
+    await this.#bodies.keep({ ...large, bytes }, orphanTtlMs + commitTimeoutMs);
     return { large };
   }
 
@@ -217,6 +218,12 @@ export class MailQueue {
   /** Deletes the parts of an uncommitted message. */
   discard(id: string, parts: number): Promise<void> {
     return this.#bodies.discard(id, parts);
+  }
+
+  /** Frees what was stored of a message before a full store refused the rest. */
+  rollBack(id: string, parts: number): Promise<void> {
+    // commit() may have stored a small body as one part.
+    return this.#bodies.rollBack(id, Math.max(parts, 1));
   }
 
   message(job: Job): QueuedMessage {

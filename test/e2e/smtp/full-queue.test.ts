@@ -1,0 +1,187 @@
+// Mail nodes whose queue has reached queue.max_size, or whose store is out of memory.
+
+import type { Redis } from 'ioredis';
+import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from 'vitest';
+import { queueSizeFindings } from '../../../src/cli/admin/queue-size-findings.js';
+import type { Session } from '../../../src/cli/admin/session.js';
+import { systemClock } from '../../../src/platform/clock.js';
+import type { SmtpNode } from '../../../src/smtp/node.js';
+import { maxSizeFor } from '../../../src/smtp/queue/default-size.js';
+import { QueueControl } from '../../../src/smtp/queue/queue-control.js';
+import { queueBytes } from '../../../src/smtp/queue/queue-size.js';
+import type { Daemon } from '../../harness/daemon.js';
+import { HAS_REDIS } from '../../harness/redis-server.js';
+import { eventually } from '../../harness/waiting.js';
+import { largeMessage, queueIdOf, SmtpClient, sendOne } from './client.js';
+import { refuse, type Sink, startSink } from './next-hop.js';
+import { httpJson, startNode, testYaml } from './node.js';
+import { inspect, removeStore, startRedis, startStore, urlOf } from './store.js';
+
+const NAMESPACE = 'helios:mail:';
+const NO_STORAGE = /^452 4\.3\.1 /;
+const MB = 2 ** 20;
+
+let store: Daemon;
+let redis: Redis;
+let sink: Sink;
+const nodes: SmtpNode[] = [];
+
+async function startWith(queue: string): Promise<SmtpNode> {
+  const node = await startNode({
+    id: `smtp-${nodes.length + 1}`,
+    storeUrl: urlOf(store),
+    nextHopPort: sink.port,
+    yaml: testYaml({ queue }),
+  });
+  nodes.push(node);
+  return node;
+}
+
+async function accept(node: SmtpNode, bytes: number, to = 'one@example.net'): Promise<string> {
+  const reply = await sendOne(node.smtpPort, { body: largeMessage(bytes), to: [to] });
+  expect(reply).toMatch(/^250 /);
+  return queueIdOf(reply);
+}
+
+/** The first call may join a measurement that began before the test's last change. */
+async function measure({ service }: SmtpNode): Promise<void> {
+  await service.capacity.measure();
+  await service.capacity.measure();
+}
+
+async function doctor(node: SmtpNode): Promise<string> {
+  await measure(node);
+  await node.cluster.announce('active');
+  const session = { store: async () => node.service.store } as unknown as Session;
+  const findings = await queueSizeFindings(session, NAMESPACE);
+  return findings.map(({ level, what }) => `${level}: ${what}`).join('\n');
+}
+
+async function beginData(node: SmtpNode, options = ''): Promise<SmtpClient> {
+  const client = SmtpClient.open(node.smtpPort);
+  await client.reply();
+  await client.say('EHLO client.test');
+  await client.say('MAIL FROM:<ann@example.org>');
+  await client.say(`RCPT TO:<bob@example.net>${options}`);
+  expect(await client.say('DATA')).toMatch(/^354/);
+  return client;
+}
+
+const bodyParts = (): Promise<string[]> => redis.keys(`${NAMESPACE}{bodies}:job:*`);
+
+for (const [name, start, isInstalled] of [
+  ['Helios', startStore, true],
+  ['redis-server', startRedis, HAS_REDIS],
+] as const) {
+  describe.skipIf(!isInstalled)(`mail on ${name}`, () => {
+    beforeAll(async () => {
+      store = await start();
+      redis = inspect(store);
+    });
+
+    afterAll(async () => {
+      redis.disconnect();
+      await removeStore(store);
+    });
+
+    beforeEach(async () => {
+      await redis.config('SET', 'maxmemory', '0');
+      await redis.flushall();
+      sink = await startSink({
+        rcpt: (to) => (to.startsWith('unknown') ? refuse(550, '5.1.1 No such user') : undefined),
+      });
+    });
+
+    afterEach(async () => {
+      await Promise.all(nodes.splice(0).map((node) => node.stop()));
+      await sink.close();
+    });
+
+    test('gets 452 at queue.max_size on every node, until the queue has drained', async () => {
+      const node = await startWith('{ concurrency: 0, max_size: 1mb }');
+      expect(await doctor(node)).toBe('');
+      await accept(node, 0.85 * MB);
+      expect(await doctor(node)).toMatch(/^warning: .*nearly full \(87\d KB of 1.0 MB/);
+      await accept(node, 0.2 * MB);
+      expect(await sendOne(node.smtpPort)).toMatch(NO_STORAGE);
+      expect(await doctor(node)).toMatch(/^problem: new mail gets 452/);
+      expect(await httpJson(node.httpPort, '/readyz')).toMatchObject({ status: 'not ready' });
+      const metrics = await node.metrics.registry.metrics();
+      expect(metrics).toMatch(/^queue_size_bytes\S* 11\d{5}$/m);
+      expect(metrics).toMatch(/^queue_max_size_bytes\S* 1048576$/m);
+      expect(metrics).toMatch(/^queue_full\S* 1$/m);
+
+      const other = await startWith('{ concurrency: 0, max_size: 1mb }');
+      expect(await sendOne(other.smtpPort)).toMatch(NO_STORAGE);
+      const bounce = { from: '', body: largeMessage(0.25 * MB) };
+      expect(await sendOne(other.smtpPort, bounce)).toMatch(/^250 /);
+      expect(await sendOne(other.smtpPort, bounce)).toMatch(NO_STORAGE);
+
+      await other.stop();
+      await startWith('{}');
+      await eventually('the bodies are deleted', async () => (await bodyParts()).length === 0);
+      expect(await doctor(node)).toBe('');
+      await accept(node, 100);
+    });
+
+    test('may take half of the memory limit by default, and all of it with 0', async () => {
+      await redis.config('SET', 'maxmemory', '20mb');
+      expect((await startWith('{}')).service.capacity.use.maxBytes).toBe(10 * MB);
+      expect((await startWith('{ max_size: 0 }')).service.capacity.use.maxBytes).toBe(0);
+    });
+
+    test('is measured by a sample when the queue is long', async () => {
+      const { service } = await startWith('{ concurrency: 0 }');
+      const jobs = Array.from({ length: 1_500 }, (_, at) => ({ payload: 'x'.repeat(1_000 + at) }));
+      await service.queue.jobs.enqueueAll(jobs);
+      const perJob = (await queueBytes(service.store, NAMESPACE)) / jobs.length;
+      expect(perJob).toBeGreaterThan(1_900);
+      expect(perJob).toBeLessThan(2_300);
+    });
+
+    test('is delivered, bounced and deleted while the store is out of memory', async () => {
+      const node = await startWith('{ concurrency: 0 }');
+      const deleted = await accept(node, 200_000);
+      const held = await accept(node, 200_000);
+      await accept(node, 100, 'unknown@example.net');
+      const notified = await beginData(node, ' NOTIFY=SUCCESS');
+      expect(await notified.say('Subject: tell me\r\n\r\nhello\r\n.')).toMatch(/^250 /);
+      notified.end();
+      const late = await beginData(node);
+      late.write(largeMessage(100_000));
+      await eventually('its first part is stored', async () => (await bodyParts()).length === 9);
+
+      await redis.config('SET', 'maxmemory', '1');
+      expect(await late.say('.')).toMatch(NO_STORAGE);
+      late.end();
+      expect(await doctor(node)).toContain('the store is out of memory');
+      expect(await sendOne(node.smtpPort)).toMatch(NO_STORAGE);
+      expect(await httpJson(node.httpPort, '/readyz')).toEqual({
+        status: 'not ready',
+        reasons: ['the store is out of memory'],
+      });
+      const control = new QueueControl(node.service.store, NAMESPACE, systemClock);
+      expect(await control.change('delete', [deleted])).toEqual([true]);
+      expect(await bodyParts()).toHaveLength(4);
+      expect(await control.change('hold', [held])).toEqual([true]);
+      expect(await control.change('release', [held])).toEqual([true]);
+
+      await startWith('{}');
+      await sink.until(() => sink.received.length === 4);
+      expect(sink.received.filter(({ from }) => from === '')).toHaveLength(2);
+      await eventually('the bodies are deleted', async () => (await bodyParts()).length === 0);
+      await redis.config('SET', 'maxmemory', '0');
+      await measure(node);
+      await accept(node, 100);
+    });
+  });
+}
+
+test.each([
+  ['maxmemory:0', Number.POSITIVE_INFINITY],
+  ['maxmemory:9000 effective_maxmemory:1000', 500],
+  ['maxmemory:1000 helios_disk_free_bytes:500 aof_current_size:200 log_history_size:100', 200],
+  ['maxmemory:1000 helios_disk_free_bytes:-1 aof_current_size:200 log_history_size:100', 500],
+])('the default size for %s is %d', (info, bytes) => {
+  expect(maxSizeFor(info.replaceAll(' ', '\r\n'))).toBe(bytes);
+});
