@@ -82,6 +82,12 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} has no connection to the store"
+      - alert: HeliosMailQueueFull
+        expr: max by (job) (queue_full{job="helios-mail"}) == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "New mail gets 452 because the queue or the store is full"
       - alert: HeliosMailWaits
         expr: min_over_time(max by (job) (queue_depth{job="helios-mail", state="pending"})[30m:1m]) > 100
         labels: {severity: warning}

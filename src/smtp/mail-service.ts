@@ -25,6 +25,7 @@ import { Greylist } from './limits/greylist.js';
 import { Limits } from './limits/limits.js';
 import { RecentRefusals } from './limits/recent-refusals.js';
 import { type DkimKey, DkimKeys } from './message/dkim.js';
+import { QueueCapacity } from './queue/capacity.js';
 import { MailQueue } from './queue/queue.js';
 import { Removals } from './queue/removals.js';
 import { Admission } from './receive/admission.js';
@@ -89,6 +90,7 @@ export class MailService {
   #recipients: KnownRecipients;
   #admission: Admission;
   readonly queue: MailQueue;
+  readonly capacity: QueueCapacity;
   readonly callbacks: SmtpCallbacks;
 
   constructor(parts: MailParts, surroundings: Surroundings) {
@@ -106,6 +108,13 @@ export class MailService {
     });
     this.limits = this.#openLimits();
     this.relay = new RelayPolicy(config);
+    this.capacity = new QueueCapacity({
+      store: this.store,
+      namespace: config.namespace,
+      maxBytes: () => this.#parts.config.queueMaxBytes,
+      clock,
+      log: log.child('queue'),
+    });
     this.queue = new MailQueue(this.store, config.namespace, {
       ...config,
       destinationOf: this.#destinationOf,
@@ -186,6 +195,7 @@ export class MailService {
 
   start(): void {
     this.sessions.start();
+    this.capacity.start();
     this.#removals = this.#parts.clock.every(REMOVALS_MS, () => void this.#logRemovals());
   }
 
@@ -193,6 +203,7 @@ export class MailService {
   async stop(): Promise<void> {
     this.#removals?.cancel();
     this.queue.close();
+    this.capacity.stop();
     this.limits.stop();
     this.#recipients.close();
     await this.sessions.stop();
@@ -321,6 +332,7 @@ export class MailService {
     return {
       ...{ config, tls, store, sessions, metrics, clock, log, admission: this.#admission },
       names: new ClientNames(config.nextHopDns, clock),
+      capacity: this.capacity,
       intake: {
         ...{ queue, clock, log, hostname, maxMessageBytes, dkim: new DkimKeys(dkimKeys) },
         isCrowded: () => sessions.size > config.maxClients / 2,

@@ -147,6 +147,11 @@ export interface SharedMailSettings {
     readonly retry_schedule?: Texts | undefined;
     /** A message of this age gets its last delivery attempt. Default: 120h */
     readonly max_age?: Duration | undefined;
+    /**
+     * With a larger queue, new mail gets 452; auto: half of the store's memory limit; 0: no limit.
+     * Default: auto
+     */
+    readonly max_size?: Word<'size' | 'auto'> | undefined;
     /** A sender is told once if a message waits for so long. Default: 4h */
     readonly delay_warning?: Duration | undefined;
     /** A worker that does not extend its lease for so long is considered dead. Default: 60s */

@@ -322,6 +322,12 @@ export const mailSettings = {
     '120h',
     'a message of this age gets its last delivery attempt',
   ),
+  queueMaxBytes: setting(
+    'queue.max_size',
+    optional(size('64kb', '', 'no limit'), 'auto'),
+    'auto',
+    "with a larger queue, new mail gets 452; auto: half of the store's memory limit; 0: no limit",
+  ),
   delayWarningMs: setting(
     'queue.delay_warning',
     duration('1ms', '8760h', 'never'),

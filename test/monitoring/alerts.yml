@@ -112,6 +112,7 @@ tests:
     input_series:
       - {series: 'up{job="helios-mail", instance="m"}', values: "0x60"}
       - {series: 'valkey_up{job="helios-mail", instance="n"}', values: "0x60"}
+      - {series: 'queue_full{job="helios-mail", instance="n"}', values: "0x9 1x60"}
       - {series: 'queue_depth{job="helios-mail", instance="n", state="pending"}', values: "0x9 200x60"}
     alert_rule_test:
       - eval_time: 2m
@@ -124,6 +125,12 @@ tests:
         exp_alerts:
           - exp_labels: {job: helios-mail, instance: n, severity: critical}
             exp_annotations: {summary: n has no connection to the store}
+      - {eval_time: 5m, alertname: HeliosMailQueueFull}
+      - eval_time: 15m
+        alertname: HeliosMailQueueFull
+        exp_alerts:
+          - exp_labels: {job: helios-mail, severity: critical}
+            exp_annotations: {summary: New mail gets 452 because the queue or the store is full}
       - {eval_time: 30m, alertname: HeliosMailWaits}
       - eval_time: 45m
         alertname: HeliosMailWaits

@@ -13,6 +13,7 @@ import type { Clock } from '../../platform/clock.js';
 import type { Store } from '../../store-client/store.js';
 import { canonicalIp } from '../address/ip-address.js';
 import { dsnRequestOf } from '../message/dsn.js';
+import type { QueueCapacity } from '../queue/capacity.js';
 import type { MailConfig } from '../settings.js';
 import { SmtpReply } from '../smtp-reply.js';
 import {
@@ -39,6 +40,7 @@ export interface CallbacksOptions {
   readonly admission: Admission;
   readonly sessions: SessionRegistry;
   readonly names: ClientNames;
+  readonly capacity: QueueCapacity;
   readonly intake: IntakeOptions;
   readonly metrics: SmtpMetrics;
   readonly clock: Clock;
@@ -221,6 +223,7 @@ export class SmtpCallbacks {
     if (isRepeated) return null;
     return (
       refuseSender(config.authSenders, userOf(session), address.address) ??
+      this.#options.capacity.refuse(address.address) ??
       admission.sender(visitorOf(session), address.address)
     );
   }
@@ -294,6 +297,7 @@ export class SmtpCallbacks {
       );
       metrics.accepted.inc();
       this.accepted += 1;
+      this.#options.capacity.noteAccepted(facts.sizeBytes);
       if (state !== null) state.accepted += 1;
       if (isDropped) logDropped(log, id, facts);
       else logAccepted(log, id, facts, origin.clientName);

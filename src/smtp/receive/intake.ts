@@ -19,6 +19,7 @@ import { HeaderEditor, type HeaderFacts, type Pieces } from '../message/header-e
 import { LineEnds } from '../message/line-ends.js';
 import { LineFolder } from '../message/line-folder.js';
 import { buildHead, headerOf, missingFields, NOT_SUBMITTED } from '../message/message-head.js';
+import { NO_STORAGE, shortageIn } from '../queue/capacity.js';
 import { type MailQueue, type MessageFacts, PART_BYTES } from '../queue/queue.js';
 import { SmtpReply } from '../smtp-reply.js';
 
@@ -189,6 +190,11 @@ class MessageWriter {
     }
   }
 
+  /** Best effort, after a full store has refused the message. */
+  async rollBack(): Promise<void> {
+    await this.#options.queue.rollBack(this.id, this.#parts).catch(() => {});
+  }
+
   #addedFields(facts: HeaderFacts): string {
     if (facts.received > RECEIVED_MAX) {
       throw new SmtpReply(554, `5.4.6 Mail loop: more than ${RECEIVED_MAX} Received lines`);
@@ -289,6 +295,10 @@ export async function receiveMessage(
     return await writer.finish();
   } catch (error) {
     if (error instanceof SmtpReply) throw error;
+    if (shortageIn(error) !== '') {
+      await writer.rollBack();
+      throw NO_STORAGE;
+    }
     options.log.warn('Message refused with 451', { reason: reasonOf(error) });
     throw new SmtpReply(451, '4.3.0 The mail queue is not available now, please try again later');
   }

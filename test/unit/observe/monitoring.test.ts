@@ -8,6 +8,7 @@ import { Metrics } from '../../../src/metrics/metrics.js';
 import { metricsText } from '../../../src/observe/metrics-text.js';
 import { PolicyMetrics } from '../../../src/policy/metrics.js';
 import { ProxyMetrics } from '../../../src/proxy/metrics.js';
+import { addCapacityMetrics } from '../../../src/smtp/status/capacity-metrics.js';
 import { addClusterMetrics } from '../../../src/smtp/status/cluster-status.js';
 import { SmtpMetrics } from '../../../src/smtp/status/metrics.js';
 import { hasPrograms, run } from '../../harness/programs.js';
@@ -20,6 +21,7 @@ function mail(): Promise<string> {
     ...{ storeUp: () => false, activeConnections: () => 1, activeDeliveries: () => 1 },
     depth: () => Promise.reject(new Error('not connected')),
   });
+  addCapacityMetrics(metrics.registry, () => ({ bytes: 0, maxBytes: 0, refusal: '' }));
   addClusterMetrics(metrics.registry, () => NOBODY);
   return metricsText(metrics.registry);
 }
