@@ -30,6 +30,12 @@ export default [
       chunkFileNames: 'program-[name].cjs',
     },
   },
+  // The thread that verifies password hashes (src/platform/crypt-thread.ts).
+  {
+    input: 'dist/platform/crypt-worker.js',
+    platform: 'node',
+    output: { ...output, entryFileNames: '[name].cjs' },
+  },
   // The second thread of each member (src/platform/pulse.ts).
   {
     input: 'dist/platform/pulse-worker.js',

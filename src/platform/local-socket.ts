@@ -9,6 +9,7 @@ const REASONS: Readonly<Record<string, string>> = {
   EADDRINUSE: 'another process listens there, or a file has this name',
   // Node also says so if there is no directory.
   EACCES: 'its directory does not exist, or this user may not write to it',
+  EROFS: 'its directory is read-only; under systemd, add it to ReadWritePaths',
 };
 
 /** Rejects with E_LISTEN. The socket of a process that was killed is replaced. */

@@ -9,10 +9,11 @@ import { AccessList } from '../smtp/address/access-list.js';
 import { isInNetworks } from '../smtp/address/networks.js';
 import type { Greylist } from '../smtp/limits/greylist.js';
 import type { Limits } from '../smtp/limits/limits.js';
+import { RecentNames } from '../smtp/limits/recent-names.js';
 import type { SmtpReply } from '../smtp/smtp-reply.js';
 import { type Mail, readMail } from './mail.js';
 import type { PolicyRequest } from './protocol.js';
-import { RecentNames } from './recent-names.js';
+import type { Reservations } from './reservations.js';
 import type { PolicyConfig } from './settings.js';
 
 export interface DecisionsOptions {
@@ -32,10 +33,16 @@ export interface Decision {
 }
 
 const PASSED: Decision = { result: 'passed', action: 'DUNNO' };
+const REFUNDED: Decision = {
+  result: 'limited',
+  action: '450 4.7.1 The reservation for this message was cancelled, try again',
+};
 /** Postfix would wait longer, but its client waits too. */
 const ANSWER_MS = 1_900;
 /** The rest is for the limits. */
 const GREYLIST_MS = 900;
+/** How long a request waits for a refund, which then completes in the background. */
+const REFUND_MS = 400;
 
 export class Decisions {
   #options: DecisionsOptions;
@@ -56,11 +63,14 @@ export class Decisions {
   }
 
   /** Never rejects. */
-  async decide(request: PolicyRequest): Promise<Decision> {
+  async decide(request: PolicyRequest, reservations: Reservations): Promise<Decision> {
     const { clock, config, log } = this.#options;
     const deadline = clock.monotonic() + ANSWER_MS;
     const mail = readMail(request, () => `unnamed ${++this.#unnamed}`);
-    const decision = await this.#judge(mail, deadline);
+    const isReserved = await reservations.begin(mail, REFUND_MS);
+    const decision = isReserved ? await this.#judge(mail, reservations, deadline) : REFUNDED;
+    const result = config.dryRun ? 'passed' : decision.result;
+    await reservations.end(mail, result, deadline - clock.monotonic());
     if (decision.result === 'passed') return PASSED;
     const { client, user } = mail.caller;
     const queueId = request.get('queue_id') ?? '';
@@ -73,7 +83,7 @@ export class Decisions {
     return config.dryRun ? { ...decision, action: `WARN ${decision.action}` } : decision;
   }
 
-  async #judge(mail: Mail, deadline: number): Promise<Decision> {
+  async #judge(mail: Mail, reservations: Reservations, deadline: number): Promise<Decision> {
     const { client, senderDomain } = mail.caller;
     const names = [mail.clientName, senderDomain];
     if (this.#allow.hasClient(client) || names.some((name) => this.#allow.hasDomain(name))) {
@@ -84,7 +94,7 @@ export class Decisions {
       return { result: 'greylisted', action: `DEFER_IF_PERMIT ${early.message}` };
     }
     for (const count of mail.counts) {
-      const refusal = await this.#take(mail, count, deadline);
+      const refusal = await this.#take(mail, count, reservations, deadline);
       if (refusal === null) continue;
       return { result: 'limited', action: `${refusal.responseCode} ${refusal.message}` };
     }
@@ -98,8 +108,9 @@ export class Decisions {
     if (this.#counted.has(mail.nameOf('recipients'))) return null;
     if (isInNetworks(config.trusted, client)) return null;
     const { sender, recipient } = mail;
+    const clientName = mail.clientName === 'unknown' ? '' : mail.clientName;
     try {
-      const asked = greylist.refusal({ client, sender, recipient });
+      const asked = greylist.refusal({ client, clientName, sender, recipient });
       return (await settledWithin(clock, asked, GREYLIST_MS)) ? await asked : null;
     } catch (error) {
       log.debug('Not greylisted', { client, reason: reasonOf(error) });
@@ -109,14 +120,18 @@ export class Decisions {
 
   /** What was counted for an earlier request about the same message is left out. */
   async #take(
-    { caller, nameOf }: Mail,
+    mail: Mail,
     [of, amount]: Mail['counts'][number],
+    reservations: Reservations,
     deadline: number,
   ): Promise<SmtpReply | null> {
+    const { caller, nameOf } = mail;
+    const { clock, limits } = this.#options;
     const left = of.filter((each) => !this.#counted.has(nameOf(each)));
     if (left.length === 0) return null;
-    const withinMs = deadline - this.#options.clock.monotonic();
-    const { refusal } = await this.#options.limits.take(left, caller, amount, { nameOf, withinMs });
+    const withinMs = deadline - clock.monotonic();
+    const { refusal, charges } = await limits.take(left, caller, amount, { nameOf, withinMs });
+    reservations.add(mail, charges);
     if (refusal === null) for (const each of left) this.#counted.add(nameOf(each));
     return refusal;
   }

@@ -14,12 +14,20 @@ import { LocalLimiter } from '../smtp/limits/local-limiter.js';
 import { formatAnswer, NoRequest, type PolicyRequest, RequestReader } from './protocol.js';
 import type { ListenAt } from './settings.js';
 
+/** Neither function rejects. */
+export interface ConnectionHandler {
+  /** Resolves with the action. */
+  readonly answer: (request: PolicyRequest) => Promise<string>;
+  /** Postfix has closed the connection cleanly, between two requests. */
+  readonly end: () => Promise<void>;
+}
+
 export interface ListenerOptions {
   readonly listen: ListenAt;
   /** Who may connect, unless it is a Unix socket. */
   readonly trusted: () => readonly Network[];
-  /** Resolves with the action. Never rejects. */
-  readonly answer: (request: PolicyRequest) => Promise<string>;
+  /** Called once for each connection. */
+  readonly accept: () => ConnectionHandler;
   readonly clock: Clock;
   readonly log: Logger;
 }
@@ -96,6 +104,7 @@ export class PolicyListener {
 
   async #talk(socket: Socket): Promise<void> {
     const reader = new RequestReader();
+    const handler = this.#options.accept();
     let timer: Timer | null = null;
     try {
       for await (const chunk of socket) {
@@ -103,7 +112,7 @@ export class PolicyListener {
         for (const request of reader.read(chunk as Buffer)) {
           timer?.cancel();
           timer = null;
-          socket.write(formatAnswer(await this.#options.answer(request)), 'latin1');
+          socket.write(formatAnswer(await handler.answer(request)), 'latin1');
           if (socket.writableLength > UNREAD_BYTES_MAX) throw new NoRequest('it reads no answers');
         }
         this.#sockets.set(socket, false);
@@ -114,6 +123,7 @@ export class PolicyListener {
       timer?.cancel();
     }
     if (reader.isInside) throw new NoRequest('the last request has no empty line at its end');
+    await handler.end();
   }
 
   #endLater(socket: Socket): Timer {

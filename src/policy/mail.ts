@@ -9,6 +9,14 @@ import type { Caller } from '../smtp/limits/uses.js';
 import type { PolicyRequest } from './protocol.js';
 
 export interface Mail {
+  /** The same in all requests about one message. */
+  readonly id: string;
+  /** The smtpd process that receives the message; null if the request has no `instance`. */
+  readonly process: string | null;
+  /** With `policy_context=refund`, the operator states that Postfix reports the end of data. */
+  readonly promisesEnd: boolean;
+  /** The recipients that Postfix has accepted; 0 before DATA. */
+  readonly recipientCount: number;
   readonly caller: Required<Caller>;
   /** As the DNS confirms it, or `unknown`. */
   readonly clientName: string;
@@ -34,15 +42,24 @@ export function readMail(request: PolicyRequest, unique: () => string): Mail {
     recipients: `r:${stage === 'RCPT' ? hash(`${instance}\n${recipient}`) : message}`,
     bytes: `b:${message}`,
   };
+  const count = (name: string): number => (/^\d{1,15}$/.test(read(name)) ? Number(read(name)) : 0);
   return {
+    id: message,
+    // An instance is `pid.seconds.microseconds.sequence`.
+    process: read('instance') === '' ? null : instance.slice(0, instance.indexOf('.') + 1),
+    promisesEnd: read('policy_context') === 'refund',
+    recipientCount: count('recipient_count'),
     caller: {
       client: isIP(client) === 0 ? '' : client,
       user: read('sasl_username'),
       senderDomain: domainOf(sender),
       recipientDomain: domainOf(recipient),
     },
-    ...{ clientName: read('client_name'), sender, recipient, stage },
-    counts: countsAt(stage, /^\d{1,15}$/.test(read('size')) ? Number(read('size')) : 0),
+    clientName: read('client_name'),
+    sender,
+    recipient,
+    stage,
+    counts: countsAt(stage, count('size')),
     nameOf: (of) => names[of] ?? message,
   };
 }

@@ -9,21 +9,25 @@ import { createLogger } from '../observe/logger.js';
 import { systemClock } from '../platform/clock.js';
 import { hideInProcessList, packageVersion, systemProcess } from '../platform/process.js';
 import { tellStarted } from '../platform/service-manager.js';
+import { allowWarnings } from '../smtp/address/access-list.js';
 import { readStoreFiles } from '../smtp/key-files.js';
+import { GreylistExemptions } from '../smtp/limits/greylist-exemptions.js';
 import type { MainInput } from '../smtp/main.js';
 import { obeySignals } from '../smtp/signals.js';
 import { loadPolicyConfig } from './config.js';
 import { PolicyServer } from './policy-server.js';
-import { POLICY, policySettings } from './settings.js';
+import { POLICY, type PolicyConfig, policySettings } from './settings.js';
 
 /** The exit code, or null if the server is running and will end the process itself. */
 export async function main(input: MainInput): Promise<number | null> {
   try {
     const command = loadPolicyConfig(input, systemProcess.hostname);
-    if (command.do === 'check') readStoreFiles(command.config.values);
     if (command.do !== 'run') {
+      const notes =
+        command.do === 'check'
+          ? [...command.config.notes, ...checkFiles(command.config.values)]
+          : [];
       input.out(answerText(POLICY, command));
-      const notes = command.do === 'check' ? command.config.notes : [];
       for (const note of notes) input.err(`helios-policy: ${note}\n`);
       return 0;
     }
@@ -50,4 +54,10 @@ export async function main(input: MainInput): Promise<number | null> {
     for (const line of error.message.split('\n')) input.err(`helios-policy: ${line}\n`);
     return error instanceof ConfigError ? 2 : 1;
   }
+}
+
+/** Returns the warnings that a server would log at start. Throws ConfigError. */
+function checkFiles(config: PolicyConfig): readonly string[] {
+  readStoreFiles(config);
+  return [...allowWarnings(config.allow), ...new GreylistExemptions(config).warnings];
 }

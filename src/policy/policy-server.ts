@@ -9,9 +9,13 @@ import type { Clock } from '../platform/clock.js';
 import { systemEntropy } from '../platform/entropy.js';
 import { type HttpListener, type HttpResponse, listenHttp } from '../platform/http.js';
 import { listenOrExplain } from '../platform/listen.js';
+import { allowWarnings } from '../smtp/address/access-list.js';
 import { limitPrefix } from '../smtp/keys.js';
 import { Greylist } from '../smtp/limits/greylist.js';
+import { GreylistExemptions } from '../smtp/limits/greylist-exemptions.js';
 import { Limits } from '../smtp/limits/limits.js';
+import { OverrideCache } from '../smtp/limits/override-cache.js';
+import { OverrideStore } from '../smtp/limits/override-store.js';
 import { RecentRefusals } from '../smtp/limits/recent-refusals.js';
 import { logReload, valuesAfter } from '../smtp/reload.js';
 import { Store, type StoreTls, StoreUnavailable } from '../store-client/store.js';
@@ -20,6 +24,7 @@ import { PolicyListener } from './listener.js';
 import { PolicyMetrics } from './metrics.js';
 import type { PolicyRequest } from './protocol.js';
 import { tooMany } from './replies.js';
+import { Reservations } from './reservations.js';
 import { type PolicyConfig, type PolicySettings, policySettings } from './settings.js';
 
 export interface PolicyParts {
@@ -53,8 +58,10 @@ export class PolicyServer {
   #http: HttpListener | null = null;
   #isStopping = false;
 
+  /** Throws ConfigError. */
   constructor(parts: PolicyParts) {
     const { config, clock, log } = parts;
+    const exemptions = readExemptions(config, log);
     this.#parts = parts;
     this.#store = this.#openStore();
     this.#refusals = new RecentRefusals(clock);
@@ -67,13 +74,19 @@ export class PolicyServer {
     this.#limits = this.#openLimits();
     this.#decisions = new Decisions({
       ...{ config, limits: this.#limits, clock, log },
-      greylist: new Greylist(this.#store, config),
+      greylist: new Greylist(this.#store, config, exemptions),
       isStoreAway: () => this.#store.downForMs > config.commandTimeoutMs,
     });
     this.#listener = new PolicyListener({
       ...{ listen: config.listen, clock, log },
       trusted: () => this.#parts.config.trusted,
-      answer: (request) => this.#answer(request),
+      accept: () => {
+        const reservations = new Reservations(this.#limits);
+        return {
+          answer: (request) => this.#answer(request, reservations),
+          end: () => reservations.close(config.commandTimeoutMs),
+        };
+      },
     });
     this.#cluster = this.#openCluster();
   }
@@ -93,6 +106,7 @@ export class PolicyServer {
     try {
       this.#http = await this.#listenHttp();
       await this.#store.waitUntilUp(config.commandTimeoutMs);
+      await this.#limits.loadOverrides();
       await this.#listener.listen();
     } catch (error) {
       await this.#close();
@@ -107,15 +121,16 @@ export class PolicyServer {
     log.info('Ready', { node: config.nodeId, policy: at, http: this.httpPort });
   }
 
-  /** Changes what can change without a restart. */
+  /** Changes what can change without a restart. Throws ConfigError, and then changes nothing. */
   reload(next: PolicyConfig): void {
     const { log } = this.#parts;
     const reload = valuesAfter(policySettings, AT_START, this.#parts.config, next);
     const { config } = reload;
+    const exemptions = readExemptions(config, log);
     this.#parts = { ...this.#parts, config };
     this.#metrics.list(config.limits);
     this.#limits.use(config.limits);
-    this.#decisions.use({ config, greylist: new Greylist(this.#store, config) });
+    this.#decisions.use({ config, greylist: new Greylist(this.#store, config, exemptions) });
     logReload(log, reload);
   }
 
@@ -138,10 +153,10 @@ export class PolicyServer {
     this.#store.close();
   }
 
-  async #answer(request: PolicyRequest): Promise<string> {
+  async #answer(request: PolicyRequest, reservations: Reservations): Promise<string> {
     const { clock } = this.#parts;
     const startedAt = clock.monotonic();
-    const decision = await this.#decisions.decide(request);
+    const decision = await this.#decisions.decide(request, reservations);
     this.#metrics.answered(decision, clock.monotonic() - startedAt);
     return decision.action;
   }
@@ -164,6 +179,11 @@ export class PolicyServer {
     const { config, clock, log } = this.#parts;
     return new Limits({
       ...{ limits: config.limits, store: this.#store, clock, log: log.child('limits') },
+      overrides: new OverrideCache(
+        new OverrideStore(this.#store, config.namespace),
+        clock,
+        log.child('limits'),
+      ),
       ratePrefix: config.ratePrefix,
       prefix: () => limitPrefix(config.ratePrefix, this.#store),
       owner: `${config.nodeId}.${systemEntropy.bytes(6).toString('hex')}`,
@@ -186,8 +206,12 @@ export class PolicyServer {
       ...{ prefix: policyPrefix(config.namespace), heartbeatMs: HEARTBEAT_MS, clock },
       failureMs: FAILURE_MS,
       facts: () => ({
-        ...{ started_at: startedAt, at: clock.now(), http_port: this.httpPort },
-        ...{ refused: this.#refusals.counts, would_refuse: this.#warnings.counts },
+        started_at: startedAt,
+        at: clock.now(),
+        http_port: this.httpPort,
+        refused: this.#refusals.counts,
+        would_refuse: this.#warnings.counts,
+        limits: this.#parts.config.limits,
       }),
       onError: (error) => {
         const level = error instanceof StoreUnavailable ? 'debug' : 'warn';
@@ -217,6 +241,15 @@ export class PolicyServer {
     const headers = { 'content-type': registry.contentType };
     return { status: 200, headers, body: await metricsText(registry) };
   }
+}
+
+/** Reads the whitelist files, and logs the warnings about them and about smtp.allow. */
+function readExemptions(config: PolicyConfig, log: Logger): GreylistExemptions {
+  const exemptions = new GreylistExemptions(config);
+  for (const what of [...allowWarnings(config.allow), ...exemptions.warnings]) {
+    log.warn('Needs attention', { what });
+  }
+  return exemptions;
 }
 
 function json(status: number, value: unknown): HttpResponse {

@@ -27,6 +27,7 @@ const listenAt: Kind<ListenAt> = kind(
 const { nodeId, storeUrl, storeDns, storeCluster, commandTimeoutMs, namespace } = mailSettings;
 const { ratePrefix, storeCa, storeCert, storeKey, storeVerify } = mailSettings;
 const { greylistMs, allow, limits, mynetworks } = mailSettings;
+const { greylistClients, greylistClientFiles, greylistRecipientFiles } = mailSettings;
 const { metricsHost, metricsPort, logLevel, logFormat } = mailSettings;
 
 export const policySettings = {
@@ -61,6 +62,9 @@ export const policySettings = {
   ),
   limits: setting('limits', limits.kind, '', 'limits over all servers'),
   greylistMs,
+  greylistClients,
+  greylistClientFiles,
+  greylistRecipientFiles,
   allow: setting(
     'smtp.allow',
     allow.kind,

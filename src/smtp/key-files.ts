@@ -1,4 +1,4 @@
-// The files that the settings name: certificates and keys in PEM, and the list of recipients.
+// The files that the settings name: certificates and keys in PEM, recipients, and whitelists.
 
 import { createPrivateKey, type KeyObject } from 'node:crypto';
 import { readFileSync } from 'node:fs';
@@ -7,6 +7,7 @@ import { reasonOf } from '../base/errors.js';
 import { asciiText } from '../base/text-encoding.js';
 import { ConfigError } from '../config/problem.js';
 import type { StoreTls } from '../store-client/store.js';
+import { GreylistExemptions } from './limits/greylist-exemptions.js';
 import type { DkimKey } from './message/dkim.js';
 import { type FileContents, readRecipientFile } from './recipients/recipient-file.js';
 import { type MailConfig, mailSettings } from './settings.js';
@@ -21,6 +22,7 @@ export function readFiles(config: MailConfig) {
     nextHopCa: readNextHopCa(config),
     dkimKeys: readDkimKeys(config),
     recipientFile: readRecipients(config),
+    greylistExemptions: new GreylistExemptions(config),
   };
 }
 

@@ -23,6 +23,7 @@ export function limitPrefix(ratePrefix: string, { isCluster }: Pick<Store, 'isCl
 export interface MailKeys {
   readonly sessions: string;
   readonly proxyKey: string;
+  readonly limitOverrides: string;
   recipient(address: string): string;
   session(id: string): string;
   stsPolicy(domain: string): string;
@@ -33,6 +34,8 @@ export function mailKeys(namespace: string): MailKeys {
   return {
     sessions: `${namespace}sessions`,
     proxyKey: `${namespace}proxy-key`,
+    // Keys with this tag are never evicted.
+    limitOverrides: `${namespace}{cluster}:limit-overrides`,
     recipient: (address) => `${namespace}recipient:${address}`,
     session: (id) => `${namespace}session:${id}`,
     stsPolicy: (domain) => `${namespace}mta-sts:${domain}`,

@@ -5,8 +5,10 @@ import { reasonOf } from '../base/errors.js';
 import type { Logger } from '../observe/logger.js';
 import type { Clock, Timer } from '../platform/clock.js';
 import { systemEntropy } from '../platform/entropy.js';
+import { systemProcess } from '../platform/process.js';
 import { Store, type StoreTls } from '../store-client/store.js';
 import { storeRisks } from '../store-client/store-risks.js';
+import { allowWarnings } from './address/access-list.js';
 import { Dane } from './deliver/dane.js';
 import { MailServers } from './deliver/mail-servers.js';
 import { MtaSts } from './deliver/mta-sts.js';
@@ -22,7 +24,10 @@ import { Rspamd } from './filter/rspamd.js';
 import { Takeover } from './former/takeover.js';
 import { limitPrefix, mailKeys } from './keys.js';
 import { Greylist } from './limits/greylist.js';
+import type { GreylistExemptions } from './limits/greylist-exemptions.js';
 import { Limits } from './limits/limits.js';
+import { OverrideCache } from './limits/override-cache.js';
+import { OverrideStore } from './limits/override-store.js';
 import { RecentRefusals } from './limits/recent-refusals.js';
 import { type DkimKey, DkimKeys } from './message/dkim.js';
 import { QueueCapacity } from './queue/capacity.js';
@@ -32,9 +37,11 @@ import { Admission } from './receive/admission.js';
 import { UserList } from './receive/auth.js';
 import { type CallbacksOptions, SmtpCallbacks } from './receive/callbacks.js';
 import { ClientNames } from './receive/client-names.js';
+import { HiddenProxies } from './receive/hidden-proxies.js';
 import { RelayPolicy } from './receive/relay-policy.js';
+import { SenderRules } from './receive/sender-rules.js';
 import { SessionRegistry } from './receive/sessions.js';
-import { ASK_MS, AskedRecipients } from './recipients/asked-recipients.js';
+import { ASK_MS, AskedRecipients, probeSenderOf } from './recipients/asked-recipients.js';
 import { KnownRecipients } from './recipients/known-recipients.js';
 import { type FileContents, RecipientFile } from './recipients/recipient-file.js';
 import type { MailConfig } from './settings.js';
@@ -50,6 +57,7 @@ export interface MailFiles {
   readonly nextHopCa: string | undefined;
   readonly dkimKeys: readonly DkimKey[];
   readonly recipientFile: FileContents | null;
+  readonly greylistExemptions: GreylistExemptions;
 }
 
 export interface MailParts extends MailFiles {
@@ -88,6 +96,8 @@ export class MailService {
   readonly limits: Limits;
   relay: RelayPolicy;
   #recipients: KnownRecipients;
+  #names: ClientNames;
+  readonly #hiddenProxies: HiddenProxies;
   #admission: Admission;
   readonly queue: MailQueue;
   readonly capacity: QueueCapacity;
@@ -126,6 +136,8 @@ export class MailService {
     this.#published = this.#openPublished();
     this.#countLimits();
     this.#recipients = this.#openRecipients();
+    this.#names = new ClientNames(config.nextHopDns, clock);
+    this.#hiddenProxies = new HiddenProxies([config.hostname, systemProcess.hostname], clock, log);
     this.#admission = this.#openAdmission();
     this.callbacks = new SmtpCallbacks(this.#callbackParts());
     void this.#checkStore();
@@ -144,6 +156,7 @@ export class MailService {
     this.#published = this.#openPublished();
     this.#recipients.close();
     this.#recipients = this.#openRecipients();
+    this.#names = new ClientNames(config.nextHopDns, this.#parts.clock);
     this.#admission = this.#openAdmission(this.#admission);
     this.callbacks.use(this.#callbackParts());
     this.#warnOfProblems();
@@ -153,11 +166,14 @@ export class MailService {
   get problems(): readonly string[] {
     const { tls, clock } = this.#parts;
     const certificate = certificateProblem(tls?.cert, clock.now());
-    return [certificate, this.#recipients.problem].filter((each) => each !== '');
+    const proxies = this.#hiddenProxies.problems((client) => this.relay.isOwn(client, ''));
+    return [certificate, this.#recipients.problem, ...proxies].filter((each) => each !== '');
   }
 
   #warnOfProblems(): void {
-    for (const what of this.problems) this.#parts.log.warn('Needs attention', { what });
+    const { config, greylistExemptions, log } = this.#parts;
+    const all = [...this.problems, ...allowWarnings(config.allow), ...greylistExemptions.warnings];
+    for (const what of all) log.warn('Needs attention', { what });
   }
 
   openWorker(): DeliveryWorker {
@@ -263,7 +279,11 @@ export class MailService {
       ...{ config, relay },
       file: recipientFile && new RecipientFile(path ?? '', recipientFile, clock, log),
       asked: new AskedRecipients({
-        ...{ store, namespace, clock, log },
+        store,
+        namespace,
+        clock,
+        log,
+        sender: probeSenderOf(config),
         nextHops: this.#openNextHops(limits, 0),
         destinationOf: (recipient) => this.#routing.destinationOf(recipient),
       }),
@@ -292,6 +312,11 @@ export class MailService {
       store: this.store,
       clock,
       log: log.child('limits'),
+      overrides: new OverrideCache(
+        new OverrideStore(this.store, config.namespace),
+        clock,
+        log.child('limits'),
+      ),
       ratePrefix: config.ratePrefix,
       prefix: () => limitPrefix(config.ratePrefix, this.store),
       owner: `${config.nodeId}.${systemEntropy.bytes(6).toString('hex')}`,
@@ -318,7 +343,8 @@ export class MailService {
       ...config,
       ...{ limits, relay, recipients: this.#recipients, clock, log: log.child('smtp') },
       dnsLists: new DnsLists(config, clock, log.child('smtp')),
-      greylist: new Greylist(this.store, config),
+      greylist: new Greylist(this.store, config, this.#parts.greylistExemptions),
+      names: this.#names,
       users: new UserList(config.authUsers),
     };
     return new Admission(options, before);
@@ -331,8 +357,10 @@ export class MailService {
     const { hostname, maxMessageBytes } = config;
     return {
       ...{ config, tls, store, sessions, metrics, clock, log, admission: this.#admission },
-      names: new ClientNames(config.nextHopDns, clock),
       capacity: this.capacity,
+      names: this.#names,
+      senders: new SenderRules(config.authSenders, config.authUsers),
+      hiddenProxies: this.#hiddenProxies,
       intake: {
         ...{ queue, clock, log, hostname, maxMessageBytes, dkim: new DkimKeys(dkimKeys) },
         isCrowded: () => sessions.size > config.maxClients / 2,

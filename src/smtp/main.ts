@@ -11,6 +11,7 @@ import { systemEntropy } from '../platform/entropy.js';
 import { hideInProcessList, packageVersion, systemProcess } from '../platform/process.js';
 import { tellStarted } from '../platform/service-manager.js';
 import { askSecret } from '../platform/terminal.js';
+import { allowWarnings } from './address/access-list.js';
 import { loadMailConfig } from './config.js';
 import { readFiles } from './key-files.js';
 import { SmtpNode } from './node.js';
@@ -68,7 +69,12 @@ export async function main(input: MainInput): Promise<number | null> {
 
 /** Returns the warnings that a node would log at start. Throws ConfigError. */
 function checkFiles(config: MailConfig): readonly string[] {
-  return readFiles(config).recipientFile?.warnings ?? [];
+  const { recipientFile, greylistExemptions } = readFiles(config);
+  return [
+    ...allowWarnings(config.allow),
+    ...greylistExemptions.warnings,
+    ...(recipientFile?.warnings ?? []),
+  ];
 }
 
 async function printHash({ out, err }: MainInput): Promise<number> {

@@ -124,7 +124,9 @@ export class SharedMail {
     if (!Number.isSafeInteger(amount) || amount < 1) {
       throw new TypeError(`amount is ${amount}; expected a whole number from 1`);
     }
-    return this.#node.service.limits.take([of], caller, amount);
+    const { limits } = this.#node.service;
+    const { refusal, pauseMs, giveBack } = await limits.take([of], caller, amount);
+    return { refusal, pauseMs, giveBack };
   }
 
   /**

@@ -12,9 +12,12 @@ export interface PolicyProcess {
   end(): Promise<void>;
 }
 
-export async function startPolicy(flags: readonly string[]): Promise<PolicyProcess> {
+export async function startPolicy(
+  flags: readonly string[],
+  checkout = REPOSITORY,
+): Promise<PolicyProcess> {
   const any = ['-policy-listen=127.0.0.1:0', '-metrics-port=0'];
-  const child: ChildProcess = spawn(join(REPOSITORY, 'bin/helios-policy'), [...any, ...flags], {
+  const child: ChildProcess = spawn(join(checkout, 'bin/helios-policy'), [...any, ...flags], {
     env: { ...process.env, NODE_OPTIONS: END_WITH_PARENT },
   });
   let output = '';

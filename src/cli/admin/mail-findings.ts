@@ -4,6 +4,7 @@ import { lookAtCluster } from '../../coordination/cluster.js';
 import type { ClusterNode } from '../../coordination/view.js';
 import { JobQueue } from '../../jobs/queue.js';
 import { FormerQueue } from '../../smtp/former/former-queue.js';
+import { OPEN_RELAY, OPEN_RELAY_ADVICE } from '../../smtp/receive/relay-policy.js';
 import type { Finding } from './findings.js';
 import type { Session } from './session.js';
 import { amountText, spanText } from './table.js';
@@ -39,9 +40,11 @@ export async function mailFindings(session: Session, namespace: string): Promise
 /** What a node says about itself. */
 function ownProblems({ id, facts: { problems } }: ClusterNode): Finding[] {
   if (!Array.isArray(problems)) return [];
-  const advice = 'Mend the file that its settings name, then send SIGHUP to the node.';
   return problems.map((problem) => {
     const what = `SMTP node ${id}: ${String(problem)}`;
+    const advice = String(problem).startsWith(OPEN_RELAY)
+      ? OPEN_RELAY_ADVICE
+      : 'Fix the file that its settings name, then send SIGHUP to the node.';
     return { level: 'warning', member: '', what, advice };
   });
 }

@@ -26,6 +26,8 @@ import { JOB_SCHEDULE_VERBS } from './job-schedules.js';
 import { JOB_VERBS } from './jobs.js';
 import { MAIL_LIMITS_VERB } from './mail-limits.js';
 import { MAIL_NODE_VERBS } from './mail-nodes.js';
+import { MAIL_OVERRIDE_VERBS } from './mail-overrides.js';
+import { FORGET_RECIPIENTS_VERB } from './mail-recipients.js';
 import { MEMBER_VERBS } from './members.js';
 import { QUEUE_VERBS } from './queue.js';
 import { RESTORE_VERB } from './restore-verb.js';
@@ -45,7 +47,10 @@ const GROUPS: readonly (readonly [heading: string, verbs: readonly Verb[]])[] = 
   ['Backups:', [...BACKUP_VERBS, RESTORE_VERB, LOG_VERB]],
   ['Keys:', [...DATA_VERBS, IMPORT_VERB]],
   ['Mail queue:', QUEUE_VERBS],
-  ['SMTP nodes:', [...MAIL_NODE_VERBS, MAIL_LIMITS_VERB]],
+  [
+    'SMTP nodes:',
+    [...MAIL_NODE_VERBS, MAIL_LIMITS_VERB, ...MAIL_OVERRIDE_VERBS, FORGET_RECIPIENTS_VERB],
+  ],
   ['Job queues:', [...JOB_VERBS, ...JOB_CHANGE_VERBS, ...JOB_SCHEDULE_VERBS]],
   ['Shards, as earlier versions had them:', SHARDING_VERBS],
 ];

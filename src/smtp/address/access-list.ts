@@ -25,6 +25,18 @@ export const listed: Kind<Listed> = kind(
   },
 );
 
+/** A warning if smtp.allow contains domains, which any client can put into MAIL FROM. */
+export function allowWarnings(allow: readonly Listed[]): string[] {
+  const domains = allow.filter((entry) => typeof entry === 'string');
+  if (domains.length === 0) return [];
+  const which =
+    domains.length === 1 ? domains[0] : `${domains[0]} (and ${domains.length - 1} more)`;
+  return [
+    `smtp.allow: any client can bypass the limits by claiming the sender domain ${which}; ` +
+      'to skip only greylisting, use smtp.greylist_exempt.clients',
+  ];
+}
+
 export class AccessList {
   readonly #networks: readonly Network[];
   readonly #domains: ReadonlySet<string>;

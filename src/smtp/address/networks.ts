@@ -16,6 +16,15 @@ export interface Network {
 }
 
 export function parseNetwork(text: string): Network | Wrong {
+  return readNetwork(text, false);
+}
+
+/** Also accepts host bits after the prefix: 192.0.2.7/24 is 192.0.2.0/24. */
+export function parseLooseNetwork(text: string): Network | Wrong {
+  return readNetwork(text, true);
+}
+
+function readNetwork(text: string, allowsHostBits: boolean): Network | Wrong {
   const [, ipv6, plain, length] = /^(?:\[([^\]]+)\]|([^/]+))(?:\/(\d{1,3}))?$/.exec(text) ?? [];
   const address = canonicalIp(ipv6 ?? plain ?? '');
   const family = isIP(address);
@@ -30,7 +39,7 @@ export function parseNetwork(text: string): Network | Wrong {
   }
   const hostBits = BigInt(bits - prefixLength);
   const prefix = numberOf(address) >> hostBits;
-  if (prefix << hostBits !== numberOf(address)) {
+  if (!allowsHostBits && prefix << hostBits !== numberOf(address)) {
     return new Wrong(`${shown(text)} has other bits than 0 after its prefix`);
   }
   return { text, family, hostBits, prefix };
@@ -70,8 +79,15 @@ const GLOBAL_IPV6 = parseNetwork('2000::/3') as Network;
 export function clientNetwork(ip: string, ipv6Prefix: number): string {
   const address = canonicalIp(ip);
   if (ipv6Prefix === 128 || !isInNetworks([GLOBAL_IPV6], address)) return address;
-  const hostBits = BigInt(128 - ipv6Prefix);
-  const digits = ((numberOf(address) >> hostBits) << hostBits).toString(16);
-  const groups = digits.padStart(32, '0').match(/.{4}/g) ?? [];
-  return `${canonicalIp(groups.join(':'))}/${ipv6Prefix}`;
+  return networkName(address, ipv6Prefix);
+}
+
+/** The canonical CIDR notation of the network with this prefix length that contains `ip`. */
+export function networkName(ip: string, length: number): string {
+  const address = canonicalIp(ip);
+  const bits = address.includes(':') ? 128 : 32;
+  const hostBits = BigInt(Math.max(0, bits - length));
+  const digits = ((numberOf(address) >> hostBits) << hostBits).toString(16).padStart(bits / 4, '0');
+  if (bits === 32) return `${Buffer.from(digits, 'hex').join('.')}/${length}`;
+  return `${canonicalIp((digits.match(/.{4}/g) ?? []).join(':'))}/${length}`;
 }

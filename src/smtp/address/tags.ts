@@ -1,6 +1,7 @@
 // The tags that mail systems add to the local part of an address: BATV, SRS, VERP and `+tag`.
 // All functions expect lower case.
 
+const LOCAL_PART_MAX = 254;
 const BATV_FORMS = [
   /^prvs=\d{4}[0-9a-f]{6}=(.+)$/,
   // Early implementations put the signature last.
@@ -10,7 +11,7 @@ const BATV_FORMS = [
 ];
 const SRS = /^srs(?:0|1[=+-][^=]+=[^=]+=)[=+-][^=]+=[^=]+=([^=]+=.+)$/;
 /** A counter, a timestamp or a random message id. */
-const SERIAL = /^(?:\d+|(?=.*\d)(?:[0-9a-f]{4,}|.{12,}))$/;
+const SERIAL = /^(?:\d+|[0-9a-f]{4,}|(?=.*\d).{12,})$/;
 
 /** `ann` for `prvs=0123abcdef=ann`. */
 export function withoutBatv(local: string): string {
@@ -29,6 +30,8 @@ export function isSrs(local: string): boolean {
 /** The local part with one `+tag` after the other removed: `a+b+c`, `a+b`, `a`. */
 export function tagPrefixes(local: string): string[] {
   const prefixes = [local];
+  // A From field may hold a text of any length, or a second address after the plus sign.
+  if (local.length > LOCAL_PART_MAX || local.includes('@')) return prefixes;
   for (let at = local.lastIndexOf('+'); at > 0; at = local.lastIndexOf('+', at - 1)) {
     prefixes.push(local.slice(0, at));
   }
@@ -38,7 +41,7 @@ export function tagPrefixes(local: string): string[] {
 /** A sender address without the parts that may change between two attempts of one message. */
 export function stableSender(sender: string): string {
   const at = sender.lastIndexOf('@');
-  if (at === -1) return sender;
+  if (at === -1 || at > LOCAL_PART_MAX) return sender;
   const unsigned = withoutBatv(sender.slice(0, at));
   const local = (SRS.exec(unsigned)?.[1] ?? unsigned)
     .replace(/(?<=.)\+.*/, '')

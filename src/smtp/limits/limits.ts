@@ -12,8 +12,9 @@ import { CarriedCounters } from './carried-counters.js';
 import { Leases } from './leases.js';
 import { type Counted, LEASE_MS, type Limit } from './limit.js';
 import { LocalLimiter } from './local-limiter.js';
+import type { OverrideCache } from './override-cache.js';
 import { neverFits, notKnown, reached } from './refusal.js';
-import { returnUnits } from './steps.js';
+import { refundUnits, returnUnits } from './steps.js';
 import { type Answer, LATE, Taker, type UsedUnit } from './taker.js';
 import { type Caller, type Use, usesOf } from './uses.js';
 
@@ -26,8 +27,21 @@ export interface Taken {
   readonly giveBack: () => void;
 }
 
+/** A unit that the store has counted at `takenAt` by its own clock. */
+export type Charge = UsedUnit & { readonly takenAt: number };
+
+export interface Receipt extends Taken {
+  /** Empty if the event was refused, or decided without the store. */
+  readonly charges: readonly Charge[];
+  /** An earlier event with the same name was already counted. */
+  readonly isRepeat: boolean;
+}
+
+type MessageOutcome = 'sent' | 'abandoned';
+
 export interface LimitsOptions {
   readonly limits: readonly Limit[];
+  readonly overrides?: OverrideCache;
   readonly store: Store;
   readonly clock: Clock;
   readonly log: Logger;
@@ -59,7 +73,15 @@ export interface TakeOptions {
   readonly withinMs?: number;
 }
 
-const FREE: Taken = { refusal: null, pauseMs: 0, giveBack: () => undefined };
+const FREE: Receipt = {
+  refusal: null,
+  pauseMs: 0,
+  giveBack: () => undefined,
+  charges: [],
+  isRepeat: false,
+};
+/** How long the store remembers a settled message. An SMTP transaction is far shorter. */
+const SETTLED_MS = 86_400_000;
 /** Between two lines about the same client, user or domain. */
 const LOG_MS = 60_000;
 /** How long the store may be away before units are left to leave their windows by themselves. */
@@ -91,7 +113,13 @@ export class Limits {
     this.#options = { ...this.#options, limits };
   }
 
+  /** Call it before the first event, so that the overrides apply to it. Never rejects. */
+  async loadOverrides(): Promise<void> {
+    await this.#options.overrides?.refresh();
+  }
+
   stop(): void {
+    this.#options.overrides?.stop();
     this.#leases.stop();
   }
 
@@ -101,7 +129,7 @@ export class Limits {
     caller: Caller,
     amount = 1,
     options: TakeOptions = {},
-  ): Promise<Taken> {
+  ): Promise<Receipt> {
     const units = this.#unitsOf(of, caller, options.nameOf);
     if (units.length === 0) return FREE;
     if (this.#options.store.spreadAt !== null) await this.#carry(units);
@@ -121,7 +149,7 @@ export class Limits {
     const asked = this.#taker.take(units, amount, withinMs ?? commandTimeoutMs, isStrict);
     const isLate = isStrict && !(await settledWithin(clock, asked, withinMs));
     const answer = isLate ? LATE : await asked;
-    if (typeof answer !== 'string') return this.#holdIfTaken(this.#read(answer), units);
+    if (typeof answer !== 'string') return this.#holdIfTaken(this.#read(answer, units), units);
     // The store got its second group meanwhile, and has done nothing.
     if (this.#presentKey(units[0]!.key) !== units[0]!.key) {
       return this.take(of, caller, amount, options);
@@ -129,6 +157,39 @@ export class Limits {
     const taken = this.#decideAlone(units, amount, answer);
     if (taken.refusal !== null && isStrict) void this.#takeBack(units, deadline);
     return this.#holdIfTaken(taken, units);
+  }
+
+  /**
+   * Records the outcome of a message and refunds `charges`, each of amount 1, unless the message
+   * is already settled. Resolves with the recorded outcome, or null if the store is too slow.
+   */
+  async settle(
+    id: string,
+    outcome: MessageOutcome,
+    charges: readonly Charge[],
+    withinMs: number,
+  ): Promise<MessageOutcome | null> {
+    const { store, prefix, clock, log, limits, commandTimeoutMs } = this.#options;
+    if (limits.length === 0 || store.downForMs > commandTimeoutMs) return null;
+    // No limit has a name that begins with an underscore.
+    const keys = [`${prefix()}_settled:${id}`, ...charges.map(({ key }) => this.#presentKey(key))];
+    const units = charges.flatMap(({ member, limit, takenAt }) => [
+      member,
+      limit.algorithm,
+      limit.max,
+      Math.ceil(limit.perMs),
+      takenAt,
+    ]);
+    const recorded = store
+      .script(refundUnits, keys, [outcome, SETTLED_MS, ...units], RETURN_MS)
+      .then(
+        (reply) => reply as MessageOutcome,
+        (error: unknown) => {
+          log.debug('Message not settled; it counts as sent', { reason: reasonOf(error) });
+          return null;
+        },
+      );
+    return (await settledWithin(clock, recorded, Math.max(0, withinMs))) ? recorded : null;
   }
 
   async #carry(units: readonly UsedUnit[]): Promise<void> {
@@ -154,10 +215,10 @@ export class Limits {
   }
 
   #unitsOf(of: readonly Counted[], caller: Caller, nameOf?: TakeOptions['nameOf']): UsedUnit[] {
-    const { limits, prefix, owner } = this.#options;
+    const { limits, prefix, owner, overrides } = this.#options;
     this.#sequence += 1;
     const own = `${owner}:${this.#sequence}`;
-    const units = usesOf(limits, prefix(), of, caller).map((use) => ({
+    const units = usesOf(limits, prefix(), of, caller, overrides).map((use) => ({
       ...use,
       member: nameOf?.(use.limit.of) ?? own,
     }));
@@ -166,23 +227,27 @@ export class Limits {
     return [...units.filter(isWindow), ...units.filter((unit) => !isWindow(unit))];
   }
 
-  #holdIfTaken(taken: Taken, units: readonly UsedUnit[]): Taken {
+  #holdIfTaken(taken: Receipt, units: readonly UsedUnit[]): Receipt {
     if (taken.refusal !== null) return taken;
     const open = units.filter(({ limit }) => limit.of === 'open-connections');
     for (const unit of open) this.#leases.hold(unit);
     return { ...taken, giveBack: () => this.#giveBack(units) };
   }
 
-  #read({ exceeded, retryMs, pauseMs, foreign }: Answer): Taken {
+  #read(answer: Answer, units: readonly UsedUnit[]): Receipt {
+    const { exceeded, retryMs, pauseMs, foreign, isRepeat, time } = answer;
     const { log } = this.#options;
     if (foreign !== '') log.warn('Deleted a value that is no counter', { key: foreign });
     if (this.#isAlone) log.info('The store decides about limits again');
     this.#isAlone = false;
-    if (exceeded === undefined) return { ...FREE, pauseMs };
+    if (exceeded === undefined) {
+      const charges = units.map((unit) => ({ ...unit, takenAt: time }));
+      return { ...FREE, pauseMs, charges, isRepeat };
+    }
     return this.#refuse(exceeded, this.#reached(exceeded.limit, exceeded.subject, retryMs));
   }
 
-  #decideAlone(uses: readonly Use[], amount: number, reason: string): Taken {
+  #decideAlone(uses: readonly UsedUnit[], amount: number, reason: string): Receipt {
     const { clock, nodeCount, onAlone, log } = this.#options;
     const nodes = Math.max(1, nodeCount());
     onAlone();
@@ -200,7 +265,7 @@ export class Limits {
       const share = { max, windowMs: limit.perMs };
       const wait = isOpen
         ? 0
-        : this.#local.take(key, share, clock.monotonic(), Math.min(amount, max));
+        : this.#local.take(key, share, clock.monotonic(), Math.min(amount, max), use.member);
       if (isOpen || wait > 0) return this.#refuse(use, this.#reached(limit, subject, wait));
     }
     return FREE;
@@ -210,7 +275,7 @@ export class Limits {
     return this.#options.reached ?? reached;
   }
 
-  #refuse({ limit, key, subject }: Use, refusal: SmtpReply): Taken {
+  #refuse({ limit, key, subject }: Use, refusal: SmtpReply): Receipt {
     const { onReached, log, clock, logsRefusals = true } = this.#options;
     onReached(limit.name);
     if (
@@ -228,6 +293,7 @@ export class Limits {
       if (limit.of !== 'open-connections' && limit.of !== 'failed-logins') continue;
       const key = this.#presentKey(taken);
       this.#leases.release({ key, member });
+      this.#local.release(taken, member);
       if (!store.up) continue;
       store
         .run('zrem', (client) => client.zrem(key, member))

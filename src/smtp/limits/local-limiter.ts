@@ -6,6 +6,7 @@ const MAX_KEYS = 100_000;
 interface Use {
   readonly at: number;
   readonly amount: number;
+  readonly name: string | undefined;
 }
 
 export class LocalLimiter {
@@ -19,19 +20,31 @@ export class LocalLimiter {
 
   /**
    * Takes `amount` of the `max` that there may be in `windowMs`. Returns the ms until there is room
-   * if it is exceeded, otherwise 0.
+   * if it is exceeded, otherwise 0. A use with a `name` counts once in a window.
    */
-  take(key: string, limit: { max: number; windowMs: number }, now: number, amount = 1): number {
+  take(
+    key: string,
+    limit: { max: number; windowMs: number },
+    now: number,
+    amount = 1,
+    name?: string,
+  ): number {
     const uses = this.#windows.get(key) ?? [];
     this.#windows.delete(key);
     this.#windows.set(key, uses);
     if (this.#windows.size > this.#maxKeys) this.#forgetOldest();
     const expired = uses.findIndex(({ at }) => at > now - limit.windowMs);
     uses.splice(0, expired === -1 ? uses.length : expired);
+    if (name !== undefined && uses.some((use) => use.name === name)) return 0;
     const used = uses.reduce((sum, use) => sum + use.amount, 0);
     if (used + amount > limit.max) return (uses[0]?.at ?? now) + limit.windowMs - now;
-    uses.push({ at: now, amount });
+    uses.push({ at: now, amount, name });
     return 0;
+  }
+
+  release(key: string, name: string): void {
+    const others = this.#windows.get(key)?.filter((use) => use.name !== name);
+    if (others !== undefined) this.#windows.set(key, others);
   }
 
   #forgetOldest(): void {

@@ -21,6 +21,10 @@ export interface Answer {
   readonly pauseMs: number;
   /** A key whose value was no counter and is deleted, or empty. */
   readonly foreign: string;
+  /** A sliding window already contained one of the units. */
+  readonly isRepeat: boolean;
+  /** By the clock of the store. */
+  readonly time: number;
 }
 
 interface Event {
@@ -98,7 +102,7 @@ export class Taker {
       this.#storeAhead = Number(time) - this.#clock.monotonic();
       this.#hasThrottle = Number(hasThrottle) === 1;
       for (const [at, { units, resolve }] of events.entries()) {
-        resolve(readAnswer(answers[at]!, units));
+        resolve(readAnswer(answers[at]!, units, Number(time)));
       }
     } catch (error) {
       for (const { resolve } of events) resolve(reasonOf(error));
@@ -120,8 +124,19 @@ export class Taker {
   }
 }
 
-function readAnswer(answer: readonly unknown[], units: readonly UsedUnit[]): Answer | string {
+function readAnswer(
+  answer: readonly unknown[],
+  units: readonly UsedUnit[],
+  time: number,
+): Answer | string {
   const [exceeded = 0, retryMs = 0, pauseMs = 0] = answer.slice(0, 3).map(Number);
   if (exceeded === -1) return LATE;
-  return { exceeded: units[exceeded - 1], retryMs, pauseMs, foreign: String(answer[3]) };
+  return {
+    exceeded: units[exceeded - 1],
+    retryMs,
+    pauseMs,
+    foreign: String(answer[3]),
+    isRepeat: Number(answer[4]) === 1,
+    time,
+  };
 }

@@ -3,6 +3,7 @@
 
 import { clientNetwork } from '../address/networks.js';
 import type { Algorithm, Counted, Limit } from './limit.js';
+import type { OverrideCache } from './override-cache.js';
 
 /** Whose event it is. Absent or empty: nobody's, as a message without login has no user. */
 export interface Caller {
@@ -32,13 +33,27 @@ export function usesOf(
   prefix: string,
   of: readonly Counted[],
   caller: Caller,
+  overrides?: Pick<OverrideCache, 'limitFor'>,
 ): Use[] {
-  return limits.flatMap((limit) => {
-    const subject = of.includes(limit.of) ? subjectOf(limit, caller) : '';
+  return limits.flatMap((row) => {
+    const subject = of.includes(row.of) ? subjectOf(row, caller) : '';
     if (subject === '') return [];
-    const key = `${prefix}${limit.name}:${subject}${SUFFIXES[limit.algorithm]}`;
+    const who = row.by === 'client' ? caller.client : subject;
+    const limit = overrides === undefined ? row : overrides.limitFor(row, who);
+    if (limit === null) return [];
+    const key = `${prefix}${row.name}:${subject}${SUFFIXES[row.algorithm]}${variantOf(row, limit)}`;
     return [{ limit, subject, key }];
   });
+}
+
+/**
+ * The state of a bucket is valid for one rate only, and that of a fixed window for one period. An
+ * override that changes these gets its own counter.
+ */
+function variantOf(row: Limit, limit: Limit): string {
+  if (limit === row || row.algorithm === 'sliding-window') return '';
+  if (row.algorithm !== 'fixed-window') return `:${limit.max}/${limit.perMs}`;
+  return limit.perMs === row.perMs ? '' : `:${limit.perMs}`;
 }
 
 function subjectOf({ by, ipv6Prefix }: Limit, caller: Caller): string {

@@ -1,15 +1,15 @@
---- KEYS known client, first attempt; ARGV ms of the delay, ms to remember an attempt, ms to
---- remember a client. Returns the ms that are left to wait.
+--- Records a delivery attempt. Returns the ms that are left to wait, or 0 if the mail passes.
+--- The optional third key is the attempt under the name that 0.3.0 gives it.
+local passed, attempt, legacyAttempt = KEYS[1], KEYS[2], KEYS[3]
+local delayMs, attemptTtlMs, passedTtlMs = tonumber(ARGV[1]), ARGV[2], ARGV[3]
 local clock = redis.call('TIME')
 local now = tonumber(clock[1]) * 1000 + math.floor(tonumber(clock[2]) / 1000)
-if redis.call('PEXPIRE', KEYS[1], ARGV[3]) == 1 then return 0 end
-local first = tonumber(redis.call('GET', KEYS[2]))
-if not first then
-  redis.call('SET', KEYS[2], now, 'PX', ARGV[2])
-  return tonumber(ARGV[1])
-end
-local left = first + ARGV[1] - now
+if redis.call('PEXPIRE', passed, passedTtlMs) == 1 then return 0 end
+local first = tonumber(redis.call('GET', attempt))
+local legacyFirst = legacyAttempt and tonumber(redis.call('GET', legacyAttempt))
+if not first then redis.call('SET', attempt, legacyFirst or now, 'PX', attemptTtlMs) end
+local left = math.min(first or now, legacyFirst or now) + delayMs - now
 if left > 0 then return left end
-redis.call('SET', KEYS[1], 1, 'PX', ARGV[3])
-redis.call('DEL', KEYS[2])
+redis.call('SET', passed, 1, 'PX', passedTtlMs)
+redis.call('DEL', attempt)
 return 0

@@ -5,7 +5,7 @@
 --- max, ms, burst and ms of the lockout. KEYS has the key of each limit, and behind it that of its
 --- lockout if it has one. Returns the time, whether CL.THROTTLE was there, and for each event
 --- {number of the exceeded limit, 0, or -1 if it is too late; ms until it has room; ms to wait
---- before going on; a key whose value was not ours and is deleted}.
+--- before going on; a key whose value was not ours and is deleted; 1 if a unit was a repeat}.
 ---
 --- A unit that a sliding window has is not taken again, also not of the limits behind that window.
 --- Without a window, units may count twice after a lost reply.
@@ -117,7 +117,7 @@ local function take()
   if exceeded == 0 then
     for _, use in ipairs(takes) do use() end
   end
-  return {exceeded, math.ceil(wait), math.ceil(pause), foreign}
+  return {exceeded, math.ceil(wait), math.ceil(pause), foreign, next(known) and 1 or 0}
 end
 
 local taken = {}

@@ -12,11 +12,12 @@ import { canonicalIp } from '../address/ip-address.js';
 import type { DnsLists } from '../filter/dns-lists.js';
 import type { Greylist } from '../limits/greylist.js';
 import type { Counted } from '../limits/limit.js';
-import type { Limits, Taken } from '../limits/limits.js';
+import type { Limits, Receipt, Taken, TakeOptions } from '../limits/limits.js';
 import type { Caller } from '../limits/uses.js';
 import type { KnownRecipients } from '../recipients/known-recipients.js';
 import { SmtpReply } from '../smtp-reply.js';
 import type { UserList } from './auth.js';
+import type { ClientNames } from './client-names.js';
 import type { RelayPolicy } from './relay-policy.js';
 
 export interface Visitor {
@@ -35,6 +36,7 @@ export interface AdmissionOptions {
   readonly recipients: KnownRecipients;
   readonly dnsLists: DnsLists;
   readonly greylist: Greylist;
+  readonly names: ClientNames;
   readonly users: UserList;
   readonly clock: Clock;
   readonly log: Logger;
@@ -88,6 +90,11 @@ export class Admission {
     return this.#options.relay.isOwn(client, user);
   }
 
+  /** The configured spelling of a login name, which login() expects. */
+  resolveUser(name: string): string {
+    return this.#options.users.resolve(name);
+  }
+
   /**
    * One at a time for each client: while a password is checked it counts as wrong, so many right
    * ones at the same moment would reach the limit.
@@ -107,11 +114,18 @@ export class Admission {
   }
 
   async #login(client: string, name: string, password: string): Promise<SmtpReply | null> {
-    // Taken before the password is checked, so that nobody can try more at the same moment.
-    const taken = await this.#take(['failed-logins'], { client, user: name });
+    const { users, log } = this.#options;
+    // The attempt counts before the password is checked, so parallel guesses cannot exceed the
+    // limit. A device that repeats an outdated password makes one guess.
+    const nameOf = (): string => users.fingerprint(name, password);
+    const taken = await this.#take(['failed-logins'], { client, user: name }, 1, { nameOf });
     if (taken.refusal !== null) return taken.refusal;
-    const isCorrect = await this.#options.users.accepts(name, password);
-    if (isCorrect !== false) taken.giveBack();
+    const isCorrect = await users.accepts(name, password).catch((error: unknown) => {
+      log.error('Password verification failed', { user: name, reason: reasonOf(error) });
+      return null;
+    });
+    // An unchecked repeat must not erase the guess that was counted earlier.
+    if (isCorrect === true || (isCorrect === null && !taken.isRepeat)) taken.giveBack();
     if (isCorrect === true) return null;
     if (isCorrect === null) return new SmtpReply(454, '4.7.0 Too many logins now, try again later');
     return new SmtpReply(535, '5.7.8 User name or password is wrong');
@@ -149,9 +163,11 @@ export class Admission {
   }
 
   async #tooEarly(client: string, sender: string, recipient: string): Promise<SmtpReply | null> {
-    const { greylist, log } = this.#options;
+    const { greylist, names, log } = this.#options;
+    if (!greylist.isEnabled) return null;
     try {
-      return await greylist.refusal({ client, sender, recipient });
+      const clientName = await names.nameOf(client);
+      return await greylist.refusal({ client, clientName, sender, recipient });
     } catch (error) {
       // The message will need the store as well.
       log.debug('Not greylisted', { client, reason: reasonOf(error) });
@@ -164,8 +180,13 @@ export class Admission {
     return refusal;
   }
 
-  #take(of: readonly Counted[], caller: Caller, amount = 1): Promise<Taken> {
-    return this.#options.limits.take(this.#isFree(caller) ? [] : of, caller, amount);
+  #take(
+    of: readonly Counted[],
+    caller: Caller,
+    amount = 1,
+    options: TakeOptions = {},
+  ): Promise<Receipt> {
+    return this.#options.limits.take(this.#isFree(caller) ? [] : of, caller, amount, options);
   }
 
   #isFree({ client, senderDomain = '' }: Caller): boolean {

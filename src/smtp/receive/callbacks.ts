@@ -21,16 +21,18 @@ import {
   logAccepted,
   logDropped,
   logFailedLogin,
+  logHeld,
   logRefused,
 } from '../status/mail-log.js';
 import type { SmtpMetrics } from '../status/metrics.js';
 import type { Admission, Visitor } from './admission.js';
 import type { ClientNames } from './client-names.js';
+import type { HiddenProxies } from './hidden-proxies.js';
 import { type IntakeOptions, receiveMessage } from './intake.js';
 import { isForUsers, type Purpose } from './ports.js';
 import { isText, offerLogins, protocolOptions } from './protocol.js';
 import { ProxiedSessions } from './proxied-sessions.js';
-import { refuseAuthors, refuseSender } from './sender-rules.js';
+import type { SenderRules } from './sender-rules.js';
 import type { SessionRegistry } from './sessions.js';
 
 export interface CallbacksOptions {
@@ -41,6 +43,8 @@ export interface CallbacksOptions {
   readonly sessions: SessionRegistry;
   readonly names: ClientNames;
   readonly capacity: QueueCapacity;
+  readonly senders: SenderRules;
+  readonly hiddenProxies: HiddenProxies;
   readonly intake: IntakeOptions;
   readonly metrics: SmtpMetrics;
   readonly clock: Clock;
@@ -142,7 +146,7 @@ export class SmtpCallbacks {
       this.#refuse(done, step, refusal);
       return;
     }
-    this.proxied.restore(session);
+    this.proxied.restore(session, (name) => admission.resolveUser(name));
     offerLogins(config, session);
     sessions.open(session.id, {
       node: config.nodeId,
@@ -161,11 +165,12 @@ export class SmtpCallbacks {
   }
 
   async #login(
-    { method, username: user = '', password }: SMTPServerAuthentication,
+    { method, username = '', password }: SMTPServerAuthentication,
     session: SMTPServerSession,
     done: (error?: Error | null, response?: { user: string }) => void,
   ): Promise<void> {
     const { sessions, admission, log } = this.#options;
+    const user = admission.resolveUser(username);
     const refusal = await admission.login(session.remoteAddress, user, password ?? '');
     if (refusal === null) {
       sessions.update(session.id, { user, tls: session.secure });
@@ -185,11 +190,14 @@ export class SmtpCallbacks {
     needsLogin: boolean,
     done: Done,
   ): Promise<void> {
-    const { sessions } = this.#options;
+    const { sessions, admission, hiddenProxies } = this.#options;
     const refusal = await this.#refuseSender(address, session, needsLogin);
     if (refusal !== null) {
       this.#refuse(done, { session, verb: 'MAIL', address: address.address }, refusal);
       return;
+    }
+    if (userOf(session) === '' && admission.isOwn(visitorOf(session))) {
+      hiddenProxies.note(session.remoteAddress, session.hostNameAppearsAs || '');
     }
     sessions.update(session.id, {
       helo: session.hostNameAppearsAs,
@@ -222,7 +230,7 @@ export class SmtpCallbacks {
     if (address.address !== '') address.address = this.#complete(address.address);
     if (isRepeated) return null;
     return (
-      refuseSender(config.authSenders, userOf(session), address.address) ??
+      this.#options.senders.refuseSender(userOf(session), address.address) ??
       this.#options.capacity.refuse(address.address) ??
       admission.sender(visitorOf(session), address.address)
     );
@@ -285,7 +293,7 @@ export class SmtpCallbacks {
     const state = sessions.get(session.id);
     try {
       const origin = this.#origin(session);
-      const { id, facts, isDropped } = await receiveMessage(
+      const { id, facts, isDropped, isHeld } = await receiveMessage(
         intake,
         stream,
         origin,
@@ -301,6 +309,7 @@ export class SmtpCallbacks {
       if (state !== null) state.accepted += 1;
       if (isDropped) logDropped(log, id, facts);
       else logAccepted(log, id, facts, origin.clientName);
+      if (isHeld) logHeld(log, id, facts);
       done(null, `2.0.0 Ok: queued as ${id}`);
     } catch (error) {
       if (state !== null) state.rejected += 1;
@@ -313,7 +322,7 @@ export class SmtpCallbacks {
 
   #origin(session: SMTPServerSession): Parameters<typeof receiveMessage>[2] {
     const { envelope } = session;
-    const { config, admission } = this.#options;
+    const { config, admission, senders } = this.#options;
     const once = this.proxied.messageOf(session);
     const user = userOf(session);
     return {
@@ -331,7 +340,7 @@ export class SmtpCallbacks {
       user,
       protocol: session.transmissionType,
       isOwn: admission.isOwn(visitorOf(session)),
-      refuseAuthors: (from) => refuseAuthors(config.authSenders, user, from),
+      refuseAuthors: (from) => senders.refuseAuthors(user, from),
       ...(once === undefined ? {} : { once }),
     };
   }

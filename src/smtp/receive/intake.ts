@@ -82,6 +82,8 @@ export interface Accepted {
   readonly facts: MessageFacts;
   /** The filter wants that nobody gets it. */
   readonly isDropped: boolean;
+  /** The filter has quarantined it. */
+  readonly isHeld: boolean;
 }
 
 class MessageWriter {
@@ -93,6 +95,7 @@ class MessageWriter {
   #bufferedBytes = 0;
   #sizeBytes = 0;
   #isAscii = true;
+  #isHeld = false;
   #parts = 0;
   /** The latest part. */
   #storing = Promise.resolve();
@@ -138,7 +141,7 @@ class MessageWriter {
     await this.#take(this.#editor.end());
     await this.#storing;
     const rest = await this.#filter(Buffer.concat(this.#buffered));
-    if (rest === null) return { id: this.id, facts: this.#facts(), isDropped: true };
+    if (rest === null) return { id: this.id, facts: this.#facts(), isDropped: true, isHeld: false };
     const signature = await this.#signature?.end();
     const facts = { ...this.#facts(), ...(signature === undefined ? {} : { signature }) };
     const isSmall = this.#parts === 0 && rest.length <= PART_BYTES;
@@ -147,9 +150,10 @@ class MessageWriter {
     }
     await this.#storing;
     const body = isSmall ? rest : this.#parts;
-    const id = await this.#options.queue.commit(this.id, facts, body, this.#origin.once);
+    const isHeld = this.#isHeld;
+    const id = await this.#options.queue.commit(this.id, facts, body, this.#origin.once, isHeld);
     if (id !== this.id) await this.abandon();
-    return { id, facts, isDropped: false };
+    return { id, facts, isDropped: false, isHeld };
   }
 
   /** Rejects with the refusal of the filter. Null if the message is to be dropped. */
@@ -169,6 +173,7 @@ class MessageWriter {
     if (refusal !== null || isDropped) await this.abandon();
     if (refusal !== null) throw refusal;
     if (isDropped) return null;
+    this.#isHeld = verdict.isHeld;
     if (changes.length === 0) return rest;
     const first = changeHeader(parts === 0 ? rest : await queue.part(id, 0), changes);
     this.#signature?.useHeader(headerOf(first));

@@ -44,10 +44,10 @@ export class ProxiedSessions {
     return isForUsers(this.#sessions.get(id)?.client.purpose ?? 'relay');
   }
 
-  /** Gives the session the login that the client has made at another node. */
-  restore(session: SMTPServerSession): void {
+  /** Gives the session its login from another node. The proxy knows the name as it was typed. */
+  restore(session: SMTPServerSession, resolve: (name: string) => string): void {
     const user = this.#sessions.get(session.id)?.client.user ?? '';
-    if (user !== '') session.user = user;
+    if (user !== '') session.user = resolve(user);
   }
 
   /** Call it for each MAIL and RCPT. True if another node has accepted, and counted, the command. */

@@ -16,6 +16,12 @@ export interface RelaySettings {
   readonly proxyFrom: readonly string[];
 }
 
+/** How the problem that hidden-proxies.ts reports begins. `doctor` recognizes it by this text. */
+export const OPEN_RELAY = 'possible open relay';
+export const OPEN_RELAY_ADVICE =
+  'Enable the PROXY protocol in the load balancer and add its address to smtp.proxy_from, ' +
+  'or remove the address from smtp.mynetworks.';
+
 /** For the start of a node: what is open, and what would make other servers refuse its mail. */
 export function logRules(log: Logger, config: MailConfig): void {
   const { mynetworks, relayDomains, authUsers, hostname, nextHopHost } = config;

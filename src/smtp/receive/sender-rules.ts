@@ -6,6 +6,7 @@ import { type Kind, kind } from '../../config/kinds.js';
 import { shown, Wrong } from '../../config/problem.js';
 import { domainOf, parseDomainEntry } from '../address/domains.js';
 import { readPath } from '../address/path.js';
+import { tagPrefixes } from '../address/tags.js';
 import { SmtpReply } from '../smtp-reply.js';
 
 export interface SenderRule {
@@ -30,39 +31,51 @@ export const senderKind: Kind<SenderRule> = kind(
   { itemKeys: ['user', 'sender'] },
 );
 
-/** Null if the user may send from this address; everybody may send notifications, from `<>`. */
-export function refuseSender(
-  rules: readonly SenderRule[],
-  user: string,
-  sender: string,
-): SmtpReply | null {
-  if (sender === '' || isAllowed(rules, user, sender)) return null;
-  return new SmtpReply(553, `5.7.1 Sender address rejected: not owned by user ${user}`);
-}
+export class SenderRules {
+  /** The users to whom each address, `@domain` or `*` is assigned. Empty without rules. */
+  readonly #owners = new Map<string, Set<string>>();
 
-/** The same for the authors that the From fields of a message name. */
-export function refuseAuthors(
-  rules: readonly SenderRule[],
-  user: string,
-  from: readonly string[],
-): SmtpReply | null {
-  const authors = from.flatMap((text) => parseAddresses(text, { flatten: true }));
-  const wrong = authors.find(({ address = '' }) => !isAllowed(rules, user, address));
-  if (wrong === undefined) return null;
-  const what = `From: ${wrong.address || wrong.name} is not owned by user ${user}`;
-  return new SmtpReply(550, `5.7.1 Sender address rejected: ${what}`);
-}
-
-/** A user whose name is an address owns that address. */
-function isAllowed(rules: readonly SenderRule[], user: string, sender: string): boolean {
-  if (rules.length === 0 || user === '') return true;
-  const owned = ['*'];
-  if (sender.includes('@')) {
-    const address = comparable(sender);
-    if (user.includes('@') && comparable(user) === address) return true;
-    owned.push(address, address.slice(address.lastIndexOf('@')));
+  /** A user whose name is an address owns that address. */
+  constructor(rules: readonly SenderRule[], users: readonly { readonly name: string }[]) {
+    if (rules.length === 0) return;
+    const implicit = users
+      .filter(({ name }) => name.lastIndexOf('@') > 0)
+      .map(({ name }) => ({ user: name, sender: comparable(name) }));
+    for (const { user, sender } of [...rules, ...implicit]) {
+      this.#owners.set(sender, (this.#owners.get(sender) ?? new Set<string>()).add(user));
+    }
   }
-  return rules.some((rule) => rule.user === user && owned.includes(rule.sender));
+
+  /** Null if the user may send from this address. Every user may send notifications from `<>`. */
+  refuseSender(user: string, sender: string): SmtpReply | null {
+    if (sender === '' || this.#isAllowed(user, sender)) return null;
+    return new SmtpReply(553, `5.7.1 Sender address rejected: not owned by user ${user}`);
+  }
+
+  /** The same for the authors in the From fields of a message. */
+  refuseAuthors(user: string, from: readonly string[]): SmtpReply | null {
+    const authors = from.flatMap((text) => parseAddresses(text, { flatten: true }));
+    const wrong = authors.find(({ address = '' }) => !this.#isAllowed(user, address));
+    if (wrong === undefined) return null;
+    const what = `From: ${wrong.address || wrong.name} is not owned by user ${user}`;
+    return new SmtpReply(550, `5.7.1 Sender address rejected: ${what}`);
+  }
+
+  #isAllowed(user: string, sender: string): boolean {
+    if (this.#owners.size === 0 || user === '' || this.#owners.get('*')?.has(user)) return true;
+    if (!sender.includes('@')) return false;
+    const address = comparable(sender);
+    const domain = address.slice(address.lastIndexOf('@'));
+    if (this.#owners.get(domain)?.has(user)) return true;
+    // The longest assigned form decides: ann+shop@ is ann's unless another user has it.
+    for (const local of tagPrefixes(address.slice(0, -domain.length))) {
+      // A program with its own onAuth callback has users that are not configured.
+      if (user.includes('@') && comparable(user) === local + domain) return true;
+      const owners = this.#owners.get(local + domain);
+      if (owners !== undefined) return owners.has(user);
+    }
+    return false;
+  }
 }
 
 /** Postfix, too, ignores the case of addresses. */

@@ -12,6 +12,7 @@ import type { Destination } from '../deliver/routing.js';
 import { SendError } from '../deliver/send-error.js';
 import { mailKeys } from '../keys.js';
 import { LocalLimiter } from '../limits/local-limiter.js';
+import type { MailConfig } from '../settings.js';
 import { type Existence, existenceOf } from './probe-reply.js';
 
 /** What is known about an address. `unsure`: the next hop does not say now. */
@@ -24,7 +25,12 @@ export interface Answer {
 export interface AskedRecipientsOptions {
   readonly store: Pick<Store, 'run'>;
   readonly namespace: string;
-  readonly nextHops: { ask(to: Destination, recipient: string): Promise<string>; close(): void };
+  /** The envelope sender of probes. It is fixed, so that a result holds for all mail. */
+  readonly sender: string;
+  readonly nextHops: {
+    ask(to: Destination, recipient: string, sender: string): Promise<string>;
+    close(): void;
+  };
   readonly destinationOf: (recipient: string) => Destination;
   readonly clock: Clock;
   readonly log: Logger;
@@ -46,6 +52,11 @@ const WAITING_MAX = 1_000;
 const REASON_MAX = 300;
 /** For each destination. */
 const WARNINGS = { max: 1, windowMs: 60_000 };
+
+export function probeSenderOf({ probeSender, hostname }: MailConfig): string {
+  if (probeSender === '<>') return '';
+  return probeSender.includes('@') ? probeSender : `${probeSender}@${hostname}`;
+}
 
 export class AskedRecipients {
   readonly #options: AskedRecipientsOptions;
@@ -92,13 +103,13 @@ export class AskedRecipients {
   }
 
   async #askAt(to: Destination, address: string, recipient: string): Promise<Answer> {
-    const { nextHops, clock, log } = this.#options;
+    const { nextHops, sender, clock, log } = this.#options;
     const silent = this.#silent.get(to.name);
     if (silent !== undefined && clock.monotonic() < silent.until) {
       return { is: 'unsure', reason: silent.reason };
     }
     try {
-      const reply = await nextHops.ask(to, recipient);
+      const reply = await nextHops.ask(to, recipient, sender);
       this.#silent.delete(to.name);
       const is = existenceOf(reply);
       const reason = reply.slice(0, REASON_MAX);

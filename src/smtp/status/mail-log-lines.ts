@@ -27,13 +27,8 @@ const EVENTS: Readonly<Record<string, Text>> = {
       ['qmgr', `from=<${clean(from)}>, ${size}${list} (queue active)`],
     ];
   },
-  discarded: ({ from, to, client, helo }) => {
-    const what = `milter-discard: END-OF-MESSAGE from unknown[${clean(client)}]: content filter`;
-    return (to as readonly string[]).map((one) => [
-      'cleanup',
-      `${what}; from=<${clean(from)}> to=<${clean(one)}> proto=ESMTP helo=<${clean(helo)}>`,
-    ]);
-  },
+  discarded: filtered('milter-discard'),
+  held: filtered('milter-hold'),
   sent: delivery('sent'),
   deferred: delivery('deferred'),
   bounced: delivery('bounced'),
@@ -107,4 +102,14 @@ function seconds(ms: unknown): string {
 /** What a client or server has sent must not imitate another field. */
 function clean(value: unknown): string {
   return String(value).replace(/[<>]/g, '?');
+}
+
+function filtered(action: string): Text {
+  return ({ from, to, client, helo }) => {
+    const what = `${action}: END-OF-MESSAGE from unknown[${clean(client)}]: content filter`;
+    return (to as readonly string[]).map((one) => [
+      'cleanup',
+      `${what}; from=<${clean(from)}> to=<${clean(one)}> proto=ESMTP helo=<${clean(helo)}>`,
+    ]);
+  };
 }

@@ -75,6 +75,12 @@ export function logDropped(log: Logger, id: string, facts: MessageFacts): void {
   log.child(MAIL_LOG).info('discarded', { id, from, to, client: facts.clientIp, helo: facts.helo });
 }
 
+/** The content filter has quarantined the message. */
+export function logHeld(log: Logger, id: string, facts: MessageFacts): void {
+  const { from, to } = facts.envelope;
+  log.child(MAIL_LOG).info('held', { id, from, to, client: facts.clientIp, helo: facts.helo });
+}
+
 /** An operator has deleted the message. */
 export function logRemoved(log: Logger, id: string): void {
   log.child(MAIL_LOG).info('removed', { id });

@@ -6,7 +6,8 @@ import { afterAll, afterEach, beforeAll, expect, it } from 'vitest';
 import type { SmtpNode } from '../../../src/smtp/node.js';
 import type { Daemon } from '../../harness/daemon.js';
 import { freePort } from '../../harness/ports.js';
-import { largeMessage, sendOne } from './client.js';
+import { at } from '../../process/cli/run-cli.js';
+import { largeMessage, queueIdOf, sendOne } from './client.js';
 import { type Sink, startSink } from './next-hop.js';
 import { type LogLine, recordingLogger, startNode, testYaml } from './node.js';
 import { removeStore, startStore, urlOf } from './store.js';
@@ -28,6 +29,7 @@ const REPLIES: Readonly<Record<string, object | string>> = {
   marked: { action: 'add header', score: 7, milter: MILTER },
   large: { action: 'rewrite subject', subject: '[SPAM] large', milter: MILTER },
   dropped: { action: 'discard' },
+  held: { action: 'quarantine' },
   broken: 'no JSON',
 };
 
@@ -96,6 +98,15 @@ it('refuses, marks and drops what the filter says', async () => {
     ...{ from: '<sender@example.org>', rcpt: '<one@example.net>', ip: '127.0.0.1' },
     ...{ helo: 'client.test', 'content-length': String(whole.text.length) },
   });
+});
+
+it('holds quarantined mail until an operator releases it', async () => {
+  const log: LogLine[] = [];
+  const id = queueIdOf(await send(await start('', log), 'held'));
+  expect(log).toContainEqual(expect.objectContaining({ event: 'held', id }));
+  expect((await at(store, 'queue', 'list', '--state', 'hold')).out).toContain(id);
+  expect((await at(store, 'queue', 'release', id)).code).toBe(0);
+  await sink.until(() => sink.counts().has(id));
 });
 
 it('mail waits while the filter fails, unless it may pass', async () => {

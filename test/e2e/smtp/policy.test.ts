@@ -120,7 +120,7 @@ describe('helios-policy', () => {
       }
       const end = { protocol_state: 'END-OF-MESSAGE', recipient: '', size: 1_000 };
       expect(await ask(first, end)).toBe('DUNNO');
-      expect(await first.ask(next())).toBe('DUNNO');
+      expect(await open().ask(next())).toBe('DUNNO');
       expect(await first.ask(next())).toMatch(/^450 4\.7\.1 Too many messages from ann/);
       expect(await ask(first, { recipient: 'c@ours.test' })).toBe('DUNNO');
       expect(await ask(first, { recipient: 'd@ours.test' })).toMatch(

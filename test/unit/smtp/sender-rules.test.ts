@@ -1,7 +1,7 @@
 // In whose name users may write.
 
 import { describe, expect, it } from 'vitest';
-import { refuseAuthors, refuseSender } from '../../../src/smtp/receive/sender-rules.js';
+import { SenderRules } from '../../../src/smtp/receive/sender-rules.js';
 import { mailConfigOf } from '../../harness/settings.js';
 
 const { authSenders: rules } = mailConfigOf(`
@@ -11,7 +11,9 @@ smtp:
       - { user: ann, sender: Ann@Example.org }
       - { user: ann, sender: "@übung.test" }
       - app:*
+      - bob:ann+sales@example.org
 `);
+const senders = new SenderRules(rules, [{ name: 'Ann+Desk@example.org' }]);
 
 describe('a user', () => {
   it.each([
@@ -19,6 +21,14 @@ describe('a user', () => {
     ['ann', 'ANN@EXAMPLE.ORG', true],
     ['ann', 'anything@xn--bung-zra.test', true],
     ['ann', '', true],
+    ['ann', 'Ann+Shop+2@example.org', true],
+    ['ann', 'ann+sales@example.org', false],
+    ['ann', 'ann+sales+eu@example.org', false],
+    ['ann', 'ann+desk@example.org', false],
+    ['ann', 'boss+ann@example.org', false],
+    ['ann', 'ann+x@other.test@example.org', false],
+    ['bob', 'ann+sales+eu@example.org', true],
+    ['bob@example.org', 'bob+shop@example.org', true],
     ['ann', 'boss@example.org', false],
     ['ann', 'ann@sub.example.org', false],
     ['ann', 'ann@example.org@evil.test', false],
@@ -28,7 +38,7 @@ describe('a user', () => {
     ['app', 'boss@example.org', true],
     ['', 'boss@example.org', true],
   ])('%j may send as %j: %s', (user, sender, isAllowed) => {
-    const refusal = refuseSender(rules, user, sender);
+    const refusal = senders.refuseSender(user, sender);
     expect(refusal?.message ?? null).toBe(
       isAllowed ? null : `5.7.1 Sender address rejected: not owned by user ${user}`,
     );
@@ -44,8 +54,8 @@ describe('a user', () => {
     [['Team: ann@example.org, boss@example.org;'], false],
     [['The Boss'], false],
   ])('may name the authors %j: %s', (from, isAllowed) => {
-    expect(refuseAuthors(rules, 'ann', from) === null).toBe(isAllowed);
-    expect(refuseAuthors([], 'ann', from)).toBeNull();
-    expect(refuseAuthors(rules, 'app', from)).toBeNull();
+    expect(senders.refuseAuthors('ann', from) === null).toBe(isAllowed);
+    expect(new SenderRules([], []).refuseAuthors('ann', from)).toBeNull();
+    expect(senders.refuseAuthors('app', from)).toBeNull();
   });
 });

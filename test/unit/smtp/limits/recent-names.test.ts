@@ -1,7 +1,7 @@
 // The names that helios-policy remembers.
 
 import { expect, it } from 'vitest';
-import { RecentNames } from '../../../src/policy/recent-names.js';
+import { RecentNames } from '../../../../src/smtp/limits/recent-names.js';
 
 it('remembers at least the last half, and forgets the oldest', () => {
   const names = new RecentNames(10);

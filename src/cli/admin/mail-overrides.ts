@@ -1,0 +1,121 @@
+// Subcommands that override a limit for one user, domain or network, on all mail nodes and policy
+// servers.
+
+import { Wrong } from '../../config/problem.js';
+import { lookAtCluster } from '../../coordination/cluster.js';
+import { policyPrefix } from '../../coordination/refusals.js';
+import type { Limit } from '../../smtp/limits/limit.js';
+import { OverrideStore } from '../../smtp/limits/override-store.js';
+import { applyOverride, type Override, parseTarget } from '../../smtp/limits/override-table.js';
+import { Refusal } from './errors.js';
+import { NAMESPACE, prefixOf } from './mail-nodes.js';
+import type { Session } from './session.js';
+import { table } from './table.js';
+import type { Answer, Verb } from './verb.js';
+
+type Given = Readonly<Record<string, unknown>>;
+
+export const MAIL_OVERRIDE_VERBS: readonly Verb[] = [
+  {
+    name: 'smtp overrides',
+    args: '',
+    help: 'list the overrides of limits',
+    options: [NAMESPACE],
+    run: list,
+  },
+  {
+    name: 'smtp set-limit',
+    args: '<limit> <who> <max>',
+    help: 'override a limit for a user, domain or network; max may be "unlimited"',
+    options: [
+      { flags: '--per <time>', help: 'the period of max (default: that of the limit)' },
+      { flags: '--burst <number>', help: 'the size of a token bucket (default: max)' },
+      NAMESPACE,
+    ],
+    run: set,
+  },
+  {
+    name: 'smtp unset-limit',
+    args: '<limit> <who>',
+    help: 'remove an override',
+    options: [NAMESPACE],
+    run: unset,
+  },
+];
+
+async function list(session: Session, _args: readonly string[], given: Given): Promise<Answer> {
+  const overrides = await new OverrideStore(await session.store(), prefixOf(given)).list();
+  const rows = overrides.map(({ limit, target, max, per = '-', burst = '-' }) => [
+    limit,
+    target,
+    max,
+    per,
+    burst,
+  ]);
+  const heading = ['LIMIT', 'FOR', ' MAX', ' PER', ' BURST'];
+  const lines = rows.length === 0 ? ['There are no overrides.'] : table(heading, rows);
+  return { lines, data: { overrides } };
+}
+
+async function set(
+  session: Session,
+  [name = '', who = '', max = '']: readonly string[],
+  given: Given,
+): Promise<Answer> {
+  const { row, outdated } = await findLimit(session, prefixOf(given), name);
+  const target = parseTarget(row.by, who);
+  if (target instanceof Wrong) throw new Refusal(`${name} counts by ${row.by}: ${target.what}`);
+  const { per, burst } = given as Pick<Override, 'per' | 'burst'>;
+  const override = { limit: name, target, max, per, burst };
+  const limit = applyOverride(row, override);
+  if (limit instanceof Wrong) throw new Refusal(limit.what);
+  await new OverrideStore(await session.store(), prefixOf(given)).set(override);
+  const lines = [`The limit ${name} is now ${max}${per ? ` per ${per}` : ''} for ${target}.`];
+  if (outdated.length > 0)
+    lines.push(`These nodes ignore overrides until upgraded: ${outdated.join(', ')}`);
+  return { lines, data: override };
+}
+
+async function unset(
+  session: Session,
+  [name = '', who = '']: readonly string[],
+  given: Given,
+): Promise<Answer> {
+  const store = new OverrideStore(await session.store(), prefixOf(given));
+  const overrides = (await store.list()).filter(({ limit }) => limit === name);
+  // The limit may no longer be configured, so its kind of target is unknown.
+  const found = (['user', 'client', 'sender-domain'] as const)
+    .map((by) => parseTarget(by, who))
+    .map((wanted) => overrides.find(({ target }) => target === wanted))
+    .find((override) => override !== undefined);
+  if (found === undefined) {
+    throw new Refusal(`${name} has no override for ${who}; "smtp overrides" lists them`);
+  }
+  await store.delete(found);
+  return { lines: [`Removed the override of ${name} for ${found.target}.`], data: 'OK' };
+}
+
+/** Nodes publish their limits in their heartbeats. `outdated`: the ids of nodes that do not. */
+async function findLimit(
+  session: Session,
+  namespace: string,
+  name: string,
+): Promise<{ row: Limit; outdated: string[] }> {
+  const store = await session.store();
+  const views = await Promise.all(
+    [namespace, policyPrefix(namespace)].map((prefix) => lookAtCluster(store, prefix)),
+  );
+  const nodes = views.flatMap((view) => view.nodes).filter(({ isRunning }) => isRunning);
+  const rows = nodes.flatMap(({ facts }) => (facts.limits ?? []) as readonly Limit[]);
+  const row = rows.find((one) => one.name === name);
+  if (row === undefined) {
+    const names = [...new Set(rows.map((one) => one.name))].join(', ');
+    const hint =
+      names === '' ? 'start a node of version 0.4.0 or later with it' : `expected ${names}`;
+    throw new Refusal(`no running node has a limit named ${name}; ${hint}`);
+  }
+  return {
+    row,
+    outdated: nodes.filter(({ facts }) => facts.limits === undefined).map(({ id }) => id),
+  };
+}

@@ -1,0 +1,66 @@
+// `smtp forget-recipients`: clears the cache of recipient verification for all mail nodes.
+
+import { Cluster } from 'ioredis';
+import { domainOf, parseDomainEntry } from '../../smtp/address/domains.js';
+import { mailKeys } from '../../smtp/keys.js';
+import { atEachGroup } from './each-group.js';
+import { Refusal } from './errors.js';
+import { NAMESPACE, prefixOf } from './mail-nodes.js';
+import type { Session } from './session.js';
+import { amountText } from './table.js';
+import type { Answer, Verb } from './verb.js';
+
+export const FORGET_RECIPIENTS_VERB: Verb = {
+  name: 'smtp forget-recipients',
+  args: '[who]',
+  help: 'clear the recipient verification cache: all of it, a domain or an address',
+  options: [NAMESPACE],
+  run: forget,
+};
+
+const SCAN_COUNT = 1_000;
+
+async function forget(
+  session: Session,
+  [who]: readonly string[],
+  given: Readonly<Record<string, unknown>>,
+): Promise<Answer> {
+  const isSelected = who === undefined ? () => true : selectorFor(who);
+  const prefix = mailKeys(prefixOf(given)).recipient('');
+  return atEachGroup(session, (shard) => clear(shard, prefix, isSelected));
+}
+
+async function clear(
+  session: Session,
+  prefix: string,
+  isSelected: (address: string) => boolean,
+): Promise<Answer> {
+  const store = await session.store();
+  const pattern = `${prefix.replace(/[\\*?[\]]/g, '\\$&')}*`;
+  // In a Redis Cluster, each primary is scanned.
+  const shards = await store.run('scan', async (client) =>
+    client instanceof Cluster ? client.nodes('master') : [client],
+  );
+  let cleared = 0;
+  for (const shard of shards) {
+    let cursor = '0';
+    do {
+      const [next, keys] = await store.run('scan', () =>
+        shard.scan(cursor, 'MATCH', pattern, 'COUNT', SCAN_COUNT),
+      );
+      const selected = keys.filter((key) => isSelected(key.slice(prefix.length)));
+      const counts = await Promise.all(selected.map((key) => store.command('DEL', key)));
+      cleared += counts.filter((count) => count === 1).length;
+      cursor = next;
+    } while (cursor !== '0');
+  }
+  return { lines: [`Cleared ${amountText(cleared, 'cached result')}.`], data: { cleared } };
+}
+
+function selectorFor(who: string): (address: string) => boolean {
+  const at = who.lastIndexOf('@');
+  const domain = parseDomainEntry(who.slice(at + 1));
+  if (domain === null) throw new Refusal(`"${who}" is neither an address nor a domain`);
+  const start = at > 0 ? who.slice(0, at + 1).toLowerCase() : '';
+  return (address) => address.startsWith(start) && domainOf(address) === domain;
+}

@@ -1,0 +1,99 @@
+// Clients and recipients that skip greylisting, from the settings and from postgrey's whitelist
+// files. Unlike smtp.allow, an exemption lifts no rate limit and never trusts the sender address.
+
+import { reasonOf } from '../../base/errors.js';
+import { asciiText } from '../../base/text-encoding.js';
+import type { Kind } from '../../config/kinds.js';
+import { ConfigError, Wrong } from '../../config/problem.js';
+import { readSmallFile } from '../../platform/small-file.js';
+import { AccessList, type Listed } from '../address/access-list.js';
+import { domainOf } from '../address/domains.js';
+import { tagPrefixes } from '../address/tags.js';
+import { formatWarnings, type LineWarning, listLines } from '../list-file.js';
+import { type MailConfig, mailSettings } from '../settings.js';
+import { exemptClient, exemptRecipient } from './postgrey-entries.js';
+
+type FileSetting = 'greylistClientFiles' | 'greylistRecipientFiles';
+type Settings = Pick<MailConfig, FileSetting | 'greylistClients'>;
+
+const BYTES_MAX = 4 * 1024 * 1024;
+
+export class GreylistExemptions {
+  /** About lines that were skipped, as `path:line: what`. */
+  readonly warnings: string[] = [];
+  readonly #clients: AccessList;
+  readonly #clientPatterns: readonly RegExp[];
+  readonly #recipients: ReadonlySet<string>;
+  readonly #recipientDomains: AccessList;
+  readonly #recipientPatterns: readonly RegExp[];
+
+  /** Reads the files. Throws ConfigError. */
+  constructor(config: Settings) {
+    const clients = [
+      ...config.greylistClients,
+      ...this.#read(config, 'greylistClientFiles', exemptClient),
+    ];
+    this.#clients = new AccessList(
+      clients.filter((one): one is Listed => !(one instanceof RegExp)),
+    );
+    this.#clientPatterns = clients.filter((one) => one instanceof RegExp);
+    const recipients = this.#read(config, 'greylistRecipientFiles', exemptRecipient);
+    const names = recipients.filter((one) => typeof one === 'string');
+    this.#recipients = new Set(['postmaster@', ...names]);
+    this.#recipientDomains = new AccessList(names.filter((name) => !name.includes('@')));
+    this.#recipientPatterns = recipients.filter((one) => one instanceof RegExp);
+  }
+
+  /** `clientName` is forward-confirmed, or empty. */
+  covers(client: string, clientName: string, recipient: string): boolean {
+    return (
+      this.#clients.hasClient(client) || this.#hasName(clientName) || this.#hasRecipient(recipient)
+    );
+  }
+
+  #hasName(name: string): boolean {
+    if (name === '') return false;
+    return this.#clients.hasDomain(name) || this.#clientPatterns.some((one) => one.test(name));
+  }
+
+  #hasRecipient(address: string): boolean {
+    const domain = domainOf(address);
+    const isListed = (local: string): boolean =>
+      this.#recipients.has(`${local}@`) || this.#recipients.has(`${local}@${domain}`);
+    return (
+      tagPrefixes(address.replace(/@[^@]*$/, '').toLowerCase()).some(isListed) ||
+      this.#recipientDomains.hasDomain(domain) ||
+      this.#recipientPatterns.some((one) => one.test(address))
+    );
+  }
+
+  #read<T>(config: Settings, setting: FileSetting, entry: Kind<T>): T[] {
+    const entries: T[] = [];
+    for (const path of config[setting]) {
+      const warnings: LineWarning[] = [];
+      for (const { number, text } of listLines(readWhitelist(setting, path), /#/)) {
+        const parsed = entry.parse(text);
+        if (!(parsed instanceof Wrong)) entries.push(parsed);
+        else
+          warnings.push({
+            line: number,
+            what: `skipped: ${parsed.what}; expected ${entry.expected}`,
+          });
+      }
+      this.warnings.push(...formatWarnings(path, warnings));
+    }
+    return entries;
+  }
+}
+
+function readWhitelist(setting: FileSetting, path: string): string {
+  try {
+    const bytes = readSmallFile(path, BYTES_MAX);
+    if (bytes === null) throw new Error(`is larger than ${BYTES_MAX} bytes`);
+    return asciiText(bytes);
+  } catch (error) {
+    // As in postgrey, the file for local additions is optional.
+    if (path.endsWith('.local') && (error as NodeJS.ErrnoException).code === 'ENOENT') return '';
+    throw new ConfigError([`${mailSettings[setting].path}: ${path}: ${reasonOf(error)}`]);
+  }
+}

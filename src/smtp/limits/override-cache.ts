@@ -1,0 +1,72 @@
+// A node's copy of the overrides of limits. It stays in use while the store is unavailable.
+
+import { reasonOf } from '../../base/errors.js';
+import type { Logger } from '../../observe/logger.js';
+import type { Clock, Timer } from '../../platform/clock.js';
+import type { Limit } from './limit.js';
+import type { OverrideStore } from './override-store.js';
+import { type Override, OverrideTable } from './override-table.js';
+
+const POLL_MS = 1_000;
+
+export class OverrideCache {
+  readonly #store: OverrideStore;
+  readonly #log: Logger;
+  readonly #timer: Timer;
+  #version: string | null = null;
+  #overrides: readonly Override[] = [];
+  /** Keyed by row, so a reload of the configuration rebuilds the tables. */
+  #tables = new WeakMap<Limit, OverrideTable>();
+  #refreshing: Promise<void> | null = null;
+
+  constructor(store: OverrideStore, clock: Clock, log: Logger) {
+    this.#store = store;
+    this.#log = log;
+    this.#timer = clock.every(POLL_MS, () => void this.refresh());
+  }
+
+  stop(): void {
+    this.#timer.cancel();
+  }
+
+  /** Never rejects. */
+  refresh(): Promise<void> {
+    this.#refreshing ??= this.#load().finally(() => {
+      this.#refreshing = null;
+    });
+    return this.#refreshing;
+  }
+
+  /** The limit for a client address, user or domain; null: unlimited. */
+  limitFor(row: Limit, who: string): Limit | null {
+    if (this.#overrides.length === 0) return row;
+    return (this.#tables.get(row) ?? this.#buildTable(row)).limitFor(who);
+  }
+
+  #buildTable(row: Limit): OverrideTable {
+    const table = new OverrideTable(
+      row,
+      this.#overrides.filter(({ limit }) => limit === row.name),
+    );
+    this.#tables.set(row, table);
+    const { skipped } = table;
+    if (skipped.length > 0) {
+      const fields = { limit: row.name, count: skipped.length, first: skipped[0] };
+      this.#log.warn('Skipping overrides that do not fit their limit', fields);
+    }
+    return table;
+  }
+
+  async #load(): Promise<void> {
+    try {
+      const version = await this.#store.version();
+      if (version === this.#version) return;
+      this.#overrides = await this.#store.list();
+      this.#version = version;
+      this.#tables = new WeakMap();
+      this.#log.info('Limit overrides loaded', { count: this.#overrides.length });
+    } catch (error) {
+      this.#log.debug('Limit overrides not loaded', { reason: reasonOf(error) });
+    }
+  }
+}

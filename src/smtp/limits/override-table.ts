@@ -1,0 +1,104 @@
+// Overrides give single users, domains or networks other numbers than the row of a limit has. The
+// most specific override wins. Each client, user or domain still has its own counter.
+
+import { isIP } from 'node:net';
+import { shown, Wrong } from '../../config/problem.js';
+import { domainOf, findDomain, parseDomainEntry } from '../address/domains.js';
+import { networkName, parseNetwork } from '../address/networks.js';
+import { type Limit, limitKind, type Subject } from './limit.js';
+
+/** The numbers are texts, as in a row of the setting `limits`. */
+export interface Override {
+  readonly limit: string;
+  /** As returned by parseTarget(). */
+  readonly target: string;
+  /** A number, a size, or `unlimited`. */
+  readonly max: string;
+  readonly per?: string | undefined;
+  readonly burst?: string | undefined;
+}
+
+/** The canonical name of whom an override is for. */
+export function parseTarget(by: Subject, text: string): string | Wrong {
+  if (by === 'cluster') return text === 'all' ? text : new Wrong('expected "all"');
+  if (by === 'client') {
+    const network = parseNetwork(text);
+    if (network instanceof Wrong) return network;
+    const [address = ''] = text.replace(/[[\]]/g, '').split('/');
+    return networkName(address, (network.family === 4 ? 32 : 128) - Number(network.hostBits));
+  }
+  if (by === 'user' && !text.startsWith('@')) {
+    return /^\P{Cc}+$/u.test(text) ? text.toLowerCase() : new Wrong('expected a user name');
+  }
+  const domain = parseDomainEntry(text.replace(/^@/, ''));
+  if (domain === null || (by === 'user' && domain.startsWith('.'))) {
+    return new Wrong(`${shown(text)} is not a domain`);
+  }
+  return by === 'user' ? `@${domain}` : domain;
+}
+
+/** The row with the numbers of the override, validated like a configured row; null: unlimited. */
+export function applyOverride(row: Limit, { max, per, burst }: Override): Limit | null | Wrong {
+  if (max === 'unlimited') {
+    return (per ?? burst) === undefined ? null : new Wrong('unlimited takes no per and no burst');
+  }
+  const isRate = row.of !== 'open-connections';
+  const fields = {
+    name: row.name,
+    of: row.of,
+    by: row.by,
+    algorithm: isRate ? row.algorithm : undefined,
+    max,
+    per: per ?? (isRate ? `${Math.ceil(row.perMs)}ms` : undefined),
+    burst,
+  };
+  const words = Object.entries(fields).flatMap(([key, value]) =>
+    value === undefined ? [] : [`${key}=${value}`],
+  );
+  const parsed = limitKind.parse(words.join(' '));
+  if (parsed instanceof Wrong) return parsed;
+  return { ...row, max: parsed.max, perMs: parsed.perMs, burst: parsed.burst };
+}
+
+/** The overrides of one limit. The cost of a lookup does not grow with their number. */
+export class OverrideTable {
+  /** Overrides that do not fit the row, for example because the row has changed. */
+  readonly skipped: string[] = [];
+  readonly #row: Limit;
+  readonly #byTarget = new Map<string, Limit | null>();
+  /** The prefix lengths of the networks, longest first. */
+  readonly #prefixLengths: readonly number[];
+
+  constructor(row: Limit, overrides: readonly Override[]) {
+    this.#row = row;
+    const lengths = new Set<number>();
+    for (const override of overrides) {
+      const { target } = override;
+      const limit = applyOverride(row, override);
+      if (limit instanceof Wrong || parseTarget(row.by, target) !== target) {
+        this.skipped.push(target);
+        continue;
+      }
+      this.#byTarget.set(target, limit);
+      if (row.by === 'client') lengths.add(Number(target.split('/')[1]));
+    }
+    this.#prefixLengths = [...lengths].sort((a, b) => b - a);
+  }
+
+  /** The limit for a client address, user or domain; null: unlimited. */
+  limitFor(who: string): Limit | null {
+    const found = this.#find(who);
+    return found === undefined ? this.#row : found;
+  }
+
+  #find(who: string): Limit | null | undefined {
+    const { by } = this.#row;
+    if (by !== 'client' && by !== 'user') return findDomain(this.#byTarget, who);
+    if (by === 'client' && isIP(who) === 0) return undefined;
+    const targets =
+      by === 'user'
+        ? [who, `@${domainOf(who)}`]
+        : this.#prefixLengths.map((length) => networkName(who, length));
+    return targets.map((target) => this.#byTarget.get(target)).find((one) => one !== undefined);
+  }
+}

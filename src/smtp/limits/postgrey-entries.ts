@@ -1,0 +1,73 @@
+// Parses the entries of postgrey's whitelist_clients and whitelist_recipients.
+
+import { type Kind, kind, list } from '../../config/kinds.js';
+import { shown, Wrong } from '../../config/problem.js';
+import type { Listed } from '../address/access-list.js';
+import { parseDomainEntry } from '../address/domains.js';
+import { parseLooseNetwork, parseNetwork } from '../address/networks.js';
+
+export const exemptClient: Kind<Listed | RegExp> = kind(
+  'domain|network|/regex/',
+  'a domain of client names, an address or network, or a /regular expression/',
+  (text) => {
+    if (text.startsWith('/')) return parsePerlRegex(text);
+    if (/^\d+\.\d+\.\d+$/.test(text)) return parseNetwork(`${text}.0/24`);
+    if (/^\d+\.\d+$/.test(text)) return parseNetwork(`${text}.0.0/16`);
+    return /^[\d./]+$|:/.test(text) ? parseLooseNetwork(text) : parseDomain(text);
+  },
+);
+
+const clientLines = list(exemptClient, false);
+
+/** Commas and white space separate the entries, but a regular expression may contain commas. */
+export const exemptClients: typeof clientLines = {
+  ...clientLines,
+  parse: (text) => clientLines.parse(text.match(/\/\S+?\/i?(?![^\s,])|[^\s,]+/g)?.join('\n') ?? ''),
+};
+
+/** A string is `name@domain`, `name@` or a domain. */
+export const exemptRecipient: Kind<string | RegExp> = kind(
+  'recipient',
+  'name@domain, name@, a domain, or a /regular expression/',
+  (text) => {
+    if (text.startsWith('/')) return parsePerlRegex(text);
+    const [, local = '', rest = text] = /^([^\s@]+@)(.*)$/.exec(text) ?? [];
+    const domain = rest === '' ? '' : parseDomain(rest);
+    return domain instanceof Wrong ? domain : local.toLowerCase() + domain;
+  },
+);
+
+function parseDomain(text: string): string | Wrong {
+  const domain = /^\.|\s/.test(text) ? null : parseDomainEntry(text);
+  return domain ?? new Wrong(`${shown(text)} is not a domain`);
+}
+
+/** Syntax that JavaScript would silently read as something else. */
+const PERL_ONLY = /\\[^dDsSwWbBx]|\[:\w+:\]|\(\?i\)/g;
+const TRANSLATIONS: Readonly<Record<string, string>> = {
+  '\\A': '^',
+  '\\z': '$',
+  '\\Z': '$',
+  '(?i)': '',
+  '[:alnum:]': 'a-z\\d',
+  '[:alpha:]': 'a-z',
+  '[:digit:]': '\\d',
+  '[:lower:]': 'a-z',
+  '[:xdigit:]': 'a-f\\d',
+};
+
+function parsePerlRegex(text: string): RegExp | Wrong {
+  const wrong = new Wrong(`${shown(text)} is not a supported regular expression`);
+  const [, perl] = /^\/(\S+)\/i?$/.exec(text) ?? [];
+  if (perl === undefined) return wrong;
+  const isUnknown = (part: string): boolean => /[a-z]/i.test(part) && !(part in TRANSLATIONS);
+  if (perl.match(PERL_ONLY)?.some(isUnknown)) return wrong;
+  try {
+    return new RegExp(
+      perl.replace(PERL_ONLY, (part) => TRANSLATIONS[part] ?? part),
+      'i',
+    );
+  } catch {
+    return wrong;
+  }
+}

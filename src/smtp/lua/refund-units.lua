@@ -1,0 +1,46 @@
+--- Settles a message once: the first call records its outcome and refunds the units, and later
+--- calls change nothing. Returns the recorded outcome. Lockouts are never touched.
+---
+--- KEYS the outcome, then the counter of each unit. ARGV the outcome, its ms to live, then for each
+--- unit its name, algorithm, max, ms and the time at which it was taken. Older units come first.
+local outcomeKey, outcome, outcomeTtlMs = KEYS[1], ARGV[1], ARGV[2]
+local FIRST_UNIT, UNIT_FIELDS = 3, 5
+if not redis.call('SET', outcomeKey, outcome, 'NX', 'PX', outcomeTtlMs) then
+  return redis.call('GET', outcomeKey)
+end
+local clock = redis.call('TIME')
+local now = tonumber(clock[1]) * 1000 + math.floor(tonumber(clock[2]) / 1000)
+
+-- A bucket stores the time at which it is full again: in ms, or in ns if CL.THROTTLE wrote it.
+local function refill(key, ms)
+  local fullAt = tonumber((redis.call('GET', key) or ''):match('^[%d.]+') or '')
+  if not fullAt or ms <= 0 then return end
+  local isNanoseconds = fullAt > 1e16
+  fullAt = math.floor((isNanoseconds and fullAt / 1e6 or fullAt) - ms)
+  if fullAt <= now then return redis.call('DEL', key) end
+  local state = string.format('%.0f', fullAt) .. (isNanoseconds and '000000' or '')
+  redis.call('SET', key, state, 'PX', fullAt - now)
+end
+
+local buckets, refillMs = {}, {}
+local at = FIRST_UNIT
+for i = 2, #KEYS do
+  local key = KEYS[i]
+  local unit, algorithm, max, per, takenAt = unpack(ARGV, at, at + UNIT_FIELDS - 1)
+  at = at + UNIT_FIELDS
+  if algorithm == 'sliding-window' then
+    redis.call('ZREM', key, unit)
+  elseif algorithm == 'fixed-window' then
+    local isSameWindow = math.floor(takenAt / per) == math.floor(now / per)
+    if isSameWindow and (tonumber(redis.call('GET', key)) or 0) > 0 then redis.call('DECR', key) end
+  else
+    if not refillMs[key] then
+      buckets[#buckets + 1] = key
+      -- What the bucket has regained since is not refunded a second time.
+      refillMs[key] = math.min(takenAt - now, 0)
+    end
+    refillMs[key] = refillMs[key] + per / max
+  end
+end
+for _, key in ipairs(buckets) do refill(key, refillMs[key]) end
+return outcome

@@ -1,0 +1,269 @@
+// helios-policy: refunds for mail that was not sent, overrides of limits, server pools, and the
+// counters and greylist entries of version 0.3.0.
+
+import { afterAll, afterEach, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { systemClock } from '../../../src/platform/clock.js';
+import { PolicyServer } from '../../../src/policy/policy-server.js';
+import type { Daemon } from '../../harness/daemon.js';
+import { type Attributes, PolicyClient } from '../../harness/policy-client.js';
+import { hasRelease, releaseDirectory } from '../../harness/releases.js';
+import { policyConfigOf } from '../../harness/settings.js';
+import { eventually } from '../../harness/waiting.js';
+import { startPolicy } from '../../postfix/policy-process.js';
+import { at } from '../../process/cli/run-cli.js';
+import { type LogLine, recordingLogger } from './node.js';
+import { emptyStore, IS_CLUSTER, removeStore, startStore, urlOf } from './store.js';
+
+const ALGORITHMS = ['sliding-window', 'fixed-window', 'token-bucket'];
+const QUOTA = '-limits=name=quota of=recipients by=user max=3 per=720h';
+const servers: PolicyServer[] = [];
+const log: LogLine[] = [];
+let store: Daemon;
+let sequence = 0;
+
+beforeAll(async () => {
+  store = await startStore();
+});
+afterAll(() => removeStore(store));
+afterEach(async () => {
+  await Promise.all(servers.splice(0).map((server) => server.stop()));
+  log.length = 0;
+  await emptyStore(store);
+});
+
+const storeFlags = (): string[] => [
+  `-valkey-url=${urlOf(store)}`,
+  `-store-cluster=${IS_CLUSTER}`,
+  '-store-command-timeout=10s',
+];
+
+async function start(...flags: string[]): Promise<PolicyClient> {
+  const own = [`-node-id=mx${servers.length}`, '-policy-listen=127.0.0.1:0', '-metrics-port=0'];
+  const server = new PolicyServer({
+    config: policyConfigOf(...storeFlags(), ...own, ...flags),
+    storeTls: { ca: undefined, cert: undefined, key: undefined, verify: true },
+    clock: systemClock,
+    log: recordingLogger(log),
+  });
+  servers.push(server);
+  await server.start();
+  return new PolicyClient(server.port);
+}
+
+function message(more: Attributes = {}): Attributes {
+  sequence += 1;
+  return {
+    instance: `1f2.65a0.1.${sequence}`,
+    sasl_username: 'ann',
+    policy_context: 'refund',
+    ...more,
+  };
+}
+
+/** Resolves with the number of recipients that pass. */
+async function offer(client: PolicyClient, mail: Attributes, count: number): Promise<number> {
+  const asked = Array.from({ length: count }, (_, n) =>
+    client.ask({ ...mail, recipient: `r${n}@far.test` }),
+  );
+  return (await Promise.all(asked)).filter((action) => action === 'DUNNO').length;
+}
+
+function finish(client: PolicyClient, mail: Attributes, accepted: number, size = 100) {
+  return client.ask({ ...mail, protocol_state: 'END-OF-MESSAGE', recipient_count: accepted, size });
+}
+
+/** Uses up what is left of a quota, up to 9. */
+function remaining(more: Attributes = {}, port = servers.at(-1)!.port): Promise<number> {
+  return offer(new PolicyClient(port), message({ policy_context: '', ...more }), 9);
+}
+
+describe('a refund', () => {
+  it.each(ALGORITHMS)('returns only abandoned recipients to a %s', async (algorithm) => {
+    const client = await start(`${QUOTA} algorithm=${algorithm}`);
+    const sent = message();
+    await offer(client, sent, 1);
+    expect(await finish(client, sent, 1)).toBe('DUNNO');
+    for (let round = 0; round < 3; round += 1) expect(await offer(client, message(), 4)).toBe(2);
+  });
+
+  it('needs to know that Postfix reports the end of data', async () => {
+    const client = await start(QUOTA);
+    const plain = (user: string) => message({ policy_context: '', sasl_username: user });
+    expect(await offer(client, plain('ann'), 4)).toBe(3);
+    expect(await offer(client, plain('ann'), 4)).toBe(0);
+    const sent = plain('bob');
+    await offer(client, sent, 1);
+    await finish(client, sent, 1);
+    expect(await offer(client, plain('bob'), 4)).toBe(2);
+    expect(await offer(client, plain('bob'), 4)).toBe(2);
+  });
+
+  it('is not given for silence, or for a message of another smtpd process', async () => {
+    const client = await start(QUOTA);
+    await offer(client, message(), 1);
+    await offer(client, message({ instance: '999.65a0.1.0' }), 1);
+    client.end();
+    await client.raw('');
+    expect(await remaining()).toBe(1);
+  });
+
+  it('follows a refusal and a closed connection, and then the message cannot be sent', async () => {
+    const client = await start(QUOTA);
+    const other = await start(QUOTA);
+    const abandoned = message();
+    await offer(client, abandoned, 4);
+    client.end();
+    await eventually('it is refunded', async () => (await offer(other, message(), 3)) === 3);
+    expect(await finish(other, abandoned, 3)).toMatch(/^450 4\.7\.1 The reservation/);
+  });
+
+  it('is given once if two servers have seen the message', async () => {
+    const flag = `${QUOTA} algorithm=fixed-window, name=w of=recipients by=user max=99 per=1h`;
+    const both = [await start(flag), await start(flag)];
+    await offer(both[0]!, message({ policy_context: '' }), 2);
+    const abandoned = message();
+    for (const client of both) expect(await offer(client, abandoned, 1)).toBe(1);
+    for (const client of both) await offer(client, message({ sasl_username: 'bob' }), 1);
+    expect(await remaining()).toBe(1);
+  });
+
+  it('is not given if another server has seen the end of data', async () => {
+    const client = await start(QUOTA);
+    const sent = message();
+    await offer(client, sent, 2);
+    expect(await finish(await start(QUOTA), sent, 2)).toBe('DUNNO');
+    expect(await offer(client, message(), 3)).toBe(1);
+  });
+
+  it('never lifts a lockout', async () => {
+    const client = await start(`${QUOTA} lockout=1h`);
+    expect(await offer(client, message(), 4)).toBe(3);
+    expect(await offer(client, message(), 1)).toBe(0);
+  });
+
+  it('covers an oversized message and recipients that Postfix has rejected', async () => {
+    const client = await start(`${QUOTA}, name=size of=bytes by=user max=1kb per=1h`);
+    const large = message();
+    await offer(client, large, 3);
+    expect(await finish(client, large, 3, 5_000)).toMatch(/^552 /);
+    const partial = message();
+    expect(await offer(client, partial, 3)).toBe(3);
+    expect(await finish(client, partial, 1)).toBe('DUNNO');
+    expect(await remaining()).toBe(2);
+  });
+});
+
+describe('an override', () => {
+  const smtp = (line: string) => at(store, 'smtp', ...line.split(' '));
+  const untilLoaded = (wanted: number) =>
+    eventually(
+      'the overrides are loaded',
+      () => log.findLast(({ event }) => event === 'Limit overrides loaded')?.count === wanted,
+    );
+
+  it.each([
+    ['user', 'sasl_username', '@Ours.test Ann@ours.test', 'bob@ours.test ANN@ours.test eve'],
+    ['client', 'client_address', '10.0.0.0/8 10.1.2.3', '10.9.9.9 ::ffff:10.1.2.3 2001:db8::1'],
+    [
+      'client',
+      'client_address',
+      '2001:DB8::/32 [2001:db8:7::]/48',
+      '2001:db8::1 2001:db8:7::1 10.0.0.1',
+    ],
+    ['sender-domain', 'sender', '.a.test bü.a.test', 'x@eu.a.test x@BÜ.a.test x@a.test'],
+  ])(
+    'by %s matches %s against the most specific of %s',
+    async (by, attribute, targets, callers) => {
+      const flag = QUOTA.replace('by=user', `by=${by}`);
+      await start(flag);
+      const [wide, narrow] = targets.split(' ');
+      await smtp(`set-limit quota ${wide} 1 --per 1h`);
+      await smtp(`set-limit quota ${narrow} unlimited`);
+      await start(flag);
+      const left = callers.split(' ').map((caller) => remaining({ [attribute]: caller }));
+      expect(await Promise.all(left)).toEqual([1, 9, 3]);
+      for (const target of [wide, narrow]) await smtp(`unset-limit quota ${target}`);
+      expect((await smtp('overrides')).out).toBe('There are no overrides.');
+    },
+  );
+
+  it.each([
+    ['sliding-window', 2],
+    ['token-bucket', 5],
+  ])('of a used-up %s applies at run time', async (algorithm, expected) => {
+    await start(`${QUOTA} algorithm=${algorithm}`);
+    expect(await remaining()).toBe(3);
+    await smtp('set-limit quota ann 5');
+    expect((await smtp('overrides')).out).toMatch(/^quota +ann +5/m);
+    await untilLoaded(1);
+    expect(await remaining()).toBe(expected);
+    await smtp('set-limit quota bob 1');
+    await untilLoaded(2);
+    await smtp('unset-limit quota bob');
+    await untilLoaded(1);
+    expect(await remaining({ sasl_username: 'bob' })).toBe(3);
+  });
+
+  it('is refused if it does not fit its limit', async () => {
+    await start(QUOTA.replace('by=user', 'by=client'));
+    expect((await smtp('set-limit qouta ::1 5')).error).toContain('expected quota');
+    expect((await smtp('set-limit quota ann 5')).error).toContain('counts by client');
+    expect((await smtp('set-limit quota ::1 5mb')).error).toContain('max: ');
+    expect((await smtp('set-limit quota ::1 5 --burst 2')).error).toContain('token bucket');
+    expect((await smtp('unset-limit quota ::1')).error).toContain('no override');
+  });
+});
+
+describe('the greylist', () => {
+  const passes = async (client: PolicyClient, address: string, more: Attributes = {}) =>
+    (await client.ask({ client_address: address, client_name: 'unknown', ...more })) === 'DUNNO';
+  const untilDelayIsOver = (client: PolicyClient) =>
+    eventually('a later attempt passes', () => passes(client, '10.99.0.1'));
+
+  it('matches a retry by domain, but never by a public suffix', async () => {
+    const client = await start('-smtp-greylist=1s');
+    const pairs = [
+      ['a.eu.example.co.uk', 'B.us.Example.co.uk'],
+      ['one.co.uk', 'other.co.uk'],
+      ['ec2-1.compute-1.amazonaws.com', 'ec2-2.compute-1.amazonaws.com'],
+      ['unknown', 'unknown'],
+    ] as const;
+    const attempt = (nth: 0 | 1) =>
+      Promise.all(
+        pairs.map((names, n) =>
+          passes(client, `10.${nth}.${n}.1`, {
+            client_name: names[nth],
+            sender: `prvs=012${nth}abcdef=joe@far.test`,
+          }),
+        ),
+      );
+    expect(await attempt(0)).not.toContain(true);
+    await untilDelayIsOver(client);
+    expect(await attempt(1)).toEqual([true, false, false, false]);
+  });
+
+  it.skipIf(!hasRelease('d5a4145'))('and the counters of 0.3.0 still count', async () => {
+    const rows = ['user', 'client', 'sender-domain'].map(
+      (by, n) => `name=${by} of=recipients by=${by} max=8 per=720h algorithm=${ALGORITHMS[n]}`,
+    );
+    const flags = ['-smtp-greylist=1s', `-limits=${rows.join()}`];
+    const released = await startPolicy([...storeFlags(), ...flags], releaseDirectory('d5a4145'));
+    onTestFinished(() => released.end());
+    const before = new PolicyClient(released.port);
+    const used = { sasl_username: 'Ann', client_address: '2001:db8::1', sender: 'a@used.test' };
+    expect(await offer(before, message(used), 6)).toBe(6);
+    const tagged = { sender: 'List+17@far.test' };
+    expect(await passes(before, '10.0.1.1')).toBe(false);
+    expect(await passes(before, '10.0.2.1', tagged)).toBe(false);
+    await untilDelayIsOver(before);
+
+    const after = await start(...flags);
+    expect(await passes(after, '10.0.1.1')).toBe(true);
+    expect(await passes(after, '10.0.2.1', tagged)).toBe(true);
+    expect(await passes(after, '10.99.0.2', { sender: 'new@far.test' })).toBe(true);
+    const fresh = { sasl_username: 'bob', client_address: '192.0.2.9', sender: 'a@fresh.test' };
+    for (const [name, value] of Object.entries(used)) {
+      expect(await remaining({ ...fresh, [name]: value })).toBe(2);
+    }
+  });
+});
