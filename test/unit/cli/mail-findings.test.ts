@@ -40,6 +40,6 @@ it('counts also what the last node had taken, and promises no help of others', a
   await node('b', 60_000);
   expect(await found()).toEqual([expect.stringContaining('The others deliver its mail')]);
   await node('b', 60_000, { problems: ['its certificate has expired'] });
-  expect((await found()).at(-1)).toMatch(/^SMTP node b: its certificate has expired\. Mend/);
+  expect((await found()).at(-1)).toMatch(/^SMTP node b: its certificate has expired\. Fix/);
   queue.close();
 });
