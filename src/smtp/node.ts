@@ -134,6 +134,7 @@ export class SmtpNode {
   async deliver(): Promise<void> {
     await this.service.store.waitUntilUp(this.#config.commandTimeoutMs);
     await this.service.capacity.measure();
+    await this.service.limits.loadOverrides();
     if (this.#stopping !== null) return;
     await this.#duty.start();
     this.service.start();
@@ -146,6 +147,7 @@ export class SmtpNode {
         this.#log.warn('Starting without the store: mail is refused with 451 until it is up');
       }
       await this.service.capacity.measure();
+      await this.service.limits.loadOverrides();
       if (this.#stopping !== null) return;
       const { smtpHost: host, proxyPort: port } = this.#config;
       await listenOrExplain({ host, port }, 'helios-proxy', (at) =>
@@ -242,6 +244,7 @@ export class SmtpNode {
         queue_refusal: capacity.use.refusal,
         load: load(),
         refused: this.service.refusals.counts,
+        limits: this.#config.limits,
         problems: this.service.problems,
         at: clock.now(),
       }),

@@ -88,6 +88,14 @@ export interface SharedMailSettings {
     readonly deny?: Texts | undefined;
     /** How long the first mail of an unknown client is refused with 450. Default: 0 */
     readonly greylist?: Duration | undefined;
+    readonly greylist_exempt?: {
+      /** Clients that skip greylisting, by confirmed name or address; limits still apply. */
+      readonly clients?: Texts | undefined;
+      /** The same in files, such as postgrey's whitelist_clients. */
+      readonly client_files?: Texts | undefined;
+      /** Files of recipients that skip greylisting, such as postgrey's whitelist_recipients. */
+      readonly recipient_files?: Texts | undefined;
+    };
     /** Public lists of bad clients in DNS, as bl.example or bl.example*2; asked about strangers. */
     readonly dns_lists?: Items<'zone' | 'weight'> | undefined;
     /** Sum of the weights of lists from which a client is refused. Default: 1 */
@@ -191,6 +199,11 @@ export interface SharedMailSettings {
      * not say. Default: if-reachable
      */
     readonly ask_next_hop?: Word<'never' | 'if-reachable' | 'always'> | undefined;
+    /**
+     * Sender of recipient verification probes; the default domain is smtp.hostname; <>: the null
+     * sender. Default: double-bounce
+     */
+    readonly probe_sender?: string | undefined;
   };
   readonly filter?: {
     /** HTTP address of an rspamd that checks each message, such as http://127.0.0.1:11333. */

@@ -31,29 +31,17 @@ import { routeKind, TLS_RULES, tlsRuleKind } from './deliver/routing.js';
 import { dnsZone } from './filter/dns-zone.js';
 import { formerSettings } from './former/settings.js';
 import { limitKind } from './limits/limit.js';
+import { exemptClients } from './limits/postgrey-entries.js';
 import { REPEATED } from './queue/retry.js';
-import type { AuthUser } from './receive/auth.js';
-import { parseHash } from './receive/password-hash.js';
 import { portKind } from './receive/ports.js';
 import { senderKind } from './receive/sender-rules.js';
+import { userList } from './receive/user-setting.js';
 import { listedRecipient } from './recipients/recipient-table.js';
 
 const storeUrl: Kind<StoreAddress> = kind('url', '', (value) => {
   const parsed = parseStoreUrl(value);
   return typeof parsed === 'string' ? new Wrong(parsed) : parsed;
 });
-
-/** Its text is never part of a message. */
-const user: Kind<AuthUser> = kind(
-  'user:hash',
-  'name:hash, with the hash that helios-smtp -hash-password prints',
-  (value) => {
-    const [, name = '', hash = ''] = /^([^:]+):(.+)$/.exec(value) ?? [];
-    const password = parseHash(hash);
-    return password === null ? new Wrong('is no user with a hash') : { name, password };
-  },
-  { itemKeys: ['name', 'hash'] },
-);
 
 const port = integer(0, 65_535);
 const file = optional(text('path', 'the path of a PEM file'));
@@ -244,6 +232,24 @@ export const mailSettings = {
     '0',
     'how long the first mail of an unknown client is refused with 450',
   ),
+  greylistClients: setting(
+    'smtp.greylist_exempt.clients',
+    exemptClients,
+    '',
+    'clients that skip greylisting, by confirmed name or address; limits still apply',
+  ),
+  greylistClientFiles: setting(
+    'smtp.greylist_exempt.client_files',
+    list(tableFile),
+    '',
+    "the same in files, such as postgrey's whitelist_clients",
+  ),
+  greylistRecipientFiles: setting(
+    'smtp.greylist_exempt.recipient_files',
+    list(tableFile),
+    '',
+    "files of recipients that skip greylisting, such as postgrey's whitelist_recipients",
+  ),
   dnsLists: setting(
     'smtp.dns_lists',
     list(dnsZone),
@@ -258,10 +264,9 @@ export const mailSettings = {
   ),
   tlsCert: setting('smtp.tls.cert', file, '', 'certificate for STARTTLS'),
   tlsKey: setting('smtp.tls.key', file, '', 'key of smtp.tls.cert'),
-  // One user a line: a password may hold a comma.
   authUsers: setting(
     'smtp.auth.users',
-    list(user, false),
+    userList,
     '',
     'who may log in; empty: AUTH is not offered',
     { secret: true },
@@ -399,6 +404,12 @@ export const mailSettings = {
     choice(['never', 'if-reachable', 'always']),
     'if-reachable',
     'who exists in domains without a list, when strangers send; always: they get 450 while it does not say',
+  ),
+  probeSender: setting(
+    'recipients.probe_sender',
+    text('address', 'an ASCII address, a local part, or <>', /^(?:<>|[\w.+=-]+(?:@[\w.-]+)?)$/),
+    'double-bounce',
+    'sender of recipient verification probes; the default domain is smtp.hostname; <>: the null sender',
   ),
   filterUrl: setting(
     'filter.url',

@@ -173,9 +173,12 @@ next_hop:
     ['smtp: { tls: { cert: c.pem } }', /smtp\.tls\.cert: is set without smtp\.tls\.key/],
     [
       'smtp: { auth: { users: [s3cret] } }',
-      /auth\.users\[0\]: is no user with a hash; expected name:hash, with the hash that helios-s/,
+      /auth\.users\[0\]: is not a user with a hash; expected name:hash, with the hash that helios-s/,
     ],
-    ['smtp: { auth: { users: ["a:s3cret"] } }', /auth\.users\[0\]: is no user with a hash; expec/],
+    [
+      'smtp: { auth: { users: ["a:s3cret"] } }',
+      /auth\.users\[0\]: is not a user with a hash; expec/,
+    ],
     ['smtp: { deny: [10.0.0.0/33] }', /smtp\.deny\[0\]: "10\.0\.0\.0\/33" has a prefix of over 32/],
     [
       'smtp: { deny: [a.test/24] }',
