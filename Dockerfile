@@ -26,13 +26,16 @@ COPY bin ./bin
 COPY cluster-configs ./cluster-configs
 COPY docs ./docs
 # Without -data-dir the data is in ./data.
-RUN mkdir /data && chown node:node /data && ln -s /data data
-USER node
+RUN mkdir /data && chown node:node /data && ln -s /data data \
+  && ln -s /app/bin/helios-atlasd /usr/bin/redis-server && ln -s redis-server /usr/bin/valkey-server
+# The programs start as root and switch to the owner of the volume; see bin/container.mjs.
+# /dev/shm is writable even if the root file system is read-only.
+ENV HOME=/home/node HELIOS_IMAGE_VOLUME=/data HELIOS_IMAGE_PROBE=/dev/shm/helios-probe.json
 VOLUME /data
 # Redis clients, members, gateway, metrics
 EXPOSE 6379 7000 8443 9090
 HEALTHCHECK --interval=5s --timeout=3s --start-period=15s --retries=3 \
   CMD ["node", "dist/cli/health.js"]
 # The script execs node, so node is process 1 and receives SIGTERM.
-ENTRYPOINT ["bin/helios-atlasd"]
+ENTRYPOINT ["/app/bin/docker-entrypoint"]
 CMD ["-data-dir=/data"]

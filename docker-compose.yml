@@ -140,6 +140,7 @@ services:
   mailbox:
     image: helios:latest
     restart: unless-stopped
+    user: node
     entrypoint: ["node", "dist/cli/mailbox-daemon.js"]
     command: [":2500", "/data/mailbox"]
     healthcheck:

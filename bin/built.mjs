@@ -6,6 +6,9 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { setFlagsFromString } from 'node:v8';
 import { constants, Script } from 'node:vm';
+import { dropPrivileges } from './container.mjs';
+
+dropPrivileges();
 
 /** Where .rolldown.mjs puts the programs. */
 const PROGRAMS = fileURLToPath(new URL('../dist/platform/', import.meta.url));

@@ -5,6 +5,7 @@
 import { atlasSettings } from './config/atlas-settings.js';
 import { REDACTED } from './config/kinds.js';
 import type { Config } from './config/load.js';
+import { PROBE_FILE, probeFileOf } from './config/probe-file.js';
 import { ConfigError } from './config/problem.js';
 import { secretWords } from './config/sources.js';
 import { setHashSecret } from './keyspace/sought-key.js';
@@ -12,6 +13,7 @@ import { Node } from './node.js';
 import { createLogger, type ProcessLog } from './observe/logger.js';
 import { type Platform, systemPlatform } from './platform/platform.js';
 import {
+  environment,
   exit,
   exitFatal,
   hideInProcessList,
@@ -20,6 +22,8 @@ import {
   packageVersion,
 } from './platform/process.js';
 import { tellStarted } from './platform/service-manager.js';
+import { allCommands } from './server/commands/registry.js';
+import { buildUsers } from './server/features/configured-users.js';
 
 /** `platform`: another one is for tests with real processes and, say, a clock that steps. */
 export async function main(config: Config, platform: Platform = systemPlatform): Promise<void> {
@@ -32,7 +36,10 @@ export async function main(config: Config, platform: Platform = systemPlatform):
   };
   onUncaught(fatal);
   setHashSecret(platform.entropy.seed48(), platform.entropy.seed48());
-  hideInProcessList(secretWords(atlasSettings, config.origins), REDACTED);
+  hideInProcessList(
+    [...config.secretArguments, ...secretWords(atlasSettings, config.origins)],
+    REDACTED,
+  );
   for (const note of config.notes) logger.warn(note);
   try {
     const node = new Node({ config, version, logger, fatal, platform });
@@ -55,10 +62,28 @@ export async function main(config: Config, platform: Platform = systemPlatform):
       }
     });
     await node.start();
+    await writeProbeFile(config, platform, logger);
     await tellStarted(logger);
   } catch (error) {
     fatal(error);
   }
+}
+
+/** Throws a ConfigError. Separate from config/, because ACL rules need the command table. */
+export function validateUsers({ users }: Config): void {
+  if (users !== null) buildUsers(users, allCommands);
+}
+
+async function writeProbeFile(
+  config: Config,
+  { disk }: Platform,
+  logger: ProcessLog,
+): Promise<void> {
+  const path = environment(PROBE_FILE);
+  if (!path) return;
+  await disk
+    .replaceFile(path, Buffer.from(JSON.stringify(probeFileOf(config))))
+    .catch((error: unknown) => logger.warn('Address for the health check not saved', { error }));
 }
 
 function openLog({ logLevel: level, logFormat: format, logFile: file }: Config): ProcessLog {

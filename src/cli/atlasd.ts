@@ -20,9 +20,15 @@ export type Configured =
   | { readonly config: Config; readonly exitCode: null }
   | { readonly config: null; readonly exitCode: 0 | 2 };
 
-export function configure(invocation: Invocation, output: Output): Configured {
+/** `validate` may throw a ConfigError too. */
+export function configure(
+  invocation: Invocation,
+  output: Output,
+  validate: (config: Config) => void = () => {},
+): Configured {
   try {
     const command = loadConfig(invocation);
+    if ('config' in command) validate(command.config);
     if (command.do === 'run') return { config: command.config, exitCode: null };
     output.out(answerText(ATLASD, command));
     const notes = command.do === 'check' ? command.config.notes : [];

@@ -1,19 +1,27 @@
 // Health check of the container image: exit status 0 if the atlasd serves clients, whatever its
-// password is. Usage: `node dist/cli/health.js [[rediss://]host:port]`. By default it asks at the
-// address in HELIOS_LISTEN, or at port 6379. If that has port 0, it uses TLS at HELIOS_TLS_PORT.
+// password is. Usage: `node dist/cli/health.js [[rediss://]host:port | unix:path]`. In the image the
+// default is the address that the node has published. Elsewhere it is HELIOS_LISTEN or port 6379,
+// and if that has port 0, TLS at HELIOS_TLS_PORT.
 
-import { readFileSync } from 'node:fs';
+import { existsSync, readFileSync } from 'node:fs';
 import { asciiText } from '../base/text-encoding.js';
 import { isWildcard, parseEndpoint } from '../config/endpoint.js';
+import { PROBE_FILE, type ProbeFile } from '../config/probe-file.js';
 import { Wrong } from '../config/problem.js';
 import { isOfService } from '../config/service-variables.js';
 import { problemOfAtlas, type Target } from './probe.js';
 
 const { HELIOS_LISTEN = ':6379', HELIOS_TLS_PORT: tls = '' } = process.env;
 const tlsPort = isOfService('HELIOS_TLS_PORT', tls) ? '' : tls;
-const { HELIOS_TLS_CERT_FILE: certFile, HELIOS_TLS_KEY_FILE: keyFile } = process.env;
+const probePath = process.env[PROBE_FILE] ?? '';
+const published = existsSync(probePath)
+  ? (JSON.parse(readFileSync(probePath, 'utf8')) as ProbeFile)
+  : null;
+const certFile = published?.certFile ?? process.env.HELIOS_TLS_CERT_FILE;
+const keyFile = published?.keyFile ?? process.env.HELIOS_TLS_KEY_FILE;
 
 function targetOf(text: string): Target | Wrong {
+  if (text.startsWith('unix:')) return { host: '', port: 0, path: text.slice('unix:'.length) };
   const endpoint = parseEndpoint(text.replace(/^rediss:\/\//, ''), true);
   if (endpoint instanceof Wrong) return endpoint;
   const { host, port } = endpoint;
@@ -34,7 +42,7 @@ function tlsOptions(): NonNullable<Target['tls']> {
   return { ...own, rejectUnauthorized: false };
 }
 
-const target = targetOf(process.argv[2] ?? HELIOS_LISTEN);
+const target = targetOf(process.argv[2] ?? published?.address ?? HELIOS_LISTEN);
 if (target instanceof Wrong) {
   process.stderr.write(`health: ${target.what}; expected host:port\n`);
   process.exitCode = 2;

@@ -9,6 +9,8 @@ const TIMEOUT_MS = 2_000;
 export interface Target {
   readonly host: string;
   readonly port: number;
+  /** A Unix socket, in place of host and port. */
+  readonly path?: string;
   /** Null without TLS. */
   readonly tls?: ConnectionOptions | null;
 }
@@ -48,14 +50,14 @@ async function firstLine(target: Target, request: string): Promise<string> {
 
 /** What was received when `done` returns true, the connection closes, or time is up. */
 function converse(
-  { host, port, tls = null }: Target,
+  { host, port, path, tls = null }: Target,
   request: string,
   done: (received: string) => boolean = () => false,
 ): Promise<string> {
   return new Promise((resolve) => {
     let received = '';
-    const socket: Socket =
-      tls === null ? connect({ host, port }) : connectTls({ ...tls, host, port });
+    const to = path === undefined ? { host, port } : { path };
+    const socket: Socket = tls === null ? connect(to) : connectTls({ ...tls, ...to });
     socket.setTimeout(TIMEOUT_MS, () => socket.destroy());
     socket.on('error', () => {});
     socket.once('close', () => resolve(received));

@@ -318,6 +318,7 @@ debug|jmap [arg] ...
 debug|listpack key
 debug|object key
 debug|pause-cron flag
+debug|populate count [prefix [size]]
 debug|protocol type
 debug|quicklist-packed-threshold size
 debug|reload [NOSAVE] [NOFLUSH] [MERGE]

@@ -43,12 +43,13 @@ export function usualListen(
   return `:${CLIENT_PORT + (follows ? distance : 0)}`;
 }
 
-/** Whether clients can connect without TLS. */
+/** Whether clients can connect over TCP without TLS. */
 export function hasPlainPort({
   listen,
   tlsPort,
-}: Pick<AtlasValues, 'listen' | 'tlsPort'>): boolean {
-  return listen.port !== 0 || tlsPort === 0;
+  unixSocket,
+}: Pick<AtlasValues, 'listen' | 'tlsPort' | 'unixSocket'>): boolean {
+  return listen.port !== 0 || (tlsPort === 0 && unixSocket === '');
 }
 
 /** Whether any port for clients uses TLS. */
@@ -75,6 +76,28 @@ export function tlsFilesOf(values: AtlasValues): TlsFiles {
   const { tlsCertFile: cert, tlsKeyFile: key, tlsCaCertFile: ca, tlsAuthClients } = values;
   return { cert, key, ca, clientCertificates: tlsAuthClients };
 }
+
+/** The limit of Linux. Node.js would silently truncate a longer path. */
+const SOCKET_PATH_BYTES_MAX = 107;
+
+export const UNIX_SOCKET_RULE: Rule<AtlasSettings> = {
+  about: ['unixSocket', 'unixSocketPerm'],
+  check({ values, origins, problems }) {
+    if (values.unixSocket === '') return;
+    if (Buffer.byteLength(values.unixSocket) > SOCKET_PATH_BYTES_MAX) {
+      problems.add(
+        origins.unixSocket.label,
+        `is too long; expected at most ${SOCKET_PATH_BYTES_MAX} bytes`,
+      );
+    }
+    if (!/^[0-7]{1,3}$/.test(String(values.unixSocketPerm))) {
+      problems.add(
+        origins.unixSocketPerm.label,
+        'is not a file mode; expected octal digits, such as 770',
+      );
+    }
+  },
+};
 
 export const TLS_RULES: readonly Rule<AtlasSettings>[] = [
   {

@@ -2,12 +2,13 @@
 
 import { assert } from '../base/assert.js';
 import { outsideAddress } from '../platform/process.js';
-import { ATLASD, type AtlasSettings, type AtlasValues, atlasSettings } from './atlas-settings.js';
+import { ATLASD, type AtlasSettings, type AtlasValues } from './atlas-settings.js';
 import { RULES } from './check.js';
-import { areHere, hasPlainPort, usualListen } from './client-ports.js';
-import { type Endpoint, formatEndpoint, isWildcard, parseEndpoint } from './endpoint.js';
+import { areHere, hasPlainPort, UNIX_SOCKET_RULE, usualListen } from './client-ports.js';
+import { type Endpoint, formatEndpoint, isWildcard } from './endpoint.js';
 import type { Peer } from './peers.js';
-import { Wrong } from './problem.js';
+import { type RedisCommandLine, readRedisCommandLine } from './redis-command-line.js';
+import { type RedisOptions, takeRedisOptions } from './redis-options.js';
 import type { Setting } from './setting.js';
 import {
   type Command,
@@ -19,7 +20,7 @@ import {
 } from './sources.js';
 
 /** Durations are milliseconds (with fractions), sizes bytes, an empty host means all interfaces. */
-export interface Config extends AtlasValues {
+export interface Config extends AtlasValues, Omit<RedisOptions, 'announced'> {
   /** The other members named by the operator. */
   readonly raftPeers: readonly Peer[];
   /**
@@ -32,20 +33,14 @@ export interface Config extends AtlasValues {
   readonly origins: Loaded<AtlasSettings>['origins'];
   /** What was accepted and has no effect, or another than its name says; for the log. */
   readonly notes: readonly string[];
-  /** Values of parameters without a row in atlasSettings that have an effect, if they were given. */
+  /**
+   * Values of parameters without a row in atlasSettings that have an effect, if they were given.
+   */
   readonly parameters: ReadonlyMap<Setting, unknown>;
-  /** What the command line says about the files of a Redis server, for a first start on them. */
-  readonly redisFiles: RedisFiles;
+  /** Words of the command line that contain passwords, besides the values of secret settings. */
+  readonly secretArguments: readonly string[];
   /** The same sources with their present contents. Throws ConfigError. */
   readonly readAgain: () => Config;
-}
-
-export interface RedisFiles {
-  readonly by: 'the command line';
-  readonly appendonly?: string;
-  readonly dbfilename?: string;
-  readonly appendfilename?: string;
-  readonly appenddirname?: string;
 }
 
 /** Throws ConfigError with all problems. */
@@ -55,34 +50,22 @@ export function loadConfig(invocation: Invocation): Command<Config> {
     assert(command.do === 'run', 'the command line has not changed');
     return command.config;
   };
-  const told = { ...invocation, argv: optionsIn(invocation.argv) };
-  return readCommand(ATLASD, told, (...given) => ({ ...finish(...given), readAgain }));
-}
-
-/** The command of a container may begin with the program, and its image already does. */
-const SERVER = /^(?!-)(?:.*\/)?(?:valkey-server|redis-server|helios-atlasd)$/;
-
-/** Without that name, and then also without comments, which YAML keeps in a folded text. */
-function optionsIn(argv: readonly string[]): readonly string[] {
-  if (!SERVER.test(argv[0] ?? '')) return argv;
-  let isComment = false;
-  return argv.slice(1).filter((word) => {
-    if (word === '#') isComment = true;
-    else if (/^--?[A-Za-z]/.test(word)) isComment = false;
-    return !isComment;
-  });
+  const commandLine = readRedisCommandLine(invocation);
+  const told = { ...invocation, argv: commandLine.options };
+  return readCommand(ATLASD, told, (...given) => ({ ...finish(commandLine, ...given), readAgain }));
 }
 
 function finish(
+  commandLine: RedisCommandLine,
   sources: Sources<AtlasSettings>,
   options: Map<string, string>,
-  configFile: string,
+  yamlFile: string,
 ): Omit<Config, 'readAgain'> {
-  const redisFiles = redisFilesIn(options);
-  takeAppendOnly(options, sources.notes);
-  takeListenParts(options, sources);
-  sources.takeOptions(options);
-  const { values, origins } = sources.finish(RULES, DERIVED);
+  const { announced, ...redis } = takeRedisOptions(commandLine, options, sources);
+  const { values, origins } = sources.finish([...RULES, UNIX_SOCKET_RULE], {
+    ...DERIVED,
+    advertiseAddr: (loaded) => formatEndpoint({ ...ownAddress(loaded.values), ...announced }),
+  });
   const raftPeers = values.raftPeers.filter((peer) => peer.id !== values.raftNodeId);
   const self = { id: values.raftNodeId, address: values.raftAdvertiseAddr };
   const hasMembers = values.raftEnabled && values.raftPeers.length > 0;
@@ -97,8 +80,24 @@ function finish(
         '-raft-advertise-addr says otherwise',
     );
   }
-  const parameters = parametersIn(sources);
-  return { ...values, raftPeers, raftMembers, configFile, origins, notes, parameters, redisFiles };
+  const definesDefault = redis.users?.some(({ name }) => name === 'default') === true;
+  if (definesDefault && values.requirepass !== '') {
+    notes.push(
+      `${origins.requirepass.label}: applies only if the definition of the default user says nopass`,
+    );
+  }
+  return {
+    ...values,
+    ...redis,
+    requirepass: definesDefault ? '' : values.requirepass,
+    raftPeers,
+    raftMembers,
+    configFile: yamlFile || commandLine.file,
+    origins,
+    notes,
+    parameters: parametersIn(sources),
+    secretArguments: commandLine.secrets,
+  };
 }
 
 function parametersIn(sources: Sources<AtlasSettings>): ReadonlyMap<Setting, unknown> {
@@ -106,49 +105,6 @@ function parametersIn(sources: Sources<AtlasSettings>): ReadonlyMap<Setting, unk
     (row) => row.noEffect === undefined && row.fixed === undefined && sources.givenTo(row),
   );
   return new Map(rows.map((row) => [row, row.kind.parse(sources.textOf(row))]));
-}
-
-function redisFilesIn(options: ReadonlyMap<string, string>): RedisFiles {
-  const names = ['appendonly', 'dbfilename', 'appendfilename', 'appenddirname'];
-  const given = [...options].filter(([name]) => names.includes(name));
-  return { ...Object.fromEntries(given), by: 'the command line' };
-}
-
-/** `--appendonly no`: Redis keeps its last RDB file; a log without fsync keeps at least that. */
-function takeAppendOnly(options: Map<string, string>, notes: string[]): void {
-  if (options.get('appendonly') !== 'false') return;
-  options.delete('appendonly');
-  options.set('appendfsync', 'none');
-  notes.push(
-    '--appendonly: taken as -aof-fsync=none: the log is still written, but not forced to disk, ' +
-      'so a crash of this process loses nothing and a power cut may',
-  );
-}
-
-/** `--port` and `--bind` are the two parts of `-listen`. One alone leaves the other as it is. */
-function takeListenParts(options: Map<string, string>, sources: Sources<AtlasSettings>): void {
-  const port = options.get('port');
-  const bind = options.get('bind');
-  if (port === undefined && bind === undefined) return;
-  options.delete('port');
-  options.delete('bind');
-  const label = port === undefined ? '--bind' : '--port';
-  const before = parseEndpoint(sources.textOf(atlasSettings.listen), true);
-  const listen = before instanceof Wrong ? { host: '', port: 6379 } : before;
-  const host = bind === undefined ? listen.host : hostOf(bind);
-  const text = `${host.includes(':') ? `[${host}]` : host}:${port ?? listen.port}`;
-  if (options.has('listen')) {
-    sources.problems.add(label, 'says the same as -listen; expected only one of them');
-  } else if (host.includes(' ')) {
-    sources.problems.add('--bind', 'has several addresses; expected one, or * for all interfaces');
-  } else sources.give(atlasSettings.listen, { source: 'flag', label, text });
-}
-
-/** Empty for all interfaces, which may be written `* -::*`. */
-function hostOf(bind: string): string {
-  const addresses = bind.split(/\s+/).map((word) => word.replace(/^-|[[\]]/g, ''));
-  const isAll = addresses.every((address) => isWildcard(address) || /^(?:::)?\*$/.test(address));
-  return isAll ? '' : addresses.join(' ');
 }
 
 const LOCAL = '127.0.0.1';
@@ -166,14 +122,14 @@ const DERIVED: Derived<AtlasSettings> = {
     const host = areHere(values) ? LOCAL : outsideAddress(LOCAL);
     return formatEndpoint(own?.address ?? reachable(values.raftAddr, host));
   },
-  advertiseAddr: ({ values }) => {
-    const { listen, tlsPort, raftEnabled, raftAdvertiseAddr } = values;
-    const port = hasPlainPort(values) ? listen.port : tlsPort;
-    return formatEndpoint(
-      reachable({ host: listen.host, port }, raftEnabled ? raftAdvertiseAddr.host : ''),
-    );
-  },
 };
+
+/** Where clients reach this node if no address translation is in between. */
+function ownAddress(values: AtlasValues): Endpoint {
+  const { listen, tlsPort, raftEnabled, raftAdvertiseAddr } = values;
+  const port = hasPlainPort(values) ? listen.port : tlsPort;
+  return reachable({ host: listen.host, port }, raftEnabled ? raftAdvertiseAddr.host : '');
+}
 
 /** `at`, with `host` in place of all interfaces. */
 function reachable(at: Endpoint, host: string): Endpoint {

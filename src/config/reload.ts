@@ -49,7 +49,15 @@ export function readConfigAgain(before: Config, isAlone: boolean): Reload {
     else if (row.set === 'live' || row.secret === true) changed.push(row);
     else kept.push({ setting, needs: 'a restart of this node' });
   }
-  return { config: { ...before, ...values, origins: after.origins }, changed, written, kept };
+  if (JSON.stringify(before.bind.slice(1)) !== JSON.stringify(after.bind.slice(1))) {
+    kept.push({ setting: 'bind', needs: 'a restart of this node' });
+  }
+  return {
+    config: { ...before, ...values, users: after.users, origins: after.origins },
+    changed,
+    written,
+    kept,
+  };
 }
 
 /** All members share it, so the file of one cannot decide. */

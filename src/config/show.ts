@@ -43,6 +43,7 @@ ${program.redisRows.length === 0 ? '' : REDIS_HELP}`;
 }
 
 const REDIS_HELP = `Options of redis-server, such as --port and --appendfsync, are accepted too.
+So is a redis.conf or valkey.conf as the first argument.
 Where one has no effect, a line says so.
 `;
 

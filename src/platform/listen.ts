@@ -26,7 +26,11 @@ export async function listenOrExplain<T>(
   const { port } = endpoint;
   const host = endpoint.host === '' ? '::' : endpoint.host;
   try {
-    return await open({ host, port });
+    return await open({ host, port }).catch((error: NodeJS.ErrnoException) => {
+      // On a machine without IPv6, all interfaces are those of IPv4.
+      if (endpoint.host !== '' || error.code !== 'EAFNOSUPPORT') throw error;
+      return open({ host: '0.0.0.0', port });
+    });
   } catch (cause) {
     const { code, message } = cause as { code?: string; message?: string };
     const reason = REASONS[code ?? ''] ?? message ?? String(cause);

@@ -72,11 +72,15 @@ export class SocketConnection implements Connection {
   readonly local: string;
   #error: Error | null = null;
 
-  constructor(socket: Socket, remote: string = remoteOf(socket)) {
+  constructor(
+    socket: Socket,
+    remote: string = remoteOf(socket),
+    local: string = endpoint(socket.localAddress, socket.localPort),
+  ) {
     this.#socket = socket;
     this.#writer = DirectWriter.of(socket);
     this.remote = remote;
-    this.local = endpoint(socket.localAddress, socket.localPort);
+    this.local = local;
     socket.on('error', (error) => {
       this.#error = error;
     });

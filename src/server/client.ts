@@ -134,6 +134,6 @@ export interface Client {
   closesWhenAnswered: boolean;
   /** Ends the connection at once. `why`: what the client does, for the operator's log. */
   disconnect(why: string): void;
-  /** Closes the connection after the output written so far (`soon`) or at once. */
-  close(when: 'soon' | 'now'): void;
+  /** `soon` first sends the pending output. So does `quit`, which expects no more input. */
+  close(when: 'soon' | 'quit' | 'now'): void;
 }

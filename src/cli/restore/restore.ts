@@ -45,6 +45,7 @@ export async function restore(request: RestoreRequest, warn: Warn): Promise<read
     if (expired > 0) lines.push(`Left out ${expired} keys that have expired since.`);
     if (cutBytes > 0) lines.push(`Left out ${cutBytes} bytes of an unfinished write at the end.`);
     for (const library of libraries) lines.push(`Left out the function library ${library}`);
+    lines.push(...report.users);
     if (report.isGroup) {
       lines.push('It is one of several groups, and answers after "helios-cli groups claim".');
     }

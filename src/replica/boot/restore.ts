@@ -17,6 +17,7 @@ import { openStableStore } from '../../storage/stable-store.js';
 import { writeFirstSnapshot } from './first-snapshot.js';
 import { loadOwnData, luaOf, type OwnDataOptions, type Reached } from './own-data.js';
 import { loadPlainData } from './plain-data.js';
+import { restoreUsers } from './restored-users.js';
 import { type KnownDigest, loadStoredData } from './stored-data.js';
 
 export interface RestoreOptions extends OwnDataOptions {
@@ -54,6 +55,8 @@ export interface RestoreReport {
   readonly cutBytes: number;
   /** The function libraries that were left out, each with the reason. */
   readonly libraries: readonly string[];
+  /** What became of the passwords and users of a Redis server, as lines for the operator. */
+  readonly users: readonly string[];
   /** The backup that was taken. */
   readonly from: string;
   /** Which files of a Redis server were taken, and why; null for a backup of Helios. */
@@ -81,12 +84,12 @@ export async function restoreBackup(options: RestoreOptions): Promise<RestoreRep
   return { ...loaded, time: last.time, index, keys: left, expired: keys - left, isGroup };
 }
 
-type Loaded = Reached & Pick<RestoreReport, 'cutBytes' | 'libraries' | 'plain' | 'from'>;
+type Loaded = Reached & Pick<RestoreReport, 'cutBytes' | 'libraries' | 'plain' | 'from' | 'users'>;
 
 async function load(options: RestoreOptions, machine: Machine): Promise<Loaded> {
   const { from, env, moment, platform } = options;
   const { disk, clock } = platform;
-  const own = { libraries: [], plain: null, from };
+  const own = { libraries: [], users: [], plain: null, from };
   const place = await openPlace(from, disk, env);
   if (isBucket(from) || (await hasBackups(place))) {
     const backup = await backupWith(place, moment, (problem) =>
@@ -105,7 +108,8 @@ async function load(options: RestoreOptions, machine: Machine): Promise<Loaded> 
   }
   const report = await loadPlainData(disk, found, machine, clock.now());
   const last = { index: machine.appliedIndex, time: 0 };
-  return { ...own, ...report, plain: found, last, endsEarly: false };
+  const users = await restoreUsers(disk, from, machine.users, clock.now());
+  return { ...own, ...report, users, plain: found, last, endsEarly: false };
 }
 
 export interface LoadedBackup extends Reached {

@@ -145,6 +145,14 @@ function delUser(client: Client, args: readonly string[], server: Server): Serve
   return change(client, server, deleteUsersCommand(names));
 }
 
+const FILE_IS_INPUT = refusal(
+  'Users are saved in the replicated log, and the ACL file is never written. SIGHUP reloads it',
+);
+
+function refuseFileCommand(_client: Client, _args: readonly string[], server: Server): Reply {
+  return server.settings.values.aclFile === '' ? NO_FILE : FILE_IS_INPUT;
+}
+
 const NO_FILE = new ErrorReply(
   'ERR This Redis instance is not configured to use an ACL file. You may want to specify users ' +
     'via the ACL SETUSER command and then issue a CONFIG REWRITE (assuming you have a Redis ' +
@@ -195,11 +203,11 @@ export const aclCommands: readonly ServerCommand[] = [
     run: ({ users, now }, args) => users?.delete(args.slice(2), now) ?? NOT_FROM_SCRIPTS,
     docs: ['6.0.0', 'O(N) for N users', 'Deletes users; the default user cannot be deleted.'],
   }),
-  row('acl|load', 2, ADMIN, () => NO_FILE, {
-    docs: ['6.0.0', 'O(1)', 'Always fails: there is no ACL file.'],
+  row('acl|load', 2, ADMIN, refuseFileCommand, {
+    docs: ['6.0.0', 'O(1)', 'Always fails: SIGHUP reloads the ACL file.'],
   }),
-  row('acl|save', 2, ADMIN, () => NO_FILE, {
+  row('acl|save', 2, ADMIN, refuseFileCommand, {
     tips: ['request_policy:all_nodes', 'response_policy:all_succeeded'],
-    docs: ['6.0.0', 'O(1)', 'Always fails: there is no ACL file.'],
+    docs: ['6.0.0', 'O(1)', 'Always fails: users are saved in the log.'],
   }),
 ];

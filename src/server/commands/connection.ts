@@ -177,7 +177,7 @@ function* stepsOfReset(client: Client, server: Server): Generator<void, Reply> {
 
 function quit(client: Client): ServerResult {
   client.push(OK);
-  client.close('soon');
+  client.close('quit');
   return NOTHING;
 }
 

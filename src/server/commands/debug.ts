@@ -24,6 +24,7 @@ import type { Client } from '../client.js';
 import { LATER, type ServerCommand, type ServerResult } from '../command.js';
 import type { Server } from '../server.js';
 import { messageOf } from './persistence.js';
+import { populateCommand } from './populate.js';
 import { ADMIN, ALWAYS, inScripts, refusal, rowsOf } from './row.js';
 
 const row = rowsOf('server');
@@ -152,6 +153,7 @@ export const debugCommands: readonly ServerCommand[] = [
     run: inScripts((_context, args) => protocol(args)),
     docs: ['1.0.0', 'O(1)', 'Returns an example of a reply type.'],
   }),
+  populateCommand,
   row('debug|error', 3, ADMIN, error, {
     docs: ['1.0.0', 'O(1)', 'Returns an error with the text given.'],
   }),

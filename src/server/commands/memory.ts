@@ -16,23 +16,38 @@ function ratio(part: number, whole: number): DoubleReply {
 
 function stats(_client: Client, _args: readonly string[], server: Server): Reply {
   const { used, rss, peak, atStart, dataset, overhead, clients, active } = memoryReport(server);
-  const { keyspace } = server.group.machine;
+  const { keyspace, scripting } = server.group.machine;
   const keys = keyspace.size;
   const databases: Record<string, Reply> = {};
   for (const { index, size, volatileSize } of keyspace.databases) {
     if (size === 0) continue;
     // One table holds keys and expiries; its share of the count is in dataset.bytes.
-    databases[`db.${index}`] = mapOf({ 'keys.count': size, 'expires.count': volatileSize });
+    databases[`db.${index}`] = mapOf({
+      'keys.count': size,
+      'expires.count': volatileSize,
+      'overhead.hashtable.main': 0,
+      'overhead.hashtable.expires': 0,
+    });
   }
   return mapOf({
     'peak.allocated': peak,
     'total.allocated': used,
     'startup.allocated': atStart,
     'replication.backlog': 0,
+    'replicas.repl.buffer': 0,
     'clients.slaves': 0,
     'clients.normal': clients,
+    'cluster.links': 0,
+    'cluster.slot_import': 0,
+    'cluster.slot_export': 0,
+    'aof.buffer': 0,
+    'lua.caches': scripting?.codeBytes ?? 0,
+    'functions.caches': scripting?.functions.codeBytes ?? 0,
     ...databases,
+    'overhead.db.hashtable.lut': 0,
+    'overhead.db.hashtable.rehashing': 0,
     'overhead.total': overhead,
+    'db.dict.rehashing.count': 0,
     'keys.count': keys,
     'keys.bytes-per-key': keys === 0 ? 0 : Math.round(dataset / keys),
     'dataset.bytes': dataset,
@@ -41,10 +56,14 @@ function stats(_client: Client, _args: readonly string[], server: Server): Reply
     'allocator.allocated': used,
     'allocator.active': active,
     'allocator.resident': rss,
+    'allocator.muzzy': 0,
     'allocator-fragmentation.ratio': ratio(active, used),
     'allocator-fragmentation.bytes': Math.max(0, active - used),
     'allocator-rss.ratio': ratio(rss, active),
     'allocator-rss.bytes': rss - active,
+    // allocator.resident is the whole resident set.
+    'rss-overhead.ratio': new DoubleReply(1),
+    'rss-overhead.bytes': 0,
     fragmentation: ratio(rss, used),
     'fragmentation.bytes': rss - used,
   });
@@ -89,6 +108,7 @@ function purge(_client: Client, _args: readonly string[], server: Server): Reply
 export const memoryCommands: readonly ServerCommand[] = [
   row('memory|stats', 2, [], stats, {
     tips: ['nondeterministic_output', 'request_policy:all_shards', 'response_policy:special'],
+    differs: 'The fields for hash tables, replication, the log and cluster links are 0.',
     docs: ['4.0.0', 'O(1)', 'Returns details of memory use.'],
   }),
   row('memory|doctor', 2, [], doctor, {

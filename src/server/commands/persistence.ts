@@ -2,6 +2,7 @@
 // file that replaces the log before it. Clients are served meanwhile.
 
 import { NOT_IN_MULTI, SYNTAX } from '../../commands/errors.js';
+import type { Timer } from '../../platform/clock.js';
 import { OK, type Reply, SimpleString } from '../../resp/reply.js';
 import type { Client } from '../client.js';
 import { LATER, NOTHING, type ServerCommand, type ServerResult } from '../command.js';
@@ -52,12 +53,36 @@ function startSnapshot(
   return texts[client.inMulti ? 1 : 0];
 }
 
+const SCHEDULE_POLL_MS = 100;
+const scheduled = new WeakMap<Server, Timer>();
+
+/** Starts a snapshot after the running one, which lacks the writes since it began. */
+function schedule(server: Server): void {
+  if (scheduled.has(server)) return;
+  const timer = server.clock.every(SCHEDULE_POLL_MS, () => {
+    if (server.group.persistence().snapshotRunning) return;
+    unschedule(server);
+    server.group.snapshot(false).catch(() => {});
+  });
+  scheduled.set(server, timer);
+}
+
+function unschedule(server: Server): boolean {
+  scheduled.get(server)?.cancel();
+  return scheduled.delete(server);
+}
+
 function bgsave(client: Client, args: readonly string[], server: Server): Reply {
   if (args.length === 2 && args[1]!.toLowerCase() === 'cancel') {
-    return server.group.cancelSnapshot() ? CANCELLED : NOT_SAVING;
+    const wasScheduled = unschedule(server);
+    return server.group.cancelSnapshot() || wasScheduled ? CANCELLED : NOT_SAVING;
   }
   if (args.length > 2 || (args.length === 2 && args[1]!.toLowerCase() !== 'schedule'))
     return SYNTAX;
+  if (args.length === 2 && server.group.persistence().snapshotRunning) {
+    schedule(server);
+    return SAVE_TEXTS[1];
+  }
   return startSnapshot(client, server, SAVING, SAVE_TEXTS);
 }
 

@@ -150,7 +150,22 @@ const CANNOT_SET = refusal(
     'RAFT.HELP lists the commands that change the group, and CONFIG SET changes settings',
 );
 
-const row = rowsOf('server');
+const WRONG_PORT = refusal(
+  "unknown command 'sentinel' on this port, because sentinel_port_only is set",
+);
+
+/** Tools such as RedisInsight take any server that answers SENTINEL for a Sentinel. */
+function confined(serve: Serve): Serve {
+  return (client, args, server) => {
+    const { sentinelPort, sentinelPortOnly } = server.settings.values;
+    if (sentinelPortOnly && !cameThrough(client, sentinelPort)) return WRONG_PORT;
+    return serve(client, args, server);
+  };
+}
+
+const serverRow = rowsOf('server');
+const row: typeof serverRow = (name, arity, flags, serve, facts) =>
+  serverRow(name, arity, flags, confined(serve), facts);
 
 /** A node that was removed does not know who leads now: clients ask the next one. */
 const masterAddress: Serve = (client, _args, { topology, group }) => {

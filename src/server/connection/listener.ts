@@ -1,5 +1,7 @@
 // Listens for client connections and hands them to the server.
 
+import type { Config } from '../../config/load.js';
+import { listenOrExplain } from '../../platform/listen.js';
 import type { Listener, Net } from '../../platform/net.js';
 import type { RespServer } from './resp-server.js';
 
@@ -15,4 +17,29 @@ export function listen(
   return net.listen({ ...at, halfOpen: true, keepAliveSeconds }, (connection) =>
     server.accept(connection),
   );
+}
+
+/** Opens one port on every bind address. `use` names the setting in an E_LISTEN error. */
+export async function listenOnAll(
+  net: Pick<Net, 'listen'>,
+  server: Pick<RespServer, 'settings' | 'accept'>,
+  config: Pick<Config, 'listen' | 'bind'>,
+  { port, use }: { readonly port: number; readonly use: string },
+): Promise<Listener[]> {
+  const addresses =
+    config.bind.length > 0 ? config.bind : [{ host: config.listen.host, isOptional: false }];
+  const listeners: Listener[] = [];
+  let skipped: unknown = null;
+  for (const { host, isOptional } of addresses) {
+    const at = { host, port: listeners[0]?.port ?? port };
+    try {
+      listeners.push(await listenOrExplain(at, use, (each) => listen(net, server, each)));
+    } catch (error) {
+      const { code } = (error as Error).cause as NodeJS.ErrnoException;
+      if (!isOptional || (code !== 'EADDRNOTAVAIL' && code !== 'EAFNOSUPPORT')) throw error;
+      skipped = error;
+    }
+  }
+  if (listeners.length === 0) throw skipped;
+  return listeners;
 }

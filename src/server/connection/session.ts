@@ -574,11 +574,14 @@ export class Session implements Sharer, OutputOwner, QueueOwner, IntakeOwner {
     this.close('now');
   }
 
-  close(when: 'soon' | 'now'): void {
+  close(when: 'soon' | 'quit' | 'now'): void {
     if (this.closed) return;
-    if (when === 'soon') {
-      this.flush();
-      if (this.closed) return;
+    if (when !== 'now') this.flush();
+    if (this.closed) return;
+    // Lingering protects replies from the reset that unread input causes. None follows a plain
+    // QUIT.
+    const isFinished = when === 'quit' && this.outputBytes + this.decoder.buffered === 0;
+    if (when !== 'now' && !isFinished) {
       this.connection.end();
       this.#linger = this.server.clock.after(LINGER_MS, () => this.connection.destroy());
     } else {

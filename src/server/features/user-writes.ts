@@ -1,7 +1,7 @@
 // Commands that change users, as they are in the log: passwords are hashes there, and redis-server
 // can load them too. It ignores empty rules and names.
 
-import { sha256 } from '../../platform/checksum.js';
+export { withHash } from '../../config/redis-users.js';
 
 /** More than most changes have. */
 const WORDS = 31;
@@ -33,10 +33,4 @@ export function setAgainCommand(name: string, hash: string): readonly string[] {
 /** `hash`: of the only password; empty for none. */
 export function passwordRules(hash: string): readonly string[] {
   return ['resetpass', hash === '' ? 'nopass' : `#${hash}`];
-}
-
-/** A rule as a client sends it, with the hash instead of a password. */
-export function withHash(rule: string): string {
-  if (rule.startsWith('>')) return `#${sha256(rule.slice(1))}`;
-  return rule.startsWith('<') ? `!${sha256(rule.slice(1))}` : rule;
 }

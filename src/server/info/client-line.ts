@@ -36,6 +36,7 @@ const FLAGS: readonly (readonly [letter: string, holds: (client: Client) => bool
   ['t', ({ tracking }) => tracking !== null],
   ['R', ({ tracking }) => tracking?.redirectBroken === true],
   ['B', ({ tracking }) => tracking?.mode === 'bcast'],
+  ['U', (client) => client.local.startsWith('/')],
   ['r', (client) => client.readOnlyMode],
   ['e', (client) => client.noEvict],
   ['T', (client) => client.noTouch],

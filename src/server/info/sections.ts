@@ -103,12 +103,18 @@ function statsFields(server: Server): InfoField[] {
   ];
 }
 
-/** Commands that were called or refused, in order of first use. */
+/** Commands that were called or refused, by clients or by their scripts. */
 function commandStatsFields(server: Server): InfoField[] {
   const fields: InfoField[] = [];
-  for (const [name, { calls, micros, rejected, failed }] of server.stats.commands) {
+  const { commands, scriptCalls } = server.stats;
+  for (const name of new Set([...commands.keys(), ...scriptCalls.keys()])) {
+    const direct = commands.get(name) ?? { calls: 0, micros: 0, rejected: 0, failed: 0 };
+    const { micros, rejected } = direct;
+    const calls = direct.calls + (scriptCalls.get(name)?.calls ?? 0);
+    const failed = direct.failed + (scriptCalls.get(name)?.failed ?? 0);
     if (calls + rejected + failed === 0) continue;
-    const mean = calls === 0 ? 0 : micros / calls;
+    // Only direct calls are timed.
+    const mean = direct.calls === 0 ? 0 : micros / direct.calls;
     const times = `calls=${calls},usec=${Math.round(micros)},usec_per_call=${mean.toFixed(2)}`;
     fields.push([`cmdstat_${name}`, `${times},rejected_calls=${rejected},failed_calls=${failed}`]);
   }

@@ -50,6 +50,10 @@ export class ServerStats {
   readonly errors = new Map<string, number>();
   /** By command name, in order of first use. */
   readonly commands = new Map<string, CommandStats>();
+  /**
+   * Calls from scripts, by command name. Kept apart, because request rates must not include them.
+   */
+  readonly scriptCalls = new Map<string, { calls: number; failed: number }>();
 
   constructor(startedAt: number) {
     this.startedAt = startedAt;
@@ -78,6 +82,7 @@ export class ServerStats {
     this.bytesIn = 0;
     this.bytesOut = 0;
     this.errors.clear();
+    this.scriptCalls.clear();
     for (const command of this.commands.values()) command.reset();
   }
 }

@@ -33,6 +33,8 @@ export class Access {
    * present state of the cluster.
    */
   lastKnown: Users | null = null;
+  /** The default user of the configuration, until the cluster has it. */
+  pendingDefault: User | null = null;
   /** `requirepass` of this node, and its hash. */
   #own = { text: '', hash: '' };
 
@@ -57,6 +59,11 @@ export class Access {
 
   /** `hash`: SHA-256 of a password; empty for none. */
   accepts(user: User, hash: string): boolean {
+    const pending = this.pendingDefault;
+    if (pending !== null && user === this.users.default && user.passwordSince === 0) {
+      // The connection would run as the built-in user, who has every permission.
+      return pending.permissions === null && this.accepts(pending, hash);
+    }
     const { enabled, noPassword } = user.rules;
     const hashes = this.#hashesOf(user);
     if (!enabled) return false;
@@ -94,9 +101,9 @@ export function configuredHash(password: string): string {
   return hashOf(Buffer.from(password).latin1Slice());
 }
 
-/** Whether a connection comes from the machine of this node. */
+/** Whether a connection comes from this machine, over loopback or a Unix socket. */
 export function isLocal(remote: string): boolean {
-  return /^(?:127\.|\[::1\]|\[::ffff:127\.)/.test(remote);
+  return /^(?:\/|127\.|\[::1\]|\[::ffff:127\.)/.test(remote);
 }
 
 /**

@@ -42,12 +42,14 @@ export class Settings {
   readonly #checks: Listener[] = [];
   readonly #listeners: Listener[] = [];
 
-  constructor(values: AtlasValues & Pick<Config, 'parameters'>) {
+  constructor(values: AtlasValues & Pick<Config, 'parameters' | 'bind'>) {
     this.values = values;
     for (const [row, value] of values.parameters) this.#others.set(row, value);
     const { host, port } = values.listen;
     this.#others.set(parameter('port')!, port);
-    this.#others.set(parameter('bind')!, isWildcard(host) ? '*' : host);
+    const all = values.bind.map((each) => (each.isOptional ? `-${each.host}` : each.host));
+    const only = isWildcard(host) ? '*' : host;
+    this.#others.set(parameter('bind')!, all.length > 1 ? all.join(' ') : only);
   }
 
   /** CONFIG GET: names and texts that a glob pattern matches, aliases too. */

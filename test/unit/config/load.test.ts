@@ -261,14 +261,6 @@ describe('options of redis-server', () => {
   it.each([
     [['--replicaof', 'h', '1'], '--replicaof: not supported: use -raft=true with -raft-peers'],
     [
-      ['--bind', '1.1.1.1', '2.2.2.2'],
-      '--bind: has several addresses; expected one, or * for all interfaces',
-    ],
-    [
-      ['--aclfile', 'x'],
-      '--aclfile: not supported: users are in the log, for all members: use ACL SETUSER',
-    ],
-    [
       ['--hz', 'fast'],
       '--hz: "fast" is not a whole number; expected a whole number from 0 to 2147483647',
     ],
@@ -294,7 +286,8 @@ describe('wrong flags and variables', () => {
     ['-lisen=:1', '-lisen: unknown option (did you mean "-listen"?); see --help'],
     ['--dta_dir', '-dta_dir: unknown option (did you mean "-data-dir"?); see --help'],
     ['-wumpus', '-wumpus: unknown option; see --help'],
-    ['redis.conf', '"redis.conf": is not an option; expected -name=value or --name value'],
+    ['redis.conf', 'configuration file: cannot read redis.conf (ENOENT)'],
+    ['word', '"word": is not an option; expected -name=value or --name value'],
     ['-listen', '-listen: has no value; expected -listen=value'],
     ['-raft=maybe', '-raft: "maybe" is not a boolean; expected true or false'],
     [

@@ -80,8 +80,8 @@ const COMPANY = new Map<Key, readonly string[]>([
   ['raftFormWithout', ['-raft=true', '-raft-node-id=n', '-raft-peers=away:h:1,gone:h:2']],
 ]);
 
-/** They have tests of their own: here, and with real certificates. */
-const OTHERWISE: readonly Key[] = ['raftPeers', 'tlsPort'];
+/** They have tests of their own: here, and with real files. */
+const OTHERWISE: readonly Key[] = ['raftPeers', 'tlsPort', 'aclFile'];
 
 describe('round trip', () => {
   it.each(keys.filter((key) => !OTHERWISE.includes(key)))('%s', (key) => {

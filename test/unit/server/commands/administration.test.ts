@@ -49,6 +49,17 @@ describe('SAVE, BGSAVE, BGREWRITEAOF, LASTSAVE', () => {
     expect(errorOf(run('bgsave', 'x'))).toBe('ERR syntax error');
   });
 
+  it('BGSAVE SCHEDULE takes one snapshot after the running one', () => {
+    server.group.disk = { ...server.group.disk, snapshotRunning: true };
+    expect(plain(run('bgsave', 'schedule'))).toBe('Background saving scheduled');
+    run('bgsave', 'schedule');
+    server.clock.advance(1000);
+    expect(server.group.snapshots).toBe(0);
+    server.group.disk = { ...server.group.disk, snapshotRunning: false };
+    server.clock.advance(1000);
+    expect(server.group.snapshots).toBe(1);
+  });
+
   it('fail while a snapshot is running', () => {
     server.group.disk = { ...server.group.disk, snapshotRunning: true };
     expect(errorOf(run('save'))).toBe('ERR Background save already in progress');
@@ -104,7 +115,7 @@ describe('ROLE', () => {
   });
 
   it('cannot be changed by REPLICAOF', () => {
-    expect(errorOf(run('replicaof', 'no', 'one'))).toMatch(/^ERR REPLICAOF is not available/);
+    expect(run('replicaof', 'no', 'one')).toBe(OK);
     expect(errorOf(run('slaveof', 'h', '1'))).toMatch(/^ERR REPLICAOF is not available/);
   });
 });
@@ -305,7 +316,16 @@ describe('MEMORY, TIME, LOLWUT', () => {
     expect(value('total.allocated')).toBe(50 * 2 ** 20);
     expect(value('keys.count')).toBe(1);
     expect(value('dataset.bytes')).toBe(server.group.keyspace.bytes);
-    expect(value('db.3')).toEqual(['keys.count', 1, 'expires.count', 0]);
+    expect(value('db.3')).toEqual([
+      'keys.count',
+      1,
+      'expires.count',
+      0,
+      'overhead.hashtable.main',
+      0,
+      'overhead.hashtable.expires',
+      0,
+    ]);
     expect(value('fragmentation')).toBe('2');
   });
 

@@ -1,0 +1,25 @@
+// Accepts client connections on a Unix socket.
+
+import { chmodSync } from 'node:fs';
+import { createServer } from 'node:net';
+import { resolve } from 'node:path';
+import { listenOnPath } from './local-socket.js';
+import { type Connection, type Listener, SocketConnection } from './net.js';
+
+/**
+ * With `mode` 0 the umask applies. Closing the listener removes the file. Rejects with E_LISTEN.
+ */
+export async function listenUnix(
+  path: string,
+  mode: number,
+  accept: (connection: Connection) => void,
+): Promise<Listener> {
+  // The form in which Redis shows both ends of such a connection.
+  const address = `${resolve(path)}:0`;
+  const server = createServer({ allowHalfOpen: true }, (socket) =>
+    accept(new SocketConnection(socket, address, address)),
+  );
+  await listenOnPath(server, path, { isPublic: false });
+  if (mode !== 0) chmodSync(path, mode);
+  return { host: path, port: 0, close: () => new Promise((done) => server.close(() => done())) };
+}
