@@ -22,6 +22,7 @@ import type { Connection, Listener, Net } from './platform/net.js';
 import type { Platform } from './platform/platform.js';
 import { environment } from './platform/process.js';
 import { tlsConnector } from './platform/tls-connector.js';
+import { listenUnix } from './platform/unix-listener.js';
 import { waitUntil } from './platform/wait-until.js';
 import type { GroupParts } from './replica/assemble.js';
 import { electionTicksOf, type ReplicationLimits } from './replica/boot/start-core.js';
@@ -31,11 +32,12 @@ import { GroupMember, type RestartOrder } from './replica/group-member.js';
 import { LoadingGroup } from './replica/loading-group.js';
 import { formatAddress } from './replica/membership/member-addresses.js';
 import { allCommands } from './server/commands/registry.js';
-import { listen } from './server/connection/listener.js';
+import { listenOnAll } from './server/connection/listener.js';
 import { MovedConnection } from './server/connection/moved-connection.js';
 import { RespServer } from './server/connection/resp-server.js';
 import { BlockedClients } from './server/features/blocked-clients.js';
 import { ClientTls } from './server/features/client-tls.js';
+import { buildUsers, ConfiguredUsers } from './server/features/configured-users.js';
 import { followReplicas } from './server/features/enough-replicas.js';
 import { Groups } from './server/features/groups/groups.js';
 import { KeyspaceNotifications } from './server/features/keyspace-notifications.js';
@@ -46,6 +48,7 @@ import { MemoryPolicy } from './server/features/memory-policy.js';
 import { MemoryWarnings } from './server/features/memory-warnings.js';
 import { PubSub } from './server/features/pubsub.js';
 import type { ScheduledBackups } from './server/features/scheduled-backups.js';
+import { countScriptCalls } from './server/features/script-stats.js';
 import { SharedSettings } from './server/features/shared-settings.js';
 import { Tracking } from './server/features/tracking.js';
 import { followUsers } from './server/features/user-connections.js';
@@ -86,6 +89,7 @@ function profileOf({ config, platform, version: program }: LifeOptions): MemberP
 export class NodeLife {
   readonly #options: LifeOptions;
   readonly #member: GroupMember;
+  readonly #configuredUsers: ConfiguredUsers;
   #server: RespServer | null = null;
   /** Has the clients that come while there is no group; null afterwards. */
   #lobby: RespServer | null = null;
@@ -105,6 +109,12 @@ export class NodeLife {
 
   constructor(options: LifeOptions) {
     this.#options = options;
+    this.#configuredUsers = new ConfiguredUsers(options.config.users, {
+      disk: options.platform.disk,
+      clock: options.platform.clock,
+      directory: options.config.raftDataDir,
+      logger: options.logger,
+    });
     this.#member = new GroupMember({
       ...options,
       commands: allCommands,
@@ -186,6 +196,8 @@ export class NodeLife {
     lobby.readiness.loading = true;
     lobby.readiness.opening = true;
     await new KnownUsers(disk, config.raftDataDir, logger, lobby).recall();
+    await this.#configuredUsers.open();
+    this.#configuredUsers.guard(lobby);
     this.#lobby = lobby;
     const accept = (connection: Connection): void => {
       if (this.#lobby === null) this.#server!.accept(connection);
@@ -193,7 +205,8 @@ export class NodeLife {
     };
     const settingsNow = (): Settings => (this.#server ?? lobby).settings;
     const entrance = {
-      accept,
+      accept: (connection: Connection) =>
+        this.#configuredUsers.admit(connection, () => accept(connection)),
       get settings() {
         return settingsNow();
       },
@@ -203,6 +216,10 @@ export class NodeLife {
     if (hasPlainPort(config)) await this.#open(net, at.port, '-listen', entrance);
     if (sentinelPort !== 0) await this.#open(net, sentinelPort, '-sentinel-port', entrance);
     if (tlsPort !== 0) await this.#open(this.#tls!, tlsPort, '-tls-port', entrance);
+    if (config.unixSocket !== '') {
+      const mode = Number.parseInt(String(config.unixSocketPerm), 8);
+      this.#listeners.push(await listenUnix(config.unixSocket, mode, entrance.accept));
+    }
   }
 
   async #startMember(): Promise<Group | null> {
@@ -221,8 +238,7 @@ export class NodeLife {
     use: string,
     server: Pick<RespServer, 'settings' | 'accept'>,
   ): Promise<void> {
-    const where = { host: this.#options.config.listen.host, port };
-    this.#listeners.push(await listenOrExplain(where, use, (each) => listen(net, server, each)));
+    this.#listeners.push(...(await listenOnAll(net, server, this.#options.config, { port, use })));
   }
 
   async #openGateway(server: RespServer, at: { host: string; port: number }): Promise<void> {
@@ -258,6 +274,7 @@ export class NodeLife {
 
   /** Resolves when all connections are gone. */
   async #closeListeners(): Promise<void> {
+    this.#configuredUsers.close();
     const all = [...this.#listeners, ...(this.#gateway === null ? [] : [this.#gateway])];
     await Promise.all(all.map((listener) => listener.close()));
   }
@@ -270,7 +287,9 @@ export class NodeLife {
   /** Throws a ConfigError if a value is refused; then nothing has changed. */
   reload(reload: Reload): void {
     const { config } = reload;
+    buildUsers(config.users, allCommands);
     this.#shared?.reload(reload);
+    this.#configuredUsers.reload(config.users);
     this.#tls?.reload();
     this.#member.reload(config).catch((error: unknown) => {
       this.#options.logger.error('Keys of members not read again', { error: String(error) });
@@ -357,6 +376,8 @@ export class NodeLife {
     this.#blocked = new BlockedClients(server, new Rng(entropy.seed48()));
     new Tracking(server);
     followUsers(server);
+    this.#configuredUsers.guard(server);
+    countScriptCalls(server);
     followReplicas(server);
     announceLeaders(server);
     this.#maintenance = new MaintenanceNews(server);
@@ -401,6 +422,7 @@ export class NodeLife {
       memoryWarnings.tick();
       this.#blocked!.tick();
       shared.poll();
+      this.#configuredUsers.poll(server);
     };
     tick();
     this.#timer = clock.every(TICK_MS, tick);

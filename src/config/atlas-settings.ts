@@ -2,6 +2,7 @@
 // what follows from it.
 
 import { backupSettings } from './backup-settings.js';
+import { clientSettings } from './client-settings.js';
 import { entryMark } from './entry-mark.js';
 import {
   ANY,
@@ -212,6 +213,7 @@ export const atlasSettings = {
     'the name that SENTINEL MASTERS lists; clients may ask for any',
     { set: 'live' },
   ),
+  ...clientSettings,
   clusterSecret: setting(
     'atlas.cluster_secret',
     list(password()),

@@ -1,4 +1,4 @@
-// Listening on a Unix socket, which all users of the machine may write to: the permissions of its
+// Listening on a Unix socket, which by default all users may write to: the permissions of its
 // directory say who reaches it.
 
 import { lstatSync, unlinkSync } from 'node:fs';
@@ -13,12 +13,16 @@ const REASONS: Readonly<Record<string, string>> = {
 };
 
 /** Rejects with E_LISTEN. The socket of a process that was killed is replaced. */
-export async function listenOnPath(server: Server, path: string): Promise<void> {
+export async function listenOnPath(
+  server: Server,
+  path: string,
+  { isPublic = true } = {},
+): Promise<void> {
   try {
-    await listen(server, path).catch(async (error: unknown) => {
+    await listen(server, path, isPublic).catch(async (error: unknown) => {
       if (codeOf(error) !== 'EADDRINUSE' || !(await isAbandoned(path))) throw error;
       unlinkSync(path);
-      await listen(server, path);
+      await listen(server, path, isPublic);
     });
   } catch (cause) {
     const reason = REASONS[codeOf(cause)] ?? (cause as Error).message;
@@ -26,10 +30,10 @@ export async function listenOnPath(server: Server, path: string): Promise<void> 
   }
 }
 
-function listen(server: Server, path: string): Promise<void> {
+function listen(server: Server, path: string, isPublic: boolean): Promise<void> {
   return new Promise((resolve, reject) => {
     server.once('error', reject);
-    server.listen({ path, readableAll: true, writableAll: true }, () => {
+    server.listen({ path, readableAll: isPublic, writableAll: isPublic }, () => {
       server.off('error', reject);
       resolve();
     });

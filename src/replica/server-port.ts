@@ -126,7 +126,9 @@ export class ServerPort implements Group {
   }
 
   set onCurrent(run: () => void) {
-    this.#reads.onCurrent = run;
+    // A read may have finished while the server was still starting.
+    if (this.#reads.isCurrent) run();
+    else this.#reads.onCurrent = run;
   }
 
   get canReadNow(): boolean {

@@ -176,7 +176,10 @@ describe.skipIf(!HAS_REDIS)('server commands against redis-server', () => {
     ];
     for (const name of names) {
       const [theirs, mine] = [await redis('command', 'docs', name), ours('command', 'docs', name)];
-      expect(`${name} ${syntaxIn(mine)}`).toBe(`${name} ${syntaxIn(theirs)}`);
+      const sinceRedis8 = ' [KEEPREF|DELREF|ACKED]';
+      expect(syntaxIn(mine).replace(sinceRedis8, ''), name).toBe(
+        syntaxIn(theirs).replace(sinceRedis8, ''),
+      );
     }
   });
 
@@ -279,10 +282,10 @@ describe.skipIf(!HAS_REDIS)('server commands against redis-server', () => {
     expect(mine.slice(0, theirs.length)).toEqual(theirs);
   });
 
-  it('MEMORY STATS has the fields of Redis, except for those of its hash tables', async () => {
+  it('MEMORY STATS has the fields of Redis', async () => {
     const theirs = [...toMap(await redis('memory', 'stats')).keys()];
     const mine = toMap(ours('memory', 'stats'));
-    expect(theirs.filter((name) => !mine.has(name) && !STATS_OMITTED.has(name))).toEqual([]);
+    expect(theirs.filter((name) => !mine.has(name))).toEqual([]);
   });
 });
 
@@ -311,16 +314,6 @@ const CHANGED_SINCE_70: ReadonlySet<string> = new Set([
     'scan',
     'randomkey',
   ].map((name) => `${name} tips`),
-]);
-
-/** The runtime has no memory accounting for clients and scripts. */
-const STATS_OMITTED: ReadonlySet<string> = new Set([
-  'cluster.links',
-  'aof.buffer',
-  'lua.caches',
-  'functions.caches',
-  'rss-overhead.ratio',
-  'rss-overhead.bytes',
 ]);
 
 /** Parameters of mechanisms that only Redis has, and that clients do not read. */

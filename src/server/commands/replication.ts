@@ -119,6 +119,12 @@ function follow(
 const SYNC_FLAGS: readonly CommandFlag[] = ['admin', 'noscript', 'no_async_loading', 'no_multi'];
 const REPLCONF_FLAGS = ['admin', 'noscript', 'loading', 'stale', 'allow_busy'] as const;
 
+/** Operators and failover scripts send NO ONE to make sure that a server is the primary. */
+function replicaOf(_client: Client, args: Args, { topology }: Server): Reply {
+  const isNoOne = args[1]!.toLowerCase() === 'no' && args[2]!.toLowerCase() === 'one';
+  return isNoOne && topology.isMaster ? OK : NO_REPLICAOF;
+}
+
 const REPLICAOF_FLAGS: readonly CommandFlag[] = ['admin', 'noscript', 'stale', 'no_async_loading'];
 
 export const replicationCommands: readonly ServerCommand[] = [
@@ -144,10 +150,10 @@ export const replicationCommands: readonly ServerCommand[] = [
       'Goes on with the changes after a broken connection, or does what SYNC does.',
     ],
   }),
-  serverRow('replicaof', 3, REPLICAOF_FLAGS, () => NO_REPLICAOF, {
-    docs: ['5.0.0', 'O(1)', 'Always fails: the members elect their leader.'],
+  serverRow('replicaof', 3, REPLICAOF_FLAGS, replicaOf, {
+    docs: ['5.0.0', 'O(1)', 'Accepts only NO ONE, at the leader: the members elect their leader.'],
   }),
-  serverRow('slaveof', 3, REPLICAOF_FLAGS, () => NO_REPLICAOF, {
-    docs: ['1.0.0', 'O(1)', 'Always fails: the members elect their leader.'],
+  serverRow('slaveof', 3, REPLICAOF_FLAGS, replicaOf, {
+    docs: ['1.0.0', 'O(1)', 'Accepts only NO ONE, at the leader: the members elect their leader.'],
   }),
 ];
