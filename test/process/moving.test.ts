@@ -81,6 +81,7 @@ describe.skipIf(!HAS_REDIS)('moving', () => {
     tlsPort = await freePort();
     const tls = ['--tls-cert-file', cert, '--tls-key-file', key, '--tls-auth-clients', 'no'];
     old = await RedisServer.start(directory, '--tls-port', String(tlsPort), ...tls);
+    await old.client.config('SET', 'repl-diskless-sync-delay', 0);
     next = await RedisServer.start(temporaryDirectory());
     cluster = await Cluster.start(3);
   });

@@ -1,4 +1,4 @@
-// `import`: takes over the data of a Redis or Valkey server while that is in use.
+// `import`: migrates a running Redis or Valkey server, or a Redis Cluster, into Helios.
 
 import { formatEndpoint } from '../../config/endpoint.js';
 import { parseStoreUrl } from '../../store-client/store-url.js';
@@ -16,51 +16,65 @@ interface Given {
   readonly from?: string;
   readonly sentinelMaster?: string;
   readonly cutOver?: boolean;
+  readonly scan?: boolean;
+  readonly users?: boolean;
   readonly cancel?: boolean;
 }
 
 export const IMPORT_VERB: Verb = {
   name: 'import',
   args: '',
-  help: 'take over the data of a Redis or Valkey server while that is in use',
+  help: 'migrate a running Redis or Valkey server, or a Redis Cluster',
   options: [
     { flags: '--from <url>', help: 'the server, as redis://user:password@host:port' },
     { flags: '--sentinel-master <name>', help: '--from names Sentinels, which know this master' },
-    { flags: '--cut-over', help: 'do not wait for Enter before clients go on here' },
+    { flags: '--cut-over', help: 'cut over without waiting for Enter' },
+    { flags: '--scan', help: 'copy with SCAN instead of replication; stop all writers first' },
+    { flags: '--users', help: 'also copy ACL users and passwords' },
     { flags: '--cancel', help: 'end an import and delete what it has copied' },
   ],
   async run(session, _, given) {
-    const { from, sentinelMaster, cutOver = false, cancel = false } = given as Given;
+    const {
+      from,
+      sentinelMaster,
+      cutOver = false,
+      cancel = false,
+      scan = false,
+      users = false,
+    } = given as Given;
     const { Target } = await import('../import/target.js');
     if (cancel) {
       await new Target(session).cancel();
       return { lines: ['cancelled'], data: { cancelled: true } };
     }
     if ((await askOfGroups(session, 'LIST')).length > 0) throw new Refusal(SEVERAL);
-    const { ImportRun } = await import('../import/run.js');
+    const { runImport } = await import('../import/run.js');
     const { Source } = await import('../import/source.js');
     const [hosts, access] = sourceOf(from ?? '', session);
     const at =
       sentinelMaster === undefined
         ? hosts[0]!
         : await Source.masterOf(hosts, access, sentinelMaster);
-    let isTime = cutOver;
-    if (!cutOver) {
-      session.terminal.error('Press Enter to let clients go on here, once little is left.');
+    let mayCutOver = cutOver;
+    if (scan) {
+      session.terminal.error('--scan does not replicate writes: all writers must be stopped.');
+    } else if (!cutOver) {
+      session.terminal.error('Press Enter to cut over as soon as the target has caught up.');
       process.stdin.once('data', () => {
-        isTime = true;
+        mayCutOver = true;
       });
     }
-    const run = new ImportRun(session, {
+    const report = await runImport(session, {
       from: at,
       name: sentinelMaster ?? formatEndpoint(at),
       access,
-      isTime: () => isTime,
-    });
-    const { keys, pauseMs } = await run.run().finally(() => process.stdin.pause());
-    const done = `${keys} keys are here, and clients can write; nobody could for ${pauseMs} ms.`;
-    const rest = 'The old server refuses writes from now on (min-replicas-to-write).';
-    return { lines: [done, rest], data: { keys, pauseMs } };
+      usesScan: scan,
+      copiesUsers: users,
+      mayCutOver: () => mayCutOver,
+    }).finally(() => process.stdin.destroy());
+    const paused = scan ? '' : ` Writes were paused for ${report.pauseMs} ms.`;
+    const done = `Imported ${report.keys} keys; Helios now accepts writes.${paused}`;
+    return { lines: [done, ...report.notes], data: report };
   },
 };
 

@@ -69,7 +69,7 @@ export class NodeClient {
 
   /** Resolves with the reply. Rejects with the error of the node, or with Unreachable. */
   ask([word, ...args]: Words, withinMs = ANSWER_MS): Promise<unknown> {
-    return this.#reply(withinMs, this.#redis.call(String(word), ...args));
+    return this.#reply(withinMs, this.#redis.call(String(word), args));
   }
 
   /** The same for a reply that may be no text. */

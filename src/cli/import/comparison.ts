@@ -1,45 +1,118 @@
-// Compares keys of the source with those of the cluster by their values, whatever the encodings.
+// Compares keys of the paused source with the target. Only replicated state counts, so a correct
+// Redis replica would pass too.
 
+import { textOf } from '../../commands/access.js';
+import { Registers } from '../../commands/hyperloglog-registers.js';
 import { Digest } from '../../keyspace/digest.js';
+import { DEFAULT_LIMITS } from '../../keyspace/packing-limits.js';
+import type { StreamValue } from '../../keyspace/stream.js';
+import { formatId } from '../../keyspace/stream-id.js';
+import { ErrorReply } from '../../resp/reply.js';
 import { restoreValue } from '../../storage/rdb/dump.js';
 import type { NodeClient } from '../admin/node-client.js';
+import { parseInfo, serverTime } from './info.js';
+import type { Source } from './source.js';
 
-/** Keys asked for at a time. */
-const TOGETHER = 200;
+/** Keys per pipeline. */
+const BATCH_KEYS = 100;
+/** Writers wait during the comparison, so large values are skipped. */
+const VALUE_BYTES_MAX = 64 * 1024;
 
 export interface KeyPlace {
   readonly db: number;
-  readonly key: Buffer;
+  /** Latin1. */
+  readonly key: string;
 }
 
-/** Those that differ. Both clients may have selected any database. */
-export async function differing(
-  source: NodeClient,
+/** Returns a key that differs, or null. Stops after the batch during which `budgetMs` runs out. */
+export async function findDifference(
+  source: Source,
   target: NodeClient,
   places: readonly KeyPlace[],
-): Promise<KeyPlace[]> {
-  const found: KeyPlace[] = [];
-  const sorted = [...places].sort((a, b) => a.db - b.db);
-  for (let at = 0; at < sorted.length; ) {
-    const { db } = sorted[at]!;
-    const some = sorted.slice(at, at + TOGETHER).filter((place) => place.db === db);
-    at += some.length;
-    const [there, here] = await Promise.all(
-      [source, target].map(async (client) => {
-        await client.ask(['SELECT', db]);
-        return Promise.all(some.map(({ key }) => client.askBytes(['DUMP', key])));
-      }),
-    );
-    found.push(...some.filter((_, i) => textOf(there![i]!) !== textOf(here![i]!)));
+  budgetMs: number,
+): Promise<KeyPlace | null> {
+  const until = Date.now() + budgetMs;
+  for (let at = 0; at < places.length; at += BATCH_KEYS) {
+    const batch = places.slice(at, at + BATCH_KEYS);
+    for (const db of new Set(batch.map((place) => place.db))) {
+      const keys = batch
+        .filter((place) => place.db === db)
+        .map(({ key }) => Buffer.from(key, 'latin1'));
+      const key = await source.withClient((client) => differingKey(client, target, db, keys));
+      if (key !== null) return { db, key: key.latin1Slice() };
+    }
+    if (Date.now() > until) break;
   }
-  return found;
+  return null;
 }
 
-function textOf(dump: Buffer | null): string {
+async function differingKey(
+  source: NodeClient,
+  target: NodeClient,
+  db: number,
+  candidates: readonly Buffer[],
+): Promise<Buffer | null> {
+  await Promise.all([source.ask(['SELECT', db]), target.ask(['SELECT', db])]);
+  const sizes = await Promise.all(candidates.map((key) => target.ask(['MEMORY', 'USAGE', key])));
+  const keys = candidates.filter((_, at) => Number(sizes[at]) <= VALUE_BYTES_MAX);
+  const [there, here, expiries] = await Promise.all([
+    Promise.all(keys.map((key) => source.askBytes(['DUMP', key]))),
+    Promise.all(keys.map((key) => target.askBytes(['DUMP', key]))),
+    Promise.all(keys.map((key) => target.ask(['PEXPIRETIME', key]))),
+  ]);
+  // A paused primary hides expired keys and fields but does not replicate their deletion.
+  const infos = await Promise.all([source, target].map((client) => client.ask(['INFO', 'server'])));
+  const now = Math.max(...infos.map((reply) => serverTime(parseInfo(reply))));
+  const differs = (_: Buffer, at: number): boolean => {
+    const expireAt = Number(expiries[at]);
+    if (there[at] === null && expireAt > 0 && expireAt <= now) return false;
+    return fingerprint(there[at]!, now) !== fingerprint(here[at]!, now);
+  };
+  return keys.find(differs) ?? null;
+}
+
+/** Equal for DUMP payloads with the same replicated content, whatever their encodings. */
+export function fingerprint(dump: Buffer | null, now: number): string {
   if (dump === null) return '';
-  const value = restoreValue(dump.latin1Slice());
-  if (value === null || value === undefined) return dump.latin1Slice();
+  const value = restoreValue(dump.latin1Slice(), {
+    limits: DEFAULT_LIMITS,
+    now,
+    onlyShared: false,
+  });
+  if (value === undefined) return '';
+  if (value === null) return dump.latin1Slice();
+  if (typeof value !== 'object' || value.type === 'string') return stringContent(textOf(value));
+  if (value.type === 'stream') return streamContent(value);
   const digest = new Digest();
   digest.add(0, { bytes: Buffer.alloc(0), start: 0, end: 0 }, value, 0);
   return String(digest);
+}
+
+/** A HyperLogLog is compared by its registers: the cached count and the encoding may differ. */
+function stringContent(text: string): string {
+  if (!text.startsWith('HYLL')) return `string ${text}`;
+  try {
+    const registers = new Registers(Buffer.from(text, 'latin1')).values();
+    return `registers ${Buffer.from(registers).latin1Slice()}`;
+  } catch (error) {
+    if (error instanceof ErrorReply) return `string ${text}`;
+    throw error;
+  }
+}
+
+/**
+ * Omits what primaries do not always replicate: consumers without pending entries, their idle
+ * times, delivery times and counts, the read counters of groups, and pending IDs of deleted
+ * entries.
+ */
+function streamContent(stream: StreamValue): string {
+  const entries = Array.from(stream, ({ id, items }) => [formatId(id), items]);
+  const groups = stream.groups.map((group) => [
+    group.name,
+    formatId(group.lastId),
+    [...group.pending]
+      .filter((at) => stream.has(group.pending.idAt(at)))
+      .map((at) => [formatId(group.pending.idAt(at)), group.ownerAt(at).name]),
+  ]);
+  return JSON.stringify([formatId(stream.lastId), entries, groups]);
 }

@@ -1,57 +1,81 @@
-// Turns the keys of an RDB file into commands, some at a time, so that the file may be larger than
-// the memory.
+// Reads an RDB file a few keys at a time, so the file may be larger than memory.
 
-import { tellValues } from '../../commands/effects.js';
 import { Keyspace } from '../../keyspace/keyspace.js';
+import { valueBytes } from '../../keyspace/value.js';
 import { systemClock } from '../../platform/clock.js';
 import { systemDisk } from '../../platform/disk.js';
 import { Pacer } from '../../platform/pacer.js';
-import { loadRdb, verifyRdb } from '../../storage/rdb/reader.js';
+import { type LoadReport, loadRdb } from '../../storage/rdb/reader.js';
+import { PIECE_BYTES, valueCommands } from './large-values.js';
+import type { KeyCommand, Target } from './target.js';
 
-/** Of keys and values that are in memory before they are passed on. */
+/** Bytes of keys and values that are loaded before they are passed on. */
 const HELD_BYTES = 256 * 1024;
 
-export type KeyCommand = readonly [db: number, args: readonly string[]];
+type Consume = (keyspace: Keyspace) => Promise<void> | void;
 
-/** Passes the keys on whenever there are enough. */
+export interface RdbSummary {
+  readonly keys: number;
+  /** What the keys will add to the target's used_memory. */
+  readonly bytes: number;
+  readonly libraries: readonly string[];
+}
+
+/** Interrupts the loader to pass on and drop the keys loaded so far. */
 class Drain extends Pacer {
-  readonly #keyspace: Keyspace;
-  readonly #send: (commands: readonly KeyCommand[]) => Promise<void>;
+  readonly keyspace = new Keyspace();
+  readonly #consume: Consume;
 
-  constructor(keyspace: Keyspace, send: (commands: readonly KeyCommand[]) => Promise<void>) {
+  constructor(consume: Consume) {
     super(systemClock, 0);
-    this.#keyspace = keyspace;
-    this.#send = send;
+    this.#consume = consume;
   }
 
   override get due(): boolean {
-    return this.#keyspace.bytes > HELD_BYTES;
+    return this.keyspace.bytes > HELD_BYTES;
   }
 
   override async rest(): Promise<void> {
-    const commands: KeyCommand[] = [];
-    for (const db of this.#keyspace.databases) {
-      const keys = [...db.unorderedKeys(0)].map((key) => ({ db, key }));
-      tellValues(keys, 0, (args) => commands.push([db.index, args]));
-      db.flush();
-    }
-    await this.#send(commands);
+    await this.#consume(this.keyspace);
+    for (const db of this.keyspace.databases) if (db.size > 0) db.flush();
   }
 }
 
-/** Rejects with E_UNSUPPORTED if it holds what Helios cannot. */
-export async function checkRdb(
-  path: string,
-): Promise<{ keys: number; libraries: readonly string[] }> {
-  return verifyRdb(systemDisk, path, new Pacer(systemClock, 50));
+async function readInParts(path: string, consume: Consume): Promise<LoadReport> {
+  const drain = new Drain(consume);
+  const report = await loadRdb(systemDisk, path, drain.keyspace, drain);
+  await drain.rest();
+  return report;
+}
+
+/** The commands for all values of at least `bytesMin`. */
+function* commandsOf(keyspace: Keyspace, bytesMin: number): Generator<KeyCommand> {
+  for (const db of keyspace.databases) {
+    for (const key of [...db.unorderedKeys(0)]) {
+      const value = db.peek(key, 0)!;
+      if (valueBytes(value) < bytesMin) continue;
+      for (const args of valueCommands(key, value, db.expireAt(key))) yield [db.index, args];
+    }
+  }
+}
+
+/** A dry run: rejects if the file has an unsupported value, or an element that is too large. */
+export async function checkRdb(path: string, target: Target): Promise<RdbSummary> {
+  let bytes = 0;
+  const { keys, libraries } = await readInParts(path, (keyspace) => {
+    bytes += keyspace.bytes;
+    for (const command of commandsOf(keyspace, PIECE_BYTES)) target.checkSize(command);
+  });
+  return { keys, bytes, libraries };
 }
 
 export async function sendRdb(
   path: string,
-  send: (commands: readonly KeyCommand[]) => Promise<void>,
+  target: Target,
+  onSent: (keys: number) => void,
 ): Promise<void> {
-  const keyspace = new Keyspace();
-  const drain = new Drain(keyspace, send);
-  await loadRdb(systemDisk, path, keyspace, drain);
-  await drain.rest();
+  await readInParts(path, async (keyspace) => {
+    await target.copy(commandsOf(keyspace, 0));
+    onSent(keyspace.databases.reduce((sum, { size }) => sum + size, 0));
+  });
 }

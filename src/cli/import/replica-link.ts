@@ -1,118 +1,187 @@
-// The connection by which a server is followed, as its replicas do it: REPLCONF, PSYNC, an RDB file
-// if it cannot go on where it was, and then all changes.
+// The replica's side of the replication protocol: the handshake, PSYNC, the RDB transfer, the
+// command stream, and keepalives in both directions.
 
-import { createWriteStream } from 'node:fs';
+import { open } from 'node:fs/promises';
 import { connect as connectTcp, isIP, type Socket } from 'node:net';
 import { connect as connectTls } from 'node:tls';
+import { reasonOf } from '../../base/errors.js';
+import { formatEndpoint } from '../../config/endpoint.js';
 import { encodeCommand } from '../../resp/request.js';
 import { Refusal } from '../admin/errors.js';
 import type { Access, NodeAddress } from '../admin/node-client.js';
+import { SCAN_HINT } from './source.js';
 import { notWritten } from './spool.js';
 
-const SILENT_MS_MAX = 60_000;
+/** Shorter than the lowest repl-timeout, one second. */
+const KEEPALIVE_MS = 250;
+const LINE_BYTES_MAX = 64 * 1024;
+const EMPTY: Buffer = Buffer.alloc(0);
 
-export interface Place {
+export interface ReplicationPosition {
+  /** The replication ID. */
   readonly stream: string;
   readonly offset: number;
 }
 
+export interface SyncStart extends ReplicationPosition {
+  /** True if an RDB file precedes the stream. */
+  readonly isFull: boolean;
+}
+
 export class ReplicaLink {
+  readonly #address: string;
+  readonly #access: Access;
+  readonly #timeoutMs: number;
   readonly #socket: Socket;
   readonly #chunks: AsyncIterator<Buffer>;
-  #rest: Buffer = Buffer.alloc(0);
+  #rest = EMPTY;
+  #timer: NodeJS.Timeout | undefined;
+  /** A newline until the RDB file has arrived, then the last acknowledgement. */
+  #keepalive: Buffer = Buffer.from('\n');
 
-  private constructor(socket: Socket) {
-    this.#socket = socket;
-    this.#chunks = socket[Symbol.asyncIterator]() as AsyncIterator<Buffer>;
-  }
-
-  static async open(at: NodeAddress, { username, password, tls }: Access): Promise<ReplicaLink> {
-    const socket =
+  /** `timeoutMs`: how long the primary may be silent. */
+  constructor(at: NodeAddress, access: Access, timeoutMs: number) {
+    const { tls } = access;
+    this.#address = formatEndpoint(at);
+    this.#access = access;
+    this.#timeoutMs = timeoutMs;
+    this.#socket =
       tls === null
         ? connectTcp(at.port, at.host)
         : connectTls({ ...tls, ...at, ...(isIP(at.host) > 0 ? {} : { servername: at.host }) });
-    socket.setTimeout(SILENT_MS_MAX, () => socket.destroy(new Error('it is silent')));
-    const link = new ReplicaLink(socket);
-    if (password !== '') {
-      await link.#ask(['AUTH', ...(username === '' ? [] : [username]), password]);
-    }
-    await link.#ask(['PING']);
-    await link.#ask(['REPLCONF', 'capa', 'psync2']);
-    return link;
+    // Errors are reported by the next read.
+    this.#socket.setNoDelay().on('error', () => {});
+    this.#chunks = this.#socket[Symbol.asyncIterator]() as AsyncIterator<Buffer>;
   }
 
-  /** Where the stream begins. `size`: of the RDB file that comes first, null if there is none. */
-  async follow(known: Place | null): Promise<Place & { readonly size: number | null }> {
+  /** Requests the stream after `known`, or a full synchronization. */
+  async synchronize(known: ReplicationPosition | null): Promise<SyncStart> {
+    const { username, password } = this.#access;
+    if (username !== '') await this.#ask(['AUTH', username, password]);
+    else if (password !== '') await this.#ask(['AUTH', password]);
+    await this.#ask(['PING']);
+    await this.#ask(['REPLCONF', 'capa', 'eof', 'capa', 'psync2']);
+    // Valkey sends hash field expiries only to replicas that report version 9. Redis rejects the
+    // option, which is harmless.
+    await this.#send(['REPLCONF', 'version', '9.0.0']);
     const next = known === null ? ['?', '-1'] : [known.stream, String(known.offset + 1)];
     const [word, stream, offset] = (await this.#ask(['PSYNC', ...next])).split(' ');
+    this.#timer = setInterval(() => this.#socket.write(this.#keepalive), KEEPALIVE_MS).unref();
     if (word === '+CONTINUE' && known !== null) {
-      return { stream: stream ?? known.stream, offset: known.offset, size: null };
+      return { stream: stream ?? known.stream, offset: known.offset, isFull: false };
     }
-    if (word !== '+FULLRESYNC') throw new Refusal(`the source answers PSYNC with ${word}`);
-    // Empty lines say that it is still writing the file.
-    let line = '';
-    while (line === '') line = await this.#line();
-    if (!/^\$\d+$/.test(line)) throw new Refusal(`the source sends no copy: ${line}`);
-    return { stream: stream!, offset: Number(offset), size: Number(line.slice(1)) };
+    if (word !== '+FULLRESYNC') throw new Refusal(`${this.#address} answered PSYNC with ${word}`);
+    return { stream: stream!, offset: Number(offset), isFull: true };
   }
 
-  /** Saves the RDB file. `onBytes`: how many there are so far. */
-  async save(path: string, size: number, onBytes: (bytes: number) => void): Promise<void> {
-    const file = createWriteStream(path, { mode: 0o600 });
-    const failed = new Promise<never>((_, reject) => {
-      file.on('error', (error) => reject(notWritten(path, error)));
-    });
-    failed.catch(() => {});
-    for (let at = 0; at < size; ) {
-      const chunk = await this.next();
-      const part = chunk.subarray(0, size - at);
-      this.#rest = chunk.subarray(part.length);
-      at += part.length;
-      onBytes(at);
-      await Promise.race([failed, new Promise((done) => file.write(part, done))]);
+  /** Saves the RDB file. `onBytes` gets the size of each part. */
+  async save(path: string, onBytes: (bytes: number) => void): Promise<void> {
+    const header = await this.#line();
+    const [, size, marker] = /^\$(?:(\d+)|EOF:(.{40}))$/.exec(header) ?? [];
+    if (size === undefined && marker === undefined) {
+      throw new Refusal(`${this.#address} sent no snapshot: ${header}`);
     }
-    await Promise.race([failed, new Promise<void>((done) => file.end(done))]);
+    const fail = (error: Error): never => {
+      throw notWritten(path, error);
+    };
+    const file = await open(path, 'w', 0o600).catch(fail);
+    try {
+      const parts = marker === undefined ? this.#counted(Number(size)) : this.#delimited(marker);
+      for await (const part of parts) {
+        await file.writeFile(part).catch(fail);
+        onBytes(part.length);
+      }
+    } finally {
+      await file.close();
+    }
+    // After a diskless transfer, the primary starts the stream on the first acknowledgement.
+    this.acknowledge(0);
   }
 
-  /** The next bytes. Rejects when the connection ends. */
+  /** The next bytes. Rejects when the connection is lost. */
   async next(): Promise<Buffer> {
-    if (this.#rest.length > 0) {
-      const rest = this.#rest;
-      this.#rest = Buffer.alloc(0);
-      return rest;
-    }
-    const { done, value } = await this.#chunks.next();
-    if (done === true) throw new Error('the source has ended the connection');
-    return value;
+    const rest = this.#rest;
+    this.#rest = EMPTY;
+    return rest.length > 0 ? rest : this.#read();
   }
 
-  /** The source has everything up to `offset` acknowledged. */
+  /** Reports that everything up to `offset` is committed on the target. */
   acknowledge(offset: number): void {
-    this.#socket.write(encodeCommand(['REPLCONF', 'ACK', String(offset)]));
+    this.#keepalive = encodeCommand(['REPLCONF', 'ACK', String(offset)]);
+    this.#socket.write(this.#keepalive);
   }
 
   close(): void {
+    clearInterval(this.#timer);
     this.#socket.destroy();
   }
 
-  async #ask(words: readonly string[]): Promise<string> {
-    this.#socket.write(encodeCommand(words));
-    const line = await this.#line();
-    if (!line.startsWith('-')) return line;
-    throw new Refusal(`the source refuses ${words[0]}: ${line.slice(1)}`);
+  async *#counted(size: number): AsyncGenerator<Buffer> {
+    for (let left = size; left > 0; ) {
+      const chunk = await this.next();
+      const part = chunk.subarray(0, left);
+      this.#rest = chunk.subarray(part.length);
+      left -= part.length;
+      yield part;
+    }
   }
 
+  /** A diskless transfer ends with a random marker, which may span two chunks. */
+  async *#delimited(marker: string): AsyncGenerator<Buffer> {
+    for (let tail = EMPTY; ; ) {
+      const bytes = Buffer.concat([tail, await this.next()]);
+      const end = bytes.indexOf(marker, 0, 'latin1');
+      if (end >= 0) {
+        this.#rest = bytes.subarray(end + marker.length);
+        yield bytes.subarray(0, end);
+        return;
+      }
+      tail = bytes.subarray(-marker.length);
+      yield bytes.subarray(0, bytes.length - tail.length);
+    }
+  }
+
+  async #read(): Promise<Buffer> {
+    const timer = setTimeout(() => this.#socket.destroy(new Error('timed out')), this.#timeoutMs);
+    try {
+      const { done, value } = await this.#chunks.next();
+      if (done === true) throw new Error('closed by the source; see its log');
+      return value;
+    } catch (error) {
+      throw new Refusal(
+        `lost the replication link to ${this.#address} (${reasonOf(error)}). ` +
+          'Repeat the command to resume',
+      );
+    } finally {
+      clearTimeout(timer);
+    }
+  }
+
+  #send(words: readonly string[]): Promise<string> {
+    // Passwords are sent as UTF-8, as on the control connection.
+    this.#socket.write(encodeCommand(words.map((word) => Buffer.from(word).latin1Slice())));
+    return this.#line();
+  }
+
+  async #ask(words: readonly string[]): Promise<string> {
+    const line = await this.#send(words);
+    if (!line.startsWith('-')) return line;
+    throw new Refusal(`${this.#address} refuses ${words[0]}: ${line.slice(1)}\n${SCAN_HINT}`);
+  }
+
+  /** The next line, skipping the keepalive newlines that a primary sends while it saves. */
   async #line(): Promise<string> {
     for (;;) {
       const end = this.#rest.indexOf(10);
       if (end >= 0) {
         const line = this.#rest.latin1Slice(0, end).replace(/\r$/, '');
         this.#rest = this.#rest.subarray(end + 1);
-        return line;
+        if (line !== '') return line;
+      } else if (this.#rest.length > LINE_BYTES_MAX) {
+        throw new Refusal(`${this.#address} does not speak the replication protocol`);
+      } else {
+        this.#rest = Buffer.concat([this.#rest, await this.#read()]);
       }
-      const rest = this.#rest;
-      this.#rest = Buffer.alloc(0);
-      this.#rest = Buffer.concat([rest, await this.next()]);
     }
   }
 }

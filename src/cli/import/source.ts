@@ -1,47 +1,30 @@
-// The server whose data is taken over, as far as it is asked with ordinary commands.
+// The control connection to a source server: everything except the replication stream.
 
-import { Refusal } from '../admin/errors.js';
-import { type Access, type NodeAddress, NodeClient } from '../admin/node-client.js';
+import { setTimeout as pause } from 'node:timers/promises';
+import { formatEndpoint } from '../../config/endpoint.js';
+import { Refusal, Unreachable } from '../admin/errors.js';
+import { type Access, type NodeAddress, NodeClient, type Words } from '../admin/node-client.js';
+import { configNumber, type Info, isErrorReply, parseInfo } from './info.js';
 
 const CONNECT_MS = 5_000;
-/** How long writes may wait there. If the import ends meanwhile, they go on by themselves. */
-export const PAUSE_MS = 10_000;
-/** No server has so many replicas, so it refuses all writes. */
-const NO_WRITES = 1_000_000_000;
+/** How long the source may be busy with a script. */
+const BUSY_MS_MAX = 60_000;
+const RETRY_MS = 100;
+
+export const SCAN_HINT = 'To import without replication, stop all writers and use --scan.';
 
 export class Source {
-  readonly client: NodeClient;
+  readonly at: NodeAddress;
+  readonly access: Access;
+  readonly address: string;
+  #client: NodeClient | null = null;
+  #runId: string | undefined;
+  #isClosed = false;
 
-  private constructor(client: NodeClient) {
-    this.client = client;
-  }
-
-  /** Rejects if its data cannot be taken over while it is in use. */
-  static async connect(at: NodeAddress, access: Access): Promise<Source> {
-    const source = new Source(new NodeClient(at, access, CONNECT_MS));
-    await source.client.connect();
-    const info = await source.info();
-    const { address } = source.client;
-    if (info.redis_mode === 'sentinel') {
-      throw new Refusal(`${address} is a Sentinel: name its master with --sentinel-master`);
-    }
-    const major = Number.parseInt(info.redis_version ?? '', 10);
-    if (info.role !== 'master') {
-      const master = `${info.master_host}:${info.master_port}`;
-      throw new Refusal(`${address} is a replica: import from its master, ${master}`);
-    }
-    if (info.cluster_enabled === '1') {
-      throw new Refusal(
-        `${address} is a node of a Redis Cluster, which has only a part of the keys`,
-      );
-    }
-    if (!(major >= 7)) {
-      throw new Refusal(
-        `${address} has version ${info.redis_version}: 7.0 or newer can be followed, and ` +
-          'helios-cli restore takes the files of older ones',
-      );
-    }
-    return source;
+  constructor(at: NodeAddress, access: Access) {
+    this.at = at;
+    this.access = access;
+    this.address = formatEndpoint(at);
   }
 
   /** The master that Sentinels know under a name. */
@@ -61,50 +44,76 @@ export class Source {
     throw new Refusal(failures.join('\n'));
   }
 
-  async info(): Promise<Readonly<Record<string, string>>> {
-    const lines = String(await this.client.ask(['INFO'])).split('\r\n');
-    const fields = lines.filter((line) => line.includes(':') && !line.startsWith('#'));
-    return Object.fromEntries(fields.map((line) => line.split(/:(.*)/s, 2) as [string, string]));
+  /**
+   * Runs idempotent `work`, one call at a time. Reconnects once if the connection is lost, since
+   * the source's `timeout` closes it during a long copy.
+   */
+  async withClient<Result>(work: (client: NodeClient) => Promise<Result>): Promise<Result> {
+    const until = Date.now() + BUSY_MS_MAX;
+    for (;;) {
+      if (this.#isClosed) throw new Refusal(`the connection to ${this.address} is closed`);
+      const isNew = this.#client === null;
+      const client = this.#client ?? new NodeClient(this.at, this.access, CONNECT_MS);
+      this.#client = client;
+      try {
+        if (isNew) await client.connect();
+        return await work(client);
+      } catch (error) {
+        if (error instanceof Unreachable) {
+          client.close();
+          this.#client = null;
+          if (isNew) throw new Refusal(error.message);
+        } else if (isErrorReply(error) && error.message.startsWith('BUSY ') && Date.now() < until) {
+          await pause(RETRY_MS);
+        } else {
+          throw error;
+        }
+      }
+    }
   }
 
-  /** Of the stream. Rejects once another server is the master: clients write there. */
+  /** Rejects with a Refusal that names this server and the command. */
+  ask(words: Words): Promise<unknown> {
+    return this.withClient((client) => client.ask(words)).catch((error: unknown) => {
+      if (!isErrorReply(error)) throw error;
+      throw new Refusal(`${this.address} refuses ${words[0]}: ${error.message}`);
+    });
+  }
+
+  async info(): Promise<Info> {
+    return parseInfo(await this.ask(['INFO']));
+  }
+
+  async setting(name: string): Promise<number> {
+    const value = configNumber(await this.ask(['CONFIG', 'GET', name]));
+    if (value === null) throw new Refusal(`${this.address} does not have the parameter ${name}`);
+    return value;
+  }
+
+  /** Rejects unless the user may DUMP every key. Only `~*` matches the empty key. */
+  async checkDump(): Promise<void> {
+    await this.ask(['DUMP', '']).catch((error: Error) => {
+      // Cluster nodes check permissions before they redirect.
+      if (!/\bMOVED\b/.test(error.message)) throw error;
+    });
+  }
+
+  /** The replication offset. Rejects after a failover, or a restart since the first call. */
   async offset(): Promise<number> {
-    const { role, master_repl_offset } = await this.info();
+    const { role, run_id, master_repl_offset } = await this.info();
+    this.#runId ??= run_id;
+    if (run_id !== this.#runId) throw new Refusal(`${this.address} restarted: repeat the command`);
     if (role === 'master') return Number(master_repl_offset);
-    throw new Refusal(`${this.client.address} is not the master any more: import from the new one`);
+    throw new Refusal(`${this.address} is no longer the primary: import from the new primary`);
   }
 
-  /** Numbers of keys by database. */
-  async sizes(): Promise<ReadonlyMap<number, number>> {
-    return sizesIn(await this.info());
-  }
-
-  async pauseWrites(): Promise<void> {
-    await this.client.ask(['CLIENT', 'PAUSE', PAUSE_MS, 'WRITE']);
-  }
-
-  /** Refuses writes for good, those that wait included. */
-  async refuseWrites(): Promise<void> {
-    await this.client.ask(['CONFIG', 'SET', 'min-replicas-to-write', NO_WRITES]);
-  }
-
-  async allowWrites(): Promise<void> {
-    await this.client.ask(['CONFIG', 'SET', 'min-replicas-to-write', 0]);
-  }
-
-  async endPause(): Promise<void> {
-    await this.client.ask(['CLIENT', 'UNPAUSE']);
+  close(): void {
+    this.#isClosed = true;
+    this.#client?.close();
   }
 }
 
-export function sizesIn(info: Readonly<Record<string, string>>): ReadonlyMap<number, number> {
-  const rows = Object.entries(info).filter(([name]) => /^db\d+$/.test(name));
-  return new Map(
-    rows.map(([name, text]) => [Number(name.slice(2)), Number(/keys=(\d+)/.exec(text)?.[1])]),
-  );
-}
-
-/** Sentinels may have no passwords, or not the users of the master. */
+/** Retries without credentials: Sentinels often do not have the users of the primary. */
 async function masterAt(at: NodeAddress, access: Access, name: string): Promise<NodeAddress> {
   const client = new NodeClient(at, access, CONNECT_MS);
   try {

@@ -31,6 +31,10 @@ export class Spool {
     return new Spool(path, await open(path, 'w+', 0o600));
   }
 
+  get hasUnread(): boolean {
+    return this.#read < this.#written;
+  }
+
   /** Not to be called again before the last call has resolved. */
   async write(chunk: Buffer): Promise<void> {
     // Only here: a write that is under way would end up behind the new end.

@@ -1,94 +1,233 @@
-// The cluster that takes the data. Each piece names the place that it continues, so it can be sent
-// again when the outcome is unknown, as after the end of a leader.
+// The cluster that receives an import. Each batch names the offset that it continues from, so it
+// can be retried when its outcome is unknown, for example after a failover.
 
 import { randomUUID } from 'node:crypto';
 import { setTimeout as pause } from 'node:timers/promises';
+import { reasonOf } from '../../base/errors.js';
 import type { ImportStatus } from '../../commands/spec.js';
+import { DATABASE_COUNT } from '../../keyspace/keyspace.js';
 import { Refusal, Unreachable } from '../admin/errors.js';
-import type { Words } from '../admin/node-client.js';
+import type { NodeClient, Words } from '../admin/node-client.js';
 import type { Session } from '../admin/session.js';
-import type { KeyCommand } from './rdb-keys.js';
+import { configNumber, type Info, isErrorReply, keyCounts, parseInfo } from './info.js';
+import { quoteKey, requestBytes, splitCommand } from './large-values.js';
 
-/** Errors that end by themselves. */
-const PASSING = /^(?:CLUSTERDOWN|LOADING|MASTERDOWN|UNKNOWN|BUSY|TRYAGAIN|IMPORTOFFSET)\b/;
+export type KeyCommand = readonly [db: number, args: readonly string[]];
+
+const TRANSIENT = /^(?:CLUSTERDOWN|LOADING|MASTERDOWN|UNKNOWN|BUSY|TRYAGAIN|IMPORTOFFSET)\b/;
 const RETRY_MS = 100;
-/** How long the cluster may be unable to write. */
+/** How long the cluster may be unavailable. */
 const PATIENCE_MS = 60_000;
-/** Longer ones are refused by default. */
-const ARGUMENT_BYTES_MAX = 32 * 2 ** 20;
+const MB = 2 ** 20;
+const BATCH_BYTES_MAX = 2 * MB;
+/** What IMPORT APPLY adds to a request, and to each command in it. */
+const HEADER_BYTES = 256;
+const COMMAND_BYTES = 24;
+const NO_MEMORY =
+  'the target is out of memory. Raise maxmemory or add memory and repeat the command, or delete ' +
+  'the partial copy with --cancel';
 
 export class Target {
+  /** Negative between the batches of one `apply`: an import cannot resume from there. */
   offset = 0;
+  /** The databases that the import owns. */
+  databases: readonly number[] = [];
   readonly #session: Session;
   #id = randomUUID() as string;
+  #partialBatches = 0;
+  /** The defaults, for a user who may not run CONFIG GET. */
+  #argumentMax = 32 * MB;
+  #requestMax = 40 * MB;
 
   constructor(session: Session) {
     this.#session = session;
   }
 
+  /** The command with which an operator accepts the copy as it is. */
+  get endCommand(): string {
+    return `IMPORT END ${this.#id} ${this.offset}`;
+  }
+
   async status(): Promise<ImportStatus | null> {
-    return JSON.parse(String(await this.#ask(['IMPORT', 'STATUS']))) as ImportStatus | null;
+    return JSON.parse(String(await this.ask(['IMPORT', 'STATUS']))) as ImportStatus | null;
+  }
+
+  async info(): Promise<Info> {
+    return parseInfo(await this.ask(['INFO']));
+  }
+
+  /** A connection that has just answered, from a node that has applied every batch. */
+  async connection(): Promise<NodeClient> {
+    await this.status();
+    return this.#session.connected();
+  }
+
+  /** Checks that an import can start, and changes nothing. Returns an interrupted import. */
+  async prepare(source: string, databases: readonly number[]): Promise<ImportStatus | null> {
+    const before = await this.status();
+    if (before !== null && before.source !== source) {
+      throw new Refusal(`an import from ${before.source} is under way: finish it, or use --cancel`);
+    }
+    // No import has this ID, so the command only tests the user's permissions.
+    await this.ask(['IMPORT', 'END', this.#id, 0]).catch((error: Error) => {
+      if (!error.message.startsWith('IMPORTGONE')) throw error;
+    });
+    const counts = keyCounts([await this.info()]);
+    for (const db of databases) {
+      if (db >= DATABASE_COUNT) {
+        throw new Refusal(`the source uses database ${db}; Helios has 0 to ${DATABASE_COUNT - 1}`);
+      }
+      if (counts.has(db) && !before?.databases.includes(db)) {
+        throw new Refusal(`database ${db} has ${counts.get(db)} keys here: it must be empty`);
+      }
+    }
+    this.#argumentMax = (await this.#setting('proto-max-bulk-len')) ?? this.#argumentMax;
+    this.#requestMax = (await this.#setting('client-query-buffer-limit')) ?? this.#requestMax;
+    return before;
+  }
+
+  /** `replacesCopy`: the memory in use may belong to an earlier copy, which will be deleted. */
+  async checkMemory(needed: number, replacesCopy: boolean): Promise<void> {
+    const info = await this.info();
+    const limit = Number(info.effective_maxmemory ?? info.maxmemory);
+    const free = Math.max(0, limit - (replacesCopy ? 0 : Number(info.used_memory)));
+    if (limit === 0 || needed <= free) return;
+    throw new Refusal(
+      `the data needs ${megabytes(needed)}, but the target has ${megabytes(free)} free of its ` +
+        `${megabytes(limit)} limit: raise maxmemory or add memory`,
+    );
+  }
+
+  /** Throws if the target would reject the command for its size. */
+  checkSize([db, args]: KeyCommand): void {
+    const bytes = requestBytes(args) + HEADER_BYTES;
+    if (bytes <= this.#requestMax && args.every(({ length }) => length <= this.#argumentMax))
+      return;
+    throw new Refusal(
+      `${args[0]} of the key ${quoteKey(args[1] ?? '')} in database ${db} cannot be split: raise ` +
+        `proto-max-bulk-len and client-query-buffer-limit to ${Math.ceil(bytes / MB)}mb on every ` +
+        'node, and repeat the command',
+    );
+  }
+
+  /** Called when the source is empty: an earlier copy may be all that is left of its data. */
+  async protectCopy(previous: ImportStatus | null): Promise<void> {
+    const counts = keyCounts([await this.info()]);
+    if (previous === null || !previous.databases.some((db) => counts.has(db))) return;
+    const { id, offset, source } = previous;
+    throw new Refusal(
+      `${source} has lost its keys, so the earlier copy is kept. "IMPORT END ${id} ${offset}" ` +
+        'opens a complete copy for writes, and --cancel deletes it',
+    );
   }
 
   async begin(source: string, databases: readonly number[]): Promise<void> {
-    await this.#ask(['IMPORT', 'BEGIN', this.#id, source, ...databases]);
+    await this.ask(['IMPORT', 'BEGIN', this.#id, source, ...databases]);
     this.offset = 0;
+    this.databases = (await this.status())?.databases ?? [];
   }
 
-  goOn({ id, offset }: ImportStatus): void {
+  resume({ id, offset, databases }: ImportStatus): void {
     this.#id = id;
     this.offset = offset;
+    this.databases = databases;
   }
 
-  /** Applies commands, after which the cluster is at `to`, where `db` is selected. */
-  async apply(commands: readonly KeyCommand[], to: number, db: number): Promise<void> {
-    for (const [at, [name, key = '', ...rest]] of commands) {
-      const bytes = Math.max(0, ...rest.map(({ length }) => length));
-      if (bytes <= ARGUMENT_BYTES_MAX) continue;
-      throw new Refusal(
-        `${name} of the key ${JSON.stringify(key)} in database ${at} has an argument of ${bytes} ` +
-          'bytes: raise proto-max-bulk-len and client-query-buffer-limit here',
-      );
+  /** Applies part of the initial copy, during which offsets only count the parts. */
+  copy(commands: Iterable<KeyCommand>): Promise<void> {
+    return this.apply(commands, this.offset + 1, 0);
+  }
+
+  loadLibraries(codes: readonly string[]): Promise<void> {
+    const db = this.databases[0] ?? 0;
+    return this.copy(codes.map((code) => [db, ['FUNCTION', 'LOAD', 'REPLACE', code]]));
+  }
+
+  /** Applies commands, after which the import is at offset `to` with `db` selected. */
+  async apply(commands: Iterable<KeyCommand>, to: number, db: number): Promise<void> {
+    const batchMax = Math.min(BATCH_BYTES_MAX, this.#argumentMax, this.#requestMax - HEADER_BYTES);
+    let batch: KeyCommand[] = [];
+    let bytes = 0;
+    for (const [index, whole] of commands) {
+      for (const args of requestBytes(whole) > batchMax ? splitCommand(whole) : [whole]) {
+        this.checkSize([index, args]);
+        const size = requestBytes(args) + COMMAND_BYTES;
+        if (bytes > 0 && bytes + size > batchMax) {
+          await this.#send(batch, -++this.#partialBatches, db);
+          batch = [];
+          bytes = 0;
+        }
+        batch.push([index, args]);
+        bytes += size;
+      }
     }
-    const words = commands.flatMap(([at, args]) => [at, args.length, ...args.map(bytesOf)]);
-    const isDone = async (): Promise<boolean> => (await this.status())?.offset === to;
-    await this.#ask(['IMPORT', 'APPLY', this.#id, this.offset, to, db, ...words], isDone);
-    this.offset = to;
+    await this.#send(batch, to, db);
   }
 
   async follow(stream: string, offset: number): Promise<void> {
-    await this.#ask(['IMPORT', 'FOLLOW', this.#id, stream, offset]);
+    await this.ask(['IMPORT', 'FOLLOW', this.#id, stream, offset]);
     this.offset = offset;
   }
 
+  /** Opens the databases for writes. Rejects with Unreachable if the outcome is unknown. */
   async end(): Promise<void> {
-    const isDone = async (): Promise<boolean> => (await this.status()) === null;
-    await this.#ask(['IMPORT', 'END', this.#id, this.offset], isDone);
+    let wasRetried = false;
+    const isDone = async (): Promise<boolean> => {
+      wasRetried = true;
+      return (await this.status()) === null;
+    };
+    await this.ask(['IMPORT', 'END', this.#id, this.offset], isDone).catch((error: Error) => {
+      throw wasRetried || !isErrorReply(error) ? new Unreachable(reasonOf(error), true) : error;
+    });
   }
 
   async cancel(): Promise<void> {
-    await this.#ask(['IMPORT', 'CANCEL']);
+    await this.ask(['IMPORT', 'CANCEL']);
   }
 
-  /** `isDone`: whether a command with an unknown outcome was carried out; others may be repeated. */
-  async #ask(words: Words, isDone = async (): Promise<boolean> => false): Promise<unknown> {
+  /** Retries while the cluster is unavailable, unless `isDone` finds that an attempt succeeded. */
+  async ask(words: Words, isDone = async (): Promise<boolean> => false): Promise<unknown> {
     const until = Date.now() + PATIENCE_MS;
     for (let attempt = 0; ; attempt++) {
       try {
         if (attempt > 0 && (await isDone())) return null;
         return await this.#session.ask(words);
       } catch (error) {
-        const passes =
+        const isTransient =
           error instanceof Unreachable ||
           error instanceof Refusal ||
-          PASSING.test((error as Error).message);
-        if (!passes || Date.now() > until) throw error;
+          TRANSIENT.test((error as Error).message);
+        if (!isTransient || Date.now() > until) throw error;
         await pause(RETRY_MS);
       }
+    }
+  }
+
+  async #send(batch: readonly KeyCommand[], to: number, db: number): Promise<void> {
+    const words = batch.flatMap(([at, args]) => [at, args.length, ...args.map(bytesOf)]);
+    const isDone = async (): Promise<boolean> => (await this.status())?.offset === to;
+    try {
+      await this.ask(['IMPORT', 'APPLY', this.#id, this.offset, to, db, ...words], isDone);
+    } catch (error) {
+      throw isErrorReply(error) && error.message.startsWith('OOM') ? new Refusal(NO_MEMORY) : error;
+    }
+    this.offset = to;
+  }
+
+  async #setting(name: string): Promise<number | null> {
+    try {
+      return configNumber(await this.ask(['CONFIG', 'GET', name]));
+    } catch (error) {
+      if (isErrorReply(error)) return null;
+      throw error;
     }
   }
 }
 
 function bytesOf(text: string): Buffer {
   return Buffer.from(text, 'latin1');
+}
+
+function megabytes(bytes: number): string {
+  return `${(bytes / MB).toFixed(1)} MB`;
 }

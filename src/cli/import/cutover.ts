@@ -1,0 +1,98 @@
+// The cutover: pauses writes on the source, applies the rest of the stream, compares the data,
+// fences the source and opens the target. At no time do both sides accept writes.
+
+import { reasonOf } from '../../base/errors.js';
+import { Refusal, Unreachable } from '../admin/errors.js';
+import { findDifference } from './comparison.js';
+import type { Feed } from './feed.js';
+import { keyCounts } from './info.js';
+import { quoteKey } from './large-values.js';
+import type { Primaries } from './primaries.js';
+import type { Target } from './target.js';
+import { PAUSE_MS, WriteFence } from './write-fence.js';
+
+/** The part of the pause that is spent on comparing values. */
+const COMPARE_MS = 250;
+/** Stored instead of the replication ID, so that the next attempt makes a new copy. */
+const DIVERGED = 'diverged';
+
+export interface Cutover {
+  readonly primaries: Primaries;
+  readonly feeds: readonly Feed[];
+  readonly target: Target;
+  /** Applies everything that the primaries have executed so far. */
+  readonly catchUp: () => Promise<void>;
+}
+
+export interface ImportReport {
+  readonly keys: number;
+  /** How long neither side could be written to. */
+  readonly pauseMs: number;
+  readonly notes: readonly string[];
+}
+
+export async function cutOver(cutover: Cutover): Promise<ImportReport> {
+  const { primaries, target, catchUp } = cutover;
+  const fences = await Promise.all(primaries.sources.map((source) => WriteFence.of(source)));
+  const hints = fences.map(({ undoHint }) => undoHint);
+  await catchUp();
+  const begun = Date.now();
+  let isEnding = false;
+  try {
+    for (const fence of fences) await fence.pause();
+    await catchUp();
+    const keys = await verify(cutover, begun + PAUSE_MS);
+    for (const fence of fences) await fence.close();
+    // Writes may have slipped in if the pause expired or someone lifted it.
+    await catchUp();
+    isEnding = true;
+    await target.end();
+    const notes = ['The source now refuses writes.', ...hints];
+    return { keys, pauseMs: Date.now() - begun, notes };
+  } catch (error) {
+    if (isEnding && error instanceof Unreachable) {
+      const advice =
+        'The target may be accepting writes, so the source still refuses them. The cutover is ' +
+        'complete if IMPORT STATUS on the target returns null; otherwise repeat the command.';
+      throw new Unreachable([error.message, advice, ...hints].join('\n'), true);
+    }
+    const results = await Promise.allSettled(fences.map((fence) => fence.reopen()));
+    const stillClosed = hints.filter((_, at) => results[at]!.status === 'rejected');
+    if (stillClosed.length === 0) throw error;
+    throw new Refusal([reasonOf(error), ...stillClosed].join('\n'));
+  } finally {
+    await Promise.all(fences.map((fence) => fence.unpause()));
+  }
+}
+
+/** Returns the number of keys. */
+async function verify(cutover: Cutover, pausedUntil: number): Promise<number> {
+  const { primaries, target } = cutover;
+  await primaries.checkStable();
+  const counts = await primaries.keyCounts();
+  const difference = await describeDifference(cutover, counts);
+  if (difference === null) return [...counts.values()].reduce((sum, keys) => sum + keys, 0);
+  if (Date.now() >= pausedUntil) {
+    throw new Refusal('the target did not catch up while writes were paused: repeat the command');
+  }
+  await target.follow(DIVERGED, target.offset);
+  throw new Refusal(`cutover cancelled: ${difference}. Repeat the command to make a new copy`);
+}
+
+async function describeDifference(
+  { feeds, target }: Cutover,
+  expected: ReadonlyMap<number, number>,
+): Promise<string | null> {
+  const client = await target.connection();
+  const actual = keyCounts([await target.info()]);
+  for (const db of target.databases) {
+    const there = expected.get(db) ?? 0;
+    const here = actual.get(db) ?? 0;
+    if (there !== here) return `database ${db} has ${there} keys on the source and ${here} here`;
+  }
+  for (const { source, recentKeys } of feeds) {
+    const found = await findDifference(source, client, recentKeys, COMPARE_MS / feeds.length);
+    if (found !== null) return `the key ${quoteKey(found.key)} in database ${found.db} differs`;
+  }
+  return null;
+}

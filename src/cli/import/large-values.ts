@@ -1,0 +1,198 @@
+// Turns values and oversized commands into commands of bounded size, so that the size of a key is
+// not limited by the largest request that the target accepts.
+
+import { formatDouble } from '../../base/numbers.js';
+import { textOf } from '../../commands/access.js';
+import type { HashValue } from '../../keyspace/hash.js';
+import { StreamValue } from '../../keyspace/stream.js';
+import { formatId } from '../../keyspace/stream-id.js';
+import { type CollectionValue, type Value, valueBytes } from '../../keyspace/value.js';
+import { dumpValue, restoreValue, UnsupportedValue } from '../../storage/rdb/dump.js';
+import { Refusal } from '../admin/errors.js';
+
+type Args = readonly string[];
+
+/** Well below 1 MB, the lowest request limit that a node can be given. */
+export const PIECE_BYTES = 256 * 1024;
+/** Upper bound on the protocol framing of one argument. */
+const FRAMING_BYTES = 16;
+
+export function requestBytes(args: Args): number {
+  return args.reduce((sum, { length }) => sum + length + FRAMING_BYTES, 0);
+}
+
+/** A key as it appears in messages. */
+export function quoteKey(key: string): string {
+  return JSON.stringify(Buffer.from(key.slice(0, 200), 'latin1').toString());
+}
+
+/** Decodes a DUMP payload. Undefined means that every field of the hash has expired. */
+export function decodeDump(key: string, payload: string): Value | undefined {
+  try {
+    const value = restoreValue(payload);
+    if (value !== null) return value;
+  } catch (error) {
+    if (!(error instanceof UnsupportedValue)) throw error;
+    throw new Refusal(`cannot import the key ${quoteKey(key)}: it is ${error.message}`);
+  }
+  throw new Refusal(`cannot import the key ${quoteKey(key)}: its DUMP format is not supported`);
+}
+
+/** Commands that replace a key with `value`. `expireAt` is in Unix ms, or 0 for no expiry. */
+export function* valueCommands(key: string, value: Value, expireAt: number): Generator<Args> {
+  if (typeof value !== 'object' || value.type === 'string') {
+    const expiry = expireAt === 0 ? [] : ['PXAT', String(expireAt)];
+    yield* stringPieces(['SET', key, textOf(value), ...expiry]);
+  } else if (valueBytes(value) <= PIECE_BYTES) {
+    yield ['RESTORE', key, String(expireAt), dumpValue(value)!, 'REPLACE', 'ABSTTL'];
+  } else {
+    yield ['DEL', key];
+    yield* collectionPieces(key, value);
+    if (expireAt > 0) yield ['PEXPIREAT', key, String(expireAt)];
+  }
+}
+
+/** Smaller commands with the same effect as a replicated command, where that is possible. */
+export function splitCommand(args: Args): Iterable<Args> {
+  const [name = '', key = ''] = args;
+  switch (name.toLowerCase()) {
+    case 'set':
+    case 'setnx':
+    case 'append':
+      return stringPieces(args);
+    case 'mset':
+    case 'msetnx':
+      return [...rowsOf(args, 1, 2)].flatMap((pair) => [...stringPieces(['SET', ...pair])]);
+    case 'restore': {
+      // Primaries always replicate RESTORE with an absolute expiry.
+      const value = decodeDump(key, args[3]!);
+      return value === undefined ? [['DEL', key]] : valueCommands(key, value, Number(args[2]));
+    }
+    case 'del':
+    case 'unlink':
+      return batched([name], rowsOf(args, 1, 1));
+    case 'lpush':
+    case 'rpush':
+    case 'sadd':
+    case 'srem':
+    case 'hdel':
+    case 'zrem':
+    case 'pfadd':
+      return batched([name, key], rowsOf(args, 2, 1));
+    case 'hset':
+    case 'hmset':
+      return batched([name, key], rowsOf(args, 2, 2));
+    case 'zadd': {
+      const first = args.findIndex(
+        (word, at) => at > 1 && !/^(?:nx|xx|gt|lt|ch|incr)$/i.test(word),
+      );
+      return batched(args.slice(0, first), rowsOf(args, first, 2));
+    }
+    default:
+      return [args];
+  }
+}
+
+function* stringPieces(args: Args): Generator<Args> {
+  const [, key = '', text = ''] = args;
+  yield args.with(2, text.slice(0, PIECE_BYTES));
+  for (let at = PIECE_BYTES; at < text.length; at += PIECE_BYTES) {
+    yield ['APPEND', key, text.slice(at, at + PIECE_BYTES)];
+  }
+}
+
+function* rowsOf(args: Args, first: number, width: number): Generator<Args> {
+  for (let at = first; at < args.length; at += width) yield args.slice(at, at + width);
+}
+
+/** Repeats a variadic command, each time with as many rows as fit in a piece. */
+function* batched(head: Args, rows: Iterable<Args>): Generator<Args> {
+  let command = [...head];
+  let bytes = 0;
+  for (const row of rows) {
+    const size = requestBytes(row);
+    if (bytes > 0 && bytes + size > PIECE_BYTES) {
+      yield command;
+      command = [...head];
+      bytes = 0;
+    }
+    command.push(...row);
+    bytes += size;
+  }
+  if (bytes > 0) yield command;
+}
+
+function* mapped<Item>(items: Iterable<Item>, rowOf: (item: Item) => Args): Generator<Args> {
+  for (const item of items) yield rowOf(item);
+}
+
+function collectionPieces(key: string, value: CollectionValue): Iterable<Args> {
+  switch (value.type) {
+    case 'list':
+      return batched(
+        ['RPUSH', key],
+        mapped(value, (item) => [item]),
+      );
+    case 'set':
+      return batched(
+        ['SADD', key],
+        mapped(value, (member) => [member]),
+      );
+    case 'zset':
+      return batched(
+        ['ZADD', key],
+        mapped(value, ([member, score]) => [formatDouble(score), member]),
+      );
+    case 'hash':
+      return hashPieces(key, value);
+    case 'stream':
+      return streamPieces(key, value);
+  }
+}
+
+function* hashPieces(key: string, hash: HashValue): Generator<Args> {
+  yield* batched(['HSET', key], hash);
+  if (hash.volatileSize === 0) return;
+  for (const [field, , expireAt] of hash.withExpiries()) {
+    if (expireAt > 0) yield ['HPEXPIREAT', key, String(expireAt), 'FIELDS', '1', field];
+  }
+}
+
+function* streamPieces(key: string, stream: StreamValue): Generator<Args> {
+  yield ['RESTORE', key, '0', dumpValue(groupsOnly(stream))!];
+  for (const { id, items } of stream) yield ['XADD', key, formatId(id), ...items];
+  const added = ['ENTRIESADDED', String(stream.added)];
+  const deleted = ['MAXDELETEDID', formatId(stream.maxDeletedId)];
+  yield ['XSETID', key, formatId(stream.lastId), ...added, ...deleted];
+  for (const group of stream.groups) {
+    const entryOf = stream.getInOrder();
+    for (const at of group.pending) {
+      const id = group.pending.idAt(at);
+      if (entryOf(id) === undefined) continue;
+      const claim = ['XCLAIM', key, group.name, group.ownerAt(at).name, '0', formatId(id)];
+      const time = ['TIME', String(group.deliveredAt(at))];
+      const count = ['RETRYCOUNT', String(group.deliveriesAt(at))];
+      yield [...claim, ...time, ...count, 'FORCE', 'JUSTID'];
+    }
+  }
+}
+
+/**
+ * An empty stream with the same groups and consumers. It includes the pending IDs of deleted
+ * entries, which XCLAIM cannot recreate.
+ */
+function groupsOnly(stream: StreamValue): StreamValue {
+  const empty = new StreamValue();
+  for (const group of stream.groups) {
+    const copy = empty.addGroup(group.name, group.lastId, group.entriesRead);
+    for (const { name, seenAt } of group.consumers) copy.addConsumer(name, seenAt);
+    const entryOf = stream.getInOrder();
+    for (const at of group.pending) {
+      const id = group.pending.idAt(at);
+      if (entryOf(id) !== undefined) continue;
+      const place = copy.assign(id, copy.consumer(group.ownerAt(at).name)!);
+      copy.setDelivery(place, group.deliveredAt(at), group.deliveriesAt(at));
+    }
+  }
+  return empty;
+}

@@ -1,0 +1,207 @@
+// Imports from primaries that are in use: copies their snapshots, replicates their writes, and
+// finishes with the cutover.
+
+import { rmSync } from 'node:fs';
+import { mkdtemp, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { OperationalError } from '../../base/errors.js';
+import type { ImportStatus } from '../../commands/spec.js';
+import { Refusal } from '../admin/errors.js';
+import { cutOver, type ImportReport } from './cutover.js';
+import { Feed } from './feed.js';
+import type { Primaries } from './primaries.js';
+import { checkRdb, type RdbSummary, sendRdb } from './rdb-keys.js';
+import { SCAN_HINT, type Source } from './source.js';
+import { notWritten } from './spool.js';
+import type { Target } from './target.js';
+import { WriteFence } from './write-fence.js';
+
+const LAG_CHECK_MS = 250;
+/** How long one step waits for input. */
+const STEP_MS = 20;
+/** The cutover waits until the replication lag is below this. */
+const LAG_BYTES_MAX = 1024 * 1024;
+/** Stored instead of a replication ID for several primaries, whose offsets are added up. */
+const CLUSTER = 'cluster';
+const SIGNALS = ['SIGINT', 'SIGTERM'] as const;
+
+export interface ImportJob {
+  /** Identifies the source across attempts: its address, or its name at the Sentinels. */
+  readonly name: string;
+  readonly primaries: Primaries;
+  readonly target: Target;
+  /** An interrupted import from the same source. */
+  readonly previous: ImportStatus | null;
+  readonly progress: (line: string) => void;
+  /** Called once the target has accepted the import. */
+  readonly onBegun: () => Promise<void>;
+}
+
+export class LiveImport {
+  readonly #job: ImportJob;
+  readonly #feeds: Feed[] = [];
+  #applied = 0;
+
+  constructor(job: ImportJob) {
+    this.#job = job;
+  }
+
+  /** `mayCutOver` is polled until it returns true. */
+  async run(mayCutOver: () => boolean): Promise<ImportReport> {
+    const { primaries, target } = this.#job;
+    const { sources } = primaries;
+    for (const source of sources) await preflight(source);
+    // The comparison needs these commands on the target.
+    for (const name of [['DUMP'], ['PEXPIRETIME'], ['MEMORY', 'USAGE']])
+      await target.ask([...name, '']);
+    const prefix = join(tmpdir(), 'helios-import-');
+    const directory = await mkdtemp(prefix).catch((error: Error) => {
+      throw notWritten(prefix, error);
+    });
+    let isCuttingOver = false;
+    const onSignal = (signal: NodeJS.Signals): void => {
+      // An interrupted cutover could leave both sides read-only. A second signal still exits.
+      if (isCuttingOver) return;
+      rmSync(directory, { recursive: true, force: true });
+      process.kill(process.pid, signal);
+    };
+    for (const signal of SIGNALS) process.once(signal, onSignal);
+    try {
+      for (const [at, source] of sources.entries()) {
+        const role = sources.length === 1 ? 'only' : at === 0 ? 'first' : 'further';
+        this.#feeds.push(await Feed.open(source, role, join(directory, String(at))));
+      }
+      await this.#synchronize();
+      await this.#replicate(mayCutOver);
+      isCuttingOver = true;
+      return await cutOver({
+        primaries,
+        target,
+        feeds: this.#feeds,
+        catchUp: () => this.#catchUp(),
+      });
+    } finally {
+      for (const signal of SIGNALS) process.off(signal, onSignal);
+      await Promise.all(this.#feeds.map((feed) => feed.close()));
+      await rm(directory, { recursive: true, force: true, maxRetries: 2 });
+    }
+  }
+
+  get #offset(): number {
+    return sum(this.#feeds.map(({ offset }) => offset));
+  }
+
+  /** Resumes the previous import if possible, and otherwise copies all keys. */
+  async #synchronize(): Promise<void> {
+    const { previous, target, progress, onBegun } = this.#job;
+    const isSingle = this.#feeds.length === 1;
+    const known = isSingle && previous !== null && canResume(previous) ? previous : null;
+    let received = 0;
+    const onBytes = (bytes: number): void => {
+      received += bytes;
+      progress(`${Math.floor(received / 2 ** 20)} MB of the snapshot received`);
+    };
+    progress('waiting for the source');
+    const [start] = await Promise.all(this.#feeds.map((feed) => feed.start(known, onBytes)));
+    if (start!.isFull) {
+      await this.#copy();
+    } else {
+      target.resume(known!);
+      await onBegun();
+      // The replication ID changes only after a failover.
+      if (start!.stream === known!.stream) return;
+    }
+    await target.follow(isSingle ? start!.stream : CLUSTER, this.#offset);
+  }
+
+  /** The target is not changed until every snapshot has passed its checks. */
+  async #copy(): Promise<void> {
+    const { name, previous, primaries, target, progress, onBegun } = this.#job;
+    const summaries: RdbSummary[] = [];
+    for (const { rdbPath, source } of this.#feeds) {
+      const summary = await checkRdb(rdbPath, target).catch((error: unknown) => {
+        if (!(error instanceof OperationalError)) throw error;
+        throw new Refusal(error.message.replace(rdbPath, source.address));
+      });
+      summaries.push(summary);
+    }
+    const keys = sum(summaries.map((summary) => summary.keys));
+    const bytes = sum(summaries.map((summary) => summary.bytes));
+    if (keys === 0) await target.protectCopy(previous);
+    await target.checkMemory(bytes, previous !== null);
+    await target.begin(name, [...(await primaries.keyCounts()).keys()]);
+    if (previous !== null) await target.checkMemory(bytes, false);
+    await onBegun();
+    await target.loadLibraries([...new Set(summaries.flatMap(({ libraries }) => libraries))]);
+    let copied = 0;
+    for (const { rdbPath } of this.#feeds) {
+      await sendRdb(rdbPath, target, (sent) => {
+        copied += sent;
+        progress(`${copied} of ${keys} keys copied`);
+      });
+      await rm(rdbPath);
+    }
+  }
+
+  /** Applies the commands that have arrived, or waits briefly if there are none. */
+  async #step(): Promise<void> {
+    const { target } = this.#job;
+    const feeds = this.#feeds;
+    const waitMs = feeds.some(({ hasBacklog }) => hasBacklog) ? 0 : STEP_MS;
+    const parts = await Promise.all(feeds.map((feed) => feed.read(waitMs, target.databases)));
+    if (this.#offset === target.offset) return;
+    const commands = parts.flat();
+    await target.apply(commands, this.#offset, feeds[0]!.db);
+    this.#applied += commands.length;
+    for (const feed of feeds) feed.acknowledge();
+  }
+
+  #sourceOffsets(): Promise<number[]> {
+    return Promise.all(this.#feeds.map(({ source }) => source.offset()));
+  }
+
+  async #catchUp(): Promise<void> {
+    const ends = await this.#sourceOffsets();
+    while (this.#feeds.some(({ offset }, at) => offset < ends[at]!)) await this.#step();
+  }
+
+  async #replicate(mayCutOver: () => boolean): Promise<void> {
+    for (let checkedAt = 0; ; ) {
+      await this.#step();
+      const now = Date.now();
+      if (now - checkedAt < LAG_CHECK_MS) continue;
+      const lag = sum(await this.#sourceOffsets()) - this.#offset;
+      const rate = Math.round((1000 * this.#applied) / (now - checkedAt));
+      this.#job.progress(`replicating: ${lag} bytes behind, ${rate} commands per second`);
+      checkedAt = now;
+      this.#applied = 0;
+      if (lag < LAG_BYTES_MAX && mayCutOver()) return;
+    }
+  }
+}
+
+/** Checks, before the source has to fork, that it will allow the cutover. */
+async function preflight(source: Source): Promise<void> {
+  await source.offset();
+  const version = (await source.info()).redis_version ?? '';
+  try {
+    // Older versions replicate scripts and relative TTLs verbatim.
+    if (!(Number.parseInt(version, 10) >= 7)) {
+      throw new Refusal(`${source.address} runs version ${version}; a live import needs 7.0`);
+    }
+    await (await WriteFence.of(source)).check();
+    await source.ask(['SELECT', 0]);
+    await source.checkDump();
+  } catch (error) {
+    throw error instanceof Refusal ? new Refusal(`${error.message}\n${SCAN_HINT}`) : error;
+  }
+}
+
+function canResume({ stream, offset, fault }: ImportStatus): boolean {
+  return /^[0-9a-f]{40}$/.test(stream) && offset >= 0 && fault === '';
+}
+
+function sum(numbers: readonly number[]): number {
+  return numbers.reduce((total, each) => total + each, 0);
+}

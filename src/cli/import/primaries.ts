@@ -1,0 +1,81 @@
+// Finds the servers to import from: one standalone primary, or every primary of a Redis Cluster.
+
+import { Refusal } from '../admin/errors.js';
+import type { Access, NodeAddress } from '../admin/node-client.js';
+import { keyCounts } from './info.js';
+import { Source } from './source.js';
+
+type SlotRange = readonly [first: number, last: number, [string | null, number, id: string]];
+
+export const RESHARDING =
+  'slots of the source cluster are migrating or have changed owner: repeat the command once the ' +
+  'cluster is stable';
+
+export class Primaries {
+  readonly sources: readonly Source[];
+  /** The slot owners at the start; null for a standalone server. */
+  readonly #layout: string | null;
+
+  private constructor(sources: readonly Source[], layout: string | null) {
+    this.sources = sources;
+    this.#layout = layout;
+  }
+
+  static async discover(at: NodeAddress, access: Access): Promise<Primaries> {
+    const seed = new Source(at, access);
+    try {
+      const info = await seed.info();
+      if ((info.redis_mode ?? info.server_mode) === 'sentinel') {
+        throw new Refusal(`${seed.address} is a Sentinel: name its master with --sentinel-master`);
+      }
+      if (info.cluster_enabled === '1') return await Primaries.#ofCluster(seed);
+      if (info.role === 'slave') {
+        const primary = `${info.master_host}:${info.master_port}`;
+        throw new Refusal(`${seed.address} is a replica: import from its primary, ${primary}`);
+      }
+      return new Primaries([new Source(at, access)], null);
+    } finally {
+      seed.close();
+    }
+  }
+
+  static async #ofCluster(seed: Source): Promise<Primaries> {
+    const ranges = await slotRanges(seed);
+    const sources = new Map<string, Source>();
+    for (const [, , [host, port, id]] of ranges) {
+      // An empty endpoint means the host that was asked.
+      if (!sources.has(id))
+        sources.set(id, new Source({ host: host || seed.at.host, port }, seed.access));
+    }
+    if (sources.size === 0) throw new Refusal(`the cluster of ${seed.address} serves no slots`);
+    return new Primaries([...sources.values()], layoutOf(ranges));
+  }
+
+  async keyCounts(): Promise<ReadonlyMap<number, number>> {
+    return keyCounts(await Promise.all(this.sources.map((source) => source.info())));
+  }
+
+  /** A key that moves between primaries could be missed: their streams have no common order. */
+  async checkStable(): Promise<void> {
+    if (this.#layout === null) return;
+    for (const source of this.sources) {
+      const isMigrating = /\[\d+-[<>]-/.test(String(await source.ask(['CLUSTER', 'NODES'])));
+      if (isMigrating || layoutOf(await slotRanges(source)) !== this.#layout) {
+        throw new Refusal(RESHARDING);
+      }
+    }
+  }
+
+  close(): void {
+    for (const source of this.sources) source.close();
+  }
+}
+
+async function slotRanges(source: Source): Promise<readonly SlotRange[]> {
+  const ranges = (await source.ask(['CLUSTER', 'SLOTS'])) as readonly SlotRange[];
+  return ranges.toSorted(([a], [b]) => a - b);
+}
+
+function layoutOf(ranges: readonly SlotRange[]): string {
+  return ranges.map(([first, last, [, , id]]) => `${first}-${last} ${id}`).join();
+}

@@ -1,0 +1,105 @@
+// Parses a replication stream. Unlike a file reader, it returns each command as soon as its last
+// byte arrives, and it tracks the position from which an interrupted import can resume.
+
+import { STRING_BYTES_MAX } from '../../base/latin1.js';
+import { Refusal } from '../admin/errors.js';
+import type { KeyCommand } from './target.js';
+
+const LF = 10;
+const HEADER_BYTES_MAX = 32;
+
+export class StreamParser {
+  /** The replication offset after the last complete command or transaction. */
+  offset: number;
+  /** The database that is selected at `offset`. */
+  db: number;
+  /** The offset of the first byte in `#chunks`, and the database selected there. */
+  #position: number;
+  #selected: number;
+  #chunks: Buffer[] = [];
+  #buffered = 0;
+  /** Bytes of the next argument with its CRLF; 0 if a header line comes next. */
+  #bulkBytes = 0;
+  #missingArguments = 0;
+  #args: string[] = [];
+  #transaction: KeyCommand[] | null = null;
+
+  constructor(offset: number, db: number) {
+    this.offset = offset;
+    this.#position = offset;
+    this.db = db;
+    this.#selected = db;
+  }
+
+  /** Returns the commands that this chunk completes, without SELECT, MULTI and EXEC. */
+  push(chunk: Buffer): KeyCommand[] {
+    const commands: KeyCommand[] = [];
+    this.#chunks.push(chunk);
+    this.#buffered += chunk.length;
+    if (this.#buffered < this.#bulkBytes) return commands;
+    const bytes = Buffer.concat(this.#chunks);
+    let at = 0;
+    for (;;) {
+      const next = this.#bulkBytes > 0 ? this.#readBulk(bytes, at) : this.#readHeader(bytes, at);
+      if (next === at) break;
+      this.#position += next - at;
+      at = next;
+      if (this.#missingArguments === 0) this.#endCommand(commands);
+    }
+    this.#chunks = [bytes.subarray(at)];
+    this.#buffered = bytes.length - at;
+    return commands;
+  }
+
+  #readHeader(bytes: Buffer, at: number): number {
+    const end = bytes.indexOf(LF, at);
+    if ((end < 0 ? bytes.length : end) - at > HEADER_BYTES_MAX) throw this.#invalid();
+    if (end < 0) return at;
+    const line = bytes.latin1Slice(at, end).trimEnd();
+    const number = Number(line.slice(1));
+    if (this.#missingArguments > 0) {
+      if (!/^\$\d+$/.test(line)) throw this.#invalid();
+      if (number > STRING_BYTES_MAX)
+        throw new Refusal('the source sent a string of 512 MB or more');
+      this.#bulkBytes = number + 2;
+    } else if (line !== '') {
+      if (!/^\*\d+$/.test(line)) throw this.#invalid();
+      this.#missingArguments = number;
+    }
+    return end + 1;
+  }
+
+  #readBulk(bytes: Buffer, at: number): number {
+    const end = at + this.#bulkBytes;
+    if (end > bytes.length) return at;
+    if (bytes[end - 1] !== LF) throw this.#invalid();
+    this.#args.push(bytes.latin1Slice(at, end - 2));
+    this.#bulkBytes = 0;
+    this.#missingArguments--;
+    return end;
+  }
+
+  /** A keepalive newline is a command without arguments. */
+  #endCommand(commands: KeyCommand[]): void {
+    const args = this.#args;
+    this.#args = [];
+    const name = args[0]?.toLowerCase();
+    if (name === 'select') {
+      this.#selected = Number(args[1]);
+    } else if (name === 'multi') {
+      this.#transaction ??= [];
+    } else if (name === 'exec') {
+      for (const command of this.#transaction ?? []) commands.push(command);
+      this.#transaction = null;
+    } else if (name !== undefined) {
+      (this.#transaction ?? commands).push([this.#selected, args]);
+    }
+    if (this.#transaction !== null) return;
+    this.offset = this.#position;
+    this.db = this.#selected;
+  }
+
+  #invalid(): Refusal {
+    return new Refusal(`the replication stream is invalid at offset ${this.#position}`);
+  }
+}

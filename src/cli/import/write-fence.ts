@@ -1,0 +1,70 @@
+// Stops writes on a source at the cutover: first with a pause that expires by itself, then
+// permanently. A failed cutover restores the source's previous settings.
+
+import type { Source } from './source.js';
+
+/** If the importer dies during the pause, the source resumes after this time. */
+export const PAUSE_MS = 10_000;
+const MIN_REPLICAS = 'min-replicas-to-write';
+const MAX_LAG = 'min-replicas-max-lag';
+/** No server has this many replicas, so it refuses all writes. */
+const NO_WRITES = 1_000_000_000;
+const DEFAULT_MAX_LAG = 10;
+
+export class WriteFence {
+  readonly #source: Source;
+  readonly #minReplicas: number;
+  readonly #maxLag: number;
+  #mayBeClosed = false;
+
+  private constructor(source: Source, minReplicas: number, maxLag: number) {
+    this.#source = source;
+    this.#minReplicas = minReplicas;
+    this.#maxLag = maxLag;
+  }
+
+  /** Remembers the current settings. */
+  static async of(source: Source): Promise<WriteFence> {
+    return new WriteFence(
+      source,
+      await source.setting(MIN_REPLICAS),
+      await source.setting(MAX_LAG),
+    );
+  }
+
+  /** Tells an operator how to make the source writable again. */
+  get undoHint(): string {
+    return `${this.#source.address} accepts writes again after: ${this.#undo.join(' ')}`;
+  }
+
+  get #undo(): readonly (string | number)[] {
+    return ['CONFIG', 'SET', MIN_REPLICAS, this.#minReplicas, MAX_LAG, this.#maxLag];
+  }
+
+  /** Tries the cutover's commands with arguments that change nothing. */
+  async check(): Promise<void> {
+    await this.#source.ask(this.#undo);
+    await this.#source.ask(['CLIENT', 'PAUSE', 0, 'WRITE']);
+  }
+
+  async pause(): Promise<void> {
+    await this.#source.ask(['CLIENT', 'PAUSE', PAUSE_MS, 'WRITE']);
+  }
+
+  /** Never rejects, since the pause expires anyway. */
+  async unpause(): Promise<void> {
+    await this.#source.ask(['CLIENT', 'UNPAUSE']).catch(() => {});
+  }
+
+  /** Refuses all writes, including the paused ones. */
+  async close(): Promise<void> {
+    this.#mayBeClosed = true;
+    // A maximum lag of 0 disables min-replicas-to-write.
+    const lag = this.#maxLag || DEFAULT_MAX_LAG;
+    await this.#source.ask(['CONFIG', 'SET', MIN_REPLICAS, NO_WRITES, MAX_LAG, lag]);
+  }
+
+  async reopen(): Promise<void> {
+    if (this.#mayBeClosed) await this.#source.ask(this.#undo);
+  }
+}

@@ -1,0 +1,26 @@
+// Short versions of the drills of `npm run test:migration`.
+
+import { afterEach, describe, expect, it } from 'vitest';
+import { HAS_REDIS } from '../harness/redis-server.js';
+import { WITH_SLOW } from '../harness/scale.js';
+import { bullmqApplication } from '../migration/bullmq-drill.js';
+import { fromCluster, roundTrip } from '../migration/drills.js';
+import { Rig } from '../migration/rig.js';
+
+const OPTIONS = { nodes: 1, seed: 1, rounds: 15 };
+const rig = new Rig();
+afterEach(() => rig.close());
+
+describe.skipIf(!HAS_REDIS)('a migration under load', () => {
+  it('loses no write on the way in and back out', async () => {
+    expect(await roundTrip(rig, OPTIONS)).toMatch(/Imported [1-9]/);
+  });
+
+  it('imports every primary of a Redis Cluster', async () => {
+    expect(await fromCluster(rig, OPTIONS)).toMatch(/Imported [1-9]/);
+  });
+
+  it.skipIf(!WITH_SLOW)('finishes every BullMQ job', async () => {
+    expect(await bullmqApplication(rig, OPTIONS)).toMatch(/^[1-9]\d* jobs completed/);
+  });
+});
