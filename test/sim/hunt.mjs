@@ -1,8 +1,6 @@
 // Tests the simulator with mutants: builds each one and runs seeds until one fails. The result is
 // the number of seeds needed.
 
-import { build } from './build.mjs';
-
 /** A mutant that survives this many seeds counts as not found. */
 export const SEEDS_MAX = 1000;
 /** Seeds given to one process at a time. */
@@ -22,27 +20,32 @@ async function firstFailure(directory, seeds, profile, { runJob, ms }) {
     if (failure === '') passed++;
     else found = failure;
   });
-  if (found === '' && code !== 0) found = `the process ended with code ${code}`;
-  return found === '' ? null : { seed: seeds[passed], found };
+  const isComplete = code === 0 && passed === seeds.length;
+  if (found === '' && !isComplete) found = `the process exited early with code ${code}`;
+  return found === '' ? null : { seed: seeds[passed] ?? seeds.at(-1), found };
 }
 
 /**
- * Resolves with the first seed that fails with the mutant, or with null. `anyway` is the failure
- * of that seed without the mutant: if there is one, the seed proves nothing.
- * `runJob(directory, job, onSeed)` runs a job in a process and resolves with its exit code.
+ * The mutant is caught if one seed, alone in a process, fails with it and passes without it.
+ * `build` is that of build.mjs. `runJob(directory, job, onSeed)` runs a job in a process and
+ * resolves with its exit code.
  */
-export async function hunt(mutant, { runJob, ms, seedsMax }) {
-  const { name, profile } = mutant;
-  const directory = build(`mutant-${name}`, [patchOf(mutant)]);
+export async function hunt(mutant, { build, runJob, ms, seedsMax }) {
+  const run = (directory, seeds) => firstFailure(directory, seeds, mutant.profile, { runJob, ms });
+  const alive = (seeds, failure = '') => ({ isCaught: false, seeds, failure });
+  const mutated = build(`mutant-${mutant.name}`, [patchOf(mutant)]);
+  if ((await run(mutated, [])) !== null) return alive('DOES NOT LOAD');
   const all = Array.from({ length: seedsMax }, (_, i) => i + 1);
   for (let at = 0; at < seedsMax; at += BATCH) {
-    const caught = await firstFailure(directory, all.slice(at, at + BATCH), profile, {
-      runJob,
-      ms,
-    });
-    if (caught === null) continue;
-    const without = await firstFailure(build('plain', []), [caught.seed], profile, { runJob, ms });
-    return { ...caught, anyway: without?.found };
+    const failed = await run(mutated, all.slice(at, at + BATCH));
+    if (failed === null) continue;
+    const { seed, found } = failed;
+    if (seed !== all[at] && (await run(mutated, [seed])) === null) {
+      return alive(`seed ${seed} FAILS ONLY AFTER OTHER SEEDS`, found);
+    }
+    const control = await run(build('plain', []), [seed]);
+    if (control !== null) return alive(`seed ${seed} FAILS WITHOUT THE MUTANT`, control.found);
+    return { isCaught: true, seeds: String(seed), failure: found };
   }
-  return null;
+  return alive(`ALIVE after ${seedsMax}`);
 }

@@ -130,13 +130,9 @@ async function huntAll(mutants, ms, processes, seedsMax) {
   const alive = [];
   const hunter = async () => {
     for (let mutant = waiting.shift(); mutant !== undefined; mutant = waiting.shift()) {
-      const caught = await hunt(mutant, { runJob, ms, seedsMax });
-      let result = `ALIVE after ${seedsMax} | `;
-      if (caught?.anyway !== undefined) {
-        result = `seed ${caught.seed} FAILS WITHOUT THE MUTANT | ${firstLine(caught.anyway)}`;
-      } else if (caught !== null) result = `${caught.seed} | ${firstLine(caught.found)}`;
-      if (caught === null || caught.anyway !== undefined) alive.push(mutant.name);
-      console.log(`| ${mutant.name} | ${mutant.profile} | ${result} |`);
+      const { isCaught, seeds, failure } = await hunt(mutant, { build, runJob, ms, seedsMax });
+      if (!isCaught) alive.push(mutant.name);
+      console.log(`| ${mutant.name} | ${mutant.profile} | ${seeds} | ${firstLine(failure)} |`);
     }
   };
   await Promise.all(Array.from({ length: processes }, hunter));
