@@ -1,7 +1,7 @@
 // One SMTP conversation at a time: hostile input, limits, TLS, logins, shared sessions, starting
 // and stopping.
 
-import { type ChildProcess, execFileSync } from 'node:child_process';
+import type { ChildProcess } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -9,6 +9,7 @@ import SMTPConnection from 'nodemailer/lib/smtp-connection';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { systemClock } from '../../../src/platform/clock.js';
 import type { SmtpNode } from '../../../src/smtp/node.js';
+import { certificate } from '../../harness/certificates.js';
 import type { Daemon } from '../../harness/daemon.js';
 import { freePort } from '../../harness/ports.js';
 import { HAS_REDIS } from '../../harness/redis-server.js';
@@ -177,11 +178,7 @@ describe('SMTP node', () => {
   });
 
   it('offers STARTTLS with the given certificate only, and logins only behind it', async () => {
-    const key = join(directory, 'key.pem');
-    const cert = join(directory, 'cert.pem');
-    const kind = ['-newkey', 'ec', '-pkeyopt', 'ec_paramgen_curve:prime256v1', '-nodes'];
-    const subject = ['-subj', '/CN=mx.test', '-days', '2', '-keyout', key, '-out', cert];
-    execFileSync('openssl', ['req', '-x509', ...kind, ...subject], { stdio: 'ignore' });
+    const { cert, key } = certificate(directory, 'mx.test');
     const tls = { cert: readFileSync(cert, 'utf8'), key: readFileSync(key, 'utf8') };
     const startWith = (more: string, id: string): Promise<SmtpNode> => {
       const smtp = `{ host: 127.0.0.1, hostname: mx.test, relay_domains: [ours.test],
