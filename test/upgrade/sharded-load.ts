@@ -26,7 +26,7 @@ const DRAIN_MS = 120_000;
 export function writeLoad(ports: readonly number[], first: number, last: number): Workload {
   const writer = new Writer(keyIn(first, last), ports);
   let isOver = false;
-  const running = writer.run(() => isOver);
+  const running = writer.run(() => isOver, PAUSE_MS);
   return {
     name: `writes to slots ${first}-${last}`,
     count: () => writer.acknowledged.size,

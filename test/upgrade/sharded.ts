@@ -57,6 +57,7 @@ async function upgradeMembers(
     await shard.ready();
     await progress(loads);
     await changePassword(ports, `password-${++step}`);
+    console.log(`  ${member.id} of shard ${shard === first ? 1 : 2} runs ${version}`);
   };
   await replace(second, second.daemons[0]!, 'current');
   await replace(second, second.daemons[0]!, release);

@@ -25,13 +25,14 @@ export class Writer {
     this.#port = ports[0]!;
   }
 
-  async run(isOver: () => boolean): Promise<void> {
+  async run(isOver: () => boolean, pauseMs = 0): Promise<void> {
     for (let number = 1; !isOver(); number++) {
       const begun = performance.now();
       const isDone = await this.#append(number, isOver);
       if (isDone === null) return;
       (isDone ? this.acknowledged : this.unknown).add(number);
       this.longestWait = Math.max(this.longestWait, performance.now() - begun);
+      if (pauseMs > 0) await sleep(pauseMs);
     }
   }
 
