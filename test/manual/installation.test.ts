@@ -58,6 +58,16 @@ describe.skipIf(reason !== null)(
       await startsCluster('project', cluster!);
     });
 
+    it('globally from the package, as the failed attempt with a git URL advises', async () => {
+      const global = `npm install -g --prefix ${join(home, 'global')}`;
+      const fromGit = `${global}-git git+file://${join(home, 'clone')}`;
+      // Without the build tools of this repository, which `npm run` puts on the PATH.
+      const PATH = process.env.PATH!.replace(/[^:]*node_modules\/\.bin:/g, '');
+      const { output } = await run('sh', ['-c', fromGit], { msMax: MS_MAX, env: { PATH } });
+      expect(output).toMatch(/error helios: cannot build .* npm install -g/);
+      await runIn('other', `${global} ~/helios-atlas-*.tgz && ~/global/bin/helios-cli --version`);
+    });
+
     it('from a repository', async () => {
       await runIn('other', `npm install git+file://${join(home, 'clone')}`);
       await startsCluster('other', cluster!);
