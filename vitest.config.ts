@@ -1,13 +1,14 @@
-import { statfsSync } from 'node:fs';
+import { readdirSync, statfsSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { defineConfig } from 'vitest/config';
+import { defineConfig, type TestProjectConfiguration } from 'vitest/config';
 import { BaseSequencer, type TestSpecification } from 'vitest/node';
 import './.lua.mjs';
+import { isInTier, startsProcesses } from './test/tiers.js';
 
 /** The longest files are started first, so that no core is idle while the other finishes them. */
-const LONG = /\/(?:e2e\/(?:dashboard|web-nodes)|process\/formation)\.test\.ts$/;
+const LONG = /\/(?:e2e\/(?:dashboard|web-nodes)|process\/formation|upgrade\/rolling)\.test\.ts$/;
 /** Then the others that start processes; the many short ones fill the end. */
-const WITH_PROCESSES = /\/test\/(?:abuse|chaos|documents|e2e|manual|offers|process|sim)\//;
+const WITH_PROCESSES = /\/test\/(?:abuse|chaos|documents|e2e|manual|offers|process|sim|upgrade)\//;
 
 class LongFirst extends BaseSequencer {
   override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
@@ -27,25 +28,50 @@ function dataDirectory(): string {
   }
 }
 
+const tier = process.env.HELIOS_TEST_SLOW === 'yes' ? undefined : process.env.HELIOS_TEST_TIER;
+// test/clients has its own configuration and packages.
+const files = readdirSync('test', { recursive: true, encoding: 'utf8' }).filter(
+  (file) => file.endsWith('.test.ts') && !file.startsWith('clients/') && isInTier(file, tier),
+);
+
+function project(
+  name: string,
+  selected: readonly string[],
+  retry: number,
+): TestProjectConfiguration {
+  return {
+    test: {
+      name,
+      include: selected.map((file) => `test/${file}`),
+      retry,
+      // A new process for each file would take longer than most of the files.
+      isolate: false,
+      pool: 'forks',
+      // Every start of Node would read the extra certificates of this machine. No test needs them.
+      env: { TMPDIR: dataDirectory(), NODE_EXTRA_CA_CERTS: '' },
+      // Tests take long on a busy machine.
+      testTimeout: 120_000,
+      hookTimeout: 120_000,
+    },
+  };
+}
+
 export default defineConfig({
   test: {
-    include: ['test/**/*.test.ts'],
-    // They have a configuration and packages of their own.
-    exclude: ['test/clients/**'],
+    projects: [
+      // On a busy CI machine a real process may miss a timeout. Vitest prints each retry.
+      project('processes', files.filter(startsProcesses), process.env.CI === 'true' ? 1 : 0),
+      project(
+        'in-process',
+        files.filter((file) => !startsProcesses(file)),
+        0,
+      ),
+    ],
     // Tests with processes spend half of their time waiting, so two cores have work for four.
     maxWorkers: 4,
+    isolate: false,
     globalSetup: ['test/harness/fresh-build.ts'],
     sequence: { sequencer: LongFirst },
-    // A new process for each file would take longer than most of the files.
-    isolate: false,
-    pool: 'forks',
-    // Every start of Node would read the additional certificates of this machine. No test needs them.
-    env: { TMPDIR: dataDirectory(), NODE_EXTRA_CA_CERTS: '' },
-    // Tests with real processes take long on a busy machine.
-    testTimeout: 120_000,
-    hookTimeout: 120_000,
-    // On a busy CI machine a test with real processes may fail for lack of time. Vitest prints the
-    // retry.
-    retry: process.env.CI === 'true' ? 1 : 0,
+    coverage: { include: ['src/**/*.ts'], reporter: ['text-summary', 'html'] },
   },
 });

@@ -1,53 +1,31 @@
-// Goes through the public documents that describe what Helios delivers, line by line, with their
-// own ports and paths. `npm run test:documents` prints how each line does.
+// Runs the commands of the public documents in order, with the documents' own ports and paths.
 
-import { readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterAll, beforeAll, describe } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { hasPrograms } from '../harness/programs.js';
 import { REPOSITORY } from '../harness/repository.js';
 import { temporaryDirectory } from '../harness/temporary-directory.js';
-import { Box, whyNoBox } from '../manual/box.js';
-import { CONTAINERS, MAIL, MAIL_FILES } from './elemta.js';
-import { CLUSTER, FLAGS } from './helios.js';
-import { type Line, testLines } from './line.js';
-import { JOINING_FILES, MIGRATION, QUEUES } from './rivetq.js';
-import { WEB } from './web-guide.js';
-import { ZETIAN } from './zetian.js';
+import { Box, FAULT, whyNoBox } from '../manual/box.js';
+import { CONTAINERS } from './elemta.js';
+import { type Tried, titleOf } from './line.js';
+import { SCENES } from './scenes.js';
 
 const PROGRAMS = ['redis-cli', 'curl', 'jq', 'haproxy', 'nginx'];
 const reason = hasPrograms(...PROGRAMS) ? whyNoBox() : 'a program is missing';
 
-/** The files of the document have the lines of ours, except for the port for clients. */
-const CLUSTER_FILES = Object.fromEntries(
-  [1, 2, 3].map((number) => {
-    const name = `cluster-node${number}.yaml`;
-    const text = readFileSync(join(REPOSITORY, 'cluster-configs', name), 'utf8');
-    return [name, text.replace(/^ {2}listen: ":63\d\d"\n/m, '')];
-  }),
-);
-
-/** Documents that can share a cluster, and the files that they show. */
-interface Scene {
-  readonly files: Readonly<Record<string, string>>;
-  readonly documents: Readonly<Record<string, readonly Line[]>>;
+async function check(line: Tried, box: Box): Promise<void> {
+  if (line.log !== undefined) {
+    await box.run(`${line.command} >${line.log} 2>&1 &`);
+    await box.until(`cat ${line.log}`, line.prints ?? /./);
+  } else if (line.prints !== undefined) {
+    await box.until(line.command, line.prints);
+  } else {
+    const { status, output } = await box.run(line.command);
+    expect(status, output).toBe(0);
+    expect(output).not.toMatch(FAULT);
+  }
 }
-
-const SCENES: readonly Scene[] = [
-  {
-    files: MAIL_FILES,
-    documents: {
-      'Multinode Deployment Guide (Elemta)': MAIL,
-      'Multi-Node Setup Guide': WEB,
-      'Clustering (Zetian)': ZETIAN,
-    },
-  },
-  {
-    files: CLUSTER_FILES,
-    documents: { 'Helios Multi-Node Cluster Configuration': [...CLUSTER, ...FLAGS] },
-  },
-  { files: JOINING_FILES, documents: { 'RivetQ Clustering Guide': [...QUEUES, ...MIGRATION] } },
-];
 
 describe.skipIf(reason !== null).each(SCENES)('the documents', ({ files, documents }) => {
   let directory: string;
@@ -71,6 +49,8 @@ describe.skipIf(reason !== null).each(SCENES)('the documents', ({ files, documen
   });
 
   describe.each(Object.entries(documents))('%s', (_, lines) => {
-    testLines(lines, () => box);
+    for (const line of lines) {
+      if ('command' in line) it(titleOf(line), () => check(line, box));
+    }
   });
 });

@@ -57,7 +57,7 @@ export const MAIL: readonly Line[] = [
     change: STARTED,
   },
   {
-    fact: 'a node is configured with NODE_ID, VALKEY_URL and VALKEY_KEY_PREFIX',
+    fact: 'a node accepts NODE_ID, VALKEY_URL and VALKEY_KEY_PREFIX',
     command: `NODE_ID=node1 ELEMTA_CONFIG_PATH=/app/config/elemta-generated.toml \\
 VALKEY_URL=valkey://elemta-valkey:6379 VALKEY_KEY_PREFIX="elemta:ratelimit:" bin/helios-smtp -check-config`,
     prints: /node1.*# VALKEY_URL.*elemta:ratelimit:/s,
@@ -71,7 +71,11 @@ VALKEY_URL=valkey://elemta-valkey:6379 VALKEY_KEY_PREFIX="elemta:ratelimit:" bin
   },
   {
     fact: 'docker compose up -d, stop and rm, docker ps and logs',
-    test: ['e2e/deploy-files.test.ts', 'H8: starts node %i with settings'],
+    notChecked: 'no test runs a container',
+  },
+  {
+    fact: 'the nodes accept the settings of the compose file',
+    tests: [['e2e/deploy-files.test.ts', 'H8: starts node']],
     change: ['docs/installation.md', 'docker compose up --build'],
   },
   {
@@ -88,7 +92,11 @@ VALKEY_URL=valkey://elemta-valkey:6379 VALKEY_KEY_PREFIX="elemta:ratelimit:" bin
   },
   { command: 'haproxy -f haproxy.cfg -D -p haproxy.pid' },
   { fact: 'mail through HAProxy', command: SEND, prints: /< 250 .*< 250 .*< 250 /s },
-  { fact: 'HAProxy is stopped', command: 'kill $(cat haproxy.pid); echo', prints: /^$/m },
+  {
+    fact: 'HAProxy is stopped',
+    command: 'kill $(cat haproxy.pid); nc -z localhost 25 || echo closed',
+    prints: /^closed$/m,
+  },
   { command: 'nginx -p . -e stderr -c nginx.conf -g "pid nginx.pid;"' },
   { fact: 'mail through nginx', command: SEND, prints: /< 250 .*< 250 .*< 250 /s },
   {
@@ -112,19 +120,24 @@ VALKEY_URL=valkey://elemta-valkey:6379 VALKEY_KEY_PREFIX="elemta:ratelimit:" bin
   { command: `${EXEC} SLOWLOG GET 10` },
   {
     fact: 'the sliding window of the limiter',
-    test: ['e2e/smtp/elemta.test.ts', 'E5: the commands of its limiter'],
+    tests: [['e2e/smtp/elemta.test.ts', 'E5: the commands of its limiter']],
   },
+  { fact: 'python3 tests/test-multinode-valkey.py', notMet: 'Helios has no such script' },
   {
-    fact: 'tests/test-multinode-valkey.py',
-    test: ['e2e/smtp/elemta.test.ts', 'E17: its test with go-redis'],
+    fact: 'rate limits are shared between the nodes',
+    tests: [['e2e/smtp/limit-steps.test.ts', 'lets exactly 100 of 300 hits']],
   },
   {
     fact: 'the nodes that are left go on when one fails, and no counter is lost',
-    test: ['e2e/smtp/elemta.test.ts', 'E12: when a node is killed'],
+    tests: [['e2e/smtp/elemta.test.ts', 'E12: when a node is killed']],
   },
   {
-    fact: '10 KB for 1000 tracked addresses, less than 1 ms for a check',
-    test: ['e2e/smtp/elemta.test.ts', 'E16: what a thousand tracked addresses take'],
+    fact: '10 KB for 1000 tracked addresses',
+    notMet: 'the key names alone need more; test E16 allows 150 KB',
+  },
+  {
+    fact: 'less than 1 ms for a rate limit check',
+    notChecked: 'depends on the machine; npm run bench:policy measures it',
   },
   {
     fact: 'a node is added with a name and ports of its own, and the same VALKEY_URL',
@@ -133,24 +146,25 @@ bin/helios-smtp`,
     log: 'node3.log',
     prints: /Ready/,
     change: ['docs/mail.md', 'need different `node_id`, `smtp.port` and `metrics.port`'],
-    isLong: true,
   },
   {
     fact: 'a node is stopped and removed',
     command: 'kill $!; wait $!; nc -z localhost 2528 || echo gone',
     prints: /^gone$/m,
-    isLong: true,
   },
   {
     fact: 'AOF and RDB backups',
-    test: [
-      'e2e/backup.test.ts',
-      'a follower that writes to its log and its snapshot is copied and restored',
+    tests: [
+      [
+        'e2e/backup.test.ts',
+        'a follower that writes to its log and its snapshot is copied and restored',
+      ],
     ],
   },
-  { fact: 'Valkey AUTH', test: ['process/passwords.test.ts', 'ask for the password'] },
+  { fact: 'Valkey AUTH', tests: [['process/passwords.test.ts', 'ask for the password']] },
   {
-    fact: 'Valkey cluster mode for more than ten nodes',
-    test: ['e2e/smtp/redis-cluster.test.ts', 'limits, queues, delivers'],
+    fact: 'mail nodes can use a store in cluster mode',
+    tests: [['e2e/smtp/redis-cluster.test.ts', 'limits, queues, delivers']],
   },
+  { fact: 'more than ten mail nodes', notChecked: 'no test starts that many' },
 ];

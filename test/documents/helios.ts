@@ -52,61 +52,73 @@ export const CLUSTER: readonly Line[] = [
     prints: /election_timeout: "1s"/,
   },
   {
-    fact: 'clients and members can have networks of their own',
+    fact: 'separate addresses for clients and members are accepted',
     command:
       './bin/helios-atlasd -listen=10.1.0.1:6379 -raft -raft-node-id=a -raft-addr=10.2.0.1:7000 -check-config',
     prints: /10\.1\.0\.1:6379.*10\.2\.0\.1:7000/s,
   },
   {
-    fact: 'a node is stopped with the leader: another one leads within two seconds, and takes writes',
-    test: ['e2e/quick-start.test.ts', 'H5: accepts writes at once after %s of the leader'],
+    fact: 'the leader is stopped: another node leads and accepts writes',
+    tests: [['e2e/quick-start.test.ts', 'H5: accepts writes at once']],
+  },
+  {
+    fact: 'failover takes at most two seconds',
+    notChecked: 'depends on the machine; npm run bench:failover measures it',
   },
   {
     fact: 'snapshots are taken from followers',
-    test: [
-      'e2e/backup.test.ts',
-      'a follower that writes to its log and its snapshot is copied and restored',
+    tests: [
+      [
+        'e2e/backup.test.ts',
+        'a follower that writes to its log and its snapshot is copied and restored',
+      ],
     ],
   },
   {
-    fact: 'in a container: /app/helios-atlasd with the same flags',
+    fact: 'the command line of the container, /app/helios-atlasd with its flags, is accepted',
     command: `bin/helios-atlasd /app/helios-atlasd -data-dir=/data -listen=:6379 -raft=true \
 -raft-node-id=node-1 -raft-addr=helios-node1:7000 -raft-data-dir=/data/raft -check-config`,
     prints: /bind_addr: "helios-node1:7000"/,
   },
   {
     fact: 'the compose file, in which the first node has no peers',
-    test: [
-      'e2e/topologies.test.ts',
-      'a node without peers joins the cluster of those that name it',
+    tests: [
+      ['e2e/topologies.test.ts', 'a node without peers joins the cluster of those that name it'],
     ],
   },
-  { fact: 'two leaders at once', test: ['chaos/chaos.test.ts', 'finds nothing wrong while nodes'] },
+  {
+    fact: 'no split brain: no write is lost and no read is stale while nodes and links fail',
+    tests: [['chaos/chaos.test.ts', 'finds nothing wrong while nodes']],
+  },
   {
     fact: 'members are added and removed while the cluster runs',
-    test: ['process/cli.test.ts', 'H13: addpeer, demote, promote and removepeer'],
+    tests: [['process/cli.test.ts', 'H13: addpeer, demote, promote and removepeer']],
   },
   {
     fact: 'TLS between members',
-    test: ['process/member-trust.test.ts', 'H17: of another authority'],
+    tests: [
+      ['process/member-trust.test.ts', 'H17: of another authority'],
+      ['process/member-trust.test.ts', 'make members known to each other'],
+    ],
   },
   {
     fact: 'the configuration is reloaded',
-    test: ['process/reload.test.ts', 'H19: SIGHUP changes'],
+    tests: [['process/reload.test.ts', 'H19: SIGHUP changes']],
   },
-  { fact: 'Redis AUTH', test: ['process/passwords.test.ts', 'ask for the password'] },
+  { fact: 'Redis AUTH', tests: [['process/passwords.test.ts', 'ask for the password']] },
 ];
 
 /** The three command lines, with the variable as the document sets it in each terminal. */
 export const FLAGS: readonly Line[] = [
   {
     fact: 'nodes that were started without peers get them afterwards',
-    test: ['process/formation.test.ts', 'are one cluster with the data of the one that has some'],
+    tests: [
+      ['process/formation.test.ts', 'are one cluster with the data of the one that has some'],
+    ],
   },
-  { fact: 'the nodes are stopped', command: 'kill $(jobs -p); wait; rm -r data', isLong: true },
+  { fact: 'the nodes are stopped', command: 'kill $(jobs -p); wait; rm -r data' },
   {
     command: 'export HELIOS_RAFT_PEERS="node-2:127.0.0.1:7001,node-3:127.0.0.1:7002"',
-    isLong: true,
   },
   ...[1, 2, 3].map(
     (number): Line => ({
@@ -119,9 +131,8 @@ export const FLAGS: readonly Line[] = [
   -raft-data-dir=./data/node${number}/raft`,
       log: `flags${number}.log`,
       prints: number === 3 ? /Ready to accept connections/ : /Starting/,
-      isLong: true,
     }),
   ),
-  { command: 'redis-cli -p 6379 SET mykey "hello cluster"', prints: /^OK$/m, isLong: true },
-  { command: 'redis-cli -p 6381 GET mykey', prints: /^hello cluster$/m, isLong: true },
+  { command: 'redis-cli -p 6379 SET mykey "hello cluster"', prints: /^OK$/m },
+  { command: 'redis-cli -p 6381 GET mykey', prints: /^hello cluster$/m },
 ];

@@ -1,85 +1,61 @@
-// The lines of a document: what a reader types or is told, and how it is seen to hold. Each line is
-// a test, whose name says whether it works as written, works with a change that the manual names,
-// or does not apply.
+// One line of a public document: a command or a claim, and the evidence for it.
 
-import { readFileSync } from 'node:fs';
-import { join } from 'node:path';
-import { expect, it } from 'vitest';
-import { readPage } from '../harness/manual.js';
-import { REPOSITORY } from '../harness/repository.js';
-import { type Box, FAULT } from '../manual/box.js';
+import type { Result } from '../ci/results.js';
 
-/** What Helios leaves out: nothing else may not apply. */
+/** The only reasons for which a line may not apply. */
 export type LeftOut = 'gRPC' | 'multicast' | "Docker Hub's images" | '.NET';
 
-/** The page that names what is different, and its words for that. */
+/** The page of the manual that describes a difference, and its words for it. */
 export type Change = readonly [page: string, words: string];
 
-interface Common {
-  readonly change?: Change;
-  /** Only `npm run test:documents` tries it. */
-  readonly isLong?: true;
-}
+/** A file below test/, and a part of the name of one or more tests in it. */
+export type Citation = readonly [file: string, name: string];
 
-/** A command that a reader types, or one that shows what the document says. */
-interface Tried extends Common {
-  /** What the document says, if it does not have the command. */
+/** A command that documents.test.ts runs. */
+export interface Tried {
+  /** What the document says, if it does not contain the command itself. */
   readonly fact?: string;
   readonly command: string;
-  /** What it prints, sooner or later. */
+  /** What the command eventually prints. */
   readonly prints?: RegExp;
-  /** It goes on in the background, and this file has what it prints. */
+  /** The command keeps running in the background and prints to this file. */
   readonly log?: string;
+  readonly change?: Change;
 }
 
-/** Something that another test shows. */
-interface Tested extends Common {
+/** A claim that other tests prove. It holds only if they passed in the same run. */
+interface Tested {
   readonly fact: string;
-  readonly test: readonly [file: string, name: string];
+  readonly tests: readonly Citation[];
+  readonly change?: Change;
 }
 
-interface Foreign {
-  readonly fact: string;
-  readonly leftOut: LeftOut;
-}
+export type Line =
+  | Tried
+  | Tested
+  | { readonly fact: string; readonly leftOut: LeftOut }
+  | { readonly fact: string; readonly notMet: string }
+  | { readonly fact: string; readonly notChecked: string };
 
-export type Line = Tried | Tested | Foreign;
-
-const WITH_LONG = process.env.HELIOS_TEST_DOCUMENTS === 'all';
-
-function titleOf(line: Line): string {
+export function titleOf(line: Line): string {
   if ('leftOut' in line) return `does not apply (${line.leftOut}): ${line.fact}`;
-  const text = 'test' in line ? line.fact : (line.fact ?? line.command.replace(/\s+/g, ' '));
+  if ('notMet' in line) return `not met (${line.notMet}): ${line.fact}`;
+  if ('notChecked' in line) return `not checked (${line.notChecked}): ${line.fact}`;
+  const text = 'tests' in line ? line.fact : (line.fact ?? line.command.replace(/\s+/g, ' '));
   if (line.change === undefined) return `works: ${text}`;
   const [page, words] = line.change;
   return `works with a change (${page}: "${words}"): ${text}`;
 }
 
-async function check(line: Line, box: Box): Promise<void> {
-  if ('leftOut' in line) return;
-  if (line.change !== undefined) {
-    const [page, words] = line.change;
-    expect(readPage(page).replace(/\s+/g, ' ')).toContain(words);
-  }
-  if ('test' in line) {
-    const [file, name] = line.test;
-    expect(readFileSync(join(REPOSITORY, 'test', file), 'utf8')).toContain(name);
-  } else if (line.log !== undefined) {
-    await box.run(`${line.command} >${line.log} 2>&1 &`);
-    await box.until(`cat ${line.log}`, line.prints ?? /^/);
-  } else if (line.prints !== undefined) {
-    await box.until(line.command, line.prints);
-  } else {
-    const { status, output } = await box.run(line.command);
-    expect(status, output).toBe(0);
-    expect(output).not.toMatch(FAULT);
-  }
+/** Empty for a line that claims nothing. */
+export function citationsOf(line: Line): readonly Citation[] {
+  if ('command' in line) return [['documents/documents.test.ts', titleOf(line)]];
+  return 'tests' in line ? line.tests : [];
 }
 
-/** Makes a test of each line, to be run in their order. */
-export function testLines(lines: readonly Line[], box: () => Box): void {
-  for (const line of lines) {
-    const isLeftOut = 'leftOut' in line || (line.isLong === true && !WITH_LONG);
-    it.skipIf(isLeftOut)(titleOf(line), () => check(line, box()));
-  }
+export function isProven(line: Line, results: readonly Result[]): boolean {
+  return citationsOf(line).every(([file, name]) => {
+    const cited = results.filter((result) => result.file === file && result.name.includes(name));
+    return cited.length > 0 && cited.every(({ status }) => status === 'passed');
+  });
 }

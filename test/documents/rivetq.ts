@@ -7,7 +7,6 @@ const PROGRAM: Change = [
   '`rivetqd --config=FILE` | `bin/helios-atlasd -config=FILE`',
 ];
 const ALONE: Change = ['docs/jobs.md', 'first remove the other nodes'];
-const ALL_QUEUES: Change = ['docs/jobs.md', 'every member has all queues'];
 
 /** The files that it shows. */
 export const JOINING_FILES = {
@@ -113,13 +112,12 @@ export const QUEUES: readonly Line[] = [
   },
   {
     fact: 'queues are distributed over the nodes',
-    test: ['process/groups-cli.test.ts', 'has the queues of both groups over HTTP, at any node'],
+    change: ['docs/jobs.md', 'the route says which nodes have a queue'],
+    tests: [['process/groups-cli.test.ts', 'has the queues of both groups over HTTP, at any node']],
   },
   {
     fact: 'replication: 3, 5 or 1',
-    command: 'grep replication node1.log',
-    prints: /./,
-    change: ALL_QUEUES,
+    notMet: 'the setting is accepted but ignored; every member of a shard has all its queues',
   },
   {
     command: 'curl -s http://localhost:8080/cluster',
@@ -128,29 +126,31 @@ export const QUEUES: readonly Line[] = [
   },
   {
     fact: 'alive, suspect and dead nodes',
-    test: ['process/gateway.test.ts', 'R11: all nodes name the same leader, and tell who is dead'],
+    tests: [
+      ['process/gateway.test.ts', 'R11: all nodes name the same leader, and tell who is dead'],
+      ['unit/gateway/events.test.ts', 'does not call the others silent'],
+    ],
   },
   {
     fact: 'the leader fails: another one is elected, and clients go on',
-    test: ['process/rivetq.test.ts', 'R13, R14: no acknowledged job is lost'],
+    tests: [['process/rivetq.test.ts', 'R13, R14: no acknowledged job is lost']],
   },
   {
     fact: 'a minority can only be read',
-    test: ['process/quorum.test.ts', 'H15: (a %s before) refuses writes, allows local reads'],
+    tests: [['process/quorum.test.ts', 'before) refuses writes, allows local reads']],
     change: ['docs/clients.md', 'what this node has'],
   },
   {
-    fact: 'SHA256 with 150 virtual nodes, little moves when a node comes',
-    test: ['unit/gateway/hash-ring.test.ts', '%s is at the nodes at which RivetQ has it'],
-    change: ALL_QUEUES,
+    fact: 'queues are placed by consistent hashing with SHA256 and 150 virtual nodes',
+    notMet: 'hash slots place queues; the ring only names preferred nodes',
   },
   {
     fact: 'rm -rf data/raft, and a new cluster with one node',
-    test: ['process/formation.test.ts', 'go on with the data of the third'],
+    tests: [['process/formation.test.ts', 'go on with the data of the third']],
     change: ['docs/jobs.md', 'a cluster does not split'],
   },
   {
-    fact: 'fsync can be disabled',
+    fact: 'the setting that disables fsync is accepted',
     command: './rivetqd --config=config.yaml -aof-fsync=none -check-config',
     prints: /aof_fsync: "none"/,
     change: ['docs/operations.md', '| `none` |'],
@@ -163,7 +163,6 @@ const leave = (id: string): Line => ({
   command: `curl -s -X POST http://localhost:8080/v1/cluster/leave -d '{"node_id": "${id}"}'`,
   prints: /"left"/,
   change: ALONE,
-  isLong: true,
 });
 
 /** One node goes on alone, and begins a cluster again. */
@@ -179,7 +178,6 @@ until grep -E 'Ready|FATAL' node1.log; do sleep 0.1; done
 curl -s http://localhost:8080/v1/queues/emails/stats`,
       prints: /"ready":2/,
       change: ALONE,
-      isLong: true,
     }),
   ),
 ];

@@ -24,7 +24,6 @@ export const WEB: readonly Line[] = [
   sleep 0.5
 done`,
     prints: /Request 10:\n\d/,
-    isLong: true,
   },
   {
     command: `curl -X POST http://localhost:4000/api/users \\
@@ -50,28 +49,27 @@ done`,
     command: './scripts/test_multi_node.sh',
     prints: /^ok .*several nodes settle payments/m,
     change: TEST,
-    isLong: true,
   },
   {
-    fact: 'ab -n 100 -c 10: all requests succeed',
-    test: ['e2e/web-nodes.test.ts', 'W4: 100 requests, ten at a time'],
+    fact: '100 requests, ten at a time, all succeed',
+    tests: [['e2e/web-nodes.test.ts', 'W4: 100 requests, ten at a time']],
   },
   {
     fact: 'a server is stopped: the others serve its clients',
-    test: ['e2e/web-nodes.test.ts', 'W5, W14: the balancer passes over a node'],
+    tests: [['e2e/web-nodes.test.ts', 'W5, W14: the balancer passes over a node']],
   },
   {
     fact: 'background jobs are done once, by any server',
-    test: ['e2e/web-nodes.test.ts', 'W12, W13, W14: jobs are done once each'],
+    tests: [['e2e/web-nodes.test.ts', 'W12, W13, W14: jobs are done once each']],
   },
   {
     fact: 'cached values are the same at every server',
-    test: ['e2e/web-nodes.test.ts', 'W8, W9: cached values'],
+    tests: [['e2e/web-nodes.test.ts', 'W8, W9: cached values']],
   },
   {
     fact: 'three servers can lose one',
-    test: ['process/quorum.test.ts', 'H15: (a %s before) refuses writes'],
+    tests: [['e2e/quick-start.test.ts', 'H5: accepts writes at once']],
     change: ['docs/members.md', '3, 5 or 7 members tolerate the loss of 1, 2 or 3'],
   },
-  { fact: 'four servers need three', test: ['e2e/web-nodes.test.ts', 'W16: four members'] },
+  { fact: 'four servers need three', tests: [['e2e/web-nodes.test.ts', 'W16: four members']] },
 ];

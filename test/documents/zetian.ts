@@ -14,48 +14,64 @@ export const ZETIAN: readonly Line[] = [
   { fact: 'dotnet add package, SmtpServerBuilder', leftOut: '.NET' },
   { fact: 'DiscoveryMethod.Multicast', leftOut: 'multicast' },
   {
-    fact: 'Seeds, DiscoveryMethod Static, DNS, Kubernetes and Consul',
-    test: ['e2e/smtp/store-discovery.test.ts', 'finds the store by its SRV records'],
+    fact: 'DiscoveryMethod Kubernetes and Consul',
+    notChecked: 'Helios uses their DNS records, but no test runs either system',
+  },
+  {
+    fact: 'DiscoveryMethod.DNS',
+    tests: [['e2e/smtp/store-discovery.test.ts', 'finds the store by its SRV records']],
     change: ['docs/mail.md', 'headless service in Kubernetes'],
   },
   {
     fact: 'EnableClusteringAsync with NodeId, IsLeader, LeaderChanged, MinNodes, Nodes, NodeCount',
-    test: [CLUSTER, 'Z6: tells its members who joins, leads, fails and leaves'],
+    tests: [
+      [CLUSTER, 'Z6: tells its members who joins, leads, fails and leaves'],
+      [CLUSTER, 'has no leader before enough nodes are active'],
+    ],
     change: LIBRARY,
   },
   {
     fact: 'DistributeConfigurationAsync',
-    test: [CLUSTER, 'distributes a configuration'],
+    tests: [[CLUSTER, 'distributes a configuration']],
     change: ['docs/libraries.md', 'cluster.configure('],
   },
   {
     fact: 'RoundRobin, LeastConnections, WeightedRoundRobin',
-    test: ['unit/proxy/balance.test.ts', 'Z16: weights of 3, 1 and 2'],
+    tests: [
+      ['unit/proxy/balance.test.ts', 'Z16: weights of 3, 1 and 2'],
+      ['unit/proxy/balance.test.ts', 'prefers the node with the fewest sessions'],
+    ],
     change: PROXY,
   },
   {
     fact: 'IpHash, ConfigureAffinity with SourceIp and SessionTimeout',
-    test: ['e2e/smtp/proxy.test.ts', 'Z14: a client that comes back'],
+    tests: [
+      ['e2e/smtp/proxy.test.ts', 'Z14: a client that comes back'],
+      ['unit/proxy/balance.test.ts', 'Z14: a client keeps its node'],
+    ],
     change: ['docs/mail-proxy.md', '`-nodes-affinity=30m`'],
   },
   {
     fact: 'SetAffinityResolver',
-    test: ['manual/commands.test.ts', 'work after npm start, and so do those'],
+    tests: [['unit/proxy/node-pool.test.ts', "lets the operator's function choose"]],
     change: ['docs/mail-proxy.md', '`-nodes-chooser`'],
   },
   {
     fact: 'ReplicateStateAsync with Ttl, ConsistencyLevel One, Quorum and All',
-    test: [SHARED, 'Z10: with one of three members away quorum succeeds'],
+    tests: [
+      [SHARED, 'Z10: with one of three members away quorum succeeds'],
+      [CLUSTER, 'Z8: of two nodes'],
+    ],
     change: ['docs/libraries.md', "consistency: 'quorum'"],
   },
   {
     fact: 'EnableDistributedRateLimiting with TokenBucket and GlobalLimit, CheckRateLimitAsync',
-    test: ['e2e/smtp/limit-steps.test.ts', 'E6, Z9: a %s lets exactly 100'],
+    tests: [['e2e/smtp/limit-steps.test.ts', 'E6, Z9: a token-bucket lets exactly 100']],
     change: ['docs/mail-limits.md', 'by: cluster, max: 10000, per: 1m, algorithm: token-bucket'],
   },
   {
     fact: 'ConfigureHealthChecks with FailureThreshold 3 and SuccessThreshold 2',
-    test: ['unit/proxy/node-pool.test.ts', 'Z11: a node is down after 3 failures'],
+    tests: [['unit/proxy/node-pool.test.ts', 'Z11: a node is down after 3 failures']],
     change: ['docs/mail-configuration.md', '`nodes.check.fall`'],
   },
   {
@@ -67,28 +83,34 @@ export const ZETIAN: readonly Line[] = [
   {
     fact: 'EnterMaintenanceModeAsync',
     command: 'curl -s -X POST http://127.0.0.1:8080/maintenance/enter',
-    prints: /maintenance/,
+    prints: /:"maintenance"/,
     change: MAINTENANCE,
   },
   {
     fact: 'ExitMaintenanceModeAsync',
     command: 'curl -s -X POST http://127.0.0.1:8080/maintenance/exit',
-    prints: /active/,
+    prints: /:"active"/,
     change: MAINTENANCE,
   },
   {
     fact: 'ConfigureRegions with PreferLocalRegion and CrossRegionTimeout',
-    test: ['unit/proxy/node-pool.test.ts', 'Z18: prefers nodes of its region'],
+    tests: [
+      ['unit/proxy/node-pool.test.ts', 'Z18: prefers nodes of its region'],
+      ['unit/proxy/connector.test.ts', 'Z18: gives a node of another region'],
+    ],
     change: REGION,
   },
   {
     fact: 'sessions move to another node when theirs fails',
-    test: ['e2e/smtp/proxy.test.ts', 'repeats a session at another node'],
+    tests: [['e2e/smtp/proxy.test.ts', 'repeats a session at another node']],
     change: PROXY,
   },
   {
     fact: 'EnableEncryption, a shared secret or certificates between nodes',
-    test: [SHARED, 'Z17: a node with another secret does not join'],
+    tests: [
+      [SHARED, 'Z17: a node with another secret does not join'],
+      ['process/member-trust.test.ts', 'make members known to each other'],
+    ],
     change: ['docs/members.md', 'Connections between members are encrypted'],
   },
   {
@@ -100,12 +122,16 @@ export const ZETIAN: readonly Line[] = [
   },
   {
     fact: 'cluster secrets are rotated',
-    test: ['process/member-trust.test.ts', 'a secret is changed under load'],
+    tests: [['process/member-trust.test.ts', 'a secret is changed under load']],
     change: ['docs/members.md', 'To change the secret'],
   },
+  { fact: 'an audit of all operations', notMet: 'reads and writes of keys are not audited' },
   {
-    fact: 'separate credentials, access by role, an audit of all operations',
-    test: ['process/gateway.test.ts', 'in the events and the audit log of all'],
+    fact: 'separate credentials, access rules, an audit of administration',
+    tests: [
+      ['process/gateway.test.ts', 'in the events and the audit log of all'],
+      ['unit/gateway/access.test.ts', 'a user is refused what the rules'],
+    ],
     change: ['docs/http-api.md', '/admin/audit'],
   },
 ];

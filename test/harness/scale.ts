@@ -1,6 +1,6 @@
 // How much the tests try.
 
-/** The slowest tests run in `.ci/run`. With them `npm test` would take more than ten minutes. */
+/** Set by `.ci/run`. For single slow tests; test/tiers.ts selects whole files. */
 export const WITH_SLOW = process.env.HELIOS_TEST_SLOW === 'yes';
 
 /** 1 in `npm test`, more in `npm run test:long`. */

@@ -26,7 +26,7 @@ async function helpOffers(cli: Cli, words: readonly string[]): Promise<Offer[]> 
   const help = (await cli([...words, '--help'])).join('\n');
   const [, usage = ''] = /^Usage: helios-cli (.*)$/m.exec(help) ?? [];
   const options = [...help.matchAll(/^ {2}(-.*?)(?: {2}|$)/gm)].map(([, flags = '']) => flags);
-  const verbs = [...help.matchAll(/^ {2}([a-z]+)(?: .*)?$/gm)].map(([, verb = '']) => verb);
+  const verbs = [...help.matchAll(/^ {2}([a-z][a-z-]*)(?: .*)?$/gm)].map(([, verb = '']) => verb);
   const below = /\[command\]/.test(usage) ? verbs.filter((verb) => verb !== 'help') : [];
   const nested: Offer[] = [];
   for (const verb of below) nested.push(...(await helpOffers(cli, [...words, verb])));

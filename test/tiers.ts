@@ -1,0 +1,55 @@
+// Which test files each command runs, by the start of their path below test/. Files in neither tier
+// run in `.ci/run`, with HELIOS_TEST_SLOW=yes, and when Vitest is called directly.
+
+/** `npm run test:quick`: under a minute, and no build. */
+const QUICK = [
+  'tidy.',
+  'scenarios/',
+  'unit/base/',
+  'unit/config/',
+  'unit/coordination/',
+  'unit/machine/',
+  'unit/policy/',
+  'unit/proxy/',
+  'unit/raft/',
+  'unit/resp/',
+];
+
+/** `npm test`: about five minutes on two cores. */
+const STANDARD = [
+  ...QUICK,
+  'unit/',
+  'chaos/check/',
+  'ci/',
+  'compat/',
+  'documents/changes.',
+  'e2e/smtp/',
+  'harness/',
+  'offers/',
+  'process/groups.',
+  'process/quorum.',
+  'process/restarts.',
+  'sim/disk.',
+  'sim/hunt.',
+  'sim/raft/',
+  'upgrade/data.',
+];
+
+/** These tests do not depend on the timing of another process, so they are never retried. */
+const IN_PROCESS = ['tidy.', 'unit/', 'scenarios/', 'sim/', 'chaos/check/', 'ci/', 'harness/'];
+
+function isBelow(file: string, prefixes: readonly string[]): boolean {
+  return prefixes.some((prefix) => file.startsWith(prefix));
+}
+
+/** Without a tier every file is selected. */
+export function isInTier(file: string, tier: string | undefined): boolean {
+  if (tier === undefined) return true;
+  if (tier === 'quick') return isBelow(file, QUICK);
+  if (tier === 'standard') return isBelow(file, STANDARD);
+  throw new Error(`HELIOS_TEST_TIER is "${tier}"; expected quick or standard`);
+}
+
+export function startsProcesses(file: string): boolean {
+  return !isBelow(file, IN_PROCESS);
+}
