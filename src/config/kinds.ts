@@ -23,6 +23,8 @@ export interface Kind<T> {
   readonly isList: boolean;
   /** An item of a list in YAML may be a map with these keys. */
   readonly itemKeys: readonly string[];
+  /** Keys that such a map may omit. Their text is `key=value`, after the text of the item. */
+  readonly optionalKeys: readonly string[];
   /** The text of such an item, from the values of its keys; they are joined by colons by default. */
   readonly joinItem: (values: readonly string[]) => string;
   /** An item may be a map whose text is `key=value key=value`. */
@@ -41,6 +43,7 @@ export function kind<T>(
     formatRedis: String,
     isList: false,
     itemKeys: [],
+    optionalKeys: [],
     joinItem: (values: readonly string[]) => values.join(':'),
     hasFields: false,
   };
@@ -223,8 +226,8 @@ export function list<T>(item: Kind<T>, hasCommas = true): Kind<readonly T[]> {
   };
   const isComplete = !hasCommas || item.expected === '';
   const expected = isComplete ? item.expected : `${item.expected}, separated by commas`;
-  const { itemKeys, joinItem, hasFields } = item;
-  const more = { isList: true, itemKeys, joinItem, hasFields };
+  const { itemKeys, optionalKeys, joinItem, hasFields } = item;
+  const more = { isList: true, itemKeys, optionalKeys, joinItem, hasFields };
   return kind(`${item.name},...`, expected, parse, more);
 }
 

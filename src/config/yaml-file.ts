@@ -175,8 +175,9 @@ function markOf({ document, anchors }: Reading, isSecret: boolean, given: unknow
 function readItems(reading: Reading, row: Setting, items: readonly unknown[]): string | null {
   const texts = items.map((item, at) => {
     const path = `${row.path}[${at}]`;
-    const { itemKeys, hasFields } = row.kind;
-    const isRecord = (itemKeys.length > 0 || hasFields) && isMap(resolve(reading, item));
+    const { itemKeys, optionalKeys, hasFields } = row.kind;
+    const isRecord =
+      (itemKeys.length + optionalKeys.length > 0 || hasFields) && isMap(resolve(reading, item));
     const read = hasFields ? readFields : readRecord;
     const text = isRecord ? read(reading, row, path, item) : readScalar(reading, row, path, item);
     return text !== null && reading.check(row, text, place(reading, path, item)) ? text : null;
@@ -188,18 +189,24 @@ function readItems(reading: Reading, row: Setting, items: readonly unknown[]): s
 function readRecord(reading: Reading, row: Setting, path: string, item: unknown): string | null {
   const node = resolve(reading, item);
   if (!isMap(node)) return null;
-  const keys = row.kind.itemKeys;
-  const expected = `expected ${keys.join(' and ')}`;
-  const unknown = node.items.filter((pair) => !keys.includes(String(pair.key)));
+  const { itemKeys: keys, optionalKeys } = row.kind;
+  const known = [...keys, ...optionalKeys];
+  const optional = optionalKeys.length === 0 ? [] : [`any of ${optionalKeys.join(', ')}`];
+  const expected = `expected ${[...keys, ...optional].join(' and ')}`;
+  const unknown = node.items.filter((pair) => !known.includes(String(pair.key)));
   for (const { key } of unknown) {
-    const hint = didYouMean(String(key), keys);
+    const hint = didYouMean(String(key), known);
     report(reading, `${path}.${key}`, key, `unknown key${hint}; ${expected}`);
   }
   const missing = keys.filter((key) => !node.has(key));
   for (const key of missing) report(reading, `${path}.${key}`, item, `is missing; ${expected}`);
   if (unknown.length + missing.length > 0) return null;
-  const texts = keys.map((key) => readScalar(reading, row, `${path}.${key}`, node.get(key, true)));
-  return texts.includes(null) ? null : row.kind.joinItem(texts.map(String));
+  const given = known.filter((key) => node.has(key));
+  const texts = given.map((key) => readScalar(reading, row, `${path}.${key}`, node.get(key, true)));
+  if (texts.includes(null)) return null;
+  const fields = given.map((key, at) => `${key}=${texts[at]}`).slice(keys.length);
+  if (keys.length === 0) return fields.join(' ');
+  return [row.kind.joinItem(texts.slice(0, keys.length).map(String)), ...fields].join(' ');
 }
 
 /** `{name: a, max: 1}` as `name=a max=1`. */

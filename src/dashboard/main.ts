@@ -4,6 +4,7 @@
 import type { History, Overview, User } from './api.js';
 import { Chart, OPERATIONS, WRITE_PARTS } from './charts.js';
 import { Connection, Refusal } from './connection.js';
+import { DestinationsPanel } from './destinations-panel.js';
 import { ask } from './dialog.js';
 import { byId, setText } from './element.js';
 import { EventsPanel } from './events-panel.js';
@@ -44,6 +45,7 @@ const panels: readonly (readonly [id: string, panel: { refresh(): Promise<void> 
   ['queues-panel', queues],
   ['jobs-panel', jobs],
   ['mail-queue-panel', mailQueue],
+  ['destinations-panel', new DestinationsPanel(connection)],
   ['mail-panel', mail],
   ['limits-panel', new LimitsPanel(connection)],
 ];

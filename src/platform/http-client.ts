@@ -15,7 +15,7 @@ export interface Place {
 export interface HttpCall extends Place {
   readonly method: 'GET' | 'POST';
   readonly path: string;
-  /** JSON; empty for none. */
+  /** JSON, unless `headers` has another content-type; empty for none. */
   readonly body: string;
   readonly headers: Readonly<Record<string, string>>;
   /** Null without TLS. `ca`: the authority of the certificate, PEM; empty: those of the system. */
@@ -37,7 +37,7 @@ const REPLY_MAX = 64 * 1024;
 /** Rejects if there is no complete reply in time. */
 export function askHttp({ host, port, name, tls, body, ...call }: HttpCall): Promise<HttpReply> {
   const { method, path } = call;
-  const headers = { ...call.headers, 'content-type': 'application/json' };
+  const headers = { 'content-type': 'application/json', ...call.headers };
   const signal = AbortSignal.timeout(call.timeoutMs);
   // A connection of its own: one that was open before may be gone.
   const options = { ...{ host, port, method, path, headers, signal }, agent: false };

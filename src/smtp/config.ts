@@ -55,7 +55,7 @@ function takeNextHopPort(sources: Sources<MailSettings>): void {
   const { nextHopHost, nextHopPort } = mailSettings;
   const given = sources.givenTo(nextHopHost);
   const found = given === undefined ? null : parseNextHop(given.text);
-  if (given === undefined || found === null || found instanceof Wrong) return;
+  if (given === undefined || found === null || found instanceof Wrong || found.isLmtp) return;
   sources.give(nextHopHost, { ...given, text: found.host });
   if (found.port !== null) sources.give(nextHopPort, { ...given, text: String(found.port) });
 }

@@ -8,7 +8,7 @@ import { asciiText } from '../base/text-encoding.js';
 import { ConfigError } from '../config/problem.js';
 import type { StoreTls } from '../store-client/store.js';
 import { GreylistExemptions } from './limits/greylist-exemptions.js';
-import type { DkimKey } from './message/dkim.js';
+import { type DkimKey, isSigningKey } from './message/dkim.js';
 import { type FileContents, readRecipientFile } from './recipients/recipient-file.js';
 import { type MailConfig, mailSettings } from './settings.js';
 
@@ -75,10 +75,8 @@ export function readDkimKeys({ dkimKeys }: MailConfig): DkimKey[] {
   const { path } = mailSettings.dkimKeys;
   return dkimKeys.map(({ domain, selector, file }) => {
     const privateKey = privateKeyIn(readText(file, path));
-    const bits = privateKey?.asymmetricKeyDetails?.modulusLength ?? 0;
-    // Receivers ignore shorter keys (RFC 8301).
-    if (privateKey?.asymmetricKeyType !== 'rsa' || bits < 1_024) {
-      const right = 'expected a private RSA key of at least 1024 bits in PEM';
+    if (privateKey === null || !isSigningKey(privateKey)) {
+      const right = 'expected a private key in PEM: Ed25519, or RSA of at least 1024 bits';
       throw new ConfigError([`${path}: ${file} does not fit; ${right}`]);
     }
     return { domain, selector, privateKey };

@@ -14,6 +14,7 @@ import { MailServers } from './deliver/mail-servers.js';
 import { MtaSts } from './deliver/mta-sts.js';
 import { NextHops } from './deliver/next-hop.js';
 import { SMTP_PORT } from './deliver/next-hop-name.js';
+import { OAuthTokens } from './deliver/oauth.js';
 import { type PhaseLimits, phaseLimits } from './deliver/phase-limits.js';
 import { PublishedTls } from './deliver/published-tls.js';
 import { Routing } from './deliver/routing.js';
@@ -46,6 +47,7 @@ import { KnownRecipients } from './recipients/known-recipients.js';
 import { type FileContents, RecipientFile } from './recipients/recipient-file.js';
 import type { MailConfig } from './settings.js';
 import { certificateProblem } from './status/certificate-end.js';
+import { addDestinationMetrics } from './status/destination-metrics.js';
 import { logRemoved } from './status/mail-log.js';
 import { SmtpMetrics } from './status/metrics.js';
 
@@ -86,8 +88,9 @@ export class MailService {
   readonly #surroundings: Surroundings;
   #routing: Routing;
   #published: PublishedTls;
-  readonly #destinationOf = (recipient: string): string =>
-    this.#routing.destinationOf(recipient).name;
+  readonly #destinationOf = (recipient: string, sender = ''): string =>
+    this.#routing.groupOf(recipient, sender);
+  readonly #tokens: OAuthTokens;
   #removals: Timer | null = null;
   readonly metrics: SmtpMetrics;
   readonly refusals: RecentRefusals;
@@ -110,7 +113,9 @@ export class MailService {
     this.#routing = new Routing(config);
     this.metrics = new SmtpMetrics(config.nodeId);
     this.refusals = new RecentRefusals(clock);
+    this.#tokens = new OAuthTokens(clock);
     this.store = this.#openStore();
+    addDestinationMetrics(this.metrics.registry, this.store, config.namespace);
     this.sessions = new SessionRegistry({
       ...{ store: this.store, keys: mailKeys(config.namespace), clock },
       log: log.child('sessions'),
@@ -181,7 +186,9 @@ export class MailService {
     return new DeliveryWorker({
       ...config,
       queue: this.queue,
-      nextHops: this.#openNextHops(phaseLimits(config.nextHopTimeoutMs), config.concurrency),
+      nextHops: this.#openNextHops(phaseLimits(config.nextHopTimeoutMs)),
+      store: this.store,
+      dkim: new DkimKeys(this.#parts.dkimKeys),
       routing: this.#routing,
       clock,
       log: log.child('delivery'),
@@ -248,8 +255,8 @@ export class MailService {
     }
   }
 
-  #openNextHops(limits: PhaseLimits, maxIdle: number): NextHops {
-    const { config, clock, random, nextHopCa } = this.#parts;
+  #openNextHops(limits: PhaseLimits): NextHops {
+    const { config, random, nextHopCa } = this.#parts;
     const servers = new MailServers({
       dns: config.nextHopDns,
       timeoutMs: limits.connectMs,
@@ -264,9 +271,8 @@ export class MailService {
       ca: nextHopCa,
       limits,
       name: config.hostname,
-      maxIdle,
     };
-    return new NextHops(settings, servers, this.#published, clock);
+    return new NextHops(settings, { servers, published: this.#published, tokens: this.#tokens });
   }
 
   #openRecipients(): KnownRecipients {
@@ -284,7 +290,7 @@ export class MailService {
         clock,
         log,
         sender: probeSenderOf(config),
-        nextHops: this.#openNextHops(limits, 0),
+        nextHops: this.#openNextHops(limits),
         destinationOf: (recipient) => this.#routing.destinationOf(recipient),
       }),
     });
@@ -363,6 +369,7 @@ export class MailService {
       hiddenProxies: this.#hiddenProxies,
       intake: {
         ...{ queue, clock, log, hostname, maxMessageBytes, dkim: new DkimKeys(dkimKeys) },
+        defaultDomain: config.relayDomains.find((one) => !one.startsWith('.')) ?? hostname,
         isCrowded: () => sessions.size > config.maxClients / 2,
         filter: new Rspamd(config, this.#parts.log.child('filter')),
       },

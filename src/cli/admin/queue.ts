@@ -1,7 +1,12 @@
 // Verbs about the mail queue of the SMTP nodes. They need the store only, not a mail node.
 
 import { systemClock } from '../../platform/clock.js';
-import type { MailDetails, MailEntry, MailList } from '../../smtp/queue/mail-entry.js';
+import type {
+  DestinationStatus,
+  MailDetails,
+  MailEntry,
+  MailList,
+} from '../../smtp/queue/mail-entry.js';
 import {
   AGES_MINUTES,
   MAIL_STATES,
@@ -46,6 +51,13 @@ export const QUEUE_VERBS: readonly Verb[] = [
     ...{ name: 'queue summary', args: '', help: 'count messages by domain and age in minutes' },
     options: [...FILTER, { flags: '--senders', help: 'by the domain of the sender' }],
     run: summary,
+  },
+  {
+    name: 'queue destinations',
+    args: '',
+    help: 'list destinations that are throttled or paused',
+    options: [NAMESPACE],
+    run: destinations,
   },
   {
     ...{ name: 'queue show', args: '<id>', help: 'show envelope, header and last reply' },
@@ -135,13 +147,34 @@ function totalLine({ total, messages }: MailList): string {
 async function summary(session: Session, _args: readonly string[], given: Given): Promise<Answer> {
   const control = await controlOf(session, given);
   const domains = await control.summary(filterOf(given), given.senders === true ? 'from' : 'to');
-  if (domains.length === 0) return { lines: ['No messages.'], data: [] };
+  const restricted = await control.destinations();
+  const below = restricted.length === 0 ? [] : ['', ...destinationLines(restricted)];
+  if (domains.length === 0) return { lines: ['No messages.', ...below], data: [] };
   const last = `${AGES_MINUTES.at(-1)}+`;
   const heading = ['DOMAIN', ' TOTAL', ...[...AGES_MINUTES, last].map((limit) => ` ${limit}`)];
   const rows = domains.map(({ domain, total: all, ages }) => [
     ...[domain || '(bounces)', String(all), ...ages.map(String)],
   ]);
-  return { lines: table(heading, rows), data: domains };
+  return { lines: [...table(heading, rows), ...below], data: domains };
+}
+
+async function destinations(
+  session: Session,
+  _args: readonly string[],
+  given: Given,
+): Promise<Answer> {
+  const found = await (await controlOf(session, given)).destinations();
+  if (found.length === 0) return { lines: ['No destination is throttled or paused.'], data: [] };
+  return { lines: destinationLines(found), data: found };
+}
+
+function destinationLines(found: readonly DestinationStatus[]): string[] {
+  const now = Date.now();
+  const rows = found.map(({ name, state, connections, until, reason }) => {
+    const probe = until === null || until <= now ? '' : `, probe in ${spanText(until - now)}`;
+    return [name, state + probe, String(connections), reason];
+  });
+  return table(['DESTINATION', 'STATE', ' CONNECTIONS', 'REASON'], rows);
 }
 
 async function show(session: Session, [id = '']: readonly string[], given: Given): Promise<Answer> {

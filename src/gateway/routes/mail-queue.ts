@@ -53,6 +53,15 @@ function notThere(id: string): HttpFault {
 const reads: readonly Route[] = [
   route(
     {
+      ...read,
+      path: '/v1/mail/destinations',
+      summary: 'Mail destinations that are throttled or paused',
+      input: z.object({ namespace }),
+    },
+    async (call) => ({ destinations: await (await call.services.mail.read(call)).destinations() }),
+  ),
+  route(
+    {
       ...{ ...read, path, summary: 'The mail that waits, the oldest first' },
       input: z.object({
         ...filter,

@@ -30,13 +30,23 @@ export class Answers {
     return this.#last === null;
   }
 
-  /** An answer about each of the open recipients. */
-  add(answer: SentTo): void {
-    const refused = answer.refused.filter(({ code }) => code >= 500);
-    const deferred = answer.refused.filter(({ code }) => code < 500);
+  /** An answer about each open recipient. Refusals of `unconfirmed` recipients are not permanent. */
+  add(answer: SentTo, unconfirmed: readonly string[] = []): void {
+    const all = answer.refused.map((refusal) => ({
+      ...refusal,
+      code: refusal.code >= 500 && unconfirmed.includes(refusal.to) ? 0 : refusal.code,
+      server: answer.server,
+    }));
+    const refused = all.filter(({ code }) => code >= 500);
+    const deferred = all.filter(({ code }) => code < 500);
     if (answer.accepted.length + refused.length > 0) this.#final.push({ ...answer, refused });
     this.#waiting = deferred.map(({ to }) => to);
     this.#last = { ...answer, accepted: [], refused: deferred, reply: '' };
+  }
+
+  /** No further server is asked, because the last one may have the message. */
+  stop(): void {
+    this.#isOver = true;
   }
 
   /** The same for all open recipients. `mayHaveIt`: nobody knows whether the server took them. */
@@ -52,9 +62,13 @@ export class Answers {
     if (last === null || this.#waiting.length === 0) return joined(this.#final);
     if (!(last instanceof SendError)) return joined([...this.#final, last]);
     if (this.#final.length === 0) throw last;
-    const refused = allRefused(this.#waiting, last.code, last.message);
-    return joined([...this.#final, { ...refused, server: last.server }]);
+    return joined([...this.#final, refusedBy(this.#waiting, last)]);
   }
+}
+
+export function refusedBy(to: readonly string[], { code, message, server }: SendError): SentTo {
+  const result = allRefused(to, code, message);
+  return { ...result, refused: result.refused.map((refusal) => ({ ...refusal, server })), server };
 }
 
 export function joined(results: readonly SentTo[]): SentTo {

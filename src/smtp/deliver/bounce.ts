@@ -8,10 +8,12 @@ import MimeNode from 'nodemailer/lib/mime-node';
 import { isAscii } from '../address/domains.js';
 import { recipientDsn } from '../message/dsn.js';
 import { formatDate, headerOf, QUEUE_ID_HEADER } from '../message/message-head.js';
-import type { NewMessage, QueuedMessage, RecipientFailure } from '../queue/queue.js';
+import type { NewMessage, QueuedMessage } from '../queue/queue.js';
 import { enhancedCode } from '../smtp-reply.js';
+import { isSocketPath } from './next-hop-name.js';
+import type { Refusal } from './sending.js';
 
-export interface Notice extends RecipientFailure {
+export interface Notice extends Refusal {
   /** Relayed: accepted by a server that does not tell the sender more. */
   readonly action: 'failed' | 'delayed' | 'relayed';
 }
@@ -101,7 +103,9 @@ function explanation({ hostname, notices }: BounceInput): string {
   const sections = ACTIONS.flatMap((action) => {
     const about = notices.filter((one) => one.action === action);
     if (about.length === 0) return [];
-    const recipients = about.map(({ to, reason }) => `<${to}>\n    ${reason}\n\n`).join('');
+    const recipients = about
+      .map((one) => `<${one.to}>\n${speakerOf(one)}    ${one.reason}\n\n`)
+      .join('');
     return [`Your message ${TEXTS[action].text(hostname)}\n\n${recipients}`];
   });
   return `${sections.join('')}A report for mail programs and the header of your message are attached.\n`;
@@ -117,18 +121,32 @@ function statusReport({ hostname, original, notices, retryUntil }: BounceInput):
   ];
   const recipients = notices.map((notice) => {
     const { orcpt } = recipientDsn(dsn, notice.to);
-    const isReply = /^[245]\d{2}[ -]/.test(notice.reason);
     return [
       ...(orcpt === undefined ? [] : [`Original-Recipient: ${orcpt.replace(';', '; ')}`]),
       `Final-Recipient: ${typedAddress(notice.to)}`,
       `Action: ${notice.action}`,
       `Status: ${enhancedCode(notice.code, notice.reason)}`,
-      `Diagnostic-Code: ${isReply ? 'smtp' : 'x-helios'}; ${notice.reason}`,
+      ...remoteMta(notice),
+      `Diagnostic-Code: ${isReply(notice) ? 'smtp' : 'x-helios'}; ${notice.reason}`,
       ...(notice.action === 'delayed' ? [`Will-Retry-Until: ${formatDate(retryUntil)}`] : []),
     ];
   });
   const groups = [message, ...recipients].map((lines) => `${lines.map(printable).join('\n')}\n`);
   return groups.join('\n');
+}
+
+function isReply({ reason }: Notice): boolean {
+  return /^[245]\d{2}[ -]/.test(reason);
+}
+
+function speakerOf(notice: Notice): string {
+  return notice.server && isReply(notice) ? `    ${notice.server} replied:\n` : '';
+}
+
+function remoteMta({ server = '' }: Notice): string[] {
+  if (server === '' || isSocketPath(server)) return [];
+  const name = server.replace(/:\d+$/, '').replace(/(?<=.)\[.*/, '');
+  return [`Remote-MTA: dns; ${name}`];
 }
 
 /** An address that is not ASCII has a type and an escape of its own (RFC 6533 section 3). */

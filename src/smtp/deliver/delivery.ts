@@ -11,6 +11,8 @@ import type { Job } from '../../jobs/job.js';
 import type { Logger } from '../../observe/logger.js';
 import type { Clock } from '../../platform/clock.js';
 import { StoreUnavailable } from '../../store-client/store.js';
+import { domainOf } from '../address/domains.js';
+import type { DkimKeys } from '../message/dkim.js';
 import { type Occasion, wantsNotice } from '../message/dsn.js';
 import { headerOf } from '../message/message-head.js';
 import { PartMissing } from '../queue/bodies.js';
@@ -21,27 +23,30 @@ import {
   type MessageFacts,
   type NewMessage,
   type QueuedMessage,
-  type RecipientFailure,
 } from '../queue/queue.js';
 import { deathsBefore, type RetrySettings } from '../queue/retry.js';
 import { newQueueId } from '../receive/intake.js';
-import { logAttempt } from '../status/mail-log.js';
+import { type Attempt, logAttempt } from '../status/mail-log.js';
 import { joined, type SentTo } from './answers.js';
 import { composeBounce, type Notice } from './bounce.js';
+import { Dispatcher } from './dispatcher.js';
 import type { NextHops } from './next-hop.js';
 import { type Outcome, outcomeOf } from './outcome.js';
 import { ANSWER_MS } from './phase-limits.js';
-import type { Destination, Routing } from './routing.js';
-import { SendError } from './send-error.js';
-import { allRefused, type Outgoing } from './sending.js';
+import { connectionKey, type Destination, type Routing } from './routing.js';
+import type { DeliveryRequest, Scheduler, Wait } from './scheduler.js';
+import { STOPPING } from './send-error.js';
+import { allRefused, type Outgoing, type Refusal } from './sending.js';
 
-export type DeliveryResult = 'delivered' | 'retried' | 'failed' | 'lost' | 'broken';
+/** `waiting`: no attempt was made, because the destination is paused or at its limit. */
+export type DeliveryResult = 'waiting' | 'delivered' | 'retried' | 'failed' | 'lost' | 'broken';
 
 export interface DeliveryOptions extends RetrySettings {
   readonly leaseMs: number;
   readonly queue: MailQueue;
   readonly nextHops: NextHops;
   readonly routing: Routing;
+  readonly dkim: DkimKeys;
   readonly clock: Clock;
   readonly log: Logger;
   readonly random: () => number;
@@ -60,16 +65,18 @@ interface Attempted {
 /** Workers that may die in succession while they deliver a message. */
 const DEATHS_MAX = 8;
 
-const STOPPING = 'this node is stopping';
-
 export class Delivery {
   readonly #options: DeliveryOptions;
+  readonly #scheduler: Scheduler;
+  readonly #dispatcher: Dispatcher;
   /** Jobs by id whose message a server has, without an answer yet. */
   readonly #unanswered = new Map<string, Job>();
   #isStopping = false;
   #aborted = false;
 
-  constructor(options: DeliveryOptions) {
+  constructor(options: DeliveryOptions, scheduler: Scheduler) {
+    this.#scheduler = scheduler;
+    this.#dispatcher = new Dispatcher(scheduler, options.nextHops);
     this.#options = options;
   }
 
@@ -105,6 +112,7 @@ export class Delivery {
     try {
       const head = await this.#head(job);
       const result = await this.#send(job, message, head);
+      if (result !== null && 'is' in result) return await this.#wait(job, message, head, result);
       if (result !== null) return await this.#finish(job, message, { result, head, startedAt });
       return this.#unanswered.has(job.id) ? await this.#leave(job) : await this.#release(job);
     } catch (error) {
@@ -113,6 +121,35 @@ export class Delivery {
     } finally {
       this.#unanswered.delete(job.id);
     }
+  }
+
+  /** Requeues a message without advancing its retry schedule. */
+  async #wait(job: Job, message: QueuedMessage, head: Buffer, wait: Wait): Promise<DeliveryResult> {
+    if (wait.pauseMs === 0) {
+      await this.#scheduler.requeue(job, wait, 0);
+      return 'waiting';
+    }
+    const { clock, log, random, maxAgeMs } = this.#options;
+    const { id, facts, attempt: number } = message;
+    const now = clock.now();
+    const ageMs = now - facts.receivedAt;
+    const postponementMs = this.#scheduler.postponementMs(wait, ageMs);
+    const delayMs = Math.max(1, Math.ceil(Math.min(postponementMs, maxAgeMs - ageMs)));
+    // An attempt that starts before it is due does not count, and keeps its due time.
+    const progress = { dueAt: now + delayMs, early: facts.progress?.early ?? 0 };
+    const notDue = { ...message, facts: { ...facts, progress } };
+    const result = allRefused(facts.envelope.to, 0, wait.reason);
+    const times = { number, startedAt: now, now };
+    const outcome = outcomeOf(this.#options, notDue, times, result, random);
+    const attempt = { id, facts, number, now, nextHop: '', durationMs: 0 };
+    if (outcome.isLate || outcome.failed.length > 0) {
+      return this.#conclude(job, message, head, outcome, attempt);
+    }
+    const recorded = await this.#scheduler.requeue(job, wait, delayMs);
+    if (recorded && job.reason !== wait.reason) {
+      logAttempt(log, { ...attempt, recorded, bounce: null }, outcome);
+    }
+    return 'waiting';
   }
 
   /** Others try it again when the lease ends. */
@@ -141,8 +178,12 @@ export class Delivery {
   }
 
   /** Null if the attempt was aborted. Rejects with StoreUnavailable if the body cannot be read. */
-  async #send(job: Job, { facts, attempt }: QueuedMessage, head: Buffer): Promise<SentTo | null> {
-    const { routing } = this.#options;
+  async #send(
+    job: Job,
+    { facts, attempt }: QueuedMessage,
+    head: Buffer,
+  ): Promise<SentTo | Wait | null> {
+    const { routing, clock, maxAgeMs } = this.#options;
     const { from, to, eightBit, smtpUtf8, dsn = {} } = facts.envelope;
     if (deathsBefore(attempt, facts.progress) > DEATHS_MAX) {
       const reason = 'too many workers died while delivering it';
@@ -151,11 +192,26 @@ export class Delivery {
     const hasUtf8Header = smtpUtf8 && headerOf(head).some((byte) => byte > 127);
     const letter = { from, eightBit, hasUtf8Header, sizeBytes: facts.sizeBytes, dsn };
     const results: SentTo[] = [];
-    for (const [destination, recipients] of byDestination(routing, to)) {
-      const result = await this.#sendTo(job, letter, destination, recipients);
-      if (result === null && results.length === 0) return null;
-      // Those before have the message, so the attempt counts.
-      results.push(result ?? { ...allRefused(recipients, 0, STOPPING), server: '' });
+    const isLastAttempt = clock.now() - facts.receivedAt >= maxAgeMs;
+    for (const [destination, recipients] of byDestination(routing, from, to)) {
+      const request = { to: destination, recipients, isLastAttempt };
+      if (results.length === 0) {
+        const result = await this.#sendTo(job, letter, { ...request, job });
+        if (result === null || 'is' in result) return result;
+        results.push(result);
+        continue;
+      }
+      // Earlier destinations may have the message, so the attempt has to be recorded.
+      const deferred = (reason: string): SentTo => ({
+        ...allRefused(recipients, 0, reason),
+        server: '',
+      });
+      const result = await this.#sendTo(job, letter, { ...request, job: null }).catch(
+        (error: unknown) => deferred(reasonOf(error)),
+      );
+      results.push(
+        result === null || 'is' in result ? deferred(result?.reason ?? STOPPING) : result,
+      );
     }
     return joined(results);
   }
@@ -163,10 +219,9 @@ export class Delivery {
   async #sendTo(
     job: Job,
     letter: Omit<Outgoing, 'to' | 'body' | 'onEnd'>,
-    destination: Destination,
-    to: readonly string[],
-  ): Promise<SentTo | null> {
-    const { queue, nextHops } = this.#options;
+    request: DeliveryRequest,
+  ): Promise<SentTo | Wait | null> {
+    const { queue } = this.#options;
     let storeError: unknown = null;
     async function* body(): AsyncGenerator<Buffer> {
       try {
@@ -180,21 +235,15 @@ export class Delivery {
       this.#unanswered.set(job.id, job);
       if (this.#isStopping) void this.#holdLease(job);
     };
-    try {
-      const result = await nextHops.send(destination, { ...letter, to, body, onEnd });
-      this.#unanswered.delete(job.id);
-      return result;
-    } catch (error) {
-      if (storeError instanceof StoreUnavailable) throw storeError;
-      const server = error instanceof SendError ? error.server : '';
-      if (storeError !== null) {
-        const code = storeError instanceof PartMissing ? 554 : 0;
-        return { ...allRefused(to, code, reasonOf(storeError)), server };
-      }
-      if (!(error instanceof SendError)) throw error;
-      if (this.#aborted && error.code === 0) return null;
-      return { ...allRefused(to, error.code, error.message), server: server || destination.name };
-    }
+    const sent = await this.#dispatcher.send(request, { ...letter, body, onEnd });
+    if (sent.is === 'wait') return sent;
+    const { result, isInDoubt } = sent;
+    if (!isInDoubt) this.#unanswered.delete(job.id);
+    if (result.accepted.length > 0 || result.refused.some(({ code }) => code !== 0)) return result;
+    if (storeError instanceof StoreUnavailable) throw storeError;
+    if (storeError === null) return this.#aborted ? null : result;
+    const code = storeError instanceof PartMissing ? 554 : 0;
+    return { ...allRefused(request.recipients, code, reasonOf(storeError)), server: result.server };
   }
 
   async #finish(
@@ -202,17 +251,32 @@ export class Delivery {
     message: QueuedMessage,
     { result, head, startedAt }: Attempted,
   ): Promise<DeliveryResult> {
-    const { clock, log, random } = this.#options;
+    const { clock, random } = this.#options;
     const durationMs = clock.monotonic() - startedAt;
     const now = clock.now();
     const attempt = { number: message.attempt, startedAt: now - durationMs, now };
     const outcome = outcomeOf(this.#options, message, attempt, result, random);
+    const { id, facts } = message;
+    const about = { id, facts, ...attempt, nextHop: result.server, durationMs };
+    return this.#conclude(job, message, head, outcome, about);
+  }
+
+  /** Records the outcome with its bounce, and logs it. */
+  async #conclude(
+    job: Job,
+    message: QueuedMessage,
+    head: Buffer,
+    outcome: Outcome,
+    about: Omit<Attempt, 'recorded' | 'bounce'>,
+  ): Promise<DeliveryResult> {
+    const { queue, log } = this.#options;
     const bounce = await this.#bounce(job, message, head, outcome);
     const recipients = [...message.failures, ...outcome.failed];
     const reason = outcome.reason || (recipients.at(-1)?.reason ?? '');
-    const recorded = await this.#record(job, message, outcome, { reason, recipients, bounce });
-    const { id, facts } = message;
-    const about = { id, facts, ...attempt, nextHop: result.server, durationMs };
+    const recording = this.#record(job, message, outcome, { reason, recipients, bounce });
+    // This node has the open connection, so it should lease the destination's next message.
+    queue.jobs.wakeWorker();
+    const recorded = await recording;
     logAttempt(log, { ...about, recorded, bounce }, outcome);
     if (!recorded) return 'lost';
     if (outcome.deferred.length > 0) return 'retried';
@@ -245,12 +309,17 @@ export class Delivery {
   ): Promise<NewMessage | null> {
     const notices = this.#notices(original.facts, outcome);
     if (notices.length === 0) return null;
-    const { clock, hostname, nodeId, queue, maxAgeMs } = this.#options;
+    const { clock, hostname, nodeId, queue, maxAgeMs, dkim } = this.#options;
     const now = clock.now();
     const id = newQueueId(now);
     const retryUntil = original.facts.receivedAt + maxAgeMs;
     const about = { original, firstPart, isWhole: queue.isSmall(job), retryUntil, notices };
-    return composeBounce({ id, now, hostname, nodeId, ...about });
+    const bounce = await composeBounce({ id, now, hostname, nodeId, ...about });
+    // Only a key for our host name aligns with the From field, but any signature beats none.
+    const { from, to } = original.facts.envelope;
+    const domains = [hostname.toLowerCase(), ...to.map(domainOf), domainOf(from)];
+    const signature = await dkim.sign(bounce.body, domains);
+    return signature === null ? bounce : { ...bounce, facts: { ...bounce.facts, signature } };
   }
 
   #notices(facts: MessageFacts, outcome: Outcome): Notice[] {
@@ -260,7 +329,7 @@ export class Delivery {
     const wanted = (
       occasion: Occasion,
       action: Notice['action'],
-      about: readonly RecipientFailure[],
+      about: readonly Refusal[],
     ): Notice[] =>
       about
         .filter(({ to }) => wantsNotice(dsn, to, occasion))
@@ -276,13 +345,20 @@ export class Delivery {
 
 function byDestination(
   routing: Routing,
+  from: string,
   to: readonly string[],
 ): Iterable<readonly [Destination, readonly string[]]> {
   const found = new Map<string, readonly [Destination, string[]]>();
   for (const recipient of to) {
-    const destination = routing.destinationOf(recipient);
-    const [, recipients] = found.get(destination.name) ?? [destination, []];
-    found.set(destination.name, [destination, [...recipients, recipient]]);
+    const destination = routing.destinationOf(recipient, from);
+    const { fallback } = destination;
+    const key = [
+      connectionKey(destination),
+      routing.limits.groupOf(destination),
+      fallback?.name,
+    ].join();
+    const [, recipients] = found.get(key) ?? [destination, []];
+    found.set(key, [destination, [...recipients, recipient]]);
   }
   return found.values();
 }

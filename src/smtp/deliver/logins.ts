@@ -1,34 +1,42 @@
-// The users and passwords for next hops. A file of them is one that smtp_sasl_password_maps of
-// Postfix names.
+// Logins at next hops, by host or by sender: passwords in the format of Postfix's
+// smtp_sasl_password_maps, and OAuth 2 clients. No error message quotes an entry.
 
 import { linesOf } from '../../base/text-encoding.js';
 import { type Endpoint, isLoopback } from '../../config/endpoint.js';
-import { type Kind, kind, list } from '../../config/kinds.js';
+import { type Kind, kind, list, text as textKind } from '../../config/kinds.js';
 import { Wrong } from '../../config/problem.js';
-import { type NextHopName, parseNextHop } from './next-hop-name.js';
+import { parseFields } from './item-fields.js';
+import { isSocketPath, type NextHopName, nextHopName, parseNextHop } from './next-hop-name.js';
+import { type OAuthClient, xoauth2 } from './oauth.js';
+import { redact } from './redaction.js';
+import { findSender, parseSenderKey } from './sender-table.js';
 
-export interface Login {
+interface Credentials {
   readonly user: string;
+  /** Empty with OAuth. */
   readonly password: string;
+  readonly oauth?: OAuthClient;
+}
+
+export interface Login extends Credentials {
   /** The least that the connection must have: a valid certificate, any TLS, or nothing. */
   readonly tls: 'required' | 'opportunistic' | 'none';
 }
 
-export interface NextHopLogin extends NextHopName {
-  readonly user: string;
-  readonly password: string;
+export interface NextHopLogin extends Credentials {
+  /** A sender key, or a next hop. */
+  readonly key: string | NextHopName;
 }
 
-/** Its text is never part of a message. */
-const login: Kind<NextHopLogin> = kind(
+const passwordLogin = kind<NextHopLogin>(
   'host user:password',
-  'a next hop and its login, as smtp.isp.example:587 user:password',
+  'a next hop or a sender, and its login, as smtp.isp.example:587 user:password',
   (text) => {
-    const [, host = '', user = '', password = ''] = /^(\S+)\s+([^:]+):(.+)$/.exec(text) ?? [];
-    const place = parseNextHop(host);
-    return user === '' || place instanceof Wrong
-      ? new Wrong('is no next hop with a login')
-      : { ...place, user, password };
+    const [, name = '', user = '', password = ''] = /^(\S+)\s+([^\s:][^:]*):(.+)$/.exec(text) ?? [];
+    if (user === '') return new Wrong('has no user:password after its first word');
+    const key = parseSenderKey(name) ?? parseNextHop(name);
+    if (key instanceof Wrong) return new Wrong('does not begin with a next hop or a sender');
+    return { key, user, password };
   },
   {
     itemKeys: ['host', 'user', 'password'],
@@ -36,29 +44,108 @@ const login: Kind<NextHopLogin> = kind(
   },
 );
 
-const lines = list(login, false);
-
-/** One a line. As in the tables of Postfix, a line may go on in the next, and # begins a comment. */
-export const logins: Kind<readonly NextHopLogin[]> = {
-  ...lines,
-  parse: (text) => {
-    const entries = linesOf(text).filter((line) => !/^\s*(?:#|$)/.test(line));
-    return lines.parse(entries.join('\n').replace(/\n(?=\s)/g, ''));
-  },
+const word = textKind('text', 'a single word', /^\S+$/);
+const OAUTH_FIELDS = {
+  host: nextHopName,
+  sender: kind('sender', 'an address or @domain', (text) => parseSenderKey(text) ?? new Wrong('')),
+  user: word,
+  token_url: kind('url', 'an https URL (http only on this machine)', (text) =>
+    isTokenUrl(text) ? text : new Wrong(''),
+  ),
+  client_id: word,
+  client_secret: word,
+  refresh_token: word,
+  scope: textKind('text', 'a list of scopes'),
 };
 
-/** That for `host` and its port comes before that for `host`. */
-export function findLogin(all: readonly NextHopLogin[], { host, port }: Endpoint): Login | null {
-  const here = all.filter((one) => one.host.toLowerCase() === host.toLowerCase());
-  const found = here.find((one) => one.port === port) ?? here.find((one) => one.port === null);
-  if (found === undefined) return null;
-  const { user, password } = found;
-  return { user, password, tls: isLoopback(host) ? 'none' : 'required' };
+function isTokenUrl(text: string): boolean {
+  if (!URL.canParse(text)) return false;
+  const { protocol, hostname } = new URL(text);
+  return (
+    protocol === 'https:' || (protocol === 'http:' && isLoopback(hostname.replace(/^\[|\]$/g, '')))
+  );
 }
 
-/** The text without the login, which some servers repeat. */
-export function withoutLogin(text: string, { user, password }: Login): string {
+const oauthLogin = kind<NextHopLogin>(
+  'oauth',
+  'host or sender, user, token_url, client_id, and client_secret or refresh_token',
+  (text) => {
+    const fields = parseFields(text, OAUTH_FIELDS);
+    if (fields instanceof Wrong) return fields;
+    const { host, sender, user, scope, token_url: tokenUrl, client_id: clientId } = fields;
+    const { client_secret: clientSecret, refresh_token: refreshToken } = fields;
+    const key = sender ?? host;
+    if (key === undefined) return new Wrong('has neither host nor sender');
+    if (sender !== undefined && host !== undefined) return new Wrong('has both host and sender');
+    if (user === undefined) return new Wrong('has no user');
+    if (tokenUrl === undefined) return new Wrong('has no token_url');
+    if (clientId === undefined) return new Wrong('has no client_id');
+    if (!clientSecret && !refreshToken) return new Wrong('has no client_secret or refresh_token');
+    const oauth = { tokenUrl, clientId, clientSecret, refreshToken, scope };
+    return { key, user, password: '', oauth };
+  },
+  { optionalKeys: Object.keys(OAUTH_FIELDS) },
+);
+
+export const logins = tableOf(passwordLogin);
+export const oauthLogins = tableOf(oauthLogin);
+
+/** As in Postfix tables: one entry per line, indented lines continue it, and # starts a comment. */
+function tableOf(entry: Kind<NextHopLogin>): Kind<readonly NextHopLogin[]> {
+  const parse = (text: string): NextHopLogin[] | Wrong => {
+    const entries: { readonly number: number; text: string }[] = [];
+    for (const [at, line] of linesOf(text).entries()) {
+      if (/^\s*(?:#|$)/.test(line)) continue;
+      const last = entries.at(-1);
+      if (last !== undefined && /^\s/.test(line)) last.text += line;
+      else entries.push({ number: at + 1, text: line });
+    }
+    const found: NextHopLogin[] = [];
+    for (const { number, text: line } of entries) {
+      const login = entry.parse(line.trim());
+      if (login instanceof Wrong) return new Wrong(`line ${number} of the value: ${login.what}`);
+      found.push(login);
+    }
+    return found;
+  };
+  return { ...list(entry, false), parse };
+}
+
+export class LoginTable {
+  readonly #bySender = new Map<string, Credentials>();
+  readonly #byHost = new Map<string, Credentials>();
+
+  /** The first entry for a key takes precedence. */
+  constructor(entries: readonly NextHopLogin[]) {
+    for (const { key, ...credentials } of [...entries].reverse()) {
+      if (typeof key === 'string') this.#bySender.set(key, credentials);
+      else this.#byHost.set(hostKey(key.host, key.port), credentials);
+    }
+  }
+
+  ofSender(sender: string, { host }: Endpoint): Login | null {
+    return loginAt(host, findSender(this.#bySender, sender));
+  }
+
+  /** An entry with the port takes precedence over an entry without a port. */
+  ofHost({ host, port }: Endpoint): Login | null {
+    const table = this.#byHost;
+    return loginAt(host, table.get(hostKey(host, port)) ?? table.get(hostKey(host, null)));
+  }
+}
+
+function hostKey(host: string, port: number | null): string {
+  return `${host.toLowerCase()} ${port}`;
+}
+
+function loginAt(host: string, credentials: Credentials | undefined): Login | null {
+  if (credentials === undefined) return null;
+  return { ...credentials, tls: isLoopback(host) || isSocketPath(host) ? 'none' : 'required' };
+}
+
+/** Some servers echo the AUTH command in their reply. `secret` is a password or an access token. */
+export function withoutSecret(reply: string, user: string, secret: string): string {
   const base64 = (part: string): string => Buffer.from(part).toString('base64');
-  const parts = [base64(`\0${user}\0${password}`), base64(password), password];
-  return parts.reduce((rest, part) => rest.replaceAll(part, '(redacted)'), text);
+  const plain = base64(`\0${user}\0${secret}`);
+  return redact(reply, [plain, xoauth2(user, secret), base64(secret), secret]);
 }

@@ -9,7 +9,9 @@ import { lookup, Resolver } from 'node:dns/promises';
 import { isIP } from 'node:net';
 import { networkInterfaces } from 'node:os';
 import { reasonOf } from '../../base/errors.js';
+import { formatEndpoint } from '../../config/endpoint.js';
 import { canonicalIp } from '../address/ip-address.js';
+import { isSocketPath } from './next-hop-name.js';
 import type { Destination } from './routing.js';
 import { SendError } from './send-error.js';
 
@@ -45,7 +47,20 @@ const DNS_TRIES = 2;
 /** No data: the name exists, but has no record of this type. */
 const ABSENT = ['ENOTFOUND', 'ENODATA'];
 
+const NAMES_CACHE_MS = 60_000;
+const NAMES_CACHE_MAX = 10_000;
+
+/** `host:port`, `name[address]:port`, or the path of a socket. */
+export function nameOf({ name, address, port }: MailServer): string {
+  if (isSocketPath(address)) return address;
+  return name === address ? formatEndpoint({ host: name, port }) : `${name}[${address}]:${port}`;
+}
+
 export class MailServers {
+  readonly #names = new Map<
+    string,
+    { readonly until: number; readonly names: Promise<string[]> }
+  >();
   readonly #options: MailServersOptions;
   readonly #resolver: Resolver;
 
@@ -57,12 +72,31 @@ export class MailServers {
   }
 
   /** In the order in which they are to be tried; at least one. Rejects with SendError. */
-  async find({ host, domain }: Destination): Promise<readonly MailServer[]> {
-    if (host !== null) return this.#named(host.host, host.port);
+  async find({ host, domain, sourceAddress = '' }: Destination): Promise<readonly MailServer[]> {
+    const family = isIP(sourceAddress);
+    if (host !== null) return this.#named(host.host, host.port, family);
     const literal = /^\[(?:ipv6:)?(.+)\]$/.exec(domain)?.[1];
     if (literal !== undefined) return this.#atAddress(literal);
     if (domain === '') throw new SendError(550, '5.1.2 the address has no valid domain');
-    return this.#exchangersOf(domain);
+    return this.#exchangersOf(domain, family);
+  }
+
+  /** The host names, most preferred first and in the same order on every node. */
+  async namesOf({ host, domain }: Destination): Promise<readonly string[]> {
+    if (host !== null) return [host.host];
+    if (domain === '' || domain.startsWith('[')) return [domain];
+    const cached = this.#names.get(domain);
+    if (cached !== undefined && performance.now() < cached.until) return cached.names;
+    const names = this.#lookUp(domain).then((found) =>
+      found
+        .map(({ exchange, priority }) => ({ name: exchange.toLowerCase(), priority }))
+        .sort((a, b) => a.priority - b.priority || (a.name < b.name ? -1 : 1))
+        .map(({ name }) => name),
+    );
+    if (this.#names.size >= NAMES_CACHE_MAX) this.#names.clear();
+    this.#names.set(domain, { until: performance.now() + NAMES_CACHE_MS, names });
+    names.catch(() => this.#names.delete(domain));
+    return names;
   }
 
   isOurName(name: string): boolean {
@@ -70,10 +104,11 @@ export class MailServers {
   }
 
   /** As any program finds it, also in /etc/hosts. */
-  async #named(name: string, port: number): Promise<MailServer[]> {
-    if (isIP(name) !== 0) return [{ name, address: name, port }];
+  async #named(name: string, port: number, family: number): Promise<MailServer[]> {
+    if (family !== 0 && isIP(name) !== 0 && isIP(name) !== family) throw lacksFamily(name, family);
+    if (isIP(name) !== 0 || isSocketPath(name)) return [{ name, address: name, port }];
     try {
-      const found = await lookup(name, { all: true });
+      const found = await lookup(name, { all: true, family });
       return found.slice(0, ADDRESSES_MAX).map(({ address }) => ({ name, address, port }));
     } catch (error) {
       throw new SendError(0, `${name}:${port}: ${reasonOf(error)}`);
@@ -87,7 +122,8 @@ export class MailServers {
     return [{ name: address, address, port }];
   }
 
-  async #exchangersOf(domain: string): Promise<MailServer[]> {
+  /** `family`: 4 or 6 if only addresses of that IP version are usable, otherwise 0. */
+  async #exchangersOf(domain: string, family: number): Promise<MailServer[]> {
     const { port, random } = this.#options;
     const exchangers = (await this.#lookUp(domain))
       // We come before our equals, who are then left out.
@@ -106,7 +142,11 @@ export class MailServers {
         if (better.length > 0) return better;
         throw temporary(errors.filter(isBetter)) ?? loop(domain);
       }
-      const some = addresses.slice(0, ADDRESSES_EACH);
+      const usable = addresses.filter((address) => family === 0 || isIP(address) === family);
+      if (usable.length === 0 && addresses.length > 0) {
+        errors.push({ error: lacksFamily(name, family), priority });
+      }
+      const some = usable.slice(0, ADDRESSES_EACH);
       servers.push(...some.map((address) => ({ name, address, port, priority })));
       if (servers.length >= ADDRESSES_MAX) break;
     }
@@ -157,6 +197,10 @@ export class MailServers {
 
 function temporary(errors: readonly { readonly error: SendError }[]): SendError | undefined {
   return errors.find(({ error }) => error.code === 0)?.error;
+}
+
+function lacksFamily(name: string, family: number): SendError {
+  return new SendError(0, `4.4.4 ${name} has no IPv${family} address to match the source address`);
 }
 
 function loop(domain: string): SendError {

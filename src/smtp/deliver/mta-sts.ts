@@ -82,7 +82,12 @@ export class MtaSts {
     try {
       const policy: StoredPolicy = { ...(await this.#fetch(domain)), id, fetchedAt: now };
       const age = Math.max(policy.maxAgeMs, 1);
-      await store.command('set', keyOf(domain), JSON.stringify(policy), 'PX', age);
+      // The policy applies even if the store is full and cannot share it.
+      await store
+        .command('set', keyOf(domain), JSON.stringify(policy), 'PX', age)
+        .catch((error: unknown) => {
+          log.debug('MTA-STS policy not stored', { domain, reason: reasonOf(error) });
+        });
       return policy;
     } catch (error) {
       log.info('No MTA-STS policy', { domain, reason: reasonOf(error) });

@@ -1,24 +1,59 @@
 // How configurations name a next hop: `relay`, `relay:587`, and as Postfix has it,
-// `[relay]:587` or `smtp:[relay]`.
+// `[relay]:submission`, `smtp:[relay]`, `lmtp:inet:imap:24` or `lmtp:unix:/run/dovecot/lmtp`.
 
 import { domainToASCII } from 'node:url';
-import { type Endpoint, parseEndpoint } from '../../config/endpoint.js';
+import { type Endpoint, formatEndpoint, parseEndpoint } from '../../config/endpoint.js';
 import { type Kind, kind } from '../../config/kinds.js';
-import { Wrong } from '../../config/problem.js';
+import { shown, Wrong } from '../../config/problem.js';
 
 /** A host without a port has the one that the place of the setting implies. */
 export interface NextHopName {
   readonly host: string;
   readonly port: number | null;
+  readonly isLmtp?: true;
+}
+
+/** For a Unix socket, `host` is its absolute path and `port` is 0. */
+export interface NextHop extends Endpoint {
+  readonly isLmtp?: true;
 }
 
 export const SMTP_PORT = 25;
 /** Encrypted from the start (RFC 8314). */
 export const SUBMISSIONS_PORT = 465;
 
+const LMTP_PORT = 24;
+
+const SERVICES: ReadonlyMap<string, number> = new Map([
+  ['smtp', SMTP_PORT],
+  ['submission', 587],
+  ['submissions', SUBMISSIONS_PORT],
+  ['smtps', SUBMISSIONS_PORT],
+  ['ssmtp', SUBMISSIONS_PORT],
+  ['lmtp', LMTP_PORT],
+]);
+
+export function isSocketPath(host: string): boolean {
+  return host.startsWith('/');
+}
+
 export function parseNextHop(text: string): NextHopName | Wrong {
+  // `lmtp:24` is an SMTP host that is named lmtp.
+  const [, lmtp] = /^lmtp:(?!\d+$)(?:inet:)?(.*)$/i.exec(text.trim()) ?? [];
+  if (lmtp === undefined) return parseHostAndPort(text);
+  if (lmtp.startsWith('unix:')) {
+    const path = lmtp.slice('unix:'.length);
+    if (!isSocketPath(path)) return new Wrong(`${shown(path)} is not an absolute path`);
+    return { host: path, port: 0, isLmtp: true };
+  }
+  const found = parseHostAndPort(lmtp);
+  return found instanceof Wrong ? found : { ...endpointOf(found, LMTP_PORT), isLmtp: true };
+}
+
+function parseHostAndPort(text: string): NextHopName | Wrong {
   const plain = text
     .trim()
+    .replace(/(?<=:)[a-z]+$/i, (service) => String(SERVICES.get(service.toLowerCase()) ?? service))
     .replace(/^(?:smtp|relay):(?=\[)/i, '')
     .replace(/^\[([^\]:]*)\]/, '$1')
     .replace(/[^\s:[\]]*[^\0-\x7f][^\s:[\]]*/, domainToASCII);
@@ -30,8 +65,13 @@ export function parseNextHop(text: string): NextHopName | Wrong {
   return found instanceof Wrong || isNamed ? found : { host: found.host, port: null };
 }
 
-export function endpointOf({ host, port }: NextHopName, usualPort: number): Endpoint {
-  return { host, port: port ?? usualPort };
+export function endpointOf(name: NextHopName, usualPort: number): NextHop {
+  return { ...name, port: name.port ?? usualPort };
+}
+
+export function formatNextHop(hop: NextHop): string {
+  if (isSocketPath(hop.host)) return `lmtp:unix:${hop.host}`;
+  return `${hop.isLmtp ? 'lmtp:' : ''}${formatEndpoint(hop)}`;
 }
 
 /** `next_hop.host`. */

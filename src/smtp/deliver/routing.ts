@@ -1,26 +1,23 @@
-// Where the mail for a recipient goes: to a host that the configuration names, or to the mail
-// exchangers of the recipient's domain.
+// Where the mail for a recipient goes. As in Postfix, a route for the recipient's domain takes
+// precedence over a route for the sender, and that over the smarthost or the MX lookup.
 
-import { type Endpoint, formatEndpoint, isLoopback } from '../../config/endpoint.js';
-import { type Kind, kind } from '../../config/kinds.js';
-import { shown, Wrong } from '../../config/problem.js';
-import { domainOf, findDomain, parseDomainEntry } from '../address/domains.js';
-import { findLogin, type Login, type NextHopLogin } from './logins.js';
+import { isLoopback } from '../../config/endpoint.js';
+import { domainOf, findDomain } from '../address/domains.js';
+import { type LimitSettings, LimitTable } from './destination-limits.js';
+import { type Login, LoginTable, type NextHopLogin } from './logins.js';
 import {
   endpointOf,
+  formatNextHop,
+  isSocketPath,
+  type NextHop,
   type NextHopName,
-  parseNextHop,
   SMTP_PORT,
   SUBMISSIONS_PORT,
 } from './next-hop-name.js';
+import type { Route, TableRule, TlsRule } from './route-kinds.js';
+import { findSender } from './sender-table.js';
 
-export const TLS_RULES = ['none', 'opportunistic', 'required', 'implicit'] as const;
-export type TlsRule = (typeof TLS_RULES)[number];
-
-/** What the configuration says about a domain, or with a dot in front about all below it. */
-export type DomainRule<T> = readonly [domain: string, value: T];
-
-export interface RoutingSettings {
+export interface RoutingSettings extends LimitSettings {
   /** Null: mail goes to the mail exchangers. */
   readonly nextHopHost: NextHopName | null;
   readonly nextHopPort: number;
@@ -28,69 +25,121 @@ export interface RoutingSettings {
   readonly nextHopUser: string | null;
   readonly nextHopPassword: string | null;
   readonly nextHopLogins: readonly NextHopLogin[];
+  readonly nextHopOauth: readonly NextHopLogin[];
   readonly nextHopTls: TlsRule;
-  /** A null host stands for the mail exchangers. */
-  readonly nextHopRoutes: readonly DomainRule<Endpoint | null>[];
-  readonly nextHopTlsRules: readonly DomainRule<TlsRule>[];
+  readonly nextHopRoutes: readonly TableRule<Route>[];
+  readonly nextHopSenderRoutes: readonly TableRule<Route>[];
+  readonly nextHopTlsRules: readonly TableRule<TlsRule>[];
+  readonly nextHopFallback: NextHopName | null;
+  readonly nextHopSourceAddress: string | null;
+  readonly nextHopHelo: string | null;
+  readonly relayDomains: readonly string[];
 }
 
 export interface Destination {
-  /** `host:port`, or the domain. Recipients with the same one can share a transaction. */
+  /** `host:port`, or the domain. */
   readonly name: string;
   /** Null: the mail exchangers of `domain`. */
-  readonly host: Endpoint | null;
+  readonly host: NextHop | null;
   readonly domain: string;
   readonly tls: TlsRule;
-  /** Whether what the domain publishes about TLS counts too: a rule for it comes first. */
+  /** Whether DANE and MTA-STS apply. A TLS rule for the domain turns them off. */
   readonly heedsDomain: boolean;
-  /** What `host` wants to know before it takes mail. */
   readonly login: Login | null;
+  readonly sourceAddress?: string | undefined;
+  readonly helo?: string | undefined;
+  /** Gets the mail that this destination defers. */
+  readonly fallback?: Destination;
+}
+
+/** Equal for destinations that may share a connection. Contains secrets: never log or store it. */
+export function connectionKey({ name, tls, login, sourceAddress, helo }: Destination): string {
+  return JSON.stringify([name, tls, login, sourceAddress, helo]);
 }
 
 export class Routing {
+  readonly limits: LimitTable;
   readonly #settings: RoutingSettings;
-  readonly #routes: ReadonlyMap<string, Endpoint | null>;
+  readonly #routes: ReadonlyMap<string, Route>;
+  readonly #senderRoutes: ReadonlyMap<string, Route>;
+  readonly #defaultRoute: Route;
   readonly #tlsRules: ReadonlyMap<string, TlsRule>;
-  /** Where mail without a route goes; null: to the mail exchangers. */
-  readonly #usual: Endpoint | null;
+  readonly #logins: LoginTable;
+  readonly #ownDomains = new Map<string, true>();
 
   constructor(settings: RoutingSettings) {
+    this.limits = new LimitTable(settings);
     this.#settings = settings;
     this.#routes = new Map(settings.nextHopRoutes);
+    this.#senderRoutes = new Map(settings.nextHopSenderRoutes);
     this.#tlsRules = new Map(settings.nextHopTlsRules);
+    this.#logins = new LoginTable([...settings.nextHopOauth, ...settings.nextHopLogins]);
     const { nextHopHost: host, nextHopPort } = settings;
-    this.#usual = host === null ? null : endpointOf(host, nextHopPort);
+    this.#defaultRoute = { host: host === null ? null : endpointOf(host, nextHopPort) };
+    for (const domain of settings.relayDomains) {
+      this.#ownDomains.set(domain, true).set(`.${domain}`, true);
+    }
   }
 
-  destinationOf(recipient: string): Destination {
+  /** Recipients with the same group share a job. */
+  groupOf(recipient: string, sender: string): string {
+    return this.limits.groupOf(this.destinationOf(recipient, sender));
+  }
+
+  destinationOf(recipient: string, sender = ''): Destination {
     const domain = domainOf(recipient);
-    const route = findDomain(this.#routes, domain);
-    const host = route === undefined ? this.#usual : route;
+    const ofDomain = findDomain(this.#routes, domain);
+    const ofSender = findSender(this.#senderRoutes, sender) ?? this.#defaultRoute;
+    const route = ofDomain ?? ofSender;
+    const { host } = route;
+    // A sender's password is only ever sent to that sender's smarthost.
+    const isSenders = host !== null && isSameHop(host, ofSender.host);
+    const to = this.#along(route, domain, isSenders ? this.#logins.ofSender(sender, host) : null);
+    const fallback = route.fallback ?? (ofDomain?.host ? null : this.#defaultFallback(to));
+    if (fallback === null) return to;
+    const detour = { ...route, host: endpointOf(fallback, SMTP_PORT) };
+    return { ...to, fallback: this.#along(detour, domain, null) };
+  }
+
+  /** A fallback would send mail for our own domains back to us, and would not enforce our TLS. */
+  #defaultFallback({ host, domain, tls }: Destination): NextHopName | null {
+    const isTlsRequired = host === null && (tls === 'required' || tls === 'implicit');
+    const isOwn = host?.isLmtp === true || findDomain(this.#ownDomains, domain) === true;
+    return isTlsRequired || isOwn ? null : this.#settings.nextHopFallback;
+  }
+
+  #along(route: Route, domain: string, senderLogin: Login | null): Destination {
+    const { nextHopTls, nextHopSourceAddress, nextHopHelo } = this.#settings;
+    const { host } = route;
+    const source = route.sourceAddress ?? (host?.isLmtp ? null : nextHopSourceAddress);
+    const common = {
+      host,
+      domain,
+      sourceAddress: source === null || isSocketPath(host?.host ?? '') ? undefined : source,
+      helo: route.helo ?? nextHopHelo ?? undefined,
+    };
     if (host === null) {
       const rule = findDomain(this.#tlsRules, domain);
-      const tls = rule ?? this.#settings.nextHopTls;
+      const tls = rule ?? nextHopTls;
       const heedsDomain = rule === undefined && tls !== 'none' && /^[^[]/.test(domain);
-      return { name: domain, host, domain, tls, heedsDomain, login: null };
+      return { ...common, name: domain, tls, heedsDomain, login: null };
     }
-    const login = this.#loginAt(host);
+    const login = senderLogin ?? this.#loginAt(host);
     const tls = this.#tlsAt(host, login);
-    return { name: formatEndpoint(host), host, domain, tls, heedsDomain: false, login };
+    return { ...common, name: formatNextHop(host), tls, heedsDomain: false, login };
   }
 
-  #loginAt(host: Endpoint): Login | null {
-    const {
-      nextHopUser: user,
-      nextHopPassword: password,
-      nextHopLogins,
-      nextHopTls,
-    } = this.#settings;
-    const isUsual = this.#usual !== null && formatEndpoint(this.#usual) === formatEndpoint(host);
-    if (!isUsual || user === null || password === null) return findLogin(nextHopLogins, host);
+  #loginAt(host: NextHop): Login | null {
+    const { nextHopUser: user, nextHopPassword: password, nextHopTls } = this.#settings;
+    const listed = this.#logins.ofHost(host);
+    if (user === null || password === null || listed?.oauth !== undefined) return listed;
+    if (!isSameHop(host, this.#defaultRoute.host)) return listed;
     const isPlain = nextHopTls === 'none' || isLoopback(host.host);
     return { user, password, tls: isPlain ? 'none' : 'opportunistic' };
   }
 
-  #tlsAt({ host, port }: Endpoint, login: Login | null): TlsRule {
+  #tlsAt({ host, port }: NextHop, login: Login | null): TlsRule {
+    if (isSocketPath(host)) return 'none';
     const { nextHopTls } = this.#settings;
     const isSecret = login?.tls === 'required' && nextHopTls === 'opportunistic';
     const tls = findDomain(this.#tlsRules, host) ?? (isSecret ? 'required' : nextHopTls);
@@ -98,34 +147,6 @@ export class Routing {
   }
 }
 
-/** `example.org:relay.internal`, with or without a port, or `example.org:mx`. */
-export const routeKind = ruleKind('host', 'mx, host or host:port', (text) => {
-  if (text.toLowerCase() === 'mx') return null;
-  const found = parseNextHop(text);
-  return found instanceof Wrong ? found : endpointOf(found, SMTP_PORT);
-});
-
-export const tlsRuleKind = ruleKind('tls', `one of ${TLS_RULES.join(', ')}`, (text) => {
-  const rule = TLS_RULES.find((one) => one === text.toLowerCase());
-  return rule ?? new Wrong(`${shown(text)} is not known`);
-});
-
-function ruleKind<T>(
-  name: string,
-  expected: string,
-  parse: (text: string) => T | Wrong,
-): Kind<DomainRule<T>> {
-  const right = `domain:${name}, where the domain may begin with a dot for all below it, and ${name} is ${expected}`;
-  return kind(
-    `domain:${name}`,
-    right,
-    (text) => {
-      const [, before = '', after = ''] = /^([^:]*):(.*)$/.exec(text) ?? [];
-      const domain = parseDomainEntry(before);
-      if (domain === null) return new Wrong(`${shown(text)} does not begin with a domain`);
-      const value = parse(after.trim());
-      return value instanceof Wrong ? value : [domain, value];
-    },
-    { itemKeys: ['domain', name] },
-  );
+function isSameHop(one: NextHop, other: NextHop | null): boolean {
+  return other !== null && formatNextHop(one) === formatNextHop(other);
 }

@@ -1,16 +1,22 @@
 // Why a message could not be sent.
 
+import type { Signal } from './feedback.js';
+
 /** The message failed for all its recipients of one destination. */
 export class SendError extends Error {
   override readonly name = 'SendError';
-  /** Of the reply, or of one that would say the same; 0 if there was none. From 500: for good. */
+  /** The reply code, or its equivalent; 0 if there was no reply. From 500 it is permanent. */
   readonly code: number;
   /** Where that happened; empty if no server was reached. */
   readonly server: string;
+  readonly signal: Signal;
 
-  constructor(code: number, reason: string, server = '') {
+  constructor(code: number, reason: string, server = '', signal: Signal = 'none') {
     super(reason);
     this.code = code;
     this.server = server;
+    this.signal = signal;
   }
 }
+
+export const STOPPING = 'this node is stopping';

@@ -24,9 +24,14 @@ export interface Outgoing {
   readonly onEnd: () => void;
 }
 
+export interface Refusal extends RecipientFailure {
+  /** The server that refused the recipient or failed, for the bounce. */
+  readonly server?: string;
+}
+
 export interface SendResult {
   readonly accepted: readonly string[];
-  readonly refused: readonly RecipientFailure[];
+  readonly refused: readonly Refusal[];
   /** The reply to the message; empty if every recipient was refused. */
   readonly reply: string;
   /** Whether the server has DSN, and so tells the sender about the delivery. */
@@ -43,6 +48,8 @@ export class Sending {
   readonly connection: SmtpClient;
   readonly #message: Outgoing;
   dataStarted = false;
+  /** Recipients in the result that the server refused at RCPT or DATA. */
+  refusedBeforeData: readonly string[] = [];
 
   constructor(connection: SmtpClient, message: Outgoing) {
     this.connection = connection;
@@ -74,22 +81,41 @@ export class Sending {
       const { recipient = '' } = error as SmtpFailure;
       return { to: given(recipient), code: codeOf(error), reason: textOf(error) };
     };
+    const atRcpt = (error: unknown): boolean => (error as SmtpFailure).command === 'RCPT TO';
+    const lmtpAccepted: string[] = [];
+    let lmtpReply = '';
+    this.connection.onLmtpReply = (recipient, reply) => {
+      if (!reply.startsWith('2')) return;
+      lmtpAccepted.push(given(recipient));
+      lmtpReply = oneLine(reply);
+    };
+    const refusalsOf = (errors: readonly unknown[]): RecipientFailure[] => {
+      this.refusedBeforeData = errors.filter(atRcpt).map((error) => asFailure(error).to);
+      return errors.map((error) =>
+        this.dataStarted && atRcpt(error) ? orLater(asFailure(error)) : asFailure(error),
+      );
+    };
     const body = Readable.from(this.#bytes(), { objectMode: false });
     try {
       const envelope = this.#envelope(recipients);
       const info = await step<SMTPConnectionSendInfo>(this.connection, (done) =>
         this.connection.send(envelope, body, done),
       );
-      const refused = (info.rejectedErrors ?? []).map(asFailure).map(orLater);
-      return { accepted: info.accepted.map(given), refused, reply: oneLine(info.response) };
+      const reply = info.accepted.length === 0 ? '' : lmtpReply || oneLine(info.response);
+      const refused = refusalsOf(info.rejectedErrors ?? []);
+      return { accepted: info.accepted.map(given), refused, reply };
     } catch (error) {
       if (error instanceof NestedTooDeeply) return allRefused(to, 554, `5.6.5 ${error.message}`);
+      const { connection } = this;
       const code = codeOf(error);
-      const own = this.connection.refusalsBefore(error).map(asFailure);
-      if (own.length === 0 || code === 0 || code === 421) throw error;
-      const others = to.filter((one) => own.every((refusal) => refusal.to !== one));
-      const { refused } = allRefused(others, code, textOf(error));
-      return { accepted: [], refused: [...own, ...refused], reply: '' };
+      const isPartial = lmtpAccepted.length > 0;
+      const own = refusalsOf(isPartial ? connection.refusals : connection.refusalsBefore(error));
+      if (!isPartial && (own.length === 0 || code === 0 || code === 421)) throw error;
+      if (!this.dataStarted) this.refusedBeforeData = to;
+      const answered = new Set([...lmtpAccepted, ...own.map((refusal) => refusal.to)]);
+      const others = to.filter((one) => !answered.has(one));
+      const { refused } = allRefused(others, isPartial ? 0 : code, textOf(error));
+      return { accepted: lmtpAccepted, refused: [...own, ...refused], reply: lmtpReply };
     } finally {
       body.destroy();
     }
@@ -145,6 +171,7 @@ interface SmtpFailure {
   readonly responseCode?: number;
   readonly response?: string;
   readonly recipient?: string;
+  readonly command?: string;
 }
 
 /** Refusals by nodemailer itself, which sends no command that the server would refuse. */

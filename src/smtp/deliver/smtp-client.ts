@@ -15,13 +15,19 @@ interface Internals {
   /** When connecting, the greeting and STARTTLS must be over; 0: no such time. */
   _connectionDeadline: number;
   _onConnect(): void;
+  _actionLMTPStream(recipient: string, isLast: boolean, reply: string, done: unknown): void;
   _sendCommand(line: string, logged?: string): void;
   _createSendStream(done: (error: Error | null, reply?: string) => void): DotStream;
 }
 
+/** How long a server may take to close its side of a connection. */
+const CLOSE_MS = 1_000;
+
 const inherited = SMTPConnection.prototype as unknown as Internals;
 
 export class SmtpClient extends SMTPConnection {
+  /** Called with an LMTP server's reply to the data, once per recipient. */
+  onLmtpReply: (recipient: string, reply: string) => void = () => {};
   readonly #limits: PhaseLimits;
   #rcptParameters: readonly string[] = [];
   #recipients = 0;
@@ -64,11 +70,29 @@ export class SmtpClient extends SMTPConnection {
     return this.upgrading === true || (error as { command?: string }).command === 'STARTTLS';
   }
 
-  /** What the server has said to single recipients before `error`, with which send() has ended. */
+  /** The refusals of single recipients before `error`, with which send() has ended. */
   refusalsBefore(error: unknown): readonly unknown[] {
     const { command = '' } = error as { command?: string };
-    const isAboutThem = command === 'RCPT TO' || command === 'DATA';
-    return isAboutThem ? (this as unknown as Internals)._envelope.rejectedErrors : [];
+    return command === 'RCPT TO' || command === 'DATA' ? this.refusals : [];
+  }
+
+  /** The refusals of single recipients in the current transaction. */
+  get refusals(): readonly unknown[] {
+    return (this as unknown as Internals)._envelope.rejectedErrors;
+  }
+
+  /** Sends QUIT if the session is still open, and resolves when the socket is closed. */
+  disconnect(): Promise<void> {
+    const socket = this._socket;
+    if (!socket || socket.destroyed) return Promise.resolve();
+    return new Promise((resolve) => {
+      const timer = setTimeout(() => socket.destroy(), CLOSE_MS);
+      socket.once('close', () => {
+        clearTimeout(timer);
+        resolve();
+      });
+      if (!this.destroyed) this.quit();
+    });
   }
 
   /** Whether the server has a whole message and may have taken it. */
@@ -98,6 +122,12 @@ export class SmtpClient extends SMTPConnection {
   _onConnect(): void {
     (this as unknown as Internals)._connectionDeadline = 0;
     inherited._onConnect.call(this);
+  }
+
+  /** Called by nodemailer, which forgets these replies if the connection fails before the last. */
+  _actionLMTPStream(recipient: string, isLast: boolean, reply: string, done: unknown): void {
+    this.onLmtpReply(recipient, reply);
+    inherited._actionLMTPStream.call(this, recipient, isLast, reply, done);
   }
 
   /** Called by nodemailer for each message. */

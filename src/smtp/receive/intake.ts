@@ -12,6 +12,7 @@ import { reasonOf } from '../../base/errors.js';
 import type { Logger } from '../../observe/logger.js';
 import type { Clock } from '../../platform/clock.js';
 import { systemEntropy } from '../../platform/entropy.js';
+import { domainOf } from '../address/domains.js';
 import { changeHeader } from '../filter/header-changes.js';
 import type { Rspamd } from '../filter/rspamd.js';
 import type { DkimKeys, Signature } from '../message/dkim.js';
@@ -28,6 +29,8 @@ export interface IntakeOptions {
   readonly clock: Clock;
   readonly log: Logger;
   readonly hostname: string;
+  /** Completes a From field without a domain, unless the envelope sender's domain has a key. */
+  readonly defaultDomain: string;
   readonly maxMessageBytes: number;
   readonly dkim: DkimKeys;
   readonly filter: Rspamd;
@@ -115,7 +118,10 @@ class MessageWriter {
     const { protocol, clientName } = origin;
     this.#buffered = [buildHead(this.id, this.#facts(), { hostname, protocol, clientName })];
     this.#lines = new LineEnds(!origin.isOwn);
+    const senderDomain = domainOf(origin.envelope.from);
+    const authorDomain = options.dkim.signsFor(senderDomain) ? senderDomain : options.defaultDomain;
     this.#editor = new HeaderEditor({
+      authorDomain: origin.isOwn ? authorDomain : undefined,
       removed: origin.isOwn ? NOT_SUBMITTED : new Set(),
       added: (facts) => this.#addedFields(facts),
     });

@@ -91,7 +91,9 @@ describe('a message that cannot be delivered', () => {
       text.match(/(?<=^Final-Recipient: rfc822; ).*$/gm) ?? [];
     expect(reported(first?.text.replaceAll('\r', ''))).toEqual(['bad1@x.test', 'bad2@x.test']);
     expect(reported(second?.text.replaceAll('\r', ''))).toEqual(['full@x.test']);
-    expect(first?.text).toContain('\r\nStatus: 5.1.1\r\nDiagnostic-Code: smtp; 550 5.1.1 no such');
+    expect(first?.text).toContain(
+      '\r\nStatus: 5.1.1\r\nRemote-MTA: dns; 127.0.0.1\r\nDiagnostic-Code: smtp; 550 5.1.1 no such',
+    );
     expect(first?.text).toContain('\r\nSubject: Plans\r\n');
     expect(second?.text).toContain('\r\nStatus: 4.2.2\r\n');
     expect(sink.received.filter((one) => one.from !== '').map((one) => one.to)).toEqual([
@@ -162,7 +164,8 @@ describe('a message that cannot be delivered', () => {
     expect(about(id).at(-1)).toMatchObject({ event: 'notified', bounce: failed.id });
     expect(about(String(failed.id)).at(-1)).toBe(failed);
     await sleep(200);
-    expect(refused).toEqual(['bad@x.test', 'bad@y.test']);
+    // The bounce is refused on the reused connection, and again on a fresh one.
+    expect(refused).toEqual(['bad@x.test', 'bad@y.test', 'bad@y.test']);
     const { failed: count, last_failed } = await httpJson(node.httpPort, '/queue');
     expect(count).toBe(2);
     expect(last_failed).toMatchObject([{ id: failed.id }, { id }]);

@@ -14,11 +14,12 @@ import { hasPrograms } from '../../harness/programs.js';
 import { mailConfigOf } from '../../harness/settings.js';
 import { temporaryDirectory } from '../../harness/temporary-directory.js';
 import { sendOne } from './client.js';
-import { type Sink, startSink } from './next-hop.js';
+import { refuse, type Sink, startSink } from './next-hop.js';
 import { startNode, testYaml } from './node.js';
 import { removeStore, startStore, urlOf } from './store.js';
 
 const { privateKey } = generateKeyPairSync('rsa', { modulusLength: 2_048 });
+const ed25519 = generateKeyPairSync('ed25519');
 let directory: string;
 let store: Daemon;
 let sink: Sink;
@@ -30,8 +31,10 @@ beforeAll(async () => {
   directory = temporaryDirectory();
   const file = join(directory, 'dkim.pem');
   writeFileSync(file, privateKey.export({ type: 'pkcs8', format: 'pem' }));
+  const edFile = join(directory, 'ed.pem');
+  writeFileSync(edFile, ed25519.privateKey.export({ type: 'pkcs8', format: 'pem' }));
   store = await startStore();
-  sink = await startSink();
+  sink = await startSink({ rcpt: (to) => (to === 'bad@c.test' ? refuse(550, 'no') : undefined) });
   filter = createServer(async (request, response) => {
     const text = (await request.toArray()).join('');
     const spam = { action: 'rewrite subject', subject: 'Spam' };
@@ -39,7 +42,8 @@ beforeAll(async () => {
   });
   await new Promise<void>((resolve) => filter.listen(0, '127.0.0.1', resolve));
   const yaml = testYaml({
-    dkim: `{ keys: [{ domain: a.test, selector: s1, file: ${file} }] }`,
+    dkim: `{ keys: [{ domain: a.test, selector: s1, file: ${file} }, "a.test:s2:${edFile}"] }`,
+    smtp: '{ hostname: mx.a.test, relay_domains: [a.test] }',
     filter: `{ url: "127.0.0.1:${(filter.address() as AddressInfo).port}" }`,
   });
   node = await startNode({ id: 'n', storeUrl: urlOf(store), nextHopPort: sink.port, yaml });
@@ -94,13 +98,16 @@ function check(text: string): string {
 const HAS_DKIMPY = hasPrograms('dkimverify');
 const DKIMPY = `
 import dkim, sys
-record = b'v=DKIM1; k=rsa; p=' + sys.argv[1].encode()
-print(dkim.verify(sys.stdin.buffer.read(), dnsfunc=lambda name, timeout: record))`;
+records = {b's1': 'k=rsa; p=' + sys.argv[1], b's2': 'k=ed25519; p=' + sys.argv[2]}
+lookup = lambda name, timeout: ('v=DKIM1; ' + records[name[:2]]).encode()
+message = sys.stdin.buffer.read()
+print(all(dkim.DKIM(message).verify(idx=at, dnsfunc=lookup) for at in (0, 1)))`;
 
-/** What Debian's python3-dkim says, if it is there. */
+/** What Debian's python3-dkim says about the RSA and the Ed25519 signature. */
 function checkWithDkimpy(text: string): string {
   const key = createPublicKey(privateKey).export({ type: 'spki', format: 'der' });
-  const args = ['-c', DKIMPY, key.toString('base64')];
+  const edKey = ed25519.publicKey.export({ type: 'spki', format: 'der' }).subarray(-32);
+  const args = ['-c', DKIMPY, key.toString('base64'), edKey.toString('base64')];
   const { stdout, stderr } = spawnSync('/usr/bin/python3', args, {
     input: Buffer.from(text, 'latin1'),
   });
@@ -115,6 +122,7 @@ it.each([
   ['one in many parts', 'From: ann@a.test', LINE.repeat(2_000), 'valid'],
   ['one whose lines are folded', LONG_FROM, `${'<td>text</td> '.repeat(4_000)}\r\n`, 'valid'],
   ['one from a domain below', 'From: "b@c.test, x"\r\n <ann@b.a.test>', '', 'valid'],
+  ['one from cron', 'From: root (Cron Daemon)', 'done\r\n', 'valid'],
   ['none of another domain', 'From: "ann@a.test" <b@c.test>', 'hello\r\n', 'none'],
 ])('signs %s', async (_, from, body, expected) => {
   const count = sink.received.length;
@@ -125,6 +133,27 @@ it.each([
   expect(check(text)).toBe(expected);
   expect(text).not.toMatch(/.{999}/);
   if (HAS_DKIMPY && expected === 'valid') expect(checkWithDkimpy(text)).toBe(expected);
+});
+
+it.each([
+  [
+    'the fields for one-click unsubscription',
+    'b@c.test',
+    /list-unsubscribe:\s*list-unsubscribe-post/,
+  ],
+  ['bounces', 'bad@c.test', /^From: .*MAILER-DAEMON@mx\.a\.test/m],
+])('signs %s with both keys', async (_, to, expected) => {
+  const count = sink.received.length;
+  const list =
+    'List-Unsubscribe: <https://a.test/u>\r\nList-Unsubscribe-Post: List-Unsubscribe=One-Click';
+  const body = `From: ann@a.test\r\nSubject: news\r\n${list}\r\n\r\nhello\r\n`;
+  await sendOne(node.smtpPort, { to: [to], body });
+  await sink.until(() => sink.received.length > count);
+  const { text } = sink.received[count]!;
+  expect(text).toMatch(expected);
+  expect(text.split('\r\n\r\n')[0]).toMatch(/a=rsa-sha256.*a=ed25519-sha256/s);
+  expect(check(text)).toBe('valid');
+  if (HAS_DKIMPY) expect(checkWithDkimpy(text)).toBe('valid');
 });
 
 it('signs what the content filter leaves', async () => {

@@ -89,7 +89,7 @@ describe('mail queue', () => {
     sink = await startSink();
     const node = await start('node-1', sink.port);
     const line = `..${'x\xe9'.repeat(300)}\r\n`;
-    const body = `Message-ID: <mine@x>\r\nDate: now\r\nFrom: me\r\n\r\n${line.repeat(700)}`;
+    const body = `Message-ID: <mine@x>\r\nDate: now\r\nFrom: me@x\r\n\r\n${line.repeat(700)}`;
     expect(await sendOne(node.smtpPort, { body })).toMatch(/^250 /);
     await sink.until(() => sink?.received.length === 1);
     const text = sink.received[0]?.text ?? '';

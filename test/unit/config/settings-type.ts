@@ -32,7 +32,8 @@ function linesOf(section: Section, indent: string): string[] {
       return [`${indent}readonly ${name}?: {`, ...inner, `${indent}};`];
     }
     const row = member as Setting;
-    const type = `readonly ${name}?: ${typeOf(row.kind)} | undefined;`;
+    const value = row.kind.optionalKeys.length > 0 ? `DeliveryRows['${name}']` : typeOf(row.kind);
+    const type = `readonly ${name}?: ${value} | undefined;`;
     return [...commentOf(row, indent), `${indent}${type}`];
   });
 }

@@ -28,7 +28,7 @@ it('a server that fails only speaks for those who were left', () => {
   expect(answers.open).toEqual([]);
   expect(answers.result()).toEqual({
     accepted: ['a'],
-    refused: [{ to: 'b', code: 0, reason: 'no answer' }],
+    refused: [{ to: 'b', code: 0, reason: 'no answer', server: 'two' }],
     reply: '250 one',
     notifies: false,
     server: 'one, two',

@@ -131,7 +131,7 @@ next_hop:
   dns: [127.0.0.1, "[::1]:5353"]
 `);
     expect(config.nextHopHost).toBeNull();
-    expect(config.nextHopRoutes).toEqual([
+    expect(config.nextHopRoutes.map(([domain, { host }]) => [domain, host])).toEqual([
       ['example.org', { host: '10.0.0.5', port: 2525 }],
       ['.b.test', null],
       ['c.test', { host: '::1', port: 25 }],

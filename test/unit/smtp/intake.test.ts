@@ -20,7 +20,9 @@ it.each([
   const config = mailConfigOf('');
   const options = {
     ...{ ...config, queue, clock: systemClock, log: silentLogger, dkim: new DkimKeys([]) },
-    ...{ filter: new Rspamd(config, silentLogger), isCrowded: () => false },
+    filter: new Rspamd(config, silentLogger),
+    defaultDomain: 'x.test',
+    isCrowded: () => false,
   };
   const origin = {
     envelope: { from: 'a@x.test', to: ['b@x.test'], eightBit: false, smtpUtf8: false },

@@ -38,6 +38,9 @@ describe('a next hop', () => {
     ["host: 'smtp.isp.test:587', port: 26", 'smtp.isp.test:587'],
     ["host: 'smtp:[smtp.isp.test]:587'", 'smtp.isp.test:587'],
     ["host: 'relay:[10.0.0.5]'", '10.0.0.5:25'],
+    ["host: '[smtp.isp.test]:submission'", 'smtp.isp.test:587'],
+    ["host: 'lmtp:[imap.test]'", 'lmtp:imap.test:24'],
+    ["host: 'lmtp:2525'", 'lmtp:2525'],
     ["host: '::1'", '[::1]:25'],
     ["host: '[::1]:26'", '[::1]:26'],
     ["host: 'exämple.test'", 'xn--exmple-cua.test:25'],
@@ -101,6 +104,27 @@ describe('a login', () => {
       return;
     }
     expect.unreachable();
+  });
+
+  it.each(['\n', '\r\n'])('that is malformed is reported with its line (%j)', (end) => {
+    const lines = [
+      '\ufeff# logins',
+      '',
+      '@a.test',
+      '  ann:x',
+      '[h.test]:submission u:p',
+      'h.test u',
+    ];
+    expect(() => routed(`logins_file: ${fileWith(lines.join(end))}`)).toThrow(/line 6 /);
+  });
+
+  it('with OAuth is read from a file', () => {
+    const file = fileWith(
+      '# app\r\nhost=h.test user=u token_url=https://id.test/t?a=b\r\n\tclient_id=c client_secret=x,y==\r\n',
+    );
+    expect(mailConfigOf(`next_hop: { oauth_file: ${file} }`).nextHopOauth).toMatchObject([
+      { user: 'u', oauth: { tokenUrl: 'https://id.test/t?a=b', clientSecret: 'x,y==' } },
+    ]);
   });
 
   it('is not shown by -check-config', () => {

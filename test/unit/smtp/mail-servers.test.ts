@@ -2,20 +2,12 @@
 
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { MailServers } from '../../../src/smtp/deliver/mail-servers.js';
-import { Routing, type RoutingSettings } from '../../../src/smtp/deliver/routing.js';
+import { Routing } from '../../../src/smtp/deliver/routing.js';
 import { SendError } from '../../../src/smtp/deliver/send-error.js';
 import { DnsServer } from '../../harness/dns-server.js';
+import { mailConfigOf } from '../../harness/settings.js';
 
-const SETTINGS: RoutingSettings = {
-  nextHopHost: null,
-  nextHopPort: 25,
-  nextHopUser: null,
-  nextHopPassword: null,
-  nextHopLogins: [],
-  nextHopTls: 'opportunistic',
-  nextHopRoutes: [],
-  nextHopTlsRules: [],
-};
+const SETTINGS = mailConfigOf('');
 
 describe('the servers of a domain', () => {
   let dns: DnsServer;
@@ -187,9 +179,9 @@ describe('a destination', () => {
     ...SETTINGS,
     nextHopHost: { host: 'relay.test', port: null },
     nextHopRoutes: [
-      ['ours.test', { host: '10.0.0.5', port: 2525 }],
-      ['.ours.test', null],
-      ['deep.ours.test', { host: '2001:db8::1', port: 25 }],
+      ['ours.test', { host: { host: '10.0.0.5', port: 2525 } }],
+      ['.ours.test', { host: null }],
+      ['deep.ours.test', { host: { host: '2001:db8::1', port: 25 } }],
     ],
     nextHopTlsRules: [
       ['relay.test', 'none'],

@@ -6,12 +6,15 @@ import { type AddressInfo, createServer, type Server, type Socket } from 'node:n
 import { SMTPServer, type SMTPServerOptions } from 'smtp-server';
 import { afterAll, afterEach, describe, expect, it } from 'vitest';
 import { systemClock } from '../../../src/platform/clock.js';
+import { Channel } from '../../../src/smtp/deliver/channel.js';
+import type { NextHopSettings } from '../../../src/smtp/deliver/connector.js';
 import type { Login } from '../../../src/smtp/deliver/logins.js';
 import { MailServers } from '../../../src/smtp/deliver/mail-servers.js';
-import { type NextHopSettings, NextHops } from '../../../src/smtp/deliver/next-hop.js';
+import { NextHops } from '../../../src/smtp/deliver/next-hop.js';
+import { OAuthTokens } from '../../../src/smtp/deliver/oauth.js';
 import { type PhaseLimits, phaseLimits } from '../../../src/smtp/deliver/phase-limits.js';
 import { NO_DEMAND } from '../../../src/smtp/deliver/published-tls.js';
-import type { TlsRule } from '../../../src/smtp/deliver/routing.js';
+import type { TlsRule } from '../../../src/smtp/deliver/route-kinds.js';
 import { SendError } from '../../../src/smtp/deliver/send-error.js';
 import type { Outgoing, SendResult } from '../../../src/smtp/deliver/sending.js';
 import type { DsnRequest } from '../../../src/smtp/message/dsn.js';
@@ -117,7 +120,10 @@ const DESTINATION = {
   heedsDomain: false,
   login: null,
 } as const;
-const NOTHING_PUBLISHED = { demandOf: async () => NO_DEMAND };
+const PARTS = {
+  published: { demandOf: async () => NO_DEMAND },
+  tokens: new OAuthTokens(systemClock),
+};
 
 /** Sends to one next hop. */
 function nextHop(hop: Hop): { send(message: Outgoing): Promise<SendResult> } {
@@ -125,16 +131,17 @@ function nextHop(hop: Hop): { send(message: Outgoing): Promise<SendResult> } {
   const { login = null } = hop;
   const own = { ownNames: () => ['mx.test'], ownPort: () => 0 };
   const servers = new MailServers({ ...own, dns: [], timeoutMs, port, random: () => 0.5 });
-  const hops = new NextHops(settingsOf(hop), servers, NOTHING_PUBLISHED, systemClock);
-  opened.push(hops);
+  const hops = new NextHops(settingsOf(hop), { ...PARTS, servers });
+  const channel = new Channel();
+  opened.push(hops, { close: () => channel.disconnect() });
   const destination = { ...DESTINATION, host: { host, port }, tls, login };
-  return { send: (message) => hops.send(destination, message) };
+  return { send: (message) => hops.send(destination, message, channel) };
 }
 
 function settingsOf(hop: Hop): NextHopSettings {
   const { timeoutMs = TIMEOUT_MS, limits, ca } = hop;
   return {
-    ...{ verify: true, ca, name: 'mx.test', maxIdle: 2 },
+    ...{ verify: true, ca, name: 'mx.test' },
     limits: { ...phaseLimits(timeoutMs), ...limits },
   };
 }
@@ -303,10 +310,11 @@ describe('a second server', () => {
         port: await serve({ ...replies, ...answers }),
       })),
     );
-    const servers = { find: async () => found, isOurName: () => false };
-    const hops = new NextHops(settingsOf({}), servers, NOTHING_PUBLISHED, systemClock);
-    opened.push(hops);
-    const send = () => hops.send({ ...DESTINATION, host: null }, message('b@x.test'));
+    const servers = { find: async () => found, namesOf: async () => [], isOurName: () => false };
+    const hops = new NextHops(settingsOf({}), { ...PARTS, servers });
+    const channel = new Channel();
+    opened.push(hops, { close: () => channel.disconnect() });
+    const send = () => hops.send({ ...DESTINATION, host: null }, message('b@x.test'), channel);
     return { send, serverAt: (at: number) => expect.stringMatching(`:${found[at]?.port}$`) };
   };
 
@@ -322,7 +330,7 @@ describe('a second server', () => {
     ]);
     const sent = { accepted: ['b@x.test'], refused: [], server: serverAt(1) };
     expect(await send()).toMatchObject(sent);
-    // The connection to the first is still open.
+    // The connection to the second is still open.
     expect(await send()).toMatchObject(sent);
   });
 
@@ -426,6 +434,18 @@ describe('TLS', () => {
     }
   });
 
+  it('1.0 is accepted only where plain text would be', async () => {
+    const old = {
+      minVersion: 'TLSv1',
+      maxVersion: 'TLSv1',
+      ciphers: 'DEFAULT:@SECLEVEL=0',
+    } as const;
+    const port = await serveTls({ ...server, ...old, ...LOGIN });
+    expect(await replyOf({ port, tls: 'opportunistic' })).toMatch(/encrypted/);
+    await expect(replyOf({ ...withCa(), port, tls: 'required' })).rejects.toThrow(/protocol/);
+    await expect(replyOf({ port, tls: 'opportunistic', login: ANN })).rejects.toThrow(/protocol/);
+  });
+
   function withCa(): Hop {
     return { ca: readFileSync(files.cert, 'utf8') };
   }
@@ -457,6 +477,19 @@ describe('a password', () => {
 });
 
 describe('a message', () => {
+  it('that is nested too deeply for conversion fails permanently, without a final dot', async () => {
+    const commands: string[] = [];
+    const port = await serve({ ...GREETING, DATA: '354 go' }, commands);
+    async function* body(): AsyncGenerator<Buffer> {
+      yield Buffer.from(
+        `${'Content-Type: multipart/mixed; boundary=b\r\n\r\n--b\r\n'.repeat(101)}é`,
+      );
+    }
+    const { refused } = await nextHop({ port }).send({ ...message('b@x.test'), body });
+    expect(refused).toMatchObject([{ code: 554, reason: expect.stringMatching(/^5\.6\.5 /) }]);
+    expect(commands).not.toContain('.');
+  });
+
   it('has the DSN parameters of each recipient if the server offers DSN', async () => {
     const commands: string[] = [];
     const port = await serve({ ...GREETING, EHLO: '250-hop\r\n250 DSN', DATA: '354 go' }, commands);

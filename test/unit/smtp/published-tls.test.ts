@@ -8,10 +8,12 @@ import type { AddressInfo } from 'node:net';
 import { SMTPServer, type SMTPServerOptions } from 'smtp-server';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { systemClock } from '../../../src/platform/clock.js';
+import { Channel } from '../../../src/smtp/deliver/channel.js';
 import { Dane } from '../../../src/smtp/deliver/dane.js';
 import { MailServers } from '../../../src/smtp/deliver/mail-servers.js';
 import { MtaSts, parsePolicy } from '../../../src/smtp/deliver/mta-sts.js';
 import { NextHops } from '../../../src/smtp/deliver/next-hop.js';
+import { OAuthTokens } from '../../../src/smtp/deliver/oauth.js';
 import { phaseLimits } from '../../../src/smtp/deliver/phase-limits.js';
 import { PublishedTls } from '../../../src/smtp/deliver/published-tls.js';
 import { Routing } from '../../../src/smtp/deliver/routing.js';
@@ -86,6 +88,7 @@ const web = { policy: '', type: 'text/plain', asked: 0, port: 0 };
 const kept = new Map<string, string>();
 const store = {
   command: async (name: string, ...[key, value]: readonly unknown[]) => {
+    if (name === 'set' && kept.has('full')) throw new Error('OOM');
     if (name === 'set') kept.set(String(key), String(value));
     return kept.get(String(key)) ?? null;
   },
@@ -137,16 +140,21 @@ async function send(chain: keyof typeof CHAINS | null, nextHop = ''): Promise<st
   dns.zones[`_${port}._tcp.mx.x.test`] = { tlsa, ...rest };
   dns.zones[`_${port}._tcp.mx.other.test`] = dns.zones.targetTlsa ?? {};
   const hops = nodeFor(port);
-  opened.push(hops);
+  const channel = new Channel();
+  opened.push(hops, { close: () => channel.disconnect() });
   const config = mailConfigOf(`next_hop: { ${nextHop} }`);
   async function* body(): AsyncGenerator<Buffer> {
     yield Buffer.from('Subject: x\r\n\r\nx\r\n');
   }
   const message = { from: 'a@b.test', to: ['c@x.test'], eightBit: false, hasUtf8Header: false };
   return hops
-    .send(new Routing(config).destinationOf('c@x.test'), {
-      ...{ ...message, sizeBytes: 20, dsn: {}, body, onEnd: () => undefined },
-    })
+    .send(
+      new Routing(config).destinationOf('c@x.test'),
+      {
+        ...{ ...message, sizeBytes: 20, dsn: {}, body, onEnd: () => undefined },
+      },
+      channel,
+    )
     .then(
       ({ reply }) => reply,
       (error: Error) => error.message,
@@ -160,9 +168,13 @@ function nodeFor(port: number): NextHops {
   const dane = new Dane(new SecureDns(at.dns, 300));
   const keyOf = (domain: string): string => domain;
   const mtaSts = new MtaSts({ store, keyOf, dns: at.dns, ca, port: web.port, clock, log });
-  const settings = { verify: true, ca, limits, name: 'us.test', maxIdle: 1 };
+  const settings = { verify: true, ca, limits, name: 'us.test' };
   const published = new PublishedTls({ dane, mtaSts, clock, log });
-  return new NextHops(settings, new MailServers({ ...at, ...own }), published, clock);
+  return new NextHops(settings, {
+    servers: new MailServers({ ...at, ...own }),
+    published,
+    tokens: new OAuthTokens(clock),
+  });
 }
 
 function sign(...names: string[]): void {
@@ -277,6 +289,12 @@ describe('MTA-STS', () => {
     expect(await send('own')).toMatch(/self-signed/);
     publish('none', 'x', '3');
     expect(await send('own')).toMatch(/encrypted/);
+  });
+
+  it('is enforced even if the store is too full to keep it', async () => {
+    publish('enforce');
+    kept.set('full', '');
+    expect(await send('own')).toMatch(/self-signed/);
   });
 
   it('is nothing but text', async () => {

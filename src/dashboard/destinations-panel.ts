@@ -1,0 +1,38 @@
+// The mail destinations that are throttled or paused, and why.
+
+import type { DestinationStatus } from '../smtp/queue/mail-entry.js';
+import type { Connection } from './connection.js';
+import { byId } from './element.js';
+import { count, moment } from './format.js';
+import { type Column, ItemTable } from './item-table.js';
+
+function stateOf({ state, until }: DestinationStatus): string {
+  return until === null || until <= Date.now() ? state : `${state}, next probe ${moment(until)}`;
+}
+
+const columns: readonly Column<DestinationStatus>[] = [
+  { name: 'Destination', text: ({ name }) => name },
+  { name: 'State', isShort: true, text: stateOf },
+  { name: 'Connections', text: ({ connections }) => count(connections) },
+  { name: 'Why', text: ({ reason }) => reason },
+];
+
+export class DestinationsPanel {
+  readonly #connection: Connection;
+  readonly #table = new ItemTable(byId('destinations'), {
+    columns,
+    key: ({ state, name }: DestinationStatus) => `${state} ${name}`,
+  });
+
+  constructor(connection: Connection) {
+    this.#connection = connection;
+  }
+
+  async refresh(): Promise<void> {
+    const { destinations } = await this.#connection.get<{
+      destinations: readonly DestinationStatus[];
+    }>('v1/mail/destinations');
+    this.#table.show(destinations);
+    byId('destinations-panel').hidden = destinations.length === 0;
+  }
+}

@@ -1,0 +1,35 @@
+// What a delivery tells the scheduler about its destination.
+
+export type Signal =
+  /** A server dealt with the message, even if it refused recipients. */
+  | 'answered'
+  /** A server asked us to slow down during the transaction. */
+  | 'throttled'
+  /** A server accepted the TCP connection but refused the session. */
+  | 'refused'
+  /** No TCP connection, or no greeting. */
+  | 'unreachable'
+  /** The login was refused, or there is no OAuth token. */
+  | 'login'
+  /** Another failure that may concern this domain alone, such as its TLS policy. */
+  | 'failed'
+  /** Nothing was learned about the destination. */
+  | 'none';
+
+export interface Feedback {
+  readonly signal: Signal;
+  readonly reason: string;
+}
+
+export const NO_FEEDBACK: Feedback = { signal: 'none', reason: '' };
+
+const THROTTLING_CODE = /^\d{3}[ -]4\.(?:3\.2|4\.5|7\.28)\b/;
+const THROTTLING_TEXT =
+  /\brate.?limit|throttl|slow down|server busy|too (?:many|much) (?:con|mail|messages|sessions)/i;
+/** A busy mailbox and greylisting say nothing about the load on the destination. */
+const ABOUT_RECIPIENT = /^\d{3}[ -]4\.[12]\.|gr[ae]y.?list/i;
+
+export function isThrottling({ code, reason }: { code: number; reason: string }): boolean {
+  if (code < 400 || code >= 500 || ABOUT_RECIPIENT.test(reason)) return false;
+  return code === 421 || THROTTLING_CODE.test(reason) || THROTTLING_TEXT.test(reason);
+}

@@ -1,0 +1,17 @@
+--- Deletes up to `request.max` expired destinations and as many pauses. Returns their number.
+--- include destination
+local names = call('ZRANGEBYSCORE', DESTINATION_EXPIRY, '-inf', now, 'LIMIT', 0, request.max)
+for _, name in ipairs(names) do
+  call('HDEL', DESTINATIONS, name)
+  call('HDEL', SETTINGS, 'limit:' .. groupOf(name))
+  call('DEL', slotsOf(name))
+  call('ZREM', THROTTLED, name)
+  call('ZREM', DESTINATION_EXPIRY, name)
+end
+local scopes = call('ZRANGEBYSCORE', PAUSE_EXPIRY, '-inf', now, 'LIMIT', 0, request.max)
+for _, scope in ipairs(scopes) do
+  call('HDEL', PAUSES, scope)
+  call('ZREM', PAUSED, scope)
+  call('ZREM', PAUSE_EXPIRY, scope)
+end
+return done(tostring(#names + #scopes))
