@@ -1,6 +1,7 @@
 // The settings of SharedMail for editors and compilers. The members of the interface follow from
 // settings.ts: `npx vitest run test/unit/config -u` writes them.
 
+import type { DeliveryRows } from './deliver/setting-rows.js';
 import type { LimitRow, Word } from './limits/limit.js';
 
 /** With a unit, as in `1h30m`. */
@@ -166,10 +167,10 @@ export interface SharedMailSettings {
     readonly lease?: Duration | undefined;
     /** Deliveries at once; 0: this node only accepts. Default: 100 */
     readonly concurrency?: number | string | undefined;
-    /** Deliveries at once to one domain or next hop, of all nodes together. Default: 20 */
+    /** Most connections to one smarthost or provider, across all nodes. Default: 20 */
     readonly destination_concurrency?: number | string | undefined;
     /**
-     * Deliveries a minute to one domain or next hop, of all nodes together; 0: no limit. Default: 0
+     * Messages per minute to one smarthost or provider, across all nodes; 0: no limit. Default: 0
      */
     readonly destination_rate?: number | string | undefined;
     /** How long a message waits for the store before 451. Default: 5s */
@@ -221,7 +222,7 @@ export interface SharedMailSettings {
     /** Port of next_hop.host; without a host, of mail exchangers. Default: 25 */
     readonly port?: number | string | undefined;
     /** Other next hops by recipient domain: example.org:10.0.0.5:2525, .example.org:mx. */
-    readonly routes?: Items<'domain' | 'host'> | undefined;
+    readonly routes?: DeliveryRows['routes'] | undefined;
     /**
      * TLS when sending; opportunistic: if the server has it, with any certificate. Default:
      * opportunistic
@@ -243,10 +244,31 @@ export interface SharedMailSettings {
     /** Password of next_hop.user. */
     readonly password?: string | undefined;
     /**
-     * Logins at next hops, of routes too, sent with valid TLS only: smtp.isp.example:587
+     * Logins by next hop or by sender, sent with valid TLS only: smtp.isp.example:587
      * user:password.
      */
     readonly logins?: Items<'host' | 'user' | 'password'> | undefined;
+    /**
+     * OAuth 2 logins: host or sender, user, token_url, client_id, client_secret, refresh_token,
+     * scope.
+     */
+    readonly oauth?: DeliveryRows['oauth'] | undefined;
+    /**
+     * Smarthosts by envelope sender, as ann@example.org:smtp.isp.example:587; next_hop.routes takes
+     * precedence.
+     */
+    readonly sender_routes?: DeliveryRows['sender_routes'] | undefined;
+    /** Smarthost for mail whose next hop is unreachable or defers it. */
+    readonly fallback?: string | undefined;
+    /** Local address of outgoing SMTP connections; empty: chosen by the operating system. */
+    readonly source_address?: string | undefined;
+    /** Name in EHLO; empty: smtp.hostname. */
+    readonly helo?: string | undefined;
+    /**
+     * Concurrency, rate (per minute) and messages_per_connection for a domain or an mx pattern,
+     * across all nodes.
+     */
+    readonly limits?: DeliveryRows['limits'] | undefined;
     /**
      * Silence after which a server is given up; its reply to the text always has 10m. Default: 0
      */
@@ -260,6 +282,8 @@ export interface SharedMailSettings {
     readonly password_file?: string | undefined;
     /** A file with next_hop.logins. */
     readonly logins_file?: string | undefined;
+    /** A file with next_hop.oauth. */
+    readonly oauth_file?: string | undefined;
   };
   readonly metrics?: {
     /** Address of the HTTP listener. Default: 127.0.0.1 */

@@ -25,9 +25,10 @@ import { parseStoreUrl, type StoreAddress } from '../store-client/store-url.js';
 import { listed } from './address/access-list.js';
 import { parseDomainEntry } from './address/domains.js';
 import { type Network, parseNetwork } from './address/networks.js';
+import { deliverySettings } from './deliver/delivery-settings.js';
 import { logins } from './deliver/logins.js';
 import { nextHopName } from './deliver/next-hop-name.js';
-import { routeKind, TLS_RULES, tlsRuleKind } from './deliver/routing.js';
+import { routeKind, TLS_RULES, tlsRuleKind } from './deliver/route-kinds.js';
 import { dnsZone } from './filter/dns-zone.js';
 import { formerSettings } from './former/settings.js';
 import { limitKind } from './limits/limit.js';
@@ -95,7 +96,7 @@ export interface DkimKeyFile {
 
 const dkimKey: Kind<DkimKeyFile> = kind(
   'domain:selector:file',
-  'domain:selector:file, where the file has a private RSA key in PEM',
+  'domain:selector:file, where the file has a private RSA or Ed25519 key in PEM',
   (value) => {
     const [, name = '', selector = '', path = ''] =
       /^([^.:][^:]*):([\w.-]+):(.+)$/.exec(value) ?? [];
@@ -355,13 +356,13 @@ export const mailSettings = {
     'queue.destination_concurrency',
     integer(1, 100_000),
     '20',
-    'deliveries at once to one domain or next hop, of all nodes together',
+    'most connections to one smarthost or provider, across all nodes',
   ),
   destinationRate: setting(
     'queue.destination_rate',
     integer(0, 1_000_000),
     '0',
-    'deliveries a minute to one domain or next hop, of all nodes together; 0: no limit',
+    'messages per minute to one smarthost or provider, across all nodes; 0: no limit',
   ),
   commitTimeoutMs: setting(
     'queue.commit_timeout',
@@ -497,9 +498,10 @@ export const mailSettings = {
     'next_hop.logins',
     logins,
     '',
-    'logins at next hops, of routes too, sent with valid TLS only: smtp.isp.example:587 user:password',
+    'logins by next hop or by sender, sent with valid TLS only: smtp.isp.example:587 user:password',
     { secret: true },
   ),
+  ...deliverySettings,
   nextHopTimeoutMs: setting(
     'next_hop.timeout',
     duration('100ms', '10m', 'the limits of RFC 5321'),

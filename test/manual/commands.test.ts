@@ -15,6 +15,7 @@ import { Box, FAULT, whyNoBox } from './box.js';
 const WITH_CLUSTER = [
   ...['README', 'docs/configuration', 'docs/operations', 'docs/security', 'docs/http-api'],
   ...['docs/jobs', 'docs/mail', 'docs/mail-proxy', 'docs/mail-postfix-policy'],
+  'docs/mail-delivery',
 ].map((name) => `${name}.md`);
 /** Pages whose commands start the nodes themselves. */
 const ALONE = ['docs/groups.md', 'docs/members.md', 'docs/moving.md', 'docs/tls.md'];

@@ -46,6 +46,19 @@ export interface MailPage extends MailList {
   readonly is_partial: boolean;
 }
 
+/** A destination to which delivery is slowed down or suspended. */
+export interface DestinationStatus {
+  readonly name: string;
+  readonly state: 'throttled' | 'paused';
+  /** Throttled by its `limit` or by the server's `feedback`; paused for `failures` or a `login`. */
+  readonly cause: 'limit' | 'feedback' | 'failures' | 'login';
+  /** How many connections all nodes together may have at present. */
+  readonly connections: number;
+  /** When a pause allows the next probe, ms since 1970. */
+  readonly until: number | null;
+  readonly reason: string;
+}
+
 /** Counts of messages by age. */
 export interface DomainSummary {
   readonly domain: string;

@@ -7,10 +7,18 @@ import { JobQueue } from '../../jobs/queue.js';
 import type { JobOutline, Place } from '../../jobs/queue-view.js';
 import type { JobStore } from '../../jobs/store.js';
 import type { Clock } from '../../platform/clock.js';
+import { restrictedDestinations, resumeDestinations } from '../deliver/destination-status.js';
 import { FormerQueue } from '../former/former-queue.js';
 import { headerOf } from '../message/message-head.js';
 import { Bodies, messageIdOf, PartMissing } from './bodies.js';
-import type { DomainSummary, MailDetails, MailEntry, MailList, MailState } from './mail-entry.js';
+import type {
+  DestinationStatus,
+  DomainSummary,
+  MailDetails,
+  MailEntry,
+  MailList,
+  MailState,
+} from './mail-entry.js';
 import type { Content } from './queue.js';
 import { Removals } from './removals.js';
 
@@ -69,6 +77,9 @@ export class QueueControl {
   readonly #former: FormerQueue;
   readonly #removals: Removals;
   readonly #clock: Clock;
+  readonly #resume: () => Promise<void>;
+  /** The destinations that are throttled or paused. */
+  readonly destinations: () => Promise<DestinationStatus[]>;
 
   /** `prefix` is the start of all keys. */
   constructor(store: JobStore, prefix: string, clock: Clock) {
@@ -78,6 +89,8 @@ export class QueueControl {
     this.#former = new FormerQueue(store, prefix);
     this.#removals = new Removals(store, prefix);
     this.#clock = clock;
+    this.#resume = () => resumeDestinations(store, prefix);
+    this.destinations = () => restrictedDestinations(store, prefix);
   }
 
   /** The oldest messages, at most `limit`. */
@@ -150,6 +163,11 @@ export class QueueControl {
    * those on hold. An active message cannot be held, and may be delivered though it is deleted.
    */
   async change(what: MailChange, ids: readonly string[]): Promise<boolean[]> {
+    if (what === 'retry') await this.#resume();
+    return this.#change(what, ids);
+  }
+
+  async #change(what: MailChange, ids: readonly string[]): Promise<boolean[]> {
     const former = await this.#former.change(what, ids);
     const jobs = await this.#changeJobs(what, ids);
     const changed = jobs.map((isChanged, at) => isChanged || former[at] === true);
@@ -177,10 +195,11 @@ export class QueueControl {
     filter: MailFilter,
     tell: (count: number) => void = () => {},
   ): Promise<number> {
+    if (what === 'retry') await this.#resume();
     const states = filter.states ?? FITTING[what];
     let count = 0;
     for await (const entries of this.#pages({ ...filter, states })) {
-      const changed = await this.change(
+      const changed = await this.#change(
         what,
         entries.map(({ id }) => id),
       );
