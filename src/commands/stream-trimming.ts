@@ -129,3 +129,18 @@ export function trimmingOf(
     limit: most === 0 ? Number.POSITIVE_INFINITY : most,
   };
 }
+
+/**
+ * A primary rewrites `~` trimming as exact trimming but keeps LIMIT, which is then invalid for
+ * clients and ignored by replicas.
+ */
+export function withoutTrimLimit(args: readonly string[]): readonly string[] {
+  for (let at = 2; at < args.length; at++) {
+    const word = args[at]!.toLowerCase();
+    if (word === 'limit') return args.toSpliced(at, 2);
+    if (word === 'maxlen' || word === 'minid') at += args[at + 1] === '=' ? 2 : 1;
+    // The entry ID ends the options of XADD.
+    else if (/^\d/.test(word)) break;
+  }
+  return args;
+}

@@ -159,6 +159,18 @@ it('restore carries over passwords and users, and lists what it leaves out', asy
   );
 });
 
+it('replays approximate trimming in the form that Redis logs it', async () => {
+  const logged = [
+    'XADD s 1-0 f v',
+    'XADD s MAXLEN = 2 LIMIT 9 2-0 limit v',
+    'XTRIM s MINID = 2-0 LIMIT 9',
+  ];
+  mkdirSync(join(directory, 'data'));
+  save('data/appendonly.aof', logged.map((line) => encodeCommand(line.split(' '))).join(''));
+  await start([saveConf('appendonly yes')]);
+  expect(await say('XRANGE s - +')).toBe('*1 *2 $3 2-0 *2 $5 limit $1 v');
+});
+
 it('confines SENTINEL to its port, and answers administrative commands as Valkey does', async () => {
   const sentinel = { host: '127.0.0.1', port: await freePort() };
   await start([saveConf(), `-sentinel-port=${sentinel.port}`, '-sentinel-port-only']);

@@ -3,6 +3,7 @@
 
 import { OperationalError } from '../../base/errors.js';
 import { dataCommands } from '../../commands/registry.js';
+import { withoutTrimLimit } from '../../commands/stream-trimming.js';
 import { DATABASE_COUNT } from '../../keyspace/keyspace.js';
 import { ExecutionContext, execute } from '../../machine/executor.js';
 import type { Machine } from '../../machine/machine.js';
@@ -55,7 +56,9 @@ function commandsInto({ keyspace, level }: Machine): CommandSink {
     if (command === null) throw cannot(args, 'the command is not known here');
     context.begin(0, 0, SEED, db);
     let bug: unknown = null;
-    const reply = execute(command, context, args, (_name, error) => {
+    const trims = command.name === 'xadd' || command.name === 'xtrim';
+    const replayed = trims ? withoutTrimLimit(args) : args;
+    const reply = execute(command, context, replayed, (_name, error) => {
       bug = error;
     });
     if (reply instanceof ErrorReply) throw cannot(args, String(bug ?? reply.text));
