@@ -79,6 +79,19 @@ test.each([
   },
 );
 
+test.each<[string, Handler]>([
+  ['rest parameters', (...args) => throwsOnAbort(...args)],
+  ['a default value', (job, signal = new AbortController().signal) => throwsOnAbort(job, signal)],
+  ['a bound function', throwsOnAbort.bind(null)],
+])('the signal reaches a handler through %s', async (_, handler) => {
+  await queue.enqueue({ payload: 1 });
+  const worker = new JobWorker(queue, handler);
+  await clock.advance(1);
+  expect(worker.active).toBe(1);
+  await Promise.all([worker.stop(0), clock.advance(5_000)]);
+  expect(worker.active).toBe(0);
+});
+
 test('a lease that another worker has taken is reported when the handler returns', async () => {
   await work(async (job) => {
     if (job.id !== 'a') return;
