@@ -27,7 +27,7 @@ function timedCommands(tag: string, round: number): Command[] {
     `PFADD ${tag}visitors ${round}`,
     `PFCOUNT ${tag}visitors`,
     `XGROUP CREATE ${stream} workers 0 MKSTREAM`,
-    `XADD ${stream} MAXLEN ~ 100 * round ${round}`,
+    `XADD ${stream} MAXLEN ~ 100 LIMIT 500 * limit ${round}`,
     `XREADGROUP GROUP workers w${round % 3} ${round % 4 === 0 ? 'NOACK ' : ''}STREAMS ${stream} >`,
     `XREADGROUP GROUP workers w${round % 5} COUNT 2 STREAMS ${stream} 0`,
     `XAUTOCLAIM ${stream} workers rescuer 100 0 COUNT 2`,

@@ -64,6 +64,7 @@ async function differingKey(
   const infos = await Promise.all([source, target].map((client) => client.ask(['INFO', 'server'])));
   const now = Math.max(...infos.map((reply) => serverTime(parseInfo(reply))));
   const differs = (_: Buffer, at: number): boolean => {
+    if (here[at] && there[at]?.equals(here[at])) return false;
     const expireAt = Number(expiries[at]);
     if (there[at] === null && expireAt > 0 && expireAt <= now) return false;
     return fingerprint(there[at]!, now) !== fingerprint(here[at]!, now);
@@ -72,7 +73,7 @@ async function differingKey(
 }
 
 /** Equal for DUMP payloads with the same replicated content, whatever their encodings. */
-export function fingerprint(dump: Buffer | null, now: number): string {
+function fingerprint(dump: Buffer | null, now: number): string {
   if (dump === null) return '';
   const value = restoreValue(dump.latin1Slice(), {
     limits: DEFAULT_LIMITS,

@@ -43,6 +43,9 @@ export function translate(
     }
     case 'set':
       return [[db, args.length > 3 ? unconditionalSet(args) : args]];
+    case 'xadd':
+    case 'xtrim':
+      return [[db, withoutTrimLimit(args)]];
     default:
       // PFCOUNT is replicated because Redis caches the count in the value. Helios does not.
       return dataCommands.find(args)?.flags.includes('readonly') ? [] : [command];
@@ -64,4 +67,19 @@ function clusterFunctionChange(
 function unconditionalSet(args: readonly string[]): readonly string[] {
   const at = args.findIndex((word, index) => index > 2 && /^ifd?(?:eq|ne)$/i.test(word));
   return at < 0 ? args : args.toSpliced(at, 2);
+}
+
+/**
+ * A primary rewrites `~` trimming as exact trimming but keeps LIMIT, which is then invalid for
+ * clients and ignored by replicas.
+ */
+function withoutTrimLimit(args: readonly string[]): readonly string[] {
+  for (let at = 2; at < args.length; at++) {
+    const word = args[at]!.toLowerCase();
+    if (word === 'limit') return args.toSpliced(at, 2);
+    if (word === 'maxlen' || word === 'minid') at += args[at + 1] === '=' ? 2 : 1;
+    // The entry ID ends the options of XADD.
+    else if (/^\d/.test(word)) break;
+  }
+  return args;
 }

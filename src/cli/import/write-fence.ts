@@ -34,7 +34,9 @@ export class WriteFence {
 
   /** Tells an operator how to make the source writable again. */
   get undoHint(): string {
-    return `${this.#source.address} accepts writes again after: ${this.#undo.join(' ')}`;
+    // An earlier attempt may have left the source fenced.
+    const words = this.#undo.map((word) => (word === NO_WRITES ? 0 : word));
+    return `${this.#source.address} accepts writes again after: ${words.join(' ')}`;
   }
 
   get #undo(): readonly (string | number)[] {

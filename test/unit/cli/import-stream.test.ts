@@ -57,3 +57,8 @@ it('deletes a function library once for a whole cluster', () => {
   expect(translated('FUNCTION DELETE lib', 'first')).toEqual(['1 FUNCTION DELETE lib']);
   expect(translated('FUNCTION DELETE lib', 'further')).toEqual([]);
 });
+
+it('removes the LIMIT of exact trimming, but not a field of that name', () => {
+  expect(translated('XTRIM s MINID = 5-0 LIMIT 9')).toEqual(['0 XTRIM s MINID = 5-0']);
+  expect(translated('XADD s MAXLEN 5 1-0 limit 9')).toEqual(['0 XADD s MAXLEN 5 1-0 limit 9']);
+});
