@@ -2,6 +2,7 @@
 // passed on: the target stops the import and names them.
 
 import { dataCommands } from '../../commands/registry.js';
+import { withoutTrimLimit } from '../../commands/stream-trimming.js';
 import { Refusal } from '../admin/errors.js';
 import { RESHARDING } from './primaries.js';
 import type { KeyCommand } from './target.js';
@@ -67,19 +68,4 @@ function clusterFunctionChange(
 function unconditionalSet(args: readonly string[]): readonly string[] {
   const at = args.findIndex((word, index) => index > 2 && /^ifd?(?:eq|ne)$/i.test(word));
   return at < 0 ? args : args.toSpliced(at, 2);
-}
-
-/**
- * A primary rewrites `~` trimming as exact trimming but keeps LIMIT, which is then invalid for
- * clients and ignored by replicas.
- */
-function withoutTrimLimit(args: readonly string[]): readonly string[] {
-  for (let at = 2; at < args.length; at++) {
-    const word = args[at]!.toLowerCase();
-    if (word === 'limit') return args.toSpliced(at, 2);
-    if (word === 'maxlen' || word === 'minid') at += args[at + 1] === '=' ? 2 : 1;
-    // The entry ID ends the options of XADD.
-    else if (/^\d/.test(word)) break;
-  }
-  return args;
 }
