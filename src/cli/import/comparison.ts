@@ -13,8 +13,8 @@ import type { NodeClient } from '../admin/node-client.js';
 import { parseInfo, serverTime } from './info.js';
 import type { Source } from './source.js';
 
-/** Keys per pipeline. */
-const BATCH_KEYS = 100;
+/** Keys per pipeline. Small, because the time budget is only checked between pipelines. */
+const BATCH_KEYS = 25;
 /** Writers wait during the comparison, so large values are skipped. */
 const VALUE_BYTES_MAX = 64 * 1024;
 
