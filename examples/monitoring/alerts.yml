@@ -40,6 +40,18 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of maxmemory"
+      - alert: HeliosMemoryNearCapacity
+        expr: helios_dataset_bytes{job="helios"} / helios_memory_capacity_bytes{job="helios"} > 0.8
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of its memory capacity"
+      - alert: HeliosMemoryFull
+        expr: helios_memory_full{job="helios"} == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} refuses writes because its memory is full"
       - alert: HeliosDiskFull
         expr: helios_disk_full{job="helios"} == 1
         labels: {severity: critical}

@@ -29,6 +29,8 @@ export class ScriptBudget {
   fuel = 0;
   /** Remaining extra fuel for scripts that keep writing. */
   reserve = 0;
+  /** Called before Lua code starts on a new budget. It must not change the state. */
+  onStart: () => void = () => {};
   readonly #limits: ScriptLimits;
   #isShared = false;
   #isFilled = false;
@@ -57,6 +59,7 @@ export class ScriptBudget {
       return false;
     }
     this.#fill(level);
+    this.onStart();
     return true;
   }
 

@@ -137,6 +137,8 @@ export class Machine {
   onBug: (command: string, error: unknown) => void = () => {};
   /** A user was refused something that this member carries out. It must not change the state. */
   onDenied: OnDenied = () => {};
+  /** Lua code is about to run. */
+  onScript: () => void = () => {};
   /** A script has run for some time and goes on. */
   onLongScript: () => void = () => {};
 
@@ -351,6 +353,7 @@ export class Machine {
   #makeScripting(interpreter: LuaInterpreter): Scripting {
     const run: Execute = (command, context, args) => this.#execute(command, context, args);
     const scripting = new Scripting(interpreter, this.#commands, run, this.settings);
+    scripting.running.budget.onStart = () => this.onScript();
     scripting.running.onLong = () => this.onLongScript();
     scripting.running.onDenied = (...denied) => this.onDenied(...denied, 'lua');
     return scripting;

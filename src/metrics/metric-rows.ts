@@ -41,6 +41,19 @@ const SERVER_ROWS: readonly MetricRow[] = [
     ({ server }) => server.settings.values.maxmemory,
   ),
   gauge(
+    'helios_memory_capacity_bytes',
+    'Size of keys and values that fits on this node',
+    ({ server }) => server.group.capacities.own,
+  ),
+  gauge(
+    'helios_memory_hard_limit_bytes',
+    'Smallest capacity among the voters',
+    ({ server }) => server.group.capacities.hardLimit,
+  ),
+  gauge('helios_memory_full', '1 while writes that add data are refused', ({ server }) =>
+    Number(server.group.outOfMemory),
+  ),
+  gauge(
     'helios_dataset_bytes',
     'Size of keys and values, which maxmemory limits',
     ({ server }) => server.group.machine.keyspace.bytes,

@@ -125,9 +125,9 @@ export class Dialer {
   }
 
   /** The member is alive but too busy to answer pings. */
-  pulse(): void {
+  pulse(inScript: boolean): void {
     this.heardAt = this.#clock.monotonic();
-    this.#pinger.pulse();
+    this.#pinger.pulse(inScript);
   }
 
   /** Dials at once instead of after the retry delay. */

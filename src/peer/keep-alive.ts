@@ -47,8 +47,9 @@ export class Pinger {
     this.#timer ??= this.#clock.every(PING_MS, () => this.#tick());
   }
 
-  /** The member is alive but too busy to answer. */
-  pulse(): void {
+  /** The member is alive but too busy to answer. A script fully explains its silence. */
+  pulse(inScript = false): void {
+    if (inScript) this.#misses = 0;
     this.#excused = this.#misses;
   }
 

@@ -272,6 +272,11 @@ export class PeerLinks {
     this.#pulse.tick(term, leader, this.#dialers);
   }
 
+  /** A script starts: the other members wait for this one until the script has ended. */
+  enterScript(): void {
+    this.#pulse.enterScript();
+  }
+
   /** There are no more ticks. */
   stopPulse(): Promise<void> {
     return this.#pulse.stop();
@@ -328,11 +333,11 @@ export class PeerLinks {
   #receivePulse(key: string, body: Buffer): boolean {
     const { events } = this.#options;
     const from = this.#acceptor.holderOf(key);
-    const term = decodePulse(body);
-    if (from === null || typeof term === 'string' || !events.isKnown(from)) return false;
-    this.#dialers.get(from.nodeId)?.pulse();
+    const note = decodePulse(body);
+    if (from === null || typeof note === 'string' || !events.isKnown(from)) return false;
+    this.#dialers.get(from.nodeId)?.pulse(note.inScript);
     this.#pulse.received();
-    events.onPulse(from.nodeId, term);
+    events.onPulse(from.nodeId, note.term);
     return true;
   }
 

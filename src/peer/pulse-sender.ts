@@ -17,7 +17,7 @@ const KEPT_EACH_TICK = 0.99;
 /** So long a pulse is answered: the messages that this member would answer are late. */
 const TICKS_TO_ANSWER = 20;
 /** In place of a thread that the system did not start. */
-const NO_THREAD: PulseThread = { tick() {}, order() {}, async stop() {} };
+const NO_THREAD: PulseThread = { tick() {}, enterScript() {}, order() {}, async stop() {} };
 
 export interface PulseSenderParts {
   readonly nodeId: string;
@@ -57,7 +57,11 @@ export class PulseSender {
     if (term === this.#term && isSame) return;
     this.#term = term;
     this.#to = to;
-    this.#thread.order({ frame: encodePulse(term), to });
+    this.#thread.order({ frame: encodePulse(term), scriptFrame: encodePulse(term, true), to });
+  }
+
+  enterScript(): void {
+    this.#thread?.enterScript();
   }
 
   /** Another member has sent a pulse. Only the leader's are answered: it counts who is there. */

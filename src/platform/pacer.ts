@@ -9,7 +9,7 @@ const STEPS_PER_LOOK = 8;
 
 export class Pacer {
   readonly #clock: Clock;
-  readonly #sliceMs: number;
+  sliceMs: number;
   /** Pause after each slice in ms; 0: only until the event loop has run once. */
   restMs: number;
   #until: number;
@@ -19,7 +19,7 @@ export class Pacer {
   /** `sliceMs`: length of a slice in ms. The first one starts now. */
   constructor(clock: Clock, sliceMs: number, restMs = 0) {
     this.#clock = clock;
-    this.#sliceMs = sliceMs;
+    this.sliceMs = sliceMs;
     this.restMs = restMs;
     this.#until = clock.monotonic() + sliceMs;
   }
@@ -49,6 +49,6 @@ export class Pacer {
 
   /** Starts a slice, after the work waited for something else. */
   begin(): void {
-    this.#until = this.#clock.monotonic() + this.#sliceMs;
+    this.#until = this.#clock.monotonic() + this.sliceMs;
   }
 }

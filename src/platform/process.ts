@@ -47,6 +47,10 @@ export interface ProcessFacts {
   uptime(): number;
   /** Runs a full garbage collection. False if the runtime does not allow it (no --expose-gc). */
   collectGarbage(): boolean;
+  /** A single full collection that keeps compiled code, for use under load. */
+  collectOnce?(): void;
+  /** Whether V8 starts a collection as soon as its heap has grown by a quarter. */
+  limitHeapGrowth?(limits: boolean): void;
   /**
    * Whether the collections that V8 makes by itself in a pause keep compiled code, instead of
    * giving memory back. Only Node 24 is known to have this choice.
@@ -89,6 +93,8 @@ export const systemProcess: ProcessFacts = {
     if (process.memoryUsage().heapUsed < SMALL_HEAP) globalThis.gc(LAST_RESORT);
     return true;
   },
+  collectOnce: () => void globalThis.gc?.(),
+  limitHeapGrowth: (limits) => setFlagsFromString(`--heap-growing-percent=${limits ? 25 : 0}`),
   keepCode(keeps) {
     if (!process.versions.node.startsWith('24.')) return;
     setFlagsFromString(`--${keeps ? 'no-' : ''}memory-reducer-favors-memory`);

@@ -31,6 +31,10 @@ export class WorkerPulse implements PulseThread {
     this.#ticks.tick(delayed);
   }
 
+  enterScript(): void {
+    this.#ticks.enterScript();
+  }
+
   order(order: PulseOrder): void {
     this.#post(order);
   }

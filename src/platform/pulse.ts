@@ -14,6 +14,8 @@ export interface Place {
 /** What to send, and to whom. */
 export interface PulseOrder {
   readonly frame: Uint8Array;
+  /** Sent instead while the main thread runs a script. */
+  readonly scriptFrame?: Uint8Array;
   readonly to: readonly Place[];
 }
 
@@ -21,6 +23,8 @@ export interface PulseOrder {
 export interface PulseThread {
   /** To be called each `tickMs`. `delayed`: messages to a member wait behind others. */
   tick(delayed: boolean): void;
+  /** The main thread starts a script. This holds until the next tick. */
+  enterScript(): void;
   order(order: PulseOrder): void;
   /** Resolves when the thread has ended. */
   stop(): Promise<void>;
@@ -30,11 +34,12 @@ export type Connect = (to: Place, opened: () => void) => Connection;
 
 /** Ticks of the main thread between two looks at it. With less than half of them it is late. */
 const TICKS_PER_LOOK = 10;
-/**
- * A main thread without any tick for so long is dead. It is four times what a script may do by
- * default.
- */
+/** A main thread that has not ticked for this long is considered dead. */
 const BUSY_MS_MAX = 30_000;
+/** The same during a script. Its budget counts steps, which take longer on an overloaded host. */
+const SCRIPT_MS_MAX = 600_000;
+const DELAYED = 1;
+const IN_SCRIPT = 2;
 /** Connections are closed after as many looks without a pulse, or without having opened. */
 const IDLE_LOOKS_MAX = 10;
 
@@ -51,12 +56,20 @@ export class MainTicks {
   }
 
   get delayed(): boolean {
-    return Atomics.load(this.words, 1) === 1;
+    return (Atomics.load(this.words, 1) & DELAYED) !== 0;
+  }
+
+  get inScript(): boolean {
+    return (Atomics.load(this.words, 1) & IN_SCRIPT) !== 0;
+  }
+
+  enterScript(): void {
+    Atomics.or(this.words, 1, IN_SCRIPT);
   }
 
   tick(delayed: boolean): void {
     Atomics.add(this.words, 0, 1);
-    Atomics.store(this.words, 1, delayed ? 1 : 0);
+    Atomics.store(this.words, 1, delayed ? DELAYED : 0);
   }
 }
 
@@ -72,7 +85,7 @@ export class Pulse {
   readonly #main: MainTicks;
   readonly #connect: Connect;
   readonly #timer: Timer;
-  readonly #looksMax: number;
+  readonly #lookMs: number;
   readonly #lines = new Map<string, Line>();
   #order: PulseOrder = { frame: new Uint8Array(), to: [] };
   #ticks = 0;
@@ -83,7 +96,7 @@ export class Pulse {
     const lookMs = TICKS_PER_LOOK * tickMs;
     this.#main = main;
     this.#connect = connect;
-    this.#looksMax = Math.ceil(BUSY_MS_MAX / lookMs);
+    this.#lookMs = lookMs;
     this.#timer = clock.every(lookMs, () => this.#look());
   }
 
@@ -97,27 +110,29 @@ export class Pulse {
   }
 
   #look(): void {
-    const { count, delayed } = this.#main;
+    const { count, delayed, inScript } = this.#main;
     // The counter begins again at -(2 ** 31).
     const made = (count - this.#ticks) | 0;
     this.#ticks = count;
     this.#looksWithoutTick = made === 0 ? this.#looksWithoutTick + 1 : 0;
     const late = delayed || made < TICKS_PER_LOOK / 2;
-    if (late && this.#looksWithoutTick <= this.#looksMax) {
-      for (const to of this.#order.to) this.#send(to);
+    const looksMax = Math.ceil((inScript ? SCRIPT_MS_MAX : BUSY_MS_MAX) / this.#lookMs);
+    if (late && this.#looksWithoutTick <= looksMax) {
+      const { frame, scriptFrame = frame } = this.#order;
+      for (const to of this.#order.to) this.#send(to, inScript && made === 0 ? scriptFrame : frame);
     }
     for (const line of this.#lines.values()) {
       if (++line.idle > IDLE_LOOKS_MAX) line.connection.destroy();
     }
   }
 
-  #send(to: Place): void {
+  #send(to: Place, frame: Uint8Array): void {
     const name = `${to.host}:${to.port}`;
     const line = this.#lines.get(name) ?? this.#dial(name, to);
     // The receiver does not read: it is as busy as this process.
     if (!line.open || line.connection.pendingBytes > 0) return;
     line.idle = 0;
-    line.connection.write(this.#order.frame);
+    line.connection.write(frame);
   }
 
   #dial(name: string, to: Place): Line {

@@ -6,6 +6,7 @@ import type { Logger } from '../observe/logger.js';
 import type { MemberProfile } from '../peer/handshake.js';
 import type { MemberAddress, PeerLinks } from '../peer/links.js';
 import type { PeerNet } from '../peer/peer-net.js';
+import { SCRIPT_PULSE_LEVEL } from '../peer/pulse-codec.js';
 import type { Platform } from '../platform/platform.js';
 import { stopThread } from '../platform/stop-thread.js';
 import type { Roster } from '../raft/types.js';
@@ -161,6 +162,9 @@ function followCommands({ machine, core, links, logger }: GroupContext): void {
     logger.error('Bug in a command', { command, error: String(error) });
   };
   machine.onStop = stopThread;
+  machine.onScript = () => {
+    if (machine.level >= SCRIPT_PULSE_LEVEL) links.enterScript();
+  };
   machine.onLongScript = () => {
     for (const message of core.commitNotices()) links.send(message);
     links.flush();
@@ -206,7 +210,7 @@ function makeSnapshots(
     intervalMsMin: config.snapshotMinInterval,
   };
   const base = new SnapshotBase(opened.snapshot);
-  const due = new SnapshotSchedule(policy, clock, machine, store);
+  const due = new SnapshotSchedule(policy, clock, machine, store, parts.capacities);
   const own = new OwnSnapshots({
     ...{ ...parts, base, due, entriesKept },
     appendCheckpoint: () => writes.proposeEmpty('checkpoint'),

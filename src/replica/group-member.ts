@@ -155,6 +155,7 @@ export class GroupMember {
     if (!settled?.joining) this.#seeds?.stop();
     if (settled === null || this.#stopping) return null;
     const parts = this.#assemble(opened, settled);
+    opened.entries = [];
     this.#peers.running = parts;
     this.#group = new ServerPort(parts);
     parts.members.updateLinks();

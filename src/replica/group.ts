@@ -256,6 +256,8 @@ export interface Group {
   /** The log after an entry that a backup has already. */
   copyLog(stored: number): LogCopy;
 
+  /** Null unless a snapshot is being written. */
+  readonly snapshotBacklog: SnapshotBacklog | null;
   /** Stops the snapshot that is being written; false if there is none. */
   cancelSnapshot(): boolean;
   /**
@@ -264,6 +266,13 @@ export interface Group {
    */
   writeKeys(isForValkey: boolean, begun: () => void): Promise<KeyFile>;
   persistence(): PersistenceStatus;
+}
+
+/** What writes have piled up since a snapshot began. */
+export interface SnapshotBacklog {
+  /** Old values of changed keys, kept until the snapshot reaches them. */
+  readonly copiedBytes: number;
+  readonly logBytes: number;
 }
 
 /** In RDB format. */

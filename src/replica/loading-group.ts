@@ -36,6 +36,7 @@ export class LoadingGroup implements Group {
   readonly appliedIndex = 0;
   readonly growthRefusal = null;
   outOfMemory = false;
+  readonly snapshotBacklog = null;
   readonly capacities = { own: 0, hardLimit: 0 };
   expiresInTime = true;
   readonly leads = false;

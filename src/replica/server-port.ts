@@ -30,6 +30,7 @@ import type {
   PendingWrite,
   PersistenceStatus,
   Reports,
+  SnapshotBacklog,
   SubscribersElsewhere,
 } from './group.js';
 import type { Members } from './membership/members.js';
@@ -224,6 +225,10 @@ export class ServerPort implements Group {
 
   copyLog(stored: number): LogCopy {
     return this.#parts.copies.follow(stored);
+  }
+
+  get snapshotBacklog(): SnapshotBacklog | null {
+    return this.#parts.own.backlog;
   }
 
   cancelSnapshot(): boolean {

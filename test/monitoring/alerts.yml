@@ -63,6 +63,9 @@ tests:
       - {series: 'redis_memory_used_bytes{job="helios", instance="no-limit"}', values: "95x90"}
       - {series: 'redis_memory_max_bytes{job="helios", instance="no-limit"}', values: "0x90"}
       - {series: 'helios_quarantined{job="helios", instance="a"}', values: "1x90"}
+      - {series: 'helios_dataset_bytes{job="helios", instance="a"}', values: "85x90"}
+      - {series: 'helios_memory_capacity_bytes{job="helios", instance="a"}', values: "100x90"}
+      - {series: 'helios_memory_full{job="helios", instance="a"}', values: "1x90"}
       - {series: 'helios_disk_full{job="helios", instance="a"}', values: "1x90"}
       - {series: 'helios_disk_free_bytes{job="helios", instance="a"}', values: "10000-100x90"}
       - {series: 'helios_disk_free_bytes{job="helios", instance="steady"}', values: "10000x90"}
@@ -75,6 +78,16 @@ tests:
         exp_alerts:
           - exp_labels: {job: helios, instance: a, severity: warning}
             exp_annotations: {summary: a uses 95% of maxmemory}
+      - eval_time: 10m
+        alertname: HeliosMemoryNearCapacity
+        exp_alerts:
+          - exp_labels: {job: helios, instance: a, severity: warning}
+            exp_annotations: {summary: a uses 85% of its memory capacity}
+      - eval_time: 10m
+        alertname: HeliosMemoryFull
+        exp_alerts:
+          - exp_labels: {job: helios, instance: a, severity: critical}
+            exp_annotations: {summary: a refuses writes because its memory is full}
       - eval_time: 0m
         alertname: HeliosDataDiffers
         exp_alerts:

@@ -22,6 +22,7 @@ const SYNC_MS_MAX = 20;
 /** The first ones are slow on any disk. */
 const SYNCS_JUDGED = 100;
 const FULL = 0.9;
+const NEAR_HARD_LIMIT = 0.8;
 const CERTIFICATE_DAYS = 30;
 
 const CHECKS: readonly Check[] = [
@@ -35,6 +36,7 @@ const CHECKS: readonly Check[] = [
   each(disk),
   each(slowDisk),
   dataLimit,
+  hardLimit,
   each(memory),
   eviction,
   each(connections),
@@ -262,7 +264,39 @@ function dataLimit({ members }: ClusterView): Finding[] {
   return [{ level: 'problem', member: '', what, advice }];
 }
 
+/** The hard limit matters unless maxmemory keeps the data below it. */
+function hardLimit({ members }: ClusterView): Finding[] {
+  const info = members.find((member) => numberIn(member.info, 'memory_hard_limit') > 0)?.info;
+  if (!info) return [];
+  const limit = numberIn(info, 'memory_hard_limit');
+  const maxmemory = numberIn(info, 'maxmemory');
+  if (maxmemory > 0 && maxmemory <= limit) return [];
+  const data = numberIn(info, 'used_memory_dataset');
+  const smallest = members.filter((member) => numberIn(member.info, 'memory_capacity') === limit);
+  const names = smallest.map(({ id }) => id).join(', ') || 'the smallest voter';
+  const usage = `the data takes ${bytesText(data)} of the hard memory limit, ${bytesText(limit)}`;
+  const advice = `Delete keys, or give ${names} more memory.`;
+  if (info.get('memory_full') === '1') {
+    return [{ level: 'problem', member: '', what: `${usage}; writes are refused`, advice }];
+  }
+  const evicts = maxmemory > 0 && info.get('maxmemory_policy') !== 'noeviction';
+  if (!evicts && data > NEAR_HARD_LIMIT * limit) {
+    return [{ level: 'warning', member: '', what: usage, advice }];
+  }
+  if (maxmemory === 0) return [];
+  const what = `maxmemory is ${bytesText(maxmemory)}, but only ${bytesText(limit)} fit`;
+  return [
+    { level: 'warning', member: '', what, advice: `Lower it, or give ${names} more memory.` },
+  ];
+}
+
 function memory(info: Info): Found {
+  const capacity = numberIn(info, 'memory_capacity');
+  const isSmall = capacity > 0 && capacity < numberIn(info, 'memory_hard_limit');
+  if (isSmall && numberIn(info, 'used_memory_dataset') > capacity) {
+    const what = `the data exceeds its capacity of ${bytesText(capacity)}`;
+    return ['problem', what, 'Restart it with more memory.'];
+  }
   const total = numberIn(info, 'total_system_memory');
   const used = numberIn(info, 'used_memory_rss');
   if (total === 0 || used <= total * FULL) return null;

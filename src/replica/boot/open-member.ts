@@ -74,7 +74,8 @@ export interface OpenedMember {
   readonly members: readonly MemberAddress[];
   readonly incarnation: number;
   readonly hardState: BootState<LoggedRecord>['hardState'];
-  readonly entries: readonly Entry<LoggedRecord>[];
+  /** Emptied when the core has taken them over, so that their memory can be freed. */
+  entries: readonly Entry<LoggedRecord>[];
   readonly snapshot: SnapshotMeta | null;
 }
 

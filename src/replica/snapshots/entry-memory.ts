@@ -5,6 +5,7 @@
 /** Bytes of entries that are kept although every member has them, and for a member that is late. */
 const KEPT_BYTES_MAX = 8 * 2 ** 20;
 const LATE_BYTES_MAX = 64 * 2 ** 20;
+const SNAPSHOT_BYTES_MAX = 24 * 2 ** 20;
 /**
  * A member that is alone removes its entries at this size. V8 then frees them with other new
  * objects. Older ones wait for a full collection, and the C library keeps most of their memory.
@@ -36,11 +37,16 @@ export class EntryMemory {
     this.#entriesKept = entriesKept;
   }
 
-  /** Called often, but not while the state may have to be replaced by an older one. */
-  trim(): void {
-    const { appliedIndex, appliedBytes, firstIndex } = this.#core;
+  /**
+   * Called often. `inSnapshot`: the comparison of a snapshot may send this member back to its
+   * checkpoint. Later entries are kept for that within a bound; past it, the member would ask for
+   * a newer snapshot.
+   */
+  trim(inSnapshot = false): void {
+    const { appliedIndex, appliedBytes, firstIndex, isAlone } = this.#core;
+    if (inSnapshot && !isAlone && appliedBytes <= SNAPSHOT_BYTES_MAX) return;
     const excess = appliedIndex - firstIndex - this.#entriesKept;
-    const bytesMax = this.#core.isAlone ? ALONE_BYTES_MAX : 2 * KEPT_BYTES_MAX;
+    const bytesMax = isAlone ? ALONE_BYTES_MAX : 2 * KEPT_BYTES_MAX;
     if (excess > EXCESS || appliedBytes > bytesMax) this.#core.trim(this.keepFrom(appliedIndex));
   }
 

@@ -9,6 +9,7 @@ import type { SnapshotMeta } from '../../raft/types.js';
 import { verifyRdb } from '../../storage/rdb/reader.js';
 import { SnapshotWriter } from '../../storage/rdb/snapshot-writer.js';
 import type { SnapshotSink } from '../../storage/snapshot-sink.js';
+import type { SnapshotBacklog } from '../group.js';
 import { auxOf, checkWritten, withState } from './snapshot-aux.js';
 
 /** Keys written between two looks at the clock: some tens of microseconds. */
@@ -23,12 +24,16 @@ export const SLICE_MS = 0.3;
 export const REST_MS = 6;
 /** Bytes of a file written in one call. */
 const WRITE_BYTES = 128 * 1024;
+/** A slice also ends at this size, so that it copies only one large value at a time. */
+const SLICE_BYTES_MAX = 2 * 2 ** 20;
 /**
- * The pauses end when this much memory is used for old values of changed keys, or this much log was
- * written since the beginning, bytes.
+ * The pauses end when old values of changed keys take this many bytes, or when the log has grown by
+ * this share of its limit.
  */
-const SAVED_BYTES_MAX = 32 * 2 ** 20;
-const LOG_BYTES_MAX = 128 * 2 ** 20;
+const SAVED_BYTES_MAX = 12 * 2 ** 20;
+const LOG_SHARE_MAX = 1 / 4;
+/** The slice from then on, in ms. Shorter slices would fall behind a busy event loop. */
+const LATE_SLICE_MS = 4;
 
 export interface WalkPorts {
   readonly machine: Machine;
@@ -36,6 +41,8 @@ export interface WalkPorts {
   readonly clock: Clock;
   /** The present size of the log. */
   readonly logBytes: () => number;
+  /** The size of the log at which a snapshot is due. */
+  readonly logBytesMax: number;
 }
 
 /** The snapshot has the machine's state at the moment of construction. */
@@ -45,6 +52,7 @@ export class SnapshotWalk {
   readonly #aux: ReadonlyMap<string, string>;
   readonly #writer: SnapshotWriter;
   readonly #pacer: Pacer;
+  readonly #logBytesAtStart: number;
   #digest = '';
 
   /** `meta` describes the machine's present state. `hurried`: without pauses. */
@@ -52,6 +60,7 @@ export class SnapshotWalk {
     const { machine } = ports;
     this.meta = meta;
     this.#ports = ports;
+    this.#logBytesAtStart = ports.logBytes();
     this.#pacer = new Pacer(ports.clock, SLICE_MS, hurried ? 0 : REST_MS);
     this.#aux = auxOf(meta, machine.dumpState());
     this.#writer = new SnapshotWriter(machine.keyspace, this.#aux);
@@ -61,6 +70,13 @@ export class SnapshotWalk {
   /** Of the whole state: sixteen hexadecimal digits, empty before write() has ended. */
   get digest(): string {
     return this.#digest;
+  }
+
+  /** Null once the file is written and verified. */
+  get backlog(): SnapshotBacklog | null {
+    if (this.#digest !== '') return null;
+    const logBytes = this.#ports.logBytes() - this.#logBytesAtStart;
+    return { copiedBytes: this.#writer.savedBytes, logBytes };
   }
 
   hurry(): void {
@@ -77,7 +93,7 @@ export class SnapshotWalk {
     let sink: SnapshotSink | null = null;
     try {
       sink = await makeSink();
-      await this.#serialise(sink);
+      await writeInSlices(this.#writer, sink, this.#pacer, () => this.keepUp());
       await sink.finish();
       const report = await verifyRdb(this.#ports.disk, sink.path, this.#pacer);
       checkWritten(report, this.meta, this.#writer.digest);
@@ -90,13 +106,13 @@ export class SnapshotWalk {
     }
   }
 
-  async #serialise(sink: SnapshotSink): Promise<void> {
-    const { logBytes } = this.#ports;
-    const logBytesMax = logBytes() + LOG_BYTES_MAX;
-    await writeInSlices(this.#writer, sink, this.#pacer, () => {
-      const late = this.#writer.savedBytes > SAVED_BYTES_MAX || logBytes() > logBytesMax;
-      if (late) this.hurry();
-    });
+  /** Speeds up if writes are outrunning the snapshot. Called often, also during verification. */
+  keepUp(): void {
+    const { copiedBytes = 0, logBytes = 0 } = this.backlog ?? {};
+    const logBytesMax = LOG_SHARE_MAX * this.#ports.logBytesMax;
+    if (copiedBytes <= SAVED_BYTES_MAX && logBytes <= logBytesMax) return;
+    this.hurry();
+    this.#pacer.sliceMs = LATE_SLICE_MS;
   }
 }
 
@@ -112,8 +128,9 @@ export async function writeInSlices(
   let chunks: Buffer[] = [];
   let bytes = 0;
   for (let done = false; !done; ) {
+    const sliceEnd = writer.bytes + SLICE_BYTES_MAX;
     do done = writer.step(KEYS_PER_STEP);
-    while (!done && !pacer.due);
+    while (!done && !pacer.due && writer.bytes < sliceEnd);
     for (const chunk of writer.drain()) {
       chunks.push(chunk);
       bytes += chunk.length;

@@ -32,6 +32,17 @@ export class ClientMemory {
     this.check();
   }
 
+  /** What client buffers can take on this node; always enough for the longest command. */
+  get #affordable(): number {
+    const { group, settings } = this.#server;
+    return Math.max(group.capacities.own, 2 * settings.values.clientQueryBufferLimit);
+  }
+
+  get #limit(): number {
+    const configured = clientMemoryLimit(this.#server.settings.values);
+    return Number.isFinite(configured) ? Math.min(configured, this.#affordable) : configured;
+  }
+
   get #traffic(): number {
     const { bytesIn, bytesOut } = this.#server.stats;
     return bytesIn + bytesOut;
@@ -40,7 +51,7 @@ export class ClientMemory {
   /** Whether more input of a connection may wait. */
   hasRoomFor({ authenticated, inputBytes }: Session): boolean {
     if (!authenticated && inputBytes >= UNAUTHENTICATED_MAX) return false;
-    const limit = Math.min(clientMemoryLimit(this.#server.settings.values), WAITING_MAX);
+    const limit = Math.min(this.#limit, WAITING_MAX, this.#affordable / 2);
     // All that has come and gone since the buffers were counted may be in them.
     const since = Math.abs(this.#traffic - this.#countedAt);
     if (inputBytes + this.#used + since < limit) return true;
@@ -55,8 +66,8 @@ export class ClientMemory {
   }
 
   check(): void {
-    const { clients, settings, stats, warn } = this.#server;
-    const limit = clientMemoryLimit(settings.values);
+    const { clients, stats, warn } = this.#server;
+    const limit = this.#limit;
     this.#count();
     if (this.#used <= limit) return;
     const evictable = [...clients.values()].filter(({ noEvict }) => !noEvict);

@@ -11,7 +11,8 @@ import type { Database } from '../../keyspace/database.js';
 import { KEY_BYTES } from '../../keyspace/memory.js';
 import { NODE } from '../../machine/users.js';
 import type { Group } from '../../replica/group.js';
-import { effectiveMaxmemory } from '../info/memory-limit.js';
+import { effectiveMaxmemory, processMemoryLimit } from '../info/memory-limit.js';
+import { GarbageLimit } from '../instruments/garbage-limit.js';
 import type { Server } from '../server.js';
 import type { Settings } from '../settings/settings.js';
 import { AccessStamps } from './access-stamps.js';
@@ -29,6 +30,7 @@ export class MemoryPolicy {
   readonly #stamps: AccessStamps;
   readonly #choice: VictimChoice;
   readonly #pace: WritePace;
+  readonly #garbage: GarbageLimit;
   /** Bytes of the keys whose eviction is in the log and not applied yet. */
   #leaving = 0;
   #limits: MemoryLimits = { refuseAbove: 0, hard: 0 };
@@ -42,6 +44,8 @@ export class MemoryPolicy {
     this.#stamps = new AccessStamps(rng);
     this.#choice = new VictimChoice(rng);
     this.#pace = new WritePace(server);
+    const { instruments, clock } = server;
+    this.#garbage = new GarbageLimit(instruments.process, clock, processMemoryLimit(server));
     const { keyspace } = server.group.machine;
     keyspace.markAccess = this.#stamps.mark;
     keyspace.readAccess = this.#stamps.read;
@@ -79,7 +83,6 @@ export class MemoryPolicy {
 
   /** To be called after entries were applied. */
   check(): void {
-    const { maxmemory } = this.#settings.values;
     const { keyspace } = this.#group.machine;
     const { hardLimit } = this.#group.capacities;
     const limit = effectiveMaxmemory(this.#server);
@@ -94,8 +97,8 @@ export class MemoryPolicy {
     this.#setLimits(mayEvict ? Math.max(hardLimit, withOvershoot) : limit, hardLimit);
     // Evictions enter the log ahead of the writes that backpressure releases.
     if (databases.length > 0) this.#makeRoom(databases, excess - this.#leaving);
-    if (maxmemory === 0 && 2 * bytes < limit) this.#pace.stop();
-    else this.#pace.update(excess, limit, databases.length > 0);
+    this.#pace.update(excess, limit, databases.length > 0);
+    this.#garbage.check(bytes, limit);
   }
 
   /** A hard limit that has dropped below the data, as on a smaller machine, evicts nothing. */

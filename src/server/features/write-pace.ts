@@ -1,6 +1,6 @@
-// With maxmemory set, a node takes only so many writes that are not applied yet, and lets others
-// wait: room is made for a write only after it was applied. So the data stays near the limit
-// however fast clients write.
+// Backpressure near a memory limit. Eviction follows the write that needs it, so a node bounds the
+// writes that are not yet applied and makes further ones wait. Writes also wait while they outrun a
+// snapshot, which has to keep the old value of every key that they change.
 
 import type { Gate, Server } from '../server.js';
 
@@ -11,6 +11,13 @@ const SLACK_SHARE = 1 / 64;
 const SLACK_MIN = 2 ** 20;
 /** A byte of a command becomes at most about so many bytes of data. */
 const GROWTH_MAX = 8;
+/** A snapshot's backlog may be this large, or a share of the limit if that is more. */
+const BACKLOG_MIN = 16 * 2 ** 20;
+const COPIED_SHARE = 1 / 16;
+const LOG_SHARE = 1 / 4;
+/** The backlog may still grow by this many bytes per ms, so that writes slow down but never stop. */
+const TRICKLE = 2048;
+const UNGATED_BYTES = 64 * 2 ** 20;
 
 export class WritePace implements Gate {
   /** Writes wait no longer than for a leader: then they go on, and get an error if there is none. */
@@ -22,6 +29,8 @@ export class WritePace implements Gate {
   #closed = false;
   /** The least excess over the present limit. */
   #excessMin = Number.POSITIVE_INFINITY;
+  /** When the running snapshot first exceeded its backlog, in monotonic ms. */
+  #backloggedAt: number | null = null;
 
   constructor(server: Server) {
     this.#server = server;
@@ -38,23 +47,40 @@ export class WritePace implements Gate {
     this.#excessMin = Number.POSITIVE_INFINITY;
   }
 
-  /** There is no limit. */
-  stop(): void {
-    if (this.#server.gate === this) this.#server.setGate(null);
-  }
-
   /** `excess`: of the data over `limit`. `evicts`: there are keys that may be evicted. */
   update(excess: number, limit: number, evicts: boolean): void {
     const { gate, group, clock, settings } = this.#server;
+    const isBacklogged = this.#isBacklogged(limit);
     // CLIENT PAUSE uses the same gate and goes first.
     if (gate !== null && gate !== this) return;
-    const refuses = group.refusal() !== null;
-    this.#waitingMax = refuses ? Number.POSITIVE_INFINITY : this.#allowed(excess, limit, evicts);
+    const allowed = isBacklogged ? -1 : this.#allowed(excess, limit, evicts);
+    // Far from the hard limit, commands do not pay for the gate.
+    if (settings.values.maxmemory === 0 && allowed - group.waitingBytes > UNGATED_BYTES) {
+      if (gate === this) this.#server.setGate(null);
+      return;
+    }
+    this.#waitingMax = group.refusal() === null ? allowed : Number.POSITIVE_INFINITY;
     if (gate === this && this.#closed && group.waitingBytes > this.#waitingMax) return;
     this.until = clock.monotonic() + settings.values.writeTimeout;
     if (gate === this && !this.#closed) return;
     this.#closed = false;
     this.#server.setGate(this);
+  }
+
+  #isBacklogged(limit: number): boolean {
+    const { group, clock } = this.#server;
+    const backlog = group.snapshotBacklog;
+    if (backlog === null) {
+      this.#backloggedAt = null;
+      return false;
+    }
+    const excess = Math.max(
+      backlog.copiedBytes - Math.max(BACKLOG_MIN, COPIED_SHARE * limit),
+      backlog.logBytes - Math.max(BACKLOG_MIN, LOG_SHARE * group.capacities.hardLimit),
+    );
+    if (excess <= 0) return false;
+    this.#backloggedAt ??= clock.monotonic();
+    return excess > TRICKLE * (clock.monotonic() - this.#backloggedAt);
   }
 
   #allowed(excess: number, limit: number, evicts: boolean): number {

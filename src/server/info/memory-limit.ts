@@ -1,6 +1,11 @@
-// The limit on the size of the data that is in force.
+// The memory limits that are in force.
 
 import type { Server } from '../server.js';
+
+/** The memory that this process may use, in bytes. */
+export function processMemoryLimit({ settings, instruments }: Server): number {
+  return settings.values.memoryLimit || instruments.process.totalMemory;
+}
 
 /** The lower of maxmemory and the hard limit, in the bytes of Keyspace.bytes. */
 export function effectiveMaxmemory({

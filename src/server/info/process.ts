@@ -7,7 +7,7 @@ import { type Connected, modeFor } from '../instruments/client-port.js';
 import { REDIS_VERSION } from '../instruments/instruments.js';
 import type { Server } from '../server.js';
 import { humanBytes, type InfoField, percentOf, ratioOf } from './format.js';
-import { effectiveMaxmemory } from './memory-limit.js';
+import { effectiveMaxmemory, processMemoryLimit } from './memory-limit.js';
 
 const DAY_SECONDS = 86_400;
 
@@ -130,7 +130,7 @@ export function memoryFields(server: Server): InfoField[] {
   const { settings, instruments, group } = server;
   const peak = Math.max(instruments.dataPeak, used);
   const { maxmemory, maxmemoryPolicy } = settings.values;
-  const total = settings.values.memoryLimit || instruments.process.totalMemory;
+  const total = processMemoryLimit(server);
   return [
     ['used_memory', used],
     ['used_memory_human', humanBytes(used)],

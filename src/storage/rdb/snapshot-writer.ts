@@ -132,6 +132,11 @@ export class SnapshotWriter implements ChangeObserver {
     return this.#digest;
   }
 
+  /** Bytes produced so far. */
+  get bytes(): number {
+    return this.#out.bytes;
+  }
+
   /** Size of the copies kept for changed keys. */
   get savedBytes(): number {
     return this.#savedBytes;

@@ -77,6 +77,7 @@ export function memberNetOf(parts: MemberNetParts, identity: LinkIdentity): Memb
       const pulse = new Pulse(ticks, tickMs, parts.clock, (to, opened) => dial(second, to, opened));
       return {
         tick: (delayed) => ticks.tick(delayed),
+        enterScript: () => ticks.enterScript(),
         order: (order) => void net.events.schedule(1, second, () => pulse.order(order)),
         stop: async () => pulse.stop(),
       };

@@ -91,6 +91,17 @@ describe('findingsIn', () => {
     ]);
   });
 
+  it.each([
+    [{ used_memory_dataset: 700 }, []],
+    [{ used_memory_dataset: 850 }, [/^warning .*hard memory limit/]],
+    [{ used_memory_dataset: 1000, memory_full: 1 }, [/^problem .*writes are refused/]],
+    [{ maxmemory: 2000 }, [/^warning .*maxmemory is .* but only/]],
+    [{ used_memory_dataset: 500, memory_capacity: 400 }, [/^problem b: .*its capacity/]],
+  ])('compares %o with the hard limit', (info, expected) => {
+    const findings = found({ memory_hard_limit: 1000, maxmemory_policy: 'noeviction', ...info });
+    expect(findings).toEqual(expected.map((text) => expect.stringMatching(text)));
+  });
+
   it('names the command that takes in a node, at the cluster and at the node', () => {
     const command = 'helios-cli addpeer d d:7000';
     const asked = member('a', { raft_standing: 'admitted', raft_applicant0: 'id=d,addr=d:7000' });

@@ -35,4 +35,5 @@ it('a member that does not answer is dead soon, and a busy one later', () => {
   expect(pingsUntilDead(() => {})).toBe(6);
   expect(pingsUntilDead((pinger) => pinger.pong())).toBe(1000);
   expect(pingsUntilDead((pinger) => pinger.pulse())).toBe(40);
+  expect(pingsUntilDead((pinger) => pinger.pulse(true))).toBe(1000);
 });

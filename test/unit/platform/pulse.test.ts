@@ -44,7 +44,7 @@ function setup() {
     look();
     return [...sent];
   };
-  return { pulse, dialed, sent, pass };
+  return { main, pulse, dialed, sent, pass };
 }
 
 it('nothing is sent or dialed while the main thread is well', () => {
@@ -76,6 +76,19 @@ it.each([false, true])('a main thread that stays away is dead (delayed before: %
   for (let i = 0; i < 30; i++) expect(pass(0)).toEqual(['1 a']);
   for (let i = 0; i < 5; i++) expect(pass(0)).toEqual([]);
   expect(pass(1)).toEqual(['1 a']);
+});
+
+it('a script may take far longer, and its pulses say so', () => {
+  const { main, pulse, dialed, pass } = setup();
+  const to = [{ host: 'x', port: 1 }];
+  pulse.order({ frame: Buffer.from('a'), scriptFrame: Buffer.from('script'), to });
+  pass(1);
+  dialed[0]!.opened();
+  main.enterScript();
+  for (let i = 0; i < 600; i++) expect(pass(0)).toEqual(['1 script']);
+  expect(pass(0)).toEqual([]);
+  pass(1);
+  expect(pass(0)).toEqual(['1 a']);
 });
 
 it('a connection that broke or does not open is dialed again, and one without use is closed', () => {

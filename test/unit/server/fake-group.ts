@@ -126,6 +126,7 @@ const DISCARDS: ResultSink = { beforeApply() {}, applied() {} };
 export class FakeGroup implements Group {
   growthRefusal: ErrorReply | null = null;
   outOfMemory = false;
+  snapshotBacklog: Group['snapshotBacklog'] = null;
   readonly capacities = { own: 2 ** 32, hardLimit: 2 ** 32 };
   #memoryLimits: MemoryLimits | undefined;
   expiresInTime = true;

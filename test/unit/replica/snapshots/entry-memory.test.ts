@@ -38,6 +38,14 @@ describe('EntryMemory', () => {
     expect(keptBytes(source(1, 200))).toBe(0);
   });
 
+  it('keeps a bounded amount during a snapshot', () => {
+    const kept = [source(1, 20_000), source(3, 20_000), source(3, MIB)].map((core) => {
+      new EntryMemory(core, { lastSkipped: 0 }, 10_000).trim(true);
+      return core.appliedBytes;
+    });
+    expect(kept).toEqual([0, 20_000_000, 8 * MIB]);
+  });
+
   it('keeps the last few megabytes if there are others, more if one of them is late', () => {
     expect(keptBytes(source(3, MIB))).toBe(8 * MIB);
     expect(keptBytes(source(3, MIB, 30))).toBe(30 * MIB);

@@ -18,6 +18,16 @@ function memberWith(snapshotBytes: number) {
 }
 
 describe('a snapshot', () => {
+  it('is due before the log outgrows the memory that a restart has for it', () => {
+    const clock = { now: () => 0, monotonic: () => 0 };
+    const store = { logBytes: 100 * MB, snapshot: null };
+    const memory = { hardLimit: 1024 * MB };
+    const schedule = new SnapshotSchedule(POLICY, clock, { writes: 1, work: 0 }, store, memory);
+    expect(schedule.due).toBe(false);
+    memory.hardLimit = 128 * MB;
+    expect(schedule.due).toBe(true);
+  });
+
   it('follows long scripts, although the log is small', () => {
     const { machine, time, schedule } = memberWith(MB);
     time.ms = POLICY.intervalMsMin;

@@ -59,6 +59,44 @@ test('a pipeline far above the limit gets no error, and the data ends below it',
   expect(keyspace.stats.evicted).toBe(2000 - keyspace.size);
 });
 
+describe('at the hard limit', () => {
+  test('nothing is evicted without maxmemory', async () => {
+    it.group.capacities.hardLimit = 10 * KIB;
+    limit(0, 'allkeys-lru');
+    await client.lines(...sets(12, 'k')).expect('+OK\r\n'.repeat(10) + OOM.repeat(2));
+    expect(it.group.keyspace.size).toBe(10);
+  });
+
+  test('keys are evicted if maxmemory is higher', async () => {
+    it.group.capacities.hardLimit = 10 * KIB;
+    limit(1000 * KIB, 'allkeys-lru');
+    await client.lines(...sets(50, 'k')).expect('+OK\r\n'.repeat(50));
+    await until(() => it.group.keyspace.bytes <= 10 * KIB);
+  });
+
+  test('a limit that drops below the data evicts nothing until maxmemory is lowered', async () => {
+    limit(1000 * KIB, 'allkeys-lru');
+    await client.lines(...sets(50, 'k')).expect('+OK\r\n'.repeat(50));
+    it.group.capacities.hardLimit = 10 * KIB;
+    policy.check();
+    await client.lines('SET a 1', 'DEL k0').expect(`${OOM}:1\r\n`);
+    await client.lines('DEL k1', 'DBSIZE').expect(':1\r\n:48\r\n');
+    limit(10 * KIB, 'allkeys-lru');
+    await until(() => it.group.keyspace.bytes <= 10 * KIB);
+  });
+});
+
+test('writes wait while they outrun a snapshot, and reads do not', async () => {
+  it.group.snapshotBacklog = { copiedBytes: 2 ** 32, logBytes: 0 };
+  policy.check();
+  client.lines('SET a 1');
+  await until(() => it.server.stats.bytesIn > 0);
+  await connect().lines('EXISTS a').expect(':0\r\n');
+  it.group.snapshotBacklog = null;
+  policy.check();
+  await client.expect('+OK\r\n');
+});
+
 test('one command evicts many keys', async () => {
   await client.lines(...sets(200, 'k')).expect('+OK\r\n'.repeat(200));
   const entries = it.group.log.length;
@@ -164,11 +202,12 @@ describe('when much is on its way to the data', () => {
     await client.expect('+OK\r\n$1\r\n1\r\n');
   });
 
-  test('writes go on if they would be refused, or without a limit', async () => {
+  test('writes go on if they would be refused, or far from any limit', async () => {
     it.group.refused = UNKNOWN_OUTCOME;
     policy.check();
     await client.lines('SET a 1').expect(`-${UNKNOWN_OUTCOME.text}\r\n`);
     it.group.refused = null;
+    it.group.capacities.hardLimit = 2 ** 50;
     limit(0, 'allkeys-lru');
     await client.lines('SET a 1').expect('+OK\r\n');
   });
