@@ -7,7 +7,7 @@ import { waitUntil } from '../../platform/wait-until.js';
 import type { SnapshotMeta } from '../../raft/types.js';
 import type { DiskSpace } from '../../storage/disk-space.js';
 import { nameDump } from '../../storage/dump-file.js';
-import type { KeyFile, PersistenceStatus } from '../group.js';
+import type { KeyFile, PersistenceStatus, SnapshotBacklog } from '../group.js';
 import type { LagMonitor } from '../lag-monitor.js';
 import type { Applier } from '../writes/applier.js';
 import { compactionHelps, type DiskUse, isDiskLow } from './disk-pressure.js';
@@ -73,6 +73,10 @@ export class OwnSnapshots {
     return this.#running;
   }
 
+  get backlog(): SnapshotBacklog | null {
+    return this.#walk?.backlog ?? null;
+  }
+
   status(): PersistenceStatus {
     const { store, due } = this.#parts;
     return {
@@ -107,6 +111,7 @@ export class OwnSnapshots {
    */
   takeIfDue(): void {
     const { store, space, core, base, due, integrity } = this.#parts;
+    this.#walk?.keepUp();
     const use = this.#diskUse();
     const isLow = space.full || isDiskLow(use);
     if (isLow) this.#removeHistory();
@@ -128,7 +133,7 @@ export class OwnSnapshots {
   /** Called often. While a snapshot is compared, the state may have to be replaced by an older one. */
   trimMemory(): void {
     const { base, integrity } = this.#parts;
-    if (!this.#running && !base.adopting && !integrity.quarantined) this.#memory.trim();
+    if (!base.adopting && !integrity.quarantined) this.#memory.trim(this.#running);
   }
 
   /** Leader: appends a checkpoint, unless the last one is not applied yet. */
@@ -315,9 +320,15 @@ export class OwnSnapshots {
   }
 
   #beginWalk(hurried: boolean): SnapshotWalk {
-    const { core, machine, disk, clock, store } = this.#parts;
+    const { core, machine, disk, clock, store, due } = this.#parts;
     const meta = core.snapshotMeta(machine.appliedIndex);
-    const ports = { machine, disk, clock, logBytes: () => store.logBytes };
+    const ports = {
+      machine,
+      disk,
+      clock,
+      logBytes: () => store.logBytes,
+      logBytesMax: due.logBytesMax,
+    };
     this.#walk = new SnapshotWalk(ports, meta, hurried);
     return this.#walk;
   }

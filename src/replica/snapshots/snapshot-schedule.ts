@@ -19,6 +19,9 @@ export interface SnapshotPolicy {
 const LOG_SHARE_MIN = 0.5;
 /** A snapshot is always due when the log has this size, bytes. */
 const LOG_BYTES_MAX = 512 * 2 ** 20;
+/** A restart reads the log into memory, so small nodes keep it below this share of their limit. */
+const LOG_SHARE_OF_MEMORY = 0.5;
+const LOG_BYTES_MIN = 32 * 2 ** 20;
 /**
  * A snapshot is also due when long commands and scripts since the last one would take a restart
  * this time, ms, and longer than it takes to load that snapshot.
@@ -37,6 +40,7 @@ export class SnapshotSchedule {
   readonly #clock: Pick<Clock, 'now' | 'monotonic'>;
   readonly #machine: Applied;
   readonly #store: Pick<LogStore, 'logBytes' | 'snapshot'>;
+  readonly #memory: { readonly hardLimit: number };
   /** Wall clock when the last snapshot ended. */
   #lastAt: number;
   /** The same on the monotonic clock. */
@@ -51,13 +55,20 @@ export class SnapshotSchedule {
     clock: Pick<Clock, 'now' | 'monotonic'>,
     machine: Applied,
     store: Pick<LogStore, 'logBytes' | 'snapshot'>,
+    memory = { hardLimit: Number.POSITIVE_INFINITY },
   ) {
+    this.#memory = memory;
     this.#policy = policy;
     this.#clock = clock;
     this.#machine = machine;
     this.#store = store;
     this.#lastAt = clock.now();
     this.#endedAt = clock.monotonic();
+  }
+
+  get logBytesMax(): number {
+    const share = LOG_SHARE_OF_MEMORY * this.#memory.hardLimit;
+    return Math.min(LOG_BYTES_MAX, Math.max(LOG_BYTES_MIN, share));
   }
 
   get lastAt(): number {
@@ -87,7 +98,7 @@ export class SnapshotSchedule {
     const writes = this.#machine.writes - this.#last.writes;
     const { logBytes, snapshot } = this.#store;
     if (writes === 0 || this.#retryAt > 0) return false;
-    if (logBytes > LOG_BYTES_MAX) return true;
+    if (logBytes > this.logBytesMax) return true;
     const age = this.#clock.monotonic() - this.#endedAt;
     if (age < policy.intervalMsMin) return false;
     if (policy.intervalMs > 0 && age >= policy.intervalMs) return true;
@@ -100,6 +111,6 @@ export class SnapshotSchedule {
 
   /** No leader has appended a checkpoint for too long: this member takes a snapshot by itself. */
   get overdue(): boolean {
-    return this.#retryAt === 0 && this.#store.logBytes > 2 * LOG_BYTES_MAX;
+    return this.#retryAt === 0 && this.#store.logBytes > 2 * this.logBytesMax;
   }
 }
