@@ -133,7 +133,7 @@ describe('limits', () => {
       const narrow = await rig.provider((verb) => slowly(verb, 200));
       const paced = await rig.provider();
       const nextHop = `routes: ["n.test:${narrow.address}", "p.test:${paced.address}"],
-      limits: [{ domain: n.test, concurrency: 3 }, { domain: p.test, concurrency: 3, rate: 600 }]`;
+      limits: [{ domain: n.test, concurrency: 3 }, { domain: p.test, concurrency: 3, rate: 240 }]`;
       await backlog(nextHop, 30, ['ann@n.test', 'ann@p.test']);
       const leader = await cluster.leader();
       await rig.start(nextHop, '', 3);
@@ -144,7 +144,7 @@ describe('limits', () => {
       expect([narrow.peak, narrow.received.length, paced.received.length]).toEqual([3, 30, 30]);
       // No interval has more arrivals than starts, plus the deliveries already under way.
       const excess = paced.received.flatMap((first, at) =>
-        paced.received.slice(at).map((last, between) => between - (last.at - first.at) / 100),
+        paced.received.slice(at).map((last, between) => between - (last.at - first.at) / 250),
       );
       expect(Math.max(...excess)).toBeLessThanOrEqual(3);
     },

@@ -16,7 +16,7 @@ import { eventually } from '../../harness/waiting.js';
 import { at, cli, jsonAt } from './run-cli.js';
 
 const BODY =
-  'Message-ID: <1@x>\r\nDate: now\r\nFrom: me\r\nSubject: hello\r\n\r\nis for nobody else\r\n';
+  'Message-ID: <1@x>\r\nDate: now\r\nFrom: me@x\r\nSubject: hello\r\n\r\nis for nobody else\r\n';
 
 /** Sets the title of a terminal, its colour, and the direction of text. */
 const EVIL = '\x1b]0;title\x07\u009b31m\u202etxet';
