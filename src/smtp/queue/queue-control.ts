@@ -163,7 +163,7 @@ export class QueueControl {
    * those on hold. An active message cannot be held, and may be delivered though it is deleted.
    */
   async change(what: MailChange, ids: readonly string[]): Promise<boolean[]> {
-    if (what === 'retry') await this.#resume();
+    if (what === 'retry' || what === 'release') await this.#resume();
     return this.#change(what, ids);
   }
 
@@ -195,7 +195,7 @@ export class QueueControl {
     filter: MailFilter,
     tell: (count: number) => void = () => {},
   ): Promise<number> {
-    if (what === 'retry') await this.#resume();
+    if (what === 'retry' || what === 'release') await this.#resume();
     const states = filter.states ?? FITTING[what];
     let count = 0;
     for await (const entries of this.#pages({ ...filter, states })) {
