@@ -47,8 +47,11 @@ const PAGES_FULL = (7 / 8) * PAGES_MAX;
 const FIRST_PAGE_UNITS = 512;
 /** Units that are reserved or freed between two calls of `compact`. */
 const CHANGED_MIN = 2 ** 14;
-/** What it moves for each of them, at most. With three, gaps would stay a quarter of the memory. */
-const MOVED_PER_CHANGE = 4;
+/** Gaps may take one part in this many of the memory. */
+const GAP_PARTS = 4;
+/** Long records are cheap to move for the memory that it frees, so they are packed more tightly. */
+const GAP_PARTS_LONG = 8;
+const LONG_RECORD_UNITS = 64;
 
 export interface Page {
   readonly bytes: Buffer;
@@ -89,6 +92,7 @@ export class RecordPages {
   #current = -1;
   #units = 0;
   #freed = 0;
+  #records = 0;
   /** Units reserved and freed since the last call of `compact`. */
   #changed = 0;
 
@@ -117,6 +121,7 @@ export class RecordPages {
     const position = number * PAGE_UNITS + page.end;
     page.end += units;
     this.#units += units;
+    this.#records++;
     this.#changed += units;
     return position;
   }
@@ -127,14 +132,18 @@ export class RecordPages {
     page.words[wordOf(position)] = FREED;
     page.freed += units;
     this.#freed += units;
+    this.#records--;
     this.#changed += units;
     if (number !== this.#current) this.#releaseIfEmpty(number);
   }
 
-  /** Moves records while a quarter of the memory is gaps. */
+  /** Moves records while gaps take too much of the memory. */
   compact(owner: RecordOwner): void {
-    let left = MOVED_PER_CHANGE * this.#changed;
-    while (left > 0 && this.#freed >= PAGE_ROOM && 4 * this.#freed >= this.#units) {
+    const areLong = this.#units - this.#freed >= LONG_RECORD_UNITS * this.#records;
+    const parts = areLong ? GAP_PARTS_LONG : GAP_PARTS;
+    // Moving `parts - 1` units for each changed one would only keep the gaps from growing.
+    let left = parts * this.#changed;
+    while (left > 0 && this.#freed >= PAGE_ROOM && parts * this.#freed >= this.#units) {
       const sparsest = this.#sparsest();
       if (sparsest < 0) break;
       const page = this.#pages[sparsest]!;
@@ -178,7 +187,9 @@ export class RecordPages {
       const position = this.reserve(units);
       const target = this.pageOf(position).words;
       const to = wordOf(position);
-      for (let i = 0; i < 2 * units; i++) target[to + i] = words[2 * unit + i]!;
+      if (units >= LONG_RECORD_UNITS) target.set(words.subarray(2 * unit, 2 * (unit + units)), to);
+      else for (let i = 0; i < 2 * units; i++) target[to + i] = words[2 * unit + i]!;
+      this.#records--;
       owner.moved(slot, position);
     }
   }

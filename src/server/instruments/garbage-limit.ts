@@ -15,7 +15,7 @@ const TIGHT_SHARE = 0.3;
 /** This close to the target, garbage is collected at once. */
 const HEADROOM = 160 * MB;
 /** Less garbage is not worth a pause. */
-const GARBAGE_MIN = 24 * MB;
+const GARBAGE_MIN = 40 * MB;
 /** A larger heap would pause for too long. Incremental collection is enough there. */
 const HEAP_MAX = 512 * MB;
 /** The time between two forced collections is at least this multiple of their duration. */
