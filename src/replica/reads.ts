@@ -31,8 +31,7 @@ interface ConfirmedBatch {
 const ASK_AGAIN_MS = 200;
 
 export class Reads {
-  /** Called once, before the first read may run: this member knows the state of the cluster. */
-  onCurrent: () => void = () => {};
+  #onCurrent: () => void = () => {};
   #isCurrent = false;
   readonly #ask: (id: number) => void;
   #turn: PendingRead[] = [];
@@ -139,11 +138,20 @@ export class Reads {
     while (this.#confirmed.length > 0) fail(this.#confirmed.shift()!.reads, error);
   }
 
+  /**
+   * `run` is called once, when this member first knows the state of the cluster. That can happen
+   * while the server is still starting, so a late listener is called at once.
+   */
+  set onCurrent(run: () => void) {
+    this.#onCurrent = run;
+    if (this.#isCurrent) run();
+  }
+
   /** This member has a state that reads may see. */
   becomeCurrent(): void {
     if (this.#isCurrent) return;
     this.#isCurrent = true;
-    this.onCurrent();
+    this.#onCurrent();
   }
 
   #run(reads: readonly PendingRead[], earlyCounts: boolean): void {

@@ -123,3 +123,12 @@ describe('reads that run early', () => {
     expect(log).toEqual(['early', 'runs']);
   });
 });
+
+it('tells a listener that is set after the member became current', () => {
+  const reads = new Reads(() => {});
+  let calls = 0;
+  reads.becomeCurrent();
+  reads.onCurrent = () => void calls++;
+  reads.becomeCurrent();
+  expect(calls).toBe(1);
+});
