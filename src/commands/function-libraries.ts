@@ -84,6 +84,11 @@ export class FunctionLibraries implements FunctionHost {
     return [...this.#libraries.values()];
   }
 
+  /** Equal for equal lists of libraries. */
+  get digest(): string {
+    return sha1Hex([...this.#libraries.values()].map(({ program }) => program.name).join());
+  }
+
   get functionCount(): number {
     return this.#functions.size;
   }

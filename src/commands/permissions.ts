@@ -1,6 +1,7 @@
 // What a user is told who may not run a command, letter for letter as Redis 7.2 does.
 
 import { ErrorReply } from '../resp/reply.js';
+import { arityMatches } from './catalogue.js';
 import type { Command, CommandContext, Denial, Permissions } from './spec.js';
 
 type Args = readonly string[];
@@ -15,8 +16,10 @@ export function denialInScript(
   args: Args,
 ): Denial | null {
   if (context.permissions === null) return null;
-  const db = context.level < SCRIPT_DATABASE_LEVEL ? 0 : context.db.index;
-  return context.permissions.denial(command, args, db);
+  if (context.level < SCRIPT_DATABASE_LEVEL) return context.permissions.denial(command, args, 0);
+  // redis.acl_check_cmd can ask about a call whose keys are missing.
+  if (!arityMatches(command, args.length)) return { reason: 'command', at: 0 };
+  return context.permissions.denial(command, args, context.db.index);
 }
 
 /** Without the names of keys and channels, which would let a client probe for them. */

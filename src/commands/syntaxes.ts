@@ -383,7 +383,7 @@ cluster|set-config-epoch config-epoch
 cluster|setslot slot <IMPORTING node-id | MIGRATING node-id | NODE node-id | STABLE>
 cluster|slaves node-id
 groups|add host:port [AUTH [username] password]
-groups|claim [slots] [FORCE] [WITH host:port]
+groups|claim [slots] [FORCE] [WITH host:port] [AUTH [username] password]
 groups|fate move
 groups|hello group nonce
 groups|join facts
@@ -393,6 +393,8 @@ groups|news facts
 groups|piece move group number [db key expiry value] ...
 groups|prove proof
 groups|remove group
+groups|rotatesecret [AUTH [username] password]
+groups|secret generation secret
 groups|tell change [argument] ...
 raft.addpeer id host:port [key]
 raft.demote id

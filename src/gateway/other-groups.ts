@@ -12,7 +12,7 @@ const PAUSE_MS = 20;
 
 export class OtherGroups {
   readonly #server: Server;
-  /** By group. */
+  /** By shard and oldest valid secret: the other side closes links whose secret is retired. */
   readonly #exchanges = new Map<string, Promise<Exchange>>();
   readonly #close = new Set<() => void>();
   #open = 0;
@@ -64,15 +64,16 @@ export class OtherGroups {
   }
 
   #exchangeWith(group: string): Promise<Exchange> {
-    const known = this.#exchanges.get(group);
+    const key = `${group} ${this.#server.group.machine.slots.secrets.oldestId}`;
+    const known = this.#exchanges.get(key);
     if (known !== undefined) return known;
-    const made = this.#connect(group);
-    this.#exchanges.set(group, made);
-    made.catch(() => this.#exchanges.delete(group));
+    const made = this.#connect(group, key);
+    this.#exchanges.set(key, made);
+    made.catch(() => this.#exchanges.delete(key));
     return made;
   }
 
-  async #connect(group: string): Promise<Exchange> {
+  async #connect(group: string, key: string): Promise<Exchange> {
     const groups = Groups.of(this.#server);
     if (groups === null) throw new ReplyError('CLUSTERDOWN the other groups cannot be reached');
     const link = await groups.openLink(group).catch((error: Error) => {
@@ -83,7 +84,7 @@ export class OtherGroups {
     link.pass((bytes) => exchange.take(bytes));
     link.onEnd(() => {
       exchange.end(new ReplyError(CLOSED));
-      this.#exchanges.delete(group);
+      this.#exchanges.delete(key);
       this.#close.delete(close);
     });
     this.#close.add(close);

@@ -86,7 +86,8 @@ export class EffectRecorder implements KeyspaceListener {
     this.#dirty = this.#keyspace.dirty;
     // Followers do not expire keys by themselves, so the command would find them there.
     for (const { at } of keysOf(keys, args)) {
-      const expireAt = db.expireAt(args[at]!);
+      // The number of arguments has not been checked yet.
+      const expireAt = at < args.length ? db.expireAt(args[at]!) : 0;
       if (expireAt === 0 || expireAt > now) continue;
       this.#tell([this.#listener.deletionFor('expire'), args[at]!], db);
     }

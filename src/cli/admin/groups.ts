@@ -7,6 +7,7 @@ import { Refusal, Unreachable } from './errors.js';
 import { emptyingMoves, evenMoves, type GroupLoad, type PlannedMove } from './group-plan.js';
 import { Groups, type GroupUse, type GroupView, type Move } from './group-view.js';
 import type { Session } from './session.js';
+import { rotateSecret, SHARD_USER, shardLogin } from './shard-sync.js';
 import { amountText, bytesText, countText, table } from './table.js';
 import { wordsOf } from './values.js';
 import { type Answer, STATUS, type Verb } from './verb.js';
@@ -27,7 +28,9 @@ type Measure = (typeof MEASURES)[number];
 
 /** For which the processor time is measured. */
 const LOAD_MS = 10_000;
-/** Moved at a time: their keys take room at both groups, and what was moved stays if one is ended. */
+/**
+ * Moved at a time: their keys take room at both groups, and what was moved stays if one is ended.
+ */
 const PART = 2048;
 const LOOK_MS = 25;
 /** After so long a problem is shown. */
@@ -55,7 +58,9 @@ export const GROUP_VERBS: readonly Verb[] = [
   verb('claim', '[slots]', 'give a restored group its slots, or any group lost ones', claim, [
     { flags: '--force', help: 'groups that do not answer have ended for good' },
     { flags: '--with <addr>', help: 'a member of another restored group (host:port)' },
+    SHARD_USER,
   ]),
+  verb('rotate-secret', '', 'replace the secret between shards', rotate, [SHARD_USER]),
 ];
 
 /** Makes the clusters of these nodes groups that share the keys evenly, unless they are. */
@@ -193,10 +198,21 @@ async function claim({ session }: Known, args: readonly string[], given: Given):
   const words = ['GROUPS', 'CLAIM', ...args];
   if (given.force === true) words.push('FORCE');
   if (given.with !== undefined) words.push('WITH', String(given.with));
+  // Nodes of 0.3.0 know neither GROUPS STATUS nor the AUTH option, and need no login.
+  const status = await session.ask(['GROUPS', 'STATUS']).catch(() => null);
+  if (status !== null) words.push(...shardLogin(session, given));
   const slots = String(await session.ask(words, SILENCE_MS));
   const count = amountText(parseSlots(slots)!.length, 'slot');
   const line = `The group serves ${count} more (${slots}). "groups remove" takes out those that have ended.`;
   return { lines: [line], data: { slots } };
+}
+
+function rotate(
+  { session, groups, all }: Known,
+  _args: readonly string[],
+  given: Given,
+): Promise<Answer> {
+  return rotateSecret(session, groups, all, given);
 }
 
 async function stop({ groups, all }: Known): Promise<Answer> {

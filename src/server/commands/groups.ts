@@ -8,6 +8,7 @@ import { NOT_IN_MULTI, SYNTAX } from '../../commands/errors.js';
 import type { CommandFlag } from '../../commands/spec.js';
 import { type Endpoint, formatEndpoint, parseEndpoint } from '../../config/endpoint.js';
 import { Wrong } from '../../config/problem.js';
+import { SEALED_SECRETS_LEVEL } from '../../machine/shard-secrets.js';
 import type { GroupPlace, MemberPlace } from '../../machine/slot-map.js';
 import { JOINED, type Slots } from '../../machine/slots.js';
 import { sameText } from '../../platform/checksum.js';
@@ -17,7 +18,13 @@ import { LATER, type ServerCommand, type ServerResult } from '../command.js';
 import { type Claim, claimSlots } from '../features/groups/claim.js';
 import { Groups } from '../features/groups/groups.js';
 import { type News, ownedBy } from '../features/groups/host.js';
-import { proofOf, Refused, sentence } from '../features/groups/link.js';
+import {
+  acceptInvitation,
+  isShardSecret,
+  secretsForInvitation,
+} from '../features/groups/invitation.js';
+import { type GroupLink, proofOf, Refused, sentence } from '../features/groups/link.js';
+import { awaitCommonState, reconnectShards } from '../features/groups/reconnect.js';
 import { reachedBy } from '../instruments/client-port.js';
 import type { Server } from '../server.js';
 import { operatorRefusal } from '../settings/access.js';
@@ -31,6 +38,9 @@ const IMPORTS = refusal('the data of another server is taken over: end or cancel
 const EXPECTED = 'Expected: the port for clients of a Helios node';
 const NOT_HERE = refusal('there is only one group');
 const STRANGER = new ErrorReply('NOPERM this is for other groups, which prove who they are first');
+const NOT_AN_ADMINISTRATOR = new ErrorReply(
+  'NOPERM this command gives another shard full access, so it needs the right to ACL SETUSER',
+);
 
 type Args = readonly string[];
 type Work = (groups: Groups, args: Args, client: Client) => Promise<Reply>;
@@ -54,6 +64,26 @@ function forOperators(work: Work): ServerCommand['serve'] {
     const groups = Groups.of(server);
     return groups === null ? NOT_HERE : later(client, work(groups, args.slice(2), client));
   };
+}
+
+/** For commands that hand out or accept a shard secret, which is as powerful as any user. */
+function forAdministrators(work: Work): ServerCommand['serve'] {
+  const serve = forOperators(work);
+  return (client, args, server) => {
+    const isAllowed = client.user.permissions?.allowsCommand(server.commands.get('acl|setuser')!);
+    return isAllowed === false ? NOT_AN_ADMINISTRATOR : serve(client, args, server);
+  };
+}
+
+/** Parses `[AUTH [username] password]` into the arguments of AUTH; null for a syntax error. */
+function loginIn([word, ...login]: Args): Args | null {
+  if (word === undefined) return [];
+  return word.toLowerCase() === 'auth' && login.length > 0 && login.length <= 2 ? login : null;
+}
+
+function followsAuth(at: number, args: Args): boolean {
+  const auth = args.findIndex((word) => /^auth$/i.test(word));
+  return auth >= 0 && at > auth;
 }
 
 // For operators.
@@ -93,6 +123,37 @@ function moves(_client: Client, _args: Args, server: Server): Reply {
   ];
 }
 
+function status(_client: Client, _args: Args, server: Server): Reply {
+  const groups = Groups.of(server);
+  if (groups === null || groups.slots.map === null) return '';
+  const { secrets, common } = groups.slots;
+  const { users, functions } = common.versions;
+  return [
+    `secret=${secretState(groups)} generation=${secrets.generation} users=${users} functions=${functions}`,
+    ...groups.tasks.failing.map(
+      ({ kind, shard, error }) => `failing=${kind} shard=${shard} error=${error}`,
+    ),
+  ].join('\n');
+}
+
+function secretState({ slots: { secrets }, keyring }: Groups): string {
+  if (secrets.acceptsFounding && secrets.valid.length === 0) return 'plain';
+  if (keyring.newest === null) return 'missing';
+  return secrets.isRotating ? 'rotating' : 'sealed';
+}
+
+/** Returns the generation of the new secret. The rotation completes in the background. */
+async function rotateSecret(groups: Groups, args: Args): Promise<Reply> {
+  const login = loginIn(args);
+  if (login === null) return SYNTAX;
+  if (groups.slots.map === null) return NOT_HERE;
+  const answers = await reconnectShards(groups, login, null);
+  const older = answers.find(({ sections }) => sections === undefined);
+  if (older !== undefined) return refusal(`upgrade all members of shard ${older.place.id} first`);
+  const latest = Math.max(0, ...answers.map(({ secretGeneration = 0 }) => secretGeneration));
+  return (await groups.keyring.create(latest)).generation;
+}
+
 function crossings(_client: Client, _args: Args, server: Server): Reply {
   const { found } = server.instruments.slotCrossings;
   const all = [...found].sort(([, a], [, b]) => b.count - a.count);
@@ -100,11 +161,11 @@ function crossings(_client: Client, _args: Args, server: Server): Reply {
 }
 
 /** `host:port [AUTH [username] password]`: of a member of an empty group. */
-async function add(groups: Groups, [address, word, ...login]: Args): Promise<Reply> {
+async function add(groups: Groups, [address, ...auth]: Args): Promise<Reply> {
   const at = parseEndpoint(address!, false);
   if (at instanceof Wrong) return refusal(`the address ${at.what}`);
-  const isLogin = word === undefined || (word.toLowerCase() === 'auth' && login.length > 0);
-  if (!isLogin || login.length > 2) return SYNTAX;
+  const login = loginIn(auth);
+  if (login === null) return SYNTAX;
   const link = groups.connect(at);
   /** What goes wrong there is told with its address: the operator talks to this node. */
   const askThere = (...words: readonly string[]): Promise<string> =>
@@ -119,7 +180,7 @@ async function add(groups: Groups, [address, word, ...login]: Args): Promise<Rep
     if (login.length > 0) await askThere('AUTH', ...login);
     // It says whether it could be added, before anything changes here.
     await askThere('GROUPS', 'JOIN', groups.place.id);
-    return await join(groups, at, (facts) => askThere('GROUPS', 'JOIN', facts));
+    return await join(groups, at, link, (facts) => askThere('GROUPS', 'JOIN', facts));
   } finally {
     link.close();
   }
@@ -128,20 +189,39 @@ async function add(groups: Groups, [address, word, ...login]: Args): Promise<Rep
 async function join(
   groups: Groups,
   at: Endpoint,
+  link: GroupLink,
   ask: (facts: string) => Promise<string>,
 ): Promise<Reply> {
   const { slots, place } = groups;
+  const canSeal = await supportsSealing(link);
   const wasAlone = slots.map === null;
   if (wasAlone) await groups.write('found', place.id, groups.randomText());
   try {
+    const secrets = await secretsForInvitation(groups, canSeal);
     const known = [place, ...slots.map!.groups.values()];
-    const facts = { secret: slots.secret, groups: known, owned: slots.map!.dump() };
+    const facts = { secret: slots.secret, secrets, groups: known, owned: slots.map!.dump() };
     const added = JSON.parse(await ask(JSON.stringify(facts))) as GroupPlace;
     await groups.write('group', JSON.stringify(added));
+    // A rotation may have completed before the new shard was recorded here.
+    const { newest } = groups.keyring;
+    if (canSeal && newest !== null && newest.text !== secrets?.valid.at(-1)?.text) {
+      await link.ask('GROUPS', 'SECRET', String(newest.generation), newest.text);
+    }
     groups.logger.info('Group added', { id: added.id, at: formatEndpoint(at) });
     return added.id;
   } catch (error) {
     if (wasAlone) await groups.write('leave');
+    throw error;
+  }
+}
+
+/** GROUPS STATUS has the same feature level as sealed secrets. */
+async function supportsSealing(link: GroupLink): Promise<boolean> {
+  try {
+    await link.ask('GROUPS', 'STATUS');
+    return true;
+  } catch (error) {
+    if (/unknown subcommand|needs feature level/.test(reasonOf(error))) return false;
     throw error;
   }
 }
@@ -155,7 +235,7 @@ async function beAdded(groups: Groups, [facts = '']: Args): Promise<Reply> {
   if (!facts.startsWith('{')) {
     return slots.map === null || slots.canJoinAgain(facts) ? OK : refusal(JOINED);
   }
-  await groups.write('join', JSON.stringify({ ...(JSON.parse(facts) as object), self: place.id }));
+  await acceptInvitation(groups, facts);
   return JSON.stringify(place);
 }
 
@@ -170,12 +250,17 @@ function groupOf({ map }: Slots, text: string): string {
   return found[0]!.id;
 }
 
-/** `[slots] [FORCE] [WITH host:port]` */
+/** `[slots] [FORCE] [WITH host:port] [AUTH [username] password]` */
 async function claim(groups: Groups, args: Args): Promise<Reply> {
   if (groups.slots.map === null) return NOT_HERE;
   let wish: Claim = { slots: null, force: false, with: null };
+  let login: Args | null = [];
   for (let at = 0; at < args.length; at++) {
     const word = args[at]!.toLowerCase();
+    if (word === 'auth') {
+      login = loginIn(args.slice(at));
+      break;
+    }
     if (word === 'force') {
       wish = { ...wish, force: true };
     } else if (word === 'with' && at + 1 < args.length) {
@@ -188,7 +273,12 @@ async function claim(groups: Groups, args: Args): Promise<Reply> {
       if (wish.slots === null || wish.slots.length === 0) return BAD_SLOTS;
     }
   }
-  return claimSlots(groups, wish);
+  if (login === null) return SYNTAX;
+  await awaitCommonState(groups, await reconnectShards(groups, login, wish.with));
+  const claimed = await claimSlots(groups, wish);
+  // No other shard has answered. Shards that are added later need a secret.
+  if (secretState(groups) === 'missing') await groups.keyring.create();
+  return claimed;
 }
 
 async function move(groups: Groups, [slots, target]: Args): Promise<Reply> {
@@ -258,21 +348,28 @@ const strangers = new WeakMap<Client, Stranger>();
 
 function hello(client: Client, [, , group, theirs]: Args, server: Server): Reply {
   const groups = Groups.of(server);
-  const { map, secret } = server.group.machine.slots;
+  const { map, secrets } = server.group.machine.slots;
   if (groups === null || map === null) return NOT_HERE;
   const { id } = groups.place;
   const ours = groups.randomText();
   strangers.set(client, { group: group!, nonces: [theirs!, ours] });
-  return `${ours} ${proofOf(secret, 'answer', id, theirs!, ours)} ${id}`;
+  const { founding, accepted } = groups.keyring.forLinks;
+  const answerFor = (secret: string): string => proofOf(secret, 'answer', id, theirs!, ours);
+  // A node of 0.3.0 reads the first three words.
+  return [ours, answerFor(founding), id, secrets.generation, ...accepted.map(answerFor)].join(' ');
 }
 
 function prove(client: Client, [, , proof]: Args, server: Server): Reply {
-  const { secret, map } = server.group.machine.slots;
+  const groups = Groups.of(server);
   const stranger = strangers.get(client);
   strangers.delete(client);
-  if (stranger === undefined || map === null) return STRANGER;
+  if (stranger === undefined || groups === null || groups.slots.map === null) return STRANGER;
   const [theirs, ours] = stranger.nonces;
-  if (!sameText(proof!, proofOf(secret, 'question', stranger.group, ours, theirs))) return STRANGER;
+  const secret = groups.keyring.forLinks.accepted.find((each) =>
+    sameText(proof!, proofOf(each, 'question', stranger.group, ours, theirs)),
+  );
+  if (secret === undefined) return STRANGER;
+  groups.inbound.add(client, secret);
   client.user = server.group.machine.users.node;
   client.authenticated = true;
   return OK;
@@ -313,13 +410,33 @@ async function fate(groups: Groups, [number]: Args): Promise<Reply> {
 
 /** What another group may have written to this one's log. */
 const TOLD: ReadonlySet<string> = new Set([
-  ...['begin', 'complete', 'take', 'drop', 'leave', 'adopt', 'publish'],
+  ...['begin', 'complete', 'take', 'drop', 'leave', 'adopt', 'common', 'publish'],
 ]);
 
 async function tell(groups: Groups, [change, ...args]: Args): Promise<Reply> {
   // The check before `begin` is proposed must see whether the previous migration is complete.
   if (change === 'begin') await current(groups);
   return TOLD.has(change!) ? groups.write(change!, ...args) : SYNTAX;
+}
+
+async function storeSecret(groups: Groups, [generation, text]: Args): Promise<Reply> {
+  const secret = { generation: Number(generation), text };
+  if (!isShardSecret(secret)) return SYNTAX;
+  if (groups.slots.map === null) return NOT_HERE;
+  const hasQuorum = await groups.keyring.store(secret);
+  return hasQuorum ? OK : refusal('too few members have a copy of the new secret yet');
+}
+
+/** A shard sends the new secret over its link, or with an operator's login if it has no link. */
+function acceptSecret(client: Client, args: Args, server: Server): ServerResult {
+  const isShard = client.user === server.group.machine.users.node;
+  return (isShard ? forGroups : forAdministrators)(storeSecret)(client, args, server);
+}
+
+/** Accepts changes of shared state only. MULTI or SELECT, for example, would corrupt the entry. */
+async function log(groups: Groups, command: Args): Promise<Reply> {
+  const isShared = groups.server.commands.find(command)?.changesCommon === true;
+  return isShared ? groups.writeToLog(command) : SYNTAX;
 }
 
 const LEVEL = 3;
@@ -343,7 +460,7 @@ export const groupCommands: readonly ServerCommand[] = [
       'Lists the commands that this node has got and that several groups would refuse.',
     ],
   }),
-  row('groups|add', -3, ADMIN, forOperators(add), {
+  row('groups|add', -3, ADMIN, forAdministrators(add), {
     level: LEVEL,
     audited: true,
     hides: (at) => at > 3,
@@ -354,7 +471,8 @@ export const groupCommands: readonly ServerCommand[] = [
     audited: true,
     docs: ['7.2.0', 'O(N) for N keys', 'Moves slots of this group to another one.'],
   }),
-  row('groups|claim', -2, ADMIN, forOperators(claim), {
+  row('groups|claim', -2, ADMIN, forAdministrators(claim), {
+    hides: followsAuth,
     level: LEVEL,
     audited: true,
     docs: ['7.2.0', 'O(N) for N slots', 'Gives slots that nobody serves to this group.'],
@@ -369,11 +487,31 @@ export const groupCommands: readonly ServerCommand[] = [
     audited: true,
     docs: ['7.2.0', 'O(1)', 'Removes a group that has no slots any more.'],
   }),
-  row('groups|join', 3, ADMIN, forOperators(beAdded), {
+  row('groups|join', 3, ADMIN, forAdministrators(beAdded), {
     level: LEVEL,
     audited: true,
     hides: (at) => at > 1,
     docs: ['7.2.0', 'O(1)', 'Is sent by GROUPS ADD: this group becomes one of several.'],
+  }),
+  row('groups|status', 2, ADMIN, status, {
+    level: SEALED_SECRETS_LEVEL,
+    docs: [
+      '7.2.0',
+      'O(N) for N shards',
+      'Shows the state of the shard secret, users and functions.',
+    ],
+  }),
+  row('groups|rotatesecret', -2, ADMIN, forAdministrators(rotateSecret), {
+    level: SEALED_SECRETS_LEVEL,
+    audited: true,
+    hides: followsAuth,
+    docs: ['7.2.0', 'O(N) for N shards', 'Replaces the secret between shards.'],
+  }),
+  row('groups|secret', 4, AMONG_GROUPS, acceptSecret, {
+    level: SEALED_SECRETS_LEVEL,
+    audited: true,
+    hides: (at) => at > 2,
+    docs: ['7.2.0', 'O(N) for N members', 'Stores a new secret that another shard sends.'],
   }),
   row('groups|hello', 4, HANDSHAKE, hello, {
     level: LEVEL,
@@ -395,16 +533,10 @@ export const groupCommands: readonly ServerCommand[] = [
     level: LEVEL,
     docs: ['7.2.0', 'O(N) for N slots', 'Records a step of a move from another group.'],
   }),
-  row(
-    'groups|log',
-    -3,
-    AMONG_GROUPS,
-    forGroups((groups, args) => groups.writeToLog(args)),
-    {
-      level: LEVEL,
-      docs: ['7.2.0', 'O(1)', 'Changes what all groups have, for the node of another group.'],
-    },
-  ),
+  row('groups|log', -3, AMONG_GROUPS, forGroups(log), {
+    level: LEVEL,
+    docs: ['7.2.0', 'O(1)', 'Changes what all groups have, for the node of another group.'],
+  }),
   row(
     'groups|piece',
     -5,

@@ -4,6 +4,7 @@
 
 import { formatSlots } from '../../../base/key-slot.js';
 import { type Endpoint, formatEndpoint } from '../../../config/endpoint.js';
+import { COMMON_SECTIONS_LEVEL } from '../../../machine/common-state.js';
 import type { GroupPlace, MemberPlace } from '../../../machine/slot-map.js';
 import { COMMON_SLOT, SLOTS_COMMAND, type Slots } from '../../../machine/slots.js';
 import { NODE } from '../../../machine/users.js';
@@ -11,13 +12,19 @@ import type { Logger } from '../../../observe/logger.js';
 import type { Timer } from '../../../platform/clock.js';
 import { pause } from '../../../platform/deadline.js';
 import type { Entropy } from '../../../platform/entropy.js';
+import type { SealingKey } from '../../../platform/sealed-box.js';
 import { ErrorReply, type Reply } from '../../../resp/reply.js';
 import type { Server } from '../../server.js';
 import { OwnWrite } from '../own-write.js';
+import { CommonSync } from './common-sync.js';
 import { type GroupsHost, type News, ownedBy } from './host.js';
+import { InboundLinks } from './inbound-links.js';
+import { Keyring } from './keyring.js';
 import { type Connector, GroupLink, Refused, sentence } from './link.js';
 import { deleteOldKeys } from './old-keys.js';
+import { SecretRotation } from './secret-rotation.js';
 import { SlotMove } from './slot-move.js';
+import { ShardTasks } from './tasks.js';
 
 export interface GroupsParts {
   readonly server: Server;
@@ -26,6 +33,8 @@ export interface GroupsParts {
   /** Those ports are the ones for TLS. */
   readonly tls: boolean;
   readonly entropy: Entropy;
+  /** Loads or creates the key that opens this node's copy of the shard secret. */
+  readonly loadKey: () => Promise<SealingKey>;
   readonly logger: Logger;
 }
 
@@ -41,15 +50,24 @@ export class Groups implements GroupsHost {
   readonly logger: Logger;
   readonly server: Server;
   readonly slots: Slots;
+  readonly keyring: Keyring;
+  readonly inbound: InboundLinks;
+  readonly tasks: ShardTasks;
+  readonly commonSync: CommonSync;
   problem = '';
+  readonly #rotation: SecretRotation;
   readonly #parts: GroupsParts;
   /** By group. */
   readonly #links = new Map<string, Promise<GroupLink>>();
   readonly #toldAt = new Map<string, number>();
   /** Names of the work that is under way. */
   readonly #running = new Set<string>();
-  /** By group: the version of what all have in common that this leader has sent. */
-  readonly #commonOf = new Map<string, number>();
+  /** By shard: its latest news. */
+  readonly #heard = new Map<string, News>();
+  /** ShardSecrets.oldestId when the links were opened. */
+  #oldestSecret = '';
+  /** When the keyring is checked next, in monotonic ms. */
+  #keyringDueAt = 0;
   /** Messages on their way to other groups. */
   #relayed = 0;
   #timer: Timer | null = null;
@@ -65,6 +83,11 @@ export class Groups implements GroupsHost {
     this.logger = parts.logger;
     this.server = parts.server;
     this.slots = parts.server.group.machine.slots;
+    this.keyring = new Keyring(this, parts.entropy, parts.loadKey);
+    this.inbound = new InboundLinks(this.server, this.keyring);
+    this.tasks = new ShardTasks(this.server.clock, this.logger);
+    this.commonSync = new CommonSync(this, this.tasks, this.#heard);
+    this.#rotation = new SecretRotation(this, this.keyring, this.tasks);
     byServer.set(parts.server, this);
     this.#relayMessages();
     this.slots.onChange(() => this.#follow());
@@ -79,6 +102,7 @@ export class Groups implements GroupsHost {
   #follow(): void {
     // The others hear of a change at the next tick.
     this.#toldAt.clear();
+    if (!this.#stopped) this.#followSecrets();
     const runs = this.slots.map !== null && !this.#stopped;
     if (runs && this.#timer === null) {
       this.#timer = this.server.clock.every(TICK_MS, () => this.#tick());
@@ -90,17 +114,43 @@ export class Groups implements GroupsHost {
     }
   }
 
+  #followSecrets(): void {
+    const { oldestId, valid } = this.slots.secrets;
+    this.#keyringDueAt = 0;
+    if (valid.length > 0) this.keyring.unlock().catch(ignore);
+    this.inbound.closeRetired();
+    if (oldestId === this.#oldestSecret) return;
+    this.#oldestSecret = oldestId;
+    // The other side is about to close links that were authenticated with a retired secret.
+    for (const link of this.#links.values()) void link.then((open) => open.drain()).catch(ignore);
+    this.#links.clear();
+  }
+
   get leads(): boolean {
     return this.#timer !== null && this.server.group.leads;
   }
 
   #tick(): void {
-    if (!this.leads || this.server.group.refusal() !== null) {
-      this.#commonOf.clear();
-      return;
-    }
-    const { slots } = this;
     const now = this.server.clock.monotonic();
+    if (this.keyring.isSupported && now >= this.#keyringDueAt) this.#maintainKeyring(now);
+    if (this.leads && this.server.group.refusal() === null) this.#lead(now);
+    this.tasks.dropObsolete();
+  }
+
+  #maintainKeyring(now: number): void {
+    this.tasks.attempt('keyring', this.slots.self, async () => {
+      this.#keyringDueAt = now + NEWS_MS;
+      try {
+        await this.keyring.maintain();
+      } catch (error) {
+        this.#keyringDueAt = 0;
+        throw error;
+      }
+    });
+  }
+
+  #lead(now: number): void {
+    const { slots } = this;
     for (const id of slots.map!.groups.keys()) {
       if (now - (this.#toldAt.get(id) ?? Number.NEGATIVE_INFINITY) < NEWS_MS) continue;
       this.#do(`news for ${id}`, async () => {
@@ -108,29 +158,16 @@ export class Groups implements GroupsHost {
         await this.exchangeNews(id);
       });
     }
-    if (slots.commonElsewhere === '') this.#shareCommon();
+    this.commonSync.tick(now);
+    if (this.keyring.isSupported) this.#rotation.tick(this.#heard);
     this.tellDecisions();
     if (slots.arriving !== null) this.#askForDecision(slots.arriving);
     if (slots.leaving !== null) this.#do('move', () => new SlotMove(this).run());
     if (slots.old.size > 0) this.#do('old keys', () => deleteOldKeys(this));
   }
 
-  /** Users, functions and settings have changed, or this node has just become the leader. */
-  #shareCommon(): void {
-    const { common, map } = this.slots;
-    for (const group of map!.groups.keys()) {
-      if (this.#commonOf.get(group) === common.version) continue;
-      this.#do(`common state for ${group}`, async () => {
-        const { version } = common;
-        await this.tellCommon(group);
-        this.#commonOf.set(group, version);
-      });
-    }
-  }
-
-  async tellCommon(group: string): Promise<void> {
-    const { common } = this.slots;
-    await this.tell(group, 'adopt', String(common.version), common.dump());
+  tellCommon(group: string): Promise<void> {
+    return this.commonSync.sendAll(group);
   }
 
   /** The leader sends what clients publish here to the other groups: at most once. */
@@ -200,14 +237,19 @@ export class Groups implements GroupsHost {
   news(asked?: News): News {
     const { map, common } = this.slots;
     const { place, server } = this;
-    // A restored group may be the next to own what all have in common, and has an old state of it.
-    const isLacking = asked !== undefined && asked.common[0] < common.version;
+    const { versions, functionsDigest, completeVersion: version } = common;
+    const hasSections = server.group.machine.level >= COMMON_SECTIONS_LEVEL;
+    // A restored shard of 0.3.0 relies on this answer to catch up before it claims slot 0.
+    const isLegacy = asked !== undefined && asked.sections === undefined;
+    const isLacking = isLegacy && asked.common[0] < version && version === common.version;
     return {
       place,
       isSure: server.group.leads,
       map: map?.dump() ?? [],
       others: [...(map?.groups.values() ?? [])],
-      common: isLacking ? [common.version, common.dump()] : [common.version],
+      common: isLacking ? [version, common.dump()] : [version],
+      ...(hasSections ? { sections: { versions, functionsDigest } } : {}),
+      secretGeneration: this.slots.secrets.generation,
       now: server.group.now(),
     };
   }
@@ -241,14 +283,14 @@ export class Groups implements GroupsHost {
   }
 
   async exchangeNews(group: string): Promise<News> {
-    return this.#exchangeBy(await this.#linkTo(group));
+    return this.exchangeOn(await this.#linkTo(group));
   }
 
   async meet(at: Endpoint): Promise<void> {
     const link = this.connect(at);
     try {
-      await link.prove(this.place.id, null, this.slots.secret, this.randomText());
-      await this.#exchangeBy(link);
+      await this.prove(link, null);
+      await this.exchangeOn(link);
     } catch (error) {
       throw new Error(`${formatEndpoint(at)}: ${sentence(error).replace(/^ERR /, '')}`);
     } finally {
@@ -256,7 +298,7 @@ export class Groups implements GroupsHost {
     }
   }
 
-  async #exchangeBy(link: GroupLink): Promise<News> {
+  async exchangeOn(link: GroupLink): Promise<News> {
     const news = JSON.parse(await link.ask('GROUPS', 'NEWS', JSON.stringify(this.news()))) as News;
     await this.learn(news);
     return news;
@@ -266,6 +308,8 @@ export class Groups implements GroupsHost {
   async learn(news: News): Promise<void> {
     const { place, isSure } = news;
     if (place.id === this.place.id) throw new Error('it is a node of this group itself');
+    const { sections } = news;
+    if (sections !== undefined && !sections?.versions) throw new Error('its news is malformed');
     const owned = ownedBy(news);
     const map = this.slots.map!;
     const known = map.groups.get(place.id);
@@ -281,6 +325,7 @@ export class Groups implements GroupsHost {
     });
     if (isNew) await this.write('learn', JSON.stringify(owned));
     const [version, dump] = news.common;
+    this.#heard.set(place.id, { ...news, common: [version] });
     if (dump === undefined || this.slots.owns(COMMON_SLOT)) return;
     await this.write('adopt', String(version), dump);
   }
@@ -299,12 +344,12 @@ export class Groups implements GroupsHost {
 
   /** The first member that answers. */
   async openLink(group: string): Promise<GroupLink> {
-    const { secret, map } = this.slots;
+    const { map } = this.slots;
     let failure = new Error('no member of the group is known');
     for (const member of map?.groups.get(group)?.members ?? []) {
-      const link = this.connect(this.#parts.tls ? { ...member, port: member.tlsPort } : member);
+      const link = this.connect(this.endpointOf(member));
       try {
-        await link.prove(this.place.id, group, secret, this.randomText());
+        await this.prove(link, group);
         return link;
       } catch (error) {
         link.close();
@@ -312,6 +357,16 @@ export class Groups implements GroupsHost {
       }
     }
     throw failure;
+  }
+
+  /** Authenticates both ends of a link. `shard`: the expected id, or null for any. */
+  async prove(link: GroupLink, shard: string | null): Promise<void> {
+    if (this.slots.secrets.valid.length > 0) await this.keyring.unlock();
+    await link.prove(this.place.id, shard, this.keyring.forLinks, this.randomText());
+  }
+
+  endpointOf({ host, port, tlsPort }: MemberPlace): Endpoint {
+    return { host, port: this.#parts.tls ? tlsPort : port };
   }
 
   /** `answerMs`: how long an answer may take. */

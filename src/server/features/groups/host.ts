@@ -1,6 +1,7 @@
 // What the parts of this folder ask of groups.ts.
 
 import type { Endpoint } from '../../../config/endpoint.js';
+import type { SectionVersions } from '../../../machine/common-state.js';
 import type { GroupPlace, Owned } from '../../../machine/slot-map.js';
 import type { Slots } from '../../../machine/slots.js';
 import type { Logger } from '../../../observe/logger.js';
@@ -18,6 +19,10 @@ export interface News {
   readonly others: readonly GroupPlace[];
   /** The version of users, functions and settings, and these if the other group lacks them. */
   readonly common: readonly [version: number, dump?: string];
+  /** Missing below feature level 4. Shards that both send it exchange no dump in `common`. */
+  readonly sections?: { readonly versions: SectionVersions; readonly functionsDigest: string };
+  /** The generation of its newest shard secret. */
+  readonly secretGeneration?: number;
   /** Ms since 1970, by which its keys expire. */
   readonly now: number;
 }

@@ -20,6 +20,26 @@ export class Refused extends Error {
   }
 }
 
+export interface LinkSecrets {
+  /** Identifies the cluster. It grants access only if it is also in `accepted`. */
+  readonly founding: string;
+  /** Newest first. */
+  readonly accepted: readonly string[];
+}
+
+/** The other side belongs to this cluster, but no secret is valid on both sides. */
+export class NoSharedSecret extends Error {
+  readonly shard: string;
+  /** The generation of its newest secret. */
+  readonly generation: number;
+
+  constructor(shard: string, generation: number) {
+    super('it shares no secret with this shard');
+    this.shard = shard;
+    this.generation = generation;
+  }
+}
+
 interface Question {
   readonly resolve: (text: string) => void;
   readonly reject: (error: Error) => void;
@@ -84,13 +104,26 @@ export class GroupLink {
   }
 
   /** `self` and `other`: the ids of the groups; null for any. `nonce`: random. */
-  async prove(self: string, other: string | null, secret: string, nonce: string): Promise<void> {
+  async prove(
+    self: string,
+    other: string | null,
+    secrets: LinkSecrets,
+    nonce: string,
+  ): Promise<void> {
     const hello = await this.ask('GROUPS', 'HELLO', self, nonce);
-    const [theirs = '', proof = '', id = ''] = hello.split(' ');
-    if (!sameText(proof, proofOf(secret, 'answer', id, nonce, theirs))) {
+    const [theirs = '', proof = '', id = '', generation, ...proofs] = hello.split(' ');
+    const answerFor = (secret: string): string => proofOf(secret, 'answer', id, nonce, theirs);
+    if (!sameText(proof, answerFor(secrets.founding))) {
       throw new Error('it does not know the secret of these groups');
     }
     if (other !== null && id !== other) throw new Error('it is a node of another group');
+    // A node of 0.3.0 knows the founding secret only.
+    const offered = generation === undefined ? [proof] : proofs;
+    const secret = secrets.accepted.find((each) => {
+      const expected = answerFor(each);
+      return offered.some((answer) => sameText(answer, expected));
+    });
+    if (secret === undefined) throw new NoSharedSecret(id, Number(generation ?? 0));
     await this.ask('GROUPS', 'PROVE', proofOf(secret, 'question', self, theirs, nonce));
   }
 
@@ -98,6 +131,12 @@ export class GroupLink {
   onEnd(run: () => void): void {
     this.#onEnd = run;
     if (this.closed) run();
+  }
+
+  /** Closes the link once the requests that are under way have been answered. */
+  drain(): void {
+    const close = (): void => this.close();
+    this.ask('PING').then(close, close);
   }
 
   close(): void {

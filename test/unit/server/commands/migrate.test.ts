@@ -19,7 +19,14 @@ let there: RespClient;
 beforeAll(async () => {
   [source, target] = await Promise.all([startServer(), startServer()]);
   const { server } = source;
-  new Groups({ server, net: tcp, tls: false, entropy: systemEntropy, logger: silentLogger });
+  new Groups({
+    server,
+    net: tcp,
+    tls: false,
+    entropy: systemEntropy,
+    logger: silentLogger,
+    loadKey: () => Promise.reject(new Error('an unsharded node needs no key')),
+  });
   here = await RespClient.connect(HOST, source.port, 5000);
   there = await RespClient.connect(HOST, target.port, 5000);
 });

@@ -55,6 +55,11 @@ it('a script cannot write to a database that its user may only read', async () =
   expect(await call('EVAL', SET, '0')).toBe('OK');
 });
 
+it('redis.acl_check_cmd denies a call whose key is missing', async () => {
+  await logIn(['resetkeys', '~a*b'], '0');
+  expect(await call('EVAL', "return tostring(redis.acl_check_cmd('GET'))", '0')).toBe('false');
+});
+
 describe('at feature level 3', () => {
   beforeEach(() => {
     const { machine } = node.group;
