@@ -25,6 +25,7 @@ import { tlsConnector } from './platform/tls-connector.js';
 import { listenUnix } from './platform/unix-listener.js';
 import { waitUntil } from './platform/wait-until.js';
 import type { GroupParts } from './replica/assemble.js';
+import { loadSealingKey } from './replica/boot/sealing-key.js';
 import { electionTicksOf, type ReplicationLimits } from './replica/boot/start-core.js';
 import { estimateCapacity } from './replica/capacity.js';
 import type { Group } from './replica/group.js';
@@ -384,6 +385,7 @@ export class NodeLife {
     this.#groups = new Groups({
       ...{ server, entropy, logger: logger.child('groups'), tls: config.tlsPort !== 0 },
       net: config.tlsPort !== 0 ? tlsConnector(() => tlsFilesOf(settings.values)) : platform.net,
+      loadKey: () => loadSealingKey(config.raftDataDir, platform),
     });
     settings.onCheck(checkElectionTimeout);
     settings.onChange(({ aofFsync, writeTimeout, logLevel, raftElectionTimeout }, changed) => {

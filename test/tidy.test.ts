@@ -56,7 +56,13 @@ const MAY_IMPORT: Readonly<Record<string, readonly string[]>> = {
   replica: BELOW_REPLICA,
   server: [
     ...['resp', 'commands', 'keyspace', 'machine/machine', 'machine/payload', 'machine/users'],
-    ...['machine/slots', 'machine/slot-map', 'storage/rdb/moved-value'],
+    ...[
+      'machine/slots',
+      'machine/slot-map',
+      'machine/common-state',
+      'machine/shard-secrets',
+      'storage/rdb/moved-value',
+    ],
     ...['replica/group', 'backup', 'observe', 'config', 'platform', 'base'],
   ],
   gateway: [

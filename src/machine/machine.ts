@@ -5,8 +5,8 @@
 import { assert } from '../base/assert.js';
 import { OperationalError } from '../base/errors.js';
 import type { LogRecord, MemoryLimits, OriginRun } from '../base/log-entry.js';
-import type { Catalogue } from '../commands/catalogue.js';
-import { execAbort, OUT_OF_MEMORY, TAKES_IMPORT } from '../commands/errors.js';
+import { arityMatches, type Catalogue } from '../commands/catalogue.js';
+import { execAbort, OUT_OF_MEMORY, TAKES_IMPORT, wrongArity } from '../commands/errors.js';
 import { EVICT, evict } from '../commands/eviction.js';
 import { importRefusal } from '../commands/import.js';
 import { MEMORY_LIMITS_LEVEL } from '../commands/memory-budget.js';
@@ -188,7 +188,10 @@ export class Machine {
     Object.assign(this.#writeContext, { stop });
     Object.assign(this.#readContext, { stop });
     const scripts = scripting === null ? NO_SCRIPTS : [scripting, scripting.functions];
-    this.slots = new Slots(keyspace, new CommonState([settings, users, scripts[1]!]));
+    this.slots = new Slots(
+      keyspace,
+      new CommonState(settings, users, scripting?.functions ?? null),
+    );
     const level: Part = {
       name: 'level',
       dump: () => this.level,
@@ -546,6 +549,7 @@ export class Machine {
     args: readonly string[],
     inExec: boolean,
   ): ErrorReply | null {
+    if (!arityMatches(command, args.length)) return wrongArity(command.name);
     const denial = user.denial(command, args, this.#writeContext.db.index);
     if (denial === null) {
       if (this.level < CHECKED_IMPORT_LEVEL) return null;

@@ -9,22 +9,23 @@ import { DATABASE_COUNT } from '../keyspace/keyspace.js';
 export const MORE = '+';
 
 type Args = readonly string[];
-type Check<T> = (value: T) => boolean;
+export type Check<T> = (value: T) => boolean;
 
-const isText = (value: unknown): boolean => typeof value === 'string';
+export const isText = (value: unknown): boolean => typeof value === 'string';
 const isName = (value: unknown): boolean => isText(value) && value !== '';
-const isCount = (value: unknown): boolean => Number.isSafeInteger(value) && Number(value) >= 0;
+export const isCount = (value: unknown): boolean =>
+  Number.isSafeInteger(value) && Number(value) >= 0;
 const isPort = (value: unknown): boolean => isCount(value) && Number(value) <= 65_535;
 const isNumeral = (text: string): boolean => /^\d{1,15}$/.test(text);
 const isSlotList = (text: string): boolean => parseSlots(text) !== null;
 const isDatabase = (text: string): boolean => isNumeral(text) && Number(text) < DATABASE_COUNT;
 const isExpiry = (text: string): boolean => text === MORE || /^\d{1,19}(?:\.\d+)?$/.test(text);
 
-function listOf(check: Check<unknown>): Check<unknown> {
+export function listOf(check: Check<unknown>): Check<unknown> {
   return (value) => Array.isArray(value) && value.every(check);
 }
 
-function objectOf(fields: Readonly<Record<string, Check<unknown>>>): Check<unknown> {
+export function objectOf(fields: Readonly<Record<string, Check<unknown>>>): Check<unknown> {
   return (value) =>
     typeof value === 'object' &&
     value !== null &&
@@ -101,8 +102,13 @@ const CHECKS = {
   delete: startsWith(isDatabase),
   deleted: startsWith(isSlotList),
   adopt: startsWith(isNumeral, isText),
+  // common-state.ts and shard-secrets.ts validate the arguments of their steps.
+  common: startsWith(isName),
+  secret: startsWith(isName),
   publish: startsWith(isText, isText),
 };
+
+export const SLOT_CHANGES = Object.keys(CHECKS);
 
 export type SlotChange = keyof typeof CHECKS;
 

@@ -2,6 +2,8 @@
 
 import { formatSlots, parseSlots } from '../base/key-slot.js';
 import type { ArrivingValue } from '../storage/rdb/moved-value.js';
+import type { CommonProgress } from './common-state.js';
+import type { ShardSecretsDump } from './shard-secrets.js';
 import type { GroupPlace, Owned } from './slot-map.js';
 
 interface Move {
@@ -43,6 +45,8 @@ export interface SlotsDump {
   readonly seen: readonly (readonly [group: string, move: number])[];
   readonly old: string;
   readonly common: number;
+  readonly commonProgress?: CommonProgress;
+  readonly secrets?: ShardSecretsDump;
 }
 
 /** With the slots as a text. */

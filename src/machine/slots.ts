@@ -10,6 +10,7 @@
 // 5. `take`: the target records the decision and serves the slots.
 
 import { formatSlots, KeySpan, keySlot, parseSlots, SLOTS } from '../base/key-slot.js';
+import { arityMatches } from '../commands/catalogue.js';
 import { keyPositions } from '../commands/key-specifications.js';
 import type { Command, CommandContext } from '../commands/spec.js';
 import type { Keyspace } from '../keyspace/keyspace.js';
@@ -17,6 +18,7 @@ import { ErrorReply, OK, type Reply } from '../resp/reply.js';
 import { ArrivingValue } from '../storage/rdb/moved-value.js';
 import type { CommonState } from './common-state.js';
 import type { Part } from './parts.js';
+import { ShardSecrets } from './shard-secrets.js';
 import { isWellFormed, MORE, type SlotChange } from './slot-arguments.js';
 import { type GroupPlace, type Owned, SlotMap } from './slot-map.js';
 import {
@@ -65,7 +67,7 @@ const MALFORMED = refusal('malformed message between shards');
 const ALONE = refusal('there is only one group');
 
 /** Changes that say nothing about slots. */
-const QUIET: ReadonlySet<string> = new Set(['piece', 'delete', 'adopt', 'publish']);
+const QUIET: ReadonlySet<string> = new Set(['piece', 'delete', 'adopt', 'common', 'publish']);
 
 type Change = (args: readonly string[], context: CommandContext) => Reply;
 
@@ -78,8 +80,9 @@ export class Slots implements Part {
   self = '';
   /** The id of the group that made that backup. */
   former = '';
-  /** The groups know each other by it. */
+  /** The founding secret: see shard-secrets.ts. */
   secret = '';
+  readonly secrets = new ShardSecrets();
   leaving: Leaving | null = null;
   arriving: Arriving | null = null;
   given: readonly Given[] = [];
@@ -127,6 +130,8 @@ export class Slots implements Part {
     delete: (keys) => this.#delete(keys),
     deleted: ([slots, stamp], { level }) => this.#deleted(slots!, stamp, level),
     adopt: ([version, dump]) => this.#adopt(Number(version), dump!),
+    common: (args, { level }) => this.common.change(args, level, this.owns(COMMON_SLOT)),
+    secret: (args, { level }) => this.secrets.change(args, level),
     publish: ([channel, message], context) => this.#publish(channel!, message!, context),
   };
 
@@ -144,7 +149,8 @@ export class Slots implements Part {
 
   /** What keeps a command from running here, as the data is now; null if nothing does. */
   refusal(command: Command, args: readonly string[], writes: boolean): ErrorReply | null {
-    if (this.map === null) return null;
+    // With a wrong number of arguments, keys may be missing. The command then fails by itself.
+    if (this.map === null || !arityMatches(command, args.length)) return null;
     const positions = keyPositions(command.keys, args);
     const slot = positions.length > 1 ? this.#writable.setTo(args, positions) : -1;
     if (slot >= 0 && this.owns(slot) && !this.isFrozen(slot)) return null;
@@ -268,6 +274,7 @@ export class Slots implements Part {
     this.map = new SlotMap(owned, groups);
     // Whatever the others have in common replaces what is here, also if it has never changed.
     this.common.version = 0;
+    this.secrets.load(undefined);
     Object.assign(this, { self, secret });
     return OK;
   }
@@ -555,8 +562,7 @@ export class Slots implements Part {
 
   #adopt(version: number, dump: string): Reply {
     if (this.owns(COMMON_SLOT)) return GONE;
-    this.common.adopt(version, dump);
-    return OK;
+    return this.common.adopt(version, dump);
   }
 
   #publish(channel: string, message: string, context: CommandContext): Reply {
@@ -600,6 +606,8 @@ export class Slots implements Part {
       leaving: leaving && stored(leaving),
       arriving: arriving && { ...stored(arriving), begun: arriving.begun?.text ?? '' },
       given: given.map(stored),
+      ...this.common.dumpProgress(),
+      ...this.secrets.dump(),
     };
   }
 
@@ -615,7 +623,8 @@ export class Slots implements Part {
     this.given = dump?.given.map(loaded) ?? [];
     this.old = new Set(dump?.old ? parseSlots(dump.old) : []);
     this.#moves = dump?.moves ?? 0;
-    this.common.version = dump?.common ?? 1;
+    this.common.loadProgress(dump?.common ?? 1, dump?.commonProgress);
+    this.secrets.load(dump?.secrets);
     this.#seen = new Map(dump?.seen);
     this.#changed();
   }

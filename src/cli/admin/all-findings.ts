@@ -6,6 +6,7 @@ import { mailFindings } from './mail-findings.js';
 import { policyFindings } from './mail-limits.js';
 import { queueSizeFindings } from './queue-size-findings.js';
 import type { Session } from './session.js';
+import { shardSyncFindings } from './shard-sync.js';
 import { slotFindings } from './slot-findings.js';
 
 /** `namespace`: that of the mail nodes; null: only the members count. Problems come first. */
@@ -16,7 +17,8 @@ export async function allFindings(
 ): Promise<Finding[]> {
   const users = namespace === null ? [] : await findingsOfUsers(session, view, namespace);
   const slots = namespace === null ? [] : await slotFindings(session);
-  const found = [...slots, ...users, ...findingsIn(view)];
+  const shared = await shardSyncFindings(session, view);
+  const found = [...slots, ...users, ...findingsIn(view), ...shared];
   return found.sort((a, b) => Number(b.level === 'problem') - Number(a.level === 'problem'));
 }
 
