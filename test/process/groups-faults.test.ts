@@ -96,3 +96,15 @@ it('all groups forget one that is removed, whichever is asked', async () => {
   });
   expect(await Promise.all(counts)).toEqual([2, 2, 1]);
 });
+
+it('a migration that does not fit is cancelled with the reason, before it fills the target', async () => {
+  const small = await nodes.start('small', {}, ['-memory-capacity=8mb']);
+  await at(first, 'groups', 'add', addressOf(small));
+  const key = keyIn(16_000, 16_099);
+  await call(first, ['SET', key, 'x'.repeat(10 * 2 ** 20)]);
+  const { error } = await move('16000-16099', small);
+  expect(error).toMatch(/the keys need 10\.\d MB, and the target has room for 7\.6 MB/);
+  expect(await ask(small.port, 'DBSIZE')).toBe('0');
+  expect(await ask(first.port, `STRLEN ${key}`)).toBe(String(10 * 2 ** 20));
+  expect((await move('16100-16199', small)).out).toBe('100 slots moved.');
+});

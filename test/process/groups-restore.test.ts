@@ -162,3 +162,31 @@ it('the backup of one group can be read beside the groups, which notice nothing'
   expect(await ask(copy.port, 'GROUPS LIST')).toBe('');
   await expectOwners([first, second], [], ['0-8191', '8192-16383']);
 });
+
+async function backupOf(node: Daemon): Promise<string> {
+  type Made = { groups: readonly { backup: string }[] };
+  const to = join(nodes.directory, `of-${node.port}`);
+  return (await jsonAt<Made>(node, 'backup', '--to', to)).groups[0]!.backup;
+}
+
+it('the newer copy of a slot wins although the shard with the older copy claims first', async () => {
+  const third = await nodes.start('third');
+  await at(first, 'groups', 'add', addressOf(third));
+  const before = [await backupOf(first), await backupOf(second)];
+  await at(first, 'groups', 'move', '100-199', addressOf(third));
+  await ask(third.port, `SET ${MIDDLE} newer`);
+  const after = await backupOf(third);
+  await Promise.all([first, second, third].map((node) => node.kill()));
+  const [older, unaware, newer] = await Promise.all([
+    restored('older', before[0]!),
+    restored('unaware', before[1]!),
+    restored('newer', after),
+  ]);
+  const claimWith = (other: Daemon) =>
+    at(older, 'groups', 'claim', '--force', '--with', addressOf(other));
+  expect((await claimWith(unaware)).error).toContain(`${addressOf(third)} may have newer keys`);
+  expect((await claimWith(newer)).out).toContain('(0-99,200-8191)');
+  expect((await at(newer, 'groups', 'claim', '--force')).out).toContain('(100-199)');
+  expect((await at(unaware, 'groups', 'claim', '--force')).out).toContain('(8192-16383)');
+  expect(await valuesAt([older, newer], MIDDLE)).toEqual(['MOVED', 'newer']);
+});

@@ -145,6 +145,18 @@ export class Groups {
     return lines.map(String).map(peerFields);
   }
 
+  /** Why a shard cancelled a migration by itself. Empty if an operator cancelled it. */
+  async cancelReason(group: GroupView, number: number): Promise<string> {
+    // Only the member that led at the time knows.
+    for (const member of group.members) {
+      const client = await this.#clientAt(member).catch(() => null);
+      const status = await client?.ask(['GROUPS', 'STATUS']).catch(() => '');
+      const [, attempt, reason = ''] = /^cancelled=(\d+) reason=(.*)$/m.exec(String(status)) ?? [];
+      if (Number(attempt) >= number) return reason;
+    }
+    return '';
+  }
+
   async useOf(group: GroupView): Promise<GroupUse> {
     const infos = await Promise.all(
       group.members.map(async (member) => {

@@ -319,7 +319,7 @@ async function moveSome(
   slots: readonly number[],
 ): Promise<void> {
   const text = formatSlots(slots);
-  await groups.ask(source, ['GROUPS', 'MOVE', text, to]);
+  const number = Number(await groups.ask(source, ['GROUPS', 'MOVE', text, to]));
   for (let isTold = false, since = Date.now(); ; ) {
     // The migration has succeeded only when the target has confirmed the decision.
     const moves = await groups.movesOf(source);
@@ -333,8 +333,9 @@ async function moveSome(
     }
     await pause(systemClock, LOOK_MS);
   }
-  if ((await groups.slotsOf(source)).includes(slots[0]!))
-    throw new Refusal('somebody has cancelled the move');
+  if (!(await groups.slotsOf(source)).includes(slots[0]!)) return;
+  const reason = await groups.cancelReason(source, number);
+  throw new Refusal(`the migration was cancelled${reason === '' ? '' : `: ${reason}`}`);
 }
 
 /** Empty while a migration makes progress. */

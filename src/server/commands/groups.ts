@@ -128,11 +128,13 @@ function status(_client: Client, _args: Args, server: Server): Reply {
   if (groups === null || groups.slots.map === null) return '';
   const { secrets, common } = groups.slots;
   const { users, functions } = common.versions;
+  const { cancelled } = groups;
   return [
     `secret=${secretState(groups)} generation=${secrets.generation} users=${users} functions=${functions}`,
     ...groups.tasks.failing.map(
       ({ kind, shard, error }) => `failing=${kind} shard=${shard} error=${error}`,
     ),
+    ...(cancelled === null ? [] : [`cancelled=${cancelled.number} reason=${cancelled.reason}`]),
   ].join('\n');
 }
 

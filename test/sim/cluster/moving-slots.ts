@@ -88,6 +88,8 @@ export class MovingSlotsRun extends Stage {
     if (clocksJump) this.#repeat(1000, () => this.#jump());
     await this.runFor(this.options.durationMs, () => false);
     this.#faults = false;
+    // A source lifts its freeze if a reply takes a second, as it can with late deliveries.
+    this.net.calm = true;
     this.net.heal();
     for (const { hosts } of this.#groups) for (const host of hosts) host.resume();
     await this.runFor(SETTLE_MS, () => this.#isSettled());

@@ -160,7 +160,7 @@ async function restoreSource(scene: Scene): Promise<void> {
   const owns = (slot: number): boolean => host.active!.parts!.machine.slots.owns(slot);
   expect(!owns(MOVING), `slot ${MOVING} has two owners after a restore`);
   const operator = new Caller(scene, host);
-  const claimed = await operator.call('GROUPS CLAIM');
+  const claimed = await operator.call(`GROUPS CLAIM AUTH ${PASSWORDS[0]}`);
   expect(owns(slotOf('f')) && !owns(MOVING), `a claim takes other slots: ${claimed}`);
   expect((await operator.call('GET {f}free')) === '$1\r\nx\r\n', 'a restored key is lost');
 }

@@ -38,6 +38,14 @@ export async function claimSlots(groups: GroupsHost, claim: Claim): Promise<stri
         `${remedy}, or add FORCE (helios-cli: --force) if it has ended for good`,
     );
   }
+  const missing = claim.with === null ? undefined : missingBackup(slots.former, answers);
+  if (missing !== undefined && claim.slots === null) {
+    throw new Refused(
+      `ERR the backup of the shard at ${addressOf(missing)} may have newer keys of these slots: ` +
+        'restore it and repeat the claim WITH its new address (helios-cli: --with). If it has no ' +
+        'backup, repeat the claim without WITH',
+    );
+  }
   const latest = latestOf(slots.map!, answers.values());
   const isFormer = (slot: number): boolean => ['', slots.former].includes(latest.ownerOf(slot));
   const wanted = claim.slots ?? Array.from({ length: SLOTS }, (_, slot) => slot).filter(isFormer);
@@ -82,17 +90,36 @@ async function askAll(
   return answers;
 }
 
-/** For each slot the last owner that anybody knows of. */
+/**
+ * When only restored shards answer, none of them knows of the migrations since its backup. Returns
+ * a lost shard that none of them was restored from.
+ */
+function missingBackup(
+  former: string,
+  answers: ReadonlyMap<string, News | null>,
+): string | undefined {
+  const restored = [
+    former,
+    ...[...answers.values()].flatMap((news) => (news ? [news.former] : [])),
+  ];
+  if (!restored.every(Boolean)) return undefined;
+  return [...answers.keys()].find((id) => answers.get(id) === null && !restored.includes(id));
+}
+
+/**
+ * The latest known owner of each slot. A restored shard counts as the owner of the slots in its
+ * backup even before it claims them, so the newer copy of a slot wins in any order of claims.
+ */
 function latestOf(own: SlotMap, answers: Iterable<News | null>): SlotMap {
   const latest = new SlotMap(own.dump());
   for (const news of answers) {
-    for (const [from, to, group, epoch] of news?.map ?? []) {
-      // Another restored group has no name for the owner of what it had.
-      if (group === '') continue;
+    if (news === null) continue;
+    for (const [from, to, group, epoch] of news.map) {
       for (let slot = from; slot <= to; slot++) {
         const isLater = epoch > latest.epochOf(slot);
         const isNamed = epoch === latest.epochOf(slot) && latest.ownerOf(slot) === '';
-        if (isLater || isNamed) latest.set(slot, group, epoch);
+        if (isLater) latest.set(slot, group || news.place.id, epoch);
+        else if (isNamed) latest.set(slot, group, epoch);
       }
     }
   }

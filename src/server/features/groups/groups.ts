@@ -24,6 +24,7 @@ import { type Connector, GroupLink, Refused, sentence } from './link.js';
 import { deleteOldKeys } from './old-keys.js';
 import { SecretRotation } from './secret-rotation.js';
 import { SlotMove } from './slot-move.js';
+import { roomForMigration } from './target-memory.js';
 import { ShardTasks } from './tasks.js';
 
 export interface GroupsParts {
@@ -55,6 +56,7 @@ export class Groups implements GroupsHost {
   readonly tasks: ShardTasks;
   readonly commonSync: CommonSync;
   problem = '';
+  cancelled: GroupsHost['cancelled'] = null;
   readonly #rotation: SecretRotation;
   readonly #parts: GroupsParts;
   /** By group. */
@@ -245,6 +247,8 @@ export class Groups implements GroupsHost {
     return {
       place,
       isSure: server.group.leads,
+      former: this.slots.former,
+      room: roomForMigration(server),
       map: map?.dump() ?? [],
       others: [...(map?.groups.values() ?? [])],
       common: isLacking ? [version, common.dump()] : [version],

@@ -13,6 +13,10 @@ export interface News {
   readonly place: GroupPlace;
   /** The leader says it, who knows all members. */
   readonly isSure: boolean;
+  /** The shard from whose backup it was restored; empty if none. 0.3.0 does not send this. */
+  readonly former?: string;
+  /** Bytes that a migration may add to it. 0.3.0 does not send this. */
+  readonly room?: number;
   /** Who owns the slots, as far as it knows. Only of its own it is sure. */
   readonly map: readonly Owned[];
   /** The other groups that it knows. */
@@ -35,6 +39,8 @@ export interface GroupsHost {
   readonly place: GroupPlace;
   /** Why the move from here does not go on at present; empty if it does. */
   problem: string;
+  /** The last migration that this node cancelled by itself. */
+  cancelled: { readonly number: number; readonly reason: string } | null;
   /** This node still does what the leader does. */
   readonly leads: boolean;
   /** Writes a change of the slots to the log. Rejects with Refused if it is refused there. */

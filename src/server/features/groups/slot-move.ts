@@ -15,6 +15,7 @@ import { movedParts } from '../../../storage/rdb/moved-value.js';
 import { ClockOffset, type ClockSample } from './clock-offset.js';
 import type { GroupsHost } from './host.js';
 import { Refused, sentence } from './link.js';
+import { checkRoom } from './target-memory.js';
 
 /** Keys, and bytes of them and their values, that the target takes over at a time. */
 const PIECE_KEYS = 200;
@@ -38,7 +39,12 @@ const FAILED_MS = 500;
 
 /** What the target may answer for a while. */
 const PASSING: ReadonlySet<string> = new Set([
-  ...['BUSY', 'CLUSTERDOWN', 'LOADING', 'OOM', 'UNKNOWN', 'TRYAGAIN', 'MISCONF'],
+  'BUSY',
+  'CLUSTERDOWN',
+  'LOADING',
+  'UNKNOWN',
+  'TRYAGAIN',
+  'MISCONF',
 ]);
 
 interface ChangedKey {
@@ -85,6 +91,7 @@ export class SlotMove {
         if (slots.fateOf(this.#number) === 'void') await this.#drop();
         return;
       }
+      if (error instanceof Refused && error.code === 'OOM') return await this.#cancel(error);
       this.#groups.problem = sentence(error);
       const facts = { number: this.#number, to: this.#target, reason: sentence(error) };
       logger.warn('A move of slots begins anew', facts);
@@ -123,6 +130,18 @@ export class SlotMove {
     await this.#groups.tell(this.#target, 'drop', String(this.#number), self);
   }
 
+  /** Retrying would keep the target full. */
+  async #cancel(error: Refused): Promise<void> {
+    const groups = this.#groups;
+    const number = this.#number;
+    const reason = `not enough memory at the target (${sentence(error)})`;
+    groups.problem = '';
+    groups.cancelled = { number, reason };
+    await groups.write('cancel', String(number));
+    groups.logger.warn('Slot migration cancelled', { number, to: this.#target, reason });
+    await this.#drop();
+  }
+
   async #renew(): Promise<void> {
     this.#number = Number(await this.#groups.write('renew', String(this.#number)));
   }
@@ -133,6 +152,7 @@ export class SlotMove {
     await this.#deliverDecisions();
     await this.#compareClocks();
     await this.#tell('begin', formatSlots(this.#slots));
+    await this.#checkRoom();
     await this.#sendAll();
     for (let before = Number.POSITIVE_INFINITY; this.#changed.size > FEW_KEYS; ) {
       if (this.#changed.size >= before) break;
@@ -188,19 +208,35 @@ export class SlotMove {
     if (this.#lost) throw new Error('whole databases have changed');
   }
 
+  /** Runs after `begin`, when the target has deleted the keys of earlier attempts. */
+  async #checkRoom(): Promise<void> {
+    const { room } = await this.#insist(() => this.#groups.exchangeNews(this.#target));
+    if (room === undefined || room >= this.#groups.server.group.machine.keyspace.bytes) return;
+    let needed = 0;
+    await this.#visitKeys((_key, bytes) => {
+      needed += bytes;
+      return null;
+    });
+    checkRoom(needed, room);
+  }
+
   async #sendAll(): Promise<void> {
+    await this.#visitKeys((key) => this.#send(key));
+    await this.#flush();
+  }
+
+  async #visitKeys(visit: (key: ChangedKey, bytes: number) => Promise<void> | null): Promise<void> {
     for (const db of this.#groups.server.group.machine.keyspace.databases) {
       const { table } = db;
-      // A key keeps its place, whatever else changes; what is new counts as changed.
+      // A key keeps its position in the table, and keys that are added meanwhile are dirty.
       for (let at = 0; at < table.slotCount; at++) {
         if (this.#isOver) await this.#rest();
         const key = table.keyAt(at);
         if (key === undefined || !this.#slots.has(keySlot(key))) continue;
-        const sent = this.#send({ db, key });
-        if (sent !== null) await sent;
+        const visited = visit({ db, key }, table.bytesAt(at));
+        if (visited !== null) await visited;
       }
     }
-    await this.#flush();
   }
 
   async #sendChanged(): Promise<void> {
@@ -276,7 +312,9 @@ export class SlotMove {
     const { self } = this.#groups.slots;
     const head = [String(this.#number), self, String(this.#next++)];
     await this.#insist(() => this.#groups.ask(this.#target, 'PIECE', ...head, ...keys));
-    if (this.#offset.isDue) await this.#compareClocks();
+    // Writes wait during the freeze, and the clocks were compared just before it.
+    if (this.#offset.isDue && this.#groups.slots.leaving?.frozen !== true)
+      await this.#compareClocks();
   }
 
   #tell(change: string, ...args: readonly string[]): Promise<string> {

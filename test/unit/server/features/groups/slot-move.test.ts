@@ -8,6 +8,7 @@ import { SLOTS_COMMAND } from '../../../../../src/machine/slots.js';
 import { type Clock, systemClock } from '../../../../../src/platform/clock.js';
 import { ErrorReply } from '../../../../../src/resp/reply.js';
 import type { GroupsHost } from '../../../../../src/server/features/groups/host.js';
+import { Refused } from '../../../../../src/server/features/groups/link.js';
 import { deleteOldKeys } from '../../../../../src/server/features/groups/old-keys.js';
 import { SlotMove } from '../../../../../src/server/features/groups/slot-move.js';
 import type { LoneMachine } from '../../../../harness/lone-machine.js';
@@ -141,4 +142,16 @@ it('delivers the previous decision before a target at level 3 begins the next mi
     await new SlotMove(host).run();
   }
   expect(target.read('GET', 'first')).toBe('precious');
+});
+
+it('cancels the migration if the target runs out of memory during the copy', async () => {
+  source.write('SET', 'key', 'value');
+  const host = hostOf(source, target, (step) => {
+    if (step === 'piece') throw new Refused('OOM command not allowed');
+  });
+  await host.write('move', 'B', String(keySlot('key')));
+  await new SlotMove(host).run();
+  expect(host.cancelled?.reason).toContain('not enough memory at the target');
+  expect([source.machine.slots.leaving, target.machine.slots.arriving]).toEqual([null, null]);
+  expect(source.read('GET', 'key')).toBe('value');
 });
