@@ -72,7 +72,7 @@ export interface Wait {
 
 /** How long a worker waits for a slot or for a probe's result before it requeues its message. */
 const WAIT_MS = 5_000;
-const FIRST_POLL_MS = 25;
+const FIRST_POLL_MS = 100;
 const POLL_MS_MAX = 400;
 const STEADY_MS = 1_000;
 /** Under a rate limit, a grant that took longer than this to arrive is requested again. */
@@ -120,7 +120,7 @@ export class Scheduler {
       if (!mayEndSoon || this.#isClosed || clock.monotonic() >= deadline) {
         return 'reason' in reply ? pausedWait(name, reply) : turnWait(name);
       }
-      await pause(clock, pollMs);
+      await this.#pool.untilIdle(name, pollMs);
     }
   }
 

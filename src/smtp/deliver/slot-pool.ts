@@ -1,6 +1,6 @@
 // The delivery slots that this node holds. A slot is a lease in the store for one connection to a
 // destination. An idle connection keeps its slot, because the receiver still counts it. It is
-// closed after a few seconds, or as soon as another node is waiting for a slot.
+// closed after a few seconds, or earlier if another node is waiting for a slot.
 
 import type { Clock, Timer } from '../../platform/clock.js';
 import { systemEntropy } from '../../platform/entropy.js';
@@ -9,6 +9,8 @@ import type { SlotName, SlotStore } from './slot-store.js';
 
 const IDLE_MS = 5_000;
 const TICK_MS = 100;
+/** A connection that is idle for less than this may only be waiting for the next lease. */
+const YIELD_MS = 500;
 
 export interface Slot extends SlotName {
   readonly channel: Channel;
@@ -31,6 +33,8 @@ export class SlotPool {
   /** With the time at which each became idle, oldest first. */
   readonly #idle = new Map<Slot, number>();
   readonly #releasing = new Set<Promise<void>>();
+  /** Deliveries that are waiting for a slot, with their destination, oldest first. */
+  readonly #waiters = new Map<() => void, string>();
   #timers: readonly Timer[] = [];
   #renewal: Promise<void> | null = null;
   #isPolling = false;
@@ -74,6 +78,21 @@ export class SlotPool {
     this.#idle.set(slot, clock.monotonic());
     const [oldest = slot] = this.#idle.keys();
     if (this.#isClosed || this.#idle.size > maxIdle) this.release(oldest);
+    const [wake] = [...this.#waiters].find(([, name]) => name === slot.destination) ?? [];
+    wake?.();
+  }
+
+  /** Resolves when a slot of the destination becomes idle, or after `ms`. */
+  untilIdle(destination: string, ms: number): Promise<void> {
+    return new Promise((resolve) => {
+      const wake = (): void => {
+        timer.cancel();
+        this.#waiters.delete(wake);
+        resolve();
+      };
+      const timer = this.#options.clock.after(ms, wake);
+      this.#waiters.set(wake, destination);
+    });
   }
 
   /** Closes the connection, then frees the slot in the store. */
@@ -123,12 +142,13 @@ export class SlotPool {
 
   async #closeIdle(): Promise<void> {
     for (const slot of this.#idleFor(IDLE_MS)) this.release(slot);
-    if (this.#isPolling || this.#idleFor(TICK_MS).length === 0) return;
+    if (this.#isPolling || this.#idleFor(YIELD_MS).length === 0) return;
     this.#isPolling = true;
     try {
       const wanted = new Set(await this.#options.store.wanted());
-      for (const slot of this.#idleFor(TICK_MS)) {
-        if (wanted.has(slot.destination)) this.release(slot);
+      for (const slot of this.#idleFor(YIELD_MS)) {
+        // One slot per poll: giving up all of them would make this node the next to wait.
+        if (wanted.delete(slot.destination)) this.release(slot);
       }
     } catch (error) {
       this.#options.onError(error);
