@@ -4,7 +4,8 @@ FROM node:24-slim AS build
 WORKDIR /app
 COPY package.json package-lock.json .npmrc ./
 RUN npm ci
-COPY tsconfig.json tsconfig.build.json .rolldown.mjs .commit.mjs .lua.mjs .warm-up.mjs ./
+COPY tsconfig.json tsconfig.build.json ./
+COPY scripts ./scripts
 COPY src ./src
 COPY bin ./bin
 # What --version shows: --build-arg COMMIT=$(git rev-parse HEAD)

@@ -2,13 +2,14 @@ import { readdirSync, statfsSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { defineConfig, type TestProjectConfiguration } from 'vitest/config';
 import { BaseSequencer, type TestSpecification } from 'vitest/node';
-import './.lua.mjs';
+import './scripts/embed-lua.mjs';
 import { isInTier, startsProcesses } from './test/tiers.js';
 
 /** The longest files are started first, so that no core is idle while the other finishes them. */
-const LONG = /\/(?:e2e\/(?:dashboard|web-nodes)|process\/formation|upgrade\/rolling)\.test\.ts$/;
+const LONG =
+  /\/(?:e2e\/(?:dashboard|web-nodes)|integration\/formation|upgrade\/rolling)\.test\.ts$/;
 /** Then the others that start processes; the many short ones fill the end. */
-const WITH_PROCESSES = /\/test\/(?:abuse|chaos|documents|e2e|manual|offers|process|sim|upgrade)\//;
+const WITH_PROCESSES = /\/test\/(?:documents|e2e|integration|manual|offers|sim|tools|upgrade)\//;
 
 class LongFirst extends BaseSequencer {
   override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {

@@ -10,7 +10,7 @@ import { dropPrivileges } from './container.mjs';
 
 dropPrivileges();
 
-/** Where .rolldown.mjs puts the programs. */
+/** Where scripts/rolldown.config.mjs puts the programs. */
 const PROGRAMS = fileURLToPath(new URL('../dist/platform/', import.meta.url));
 
 // V8 refuses code that it compiled with other flags. These have had their effect.

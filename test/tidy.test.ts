@@ -5,8 +5,9 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { dirname, join, normalize } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import { allCommands } from '../src/server/commands/registry.js';
+import { allCommands } from '../src/store/server/commands/registry.js';
 import { commandTablesOf } from './tidy/command-tables.js';
+import { layerOf, MAY_IMPORT, mayImport, serverPart } from './tidy/layers.js';
 import { codeOnly, functionsOf, importsOf, lineOf } from './tidy/source.js';
 
 interface Source {
@@ -30,129 +31,7 @@ const src = sourcesUnder('src');
 const tests = sourcesUnder('test');
 const all = [...src, ...tests];
 
-const DETERMINISTIC = ['raft', 'keyspace', 'commands', 'machine'];
-const BELOW_REPLICA = [
-  ...['base', 'platform', 'resp', 'raft', 'keyspace', 'lua', 'commands', 'storage', 'machine'],
-  ...['backup', 'peer', 'observe', 'config'],
-];
-
-/** What each folder may import besides itself: a folder, or only one file as `folder/file`. */
-const MAY_IMPORT: Readonly<Record<string, readonly string[]>> = {
-  base: [],
-  platform: ['base'],
-  resp: ['base'],
-  raft: ['base'],
-  keyspace: ['base'],
-  lua: ['base'],
-  // The codecs of DUMP and of moved values only handle bytes.
-  commands: ['keyspace', 'resp/reply', 'resp/rows-reply', 'lua', 'storage/rdb/dump', 'base'],
-  storage: ['platform', 'base'],
-  backup: ['storage', 'platform', 'base'],
-  machine: [
-    ...['commands', 'keyspace', 'lua', 'base', 'resp/reply', 'resp/request'],
-    ...['config/cluster-settings', 'config/problem', 'storage/rdb/moved-value'],
-  ],
-  peer: ['platform', 'raft/messages', 'raft/membership-json', 'base'],
-  replica: BELOW_REPLICA,
-  server: [
-    ...['resp', 'commands', 'keyspace', 'machine/machine', 'machine/payload', 'machine/users'],
-    ...[
-      'machine/slots',
-      'machine/slot-map',
-      'machine/common-state',
-      'machine/shard-secrets',
-      'storage/rdb/moved-value',
-    ],
-    ...['replica/group', 'backup', 'observe', 'config', 'platform', 'base'],
-  ],
-  gateway: [
-    ...[
-      'coordination',
-      'jobs',
-      'server',
-      'keyspace',
-      'machine/audit-log',
-      'machine/users',
-      'resp',
-      'replica/group',
-    ],
-    ...['smtp/queue/queue-control', 'metrics', 'observe', 'config', 'platform', 'base'],
-  ],
-  // Only types, which a browser does not load.
-  dashboard: ['smtp/queue/mail-entry'],
-  jobs: ['platform', 'base'],
-  testing: ['jobs', 'machine', 'server/commands/registry', 'lua', 'resp', 'platform', 'base'],
-  coordination: ['jobs/store', 'jobs/lua', 'platform', 'base'],
-  'store-client': ['jobs/store', 'jobs/lua', 'observe', 'platform', 'base'],
-  smtp: ['coordination', 'jobs', 'store-client', 'config', 'observe', 'platform', 'base'],
-  proxy: ['coordination', 'smtp', 'store-client', 'config', 'observe', 'platform', 'base'],
-  policy: ['coordination', 'smtp', 'store-client', 'config', 'observe', 'platform', 'base'],
-  config: ['platform', 'base'],
-  observe: ['platform', 'base'],
-  metrics: [
-    'server/server',
-    'server/info/process',
-    'server/info/sections',
-    'replica/group',
-    'observe',
-    'platform',
-    'base',
-  ],
-  cli: [
-    ...['backup', 'coordination', 'jobs', 'smtp', 'store-client', 'config', 'observe'],
-    ...['platform', 'base'],
-  ],
-};
-
-/** Files directly in src/, which put the program together. */
-const ROOT = /^src\/[a-z-]+\.ts$/;
-
-/** Files that may import more than their folder may. */
-const MORE: ReadonlyArray<readonly [path: RegExp, folders: readonly string[]]> = [
-  [/^src\/storage\/rdb/, ['keyspace']],
-  [/^src\/storage\/foreign-data/, ['keyspace']],
-  // Restores a backup without a node.
-  [
-    /^src\/cli\/restore/,
-    [
-      'replica/boot/restore',
-      'replica/boot/key-history',
-      'server/commands/registry',
-      'storage/storage-errors',
-    ],
-  ],
-  // Reads the data of other servers.
-  [/^src\/cli\/import\//, ['storage', 'keyspace', 'commands', 'resp']],
-  [ROOT, Object.keys(MAY_IMPORT)],
-];
-
-function folderOf(path: string): string {
-  return path.split('/')[1] ?? '';
-}
-
-function mayImport(source: Source, target: string, typeOnly: boolean): boolean {
-  const from = folderOf(source.path);
-  const to = folderOf(target);
-  if (from === to || (ROOT.test(source.path) && ROOT.test(target))) return true;
-  const more = MORE.filter(([path]) => path.test(source.path)).flatMap(([, folders]) => folders);
-  const allowed = [...(MAY_IMPORT[from] ?? []), ...more];
-  const file = target.replace(/^src\//, '').replace(/\.[jt]s$/, '');
-  if (allowed.includes(to) || allowed.includes(file)) return true;
-  // A type adds no code: whoever may import a file of a folder may import types from its other
-  // files.
-  return typeOnly && allowed.some((each) => each.startsWith(`${to}/`));
-}
-
-/** The parts of src/server/ from the bottom up. Each imports only itself and those before it. */
-const SERVER_PARTS = [
-  ...['settings/', 'instruments/', 'client.ts', 'server.ts', 'command.ts'],
-  ...['info/', 'features/', 'commands/', 'connection/'],
-];
-
-/** Position in SERVER_PARTS; -1 for a file in none of them. */
-function serverPart(path: string): number {
-  return SERVER_PARTS.findIndex((part) => path.startsWith(`src/server/${part}`));
-}
+const DETERMINISTIC = ['store/raft', 'store/keyspace', 'store/commands', 'store/machine'];
 
 /** The file that a relative import names, from the repository's root. */
 function targetOf(specifier: string, source: Source): string {
@@ -203,10 +82,8 @@ function circlesIn(sources: readonly Source[]): string[] {
 
 describe('imports', () => {
   it('are defined for every folder of src', () => {
-    const folders = readdirSync('src', { withFileTypes: true })
-      .filter((entry) => entry.isDirectory())
-      .map((entry) => entry.name);
-    expect(folders.filter((name) => MAY_IMPORT[name] === undefined)).toEqual([]);
+    const layers = new Set(src.map(({ path }) => layerOf(path)));
+    expect([...layers].filter((layer) => !(layer in MAY_IMPORT))).toEqual([]);
   });
 
   it('follow MAY_IMPORT', () => {
@@ -223,7 +100,7 @@ describe('imports', () => {
   });
 
   it('go down within server/', () => {
-    const server = src.filter(({ path }) => path.startsWith('src/server/'));
+    const server = src.filter(({ path }) => path.startsWith('src/store/server/'));
     expect(server.filter(({ path }) => serverPart(path) < 0).map(({ path }) => path)).toEqual([]);
     const upwards = (specifier: string, source: Source): boolean =>
       serverPart(targetOf(specifier, source)) > serverPart(source.path);
@@ -255,10 +132,8 @@ describe('imports', () => {
 const EXCEPT_PLATFORM = [
   /^src\/platform\//,
   // Separate programs that talk to Helios like any client.
-  /^src\/store-client\//,
-  /^src\/smtp\//,
-  /^src\/proxy\//,
-  /^src\/policy\//,
+  /^src\/client\/connection\//,
+  /^src\/mail\//,
   /^src\/cli\//,
   // Runs in a browser.
   /^src\/dashboard\//,
@@ -271,7 +146,7 @@ const EXCEPT_PLATFORM = [
 const TIME = /\bDate\b|\bset(?:Timeout|Interval|Immediate)\b|\bperformance\b|\bqueueMicrotask\b/g;
 
 describe('the deterministic folders', () => {
-  const core = src.filter((source) => DETERMINISTIC.includes(folderOf(source.path)));
+  const core = src.filter((source) => DETERMINISTIC.includes(layerOf(source.path)));
 
   it('have nothing asynchronous', () => {
     expect(matches(core, /\basync\b|\bawait\b|\bPromise\b/g, 'asynchronous')).toEqual([]);
@@ -318,7 +193,7 @@ describe('facts about commands', () => {
 
   it('are in the rows of the commands, not in tables of their names', () => {
     // Redis names most keyspace events after commands. That table says nothing about commands.
-    const events = 'src/keyspace/events.ts';
+    const events = 'src/store/keyspace/events.ts';
     const others = src.filter(({ code, path }) => !/\browsOf\(/.test(code) && path !== events);
     const tables = others.flatMap(({ path, text }) =>
       commandTablesOf(text, names).map(
@@ -469,14 +344,18 @@ describe('the checks themselves', () => {
   });
 
   it('distinguish allowed and forbidden imports', () => {
-    const source = { path: 'src/server/x.ts', text: '', code: '' };
-    expect(mayImport(source, 'src/replica/group.js', false)).toBe(true);
-    expect(mayImport(source, 'src/replica/replica.js', false)).toBe(false);
-    expect(mayImport({ ...source, path: 'src/raft/x.ts' }, 'src/platform/disk.js', true)).toBe(
-      false,
-    );
+    const source = { path: 'src/store/server/x.ts', text: '', code: '' };
+    expect(mayImport(source, 'src/store/replica/group.js', false)).toBe(true);
+    expect(mayImport(source, 'src/store/replica/replica.js', false)).toBe(false);
     expect(
-      mayImport({ ...source, path: 'src/storage/rdb-writer.ts' }, 'src/keyspace/k.js', false),
+      mayImport({ ...source, path: 'src/store/raft/x.ts' }, 'src/platform/disk.js', true),
+    ).toBe(false);
+    expect(
+      mayImport(
+        { ...source, path: 'src/store/storage/rdb/reader.ts' },
+        'src/store/keyspace/k.js',
+        false,
+      ),
     ).toBe(true);
   });
 });

@@ -7,28 +7,28 @@ const QUICK = [
   'scenarios/',
   'unit/base/',
   'unit/config/',
-  'unit/coordination/',
-  'unit/machine/',
-  'unit/policy/',
-  'unit/proxy/',
-  'unit/raft/',
-  'unit/resp/',
+  'unit/client/coordination/',
+  'unit/store/machine/',
+  'unit/mail/policy/',
+  'unit/mail/proxy/',
+  'unit/store/raft/',
+  'unit/store/resp/',
 ];
 
 /** `npm test`: about five minutes on two cores. */
 const STANDARD = [
   ...QUICK,
   'unit/',
-  'chaos/check/',
+  'tools/chaos/check/',
   'ci/',
   'compat/',
   'documents/changes.',
   'e2e/smtp/',
   'harness/',
   'offers/',
-  'process/groups.',
-  'process/quorum.',
-  'process/restarts.',
+  'integration/shards.',
+  'integration/quorum.',
+  'integration/restarts.',
   'sim/disk.',
   'sim/hunt.',
   'sim/raft/',
@@ -36,7 +36,15 @@ const STANDARD = [
 ];
 
 /** These tests do not depend on the timing of another process, so they are never retried. */
-const IN_PROCESS = ['tidy.', 'unit/', 'scenarios/', 'sim/', 'chaos/check/', 'ci/', 'harness/'];
+const IN_PROCESS = [
+  'tidy.',
+  'unit/',
+  'scenarios/',
+  'sim/',
+  'tools/chaos/check/',
+  'ci/',
+  'harness/',
+];
 
 function isBelow(file: string, prefixes: readonly string[]): boolean {
   return prefixes.some((prefix) => file.startsWith(prefix));

@@ -1,4 +1,4 @@
-// Types of a log entry, used by all folders that handle entries. storage/record.ts encodes them.
+// Types of a log entry, used by all folders that handle entries. store/storage/record.ts encodes them.
 
 /**
  * `batch` has writes of clients. `noop` starts a leader's term. `config` has a membership. `tick`
@@ -17,13 +17,13 @@ export interface WriteRun {
    * if no entry after watchIndex has changed the watched keys.
    */
   readonly watchIndex: number;
-  /** Number of the user who made the writes (machine/users.ts). */
+  /** Number of the user who made the writes (store/machine/acl/users.ts). */
   readonly user: number;
 }
 
 /** Writes of one origin in an entry. */
 export interface OriginRun extends WriteRun {
-  /** Name of the node that received the writes from its clients (machine/origins.ts). */
+  /** Name of the node that received the writes from its clients (store/machine/origins.ts). */
   readonly node: string;
   /** Increases with each start of that node, so that sequence numbers are never reused. */
   readonly incarnation: number;
@@ -58,7 +58,7 @@ export interface LogRecord {
   readonly memoryLimits?: MemoryLimits | undefined;
   readonly runs: readonly OriginRun[];
   /**
-   * For `batch`, the writes counted by `runs`, as RESP (machine/payload.ts). For `config`, the
+   * For `batch`, the writes counted by `runs`, as RESP (store/machine/payload.ts). For `config`, the
    * membership as JSON. Otherwise empty.
    */
   readonly payload: Uint8Array;

@@ -1,11 +1,11 @@
 // What helios-atlasd does before main(config): reads the settings, handles --help, --version and
 // --check-config, and prints all configuration errors at once.
 
-import { ATLASD } from '../config/atlas-settings.js';
-import { type Config, loadConfig } from '../config/load.js';
 import { ConfigError } from '../config/problem.js';
 import { answerText } from '../config/show.js';
 import type { Invocation } from '../config/sources.js';
+import { ATLASD } from '../store/settings/atlas-settings.js';
+import { type Config, loadConfig } from '../store/settings/load.js';
 
 export interface Output {
   readonly out: (text: string) => void;

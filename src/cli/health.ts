@@ -6,9 +6,9 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { asciiText } from '../base/text-encoding.js';
 import { isWildcard, parseEndpoint } from '../config/endpoint.js';
-import { PROBE_FILE, type ProbeFile } from '../config/probe-file.js';
 import { Wrong } from '../config/problem.js';
 import { isOfService } from '../config/service-variables.js';
+import { PROBE_FILE, type ProbeFile } from '../store/settings/probe-file.js';
 import { problemOfAtlas, type Target } from './probe.js';
 
 const { HELIOS_LISTEN = ':6379', HELIOS_TLS_PORT: tls = '' } = process.env;

@@ -1,7 +1,7 @@
 // Makes the groups of a new helios-cluster share the keys.
 
-import { joinGroups } from './admin/groups.js';
 import { Session } from './admin/session.js';
+import { joinGroups } from './admin/shards/shards.js';
 import { addressOf, type ClusterPlan, groupsOf, hostOf } from './cluster-plan.js';
 
 /** Nobody reads what it prints. */

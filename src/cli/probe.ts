@@ -3,7 +3,7 @@
 import { connect, type Socket } from 'node:net';
 import { type ConnectionOptions, connect as connectTls } from 'node:tls';
 
-/** Longer than an atlasd waits for its own answer (server/instruments/readiness.ts). */
+/** Longer than an atlasd waits for its own answer (store/server/instruments/readiness.ts). */
 const TIMEOUT_MS = 2_000;
 
 export interface Target {

@@ -1,6 +1,6 @@
 // The mail destinations that are throttled or paused, and why.
 
-import type { DestinationStatus } from '../smtp/queue/mail-entry.js';
+import type { DestinationStatus } from '../mail/queue/mail-entry.js';
 import type { Connection } from './connection.js';
 import { byId } from './element.js';
 import { count, moment } from './format.js';

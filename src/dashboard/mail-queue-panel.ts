@@ -6,7 +6,7 @@ import type {
   MailEntry,
   MailPage,
   MailState,
-} from '../smtp/queue/mail-entry.js';
+} from '../mail/queue/mail-entry.js';
 import type { ActionName } from './actions.js';
 import type { Connection } from './connection.js';
 import { showDetails } from './details.js';

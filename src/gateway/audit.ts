@@ -1,12 +1,12 @@
 // The audit log: who changed the cluster, a node, users or settings, from where, and with what
-// result, over HTTP or the Redis protocol. All nodes share it (machine/audit-log.ts), and it is also
+// result, over HTTP or the Redis protocol. All nodes share it (store/machine/audit-log.ts), and it is also
 // a line in the log of the node.
 
-import { formatId, type StreamId } from '../keyspace/stream-id.js';
-import { AUDIT_DATABASE, type AuditEntry, auditCommand } from '../machine/audit-log.js';
 import type { Logger } from '../observe/logger.js';
-import { ErrorReply, SimpleString } from '../resp/reply.js';
-import type { Server } from '../server/server.js';
+import { formatId, type StreamId } from '../store/keyspace/stream-id.js';
+import { AUDIT_DATABASE, type AuditEntry, auditCommand } from '../store/machine/audit-log.js';
+import { ErrorReply, SimpleString } from '../store/resp/reply.js';
+import type { Server } from '../store/server/server.js';
 import { nameOf } from './access/roles.js';
 import { upToDate, write } from './group-calls.js';
 

@@ -3,10 +3,10 @@
 
 import type { Clock } from '../platform/clock.js';
 import type { Connection } from '../platform/net.js';
-import type { Login } from '../server/client.js';
-import type { RespServer } from '../server/connection/resp-server.js';
+import type { Login } from '../store/server/client.js';
+import type { RespServer } from '../store/server/connection/resp-server.js';
 import { type Argument, CLOSED, Exchange, type RawAnswer, ReplyError } from './exchange.js';
-import { OtherGroups } from './other-groups.js';
+import { OtherGroups } from './other-shards.js';
 
 /** Bulk strings are UTF-8 text. */
 export type Answer = string | number | null | readonly Answer[];

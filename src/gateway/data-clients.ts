@@ -2,8 +2,8 @@
 // the requests of a connection run in order and count as one client.
 
 import type { HttpConnection } from '../platform/http.js';
-import type { Login } from '../server/client.js';
-import type { RespServer } from '../server/connection/resp-server.js';
+import type { Login } from '../store/server/client.js';
+import type { RespServer } from '../store/server/connection/resp-server.js';
 import { DataClient } from './data-client.js';
 
 export class DataClients {

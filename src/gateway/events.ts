@@ -3,7 +3,7 @@
 
 import type { Timer } from '../platform/clock.js';
 import { HttpFault, type HttpStream } from '../platform/http.js';
-import type { Server } from '../server/server.js';
+import type { Server } from '../store/server/server.js';
 import type { Action, Audit } from './audit.js';
 import { type MemberView, membersOf } from './member-view.js';
 

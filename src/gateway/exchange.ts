@@ -2,7 +2,7 @@
 // the commands.
 
 import RedisParser from 'redis-parser';
-import { encodeCommand } from '../resp/request.js';
+import { encodeCommand } from '../store/resp/request.js';
 
 export type Argument = string | Buffer | number;
 export type RawAnswer = Buffer | string | number | null | readonly RawAnswer[];

@@ -1,8 +1,8 @@
 // Which HTTP status an error of the server or of a queue becomes.
 
 import { OperationalError } from '../base/errors.js';
+import { EnqueueLimited } from '../client/jobs/jobs.js';
 import { ConfigError } from '../config/problem.js';
-import { EnqueueLimited } from '../jobs/jobs.js';
 import { HttpFault } from '../platform/http.js';
 import { ReplyError } from './exchange.js';
 import { withRemedies } from './remedies.js';

@@ -2,7 +2,6 @@
 // which route is it, who sends it, may they, is the input right. Then the route's function runs.
 
 import { assert } from '../base/assert.js';
-import { Metrics } from '../metrics/metrics.js';
 import type { Logger } from '../observe/logger.js';
 import type { Entropy } from '../platform/entropy.js';
 import {
@@ -13,12 +12,14 @@ import {
   type HttpResponse,
   listenHttp,
 } from '../platform/http.js';
-import type { RespServer } from '../server/connection/resp-server.js';
+import { Metrics } from '../store/metrics/metrics.js';
+import type { RespServer } from '../store/server/connection/resp-server.js';
 import { Authentication, type Caller } from './access/authentication.js';
 import { sharingHeaders } from './access/origin.js';
 import { Rights } from './access/rights.js';
 import { type Signer, Tokens } from './access/tokens.js';
 import { Audit } from './audit.js';
+import { Recent } from './cached-value.js';
 import { DataClients } from './data-clients.js';
 import { Events } from './events.js';
 import { asFault } from './faults.js';
@@ -28,7 +29,6 @@ import { readInput } from './input.js';
 import { JobQueues } from './job-queues.js';
 import { MailQueues } from './mail-queues.js';
 import { clusterOverview } from './overview.js';
-import { Recent } from './recent.js';
 import { json, Response } from './route.js';
 import { Router } from './router.js';
 import { allRoutes } from './routes/all-routes.js';

@@ -1,11 +1,11 @@
 // What the node itself asks of the group, as promises. They reject with a ReplyError.
 
-import { NODE } from '../machine/users.js';
-import type { Group } from '../replica/group.js';
-import { ErrorReply } from '../resp/reply.js';
-import { Groups } from '../server/features/groups/groups.js';
-import { OwnWrite } from '../server/features/own-write.js';
-import type { Server } from '../server/server.js';
+import { NODE } from '../store/machine/acl/users.js';
+import type { Group } from '../store/replica/group.js';
+import { ErrorReply } from '../store/resp/reply.js';
+import { OwnWrite } from '../store/server/internal-write.js';
+import type { Server } from '../store/server/server.js';
+import { Groups } from '../store/server/sharding/shards.js';
 import { ReplyError } from './exchange.js';
 
 /** Resolves when the data of this node are up to date. */

@@ -6,8 +6,8 @@ import {
   type Line,
   STEP_SECONDS,
   STEPS,
-} from '../server/info/last-hour.js';
-import type { Server } from '../server/server.js';
+} from '../store/server/info/last-hour.js';
+import type { Server } from '../store/server/server.js';
 
 /** Values as in HourReport; reads and writes are those of all members. */
 export type History = Readonly<Record<Line, readonly (number | null)[]>> & {

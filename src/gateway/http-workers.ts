@@ -1,8 +1,8 @@
 // Who takes jobs over HTTP, so that operators see who works on a queue. Only the node that gave the
 // jobs knows when they are done; otherwise they count until their leases end.
 
-import type { JobQueue } from '../jobs/jobs.js';
-import type { Presence } from '../jobs/presence.js';
+import type { JobQueue } from '../client/jobs/jobs.js';
+import type { Presence } from '../client/jobs/presence.js';
 import type { HttpRequest } from '../platform/http.js';
 import type { Caller } from './access/authentication.js';
 import { nameOf } from './access/roles.js';

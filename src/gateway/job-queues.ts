@@ -1,28 +1,28 @@
-// The queues of src/jobs/ for the HTTP API. Requests of the same turn share one step of their
+// The queues of src/client/jobs/ for the HTTP API. Requests of the same turn share one step of their
 // queue, whoever sends them. So the steps run as the node, and the rights of the caller are checked
 // first: using a queue takes the right to read or to write its keys.
 
-import { QueueKeys } from '../jobs/keys.js';
-import { JobQueue } from '../jobs/queue.js';
+import { QueueKeys } from '../client/jobs/keys.js';
+import { JobQueue } from '../client/jobs/queue.js';
 import {
   isQueueName,
   queueName,
   type StatsOrProblem,
   shownName,
   statsOrProblem,
-} from '../jobs/queue-names.js';
-import { QueueView } from '../jobs/queue-view.js';
-import { type JobStore, RedisJobStore } from '../jobs/store.js';
+} from '../client/jobs/queue-names.js';
+import { QueueView } from '../client/jobs/queue-view.js';
+import { type JobStore, RedisJobStore } from '../client/jobs/store.js';
 import type { Logger } from '../observe/logger.js';
 import { HttpFault } from '../platform/http.js';
-import type { RespServer } from '../server/connection/resp-server.js';
+import type { RespServer } from '../store/server/connection/resp-server.js';
 import type { Caller } from './access/authentication.js';
 import { nameOf } from './access/roles.js';
+import { Recent } from './cached-value.js';
 import { upToDate } from './group-calls.js';
 import { HttpWorkers } from './http-workers.js';
 import { LocalReads } from './local-reads.js';
 import { OwnClient } from './own-client.js';
-import { Recent } from './recent.js';
 import { ScheduledJobs } from './scheduled-jobs.js';
 
 const PREFIX = 'helios:jobs:';

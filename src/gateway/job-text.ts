@@ -1,6 +1,6 @@
 // Jobs in answers, as JSON with the payload that their sender wrote.
 
-import type { Job } from '../jobs/jobs.js';
+import type { Job } from '../client/jobs/jobs.js';
 import { jsonText, type Response } from './route.js';
 
 /** `fields`: all but the payload. */

@@ -1,11 +1,11 @@
 // Reads the data of this node without a client, for what looks at thousands of keys. The node has
 // to be up to date before (group-calls.ts), and to have all keys: there is one group.
 
-import type { JobStore } from '../jobs/store.js';
-import type { User } from '../machine/users.js';
+import type { JobStore } from '../client/jobs/store.js';
 import { pause } from '../platform/deadline.js';
-import { DoubleReply, ErrorReply, ItemsReply, type Reply } from '../resp/reply.js';
-import type { Server } from '../server/server.js';
+import type { User } from '../store/machine/acl/users.js';
+import { DoubleReply, ErrorReply, ItemsReply, type Reply } from '../store/resp/reply.js';
+import type { Server } from '../store/server/server.js';
 import { ReplyError } from './exchange.js';
 
 type Value = string | number | null | readonly Value[];

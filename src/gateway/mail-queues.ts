@@ -1,15 +1,15 @@
 // The mail queue for the HTTP API, which is that of helios-cli. Commands run as the caller, so both
 // take the same rights. A list of all messages may take long; those who ask for the same share it.
 
-import { evaluate, type JobStore, repeated } from '../jobs/store.js';
-import type { Server } from '../server/server.js';
-import type { MailList, MailPage, MailState } from '../smtp/queue/mail-entry.js';
-import { type MailFilter, QueueControl } from '../smtp/queue/queue-control.js';
+import { evaluate, type JobStore, repeated } from '../client/jobs/store.js';
+import type { MailList, MailPage, MailState } from '../mail/queue/mail-entry.js';
+import { type MailFilter, QueueControl } from '../mail/queue/queue-control.js';
+import type { Server } from '../store/server/server.js';
 import type { Caller } from './access/authentication.js';
+import { Recent } from './cached-value.js';
 import type { DataClient } from './data-client.js';
 import { upToDate } from './group-calls.js';
 import { LocalReads } from './local-reads.js';
-import { Recent } from './recent.js';
 
 /** A request about the mail nodes with these keys. */
 export interface About {

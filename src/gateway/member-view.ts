@@ -1,7 +1,7 @@
 // The members as the HTTP API shows them. Each node tells from its own connections who is alive.
 
-import type { MemberInfo, PeerInfo } from '../replica/group.js';
-import type { Server } from '../server/server.js';
+import type { MemberInfo, PeerInfo } from '../store/replica/group.js';
+import type { Server } from '../store/server/server.js';
 
 export type MemberState = 'alive' | 'suspect' | 'dead';
 

@@ -1,7 +1,7 @@
 // All that a page about the cluster shows, in one answer from any node. It asks the other members.
 
-import type { MemberReport } from '../server/info/report.js';
-import type { Server } from '../server/server.js';
+import type { MemberReport } from '../store/server/info/report.js';
+import type { Server } from '../store/server/server.js';
 import { healthOf, type MemberView, membersOf } from './member-view.js';
 import { type GroupView, groupsOf } from './sharding.js';
 

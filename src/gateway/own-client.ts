@@ -1,8 +1,8 @@
 // A client that works for the node itself, not for a user, and connects again if it has to. The
 // queues use it.
 
-import type { RedisClient } from '../jobs/store.js';
-import type { RespServer } from '../server/connection/resp-server.js';
+import type { RedisClient } from '../client/jobs/store.js';
+import type { RespServer } from '../store/server/connection/resp-server.js';
 import { type Answer, DataClient } from './data-client.js';
 import type { Argument } from './exchange.js';
 

@@ -3,7 +3,7 @@
 
 import type { z } from 'zod';
 import type { HttpRequest, HttpResponse, HttpStream } from '../platform/http.js';
-import type { RespServer } from '../server/connection/resp-server.js';
+import type { RespServer } from '../store/server/connection/resp-server.js';
 import type { Caller } from './access/authentication.js';
 import type { DataClient } from './data-client.js';
 import type { Services } from './services.js';

@@ -1,12 +1,12 @@
-// Runs the schedules that are kept in the store (src/jobs/slots.ts), at every node with the HTTP
+// Runs the schedules that are kept in the store (src/client/jobs/slots.ts), at every node with the HTTP
 // API. Each time has one job, whichever node is first.
 
 import { reasonOf } from '../base/errors.js';
-import type { JobQueue } from '../jobs/queue.js';
-import { isQueueName } from '../jobs/queue-names.js';
-import { JobSchedule, repeatedJob } from '../jobs/schedule.js';
-import { planOf, planTextsIn } from '../jobs/slots.js';
-import type { JobStore } from '../jobs/store.js';
+import type { JobQueue } from '../client/jobs/queue.js';
+import { isQueueName } from '../client/jobs/queue-names.js';
+import { JobSchedule, repeatedJob } from '../client/jobs/schedule.js';
+import { planOf, planTextsIn } from '../client/jobs/slots.js';
+import type { JobStore } from '../client/jobs/store.js';
 import type { Logger } from '../observe/logger.js';
 import type { Clock, Timer } from '../platform/clock.js';
 

@@ -1,18 +1,18 @@
 // What the routes share besides the server.
 
-import type { ReloadReport } from '../config/reload.js';
-import type { Metrics } from '../metrics/metrics.js';
 import type { Logger } from '../observe/logger.js';
+import type { Metrics } from '../store/metrics/metrics.js';
+import type { ReloadReport } from '../store/settings/reload.js';
 import type { Authentication } from './access/authentication.js';
 import type { Rights } from './access/rights.js';
 import type { Tokens } from './access/tokens.js';
 import type { Audit } from './audit.js';
+import type { Recent } from './cached-value.js';
 import type { Events } from './events.js';
 import type { History } from './history.js';
 import type { JobQueues } from './job-queues.js';
 import type { MailQueues } from './mail-queues.js';
 import type { ClusterOverview } from './overview.js';
-import type { Recent } from './recent.js';
 
 export interface Services {
   readonly authentication: Authentication;

@@ -2,9 +2,9 @@
 
 import { keySlot } from '../base/key-slot.js';
 import { formatEndpoint } from '../config/endpoint.js';
-import type { GroupPlace } from '../machine/slot-map.js';
-import { Groups } from '../server/features/groups/groups.js';
-import type { Server } from '../server/server.js';
+import type { GroupPlace } from '../store/machine/sharding/slot-map.js';
+import type { Server } from '../store/server/server.js';
+import { Groups } from '../store/server/sharding/shards.js';
 import { preferredNodes } from './hash-ring.js';
 
 export function shardingOf(server: Server, queue: string | undefined): object {

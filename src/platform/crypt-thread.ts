@@ -3,7 +3,7 @@
 
 import { once } from 'node:events';
 import { Worker } from 'node:worker_threads';
-import { Turns } from '../base/turns.js';
+import { Turns } from '../base/semaphore.js';
 
 export type CryptScheme = 'bcrypt' | 'sha-crypt' | 'md5-crypt' | 'argon2';
 

@@ -20,7 +20,7 @@ export type OpenKeyValue = (directory: string) => Promise<KeyValue>;
 const SYNC = { sync: true };
 
 export const openLevel: OpenKeyValue = async (directory) => {
-  // Uncompressed tables can be checked before they are opened (storage/level-files.ts).
+  // Uncompressed tables can be checked before they are opened (store/storage/level-files.ts).
   const level = new Level<string, string>(directory, { compression: false });
   await level.open();
   return {

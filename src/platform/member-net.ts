@@ -10,6 +10,8 @@ import {
   type SecureContext,
   type TLSSocket,
 } from 'node:tls';
+import type { PulseThread } from './liveness.js';
+import { WorkerPulse } from './liveness-thread.js';
 import { fingerprintOf, type LinkIdentity } from './member-keys.js';
 import {
   type Connection,
@@ -20,8 +22,6 @@ import {
   remoteOf,
   SocketConnection,
 } from './net.js';
-import type { PulseThread } from './pulse.js';
-import { WorkerPulse } from './pulse-thread.js';
 
 /** What the other end of a connection has proven before any data was exchanged. */
 export interface LinkProof {
@@ -48,7 +48,7 @@ export interface MemberNet {
   connect(to: { host: string; port: number }, opened: (proof: LinkProof) => void): Connection;
   /** New connections use this identity; open ones stay as they are. */
   identify(identity: LinkIdentity): void;
-  /** See pulse.ts. `failed`: the thread has ended because of an error. */
+  /** See liveness.ts. `failed`: the thread has ended because of an error. */
   startPulse(tickMs: number, failed: (error: Error) => void): PulseThread;
 }
 

@@ -2,15 +2,15 @@
 // without log, network and files. Other processes do not see it.
 
 import RedisParser from 'redis-parser';
-import { type RedisClient, RedisJobStore, type StoreValue } from '../jobs/store.js';
-import { LuaInterpreter } from '../lua/lua-vm.js';
-import { Machine } from '../machine/machine.js';
+import { type RedisClient, RedisJobStore, type StoreValue } from '../client/jobs/store.js';
 import { type Clock, systemClock } from '../platform/clock.js';
 import { readLuaBinary } from '../platform/lua-binary.js';
-import { encodeReply } from '../resp/encoder.js';
-import type { Reply } from '../resp/reply.js';
-import { encodeCommand } from '../resp/request.js';
-import { allCommands } from '../server/commands/registry.js';
+import { LuaInterpreter } from '../store/lua/lua-vm.js';
+import { Machine } from '../store/machine/machine.js';
+import { encodeReply } from '../store/resp/encoder.js';
+import type { Reply } from '../store/resp/reply.js';
+import { encodeCommand } from '../store/resp/request.js';
+import { allCommands } from '../store/server/commands/registry.js';
 
 type Raw = Buffer | string | number | null | readonly Raw[];
 

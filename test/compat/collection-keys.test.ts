@@ -3,11 +3,11 @@
 
 import fc from 'fast-check';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { hashCommands } from '../../src/commands/hashes.js';
-import { keysOf } from '../../src/commands/key-specifications.js';
-import { listCommands } from '../../src/commands/lists.js';
-import { setCommands } from '../../src/commands/sets.js';
-import { sortedSetCommands } from '../../src/commands/sorted-sets.js';
+import { hashCommands } from '../../src/store/commands/hashes/hashes.js';
+import { keysOf } from '../../src/store/commands/key-specifications.js';
+import { listCommands } from '../../src/store/commands/lists/lists.js';
+import { setCommands } from '../../src/store/commands/sets/sets.js';
+import { sortedSetCommands } from '../../src/store/commands/sorted-sets/sorted-sets.js';
 import { HAS_REDIS } from '../harness/redis-server.js';
 import { Oracle } from './oracle.js';
 import type { Tree } from './resp-tree.js';

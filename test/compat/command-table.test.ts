@@ -2,9 +2,9 @@
 // key positions. Clients and ACLs rely on these.
 
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { keyRange, keysOf } from '../../src/commands/key-specifications.js';
-import { dataCommands, dataRows } from '../../src/commands/registry.js';
-import type { Command } from '../../src/commands/spec.js';
+import { keyRange, keysOf } from '../../src/store/commands/key-specifications.js';
+import { dataCommands, dataRows } from '../../src/store/commands/registry.js';
+import type { Command } from '../../src/store/commands/spec.js';
 import { HAS_REDIS, REDIS_VERSION } from '../harness/redis-server.js';
 import { Bench } from './comparison.js';
 import type { Tree } from './resp-tree.js';

@@ -1,11 +1,11 @@
 // DUMP and RESTORE against a real redis-server: each side restores what the other dumped.
 
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { dataCommands } from '../../src/commands/registry.js';
-import { FEATURE_LEVEL } from '../../src/commands/spec.js';
-import { ExecutionContext, execute } from '../../src/machine/executor.js';
-import { Machine } from '../../src/machine/machine.js';
-import type { ErrorReply, Reply } from '../../src/resp/reply.js';
+import { dataCommands } from '../../src/store/commands/registry.js';
+import { FEATURE_LEVEL } from '../../src/store/commands/spec.js';
+import { ExecutionContext, execute } from '../../src/store/machine/executor.js';
+import { Machine } from '../../src/store/machine/machine.js';
+import type { ErrorReply, Reply } from '../../src/store/resp/reply.js';
 import { HAS_REDIS } from '../harness/redis-server.js';
 import { Oracle } from './oracle.js';
 

@@ -3,8 +3,8 @@
 
 import fc from 'fast-check';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { EVENTS } from '../../src/keyspace/events.js';
-import { dumpValue } from '../../src/storage/rdb/dump.js';
+import { EVENTS } from '../../src/store/keyspace/events.js';
+import { dumpValue } from '../../src/store/storage/rdb/dump.js';
 import { HAS_REDIS } from '../harness/redis-server.js';
 import { Bench, type Command } from './comparison.js';
 import { anyWriter, command, key, some } from './generators.js';

@@ -3,10 +3,10 @@
 
 import fc from 'fast-check';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { arityMatches } from '../../src/commands/catalogue.js';
-import { wrongArity } from '../../src/commands/errors.js';
-import { dataCommands } from '../../src/commands/registry.js';
-import type { Reply } from '../../src/resp/reply.js';
+import { arityMatches } from '../../src/store/commands/catalogue.js';
+import { wrongArity } from '../../src/store/commands/errors.js';
+import { dataCommands } from '../../src/store/commands/registry.js';
+import type { Reply } from '../../src/store/resp/reply.js';
 import { LoneMachine } from '../harness/lone-machine.js';
 import { HAS_REDIS } from '../harness/redis-server.js';
 import { tries } from '../harness/scale.js';

@@ -106,7 +106,7 @@ describe.skipIf(!HAS_REDIS)('keys against redis-server', () => {
 
   const when = fc.oneof(
     fc.integer({ min: -2000, max: 100_000 }).map(String),
-    // Times above 2^53 ms are stored as 2^53 - 1 (commands/deadlines.ts), so those that Redis
+    // Times above 2^53 ms are stored as 2^53 - 1 (store/commands/deadlines.ts), so those that Redis
     // accepts are left out.
     fc.constantFrom('9223372036854775807', '-9223372036854775808', '01', '1.5', 'x', ''),
   );

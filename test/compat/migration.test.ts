@@ -3,9 +3,9 @@
 import { afterEach, describe, expect, it } from 'vitest';
 import { HAS_REDIS } from '../harness/redis-server.js';
 import { WITH_SLOW } from '../harness/scale.js';
-import { bullmqApplication } from '../migration/bullmq-drill.js';
-import { fromCluster, roundTrip } from '../migration/drills.js';
-import { Rig } from '../migration/rig.js';
+import { bullmqApplication } from '../tools/migration/bullmq-drill.js';
+import { fromCluster, roundTrip } from '../tools/migration/drills.js';
+import { Rig } from '../tools/migration/rig.js';
 
 const OPTIONS = { nodes: 1, seed: 1, rounds: 15 };
 const rig = new Rig();

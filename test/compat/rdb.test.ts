@@ -4,11 +4,11 @@ import { execFileSync } from 'node:child_process';
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { Rng } from '../../src/base/rng.js';
-import { HashValue } from '../../src/keyspace/hash.js';
-import { Keyspace } from '../../src/keyspace/keyspace.js';
 import { systemDisk } from '../../src/platform/disk.js';
-import { dumpValue, restoreValue } from '../../src/storage/rdb/dump.js';
-import { loadRdb } from '../../src/storage/rdb/reader.js';
+import { HashValue } from '../../src/store/keyspace/hash.js';
+import { Keyspace } from '../../src/store/keyspace/keyspace.js';
+import { dumpValue, restoreValue } from '../../src/store/storage/rdb/dump.js';
+import { loadRdb } from '../../src/store/storage/rdb/reader.js';
 import { databaseContents } from '../harness/database-contents.js';
 import {
   checkerOf,
@@ -18,7 +18,7 @@ import {
   RedisServer,
 } from '../harness/redis-server.js';
 import { temporaryDirectory } from '../harness/temporary-directory.js';
-import { dumpKeyspace, fillKeyspace, writeRdb } from '../unit/storage/rdb/contents.js';
+import { dumpKeyspace, fillKeyspace, writeRdb } from '../unit/store/storage/rdb/contents.js';
 
 const dbs = [0, 5];
 let directory = '';

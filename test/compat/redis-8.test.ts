@@ -4,8 +4,8 @@
 
 import fc from 'fast-check';
 import { afterAll, beforeAll, describe, it } from 'vitest';
-import { stringDigest } from '../../src/commands/value-conditions.js';
-import { DEFAULT_LIMITS } from '../../src/keyspace/packing-limits.js';
+import { stringDigest } from '../../src/store/commands/strings/value-conditions.js';
+import { DEFAULT_LIMITS } from '../../src/store/keyspace/packing-limits.js';
 import { IS_VALKEY, REDIS_VERSION } from '../harness/redis-server.js';
 import { Bench } from './comparison.js';
 import { command, some } from './generators.js';

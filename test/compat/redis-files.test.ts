@@ -3,21 +3,21 @@
 import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import fc from 'fast-check';
 import { afterAll, describe, expect, it } from 'vitest';
-import { Keyspace } from '../../src/keyspace/keyspace.js';
 import { systemDisk } from '../../src/platform/disk.js';
-import { AofReader } from '../../src/storage/aof-reader.js';
+import { Keyspace } from '../../src/store/keyspace/keyspace.js';
+import { AofReader } from '../../src/store/storage/aof-reader.js';
 import {
   Adoption,
   findForeignData,
   finishAdoption,
   importForeignData,
-} from '../../src/storage/foreign-data.js';
-import { openLogStore } from '../../src/storage/log-recovery.js';
-import { loadRdb } from '../../src/storage/rdb/reader.js';
-import { SnapshotWriter } from '../../src/storage/rdb/snapshot-writer.js';
+} from '../../src/store/storage/foreign-data.js';
+import { openLogStore } from '../../src/store/storage/log-recovery.js';
+import { loadRdb } from '../../src/store/storage/rdb/reader.js';
+import { SnapshotWriter } from '../../src/store/storage/rdb/snapshot-writer.js';
 import { databaseContents } from '../harness/database-contents.js';
 import { HAS_REDIS, RedisServer } from '../harness/redis-server.js';
-import { dumpKeyspace } from '../unit/storage/rdb/contents.js';
+import { dumpKeyspace } from '../unit/store/storage/rdb/contents.js';
 import {
   append,
   command,
@@ -25,7 +25,7 @@ import {
   removeTemporaryDirectories,
   storeOptions,
   temporaryDirectory,
-} from '../unit/storage/store-fixture.js';
+} from '../unit/store/storage/store-fixture.js';
 
 afterAll(removeTemporaryDirectories);
 

@@ -1,5 +1,5 @@
 // Turns replies of both sides into comparable trees: the bytes of redis-server (RESP2 or RESP3) and
-// our Reply objects. It does not use src/resp, so that an error there is noticed.
+// our Reply objects. It does not use src/store/resp, so that an error there is noticed.
 
 import { formatDouble } from '../../src/base/numbers.js';
 import {
@@ -18,7 +18,7 @@ import {
   SeveralReplies,
   SimpleString,
   VerbatimReply,
-} from '../../src/resp/reply.js';
+} from '../../src/store/resp/reply.js';
 
 export type Protocol = 2 | 3;
 

@@ -3,12 +3,12 @@
 
 import fc from 'fast-check';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { dataCommands } from '../../src/commands/registry.js';
-import { Machine } from '../../src/machine/machine.js';
-import type { Reply } from '../../src/resp/reply.js';
-import { allCommands } from '../../src/server/commands/registry.js';
+import { dataCommands } from '../../src/store/commands/registry.js';
+import { Machine } from '../../src/store/machine/machine.js';
+import type { Reply } from '../../src/store/resp/reply.js';
+import { allCommands } from '../../src/store/server/commands/registry.js';
 import { HAS_REDIS } from '../harness/redis-server.js';
-import { interpreter } from '../unit/lua/interpreter.js';
+import { interpreter } from '../unit/store/lua/interpreter.js';
 import { Oracle } from './oracle.js';
 import { type Protocol, render, treeOfReply } from './resp-tree.js';
 import { SCRIPTS } from './scripting-corpus.js';

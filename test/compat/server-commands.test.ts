@@ -4,8 +4,8 @@
 
 import { rmSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { absentCommands } from '../../src/commands/absent-commands.js';
-import { infoText } from '../../src/server/info/sections.js';
+import { absentCommands } from '../../src/store/commands/absent-commands.js';
+import { infoText } from '../../src/store/server/info/sections.js';
 import { callPlain, plain } from '../harness/plain-reply.js';
 import {
   HAS_REDIS,
@@ -15,7 +15,7 @@ import {
   RedisServer,
 } from '../harness/redis-server.js';
 import { temporaryDirectory } from '../harness/temporary-directory.js';
-import { FakeServer } from '../unit/server/fake-server.js';
+import { FakeServer } from '../unit/store/server/fake-server.js';
 import { noteCompared } from './compared.js';
 
 const is72 = REDIS_VERSION === '7.2';

@@ -3,7 +3,7 @@
 
 import fc from 'fast-check';
 import { afterAll, beforeAll, describe, it } from 'vitest';
-import { packingLimits } from '../../src/keyspace/packing-limits.js';
+import { packingLimits } from '../../src/store/keyspace/packing-limits.js';
 import { HAS_REDIS } from '../harness/redis-server.js';
 import { Bench, type Command } from './comparison.js';
 import { anyWriter, command, integerText, some } from './generators.js';

@@ -3,14 +3,14 @@
 // them.
 
 import { Rng } from '../../src/base/rng.js';
-import { arityMatches } from '../../src/commands/catalogue.js';
-import { wrongArity } from '../../src/commands/errors.js';
-import { MemoryBudget } from '../../src/commands/memory-budget.js';
-import { dataCommands } from '../../src/commands/registry.js';
-import { type Command, type CommandContext, FEATURE_LEVEL } from '../../src/commands/spec.js';
-import { Keyspace } from '../../src/keyspace/keyspace.js';
-import { DEFAULT_LIMITS, type PackingLimits } from '../../src/keyspace/packing-limits.js';
-import { ErrorReply, OK, type Reply } from '../../src/resp/reply.js';
+import { arityMatches } from '../../src/store/commands/catalogue.js';
+import { wrongArity } from '../../src/store/commands/errors.js';
+import { MemoryBudget } from '../../src/store/commands/memory-budget.js';
+import { dataCommands } from '../../src/store/commands/registry.js';
+import { type Command, type CommandContext, FEATURE_LEVEL } from '../../src/store/commands/spec.js';
+import { Keyspace } from '../../src/store/keyspace/keyspace.js';
+import { DEFAULT_LIMITS, type PackingLimits } from '../../src/store/keyspace/packing-limits.js';
+import { ErrorReply, OK, type Reply } from '../../src/store/resp/reply.js';
 
 export class Subject {
   /** When collections are packed. Used from the next reset on. */

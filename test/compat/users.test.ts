@@ -4,10 +4,10 @@
 
 import fc from 'fast-check';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { describeDenial } from '../../src/commands/permissions.js';
-import { Users } from '../../src/machine/users.js';
-import { ErrorReply } from '../../src/resp/reply.js';
-import { allCommands } from '../../src/server/commands/registry.js';
+import { describeDenial } from '../../src/store/commands/permissions.js';
+import { Users } from '../../src/store/machine/acl/users.js';
+import { ErrorReply } from '../../src/store/resp/reply.js';
+import { allCommands } from '../../src/store/server/commands/registry.js';
 import { commandSamples } from '../harness/command-samples.js';
 import { HAS_REDIS } from '../harness/redis-server.js';
 import { SCALE, tries } from '../harness/scale.js';

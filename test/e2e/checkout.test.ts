@@ -15,7 +15,12 @@ afterAll(() => rmSync(directory, { recursive: true }));
 it.skipIf(!hasPrograms('git'))('keeps LF with core.autocrlf=true', async () => {
   const origin = join(directory, 'origin');
   const checkout = join(directory, 'checkout');
-  const texts = ['bin/helios-atlasd', 'bin/node-with-heap', 'src/jobs/lua/clock.lua', '.ci/run'];
+  const texts = [
+    'bin/helios-atlasd',
+    'bin/node-with-heap',
+    'src/client/jobs/lua/clock.lua',
+    '.ci/run',
+  ];
   for (const name of ['.gitattributes', 'package.json', 'bin', ...texts]) {
     cpSync(join(REPOSITORY, name), join(origin, name), { recursive: true });
   }

@@ -8,13 +8,13 @@ import { promisify } from 'node:util';
 import { SMTPServer } from 'smtp-server';
 import { afterAll, describe, expect, it } from 'vitest';
 import { parse } from 'yaml';
-import { loadConfig } from '../../src/config/load.js';
-import { loadMailConfig } from '../../src/smtp/config.js';
-import { RelayPolicy } from '../../src/smtp/receive/relay-policy.js';
+import { loadMailConfig } from '../../src/mail/config.js';
+import { RelayPolicy } from '../../src/mail/receive/relay-policy.js';
+import { loadConfig } from '../../src/store/settings/load.js';
 import { freePort } from '../harness/ports.js';
 import { HAS_REDIS, RedisServer } from '../harness/redis-server.js';
 import { temporaryDirectory } from '../harness/temporary-directory.js';
-import { isService, isWorkload, manifestsOf } from '../kubernetes/manifests.js';
+import { isService, isWorkload, manifestsOf } from '../tools/kubernetes/manifests.js';
 
 const directory = temporaryDirectory();
 afterAll(() => rmSync(directory, { recursive: true }));

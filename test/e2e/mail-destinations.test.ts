@@ -6,7 +6,7 @@ import { HAS_BROWSER, openBrowser, openPage } from '../harness/browser.js';
 import { type Daemon, startAlone } from '../harness/daemon.js';
 import { freePort } from '../harness/ports.js';
 import { temporaryDirectory } from '../harness/temporary-directory.js';
-import { at, jsonAt } from '../process/cli/run-cli.js';
+import { at, jsonAt } from '../integration/cli/run-cli.js';
 import { OutboundRig } from './smtp/outbound-rig.js';
 import { removeStore, urlOf } from './smtp/store.js';
 

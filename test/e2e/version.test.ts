@@ -27,7 +27,7 @@ function git(cwd: string, ...args: string[]): string {
 function packageAt(name: string): string {
   const path = join(directory, name);
   mkdirSync(join(path, 'dist'), { recursive: true });
-  cpSync(join(REPOSITORY, '.commit.mjs'), join(path, '.commit.mjs'));
+  cpSync(join(REPOSITORY, 'scripts/write-commit.mjs'), join(path, 'scripts/write-commit.mjs'));
   writeFileSync(join(path, 'package.json'), '{}');
   return path;
 }
@@ -35,7 +35,7 @@ function packageAt(name: string): string {
 /** What the step stores; null for nothing. */
 function builtCommit(cwd: string, env: Record<string, string> = {}): string | null {
   const given = { ...process.env, HELIOS_COMMIT: '', GIT_CEILING_DIRECTORIES: '', ...env };
-  execFileSync(process.execPath, ['.commit.mjs'], { cwd, env: given });
+  execFileSync(process.execPath, ['scripts/write-commit.mjs'], { cwd, env: given });
   const file = join(cwd, 'dist/commit');
   return existsSync(file) ? readFileSync(file, 'utf8') : null;
 }
@@ -43,7 +43,7 @@ function builtCommit(cwd: string, env: Record<string, string> = {}): string | nu
 it('has the commit of the checkout, and says if files have changed', () => {
   const path = packageAt('checkout');
   git(path, 'init', '-q');
-  git(path, 'add', '.commit.mjs', 'package.json');
+  git(path, 'add', 'scripts/write-commit.mjs', 'package.json');
   git(path, 'commit', '-q', '-m', 'first');
   const commit = git(path, 'rev-parse', '--short=7', 'HEAD');
   expect(builtCommit(path, { HELIOS_COMMIT: COMMIT })).toBe(commit);

@@ -1,8 +1,8 @@
 // A call of each command with all of its keys, made from the rows. The keys are `k1`, `k2` ...
 
-import { keysOf, type UsedKey } from '../../src/commands/key-specifications.js';
-import type { Command } from '../../src/commands/spec.js';
-import { allCommands } from '../../src/server/commands/registry.js';
+import { keysOf, type UsedKey } from '../../src/store/commands/key-specifications.js';
+import type { Command } from '../../src/store/commands/spec.js';
+import { allCommands } from '../../src/store/server/commands/registry.js';
 
 export interface Sample {
   readonly row: Command;

@@ -2,11 +2,11 @@
 // tests cover a new command as soon as it has a row.
 
 import type { Rng } from '../../src/base/rng.js';
-import { dataRows } from '../../src/commands/registry.js';
-import type { Command } from '../../src/commands/spec.js';
-import { type SyntaxNode, syntaxTree } from '../../src/commands/syntax-tree.js';
-import { syntaxOf } from '../../src/commands/syntaxes.js';
-import { dumpValue } from '../../src/storage/rdb/dump.js';
+import { dataRows } from '../../src/store/commands/registry.js';
+import type { Command } from '../../src/store/commands/spec.js';
+import { type SyntaxNode, syntaxTree } from '../../src/store/commands/syntax-tree.js';
+import { syntaxOf } from '../../src/store/commands/syntaxes.js';
+import { dumpValue } from '../../src/store/storage/rdb/dump.js';
 
 /** FUNCTION changes no keys, and IMPORT is refused in a sharded cluster. */
 export const WRITE_COMMANDS: readonly Command[] = dataRows.filter(

@@ -24,8 +24,8 @@ const BUILD_INPUTS = [
   'package-lock.json',
   'tsconfig.json',
   'tsconfig.build.json',
-  '.lua.mjs',
-  '.rolldown.mjs',
+  'scripts/embed-lua.mjs',
+  'scripts/rolldown.config.mjs',
 ];
 
 /** The ways in which a test reaches dist/. */

@@ -2,19 +2,19 @@
 
 import { writeFileSync } from 'node:fs';
 import type { LogRecord, MemoryLimits } from '../../src/base/log-entry.js';
-import { dataCommands } from '../../src/commands/registry.js';
-import { LuaInterpreter } from '../../src/lua/lua-vm.js';
-import { Machine } from '../../src/machine/machine.js';
-import { NODE } from '../../src/machine/users.js';
 import { systemDisk } from '../../src/platform/disk.js';
 import { readLuaBinary } from '../../src/platform/lua-binary.js';
-import { membershipOf } from '../../src/raft/membership.js';
-import { auxOf, parseAux } from '../../src/replica/snapshots/snapshot-aux.js';
-import type { Reply } from '../../src/resp/reply.js';
-import { encodeCommand } from '../../src/resp/request.js';
-import { allCommands } from '../../src/server/commands/registry.js';
-import { loadRdb } from '../../src/storage/rdb/reader.js';
-import { SnapshotWriter } from '../../src/storage/rdb/snapshot-writer.js';
+import { dataCommands } from '../../src/store/commands/registry.js';
+import { LuaInterpreter } from '../../src/store/lua/lua-vm.js';
+import { NODE } from '../../src/store/machine/acl/users.js';
+import { Machine } from '../../src/store/machine/machine.js';
+import { membershipOf } from '../../src/store/raft/membership.js';
+import { auxOf, parseAux } from '../../src/store/replica/snapshots/snapshot-aux.js';
+import type { Reply } from '../../src/store/resp/reply.js';
+import { encodeCommand } from '../../src/store/resp/request.js';
+import { allCommands } from '../../src/store/server/commands/registry.js';
+import { loadRdb } from '../../src/store/storage/rdb/reader.js';
+import { SnapshotWriter } from '../../src/store/storage/rdb/snapshot-writer.js';
 
 const SELF = { node: 'node-1', incarnation: 1 };
 const NO_RESULTS = { beforeApply: () => {}, applied: () => {} };

@@ -18,8 +18,8 @@ import {
   SeveralReplies,
   SimpleString,
   VerbatimReply,
-} from '../../src/resp/reply.js';
-import type { ServerResult } from '../../src/server/command.js';
+} from '../../src/store/resp/reply.js';
+import type { ServerResult } from '../../src/store/server/command.js';
 
 /** Sends a command. Returns the reply, with an error as `{ error }`. */
 export async function callPlain(client: Redis, ...args: string[]): Promise<unknown> {

@@ -4,6 +4,7 @@
 
 import { execFileSync } from 'node:child_process';
 import { existsSync, mkdirSync, rmSync, writeFileSync } from 'node:fs';
+import { createRequire } from 'node:module';
 import { homedir } from 'node:os';
 import { join } from 'node:path';
 import type { DaemonOptions } from './daemon.js';
@@ -57,4 +58,9 @@ export function builtRelease(commit: Release): string {
   npm('run', '--silent', 'build');
   writeFileSync(join(directory, COMPLETE), '');
   return directory;
+}
+
+/** The file that `helios-atlas/jobs` resolves to in a checkout of any version. */
+export function jobsLibraryOf(checkout: string): string {
+  return createRequire(join(checkout, 'package.json')).resolve('helios-atlas/jobs');
 }

@@ -4,16 +4,16 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { configure } from '../../src/cli/atlasd.js';
-import { type Config, loadConfig } from '../../src/config/load.js';
 import type { Rows, Values } from '../../src/config/setting.js';
 import type { Command, Loaded } from '../../src/config/sources.js';
-import { loadPolicyConfig } from '../../src/policy/config.js';
-import type { PolicyConfig } from '../../src/policy/settings.js';
-import { loadProxyConfig } from '../../src/proxy/config.js';
-import type { ProxyConfig } from '../../src/proxy/settings.js';
-import { Settings } from '../../src/server/settings/settings.js';
-import { loadMailConfig } from '../../src/smtp/config.js';
-import type { MailConfig } from '../../src/smtp/settings.js';
+import { loadMailConfig } from '../../src/mail/config.js';
+import { loadPolicyConfig } from '../../src/mail/policy/config.js';
+import type { PolicyConfig } from '../../src/mail/policy/settings.js';
+import { loadProxyConfig } from '../../src/mail/proxy/config.js';
+import type { ProxyConfig } from '../../src/mail/proxy/settings.js';
+import type { MailConfig } from '../../src/mail/settings.js';
+import { Settings } from '../../src/store/server/settings/settings.js';
+import { type Config, loadConfig } from '../../src/store/settings/load.js';
 
 export function configOf(...argv: readonly string[]): Config {
   const command = loadConfig({ argv, env: {} });

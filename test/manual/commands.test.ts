@@ -24,8 +24,9 @@ const OTHER_TESTS: Readonly<Record<string, string>> = {
   'docs/commands.md': 'has commands of clients, and test/compat sends them',
   'docs/installation.md': 'needs the registry: test/manual/installation.test.ts',
   'docs/kubernetes.md': 'needs Kubernetes: npm run test:kubernetes',
-  'docs/one-address.md': 'test/process/one-address.test.ts starts HAProxy with nodes of its own',
-  'docs/systemd.md': 'needs systemd, and changes the machine: test/process/systemd.test.ts',
+  'docs/one-address.md':
+    'test/integration/one-address.test.ts starts HAProxy with nodes of its own',
+  'docs/systemd.md': 'needs systemd, and changes the machine: test/integration/systemd.test.ts',
   'docs/upgrade.md': 'needs older data: test/manual/upgrade.test.ts',
 };
 

@@ -23,12 +23,13 @@ import { redisOffers } from './redis.js';
 import { openScene, type Scene, TOKEN } from './scene.js';
 import { settingOffers } from './settings.js';
 
+/** Each program, the export with its settings, and its file now and up to 0.3.0. */
 const TABLES = [
-  ['atlasd', 'config/atlas-settings.js', 'ATLASD'],
-  ['smtp', 'smtp/settings.js', 'MAIL'],
-  ['proxy', 'proxy/settings.js', 'PROXY'],
-  ['policy', 'policy/settings.js', 'POLICY'],
-  ['cluster', 'cli/cluster-options.js', 'CLUSTER'],
+  ['atlasd', 'ATLASD', 'store/settings/atlas-settings.js', 'config/atlas-settings.js'],
+  ['smtp', 'MAIL', 'mail/settings.js', 'smtp/settings.js'],
+  ['proxy', 'PROXY', 'mail/proxy/settings.js', 'proxy/settings.js'],
+  ['policy', 'POLICY', 'mail/policy/settings.js', 'policy/settings.js'],
+  ['cluster', 'CLUSTER', 'cli/cluster-options.js'],
 ] as const;
 
 /** What programs import, with the declarations of each. */
@@ -49,7 +50,9 @@ export async function linesOf(root: string): Promise<string[]> {
 
 async function tableOffers(root: string): Promise<Offer[]> {
   const has = (file: string): boolean => existsSync(join(root, 'dist', file));
-  const settings = TABLES.filter(([, file]) => has(file)).map(async ([program, file, name]) => {
+  const settings = TABLES.map(async ([program, name, ...files]) => {
+    const file = files.find(has);
+    if (file === undefined) return [];
     const tables = (await load(root, file)) as Readonly<Record<string, Program<Rows>>>;
     return settingOffers(program, tables[name]!);
   });

@@ -1,7 +1,7 @@
 // How traces write messages, entries and memberships. An entry is index@term and its body. A
 // membership is its voters, "& outgoing" if it is joint, "+ learners" if there are any.
 
-import type { Message } from '../../src/raft/messages.js';
+import type { Message } from '../../src/store/raft/messages.js';
 import type {
   Entry,
   HardState,
@@ -9,7 +9,7 @@ import type {
   RaftStatus,
   RoleChange,
   SnapshotMeta,
-} from '../../src/raft/types.js';
+} from '../../src/store/raft/types.js';
 
 export type Body = string;
 

@@ -1,10 +1,10 @@
 // Invariants of Raft, checked after every command of every scenario, whatever the expected trace
 // says. So a trace that was rewritten by mistake cannot hide an error.
 
-import { allMembers } from '../../src/raft/membership.js';
-import type { Message } from '../../src/raft/messages.js';
-import { majority } from '../../src/raft/quorum.js';
-import type { Entry } from '../../src/raft/types.js';
+import { allMembers } from '../../src/store/raft/membership.js';
+import type { Message } from '../../src/store/raft/messages.js';
+import { majority } from '../../src/store/raft/quorum.js';
+import type { Entry } from '../../src/store/raft/types.js';
 import { type Body, entryText } from './describe.js';
 import type { ScenarioNode } from './node.js';
 

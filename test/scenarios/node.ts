@@ -1,13 +1,13 @@
-// One node of a scenario: a core, its disk, and the driver's work (see Ready in raft/ready.ts).
+// One node of a scenario: a core, its disk, and the driver's work (see Ready in store/raft/ready.ts).
 // Each step happens only when a verb asks for it. A crash keeps what was flushed and, of the rest,
 // as many records as the scenario says.
 
 import { Rng } from '../../src/base/rng.js';
-import { RaftCore } from '../../src/raft/core.js';
-import { allMembers } from '../../src/raft/membership.js';
-import type { Message } from '../../src/raft/messages.js';
-import type { Ready } from '../../src/raft/ready.js';
-import { unseenRoster, withMember } from '../../src/raft/roster.js';
+import { RaftCore } from '../../src/store/raft/core.js';
+import { allMembers } from '../../src/store/raft/membership.js';
+import type { Message } from '../../src/store/raft/messages.js';
+import type { Ready } from '../../src/store/raft/ready.js';
+import { unseenRoster, withMember } from '../../src/store/raft/roster.js';
 import type {
   Admission,
   Entry,
@@ -16,7 +16,7 @@ import type {
   RaftConfig,
   Roster,
   SnapshotMeta,
-} from '../../src/raft/types.js';
+} from '../../src/store/raft/types.js';
 import {
   type Body,
   changeText,

@@ -7,9 +7,9 @@ import {
   membershipOf,
   sameMembership,
   stepTowards,
-} from '../../src/raft/membership.js';
-import { jointIndex, jointVote, majority } from '../../src/raft/quorum.js';
-import type { Membership } from '../../src/raft/types.js';
+} from '../../src/store/raft/membership.js';
+import { jointIndex, jointVote, majority } from '../../src/store/raft/quorum.js';
+import type { Membership } from '../../src/store/raft/types.js';
 import { membershipText } from './describe.js';
 import { parseScenario } from './format.js';
 import type { Outcome } from './runner.js';

@@ -1,10 +1,10 @@
 // The verbs of scenario files; README.md describes them. A verb changes the world and adds lines to
 // the trace. Wrong arguments throw an Error.
 
-import { membershipOf } from '../../src/raft/membership.js';
-import { MESSAGE_TYPES } from '../../src/raft/messages.js';
-import { rosterMember, withMember } from '../../src/raft/roster.js';
-import type { Roster } from '../../src/raft/types.js';
+import { membershipOf } from '../../src/store/raft/membership.js';
+import { MESSAGE_TYPES } from '../../src/store/raft/messages.js';
+import { rosterMember, withMember } from '../../src/store/raft/roster.js';
+import type { Roster } from '../../src/store/raft/types.js';
 import { entryText, statusLines } from './describe.js';
 import type { Command } from './format.js';
 import { newDisk, ScenarioNode, type Settings, TICK_MS } from './node.js';

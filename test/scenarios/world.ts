@@ -2,8 +2,8 @@
 // connections, delayed messages. A message arrives only when a verb delivers it. It is lost if the
 // connection is cut or the receiver does not run.
 
-import type { Message, MessageType } from '../../src/raft/messages.js';
-import type { Roster } from '../../src/raft/types.js';
+import type { Message, MessageType } from '../../src/store/raft/messages.js';
+import type { Roster } from '../../src/store/raft/types.js';
 import { type Body, messageText } from './describe.js';
 import { Invariants } from './invariants.js';
 import { type ScenarioNode, type Surroundings, seenRoster } from './node.js';

@@ -6,14 +6,14 @@ export const FEATURE_MUTANTS: readonly Mutant[] = [
   // Clients that wait for elements.
   {
     name: 'busy-waiters-miss-changes',
-    file: 'server/features/blocked-clients.ts',
+    file: 'store/server/blocking/blocked-clients.ts',
     from: 'for (const queue of waiter.missed) this.#queues.touch(queue);',
     to: '',
     profile: 'blocking',
   },
   {
     name: 'timeout-during-an-attempt',
-    file: 'server/features/blocked-clients.ts',
+    file: 'store/server/blocking/blocked-clients.ts',
     from: 'if (waiter.busy) waiter.last = reply;\n    else this.#answer',
     to: 'this.#answer',
     profile: 'blocking',
@@ -22,14 +22,14 @@ export const FEATURE_MUTANTS: readonly Mutant[] = [
   // Subscribers.
   {
     name: 'subscribers-stay-at-a-gap',
-    file: 'server/features/pubsub.ts',
+    file: 'store/server/pubsub/pubsub.ts',
     from: 'server.onGap(() => this.#closeAll(server));',
     to: '',
     profile: 'messages',
   },
   {
     name: 'subscribes-before-it-is-up-to-date',
-    file: 'server/commands/pubsub.ts',
+    file: 'store/server/commands/pubsub.ts',
     from: 'if (client.subscribed || client.inExec || server.group.canReadNow) return run();',
     to: 'if (server.group !== null) return run();',
     profile: 'messages',
@@ -38,14 +38,14 @@ export const FEATURE_MUTANTS: readonly Mutant[] = [
   // Clients with caches.
   {
     name: 'first-reader-is-told-only',
-    file: 'server/features/tracked-keys.ts',
+    file: 'store/server/tracking/tracked-keys.ts',
     from: 'this.#table.setValue(slot, clients + client.slice(1));',
     to: '',
     profile: 'caches',
   },
   {
     name: 'prefixes-are-told-after-the-reply',
-    file: 'server/features/tracking.ts',
+    file: 'store/server/tracking/tracking.ts',
     from: 'if (this.#prefixes.changedByOthers(reader)) this.#broadcast();',
     to: '',
     profile: 'caches',
@@ -54,14 +54,14 @@ export const FEATURE_MUTANTS: readonly Mutant[] = [
   // Consumer groups.
   {
     name: 'acknowledged-entries-stay-pending',
-    file: 'keyspace/consumer-group.ts',
+    file: 'store/keyspace/consumer-group.ts',
     from: 'pending.remove(pending.find(id));\n    this.#pending.remove(place);',
     to: '',
     profile: 'groups',
   },
   {
     name: 'new-entries-are-delivered-again',
-    file: 'commands/stream-reads.ts',
+    file: 'store/commands/streams/reads.ts',
     from: 'advance(group, stream, id);\n    if (noAck) continue;',
     to: 'if (entries.length < 3) advance(group, stream, id);\n    if (noAck) continue;',
     profile: 'groups',
@@ -70,35 +70,35 @@ export const FEATURE_MUTANTS: readonly Mutant[] = [
   // Users.
   {
     name: 'users-checked-where-received',
-    file: 'machine/machine.ts',
+    file: 'store/machine/machine.ts',
     from: 'context.permissions = this.#user === null ? null',
     to: 'context.permissions = this.#user === null || this.appliesForeign ? null',
     profile: 'users',
   },
   {
     name: 'users-checked-before-the-log',
-    file: 'machine/machine.ts',
+    file: 'store/machine/machine.ts',
     from: 'context.permissions = this.#user === null ? null : this.#user.permissionsAt(this.level);',
     to: 'context.permissions = null;',
     profile: 'users',
   },
   {
     name: 'deleted-users-write',
-    file: 'machine/machine.ts',
+    file: 'store/machine/machine.ts',
     from: 'const isGone = user?.deleted === true;',
     to: 'const isGone = false;',
     profile: 'users',
   },
   {
     name: 'number-of-a-deleted-user',
-    file: 'machine/users.ts',
+    file: 'store/machine/acl/users.ts',
     from: 'this.#byNumber.delete(user.number);',
     to: 'this.#byNumber.delete(user.number);\n    if (user.number === this.#next - 1) this.#next--;',
     profile: 'users',
   },
   {
     name: 'users-of-before-a-restart',
-    file: 'server/features/shared-settings.ts',
+    file: 'store/server/shared-settings.ts',
     from: 'group.onCurrent = () => this.#becomeCurrent();',
     to: 'group.onCurrent = () => this.#server.clock.after(500, () => this.#becomeCurrent());',
     profile: 'users',

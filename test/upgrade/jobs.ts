@@ -1,10 +1,10 @@
 // Jobs that are added and done with the library of a released version, while the cluster below is
 // upgraded.
 
-import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { Redis } from 'ioredis';
-import type { JobQueue, JobWorker, RedisJobStore } from '../../src/jobs/jobs.js';
+import type { JobQueue, JobWorker, RedisJobStore } from '../../src/client/jobs/jobs.js';
+import { jobsLibraryOf } from '../harness/releases.js';
 import { eventually, sleep } from '../harness/waiting.js';
 
 interface Library {
@@ -38,7 +38,7 @@ export class Jobs {
   }
 
   static async begin(checkout: string, ports: readonly number[]): Promise<Jobs> {
-    const file = pathToFileURL(join(checkout, 'dist/jobs/jobs.js')).href;
+    const file = pathToFileURL(jobsLibraryOf(checkout)).href;
     return new Jobs((await import(file)) as Library, ports);
   }
 

@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { Redis } from 'ioredis';
 import { largeMessage, queueIdOf, sendOne } from '../e2e/smtp/client.js';
 import { Daemon, startAlone } from '../harness/daemon.js';
-import { builtRelease, type Release, versionOptions } from '../harness/releases.js';
+import { builtRelease, jobsLibraryOf, type Release, versionOptions } from '../harness/releases.js';
 import { ask } from '../harness/resp-client.js';
 import { eventually } from '../harness/waiting.js';
 import { startMail } from '../offers/mail-program.js';
@@ -42,7 +42,7 @@ async function makeNodeAndBackup(release: Release, directory: string): Promise<v
   await eventually('a backup', () => filesIn(backup).some((file) => file.endsWith('backup.json')));
   redis = new Redis({ port: node.port, protocol: 2 });
   await storeValues(redis, 'log');
-  await storeJobs(redis, await import(join(builtRelease(release), 'dist/jobs/jobs.js')));
+  await storeJobs(redis, await import(jobsLibraryOf(builtRelease(release))));
   runCli(release, node, 'jobs', 'schedule', 'reports', 'yearly', '1', '--cron', '0 0 1 1 *');
   await redis.set('last', 'the-last-write');
   await eventually('the log is archived', () =>

@@ -2,14 +2,14 @@
 // acknowledged, and `finish` fails unless all of that arrived.
 
 import assert from 'node:assert/strict';
-import { join } from 'node:path';
 import { Cluster as RedisCluster } from 'ioredis';
-import type * as Jobs from '../../src/jobs/jobs.js';
-import { Writer } from '../chaos/groups/writer.js';
+import type * as Jobs from '../../src/client/jobs/jobs.js';
 import { queueIdOf, sendOne } from '../e2e/smtp/client.js';
 import type { Sink } from '../e2e/smtp/next-hop.js';
-import { keyIn } from '../harness/groups.js';
+import { jobsLibraryOf } from '../harness/releases.js';
+import { keyIn } from '../harness/shards.js';
 import { eventually, sleep } from '../harness/waiting.js';
+import { Writer } from '../tools/chaos/groups/writer.js';
 
 export interface Workload {
   readonly name: string;
@@ -63,7 +63,7 @@ export async function jobLoad(
   const client = new RedisCluster(ports.map((port) => ({ host: '127.0.0.1', port })));
   client.on('error', () => {});
   const open = async (checkout: string) => {
-    const library: typeof Jobs = await import(join(checkout, 'dist/jobs/jobs.js'));
+    const library: typeof Jobs = await import(jobsLibraryOf(checkout));
     return { library, queue: new library.JobQueue(new library.RedisJobStore(client), name) };
   };
   const producer = await open(checkouts.producer);

@@ -4,14 +4,14 @@ import { once } from 'node:events';
 import { type AddressInfo, connect, createServer } from 'node:net';
 import { expect, it, onTestFinished } from 'vitest';
 import { keySlot } from '../../src/base/key-slot.js';
-import { Writer } from '../chaos/groups/writer.js';
 import { Cluster } from '../harness/cluster.js';
 import type { Daemon } from '../harness/daemon.js';
-import { addressOf, call, GroupNodes } from '../harness/groups.js';
 import { hasRelease, versionOptions } from '../harness/releases.js';
 import { ask, raftInfo } from '../harness/resp-client.js';
+import { addressOf, call, GroupNodes } from '../harness/shards.js';
 import { eventually } from '../harness/waiting.js';
-import { at } from '../process/cli/run-cli.js';
+import { at } from '../integration/cli/run-cli.js';
+import { Writer } from '../tools/chaos/groups/writer.js';
 
 const withRelease = it.skipIf(!hasRelease('d5a4145'));
 const RELEASED = versionOptions('d5a4145');

@@ -2,7 +2,7 @@
 // jobs in every state. make-more-data.ts stores it, and data.test.ts looks for it.
 
 import type { Redis } from 'ioredis';
-import type * as Jobs from '../../src/jobs/jobs.js';
+import type * as Jobs from '../../src/client/jobs/jobs.js';
 
 /** 2100-01-01. */
 export const EXPIRES_AT = 4_102_444_800_000;

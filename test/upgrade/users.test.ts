@@ -12,8 +12,8 @@ import { hasRelease, releaseDirectory, versionOptions } from '../harness/release
 import { ask } from '../harness/resp-client.js';
 import { temporaryDirectory } from '../harness/temporary-directory.js';
 import { eventually } from '../harness/waiting.js';
+import { cli } from '../integration/cli/run-cli.js';
 import { startMail } from '../offers/mail-program.js';
-import { cli } from '../process/cli/run-cli.js';
 
 const PASSWORD = 'a-long-password';
 const ROLES = ['readonly', 'user'];

@@ -6,8 +6,8 @@ import { mailFindings } from './mail-findings.js';
 import { policyFindings } from './mail-limits.js';
 import { queueSizeFindings } from './queue-size-findings.js';
 import type { Session } from './session.js';
-import { shardSyncFindings } from './shard-sync.js';
-import { slotFindings } from './slot-findings.js';
+import { shardSyncFindings } from './shards/shard-sync.js';
+import { slotFindings } from './shards/slot-findings.js';
 
 /** `namespace`: that of the mail nodes; null: only the members count. Problems come first. */
 export async function allFindings(

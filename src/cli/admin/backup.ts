@@ -2,16 +2,16 @@
 // to the directory or the bucket, and the nodes do not.
 
 import { randomBytes } from 'node:crypto';
-import { abortStaleUploads } from '../../backup/abandoned.js';
-import { catalogueOf, noBackups } from '../../backup/catalogue.js';
-import { openPlace } from '../../backup/open-place.js';
 import { systemDisk } from '../../platform/disk.js';
 import { isoTime } from '../../platform/iso-time.js';
-import { atEachGroup } from './each-group.js';
-import { askOfGroups } from './group-view.js';
+import { abortStaleUploads } from '../../store/backup/abandoned.js';
+import { catalogueOf, noBackups } from '../../store/backup/catalogue.js';
+import { openPlace } from '../../store/backup/open-target.js';
 import type { Session } from './session.js';
+import { atEachGroup } from './shards/each-shard.js';
+import { askOfGroups } from './shards/shard-view.js';
+import { type Answer, STATUS, type Verb, type VerbOption } from './subcommand.js';
 import { bytesText, table } from './table.js';
-import { type Answer, STATUS, type Verb, type VerbOption } from './verb.js';
 
 const PLACE = 'directory, or s3://bucket/prefix';
 const FROM: VerbOption = { flags: '--from <place>', help: PLACE, isNeeded: true };
@@ -75,7 +75,7 @@ async function create(session: Session, to: string): Promise<Answer> {
   // Before anything is read: the place must be there, and the key right.
   await place.folders();
   const { remoteCopy } = await import('./remote-copy.js');
-  const { writeBackup } = await import('../../backup/write-backup.js');
+  const { writeBackup } = await import('../../store/backup/write-backup.js');
   const copy = await remoteCopy(session);
   const { node } = copy.facts;
   if (copy.isOfLeader) terminal.error(`No follower can be reached: ${node}, the leader, is asked`);

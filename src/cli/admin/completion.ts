@@ -2,7 +2,7 @@
 
 import type { Option } from 'commander';
 import { Refusal } from './errors.js';
-import type { Verb } from './verb.js';
+import type { Verb } from './subcommand.js';
 
 const SHELLS = ['bash', 'zsh', 'fish'] as const;
 

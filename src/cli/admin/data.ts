@@ -1,7 +1,7 @@
 // Verbs that read and write keys.
 
 import type { Session } from './session.js';
-import type { Answer, Verb } from './verb.js';
+import type { Answer, Verb } from './subcommand.js';
 
 export const DATA_VERBS: readonly Verb[] = [
   { name: 'get', args: '<key>', help: 'print the value of a key', run: get },

@@ -2,13 +2,13 @@
 
 import { allFindings } from './all-findings.js';
 import { ClusterWatch } from './cluster-view.js';
-import { atEachGroup } from './each-group.js';
 import { CHECK_COUNT } from './findings.js';
 import { NAMESPACE, prefixOf } from './mail-nodes.js';
 import type { Session } from './session.js';
+import { atEachGroup } from './shards/each-shard.js';
 import { summary } from './status.js';
+import { type Answer, STATUS, type Verb } from './subcommand.js';
 import { wrapped } from './table.js';
-import { type Answer, STATUS, type Verb } from './verb.js';
 
 type Given = Readonly<Record<string, unknown>>;
 

@@ -7,8 +7,8 @@ import { isUp } from './failures.js';
 import { findingsIn } from './findings.js';
 import type { Session } from './session.js';
 import { stateOf } from './status.js';
+import type { Verb } from './subcommand.js';
 import { wholeNumber } from './values.js';
-import type { Verb } from './verb.js';
 
 export const EVENTS_VERB: Verb = {
   name: 'events',

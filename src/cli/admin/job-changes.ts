@@ -1,16 +1,16 @@
 // Verbs that change jobs in a queue, or delete it.
 
-import { JsonText } from '../../jobs/json-text.js';
-import { moveJobs } from '../../jobs/move.js';
-import { JobQueue } from '../../jobs/queue.js';
-import type { Place } from '../../jobs/queue-view.js';
+import { JsonText } from '../../client/jobs/json-text.js';
+import { moveJobs } from '../../client/jobs/move.js';
+import { JobQueue } from '../../client/jobs/queue.js';
+import type { Place } from '../../client/jobs/queue-view.js';
 import { systemClock } from '../../platform/clock.js';
 import { Refusal } from './errors.js';
 import { PLACES, PREFIX, prefixIn, queueNamed } from './jobs.js';
 import type { Session } from './session.js';
+import type { Answer, Verb, VerbOption } from './subcommand.js';
 import { amountText } from './table.js';
 import { wordsOf } from './values.js';
-import type { Answer, Verb, VerbOption } from './verb.js';
 
 type Given = Readonly<Record<string, unknown>>;
 type Change = (ids: readonly string[]) => Promise<readonly boolean[]>;

@@ -1,15 +1,15 @@
 // Verbs about repeated jobs, and about results.
 
-import { JobQueue } from '../../jobs/queue.js';
-import { NoResult } from '../../jobs/results.js';
-import { keptPlan, nextOf } from '../../jobs/schedule.js';
+import { JobQueue } from '../../client/jobs/queue.js';
+import { NoResult } from '../../client/jobs/results.js';
+import { keptPlan, nextOf } from '../../client/jobs/schedule.js';
 import { isoOf } from '../../platform/calendar.js';
 import { Refusal } from './errors.js';
 import { PREFIX, prefixIn, queueNamed } from './jobs.js';
 import type { Session } from './session.js';
+import type { Answer, Verb } from './subcommand.js';
 import { table } from './table.js';
 import { span, wholeNumber } from './values.js';
-import type { Answer, Verb } from './verb.js';
 
 type Given = Readonly<Record<string, unknown>>;
 

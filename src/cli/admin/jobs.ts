@@ -1,14 +1,14 @@
-// Verbs about queues of jobs (src/jobs). The mail queue has verbs of its own: queue.ts.
+// Verbs about queues of jobs (src/client/jobs). The mail queue has verbs of its own: queue.ts.
 
-import { JsonText } from '../../jobs/json-text.js';
-import { JobQueue } from '../../jobs/queue.js';
-import { shownName, statsOrProblem } from '../../jobs/queue-names.js';
-import type { JobInfo, Place, QueueStats } from '../../jobs/queue-view.js';
+import { JsonText } from '../../client/jobs/json-text.js';
+import { JobQueue } from '../../client/jobs/queue.js';
+import { shownName, statsOrProblem } from '../../client/jobs/queue-names.js';
+import type { JobInfo, Place, QueueStats } from '../../client/jobs/queue-view.js';
 import { Refusal } from './errors.js';
 import type { Session } from './session.js';
+import type { Answer, Verb, VerbOption } from './subcommand.js';
 import { amountText, countText, spanText, table } from './table.js';
 import { wholeNumber, wordsOf } from './values.js';
-import type { Answer, Verb, VerbOption } from './verb.js';
 
 type Given = Readonly<Record<string, unknown>>;
 

@@ -1,10 +1,10 @@
 // Mail nodes that have failed, and mail that waits although nobody delivers it, for `doctor`.
 
-import { lookAtCluster } from '../../coordination/cluster.js';
-import type { ClusterNode } from '../../coordination/view.js';
-import { JobQueue } from '../../jobs/queue.js';
-import { FormerQueue } from '../../smtp/former/former-queue.js';
-import { OPEN_RELAY, OPEN_RELAY_ADVICE } from '../../smtp/receive/relay-policy.js';
+import { lookAtCluster } from '../../client/coordination/cluster.js';
+import type { ClusterNode } from '../../client/coordination/view.js';
+import { JobQueue } from '../../client/jobs/queue.js';
+import { FormerQueue } from '../../mail/legacy/legacy-queue.js';
+import { OPEN_RELAY, OPEN_RELAY_ADVICE } from '../../mail/receive/relay-policy.js';
 import type { Finding } from './findings.js';
 import type { Session } from './session.js';
 import { amountText, spanText } from './table.js';

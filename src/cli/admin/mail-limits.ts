@@ -1,14 +1,14 @@
 // `smtp limits`: what the limits of SMTP nodes and of Postfix servers (helios-policy) have refused.
 
-import { lookAtCluster } from '../../coordination/cluster.js';
-import { policyPrefix, refusalsOf } from '../../coordination/refusals.js';
-import type { ClusterNode } from '../../coordination/view.js';
-import { RECENT_MINUTES } from '../../jobs/lua.js';
+import { lookAtCluster } from '../../client/coordination/cluster.js';
+import { policyPrefix, refusalsOf } from '../../client/coordination/refusals.js';
+import type { ClusterNode } from '../../client/coordination/view.js';
+import { RECENT_MINUTES } from '../../client/jobs/lua.js';
 import type { Finding } from './findings.js';
 import { NAMESPACE, prefixOf } from './mail-nodes.js';
 import type { Session } from './session.js';
+import type { Answer, Verb } from './subcommand.js';
 import { amountText, countText, table } from './table.js';
-import type { Answer, Verb } from './verb.js';
 
 export const MAIL_LIMITS_VERB: Verb = {
   ...{ name: 'smtp limits', args: '', options: [NAMESPACE], run: show },

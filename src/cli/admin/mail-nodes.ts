@@ -5,14 +5,14 @@ import {
   lookAtCluster,
   type WantedState,
   wantState,
-} from '../../coordination/cluster.js';
-import type { ClusterNode, ClusterView } from '../../coordination/view.js';
+} from '../../client/coordination/cluster.js';
+import type { ClusterNode, ClusterView } from '../../client/coordination/view.js';
 import { systemClock } from '../../platform/clock.js';
 import { pause } from '../../platform/deadline.js';
 import { Refusal } from './errors.js';
 import type { Session } from './session.js';
+import type { Answer, Verb, VerbOption } from './subcommand.js';
 import { amountText, spanText, table } from './table.js';
-import type { Answer, Verb, VerbOption } from './verb.js';
 
 type Given = Readonly<Record<string, unknown>>;
 

@@ -1,17 +1,17 @@
 // Subcommands that override a limit for one user, domain or network, on all mail nodes and policy
 // servers.
 
+import { lookAtCluster } from '../../client/coordination/cluster.js';
+import { policyPrefix } from '../../client/coordination/refusals.js';
 import { Wrong } from '../../config/problem.js';
-import { lookAtCluster } from '../../coordination/cluster.js';
-import { policyPrefix } from '../../coordination/refusals.js';
-import type { Limit } from '../../smtp/limits/limit.js';
-import { OverrideStore } from '../../smtp/limits/override-store.js';
-import { applyOverride, type Override, parseTarget } from '../../smtp/limits/override-table.js';
+import type { Limit } from '../../mail/limits/limit.js';
+import { OverrideStore } from '../../mail/limits/override-store.js';
+import { applyOverride, type Override, parseTarget } from '../../mail/limits/override-table.js';
 import { Refusal } from './errors.js';
 import { NAMESPACE, prefixOf } from './mail-nodes.js';
 import type { Session } from './session.js';
+import type { Answer, Verb } from './subcommand.js';
 import { table } from './table.js';
-import type { Answer, Verb } from './verb.js';
 
 type Given = Readonly<Record<string, unknown>>;
 

@@ -1,14 +1,14 @@
 // `smtp forget-recipients`: clears the cache of recipient verification for all mail nodes.
 
 import { Cluster } from 'ioredis';
-import { domainOf, parseDomainEntry } from '../../smtp/address/domains.js';
-import { mailKeys } from '../../smtp/keys.js';
-import { atEachGroup } from './each-group.js';
+import { domainOf, parseDomainEntry } from '../../mail/address/domains.js';
+import { mailKeys } from '../../mail/keys.js';
 import { Refusal } from './errors.js';
 import { NAMESPACE, prefixOf } from './mail-nodes.js';
 import type { Session } from './session.js';
+import { atEachGroup } from './shards/each-shard.js';
+import type { Answer, Verb } from './subcommand.js';
 import { amountText } from './table.js';
-import type { Answer, Verb } from './verb.js';
 
 export const FORGET_RECIPIENTS_VERB: Verb = {
   name: 'smtp forget-recipients',

@@ -5,7 +5,7 @@ import { pause } from '../../platform/deadline.js';
 import { shown } from './data.js';
 import { Refusal } from './errors.js';
 import type { Session } from './session.js';
-import type { Answer, Verb } from './verb.js';
+import type { Answer, Verb } from './subcommand.js';
 
 const WAIT = {
   flags: '--wait',

@@ -22,7 +22,7 @@ export interface Access {
 /** A command. */
 export type Words = readonly (string | number | Buffer)[];
 
-/** Longer than any administrative command takes (replica/membership/administration.ts). */
+/** Longer than any administrative command takes (store/replica/membership/administration.ts). */
 const ANSWER_MS = 40_000;
 
 export class NodeClient {

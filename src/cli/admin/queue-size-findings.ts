@@ -1,6 +1,6 @@
 // A mail queue that is full or nearly full, for `doctor`. Mail nodes report its size in heartbeats.
 
-import { lookAtCluster } from '../../coordination/cluster.js';
+import { lookAtCluster } from '../../client/coordination/cluster.js';
 import type { Finding } from './findings.js';
 import type { Session } from './session.js';
 import { bytesText } from './table.js';

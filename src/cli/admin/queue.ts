@@ -1,25 +1,25 @@
 // Verbs about the mail queue of the SMTP nodes. They need the store only, not a mail node.
 
-import { systemClock } from '../../platform/clock.js';
 import type {
   DestinationStatus,
   MailDetails,
   MailEntry,
   MailList,
-} from '../../smtp/queue/mail-entry.js';
+} from '../../mail/queue/mail-entry.js';
 import {
   AGES_MINUTES,
   MAIL_STATES,
   type MailChange,
   type MailFilter,
   QueueControl,
-} from '../../smtp/queue/queue-control.js';
+} from '../../mail/queue/queue-control.js';
+import { systemClock } from '../../platform/clock.js';
 import { Refusal } from './errors.js';
 import { NAMESPACE, prefixOf } from './mail-nodes.js';
 import type { Session } from './session.js';
+import type { Answer, Verb, VerbOption } from './subcommand.js';
 import { amountText, bytesText, countText, spanText, table } from './table.js';
 import { span, wholeNumber, wordsOf } from './values.js';
-import type { Answer, Verb, VerbOption } from './verb.js';
 
 type Given = Readonly<Record<string, unknown>>;
 

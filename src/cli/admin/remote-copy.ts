@@ -1,9 +1,9 @@
 // A copy of the data of a member that this program is connected to (BACKUP).
 
-import type { CopyFacts, DataCopy, LogPiece } from '../../backup/copy.js';
-import type { Position } from '../../backup/moment.js';
 import { parseEndpoint } from '../../config/endpoint.js';
 import { Wrong } from '../../config/problem.js';
+import type { CopyFacts, DataCopy, LogPiece } from '../../store/backup/copy.js';
+import type { Position } from '../../store/backup/moment.js';
 import { ClusterWatch, type MemberView } from './cluster-view.js';
 import { Refusal } from './errors.js';
 import { NodeClient } from './node-client.js';

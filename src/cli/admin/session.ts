@@ -1,10 +1,10 @@
 // What a verb works with: the nodes that the command line names, and the terminal.
 
 import type { ConnectionOptions } from 'node:tls';
+import { Store } from '../../client/connection/store.js';
+import type { StoreAddress } from '../../client/connection/store-url.js';
 import { silentLogger } from '../../observe/logger.js';
 import { systemClock } from '../../platform/clock.js';
-import { Store } from '../../store-client/store.js';
-import type { StoreAddress } from '../../store-client/store-url.js';
 import { Refusal, Unreachable } from './errors.js';
 import { type Access, type NodeAddress, NodeClient, type Words } from './node-client.js';
 import type { Terminal } from './terminal.js';

@@ -3,10 +3,10 @@
 
 import { keySlot } from '../../base/key-slot.js';
 import { Refusal } from './errors.js';
-import { askOfGroups, Groups } from './group-view.js';
 import { peerFields } from './members.js';
 import type { Session } from './session.js';
-import type { Answer, Verb } from './verb.js';
+import { askOfGroups, Groups } from './shards/shard-view.js';
+import type { Answer, Verb } from './subcommand.js';
 
 export const SHARDING_VERBS: readonly Verb[] = [
   refused('addnode', '[args...]', 'use addpeer', 'to add a member, use addpeer <id> <addr>'),

@@ -9,12 +9,12 @@ import {
   type MemberView,
   numberIn,
 } from './cluster-view.js';
-import { atEachGroup } from './each-group.js';
 import { canSpare, isUp } from './failures.js';
 import { NAMESPACE, prefixOf } from './mail-nodes.js';
 import type { Session } from './session.js';
+import { atEachGroup } from './shards/each-shard.js';
+import type { Answer, Verb } from './subcommand.js';
 import { bytesText, countText, table } from './table.js';
-import type { Answer, Verb } from './verb.js';
 
 export const STATUS_VERB: Verb = {
   name: 'status',

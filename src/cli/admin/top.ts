@@ -11,9 +11,9 @@ import {
 } from './cluster-view.js';
 import type { Session } from './session.js';
 import { stateOf, summary } from './status.js';
+import type { Verb } from './subcommand.js';
 import { bytesText, countText, table } from './table.js';
 import { wholeNumber } from './values.js';
-import type { Verb } from './verb.js';
 
 export const TOP_VERB: Verb = {
   name: 'top',

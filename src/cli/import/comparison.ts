@@ -1,14 +1,14 @@
 // Compares keys of the paused source with the target. Only replicated state counts, so a correct
 // Redis replica would pass too.
 
-import { textOf } from '../../commands/access.js';
-import { Registers } from '../../commands/hyperloglog-registers.js';
-import { Digest } from '../../keyspace/digest.js';
-import { DEFAULT_LIMITS } from '../../keyspace/packing-limits.js';
-import type { StreamValue } from '../../keyspace/stream.js';
-import { formatId } from '../../keyspace/stream-id.js';
-import { ErrorReply } from '../../resp/reply.js';
-import { restoreValue } from '../../storage/rdb/dump.js';
+import { Registers } from '../../store/commands/hyperloglog/registers.js';
+import { textOf } from '../../store/commands/typed-lookup.js';
+import { Digest } from '../../store/keyspace/digest.js';
+import { DEFAULT_LIMITS } from '../../store/keyspace/packing-limits.js';
+import type { StreamValue } from '../../store/keyspace/stream.js';
+import { formatId } from '../../store/keyspace/stream-id.js';
+import { ErrorReply } from '../../store/resp/reply.js';
+import { restoreValue } from '../../store/storage/rdb/dump.js';
 import type { NodeClient } from '../admin/node-client.js';
 import { parseInfo, serverTime } from './info.js';
 import type { Source } from './source.js';

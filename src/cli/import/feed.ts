@@ -1,9 +1,9 @@
 // Replicates one primary: downloads its snapshot, spools its stream to disk, and hands out the
 // commands for the target.
 
-import { keysOf } from '../../commands/key-specifications.js';
-import { dataCommands } from '../../commands/registry.js';
-import type { ImportStatus } from '../../commands/spec.js';
+import { keysOf } from '../../store/commands/key-specifications.js';
+import { dataCommands } from '../../store/commands/registry.js';
+import type { ImportStatus } from '../../store/commands/spec.js';
 import type { KeyPlace } from './comparison.js';
 import { ReplicaLink, type SyncStart } from './replica-link.js';
 import type { Source } from './source.js';

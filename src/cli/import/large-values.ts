@@ -2,12 +2,12 @@
 // not limited by the largest request that the target accepts.
 
 import { formatDouble } from '../../base/numbers.js';
-import { textOf } from '../../commands/access.js';
-import type { HashValue } from '../../keyspace/hash.js';
-import { StreamValue } from '../../keyspace/stream.js';
-import { formatId } from '../../keyspace/stream-id.js';
-import { type CollectionValue, type Value, valueBytes } from '../../keyspace/value.js';
-import { dumpValue, restoreValue, UnsupportedValue } from '../../storage/rdb/dump.js';
+import { textOf } from '../../store/commands/typed-lookup.js';
+import type { HashValue } from '../../store/keyspace/hash.js';
+import { StreamValue } from '../../store/keyspace/stream.js';
+import { formatId } from '../../store/keyspace/stream-id.js';
+import { type CollectionValue, type Value, valueBytes } from '../../store/keyspace/value.js';
+import { dumpValue, restoreValue, UnsupportedValue } from '../../store/storage/rdb/dump.js';
 import { Refusal } from '../admin/errors.js';
 
 type Args = readonly string[];

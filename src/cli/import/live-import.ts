@@ -6,7 +6,7 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { OperationalError } from '../../base/errors.js';
-import type { ImportStatus } from '../../commands/spec.js';
+import type { ImportStatus } from '../../store/commands/spec.js';
 import { Refusal } from '../admin/errors.js';
 import { cutOver, type ImportReport } from './cutover.js';
 import { Feed } from './feed.js';

@@ -1,11 +1,11 @@
 // Reads an RDB file a few keys at a time, so the file may be larger than memory.
 
-import { Keyspace } from '../../keyspace/keyspace.js';
-import { valueBytes } from '../../keyspace/value.js';
 import { systemClock } from '../../platform/clock.js';
 import { systemDisk } from '../../platform/disk.js';
 import { Pacer } from '../../platform/pacer.js';
-import { type LoadReport, loadRdb } from '../../storage/rdb/reader.js';
+import { Keyspace } from '../../store/keyspace/keyspace.js';
+import { valueBytes } from '../../store/keyspace/value.js';
+import { type LoadReport, loadRdb } from '../../store/storage/rdb/reader.js';
 import { PIECE_BYTES, valueCommands } from './large-values.js';
 import type { KeyCommand, Target } from './target.js';
 

@@ -6,7 +6,7 @@ import { connect as connectTcp, isIP, type Socket } from 'node:net';
 import { connect as connectTls } from 'node:tls';
 import { reasonOf } from '../../base/errors.js';
 import { formatEndpoint } from '../../config/endpoint.js';
-import { encodeCommand } from '../../resp/request.js';
+import { encodeCommand } from '../../store/resp/request.js';
 import { Refusal } from '../admin/errors.js';
 import type { Access, NodeAddress } from '../admin/node-client.js';
 import { SCAN_HINT } from './source.js';

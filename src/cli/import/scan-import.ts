@@ -2,8 +2,8 @@
 // the source's command statistics reveal whether they were.
 
 import { STRING_BYTES_MAX } from '../../base/latin1.js';
-import { dataCommands } from '../../commands/registry.js';
-import { restoreLibraries } from '../../storage/rdb/dump.js';
+import { dataCommands } from '../../store/commands/registry.js';
+import { restoreLibraries } from '../../store/storage/rdb/dump.js';
 import { Refusal } from '../admin/errors.js';
 import type { NodeClient } from '../admin/node-client.js';
 import type { ImportReport } from './cutover.js';

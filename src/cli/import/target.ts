@@ -4,8 +4,8 @@
 import { randomUUID } from 'node:crypto';
 import { setTimeout as pause } from 'node:timers/promises';
 import { reasonOf } from '../../base/errors.js';
-import type { ImportStatus } from '../../commands/spec.js';
-import { DATABASE_COUNT } from '../../keyspace/keyspace.js';
+import type { ImportStatus } from '../../store/commands/spec.js';
+import { DATABASE_COUNT } from '../../store/keyspace/keyspace.js';
 import { Refusal, Unreachable } from '../admin/errors.js';
 import type { NodeClient, Words } from '../admin/node-client.js';
 import type { Session } from '../admin/session.js';

@@ -1,8 +1,8 @@
 // Decides what the target runs for each command in a replication stream. Unknown commands are
 // passed on: the target stops the import and names them.
 
-import { dataCommands } from '../../commands/registry.js';
-import { withoutTrimLimit } from '../../commands/stream-trimming.js';
+import { dataCommands } from '../../store/commands/registry.js';
+import { withoutTrimLimit } from '../../store/commands/streams/trimming.js';
 import { Refusal } from '../admin/errors.js';
 import { RESHARDING } from './primaries.js';
 import type { KeyCommand } from './target.js';

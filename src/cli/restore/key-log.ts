@@ -1,11 +1,11 @@
 // helios-cli log: prints what happened to a key, and when.
 
-import type { Variables } from '../../backup/bucket.js';
 import { isoTime } from '../../platform/iso-time.js';
 import { systemPlatform } from '../../platform/platform.js';
-import type { KeyEvent } from '../../replica/boot/key-expiry.js';
-import { keyHistory } from '../../replica/boot/key-history.js';
-import { allCommands } from '../../server/commands/registry.js';
+import type { Variables } from '../../store/backup/bucket.js';
+import type { KeyEvent } from '../../store/replica/boot/key-expiry.js';
+import { keyHistory } from '../../store/replica/boot/key-history.js';
+import { allCommands } from '../../store/server/commands/registry.js';
 import { withAdvice } from './messages.js';
 
 const SHOWN_MAX = 100;

@@ -2,7 +2,7 @@
 
 import { OperationalError } from '../../base/errors.js';
 import { formatText, type LogFields, type Logger } from '../../observe/logger.js';
-import { DamageError } from '../../storage/storage-errors.js';
+import { DamageError } from '../../store/storage/storage-errors.js';
 
 /** Prints a line at once. */
 export type Warn = (line: string) => void;

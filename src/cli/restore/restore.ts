@@ -1,12 +1,12 @@
 // helios-cli restore: makes the data directory of a new cluster's first node from a backup.
 
-import type { Variables } from '../../backup/bucket.js';
-import type { Moment } from '../../backup/moment.js';
-import type { EntryMark } from '../../config/entry-mark.js';
 import { isoTime } from '../../platform/iso-time.js';
 import { systemPlatform } from '../../platform/platform.js';
-import { restoreBackup } from '../../replica/boot/restore.js';
-import { allCommands } from '../../server/commands/registry.js';
+import type { Variables } from '../../store/backup/bucket.js';
+import type { Moment } from '../../store/backup/moment.js';
+import { restoreBackup } from '../../store/replica/boot/restore.js';
+import { allCommands } from '../../store/server/commands/registry.js';
+import type { EntryMark } from '../../store/settings/entry-mark.js';
 import { loggerTo, type Warn, withAdvice } from './messages.js';
 
 export interface RestoreRequest {

@@ -1,14 +1,14 @@
 // helios-cli backup verify: loads backups as restore does, and compares their digests with those
 // that the members had.
 
-import type { Variables } from '../../backup/bucket.js';
-import { catalogueOf, noBackups, type StoredBackup } from '../../backup/catalogue.js';
-import { openPlace } from '../../backup/open-place.js';
 import { OperationalError, reasonOf } from '../../base/errors.js';
 import { isoTime } from '../../platform/iso-time.js';
 import { systemPlatform } from '../../platform/platform.js';
-import { type LoadedBackup, loadBackup } from '../../replica/boot/restore.js';
-import { allCommands } from '../../server/commands/registry.js';
+import type { Variables } from '../../store/backup/bucket.js';
+import { catalogueOf, noBackups, type StoredBackup } from '../../store/backup/catalogue.js';
+import { openPlace } from '../../store/backup/open-target.js';
+import { type LoadedBackup, loadBackup } from '../../store/replica/boot/restore.js';
+import { allCommands } from '../../store/server/commands/registry.js';
 import { loggerTo, type Warn, withAdvice } from './messages.js';
 
 export interface Verified {

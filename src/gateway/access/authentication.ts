@@ -2,12 +2,12 @@
 // has given them, in a header or a cookie, or their password (Basic), or prove that they know it.
 // While the default user has no password, who may connect without one is that user.
 
-import type { User } from '../../machine/users.js';
 import type { Entropy } from '../../platform/entropy.js';
 import { HttpFault, type HttpRequest } from '../../platform/http.js';
-import type { Login } from '../../server/client.js';
-import type { Server } from '../../server/server.js';
-import { hashOf } from '../../server/settings/access.js';
+import type { User } from '../../store/machine/acl/users.js';
+import type { Login } from '../../store/server/client.js';
+import type { Server } from '../../store/server/server.js';
+import { hashOf } from '../../store/server/settings/access.js';
 import { upToDate } from '../group-calls.js';
 import { LoginCodes } from './login-codes.js';
 import { isForeign, isLocalName, originsOf } from './origin.js';

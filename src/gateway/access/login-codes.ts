@@ -1,10 +1,10 @@
 // Codes that log in once, at the node that has made them: for an address that a program prints, so
 // that somebody can open it without typing a password.
 
-import type { User } from '../../machine/users.js';
 import type { Clock } from '../../platform/clock.js';
 import type { Entropy } from '../../platform/entropy.js';
-import type { Access } from '../../server/settings/access.js';
+import type { User } from '../../store/machine/acl/users.js';
+import type { Access } from '../../store/server/settings/access.js';
 
 export const CODE_MS = 10 * 60 * 1000;
 const CODES_MAX = 100;

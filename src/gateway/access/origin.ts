@@ -2,7 +2,7 @@
 // cookies, and reaches this machine, also for pages of other sites that somebody has open.
 
 import type { HttpRequest } from '../../platform/http.js';
-import type { Server } from '../../server/server.js';
+import type { Server } from '../../store/server/server.js';
 
 /** `members`: the origins of the pages of all members. */
 export function isForeign(request: HttpRequest, members: readonly string[]): boolean {

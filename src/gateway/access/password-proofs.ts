@@ -1,5 +1,5 @@
 // Checks requests that prove the password of the default user without showing it, as those of new
-// nodes that look for their cluster (replica/boot/seed-node.ts). The log has only the hash of that
+// nodes that look for their cluster (store/replica/boot/seed-node.ts). The log has only the hash of that
 // password, which backups have too. So it has to be `requirepass` in this node's configuration.
 
 import { sameText, sha256 } from '../../platform/checksum.js';
@@ -11,8 +11,8 @@ import {
   proofOfAnswer,
   proofOfRequest,
 } from '../../platform/password-proof.js';
-import type { Server } from '../../server/server.js';
-import { configuredHash } from '../../server/settings/access.js';
+import type { Server } from '../../store/server/server.js';
+import { configuredHash } from '../../store/server/settings/access.js';
 
 const NONCE_MS = 60_000;
 const BODY_MAX = 64 * 1024;

@@ -2,7 +2,7 @@
 // when the user is deleted, switched off or narrowed, or gets another password, and with a logout.
 
 import { HttpFault } from '../../platform/http.js';
-import type { Server } from '../../server/server.js';
+import type { Server } from '../../store/server/server.js';
 import type { Authentication, Caller } from './authentication.js';
 import { mayRun, nameOf } from './roles.js';
 

@@ -1,8 +1,8 @@
 // What users may do, in the words of the HTTP API. A role is a set of rules of ACL SETUSER, which
 // decide everywhere; a user with other rules has the role that comes closest.
 
-import type { User } from '../../machine/users.js';
-import type { Server } from '../../server/server.js';
+import type { User } from '../../store/machine/acl/users.js';
+import type { Server } from '../../store/server/server.js';
 
 export const ROLES = ['admin', 'user', 'readonly'] as const;
 export type Role = (typeof ROLES)[number];

@@ -5,10 +5,10 @@
 // A token ends when it expires, with a logout, and when its user is deleted, switched off or gets
 // another password.
 
-import type { User } from '../../machine/users.js';
 import type { Entropy } from '../../platform/entropy.js';
-import { endLoginCommand, setAgainCommand } from '../../server/features/user-writes.js';
-import type { Server } from '../../server/server.js';
+import type { User } from '../../store/machine/acl/users.js';
+import { endLoginCommand, setAgainCommand } from '../../store/server/acl/user-writes.js';
+import type { Server } from '../../store/server/server.js';
 import { write, writeCommon } from '../group-calls.js';
 
 /** The key of this member; PeerNet implements it. */

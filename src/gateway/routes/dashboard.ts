@@ -4,7 +4,7 @@
 import { z } from 'zod';
 import { HttpFault } from '../../platform/http.js';
 import { type PageFile, readPageFiles } from '../../platform/page-files.js';
-import type { Server } from '../../server/server.js';
+import type { Server } from '../../store/server/server.js';
 import { type Call, Response, type Route, route } from '../route.js';
 
 /** Not with the weight 0, which refuses it. */

@@ -2,7 +2,7 @@
 // batches.
 
 import { z } from 'zod';
-import type { JobQueue } from '../../jobs/jobs.js';
+import type { JobQueue } from '../../client/jobs/jobs.js';
 import {
   EnqueueLimited,
   type Job,
@@ -10,7 +10,7 @@ import {
   type Lease,
   type NewJob,
   NoResult,
-} from '../../jobs/jobs.js';
+} from '../../client/jobs/jobs.js';
 import { HttpFault } from '../../platform/http.js';
 import { jobsAnswer, jobText } from '../job-text.js';
 import { elementsOf, fieldOf } from '../json-source.js';

@@ -3,13 +3,13 @@
 
 import { z } from 'zod';
 import { parseDuration } from '../../config/duration.js';
-import { HttpFault } from '../../platform/http.js';
 import {
   MAIL_CHANGES,
   MAIL_STATES,
   type MailChange,
   type MailFilter,
-} from '../../smtp/queue/queue-control.js';
+} from '../../mail/queue/queue-control.js';
+import { HttpFault } from '../../platform/http.js';
 import { Response, type Route, route } from '../route.js';
 import { namespace } from './mail.js';
 

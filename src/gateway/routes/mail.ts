@@ -7,11 +7,11 @@ import {
   lookAtCluster,
   type WantedState,
   wantState,
-} from '../../coordination/cluster.js';
-import { policyPrefix, refusalsOf } from '../../coordination/refusals.js';
-import type { ClusterNode } from '../../coordination/view.js';
-import { RECENT_MINUTES } from '../../jobs/lua.js';
-import { evaluate } from '../../jobs/store.js';
+} from '../../client/coordination/cluster.js';
+import { policyPrefix, refusalsOf } from '../../client/coordination/refusals.js';
+import type { ClusterNode } from '../../client/coordination/view.js';
+import { RECENT_MINUTES } from '../../client/jobs/lua.js';
+import { evaluate } from '../../client/jobs/store.js';
 import { HttpFault } from '../../platform/http.js';
 import { nameOf } from '../access/roles.js';
 import { type Call, type Route, route } from '../route.js';

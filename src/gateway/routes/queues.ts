@@ -1,8 +1,8 @@
 // Queues: what is in them, their limits, and what an operator does with their jobs.
 
 import { z } from 'zod';
-import type { JobInfo, JobQueue, QueueStats } from '../../jobs/jobs.js';
-import { moveJobs } from '../../jobs/move.js';
+import type { JobInfo, JobQueue, QueueStats } from '../../client/jobs/jobs.js';
+import { moveJobs } from '../../client/jobs/move.js';
 import { HttpFault } from '../../platform/http.js';
 import { jobsAnswer, jobText } from '../job-text.js';
 import { type Call, jsonText, type Route, route } from '../route.js';

@@ -1,8 +1,8 @@
 // Repeated jobs: the nodes add them, so that no program has to run for that.
 
 import { z } from 'zod';
-import { keptPlan, nextOf } from '../../jobs/schedule.js';
-import type { ListedSlot } from '../../jobs/slots.js';
+import { keptPlan, nextOf } from '../../client/jobs/schedule.js';
+import type { ListedSlot } from '../../client/jobs/slots.js';
 import { HttpFault } from '../../platform/http.js';
 import { fieldOf } from '../json-source.js';
 import { jsonText, type Route, route } from '../route.js';

@@ -5,7 +5,7 @@
 import { join } from 'node:path';
 import { Redis } from 'ioredis';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import type { SmtpNode } from '../../../src/smtp/node.js';
+import type { SmtpNode } from '../../../src/mail/node/node.js';
 import { Cluster } from '../../harness/cluster.js';
 import { startAlone } from '../../harness/daemon.js';
 import { freePort } from '../../harness/ports.js';

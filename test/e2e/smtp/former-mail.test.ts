@@ -4,7 +4,7 @@ import { afterAll, beforeAll, expect, it } from 'vitest';
 import type { Finding } from '../../../src/cli/admin/findings.js';
 import type { Daemon } from '../../harness/daemon.js';
 import { FORMER_IDS, writeFormerMail } from '../../harness/released-mail.js';
-import { at } from '../../process/cli/run-cli.js';
+import { at } from '../../integration/cli/run-cli.js';
 import { startSink } from './next-hop.js';
 import { type LogLine, recordingLogger, startNode } from './node.js';
 import { inspect, removeStore, startStore, urlOf } from './store.js';

@@ -1,12 +1,12 @@
 // The limits of three nodes, each with its own connection, in Helios and in a redis-server.
 
 import { afterAll, afterEach, beforeAll, describe, expect, it, vi } from 'vitest';
+import { Store } from '../../../src/client/connection/store.js';
+import { parseStoreUrl, type StoreAddress } from '../../../src/client/connection/store-url.js';
+import { Limits, type LimitsOptions, type Taken } from '../../../src/mail/limits/limits.js';
+import { takeUnits } from '../../../src/mail/limits/steps.js';
 import { silentLogger } from '../../../src/observe/logger.js';
 import { systemClock } from '../../../src/platform/clock.js';
-import { Limits, type LimitsOptions, type Taken } from '../../../src/smtp/limits/limits.js';
-import { takeUnits } from '../../../src/smtp/limits/steps.js';
-import { Store } from '../../../src/store-client/store.js';
-import { parseStoreUrl, type StoreAddress } from '../../../src/store-client/store-url.js';
 import type { Daemon } from '../../harness/daemon.js';
 import { HAS_REDIS } from '../../harness/redis-server.js';
 import { mailConfigOf } from '../../harness/settings.js';

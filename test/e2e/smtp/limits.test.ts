@@ -1,7 +1,7 @@
 // What clients of SMTP nodes see of limits, lists of clients and greylisting.
 
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
-import type { SmtpNode } from '../../../src/smtp/node.js';
+import type { SmtpNode } from '../../../src/mail/node/node.js';
 import type { Daemon } from '../../harness/daemon.js';
 import { userWith } from '../../harness/smtp-user.js';
 import { eventually } from '../../harness/waiting.js';

@@ -1,7 +1,7 @@
 // Mail goes to the servers that DNS names for each recipient's domain.
 
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import type { SmtpNode } from '../../../src/smtp/node.js';
+import type { SmtpNode } from '../../../src/mail/node/node.js';
 import type { Daemon } from '../../harness/daemon.js';
 import { DnsServer } from '../../harness/dns-server.js';
 import { freePort } from '../../harness/ports.js';

@@ -1,7 +1,7 @@
 // A next hop that keeps the messages it gets, or refuses them.
 
 import { SMTPServer } from 'smtp-server';
-import { SmtpReply } from '../../../src/smtp/smtp-reply.js';
+import { SmtpReply } from '../../../src/mail/smtp-reply.js';
 
 export interface Received {
   readonly queueId: string;

@@ -2,10 +2,10 @@
 
 import { type ChildProcess, spawn } from 'node:child_process';
 import { join } from 'node:path';
+import { readFiles } from '../../../src/mail/key-files.js';
+import { SmtpNode } from '../../../src/mail/node/node.js';
 import { type LogFields, type Logger, silentLogger } from '../../../src/observe/logger.js';
 import { type Clock, systemClock } from '../../../src/platform/clock.js';
-import { readFiles } from '../../../src/smtp/key-files.js';
-import { SmtpNode } from '../../../src/smtp/node.js';
 import { type Daemon, END_WITH_PARENT } from '../../harness/daemon.js';
 import { REPOSITORY } from '../../harness/repository.js';
 import { mailConfigOf } from '../../harness/settings.js';

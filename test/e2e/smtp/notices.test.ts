@@ -1,7 +1,7 @@
 // What senders are told about their mail, as they asked for it (RFC 3461).
 
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import type { SmtpNode } from '../../../src/smtp/node.js';
+import type { SmtpNode } from '../../../src/mail/node/node.js';
 import type { Daemon } from '../../harness/daemon.js';
 import { eventually } from '../../harness/waiting.js';
 import { SmtpClient } from './client.js';

@@ -1,9 +1,9 @@
 // Mail nodes, providers and their log for one test of outbound delivery.
 
 import { expect } from 'vitest';
+import type { SmtpNode } from '../../../src/mail/node/node.js';
+import { QueueControl } from '../../../src/mail/queue/queue-control.js';
 import { systemClock } from '../../../src/platform/clock.js';
-import type { SmtpNode } from '../../../src/smtp/node.js';
-import { QueueControl } from '../../../src/smtp/queue/queue-control.js';
 import { DnsServer } from '../../harness/dns-server.js';
 import { eventually } from '../../harness/waiting.js';
 import { type MessagePlan, SmtpClient } from './client.js';

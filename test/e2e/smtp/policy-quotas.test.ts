@@ -2,15 +2,15 @@
 // counters and greylist entries of version 0.3.0.
 
 import { afterAll, afterEach, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { PolicyServer } from '../../../src/mail/policy/policy-server.js';
 import { systemClock } from '../../../src/platform/clock.js';
-import { PolicyServer } from '../../../src/policy/policy-server.js';
 import type { Daemon } from '../../harness/daemon.js';
 import { type Attributes, PolicyClient } from '../../harness/policy-client.js';
 import { hasRelease, releaseDirectory } from '../../harness/releases.js';
 import { policyConfigOf } from '../../harness/settings.js';
 import { eventually } from '../../harness/waiting.js';
-import { startPolicy } from '../../postfix/policy-process.js';
-import { at } from '../../process/cli/run-cli.js';
+import { at } from '../../integration/cli/run-cli.js';
+import { startPolicy } from '../../tools/postfix/policy-process.js';
 import { type LogLine, recordingLogger } from './node.js';
 import { emptyStore, IS_CLUSTER, removeStore, startStore, urlOf } from './store.js';
 

@@ -5,14 +5,14 @@ import { existsSync, rmSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
+import { PolicyServer } from '../../../src/mail/policy/policy-server.js';
 import { type Clock, systemClock } from '../../../src/platform/clock.js';
-import { PolicyServer } from '../../../src/policy/policy-server.js';
 import type { Daemon } from '../../harness/daemon.js';
 import { type Attributes, PolicyClient } from '../../harness/policy-client.js';
 import { policyConfigOf } from '../../harness/settings.js';
 import { temporaryDirectory } from '../../harness/temporary-directory.js';
 import { eventually } from '../../harness/waiting.js';
-import { at, jsonAt } from '../../process/cli/run-cli.js';
+import { at, jsonAt } from '../../integration/cli/run-cli.js';
 import { type LogLine, recordingLogger } from './node.js';
 import { emptyStore, IS_CLUSTER, inspect, removeStore, startStore, urlOf } from './store.js';
 

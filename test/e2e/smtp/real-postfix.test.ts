@@ -6,9 +6,9 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { Daemon } from '../../harness/daemon.js';
 import { commandsOf } from '../../harness/manual.js';
 import { eventually } from '../../harness/waiting.js';
-import { type PolicyProcess, startPolicy } from '../../postfix/policy-process.js';
-import { Postfix, whyNoPostfix } from '../../postfix/postfix.js';
-import { at } from '../../process/cli/run-cli.js';
+import { at } from '../../integration/cli/run-cli.js';
+import { type PolicyProcess, startPolicy } from '../../tools/postfix/policy-process.js';
+import { Postfix, whyNoPostfix } from '../../tools/postfix/postfix.js';
 import { SmtpClient } from './client.js';
 import { inspect, RATE_PREFIX, removeStore, startStore, urlOf } from './store.js';
 

@@ -12,8 +12,8 @@ import {
   it,
   onTestFinished,
 } from 'vitest';
+import { SlotStore } from '../../../src/mail/deliver/slot-store.js';
 import { systemClock } from '../../../src/platform/clock.js';
-import { SlotStore } from '../../../src/smtp/deliver/slot-store.js';
 import { Cluster } from '../../harness/cluster.js';
 import type { Daemon } from '../../harness/daemon.js';
 import { temporaryDirectory } from '../../harness/temporary-directory.js';

@@ -3,16 +3,16 @@
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
+import { Store } from '../../../src/client/connection/store.js';
+import { parseStoreUrl, type StoreAddress } from '../../../src/client/connection/store-url.js';
+import { limitPrefix } from '../../../src/mail/keys.js';
+import { Limits } from '../../../src/mail/limits/limits.js';
 import { silentLogger } from '../../../src/observe/logger.js';
 import { systemClock } from '../../../src/platform/clock.js';
-import { limitPrefix } from '../../../src/smtp/keys.js';
-import { Limits } from '../../../src/smtp/limits/limits.js';
-import { Store } from '../../../src/store-client/store.js';
-import { parseStoreUrl, type StoreAddress } from '../../../src/store-client/store-url.js';
 import { type Daemon, startAlone } from '../../harness/daemon.js';
 import { mailConfigOf } from '../../harness/settings.js';
 import { temporaryDirectory } from '../../harness/temporary-directory.js';
-import { at } from '../../process/cli/run-cli.js';
+import { at } from '../../integration/cli/run-cli.js';
 import { urlOf } from './store.js';
 
 const LIMITS = `limits:

@@ -6,7 +6,7 @@ import { startAlone } from '../../harness/daemon.js';
 import { ask } from '../../harness/resp-client.js';
 import { temporaryDirectory } from '../../harness/temporary-directory.js';
 import { eventually } from '../../harness/waiting.js';
-import { at } from '../../process/cli/run-cli.js';
+import { at } from '../../integration/cli/run-cli.js';
 import { OutboundRig } from './outbound-rig.js';
 import { removeStore, urlOf } from './store.js';
 

@@ -2,11 +2,11 @@
 
 import { SMTPServer } from 'smtp-server';
 import { afterAll, afterEach, beforeAll, beforeEach, expect, it } from 'vitest';
-import type { SmtpProxy } from '../../../src/proxy/proxy.js';
-import { SharedMail } from '../../../src/smtp/exports.js';
+import { SharedMail } from '../../../src/mail/exports.js';
+import type { SmtpProxy } from '../../../src/mail/proxy/proxy.js';
 import type { Daemon } from '../../harness/daemon.js';
 import { eventually } from '../../harness/waiting.js';
-import { at } from '../../process/cli/run-cli.js';
+import { at } from '../../integration/cli/run-cli.js';
 import { queueIdOf, SmtpClient, sendOne } from './client.js';
 import { type Sink, startSink } from './next-hop.js';
 import { httpJson, startNode, testYaml } from './node.js';

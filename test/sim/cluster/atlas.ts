@@ -2,8 +2,8 @@
 // survive on some disk. So in each membership in force a majority of the voters is undamaged, and a
 // damaged host counts as undamaged only after it has been admitted again.
 
-import { majority } from '../../../src/raft/quorum.js';
-import type { Membership } from '../../../src/raft/types.js';
+import { majority } from '../../../src/store/raft/quorum.js';
+import type { Membership } from '../../../src/store/raft/types.js';
 import type { SimHost } from './host.js';
 
 export interface Atlas {

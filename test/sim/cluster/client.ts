@@ -4,12 +4,12 @@
 
 import type { Rng } from '../../../src/base/rng.js';
 import type { Connection } from '../../../src/platform/net.js';
-import { encodeCommand } from '../../../src/resp/request.js';
+import { encodeCommand } from '../../../src/store/resp/request.js';
 import {
   deleteUsersCommand,
   setUserCommand,
   withHash,
-} from '../../../src/server/features/user-writes.js';
+} from '../../../src/store/server/acl/user-writes.js';
 import { SimConnection } from './connection.js';
 import type { Actor, Events, SimEvent } from './events.js';
 import type { SimNet } from './net.js';

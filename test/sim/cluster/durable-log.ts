@@ -1,8 +1,8 @@
 // The log that one host would recover after a power cut now, as the term of each index. It is read
 // from the synced bytes of the log's segments and does not depend on what the node believes.
 
-import { decodeRecord } from '../../../src/storage/record.js';
-import { scanSeal } from '../../../src/storage/stable-seal.js';
+import { decodeRecord } from '../../../src/store/storage/record.js';
+import { scanSeal } from '../../../src/store/storage/stable-seal.js';
 import type { SimDisk } from './disk.js';
 import type { Inode } from './inode.js';
 

@@ -1,6 +1,6 @@
 // The faults of a run, one function for each. A fault counts only when it really happened.
 
-import { rosterMember } from '../../../src/raft/roster.js';
+import { rosterMember } from '../../../src/store/raft/roster.js';
 import { CORRUPT_KEY, type SimHost } from './host.js';
 import { RAFT_PORT } from './node-config.js';
 import type { Fault } from './options.js';

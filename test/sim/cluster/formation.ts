@@ -3,8 +3,8 @@
 // cut and clients write. At no time do two clusters of them serve clients, none serves without the
 // data that one of its members had, and no acknowledged write is lost.
 
-import { allMembers } from '../../../src/raft/membership.js';
-import type { GroupParts } from '../../../src/replica/assemble.js';
+import { allMembers } from '../../../src/store/raft/membership.js';
+import type { GroupParts } from '../../../src/store/replica/assemble.js';
 import type { Operation, SimClient } from './client.js';
 import type { SimHost } from './host.js';
 import { configOf, type NodePlace, placesOf } from './node-config.js';

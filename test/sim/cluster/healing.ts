@@ -1,7 +1,7 @@
 // Chooses the core: the majority of members that is healed first and then must serve, whatever
 // stays broken among the others.
 
-import { majority } from '../../../src/raft/quorum.js';
+import { majority } from '../../../src/store/raft/quorum.js';
 import { type Atlas, isQuorum } from './atlas.js';
 import type { SimHost } from './host.js';
 import type { Simulation } from './simulation.js';

@@ -1,17 +1,17 @@
 // One simulated host: its disk, its key-value store, the faults of its clock, and the processes
-// that run on it one after another. Each process is a whole node (src/node.ts) on a platform of its
+// that run on it one after another. Each process is a whole node (src/store/node.ts) on a platform of its
 // own. Once a process has ended, its code has no effect, even if it still runs in that event.
 
 import { Rng } from '../../../src/base/rng.js';
-import type { Config } from '../../../src/config/load.js';
-import { Node } from '../../../src/node.js';
 import type { LogFields, LogOutput } from '../../../src/observe/logger.js';
 import { readLuaBinary } from '../../../src/platform/lua-binary.js';
 import type { MemberKeys } from '../../../src/platform/member-keys.js';
 import type { Platform } from '../../../src/platform/platform.js';
 import type { ProcessFacts } from '../../../src/platform/process.js';
-import type { Membership } from '../../../src/raft/types.js';
-import type { GroupParts } from '../../../src/replica/assemble.js';
+import { Node } from '../../../src/store/node.js';
+import type { Membership } from '../../../src/store/raft/types.js';
+import type { GroupParts } from '../../../src/store/replica/assemble.js';
+import type { Config } from '../../../src/store/settings/load.js';
 import { type ClockFaults, SimClock } from './clock.js';
 import { noTroubles, SimDisk } from './disk.js';
 import { entropyFrom } from './entropy.js';
@@ -36,7 +36,7 @@ export const CORRUPT_KEY = 'corrupt';
 /** Thrown where a real process would exit. */
 export class ProcessEnded {}
 
-/** The second thread of a process (platform/pulse.ts). It goes on while the main thread is busy. */
+/** The second thread of a process (platform/liveness.ts). It goes on while the main thread is busy. */
 class SecondThread implements Actor {
   readonly backlog: SimEvent[] = [];
   paused = false;

@@ -4,11 +4,11 @@
 // whom, and which entry was committed at each index.
 
 import type { LoggedRecord, LogRecord } from '../../../src/base/log-entry.js';
-import { keyspaceDigest } from '../../../src/commands/digest.js';
-import { decodeRaft } from '../../../src/peer/raft-codec.js';
-import { isJoint } from '../../../src/raft/membership.js';
-import { majority } from '../../../src/raft/quorum.js';
-import type { Entry, Membership } from '../../../src/raft/types.js';
+import { keyspaceDigest } from '../../../src/store/commands/digest.js';
+import { decodeRaft } from '../../../src/store/peer/raft-codec.js';
+import { isJoint } from '../../../src/store/raft/membership.js';
+import { majority } from '../../../src/store/raft/quorum.js';
+import type { Entry, Membership } from '../../../src/store/raft/types.js';
 import type { SimProcess } from './host.js';
 import { faultOfLifetimes } from './key-times.js';
 import { type Hosts, MembershipInvariants } from './membership-invariants.js';

@@ -3,7 +3,7 @@
 
 import type { Rng } from '../../../src/base/rng.js';
 import type { KeyValue } from '../../../src/platform/key-value.js';
-import { DAMAGED_LEVEL } from '../../../src/storage/level-files.js';
+import { DAMAGED_LEVEL } from '../../../src/store/storage/level-files.js';
 import type { SimDisk } from './disk.js';
 import type { Actor } from './events.js';
 

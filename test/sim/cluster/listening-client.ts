@@ -1,7 +1,7 @@
 // A client that a node sends messages to without being asked. It says what it wants once it is
 // connected, and connects again when the connection has ended.
 
-import { encodeCommand } from '../../../src/resp/request.js';
+import { encodeCommand } from '../../../src/store/resp/request.js';
 import type { SimConnection } from './connection.js';
 import type { Actor, SimEvent } from './events.js';
 import type { SimHost } from './host.js';

@@ -4,9 +4,9 @@
 import type { Rng } from '../../../src/base/rng.js';
 import { sha256 } from '../../../src/platform/checksum.js';
 import type { Clock } from '../../../src/platform/clock.js';
+import { MainTicks, type Place, Pulse } from '../../../src/platform/liveness.js';
 import type { LinkIdentity, MemberKeys } from '../../../src/platform/member-keys.js';
 import type { LinkProof, MemberNet } from '../../../src/platform/member-net.js';
-import { MainTicks, type Place, Pulse } from '../../../src/platform/pulse.js';
 import type { SimConnection } from './connection.js';
 import type { Actor } from './events.js';
 import type { SimNet } from './net.js';

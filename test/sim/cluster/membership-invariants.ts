@@ -1,9 +1,9 @@
 // Checks the invariants about membership and about what a leader assumes of its peers: I12, I14 to
 // I17, E4 and M7 (see ../README.md). It remembers the committed memberships by index.
 
-import { allMembers, isJoint, sameMembership } from '../../../src/raft/membership.js';
-import { rosterMember } from '../../../src/raft/roster.js';
-import type { Membership, PeerStatus } from '../../../src/raft/types.js';
+import { allMembers, isJoint, sameMembership } from '../../../src/store/raft/membership.js';
+import { rosterMember } from '../../../src/store/raft/roster.js';
+import type { Membership, PeerStatus } from '../../../src/store/raft/types.js';
 import type { DurableLog } from './durable-log.js';
 import type { SimHost, SimProcess } from './host.js';
 import type { Mirror } from './mirror.js';

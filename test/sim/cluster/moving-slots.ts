@@ -3,11 +3,11 @@
 // ever has two owners, and every migration finishes. slot-clients.ts and slot-handover.ts check the
 // data.
 
-import { EVICT } from '../../../src/commands/eviction.js';
-import { NODE } from '../../../src/machine/users.js';
-import { ServerPort } from '../../../src/replica/server-port.js';
-import type { Groups } from '../../../src/server/features/groups/groups.js';
-import { OwnWrite } from '../../../src/server/features/own-write.js';
+import { EVICT } from '../../../src/store/commands/eviction.js';
+import { NODE } from '../../../src/store/machine/acl/users.js';
+import { ServerPort } from '../../../src/store/replica/server-port.js';
+import { OwnWrite } from '../../../src/store/server/internal-write.js';
+import type { Groups } from '../../../src/store/server/sharding/shards.js';
 import type { Operation, SimClient } from './client.js';
 import { SimProcess } from './host.js';
 import { configOf, PASSWORDS, placesOf } from './node-config.js';

@@ -1,6 +1,6 @@
 // The configuration of each simulated host, parsed from an argument list like that of a real node.
 
-import { type Config, loadConfig } from '../../../src/config/load.js';
+import { type Config, loadConfig } from '../../../src/store/settings/load.js';
 import type { Options } from './options.js';
 
 export const RESP_PORT = 6379;

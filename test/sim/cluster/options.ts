@@ -2,7 +2,7 @@
 // large the group is, how small its limits are), then the run.
 
 import type { Rng } from '../../../src/base/rng.js';
-import type { ReplicationLimits } from '../../../src/replica/boot/start-core.js';
+import type { ReplicationLimits } from '../../../src/store/replica/boot/start-core.js';
 import type { DiskOptions } from './disk.js';
 import type { NetOptions } from './net.js';
 

@@ -1,23 +1,23 @@
-// Replays the committed log sequentially, independently of machine/machine.ts: it has its own
+// Replays the committed log sequentially, independently of store/machine/machine.ts: it has its own
 // keyspace and decides itself which writes are repeats. Its replies are the ones that clients
 // should have received.
 
 import type { LogRecord, OriginRun } from '../../../src/base/log-entry.js';
-import { keyspaceDigest } from '../../../src/commands/digest.js';
-import { EVICT, evict } from '../../../src/commands/eviction.js';
-import { noPermission, noPermissionInExec } from '../../../src/commands/permissions.js';
-import type { Execute } from '../../../src/commands/scripting-run.js';
-import { Scripting } from '../../../src/commands/scripting-runtime.js';
-import { Keyspace } from '../../../src/keyspace/keyspace.js';
-import { LuaInterpreter } from '../../../src/lua/lua-vm.js';
-import { ClusterSettings } from '../../../src/machine/cluster-settings.js';
-import { ExecutionContext, execute } from '../../../src/machine/executor.js';
-import type { Machine } from '../../../src/machine/machine.js';
-import { type User, Users } from '../../../src/machine/users.js';
-import { encodeReply } from '../../../src/resp/encoder.js';
-import { ErrorReply, NULL_ARRAY, OK, type Reply } from '../../../src/resp/reply.js';
-import { nextCommand } from '../../../src/resp/request.js';
-import { allCommands } from '../../../src/server/commands/registry.js';
+import { keyspaceDigest } from '../../../src/store/commands/digest.js';
+import { EVICT, evict } from '../../../src/store/commands/eviction.js';
+import { noPermission, noPermissionInExec } from '../../../src/store/commands/permissions.js';
+import { Scripting } from '../../../src/store/commands/scripting/runtime.js';
+import type { Execute } from '../../../src/store/commands/scripting/script-run.js';
+import { Keyspace } from '../../../src/store/keyspace/keyspace.js';
+import { LuaInterpreter } from '../../../src/store/lua/lua-vm.js';
+import { type User, Users } from '../../../src/store/machine/acl/users.js';
+import { ClusterSettings } from '../../../src/store/machine/cluster-settings.js';
+import { ExecutionContext, execute } from '../../../src/store/machine/executor.js';
+import type { Machine } from '../../../src/store/machine/machine.js';
+import { encodeReply } from '../../../src/store/resp/encoder.js';
+import { ErrorReply, NULL_ARRAY, OK, type Reply } from '../../../src/store/resp/reply.js';
+import { nextCommand } from '../../../src/store/resp/request.js';
+import { allCommands } from '../../../src/store/server/commands/registry.js';
 
 /** One write of a client as found in the log. */
 export interface Unit {

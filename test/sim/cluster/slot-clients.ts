@@ -2,8 +2,8 @@
 // acknowledged write is lost or applied twice, no read is stale, and no group shows a foreign key.
 
 import type { Rng } from '../../../src/base/rng.js';
-import { dataCommands } from '../../../src/commands/registry.js';
-import type { GroupParts } from '../../../src/replica/assemble.js';
+import { dataCommands } from '../../../src/store/commands/registry.js';
+import type { GroupParts } from '../../../src/store/replica/assemble.js';
 import { fixtureFor, randomCall, WRITE_COMMANDS } from '../../harness/every-write.js';
 import type { Operation } from './client.js';
 import { type Command, type Plan, read, write } from './operations.js';

@@ -2,9 +2,9 @@
 // groups that lose each other just before and after a decision, and one that is restored.
 
 import type { Rng } from '../../../src/base/rng.js';
-import { restoreBackup } from '../../../src/replica/boot/restore.js';
-import { encodeCommand } from '../../../src/resp/request.js';
-import { allCommands } from '../../../src/server/commands/registry.js';
+import { restoreBackup } from '../../../src/store/replica/boot/restore.js';
+import { encodeCommand } from '../../../src/store/resp/request.js';
+import { allCommands } from '../../../src/store/server/commands/registry.js';
 import type { Actor, Events, SimEvent } from './events.js';
 import type { SimHost } from './host.js';
 import type { SimNet } from './net.js';

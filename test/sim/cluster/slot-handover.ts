@@ -2,14 +2,14 @@
 // target takes exactly the keys that the source had when it decided.
 
 import { keySlot } from '../../../src/base/key-slot.js';
-import type { Keyspace } from '../../../src/keyspace/keyspace.js';
-import type { Value } from '../../../src/keyspace/value.js';
-import { Slots } from '../../../src/machine/slots.js';
 import { pause } from '../../../src/platform/deadline.js';
-import { Groups } from '../../../src/server/features/groups/groups.js';
-import { Refused } from '../../../src/server/features/groups/link.js';
-import { RdbOutput } from '../../../src/storage/rdb/output.js';
-import { writeValue } from '../../../src/storage/rdb/value-writer.js';
+import type { Keyspace } from '../../../src/store/keyspace/keyspace.js';
+import type { Value } from '../../../src/store/keyspace/value.js';
+import { Slots } from '../../../src/store/machine/sharding/slots.js';
+import { Refused } from '../../../src/store/server/sharding/link.js';
+import { Groups } from '../../../src/store/server/sharding/shards.js';
+import { RdbOutput } from '../../../src/store/storage/rdb/output.js';
+import { writeValue } from '../../../src/store/storage/rdb/value-writer.js';
 
 export interface StepFault {
   readonly hits: 'request' | 'reply';

@@ -2,10 +2,10 @@
 // node that acted. It sees all nodes at once and remembers the whole run: who led each term, and
 // which entry was committed at each index.
 
-import { isVoter } from '../../../src/raft/membership.js';
-import type { Message } from '../../../src/raft/messages.js';
-import { majority } from '../../../src/raft/quorum.js';
-import type { Entry, Membership, RaftStatus, SnapshotMeta } from '../../../src/raft/types.js';
+import { isVoter } from '../../../src/store/raft/membership.js';
+import type { Message } from '../../../src/store/raft/messages.js';
+import { majority } from '../../../src/store/raft/quorum.js';
+import type { Entry, Membership, RaftStatus, SnapshotMeta } from '../../../src/store/raft/types.js';
 import type { SimulatedNode } from './node.js';
 import type { Body } from './store.js';
 

@@ -2,10 +2,10 @@
 // order. It reaches everything else through `World`.
 
 import { Rng } from '../../../src/base/rng.js';
-import { RaftCore } from '../../../src/raft/core.js';
-import type { Message } from '../../../src/raft/messages.js';
-import type { Ready } from '../../../src/raft/ready.js';
-import type { Entry, Membership, RaftStatus, SnapshotMeta } from '../../../src/raft/types.js';
+import { RaftCore } from '../../../src/store/raft/core.js';
+import type { Message } from '../../../src/store/raft/messages.js';
+import type { Ready } from '../../../src/store/raft/ready.js';
+import type { Entry, Membership, RaftStatus, SnapshotMeta } from '../../../src/store/raft/types.js';
 import type { Checker } from './checker.js';
 import type { Options } from './options.js';
 import { type Body, type Operation, Store } from './store.js';

@@ -2,7 +2,7 @@
 // testing), so that some runs have, for example, only pauses, and others all faults at once.
 
 import type { Rng } from '../../../src/base/rng.js';
-import type { RaftConfig } from '../../../src/raft/types.js';
+import type { RaftConfig } from '../../../src/store/raft/types.js';
 
 /** Simulated time units per tick. */
 export const TICK = 10;

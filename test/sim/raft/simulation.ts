@@ -4,9 +4,9 @@
 
 import { Heap } from '../../../src/base/heap.js';
 import { Rng } from '../../../src/base/rng.js';
-import { membershipOf } from '../../../src/raft/membership.js';
-import type { Message } from '../../../src/raft/messages.js';
-import type { Membership } from '../../../src/raft/types.js';
+import { membershipOf } from '../../../src/store/raft/membership.js';
+import type { Message } from '../../../src/store/raft/messages.js';
+import type { Membership } from '../../../src/store/raft/types.js';
 import { Checker } from './checker.js';
 import { performFault } from './faults.js';
 import { SimulatedNode, type World } from './node.js';

@@ -2,7 +2,7 @@
 // durable yet. A crash keeps a random prefix of the stream, which can end within a batch, as after
 // a torn write.
 
-import type { Entry, HardState, SnapshotMeta } from '../../../src/raft/types.js';
+import type { Entry, HardState, SnapshotMeta } from '../../../src/store/raft/types.js';
 
 export type Body = number;
 

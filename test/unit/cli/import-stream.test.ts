@@ -3,7 +3,7 @@
 import { expect, it } from 'vitest';
 import { StreamParser } from '../../../src/cli/import/stream-parser.js';
 import { type SourceRole, translate } from '../../../src/cli/import/translate.js';
-import { encodeCommand } from '../../../src/resp/request.js';
+import { encodeCommand } from '../../../src/store/resp/request.js';
 
 const LINES = ['SET a ', 'MULTI', 'INCR n', 'SELECT 2', 'SET b \r\n', 'EXEC', 'DEL c'];
 const STREAM = Buffer.concat([

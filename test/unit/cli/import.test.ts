@@ -3,7 +3,7 @@
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { Source } from '../../../src/cli/import/source.js';
 import { freePort } from '../../harness/ports.js';
-import { startServer, type TestServer } from '../server/test-server.js';
+import { startServer, type TestServer } from '../store/server/test-server.js';
 
 let sentinel: TestServer;
 beforeAll(async () => {

@@ -7,11 +7,15 @@ import { join } from 'node:path';
 import fc from 'fast-check';
 import { afterAll, describe, expect, it } from 'vitest';
 import { stringify } from 'yaml';
-import { ATLASD, type AtlasSettings, atlasSettings } from '../../../src/config/atlas-settings.js';
 import { parseDuration } from '../../../src/config/duration.js';
-import { type Config, loadConfig } from '../../../src/config/load.js';
 import { flagOf, type Setting, variableOf } from '../../../src/config/setting.js';
 import { answerText } from '../../../src/config/show.js';
+import {
+  ATLASD,
+  type AtlasSettings,
+  atlasSettings,
+} from '../../../src/store/settings/atlas-settings.js';
+import { type Config, loadConfig } from '../../../src/store/settings/load.js';
 import { tries } from '../../harness/scale.js';
 
 const directory = mkdtempSync(join(tmpdir(), 'helios-round-'));

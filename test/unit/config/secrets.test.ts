@@ -4,10 +4,10 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { ATLASD } from '../../../src/config/atlas-settings.js';
-import { type Config, loadConfig } from '../../../src/config/load.js';
 import { ConfigError } from '../../../src/config/problem.js';
 import { answerText } from '../../../src/config/show.js';
+import { ATLASD } from '../../../src/store/settings/atlas-settings.js';
+import { type Config, loadConfig } from '../../../src/store/settings/load.js';
 import { temporaryDirectory } from '../../harness/temporary-directory.js';
 
 /** A part that no message may have. */

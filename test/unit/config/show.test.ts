@@ -3,11 +3,11 @@
 
 import { readFileSync } from 'node:fs';
 import { expect, it } from 'vitest';
-import { ATLASD } from '../../../src/config/atlas-settings.js';
 import { redisTable, settingsTable } from '../../../src/config/show.js';
-import { POLICY } from '../../../src/policy/settings.js';
-import { PROXY } from '../../../src/proxy/settings.js';
-import { MAIL } from '../../../src/smtp/settings.js';
+import { POLICY } from '../../../src/mail/policy/settings.js';
+import { PROXY } from '../../../src/mail/proxy/settings.js';
+import { MAIL } from '../../../src/mail/settings.js';
+import { ATLASD } from '../../../src/store/settings/atlas-settings.js';
 import { membersOf } from './settings-type.js';
 
 it.each([
@@ -23,7 +23,7 @@ it.each([
 });
 
 it('types of settings', async () => {
-  const file = 'src/smtp/settings-type.ts';
+  const file = 'src/mail/settings-type.ts';
   const [head] = readFileSync(file, 'utf8').split(/(?<=^export interface \w+ \{\n)/m);
   await expect(`${head}${membersOf(MAIL)}\n}\n`).toMatchFileSnapshot(`../../../${file}`);
 });

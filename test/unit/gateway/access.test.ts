@@ -2,9 +2,9 @@
 
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { LoginCodes } from '../../../src/gateway/access/login-codes.js';
-import { Users } from '../../../src/machine/users.js';
 import { systemClock } from '../../../src/platform/clock.js';
 import { systemEntropy } from '../../../src/platform/entropy.js';
+import { Users } from '../../../src/store/machine/acl/users.js';
 import {
   type Answer,
   type Headers,

@@ -6,7 +6,7 @@ import { Events } from '../../../src/gateway/events.js';
 import { silentLogger } from '../../../src/observe/logger.js';
 import { systemClock, type Timer } from '../../../src/platform/clock.js';
 import type { HttpStream } from '../../../src/platform/http.js';
-import { makeServer } from '../server/test-server.js';
+import { makeServer } from '../store/server/test-server.js';
 
 const LEADER = { leader: 'node-2', term: 7 };
 

@@ -6,7 +6,7 @@ import { z } from 'zod';
 import type { Route } from '../../../src/gateway/route.js';
 import { allRoutes } from '../../../src/gateway/routes/all-routes.js';
 import { SCALE } from '../../harness/scale.js';
-import { RandomSource } from '../../process/fuzzing.js';
+import { RandomSource } from '../../integration/fuzzing.js';
 import { startGateway, type TestGateway } from './test-gateway.js';
 
 const random = new RandomSource('HTTP API');

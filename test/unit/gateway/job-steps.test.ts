@@ -1,13 +1,13 @@
 // Steps of queues whose connection closes before the answer, as when the leader dies.
 
 import { expect, it } from 'vitest';
+import { JobQueue } from '../../../src/client/jobs/queue.js';
+import { RedisJobStore } from '../../../src/client/jobs/store.js';
 import { OwnClient } from '../../../src/gateway/own-client.js';
-import { JobQueue } from '../../../src/jobs/queue.js';
-import { RedisJobStore } from '../../../src/jobs/store.js';
-import { LuaInterpreter } from '../../../src/lua/lua-vm.js';
 import { systemClock } from '../../../src/platform/clock.js';
 import { readLuaBinary } from '../../../src/platform/lua-binary.js';
-import { makeServer } from '../server/test-server.js';
+import { LuaInterpreter } from '../../../src/store/lua/lua-vm.js';
+import { makeServer } from '../store/server/test-server.js';
 
 class Interrupted extends OwnClient {
   interruptions = 0;

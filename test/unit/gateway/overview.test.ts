@@ -2,10 +2,10 @@
 
 import { expect, it } from 'vitest';
 import type { Overview } from '../../../src/dashboard/api.js';
+import { Recent } from '../../../src/gateway/cached-value.js';
 import { clusterOverview } from '../../../src/gateway/overview.js';
-import { Recent } from '../../../src/gateway/recent.js';
 import { systemClock } from '../../../src/platform/clock.js';
-import { makeServer } from '../server/test-server.js';
+import { makeServer } from '../store/server/test-server.js';
 
 it('many who ask at once get the same answer, and the members are asked once', async () => {
   const { group, server } = makeServer();

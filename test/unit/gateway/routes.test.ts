@@ -2,7 +2,7 @@
 
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { DataClient } from '../../../src/gateway/data-client.js';
-import { ErrorReply } from '../../../src/resp/reply.js';
+import { ErrorReply } from '../../../src/store/resp/reply.js';
 import { startGateway, type TestGateway } from './test-gateway.js';
 
 let gateway: TestGateway;

@@ -3,9 +3,9 @@
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { beforeEach, expect, test } from 'vitest';
+import { JobQueue } from '../../../src/client/jobs/queue.js';
+import { keptPlan } from '../../../src/client/jobs/schedule.js';
 import { ScheduledJobs } from '../../../src/gateway/scheduled-jobs.js';
-import { JobQueue } from '../../../src/jobs/queue.js';
-import { keptPlan } from '../../../src/jobs/schedule.js';
 import { silentLogger } from '../../../src/observe/logger.js';
 import { MemoryJobStore } from '../../../src/testing/memory-store.js';
 import { TestClock } from '../../../src/testing/test-clock.js';

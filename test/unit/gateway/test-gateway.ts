@@ -1,14 +1,14 @@
 // The real HTTP API over the real server, without a cluster. Requests come from 127.0.0.1.
 
-import { FEATURE_LEVEL } from '../../../src/commands/spec.js';
 import { openGateway } from '../../../src/gateway/gateway.js';
-import { LuaInterpreter } from '../../../src/lua/lua-vm.js';
 import { silentLogger } from '../../../src/observe/logger.js';
 import { systemClock } from '../../../src/platform/clock.js';
 import { systemEntropy } from '../../../src/platform/entropy.js';
 import { readLuaBinary } from '../../../src/platform/lua-binary.js';
 import { systemKeys } from '../../../src/platform/member-keys.js';
-import { makeServer, type TestServer } from '../server/test-server.js';
+import { FEATURE_LEVEL } from '../../../src/store/commands/spec.js';
+import { LuaInterpreter } from '../../../src/store/lua/lua-vm.js';
+import { makeServer, type TestServer } from '../store/server/test-server.js';
 
 export type Headers = Readonly<Record<string, string>>;
 

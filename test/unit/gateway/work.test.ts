@@ -1,11 +1,11 @@
 // What the page does with queues of jobs and with mail, over the HTTP API.
 
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { JobQueue } from '../../../src/client/jobs/queue.js';
+import { RedisJobStore } from '../../../src/client/jobs/store.js';
 import { RULES } from '../../../src/gateway/access/roles.js';
 import { OwnClient } from '../../../src/gateway/own-client.js';
-import { JobQueue } from '../../../src/jobs/queue.js';
-import { RedisJobStore } from '../../../src/jobs/store.js';
-import { BEHIND } from '../../../src/replica/errors.js';
+import { BEHIND } from '../../../src/store/replica/errors.js';
 import { startGateway, type TestGateway } from './test-gateway.js';
 
 let gateway: TestGateway;

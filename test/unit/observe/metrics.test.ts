@@ -1,15 +1,15 @@
 // Metrics for Prometheus, and health checks.
 
 import { afterEach, describe, expect, it } from 'vitest';
-import { listenMetrics, Metrics } from '../../../src/metrics/metrics.js';
 import { silentLogger } from '../../../src/observe/logger.js';
 import type { HttpListener } from '../../../src/platform/http.js';
-import { ErrorReply } from '../../../src/resp/reply.js';
-import { CommandStats } from '../../../src/server/instruments/stats.js';
+import { listenMetrics, Metrics } from '../../../src/store/metrics/metrics.js';
+import { ErrorReply } from '../../../src/store/resp/reply.js';
+import { CommandStats } from '../../../src/store/server/instruments/stats.js';
 import { setConfig } from '../../harness/settings.js';
 import { until } from '../../harness/waiting.js';
-import { LEADER } from '../server/fake-group.js';
-import { FakeServer } from '../server/fake-server.js';
+import { LEADER } from '../store/server/fake-group.js';
+import { FakeServer } from '../store/server/fake-server.js';
 
 const server = new FakeServer();
 const metrics = new Metrics(server);

@@ -3,17 +3,17 @@
 
 import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
-import { NOBODY } from '../../../src/coordination/view.js';
-import { Metrics } from '../../../src/metrics/metrics.js';
+import { NOBODY } from '../../../src/client/coordination/view.js';
+import { PolicyMetrics } from '../../../src/mail/policy/metrics.js';
+import { ProxyMetrics } from '../../../src/mail/proxy/metrics.js';
+import { addCapacityMetrics } from '../../../src/mail/status/capacity-metrics.js';
+import { addClusterMetrics } from '../../../src/mail/status/cluster-status.js';
+import { SmtpMetrics } from '../../../src/mail/status/metrics.js';
 import { metricsText } from '../../../src/observe/metrics-text.js';
-import { PolicyMetrics } from '../../../src/policy/metrics.js';
-import { ProxyMetrics } from '../../../src/proxy/metrics.js';
-import { addCapacityMetrics } from '../../../src/smtp/status/capacity-metrics.js';
-import { addClusterMetrics } from '../../../src/smtp/status/cluster-status.js';
-import { SmtpMetrics } from '../../../src/smtp/status/metrics.js';
+import { Metrics } from '../../../src/store/metrics/metrics.js';
 import { hasPrograms, run } from '../../harness/programs.js';
-import { queriesOf } from '../../monitoring/dashboards.js';
-import { FakeServer } from '../server/fake-server.js';
+import { queriesOf } from '../../tools/monitoring/dashboards.js';
+import { FakeServer } from '../store/server/fake-server.js';
 
 function mail(): Promise<string> {
   const metrics = new SmtpMetrics('mail-1');
@@ -45,7 +45,11 @@ describe.skipIf(!hasPrograms('promtool'))('promtool', () => {
   });
 
   it('gets each alert when there is reason for it', async () => {
-    const { code, output } = await run('promtool', ['test', 'rules', 'test/monitoring/alerts.yml']);
+    const { code, output } = await run('promtool', [
+      'test',
+      'rules',
+      'test/tools/monitoring/alerts.yml',
+    ]);
     expect(code, output).toBe(0);
   });
 });

@@ -1,0 +1,88 @@
+// `import`: migrates a running Redis or Valkey server, or a Redis Cluster, into Helios.
+
+import { parseStoreUrl } from '../../client/connection/store-url.js';
+import { formatEndpoint } from '../../config/endpoint.js';
+import { Refusal } from './errors.js';
+import type { Access, NodeAddress } from './node-client.js';
+import type { Session } from './session.js';
+import { askOfGroups } from './shards/shard-view.js';
+import type { Verb } from './subcommand.js';
+
+const SEVERAL =
+  'several groups share the keys, and an import needs a single one: give all others up with ' +
+  '"groups empty" and "groups remove", and add them again afterwards';
+
+interface Given {
+  readonly from?: string;
+  readonly sentinelMaster?: string;
+  readonly cutOver?: boolean;
+  readonly scan?: boolean;
+  readonly users?: boolean;
+  readonly cancel?: boolean;
+}
+
+export const IMPORT_VERB: Verb = {
+  name: 'import',
+  args: '',
+  help: 'migrate a running Redis or Valkey server, or a Redis Cluster',
+  options: [
+    { flags: '--from <url>', help: 'the server, as redis://user:password@host:port' },
+    { flags: '--sentinel-master <name>', help: '--from names Sentinels, which know this master' },
+    { flags: '--cut-over', help: 'cut over without waiting for Enter' },
+    { flags: '--scan', help: 'copy with SCAN instead of replication; stop all writers first' },
+    { flags: '--users', help: 'also copy ACL users and passwords' },
+    { flags: '--cancel', help: 'end an import and delete what it has copied' },
+  ],
+  async run(session, _, given) {
+    const {
+      from,
+      sentinelMaster,
+      cutOver = false,
+      cancel = false,
+      scan = false,
+      users = false,
+    } = given as Given;
+    const { Target } = await import('../import/target.js');
+    if (cancel) {
+      await new Target(session).cancel();
+      return { lines: ['cancelled'], data: { cancelled: true } };
+    }
+    if ((await askOfGroups(session, 'LIST')).length > 0) throw new Refusal(SEVERAL);
+    const { runImport } = await import('../import/run.js');
+    const { Source } = await import('../import/source.js');
+    const [hosts, access] = sourceOf(from ?? '', session);
+    const at =
+      sentinelMaster === undefined
+        ? hosts[0]!
+        : await Source.masterOf(hosts, access, sentinelMaster);
+    let mayCutOver = cutOver;
+    if (scan) {
+      session.terminal.error('--scan does not replicate writes: all writers must be stopped.');
+    } else if (!cutOver) {
+      session.terminal.error('Press Enter to cut over as soon as the target has caught up.');
+      process.stdin.once('data', () => {
+        mayCutOver = true;
+      });
+    }
+    const report = await runImport(session, {
+      from: at,
+      name: sentinelMaster ?? formatEndpoint(at),
+      access,
+      usesScan: scan,
+      copiesUsers: users,
+      mayCutOver: () => mayCutOver,
+    }).finally(() => process.stdin.destroy());
+    const paused = scan ? '' : ` Writes were paused for ${report.pauseMs} ms.`;
+    const done = `Imported ${report.keys} keys; Helios now accepts writes.${paused}`;
+    return { lines: [done, ...report.notes], data: report };
+  },
+};
+
+/** With TLS the certificate files of the command line are used there, too. */
+function sourceOf(url: string, session: Session): readonly [readonly NodeAddress[], Access] {
+  const found = parseStoreUrl(url);
+  if (typeof found === 'string') throw new Refusal(`--from: ${found}`);
+  const { hosts, username, password } = found;
+  if (hosts.length === 0) throw new Refusal('--from: give the address of a server');
+  return [hosts, { username, password, tls: found.tls ? session.certificates() : null }];
+}

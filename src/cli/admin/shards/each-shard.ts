@@ -1,0 +1,36 @@
+// Runs a verb about members for each group that shares the keys, that of the asked node first.
+
+import type { Session } from '../session.js';
+import { type Answer, STATUS } from '../subcommand.js';
+import { amountText } from '../table.js';
+import { addressOf, askOfGroups } from './shard-view.js';
+
+/** `isFirst`: what is the same for all groups is to be shown. */
+type Run = (session: Session, isFirst: boolean) => Promise<Answer>;
+
+/** The data of the first group, and with several groups also `groups` with the data of each. */
+export async function atEachGroup(session: Session, run: Run): Promise<Answer> {
+  const groups = await askOfGroups(session, 'LIST').catch(() => []);
+  if (groups.length < 2) return run(session, true);
+  const answers: (Answer & { readonly id: string })[] = [];
+  for (const { id = '', count, members = '' } of groups) {
+    const isFirst = answers.length === 0;
+    const there = isFirst ? session : session.at(members.split(',').map(addressOf));
+    try {
+      const answer = await run(there, isFirst);
+      const heading = `Group ${id.slice(0, 8)}, ${amountText(Number(count), 'slot')}`;
+      answers.push({ ...answer, id, lines: [...(isFirst ? [] : ['']), heading, ...answer.lines] });
+    } catch (error) {
+      const why = `Group ${id.slice(0, 8)} cannot be asked: ${(error as Error).message}`;
+      answers.push({ id, lines: ['', why], data: { problem: why }, status: STATUS.failed });
+    } finally {
+      if (!isFirst) there.close();
+    }
+  }
+  const all = answers.map(({ id, data }) => ({ id, ...(data as object) }));
+  return {
+    lines: answers.flatMap(({ lines }) => lines),
+    data: { ...(answers[0]!.data as object), groups: all },
+    status: Math.max(...answers.map(({ status = STATUS.done }) => status)),
+  };
+}

@@ -1,0 +1,121 @@
+// What shards share: findings about users, functions and the shard secret, and rotating that
+// secret.
+
+import { systemClock } from '../../../platform/clock.js';
+import { pause } from '../../../platform/deadline.js';
+import type { ClusterView } from '../cluster-view.js';
+import type { Finding } from '../findings.js';
+import { peerFields } from '../members.js';
+import type { Session } from '../session.js';
+import { type Answer, STATUS } from '../subcommand.js';
+import { addressOf, type Groups, type GroupView } from './shard-view.js';
+
+type Fields = Readonly<Record<string, string>>;
+type Given = Readonly<Record<string, unknown>>;
+
+/** A shard waits for each member of another shard that does not answer. */
+const START_MS = 60_000;
+const CONFIRM_MS = 10_000;
+const POLL_MS = 100;
+
+const CHECK_LINK =
+  'Check that both shards are up and can reach each other. If they share no secret, run "groups ' +
+  'rotate-secret". If a shard is permanently lost, restore or remove it.';
+const STALE_ACCESS = `Deleted users and old passwords may still work. ${CHECK_LINK}`;
+
+export const SHARD_USER = {
+  flags: '--shard-user <name>',
+  help: 'the user at the other shards, if it differs (password: HELIOS_SHARD_PASSWORD)',
+} as const;
+
+/** The AUTH option with which a shard logs in to the others. */
+export function shardLogin(session: Session, given: Given): readonly string[] {
+  const username = String(given.shardUser ?? session.access.username);
+  const password = session.terminal.env.HELIOS_SHARD_PASSWORD ?? session.access.password;
+  return password === '' ? [] : ['AUTH', ...(username === '' ? [] : [username]), password];
+}
+
+export async function rotateSecret(
+  session: Session,
+  groups: Groups,
+  all: readonly GroupView[],
+  given: Given,
+): Promise<Answer> {
+  const command = ['GROUPS', 'ROTATESECRET', ...shardLogin(session, given)];
+  const generation = Number(await session.ask(command, START_MS));
+  const isDone = async (shard: GroupView): Promise<boolean> => {
+    const [state] = await statusOf(groups.ask(shard, ['GROUPS', 'STATUS']));
+    return state?.secret === 'sealed' && Number(state.generation) >= generation;
+  };
+  const deadline = systemClock.monotonic() + CONFIRM_MS;
+  do {
+    if ((await Promise.all(all.map(isDone))).every(Boolean)) {
+      const line = 'All shards use the new secret. The old one is no longer valid.';
+      return { lines: [line], data: { generation, complete: true } };
+    }
+    await pause(systemClock, POLL_MS);
+  } while (systemClock.monotonic() < deadline);
+  const line =
+    'Not every shard has confirmed the new secret, so the old one is still valid. The rotation ' +
+    'continues in the background: see "doctor".';
+  return { lines: [line], data: { generation, complete: false }, status: STATUS.failed };
+}
+
+/** Asks the leader of a shard, which is the member that talks to the other shards. */
+export async function shardSyncFindings(session: Session, view: ClusterView): Promise<Finding[]> {
+  const leader = view.members.find(({ id }) => id === view.leader);
+  if (!leader?.info || leader.address === '') return [];
+  const there = session.at([addressOf(leader.address)]);
+  try {
+    const lines = await statusOf(there.ask(['GROUPS', 'STATUS']));
+    return lines.flatMap((fields) => findingOf(fields) ?? []);
+  } finally {
+    there.close();
+  }
+}
+
+/** Empty for a shard that is unavailable or too old to know the command. */
+function statusOf(reply: Promise<unknown>): Promise<readonly Fields[]> {
+  return reply.then(
+    (text) => String(text).split('\n').map(peerFields),
+    () => [],
+  );
+}
+
+function findingOf({ secret, failing, shard = '', error }: Fields): Finding | null {
+  const cause = `shard ${shard.slice(0, 8)}: ${error}`;
+  switch (failing ?? secret) {
+    case 'users':
+      return finding('problem', `users and settings cannot be sent to ${cause}`, STALE_ACCESS);
+    case 'functions':
+      return finding('problem', `functions cannot be sent to ${cause}`, CHECK_LINK);
+    case 'receive':
+      return finding('problem', `users and functions do not arrive from ${cause}`, STALE_ACCESS);
+    case 'rotation':
+      return finding('warning', `the old shard secret stays valid because of ${cause}`, CHECK_LINK);
+    case 'keyring':
+      return finding(
+        'problem',
+        `the shard secret cannot be stored: ${error}`,
+        'Check raft/shard.key.',
+      );
+    case 'missing':
+      return finding(
+        'problem',
+        'the leader does not have the shard secret',
+        'After a restore, run "groups claim" at this shard. Otherwise run "groups rotate-secret".',
+      );
+    case 'plain':
+      return finding(
+        'warning',
+        'backups contain the shard secret in clear text',
+        'Upgrade all shards. They then replace the secret automatically.',
+      );
+    default:
+      return null;
+  }
+}
+
+function finding(level: Finding['level'], what: string, advice: string): Finding {
+  return { level, member: '', what, advice };
+}

@@ -1,0 +1,200 @@
+// The groups that share the keys, and a connection to each. Any node names them all.
+
+import { parseSlots } from '../../../base/key-slot.js';
+import { parseEndpoint } from '../../../config/endpoint.js';
+import { Wrong } from '../../../config/problem.js';
+import { type Info, infoOf, keysIn, numberIn } from '../cluster-view.js';
+import { Refusal, Unreachable } from '../errors.js';
+import { peerFields } from '../members.js';
+import { type NodeAddress, NodeClient, type Words } from '../node-client.js';
+import type { Session } from '../session.js';
+
+export interface GroupView {
+  readonly id: string;
+  /** In order. */
+  readonly slots: readonly number[];
+  /** Where clients reach its members, `host:port`. */
+  readonly members: readonly string[];
+}
+
+/** The fields of a line of GROUPS MOVES. */
+export type Move = Readonly<Record<string, string>>;
+
+/** Commands that use keys of several slots. */
+export interface Crossing {
+  /** With the beginning of a script, or its digest. */
+  readonly name: string;
+  readonly count: number;
+  /** An example. */
+  readonly keys: readonly string[];
+}
+
+/** What a group has and does. */
+export interface GroupUse {
+  readonly keys: number;
+  /** Bytes of one member. */
+  readonly memory: number;
+  /** Seconds of processor time that its busiest member has used. */
+  readonly cpu: number;
+}
+
+const CONNECT_MS = 2_000;
+/** Of a node whose version has one group only. */
+const ONE_GROUP = /unknown (?:sub)?command|needs feature level/;
+
+/** The fields of each line of GROUPS LIST or MOVES. */
+export async function askOfGroups(
+  session: Session,
+  what: 'LIST' | 'MOVES',
+): Promise<readonly Readonly<Record<string, string>>[]> {
+  try {
+    return ((await session.ask(['GROUPS', what])) as readonly unknown[])
+      .map(String)
+      .map(peerFields);
+  } catch (error) {
+    const { message } = error as Error;
+    if (ONE_GROUP.test(message)) return [];
+    if (message.includes('NOPERM') && (await isUnsharded(session))) return [];
+    throw error;
+  }
+}
+
+/** For users who may run INFO but not GROUPS, such as those with the role `readonly`. */
+async function isUnsharded(session: Session): Promise<boolean> {
+  const info = await session.ask(['INFO', 'cluster']).catch(() => '');
+  return /^(?:cluster_enabled|helios_sharded):0/m.test(String(info));
+}
+
+/** Throws Unreachable. */
+export function addressOf(text: string): NodeAddress {
+  const at = parseEndpoint(text, false);
+  if (at instanceof Wrong) throw new Unreachable(`${text} is no address`, false);
+  return at;
+}
+
+export class Groups {
+  readonly #session: Session;
+  readonly #clients = new Map<string, NodeClient>();
+
+  constructor(session: Session) {
+    this.#session = session;
+  }
+
+  /** Empty if there is only one. The group that was asked comes first. */
+  async list(): Promise<readonly GroupView[]> {
+    return (await askOfGroups(this.#session, 'LIST')).map((fields) => {
+      const { id = '', slots = '', members = '' } = fields;
+      return { id, slots: parseSlots(slots) ?? [], members: members.split(',') };
+    });
+  }
+
+  /** The one whose id begins with `name`, or that has a member at this address. */
+  find(groups: readonly GroupView[], name: string): GroupView {
+    const found = groups.filter(({ id, members }) => id.startsWith(name) || members.includes(name));
+    if (found.length === 1) return found[0]!;
+    const why = found.length === 0 ? 'there is no group' : 'several groups are called';
+    throw new Refusal(`${why} ${name}; "groups" lists them`);
+  }
+
+  /** What the members of the only group have seen. Those that do not answer are left out. */
+  async crossings(session: Session): Promise<readonly Crossing[]> {
+    const found = new Map<string, Crossing>();
+    const peers = ((await session.ask(['RAFT.LISTPEERS'])) as readonly unknown[]).map(String);
+    for (const { resp = '' } of peers.map(peerFields)) {
+      const client = await this.#clientAt(resp).catch(() => null);
+      const seen = (await client?.ask(['GROUPS', 'CROSSSLOT']).catch(() => [])) ?? [];
+      for (const [name, count, ...keys] of seen as readonly (readonly unknown[])[]) {
+        const before = found.get(String(name))?.count ?? 0;
+        const total = before + Number(count);
+        found.set(String(name), { name: String(name), count: total, keys: keys.map(String) });
+      }
+    }
+    return [...found.values()].sort((a, b) => b.count - a.count);
+  }
+
+  /** Asks a member of the group. */
+  async ask(group: GroupView, words: Words): Promise<unknown> {
+    return (await this.#clientOf(group)).ask(words);
+  }
+
+  /** Has `group` remove another one, if it knows that. */
+  async forget(group: GroupView, id: string, withinMs: number): Promise<void> {
+    const client = await this.#clientOf(group);
+    const lines = (await client.ask(['GROUPS', 'LIST'])) as readonly unknown[];
+    const known = lines.map(String).map(peerFields);
+    // A group that has ended may have left its address to another one.
+    if (known[0]?.id !== group.id || !known.some((each) => each.id === id)) return;
+    await client.ask(['GROUPS', 'REMOVE', id], withinMs);
+  }
+
+  /** As the group itself knows them: the others hear of a move a moment later. */
+  async slotsOf(group: GroupView): Promise<readonly number[]> {
+    const lines = (await this.ask(group, ['GROUPS', 'LIST'])) as readonly unknown[];
+    const own = lines
+      .map(String)
+      .map(peerFields)
+      .find(({ self }) => self === 'yes');
+    if (own?.id !== group.id) {
+      throw new Unreachable(`another shard has the address of ${group.id.slice(0, 8)}`, false);
+    }
+    return parseSlots(own.slots ?? '') ?? [];
+  }
+
+  async movesOf(group: GroupView): Promise<readonly Move[]> {
+    const lines = (await this.ask(group, ['GROUPS', 'MOVES'])) as readonly unknown[];
+    return lines.map(String).map(peerFields);
+  }
+
+  /** Why a shard cancelled a migration by itself. Empty if an operator cancelled it. */
+  async cancelReason(group: GroupView, number: number): Promise<string> {
+    // Only the member that led at the time knows.
+    for (const member of group.members) {
+      const client = await this.#clientAt(member).catch(() => null);
+      const status = await client?.ask(['GROUPS', 'STATUS']).catch(() => '');
+      const [, attempt, reason = ''] = /^cancelled=(\d+) reason=(.*)$/m.exec(String(status)) ?? [];
+      if (Number(attempt) >= number) return reason;
+    }
+    return '';
+  }
+
+  async useOf(group: GroupView): Promise<GroupUse> {
+    const infos = await Promise.all(
+      group.members.map(async (member) => {
+        const client = await this.#clientAt(member).catch(() => null);
+        return client === null ? null : infoOf(await client.ask(['INFO']));
+      }),
+    );
+    const known = infos.filter((info): info is Info => info !== null);
+    const most = (read: (info: Info) => number): number => Math.max(0, ...known.map(read));
+    return {
+      keys: most(keysIn),
+      memory: most((info) => numberIn(info, 'used_memory')),
+      cpu: most((info) => numberIn(info, 'used_cpu_user') + numberIn(info, 'used_cpu_sys')),
+    };
+  }
+
+  close(): void {
+    for (const client of this.#clients.values()) client.close();
+  }
+
+  async #clientOf({ id, members }: GroupView): Promise<NodeClient> {
+    const failures: string[] = [];
+    for (const member of members) {
+      try {
+        return await this.#clientAt(member);
+      } catch (error) {
+        failures.push((error as Error).message);
+      }
+    }
+    throw new Unreachable(`group ${id.slice(0, 8)}: ${failures.join('; ')}`, false);
+  }
+
+  async #clientAt(address: string): Promise<NodeClient> {
+    const known = this.#clients.get(address);
+    if (known !== undefined) return known;
+    const client = new NodeClient(addressOf(address), this.#session.access, CONNECT_MS);
+    await client.connect();
+    this.#clients.set(address, client);
+    return client;
+  }
+}

@@ -1,0 +1,159 @@
+// For `doctor` and `status`: slots without an owner, slots with two, and migrations that are stuck.
+// A shard is authoritative only about its own slots, so every shard is asked.
+
+import { formatSlots, parseSlots, SLOTS } from '../../../base/key-slot.js';
+import { systemClock } from '../../../platform/clock.js';
+import { pause } from '../../../platform/deadline.js';
+import type { Finding } from '../findings.js';
+import type { Session } from '../session.js';
+import { Groups, type GroupView, type Move } from './shard-view.js';
+
+export interface ShardReport {
+  readonly id: string;
+  readonly address: string;
+  /** If the shard does not answer, `slots` is what the asked node believes. */
+  readonly answers: boolean;
+  readonly slots: ReadonlySet<number>;
+  readonly moves: readonly Move[];
+}
+
+type Survey = readonly ShardReport[];
+
+/** A healthy handover looks wrong for a moment, so a finding must last this long. */
+const CONFIRM_MS = 2500;
+const ALL_SLOTS = Array.from({ length: SLOTS }, (_, slot) => slot);
+
+export async function slotFindings(session: Session): Promise<Finding[]> {
+  const groups = new Groups(session);
+  try {
+    // Other checks report a node that cannot answer.
+    const shards = await groups.list().catch(() => []);
+    if (shards.length === 0) return [];
+    const survey = (): Promise<Survey> => Promise.all(shards.map((each) => reportOf(groups, each)));
+    const before = await survey();
+    const isIdle = before.every(({ moves }) => moves.length === 0);
+    if (isIdle && lastingFindings(before, before).length === 0) return [];
+    await pause(systemClock, CONFIRM_MS);
+    return lastingFindings(before, await survey());
+  } finally {
+    groups.close();
+  }
+}
+
+async function reportOf(groups: Groups, shard: GroupView): Promise<ShardReport> {
+  const { id } = shard;
+  const address = shard.members[0] ?? '';
+  try {
+    const slots = new Set(await groups.slotsOf(shard));
+    return { id, address, answers: true, slots, moves: await groups.movesOf(shard) };
+  } catch {
+    return { id, address, answers: false, slots: new Set(shard.slots), moves: [] };
+  }
+}
+
+/** What is wrong in both surveys, which list the same shards in the same order. */
+export function lastingFindings(before: Survey, now: Survey): Finding[] {
+  const both = [before, now];
+  const unowned = ALL_SLOTS.filter((slot) => both.every((shards) => isUnowned(shards, slot)));
+  const doubled = ALL_SLOTS.filter((slot) =>
+    both.every((shards) => ownersOf(shards, slot).length > 1),
+  );
+  const stuck = now.flatMap((shard, at) =>
+    shard.moves
+      .filter((move) => before[at]!.moves.some((earlier) => isStuck(earlier, move, now)))
+      .map((move) => ({ shard, move })),
+  );
+  const explained = new Set(stuck.flatMap(({ move }) => parseSlots(move.slots ?? '') ?? []));
+  const orphans = unowned.filter((slot) => !explained.has(slot));
+  const findings = stuck.map(({ shard, move }) => stuckFinding(shard, move, now));
+  if (orphans.length > 0) findings.push(unownedFinding(formatSlots(orphans)));
+  if (doubled.length > 0) findings.push(doubledFinding(doubled, now));
+  return findings;
+}
+
+function isUnowned(shards: Survey, slot: number): boolean {
+  return !shards.some(({ slots }) => slots.has(slot));
+}
+
+function ownersOf(shards: Survey, slot: number): Survey {
+  return shards.filter(({ answers, slots }) => answers && slots.has(slot));
+}
+
+function isStuck(earlier: Move, move: Move, shards: Survey): boolean {
+  if (move.state === 'deleting' || earlier.slots !== move.slots) return false;
+  if (move.state === 'given') return earlier.state === 'given';
+  if (move.state === 'arriving') {
+    // A source that still has the migration reports it itself.
+    const source = shards.find(({ id }) => id === move.from);
+    const isActive = source?.moves.some(({ slots }) => slots === move.slots) === true;
+    return earlier.number === move.number && !isActive;
+  }
+  const wasRestarted = earlier.to === move.to && earlier.number !== move.number;
+  return wasRestarted || (earlier.problem !== undefined && move.problem !== undefined);
+}
+
+function stuckFinding(shard: ShardReport, move: Move, shards: Survey): Finding {
+  const { state, slots = '', to = '', from = '' } = move;
+  const route = `from shard ${nameOf(from || shard.id)} to ${nameOf(to || shard.id)}`;
+  const migration = `the migration of slots ${slots} ${route}`;
+  if (state === 'arriving') {
+    return problem(
+      `${migration} is stuck: the target does not hear from the source`,
+      'Start the source, and check that the shards can reach each other. If the source is ' +
+        `permanently lost, send GROUPS CANCEL to ${shard.address}.`,
+    );
+  }
+  if (state !== 'given') {
+    return problem(
+      `${migration} is stuck: ${move.problem ?? 'it had to restart'}`,
+      'The source still serves the slots and keeps retrying; the log of its leader has the ' +
+        'details. Fix the cause, or cancel with "helios-cli groups stop".',
+    );
+  }
+  const target = shards.find(({ id }) => id === to);
+  if (target !== undefined && hasDiscarded(target, move)) {
+    return problem(
+      `slots ${slots} have no owner: the target lost their keys in a migration ${route}`,
+      `Run "helios-cli groups claim ${slots}" at ${target.address} to serve the slots again. To ` +
+        'recover the keys, open a backup from before the migration with "helios-cli restore --alone".',
+    );
+  }
+  return problem(
+    `${migration} is stuck: the target has not confirmed the handover`,
+    'Start the target, and check that the shards can reach each other. The handover then ' +
+      'finishes by itself. Do not claim the slots at another shard: the target has their keys.',
+  );
+}
+
+function hasDiscarded(target: ShardReport, { slots = '' }: Move): boolean {
+  const waits = target.moves.some((move) => move.state === 'arriving' && move.slots === slots);
+  const serves = parseSlots(slots)?.every((slot) => target.slots.has(slot));
+  return target.answers && !waits && !serves;
+}
+
+function unownedFinding(slots: string): Finding {
+  return problem(
+    `slots ${slots} have no owner`,
+    'If a restored shard has their keys, run "helios-cli groups claim" there. Otherwise ' +
+      `"helios-cli groups claim ${slots}" makes any shard serve them, without their keys.`,
+  );
+}
+
+function doubledFinding(slots: readonly number[], shards: Survey): Finding {
+  const owners = new Set(slots.flatMap((slot) => ownersOf(shards, slot)));
+  const names = [...owners].map(({ id, address }) => `${nameOf(id)} (${address})`).join(' and ');
+  return problem(
+    `slots ${formatSlots(slots)} have more than one owner: shards ${names}`,
+    'This split brain follows "groups claim --force" while the previous owner was still running. ' +
+      'Back up both shards and stop the previous owner. If the shards reconnect instead, the ' +
+      'previous owner deletes its keys of these slots.',
+  );
+}
+
+function problem(what: string, advice: string): Finding {
+  return { level: 'problem', member: '', what, advice };
+}
+
+function nameOf(id: string): string {
+  return id.slice(0, 8);
+}

@@ -1,0 +1,205 @@
+// Values that all members of a cluster see. A change is done once, also if its reply is lost and it
+// is sent again.
+
+import { OperationalError } from '../../base/errors.js';
+import {
+  aFunction,
+  aSignal,
+  checkOptions,
+  numberFrom,
+  type OptionKinds,
+  oneOf,
+} from '../../base/options.js';
+import { type Clock, systemClock } from '../../platform/clock.js';
+import { systemEntropy } from '../../platform/entropy.js';
+import type { JobStore } from '../jobs/store.js';
+import { change, keyOf } from './scripts.js';
+
+/**
+ * How many copies of the store must have a change before it counts as done. Helios has it on the
+ * disks of a majority in any case; Redis and Valkey only at the master with `one`.
+ */
+export type Consistency = 'one' | 'two' | 'three' | 'quorum' | 'all';
+
+export interface ChangeOptions {
+  /** `one` by default. */
+  readonly consistency?: Consistency;
+  /** When the value expires; not at all by default. */
+  readonly ttlMs?: number;
+}
+
+/** The change was made, and may still reach the missing copies. */
+export class TooFewCopies extends OperationalError {
+  constructor(have: number, need: number, total: number) {
+    const text = `${have} of ${total} copies of the store have the change; expected ${need}`;
+    super('E_COPIES', text);
+  }
+}
+
+export interface WatchOptions {
+  /** How often the store is asked; every second by default. */
+  readonly everyMs: number;
+  /** Told when the store cannot be reached. */
+  readonly onError: (error: unknown) => void;
+  /** Ends it. */
+  readonly signal: AbortSignal;
+}
+
+const CHANGE: OptionKinds<ChangeOptions> = {
+  consistency: oneOf('one', 'two', 'three', 'quorum', 'all'),
+  ttlMs: numberFrom(1),
+};
+const WATCH: OptionKinds<WatchOptions> = {
+  everyMs: numberFrom(10),
+  onError: aFunction,
+  signal: aSignal,
+};
+const TIMEOUT_MS = 5_000;
+const COPIES_MS = 1_000;
+
+/** How many of all copies. */
+const COPIES = {
+  two: () => 2,
+  three: () => 3,
+  quorum: (total: number) => Math.floor(total / 2) + 1,
+  all: (total: number) => total,
+};
+
+/** Other kinds of values would become texts such as `[object Object]`. */
+function textOf(value: unknown): string | Buffer {
+  if (typeof value === 'string' || Buffer.isBuffer(value)) return value;
+  if (typeof value === 'number' || typeof value === 'bigint' || typeof value === 'boolean') {
+    return String(value);
+  }
+  const kind = value === null ? 'null' : `of the type ${typeof value}`;
+  const text = `the value is ${kind}; expected a string, such as JSON.stringify(value)`;
+  throw new OperationalError('E_SHARED', text);
+}
+
+export class SharedState {
+  readonly #store: JobStore;
+  readonly #prefix: string;
+  readonly #known: number | null;
+  readonly #clock: Clock;
+
+  constructor(store: JobStore, prefix: string, copies: number | null, clock = systemClock) {
+    this.#store = store;
+    this.#prefix = prefix;
+    this.#known = copies;
+    this.#clock = clock;
+  }
+
+  /** Null if there is none. */
+  async get(key: string): Promise<string | null> {
+    return (await this.#store.bytes(keyOf(this.#prefix, `value:${key}`)))?.toString() ?? null;
+  }
+
+  /**
+   * Calls `onChange` with the value, and each time that it is another one. Returns what ends it.
+   */
+  watch(
+    key: string,
+    onChange: (value: string | null) => void,
+    options: Partial<WatchOptions> = {},
+  ): () => void {
+    const given = checkOptions('E_SHARED', options, WATCH);
+    const { everyMs = 1_000, onError = () => {}, signal } = given;
+    let last: string | null | undefined;
+    let isAsking = false;
+    let isOver = false;
+    const look = async (): Promise<void> => {
+      if (isAsking) return;
+      isAsking = true;
+      try {
+        const value = await this.get(key);
+        if (isOver || value === last) return;
+        last = value;
+        onChange(value);
+      } catch (error) {
+        if (!isOver) onError(error);
+      } finally {
+        isAsking = false;
+      }
+    };
+    const timer = this.#clock.every(everyMs, () => void look());
+    const end = (): void => {
+      isOver = true;
+      timer.cancel();
+    };
+    signal?.addEventListener('abort', end);
+    if (signal?.aborted) end();
+    else void look();
+    return end;
+  }
+
+  async set(key: string, value: string, options: ChangeOptions = {}): Promise<void> {
+    await this.#change(key, ['set', textOf(value)], options);
+  }
+
+  /** False if there was none. */
+  async delete(key: string, options: ChangeOptions = {}): Promise<boolean> {
+    return (await this.#change(key, ['delete', ''], options)) === '1';
+  }
+
+  /** Sets the value if it is `expected`, or if there is none and `expected` is null. */
+  async compareAndSwap(
+    key: string,
+    expected: string | null,
+    value: string,
+    options: ChangeOptions = {},
+  ): Promise<boolean> {
+    const last = expected === null ? [] : [textOf(expected)];
+    return (await this.#change(key, ['swap', textOf(value)], options, last)) === '1';
+  }
+
+  /** Resolves with the sum. A value that does not exist is 0. */
+  async increment(key: string, by = 1, options: ChangeOptions = {}): Promise<number> {
+    if (!Number.isSafeInteger(by)) {
+      throw new OperationalError('E_SHARED', `the summand is ${String(by)}; expected an integer`);
+    }
+    return Number(await this.#change(key, ['add', String(by)], options));
+  }
+
+  async #change(
+    key: string,
+    what: readonly [string, string | Buffer],
+    options: ChangeOptions,
+    expected: readonly (string | Buffer)[] = [],
+  ): Promise<string> {
+    const { consistency = 'one', ttlMs } = checkOptions('E_SHARED', options, CHANGE);
+    const done = keyOf(this.#prefix, `done:${systemEntropy.uuid()}`);
+    const keys = [keyOf(this.#prefix, `value:${key}`), done];
+    const args = [...what, String(ttlMs ?? ''), ...expected];
+    const run = async (): Promise<string> =>
+      String(await this.#store.script(change, keys, args, TIMEOUT_MS));
+    return consistency === 'one' ? run() : this.#confirmed(run, consistency);
+  }
+
+  /** WAIT is about the writes of its connection, so all must go through the same one. */
+  async #confirmed(run: () => Promise<string>, level: keyof typeof COPIES): Promise<string> {
+    const [total, before] = await Promise.all([this.#copies(), this.#connection()]);
+    const reply = await run();
+    const need = COPIES[level](total);
+    const [others, after] = await Promise.all([
+      this.#store.command('wait', need - 1, COPIES_MS),
+      this.#connection(),
+    ]);
+    const have = before === after ? Number(others) + 1 : 1;
+    if (have < need) throw new TooFewCopies(have, need, total);
+    return reply;
+  }
+
+  #connection(): Promise<unknown> {
+    return this.#store.command('client', 'id');
+  }
+
+  /** Helios tells how many members it has. Redis only knows the replicas that are connected. */
+  async #copies(): Promise<number> {
+    if (this.#known !== null) return this.#known;
+    const info = String(await this.#store.command('info', 'raft'));
+    const [, voters] = /^raft_voters:(\d+)/m.exec(info) ?? [];
+    if (voters !== undefined) return Number(voters);
+    const text = 'the store does not tell how many copies it has; expected the option copies';
+    throw new OperationalError('E_COPIES', text);
+  }
+}

@@ -1,0 +1,35 @@
+// JSON that is kept as its sender wrote it. A number such as 12345678901234567890 or 1e400 would
+// change if JavaScript read and wrote it.
+
+import { OperationalError } from '../../base/errors.js';
+
+export class JsonText {
+  readonly text: string;
+
+  /** Throws E_JOB unless `text` is JSON. */
+  constructor(text: string) {
+    try {
+      JSON.parse(text);
+    } catch (error) {
+      throw new OperationalError('E_JOB', `not JSON: ${(error as Error).message}`);
+    }
+    this.text = text;
+  }
+
+  /** The same values in fewer bytes: without spaces, and without escapes that are not needed. */
+  get compact(): string {
+    return this.text.replace(/"[^"\\]*(?:\\.[^"\\]*)*"|\s+/g, (token) => {
+      if (!token.startsWith('"')) return '';
+      return token.includes('\\') ? JSON.stringify(JSON.parse(token)) : token;
+    });
+  }
+}
+
+/** As JSON.stringify, with each JsonText as it is. */
+export function jsonOf(value: unknown): string {
+  if (value instanceof JsonText) return value.text;
+  if (Array.isArray(value)) return `[${value.map(jsonOf).join(',')}]`;
+  if (typeof value !== 'object' || value === null) return JSON.stringify(value) ?? 'null';
+  const fields = Object.entries(value).filter(([, each]) => each !== undefined);
+  return `{${fields.map(([name, each]) => `${JSON.stringify(name)}:${jsonOf(each)}`).join(',')}}`;
+}

@@ -1,0 +1,67 @@
+// The steps of a queue are Lua scripts, lua/*.lua, which the build makes into strings (scripts/embed-lua.mjs). A
+// script reads `state` before it writes, and writes what leads to a job before the job itself. So a
+// key with foreign data, which ends a script, loses no job.
+
+import { createHash } from 'node:crypto';
+import { KEY_NAMES } from './keys.js';
+
+/** Why an attempt has failed whose worker died. */
+export const LEASE_EXPIRED = 'the lease expired';
+
+/** When a job is due that somebody holds: never, ms. It has as many digits as Lua prints. */
+export const HELD_UNTIL = 9_999_999_999_999;
+
+/** How often a waiting worker looks for what a wake-up should have told, ms. */
+export const LOOK_MS = 5_000;
+
+/** For how long refused jobs count as recent. */
+export const RECENT_MINUTES = 10;
+
+/** Payload and headers up to this size are in the state of their job. */
+export const INLINE_BYTES_MAX = 1_000;
+
+export interface Script {
+  /** For metrics and error messages. */
+  readonly name: string;
+  readonly lua: string;
+  readonly sha: string;
+}
+
+type Values = Readonly<Record<string, string | number>>;
+
+/** `values` are what words in capitals stand for. */
+export function script(name: string, text: string, values: Values = {}): Script {
+  const lua = text.trimEnd().replace(/\b[A-Z_]+\b/g, (word) => String(values[word] ?? word));
+  return { name, lua, sha: createHash('sha1').update(lua).digest('hex') };
+}
+
+/** The step's own key. Those after it belong to single jobs. */
+const STEP_KEY = KEY_NAMES.length + 1;
+export const FIRST_KEY = STEP_KEY + 1;
+
+const QUEUE_VALUES = {
+  KEY_NAMES: KEY_NAMES.map((name) => name.toUpperCase()).join(', '),
+  KEY_COUNT: KEY_NAMES.length,
+  STEP_KEY,
+  FIRST_KEY,
+  READ_STEP: 'GETEX',
+  LEASE_EXPIRED: `'${LEASE_EXPIRED}'`,
+  HELD_UNTIL,
+  LOOK_MS,
+  RECENT_MINUTES,
+  INLINE_BYTES_MAX,
+  /** About so many of the last events are there to be read. */
+  EVENTS_MAX: 10_000,
+  /** While `events` exists, all steps look whether somebody listens. */
+  EVENTS_MS: 600_000,
+  /** Who wants a larger result reads it. */
+  EVENT_BYTES_MAX: 1_000,
+} as const;
+
+/** Values for a step that a store refuses when it is out of memory. */
+export const NEW_WORK = { READ_STEP: 'GET' } as const;
+
+/** A step with the keys of a queue. By default it runs even if the store is out of memory. */
+export function queueScript(name: string, text: string, more: Values = {}): Script {
+  return script(name, text, { ...QUEUE_VALUES, ...more });
+}

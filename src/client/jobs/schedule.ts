@@ -1,0 +1,199 @@
+// Adds a job again and again: at the times of a cron expression, or at intervals. Every process may
+// have the same schedule, and each of its times has one job.
+
+import { OperationalError, reasonOf } from '../../base/errors.js';
+import {
+  aFunction,
+  anObject,
+  aSignal,
+  aText,
+  checkOptions,
+  numberFrom,
+  type OptionKinds,
+  oneOf,
+} from '../../base/options.js';
+import { cronTimes, intervalTimes, isoOf, type Times } from '../../platform/calendar.js';
+import type { Clock, Timer } from '../../platform/clock.js';
+import { invalid, type NewJob, type PreparedJob, prepareAll, word } from './job.js';
+import { JsonText } from './json-text.js';
+import type { JobQueue } from './queue.js';
+import type { KeptJob, ListedSlot, Plan, Slot } from './slots.js';
+
+export interface ScheduleOptions {
+  /** `minute hour day month weekday`, with seconds before them if there are six fields. */
+  readonly cron: string;
+  /** That of `cron`, such as Europe/Berlin; UTC by default. */
+  readonly timeZone: string;
+  /** Instead of `cron`: an interval. Its times are multiples of it since 1970. */
+  readonly everyMs: number;
+  /**
+   * What happens to times that no process has seen within a minute: only the latest one has a job
+   * (by default), all have one, or none.
+   */
+  readonly missed: 'latest' | 'all' | 'skip';
+  /** Ends the schedule. */
+  readonly signal: AbortSignal;
+  /** Told of errors of the store. The schedule goes on. By default Node.js prints a warning. */
+  readonly onError: (error: unknown) => void;
+  readonly clock: Clock;
+}
+
+/** What each job has; the id comes from the name of the schedule and the time. */
+export type RepeatedJob<Payload = unknown> = Omit<
+  NewJob<Payload>,
+  'id' | 'idempotencyKey' | 'delayMs' | 'children' | 'evenIfChildrenDie' | 'parts'
+>;
+
+const KINDS: OptionKinds<ScheduleOptions> = {
+  cron: aText,
+  timeZone: aText,
+  everyMs: numberFrom(100),
+  missed: oneOf('latest', 'all', 'skip'),
+  signal: aSignal,
+  onError: aFunction,
+  clock: anObject,
+};
+
+const LATE_MS = 60_000;
+/** The clock of the store may have been wrong for a while. */
+const AHEAD_MS = 86_400_000;
+const PAUSE_MS = 1_000;
+const WAIT_MS_MAX = 3_600_000;
+
+export class JobSchedule<Payload = unknown, Result = unknown> {
+  readonly name: string;
+  readonly #queue: JobQueue<Payload, Result>;
+  readonly #job: (at: number) => RepeatedJob<Payload>;
+  readonly #times: Times;
+  readonly #plan: Plan;
+  readonly #missed: ScheduleOptions['missed'];
+  readonly #onError: (error: unknown) => void;
+  readonly #clock: Clock;
+  #timer: Timer | null = null;
+  #stopped = false;
+  readonly #signals: readonly (AbortSignal | undefined)[];
+  readonly #onAbort = (): void => this.stop();
+
+  /**
+   * Begins at once. `job` may be a function, which gets the time of the job in ms. `kept`: the plan in
+   * the store that this follows; it ends with it.
+   */
+  constructor(
+    queue: JobQueue<Payload, Result>,
+    name: string,
+    options: Partial<ScheduleOptions>,
+    job: RepeatedJob<Payload> | ((at: number) => RepeatedJob<Payload>),
+    kept?: Plan,
+  ) {
+    this.name = word('name', name);
+    this.#queue = queue;
+    this.#job = typeof job === 'function' ? job : () => job;
+    const given = checkOptions<ScheduleOptions>('E_JOB', options, KINDS);
+    const { signal, clock, onError, ...plan } = given;
+    this.#plan = kept ?? plan;
+    this.#times = timesOf(plan);
+    this.#missed = plan.missed ?? 'latest';
+    this.#clock = clock ?? queue.clock;
+    this.#onError =
+      onError ??
+      ((error) => process.emitWarning(`schedule ${name}: ${reasonOf(error)}`, 'HeliosWarning'));
+    // Throws for a job that cannot be.
+    if (typeof job !== 'function') this.#prepare(0);
+    this.#signals = [queue.closing, signal];
+    for (const end of this.#signals) {
+      end?.addEventListener('abort', this.#onAbort);
+      if (end?.aborted) this.#stopped = true;
+    }
+    void this.#run();
+  }
+
+  /** This process adds no more jobs. Others go on. */
+  stop(): void {
+    this.#stopped = true;
+    this.#timer?.cancel();
+    for (const end of this.#signals) end?.removeEventListener('abort', this.#onAbort);
+  }
+
+  async #run(): Promise<void> {
+    if (this.#stopped) return;
+    const waitMs = await this.#step().catch((error: unknown) => {
+      if (!this.#stopped) this.#onError(error);
+      return PAUSE_MS;
+    });
+    if (this.#stopped || waitMs === null) return;
+    this.#timer = this.#clock.after(Math.min(waitMs, WAIT_MS_MAX), () => void this.#run());
+  }
+
+  /** Adds the next job if it is due. Resolves with the ms until there is something to do. */
+  async #step(): Promise<number | null> {
+    const { slots } = this.#queue;
+    const slot = await slots.look(this.name, this.#plan);
+    const { now, last, isOver } = slot;
+    if (isOver) return null;
+    if (last === null || last > now + AHEAD_MS) {
+      await slots.take(this.name, last, now);
+      return 0;
+    }
+    const next = this.#next({ now, last });
+    if (next === null) return null;
+    if (next > now) return next - now;
+    await slots.take(this.name, last, next, this.#prepare(next));
+    return 0;
+  }
+
+  #next({ now, last }: Pick<Slot, 'now' | 'last'>): number | null {
+    const next = this.#times.next(last!);
+    const missedUntil = now - LATE_MS;
+    if (next === null || next > missedUntil || this.#missed === 'all') return next;
+    return this.#missed === 'skip'
+      ? this.#times.next(missedUntil)
+      : this.#times.latest(missedUntil);
+  }
+
+  #prepare(at: number): PreparedJob {
+    const job: NewJob = { ...this.#job(at), id: idAt(this.name, at) };
+    return prepareAll(job, at, this.#queue.resultMs)[0]!;
+  }
+}
+
+/** When the next job is due; null if never, or if the expression was damaged. */
+export function nextOf({ plan, last }: ListedSlot, now: number): number | null {
+  try {
+    return timesOf(plan).next(last ?? now);
+  } catch {
+    return null;
+  }
+}
+
+/** When a schedule has jobs. */
+export type PlanTimes = {
+  readonly [K in 'cron' | 'timeZone' | 'everyMs' | 'missed']?: Plan[K] | undefined;
+};
+
+/** A schedule that the nodes run. Throws E_JOB for one that cannot be. */
+export function keptPlan(name: string, times: PlanTimes, job: KeptJob): Plan {
+  const plan = checkOptions('E_JOB', times as Partial<ScheduleOptions>, KINDS);
+  timesOf(plan);
+  prepareAll({ ...repeatedJob(job), id: idAt(word('name', name), 0) }, 0, 1);
+  return { ...plan, job };
+}
+
+function idAt(name: string, at: number): string {
+  return `${name}@${isoOf(at)}`;
+}
+
+export function repeatedJob({ payloadText, ...job }: KeptJob): RepeatedJob {
+  return { ...job, payload: new JsonText(payloadText) };
+}
+
+function timesOf({ cron, timeZone = 'UTC', everyMs }: Plan): Times {
+  if ((cron === undefined) === (everyMs === undefined)) {
+    throw invalid('a schedule has either cron or everyMs');
+  }
+  if (cron === undefined) return intervalTimes(everyMs!);
+  try {
+    return cronTimes(cron, timeZone);
+  } catch (error) {
+    throw new OperationalError('E_JOB', `cron ${JSON.stringify(cron)}: ${reasonOf(error)}`);
+  }
+}

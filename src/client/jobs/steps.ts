@@ -1,0 +1,229 @@
+// Numbers the steps of this process, so that the store recognizes a step that is repeated after a
+// lost reply, and joins calls of the same turn of the event loop into one step.
+
+import type { Clock } from '../../platform/clock.js';
+import { systemEntropy } from '../../platform/entropy.js';
+import { isOutOfMemory } from './full-store.js';
+import type { QueueKeys } from './keys.js';
+import type { Script } from './lua.js';
+import { eachJob, isForeignType, setForeignAside } from './repair.js';
+import { ack, enqueue, handOver, lease, next, repair } from './scripts.js';
+import type { JobStore, StoreValue } from './store.js';
+
+export interface StepOptions {
+  /** How long a step is repeated while the store does not answer. */
+  readonly timeoutMs: number;
+  /**
+   * Told of jobs that were set aside because their data in the store is damaged, and of keys that
+   * were.
+   */
+  readonly onDamage: (idOrKey: string, reason: string) => void;
+}
+
+function digitsOf(reply: unknown): boolean[] {
+  return [...String(reply)].map((digit) => digit === '1');
+}
+
+/** A step that may take a lease along. */
+interface Joinable {
+  readonly alone: Script;
+  readonly withLease: Script;
+}
+
+const ACK: Joinable = { alone: ack, withLease: next };
+const ENQUEUE: Joinable = { alone: enqueue, withLease: handOver };
+
+interface Pending {
+  readonly step: Joinable;
+  readonly args: readonly StoreValue[];
+  readonly moreKeys: readonly string[];
+  readonly resolve: (reply: unknown) => void;
+  readonly reject: (error: unknown) => void;
+}
+
+export class Steps {
+  readonly #store: JobStore;
+  readonly #keys: QueueKeys;
+  readonly #timeoutMs: number;
+  readonly #onDamage: StepOptions['onDamage'];
+  readonly #process = systemEntropy.bytes(9).toString('base64url');
+  /** Callers without a step under way. Each has one at a time. */
+  readonly #idle: number[] = [];
+  #callers = 0;
+  #number = 0;
+  readonly #clock: Clock;
+  /** To be sent at the end of this turn, or with a lease. */
+  #pending: Pending | null = null;
+
+  constructor(store: JobStore, keys: QueueKeys, clock: Clock, options: StepOptions) {
+    this.#store = store;
+    this.#keys = keys;
+    this.#clock = clock;
+    this.#timeoutMs = options.timeoutMs;
+    this.#onDamage = options.onDamage;
+  }
+
+  async run(
+    script: Script,
+    args: readonly StoreValue[],
+    moreKeys?: readonly string[],
+  ): Promise<string> {
+    return String(await this.ask(script, args, moreKeys));
+  }
+
+  /** For a script that may return more than what is recorded. */
+  async ask(
+    script: Script,
+    args: readonly StoreValue[],
+    moreKeys: readonly string[] = [],
+  ): Promise<unknown> {
+    const caller = this.#next();
+    const keys = [...this.#keys.all, this.#stepOf(caller), ...moreKeys];
+    const numbered = [(this.#number += 1), ...args];
+    try {
+      return await this.#store.script(script, keys, numbered, this.#timeoutMs);
+    } catch (error) {
+      await this.#mend(error, keys);
+      return await this.#store.script(script, keys, numbered, this.#timeoutMs);
+    } finally {
+      this.#idle.push(caller);
+    }
+  }
+
+  /** Acknowledges jobs, in one step with the lease that is asked for soon. */
+  async ack(args: readonly StoreValue[], moreKeys: readonly string[]): Promise<boolean[]> {
+    const atEnd = (send: () => void): void => this.#clock.endOfTurn(send);
+    return digitsOf(await this.#join(ACK, args, moreKeys, atEnd));
+  }
+
+  /** Adds jobs, in one step with the lease of a worker that was just told to ask. */
+  async handOver(args: readonly StoreValue[], moreKeys: readonly string[]): Promise<string> {
+    // The worker asks at the end of this turn.
+    const later = (send: () => void): void =>
+      this.#clock.endOfTurn(() => this.#clock.endOfTurn(send));
+    return String(await this.#join(ENQUEUE, args, moreKeys, later));
+  }
+
+  #join(
+    step: Joinable,
+    args: readonly StoreValue[],
+    moreKeys: readonly string[],
+    then: (send: () => void) => void,
+  ): Promise<unknown> {
+    return new Promise((resolve, reject) => {
+      this.#sendPending();
+      const pending = { step, args, moreKeys, resolve, reject };
+      this.#pending = pending;
+      then(() => {
+        if (this.#pending === pending) this.#sendPending();
+      });
+    });
+  }
+
+  /** Resolves with the reply of lua/lease.lua. */
+  async lease(args: readonly StoreValue[]): Promise<unknown> {
+    const pending = this.#pending;
+    this.#pending = null;
+    if (pending === null) return this.ask(lease, args);
+    const { step, args: own, moreKeys, resolve, reject } = pending;
+    try {
+      const reply = await this.ask(step.withLease, [own.length, ...own, ...args], moreKeys);
+      const [lines, ...states] = (Array.isArray(reply) ? reply : [reply]) as [string];
+      const end = lines.indexOf('\n');
+      resolve(lines.slice(0, end));
+      return [lines.slice(end + 1), ...states];
+    } catch (error) {
+      reject(error);
+      // Only the new jobs were refused.
+      if (isOutOfMemory(error)) return this.ask(lease, args);
+      throw error;
+    }
+  }
+
+  #sendPending(): void {
+    const pending = this.#pending;
+    this.#pending = null;
+    if (pending === null) return;
+    const { step, args, moreKeys, resolve, reject } = pending;
+    this.ask(step.alone, args, moreKeys).then(resolve, reject);
+  }
+
+  #next(): number {
+    return this.#idle.pop() ?? (this.#callers += 1);
+  }
+
+  #stepOf(caller: number): string {
+    return this.#keys.step(`${this.#process}.${caller}`);
+  }
+
+  /** Sets foreign keys aside, and finds the jobs again that ours led to. */
+  async #mend(error: unknown, keys: readonly string[]): Promise<void> {
+    if (!isForeignType(error)) throw error;
+    const foreign = await setForeignAside(this.#store, this.#keys.typesOf(keys));
+    if (foreign.length === 0) throw error;
+    for (const key of foreign) this.#onDamage(key, 'another program has replaced this key');
+    await eachJob(this.#store, this.#keys, (ids) => this.run(repair, ids));
+  }
+
+  /** For a script that returns a digit for each job. */
+  async each(
+    script: Script,
+    args: readonly StoreValue[],
+    moreKeys?: readonly string[],
+  ): Promise<boolean[]> {
+    return digitsOf(await this.run(script, args, moreKeys));
+  }
+}
+
+const ITEMS_MAX = 1_000;
+const BYTES_MAX = 1024 * 1024;
+
+interface Waiting<Item, Result> {
+  readonly item: Item;
+  readonly resolve: (result: Result) => void;
+  readonly reject: (error: unknown) => void;
+}
+
+/** Calls that are made in the same turn share one step. */
+export class Batch<Item, Result> {
+  readonly #clock: Clock;
+  readonly #send: (items: readonly Item[]) => Promise<readonly Result[]>;
+  readonly #sizeOf: (item: Item) => number;
+  #waiting: Waiting<Item, Result>[] = [];
+  #bytes = 0;
+
+  constructor(
+    clock: Clock,
+    send: (items: readonly Item[]) => Promise<readonly Result[]>,
+    sizeOf: (item: Item) => number = () => 0,
+  ) {
+    this.#clock = clock;
+    this.#send = send;
+    this.#sizeOf = sizeOf;
+  }
+
+  add(item: Item): Promise<Result> {
+    return new Promise((resolve, reject) => {
+      this.#bytes += this.#sizeOf(item);
+      if (this.#waiting.push({ item, resolve, reject }) === 1) {
+        this.#clock.endOfTurn(() => this.#flush());
+      }
+      if (this.#waiting.length >= ITEMS_MAX || this.#bytes >= BYTES_MAX) this.#flush();
+    });
+  }
+
+  #flush(): void {
+    const calls = this.#waiting;
+    if (calls.length === 0) return;
+    this.#waiting = [];
+    this.#bytes = 0;
+    this.#send(calls.map(({ item }) => item)).then(
+      (results) => {
+        for (const [at, { resolve }] of calls.entries()) resolve(results[at]!);
+      },
+      (error: unknown) => {
+        for (const { reject } of calls) reject(error);
+      },
+    );
+  }
+}

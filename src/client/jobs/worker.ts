@@ -1,0 +1,172 @@
+// Takes jobs from a queue and gives them to a function, several at a time. Leases are extended
+// while the function runs, so they only end early if this process dies or loses the store.
+
+import { reasonOf } from '../../base/errors.js';
+import {
+  aFlag,
+  aFunction,
+  anObject,
+  aSignal,
+  aText,
+  checkOptions,
+  numberFrom,
+  type OptionKinds,
+} from '../../base/options.js';
+import type { Clock } from '../../platform/clock.js';
+import { pause, settledWithin } from '../../platform/deadline.js';
+import { systemProcess } from '../../platform/process.js';
+import { ABORT_MS, Attempt, callOf, type Handler, type HandlerCall } from './attempt.js';
+import type { Job } from './job.js';
+import type { Presence } from './presence.js';
+import { type JobQueue, LEASE_MS_MAX } from './queue.js';
+
+export { type Handler, LEFT } from './attempt.js';
+
+export interface WorkerOptions<Payload = unknown> {
+  /** Most jobs at the same time; 1 by default. */
+  readonly concurrency: number;
+  /** How soon others take over the jobs of a worker that died; 30 s by default. */
+  readonly leaseMs: number;
+  /** The same for a job that runs, when its lease is extended; `leaseMs` by default. */
+  readonly leaseMsOf: (job: Job<Payload>) => number;
+  /** An attempt that takes longer is aborted and counts as failed. No limit by default. */
+  readonly timeLimitMs?: number;
+  /**
+   * For handlers whose work cannot be undone halfway: a lost lease does not abort the signal, and
+   * stop() does not release a job while its handler runs.
+   */
+  readonly managesLeases?: boolean;
+  /** What operators see of it; by default its machine and process. */
+  readonly name: string;
+  /**
+   * Called for store errors, failed attempts and lost leases, with the job if there is one. The
+   * worker goes on. By default Node.js prints a warning.
+   */
+  readonly onError: (error: unknown, job: Job<Payload> | null) => void;
+  readonly clock: Clock;
+  /** Stops the worker, as stop() does. */
+  readonly signal?: AbortSignal;
+}
+
+const DEFAULTS: Omit<WorkerOptions, 'leaseMsOf' | 'clock'> = {
+  concurrency: 1,
+  leaseMs: 30_000,
+  name: `${systemProcess.hostname}:${systemProcess.pid}`,
+  onError: (error, job) => {
+    const what = job === null ? 'the queue' : `job ${job.id}, attempt ${job.tries + 1}`;
+    process.emitWarning(`${what}: ${reasonOf(error)}`, 'HeliosWarning');
+  },
+};
+
+const KINDS: OptionKinds<WorkerOptions> = {
+  concurrency: numberFrom(1),
+  leaseMs: numberFrom(1, LEASE_MS_MAX),
+  leaseMsOf: aFunction,
+  timeLimitMs: numberFrom(1, 2 ** 31 - 1),
+  managesLeases: aFlag,
+  name: aText,
+  onError: aFunction,
+  clock: anObject,
+  signal: aSignal,
+};
+
+const WAIT_MS = 3_600_000;
+const PAUSE_MS = 500;
+
+export class JobWorker<Payload = unknown, Result = unknown> {
+  readonly #queue: JobQueue<Payload, Result>;
+  readonly #handler: HandlerCall<Payload, Result>;
+  readonly #options: WorkerOptions<Payload>;
+  readonly #running = new Map<Attempt<Payload, Result>, Promise<void>>();
+  readonly #stopping = new AbortController();
+  /** Settles when the jobs that outlasted a stop have been aborted and released. */
+  #aborted: Promise<void> | null = null;
+  readonly #taking: Promise<void>;
+  readonly #presence: Presence;
+  /** Jobs whose handler has not ended. */
+  #busy = 0;
+  #onFree: () => void = () => {};
+
+  /** Begins at once. */
+  constructor(
+    queue: JobQueue<Payload, Result>,
+    handler: Handler<Payload, Result>,
+    options: Partial<WorkerOptions<Payload>> = {},
+  ) {
+    this.#queue = queue;
+    this.#handler = callOf(handler);
+    const given = checkOptions<WorkerOptions<Payload>>('E_JOB', options, KINDS);
+    const { leaseMs } = { ...DEFAULTS, ...given };
+    const { clock } = queue;
+    this.#options = { ...DEFAULTS, clock, leaseMsOf: () => leaseMs, ...given };
+    this.#presence = queue.presence(this.#options.name);
+    given.signal?.addEventListener('abort', () => void this.stop());
+    if (given.signal?.aborted) this.#stopping.abort();
+    this.#taking = this.#take();
+  }
+
+  /** Jobs that run now, or whose end is being recorded. */
+  get active(): number {
+    return this.#running.size;
+  }
+
+  /**
+   * Takes no more jobs, and gives the running ones `drainMs` to finish. The rest are aborted and
+   * released without using up an attempt. Call it again to wait for handlers that still run.
+   */
+  async stop(drainMs = 10_000): Promise<void> {
+    this.#stopping.abort();
+    this.#onFree();
+    const { clock } = this.#options;
+    // While the store is down, the step that leases jobs goes on.
+    await settledWithin(clock, this.#taking, ABORT_MS);
+    const ended = Promise.all(this.#running.values()).finally(() => this.#presence.close());
+    if (await settledWithin(clock, ended, drainMs)) return;
+    this.#aborted ??= this.#abort(ended);
+    await this.#aborted;
+  }
+
+  async #abort(ended: Promise<unknown>): Promise<void> {
+    const { clock, managesLeases } = this.#options;
+    for (const attempt of this.#running.keys()) attempt.stop();
+    if ((await settledWithin(clock, ended, ABORT_MS)) || managesLeases) return;
+    this.#presence.close();
+    const released = [...this.#running.keys()].map((attempt) => attempt.abandon());
+    await settledWithin(clock, Promise.all(released), ABORT_MS);
+  }
+
+  async #take(): Promise<void> {
+    const { concurrency, leaseMs, onError } = this.#options;
+    const { signal } = this.#stopping;
+    while (!signal.aborted) {
+      const max = Math.min(concurrency - this.#busy, 1_000);
+      if (max <= 0) {
+        await new Promise<void>((resolve) => (this.#onFree = resolve));
+        continue;
+      }
+      try {
+        const jobs = await this.#queue.lease({ max, leaseMs, waitMs: WAIT_MS, signal });
+        if (signal.aborted) await Promise.all(jobs.map((job) => this.#queue.release(job)));
+        else for (const job of jobs) this.#begin(job);
+      } catch (error) {
+        onError(error, null);
+        if (!signal.aborted) await pause(this.#options.clock, PAUSE_MS);
+      }
+    }
+  }
+
+  #begin(job: Job<Payload>): void {
+    this.#busy += 1;
+    this.#presence.took(job.id, Number.POSITIVE_INFINITY);
+    const attempt = new Attempt(this.#queue, job, this.#options);
+    const onFree = (): void => {
+      this.#busy -= 1;
+      this.#onFree();
+    };
+    const run = attempt.run(this.#handler, onFree).finally(() => {
+      this.#presence.ended(job.id);
+      this.#running.delete(attempt);
+    });
+    this.#running.set(attempt, run);
+  }
+}

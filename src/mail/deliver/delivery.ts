@@ -1,0 +1,364 @@
+// One attempt to deliver a leased message: sends it to the next hop and records what became of each
+// recipient. The lease ends with ack, retry, release or fail, or expires.
+//
+// A bounce tells the sender about recipients that failed for good, or wait for long. It is queued
+// in the step of the store that records that, so it is neither lost nor sent twice if this process
+// ends. A bounce has no sender: if it fails, no other one follows. The failed set and the log say
+// so.
+
+import { reasonOf } from '../../base/errors.js';
+import { StoreUnavailable } from '../../client/connection/store.js';
+import type { Job } from '../../client/jobs/job.js';
+import type { Logger } from '../../observe/logger.js';
+import type { Clock } from '../../platform/clock.js';
+import { domainOf } from '../address/domains.js';
+import type { DkimKeys } from '../message/dkim.js';
+import { type Occasion, wantsNotice } from '../message/dsn.js';
+import { headerOf } from '../message/message-head.js';
+import { PartMissing } from '../queue/bodies.js';
+import {
+  type Failures,
+  factsFor,
+  type MailQueue,
+  type MessageFacts,
+  type NewMessage,
+  type QueuedMessage,
+} from '../queue/queue.js';
+import { deathsBefore, type RetrySettings } from '../queue/retry.js';
+import { newQueueId } from '../receive/intake.js';
+import { type Attempt, logAttempt } from '../status/mail-log.js';
+import { joined, type SentTo } from './answers.js';
+import { composeBounce, type Notice } from './bounce.js';
+import { Dispatcher } from './dispatcher.js';
+import type { NextHops } from './next-hop.js';
+import { type Outcome, outcomeOf } from './outcome.js';
+import { ANSWER_MS } from './phase-limits.js';
+import { connectionKey, type Destination, type Routing } from './routing.js';
+import type { DeliveryRequest, Scheduler, Wait } from './scheduler.js';
+import { STOPPING } from './send-error.js';
+import { allRefused, type Outgoing, type Refusal } from './sending.js';
+
+/** `waiting`: no attempt was made, because the destination is paused or at its limit. */
+export type DeliveryResult = 'waiting' | 'delivered' | 'retried' | 'failed' | 'lost' | 'broken';
+
+export interface DeliveryOptions extends RetrySettings {
+  readonly leaseMs: number;
+  readonly queue: MailQueue;
+  readonly nextHops: NextHops;
+  readonly routing: Routing;
+  readonly dkim: DkimKeys;
+  readonly clock: Clock;
+  readonly log: Logger;
+  readonly random: () => number;
+  readonly nodeId: string;
+  /** Our name in bounces. */
+  readonly hostname: string;
+}
+
+interface Attempted {
+  readonly result: SentTo;
+  /** The beginning of the message. */
+  readonly head: Buffer;
+  readonly startedAt: number;
+}
+
+/** Workers that may die in succession while they deliver a message. */
+const DEATHS_MAX = 8;
+
+export class Delivery {
+  readonly #options: DeliveryOptions;
+  readonly #scheduler: Scheduler;
+  readonly #dispatcher: Dispatcher;
+  /** Jobs by id whose message a server has, without an answer yet. */
+  readonly #unanswered = new Map<string, Job>();
+  #isStopping = false;
+  #aborted = false;
+
+  constructor(options: DeliveryOptions, scheduler: Scheduler) {
+    this.#scheduler = scheduler;
+    this.#dispatcher = new Dispatcher(scheduler, options.nextHops);
+    this.#options = options;
+  }
+
+  /**
+   * To be called before a stop. If this process ends before an answer has come, nobody else sends
+   * the message as long as it could still come.
+   */
+  async holdLeases(): Promise<void> {
+    this.#isStopping = true;
+    await Promise.all([...this.#unanswered.values()].map((job) => this.#holdLease(job)));
+  }
+
+  /** For how long the lease of a job is to be extended. */
+  leaseMsOf({ id }: Job): number {
+    const isHeld = this.#isStopping && this.#unanswered.has(id);
+    return isHeld ? Math.max(ANSWER_MS, this.#options.leaseMs) : this.#options.leaseMs;
+  }
+
+  async #holdLease(job: Job): Promise<void> {
+    await this.#options.queue.jobs.extend(job, this.leaseMsOf(job)).catch(() => {});
+  }
+
+  /** Ends current attempts, but for those that only wait for an answer. They are not counted. */
+  abort(): void {
+    this.#aborted = true;
+    this.#options.nextHops.close();
+  }
+
+  /** Rejects if the result could not be recorded; the lease expires then. */
+  async run(job: Job): Promise<DeliveryResult> {
+    const startedAt = this.#options.clock.monotonic();
+    const message = this.#options.queue.message(job);
+    try {
+      const head = await this.#head(job);
+      const result = await this.#send(job, message, head);
+      if (result !== null && 'is' in result) return await this.#wait(job, message, head, result);
+      if (result !== null) return await this.#finish(job, message, { result, head, startedAt });
+      return this.#unanswered.has(job.id) ? await this.#leave(job) : await this.#release(job);
+    } catch (error) {
+      if (!(error instanceof StoreUnavailable)) throw error;
+      return this.#release(job);
+    } finally {
+      this.#unanswered.delete(job.id);
+    }
+  }
+
+  /** Requeues a message without advancing its retry schedule. */
+  async #wait(job: Job, message: QueuedMessage, head: Buffer, wait: Wait): Promise<DeliveryResult> {
+    if (wait.pauseMs === 0) {
+      await this.#scheduler.requeue(job, wait, 0);
+      return 'waiting';
+    }
+    const { clock, log, random, maxAgeMs } = this.#options;
+    const { id, facts, attempt: number } = message;
+    const now = clock.now();
+    const ageMs = now - facts.receivedAt;
+    const postponementMs = this.#scheduler.postponementMs(wait, ageMs);
+    const delayMs = Math.max(1, Math.ceil(Math.min(postponementMs, maxAgeMs - ageMs)));
+    // An attempt that starts before it is due does not count, and keeps its due time.
+    const progress = { dueAt: now + delayMs, early: facts.progress?.early ?? 0 };
+    const notDue = { ...message, facts: { ...facts, progress } };
+    const result = allRefused(facts.envelope.to, 0, wait.reason);
+    const times = { number, startedAt: now, now };
+    const outcome = outcomeOf(this.#options, notDue, times, result, random);
+    const attempt = { id, facts, number, now, nextHop: '', durationMs: 0 };
+    if (outcome.isLate || outcome.failed.length > 0) {
+      return this.#conclude(job, message, head, outcome, attempt);
+    }
+    const recorded = await this.#scheduler.requeue(job, wait, delayMs);
+    if (recorded && job.reason !== wait.reason) {
+      logAttempt(log, { ...attempt, recorded, bounce: null }, outcome);
+    }
+    return 'waiting';
+  }
+
+  /** Others try it again when the lease ends. */
+  async #leave(job: Job): Promise<DeliveryResult> {
+    await this.#holdLease(job);
+    const retry = new Date(this.#options.clock.now() + this.leaseMsOf(job)).toISOString();
+    const what = 'Stopped before a server has answered, which may have the message';
+    this.#options.log.warn(what, { id: job.id, retry });
+    return 'retried';
+  }
+
+  /** Returns the message to the queue. The attempt is not counted. */
+  async #release(job: Job): Promise<DeliveryResult> {
+    await this.#options.queue.jobs.release(job);
+    return 'retried';
+  }
+
+  /** The beginning of the message, for a bounce; empty if it is missing. */
+  async #head(job: Job): Promise<Buffer> {
+    try {
+      for await (const bytes of this.#options.queue.body(job)) return bytes;
+    } catch (error) {
+      if (!(error instanceof PartMissing)) throw error;
+    }
+    return Buffer.alloc(0);
+  }
+
+  /** Null if the attempt was aborted. Rejects with StoreUnavailable if the body cannot be read. */
+  async #send(
+    job: Job,
+    { facts, attempt }: QueuedMessage,
+    head: Buffer,
+  ): Promise<SentTo | Wait | null> {
+    const { routing, clock, maxAgeMs } = this.#options;
+    const { from, to, eightBit, smtpUtf8, dsn = {} } = facts.envelope;
+    if (deathsBefore(attempt, facts.progress) > DEATHS_MAX) {
+      const reason = 'too many workers died while delivering it';
+      return { ...allRefused(to, 554, reason), server: '' };
+    }
+    const hasUtf8Header = smtpUtf8 && headerOf(head).some((byte) => byte > 127);
+    const letter = { from, eightBit, hasUtf8Header, sizeBytes: facts.sizeBytes, dsn };
+    const results: SentTo[] = [];
+    const isLastAttempt = clock.now() - facts.receivedAt >= maxAgeMs;
+    for (const [destination, recipients] of byDestination(routing, from, to)) {
+      const request = { to: destination, recipients, isLastAttempt };
+      if (results.length === 0) {
+        const result = await this.#sendTo(job, letter, { ...request, job });
+        if (result === null || 'is' in result) return result;
+        results.push(result);
+        continue;
+      }
+      // Earlier destinations may have the message, so the attempt has to be recorded.
+      const deferred = (reason: string): SentTo => ({
+        ...allRefused(recipients, 0, reason),
+        server: '',
+      });
+      const result = await this.#sendTo(job, letter, { ...request, job: null }).catch(
+        (error: unknown) => deferred(reasonOf(error)),
+      );
+      results.push(
+        result === null || 'is' in result ? deferred(result?.reason ?? STOPPING) : result,
+      );
+    }
+    return joined(results);
+  }
+
+  async #sendTo(
+    job: Job,
+    letter: Omit<Outgoing, 'to' | 'body' | 'onEnd'>,
+    request: DeliveryRequest,
+  ): Promise<SentTo | Wait | null> {
+    const { queue } = this.#options;
+    let storeError: unknown = null;
+    async function* body(): AsyncGenerator<Buffer> {
+      try {
+        yield* queue.body(job);
+      } catch (error) {
+        storeError = error;
+        throw error;
+      }
+    }
+    const onEnd = (): void => {
+      this.#unanswered.set(job.id, job);
+      if (this.#isStopping) void this.#holdLease(job);
+    };
+    const sent = await this.#dispatcher.send(request, { ...letter, body, onEnd });
+    if (sent.is === 'wait') return sent;
+    const { result, isInDoubt } = sent;
+    if (!isInDoubt) this.#unanswered.delete(job.id);
+    if (result.accepted.length > 0 || result.refused.some(({ code }) => code !== 0)) return result;
+    if (storeError instanceof StoreUnavailable) throw storeError;
+    if (storeError === null) return this.#aborted ? null : result;
+    const code = storeError instanceof PartMissing ? 554 : 0;
+    return { ...allRefused(request.recipients, code, reasonOf(storeError)), server: result.server };
+  }
+
+  async #finish(
+    job: Job,
+    message: QueuedMessage,
+    { result, head, startedAt }: Attempted,
+  ): Promise<DeliveryResult> {
+    const { clock, random } = this.#options;
+    const durationMs = clock.monotonic() - startedAt;
+    const now = clock.now();
+    const attempt = { number: message.attempt, startedAt: now - durationMs, now };
+    const outcome = outcomeOf(this.#options, message, attempt, result, random);
+    const { id, facts } = message;
+    const about = { id, facts, ...attempt, nextHop: result.server, durationMs };
+    return this.#conclude(job, message, head, outcome, about);
+  }
+
+  /** Records the outcome with its bounce, and logs it. */
+  async #conclude(
+    job: Job,
+    message: QueuedMessage,
+    head: Buffer,
+    outcome: Outcome,
+    about: Omit<Attempt, 'recorded' | 'bounce'>,
+  ): Promise<DeliveryResult> {
+    const { queue, log } = this.#options;
+    const bounce = await this.#bounce(job, message, head, outcome);
+    const recipients = [...message.failures, ...outcome.failed];
+    const reason = outcome.reason || (recipients.at(-1)?.reason ?? '');
+    const recording = this.#record(job, message, outcome, { reason, recipients, bounce });
+    // This node has the open connection, so it should lease the destination's next message.
+    queue.jobs.wakeWorker();
+    const recorded = await recording;
+    logAttempt(log, { ...about, recorded, bounce }, outcome);
+    if (!recorded) return 'lost';
+    if (outcome.deferred.length > 0) return 'retried';
+    return recipients.length > 0 ? 'failed' : 'delivered';
+  }
+
+  /** One atomic step. False if another worker has the lease. */
+  #record(
+    job: Job,
+    { facts }: QueuedMessage,
+    { deferred, delayMs, isLate, progress }: Outcome,
+    failures: Failures,
+  ): Promise<boolean> {
+    const { queue } = this.#options;
+    if (deferred.length > 0) {
+      const waiting = deferred.map((one) => one.to);
+      const rest = { ...factsFor(facts, waiting), progress };
+      return queue.retry(job, isLate ? { ...rest, isDelayTold: true } : rest, delayMs, failures);
+    }
+    if (failures.recipients.length > 0) return queue.fail(job, failures);
+    return queue.ack(job, failures.bounce);
+  }
+
+  /** Null if there is nothing that the sender wants to know, or no sender. */
+  async #bounce(
+    job: Job,
+    original: QueuedMessage,
+    firstPart: Buffer,
+    outcome: Outcome,
+  ): Promise<NewMessage | null> {
+    const notices = this.#notices(original.facts, outcome);
+    if (notices.length === 0) return null;
+    const { clock, hostname, nodeId, queue, maxAgeMs, dkim } = this.#options;
+    const now = clock.now();
+    const id = newQueueId(now);
+    const retryUntil = original.facts.receivedAt + maxAgeMs;
+    const about = { original, firstPart, isWhole: queue.isSmall(job), retryUntil, notices };
+    const bounce = await composeBounce({ id, now, hostname, nodeId, ...about });
+    // Only a key for our host name aligns with the From field, but any signature beats none.
+    const { from, to } = original.facts.envelope;
+    const domains = [hostname.toLowerCase(), ...to.map(domainOf), domainOf(from)];
+    const signature = await dkim.sign(bounce.body, domains);
+    return signature === null ? bounce : { ...bounce, facts: { ...bounce.facts, signature } };
+  }
+
+  #notices(facts: MessageFacts, outcome: Outcome): Notice[] {
+    const { from, dsn = {} } = facts.envelope;
+    if (from === '') return [];
+    const { failed, deferred, isLate, delivered, reply, notifies } = outcome;
+    const wanted = (
+      occasion: Occasion,
+      action: Notice['action'],
+      about: readonly Refusal[],
+    ): Notice[] =>
+      about
+        .filter(({ to }) => wantsNotice(dsn, to, occasion))
+        .map((failure) => ({ ...failure, action }));
+    const relayed = delivered.map((to) => ({ to, code: 250, reason: reply }));
+    return [
+      ...wanted('FAILURE', 'failed', failed),
+      ...wanted('DELAY', 'delayed', isLate ? deferred : []),
+      ...wanted('SUCCESS', 'relayed', notifies ? [] : relayed),
+    ];
+  }
+}
+
+function byDestination(
+  routing: Routing,
+  from: string,
+  to: readonly string[],
+): Iterable<readonly [Destination, readonly string[]]> {
+  const found = new Map<string, readonly [Destination, string[]]>();
+  for (const recipient of to) {
+    const destination = routing.destinationOf(recipient, from);
+    const { fallback } = destination;
+    const key = [
+      connectionKey(destination),
+      routing.limits.groupOf(destination),
+      fallback?.name,
+    ].join();
+    const [, recipients] = found.get(key) ?? [destination, []];
+    found.set(key, [destination, [...recipients, recipient]]);
+  }
+  return found.values();
+}

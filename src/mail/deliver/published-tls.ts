@@ -1,0 +1,96 @@
+// What the domain of a recipient demands of connections to its mail servers, by DANE and MTA-STS.
+// Where it has both, both count.
+
+import type { TLSSocket } from 'node:tls';
+import type { Logger } from '../../observe/logger.js';
+import type { Clock } from '../../platform/clock.js';
+import { type Dane, isDescribed } from './dane.js';
+import { allows, type MtaSts } from './mta-sts.js';
+import type { MailServer } from './mx-lookup.js';
+import { SendError } from './send-error.js';
+
+export interface TlsDemand {
+  /** Without TLS nothing is sent. */
+  readonly isRequired: boolean;
+  /** The certificate is for the name of the server, and of a known authority. */
+  readonly isValid: boolean;
+  /** DNS describes the certificate, whatever authority it is of. */
+  readonly isDescribed: boolean;
+  /** Why a connection does not fit; null if it does, or if the domain only tries its policy. */
+  readonly problemOf: (tls: TLSSocket | null) => string | null;
+  /** Behind the reason of a failure. */
+  readonly hint: string;
+  /** The name for SNI under DANE, which may be the target of a CNAME. */
+  readonly serverName?: string | undefined;
+}
+
+export const NO_DEMAND: TlsDemand = {
+  isRequired: false,
+  isValid: false,
+  isDescribed: false,
+  problemOf: () => null,
+  hint: '',
+};
+
+export interface PublishedTlsOptions {
+  readonly dane: Pick<Dane, 'recordsOf'>;
+  readonly mtaSts: Pick<MtaSts, 'policyOf'>;
+  readonly clock: Clock;
+  readonly log: Logger;
+}
+
+export class PublishedTls {
+  readonly #options: PublishedTlsOptions;
+
+  constructor(options: PublishedTlsOptions) {
+    this.#options = options;
+  }
+
+  /** Rejects with SendError if the server may not be used. */
+  async demandOf(domain: string, server: MailServer): Promise<TlsDemand> {
+    const { dane, mtaSts, clock } = this.#options;
+    const [tlsa, policy] = await Promise.all([
+      dane.recordsOf(domain, server),
+      mtaSts.policyOf(domain),
+    ]);
+    const isKnown = policy === null || policy.mode === 'none' || allows(policy, server.name);
+    const stranger = `the MTA-STS policy of ${domain} does not name this server`;
+    const isEnforced = policy?.mode === 'enforce';
+    if (isEnforced && !isKnown) {
+      throw new SendError(0, `4.7.0 ${server.name}: ${stranger}`, server.name);
+    }
+    const isRequired = tlsa !== null || isEnforced;
+    const problemOf = (tls: TLSSocket | null): string | null => {
+      if (policy?.mode === 'testing') {
+        const reason = isKnown ? weaknessOf(tls) : stranger;
+        if (reason !== null) this.#tell(domain, server, reason);
+      }
+      if (tlsa === null) return null;
+      const certificate = tls?.getPeerX509Certificate();
+      const names = [tlsa.baseDomain, server.name, domain];
+      return certificate && isDescribed(certificate, tlsa.records, names, clock.now())
+        ? null
+        : 'its certificate is not the one of its TLSA records (DANE)';
+    };
+    const rule = `${domain} demands TLS by ${tlsa === null ? 'MTA-STS' : 'DANE'}`;
+    const hint = isRequired ? ` (${rule}; a rule in next_hop.tls_rules comes first)` : '';
+    return {
+      isRequired,
+      isValid: isEnforced,
+      isDescribed: tlsa !== null,
+      problemOf,
+      hint,
+      serverName: tlsa?.baseDomain,
+    };
+  }
+
+  #tell(domain: string, { name }: MailServer, reason: string): void {
+    const what = 'A server does not fit the MTA-STS policy that its domain is testing';
+    this.#options.log.warn(what, { domain, server: name, reason });
+  }
+}
+
+function weaknessOf(tls: TLSSocket | null): string | null {
+  if (tls === null) return 'it has no TLS';
+  return tls.authorized ? null : String(tls.authorizationError);
+}

@@ -1,0 +1,153 @@
+// The SMTP client of nodemailer, which does the protocol, with what it has no options for: what the
+// server offers, the parameters of each RCPT command, and a time limit for each phase.
+
+import { TLSSocket } from 'node:tls';
+import SMTPConnection, { type SMTPConnectionOptions } from 'nodemailer/lib/smtp-connection';
+import { type DotStream, hasten } from './dot-stuffing.js';
+import type { PhaseLimits } from './phase-limits.js';
+
+/** Parts of the pinned version. test/unit/mail/deliver/next-hop.test.ts fails if they change. */
+interface Internals {
+  readonly _supportedExtensions: readonly string[];
+  readonly _responseActions: ((reply: string) => void)[];
+  /** Of the last message. */
+  readonly _envelope: { readonly rejectedErrors: readonly unknown[] };
+  /** When connecting, the greeting and STARTTLS must be over; 0: no such time. */
+  _connectionDeadline: number;
+  _onConnect(): void;
+  _actionLMTPStream(recipient: string, isLast: boolean, reply: string, done: unknown): void;
+  _sendCommand(line: string, logged?: string): void;
+  _createSendStream(done: (error: Error | null, reply?: string) => void): DotStream;
+}
+
+/** How long a server may take to close its side of a connection. */
+const CLOSE_MS = 1_000;
+
+const inherited = SMTPConnection.prototype as unknown as Internals;
+
+export class SmtpClient extends SMTPConnection {
+  /** Called with an LMTP server's reply to the data, once per recipient. */
+  onLmtpReply: (recipient: string, reply: string) => void = () => {};
+  readonly #limits: PhaseLimits;
+  #rcptParameters: readonly string[] = [];
+  #recipients = 0;
+  #hasUtf8Header = false;
+  #phase: keyof PhaseLimits = 'connectMs';
+
+  constructor(options: SMTPConnectionOptions, limits: PhaseLimits) {
+    super({
+      ...options,
+      connectionTimeout: limits.connectMs,
+      greetingTimeout: limits.greetingMs,
+      socketTimeout: limits.greetingMs,
+    });
+    this.#limits = limits;
+  }
+
+  /** Null without TLS. */
+  get tlsSocket(): TLSSocket | null {
+    return this._socket instanceof TLSSocket ? this._socket : null;
+  }
+
+  /** Such as PIPELINING, DSN and SMTPUTF8. */
+  offers(extension: string): boolean {
+    return (this as unknown as Internals)._supportedExtensions.includes(extension);
+  }
+
+  /** For the recipients of the next message in their order, each with a space in front. */
+  setRcptParameters(parameters: readonly string[]): void {
+    this.#rcptParameters = parameters;
+    this.#recipients = 0;
+  }
+
+  /** Of the next message. nodemailer only looks at its addresses. */
+  setUtf8Header(hasUtf8Header: boolean): void {
+    this.#hasUtf8Header = hasUtf8Header;
+  }
+
+  /** Whether connect() has failed with `error` after the server had offered STARTTLS. */
+  failedInTls(error: unknown): boolean {
+    return this.upgrading === true || (error as { command?: string }).command === 'STARTTLS';
+  }
+
+  /** The refusals of single recipients before `error`, with which send() has ended. */
+  refusalsBefore(error: unknown): readonly unknown[] {
+    const { command = '' } = error as { command?: string };
+    return command === 'RCPT TO' || command === 'DATA' ? this.refusals : [];
+  }
+
+  /** The refusals of single recipients in the current transaction. */
+  get refusals(): readonly unknown[] {
+    return (this as unknown as Internals)._envelope.rejectedErrors;
+  }
+
+  /** Sends QUIT if the session is still open, and resolves when the socket is closed. */
+  disconnect(): Promise<void> {
+    const socket = this._socket;
+    if (!socket || socket.destroyed) return Promise.resolve();
+    return new Promise((resolve) => {
+      const timer = setTimeout(() => socket.destroy(), CLOSE_MS);
+      socket.once('close', () => {
+        clearTimeout(timer);
+        resolve();
+      });
+      if (!this.destroyed) this.quit();
+    });
+  }
+
+  /** Whether the server has a whole message and may have taken it. */
+  get isUnanswered(): boolean {
+    return this.#phase === 'endMs';
+  }
+
+  /** From now on the connection fails after a silence of the phase's limit. */
+  enter(phase: keyof PhaseLimits): void {
+    this.#phase = phase;
+    if (this._socket) this._socket.setTimeout(this.#limits[phase]);
+  }
+
+  /** Sends a command of our own between messages. `done` gets the reply, whatever it says. */
+  ask(line: string, done: (error: null, reply: string) => void): void {
+    (this as unknown as Internals)._responseActions.push((reply) => done(null, reply));
+    this._sendCommand(line);
+  }
+
+  /** Called by nodemailer once for each recipient. Its own parameters are the same for all. */
+  _getDsnRcptToArgs(): string {
+    this.#recipients += 1;
+    return this.#rcptParameters[this.#recipients - 1] ?? '';
+  }
+
+  /** Called by nodemailer, whose limit for connecting would also end the next phases. */
+  _onConnect(): void {
+    (this as unknown as Internals)._connectionDeadline = 0;
+    inherited._onConnect.call(this);
+  }
+
+  /** Called by nodemailer, which forgets these replies if the connection fails before the last. */
+  _actionLMTPStream(recipient: string, isLast: boolean, reply: string, done: unknown): void {
+    this.onLmtpReply(recipient, reply);
+    inherited._actionLMTPStream.call(this, recipient, isLast, reply, done);
+  }
+
+  /** Called by nodemailer for each message. */
+  _createSendStream(done: (error: Error | null, reply?: string) => void): DotStream {
+    const stream = inherited._createSendStream.call(this, done);
+    hasten(stream);
+    return stream;
+  }
+
+  /** Called by nodemailer for each command. */
+  _sendCommand(line: string, logged?: string): void {
+    this.enter(this.#phaseOf(line));
+    const lacksUtf8 = /^MAIL FROM:[^>]*>(?! SMTPUTF8)/.test(line) && this.#hasUtf8Header;
+    inherited._sendCommand.call(this, lacksUtf8 ? `${line} SMTPUTF8` : line, logged);
+  }
+
+  #phaseOf(line: string): keyof PhaseLimits {
+    if (line.startsWith('RCPT ')) return 'rcptMs';
+    if (line !== 'DATA') return 'mailMs';
+    // With PIPELINING the replies to RCPT are still to come.
+    return this.offers('PIPELINING') ? 'rcptMs' : 'dataMs';
+  }
+}

@@ -1,0 +1,156 @@
+// Gives the messages of the queue to delivery.ts, and deletes old failed messages.
+//
+// Messages are delivered at least once. A duplicate only occurs if the worker dies, or loses the
+// store for longer than its lease, between the next hop's acceptance and the ack. Receivers can
+// detect it by X-Helios-Queue-Id.
+
+import { reasonOf } from '../../base/errors.js';
+import type { Job } from '../../client/jobs/job.js';
+import { LEASE_EXPIRED } from '../../client/jobs/lua.js';
+import type { JobStore } from '../../client/jobs/store.js';
+import { JobWorker, LEFT } from '../../client/jobs/worker.js';
+import type { Timer } from '../../platform/clock.js';
+import { settledWithin } from '../../platform/deadline.js';
+import type { Takeover } from '../legacy/migration.js';
+import { Delivery, type DeliveryOptions, type DeliveryResult } from './delivery.js';
+import type { LimitSettings } from './destination-limits.js';
+import { Scheduler } from './scheduler.js';
+import { SlotStore } from './slot-store.js';
+
+export interface WorkerOptions extends DeliveryOptions, LimitSettings {
+  readonly concurrency: number;
+  readonly store: JobStore;
+  readonly namespace: string;
+  readonly onResult: (result: DeliveryResult, ms: number, attempt: number) => void;
+  readonly onRecovered: () => void;
+  /** Brings mail of nodes of a former version into the queue. */
+  readonly takeover: Takeover;
+}
+
+const PURGE_EVERY_MS = 60_000;
+const CUT_OFF = 'A delivery was cut off: the message is tried again when its lease ends';
+/** To note what is left. */
+const ABORT_MS = 2_000;
+/** How long the scheduler's steps are resent while the store is unavailable. */
+const STEP_MS = 30_000;
+
+export class DeliveryWorker {
+  readonly #options: WorkerOptions;
+  readonly #slots: SlotStore;
+  readonly #scheduler: Scheduler;
+  readonly #delivery: Delivery;
+  #worker: JobWorker | null = null;
+  #purgeTimer: Timer | null = null;
+
+  constructor(options: WorkerOptions) {
+    this.#options = options;
+    const { store, namespace, clock, log, leaseMs, retryScheduleMs } = options;
+    this.#slots = new SlotStore(store, namespace, clock, {
+      timeoutMs: STEP_MS,
+      onDamage: (key, reason) => log.error('Foreign data set aside in the store', { key, reason }),
+    });
+    this.#scheduler = new Scheduler({
+      store: this.#slots,
+      table: options.routing.limits,
+      servers: options.nextHops.servers,
+      clock,
+      log,
+      leaseMs,
+      maxIdle: options.concurrency,
+      retryScheduleMs,
+    });
+    this.#delivery = new Delivery(options, this.#scheduler);
+  }
+
+  get active(): number {
+    return this.#worker?.active ?? 0;
+  }
+
+  start(): void {
+    const { queue, clock, log, concurrency, leaseMs, takeover, nodeId: name } = this.#options;
+    if (concurrency === 0) return;
+    takeover.start();
+    this.#purgeTimer = clock.every(PURGE_EVERY_MS, () => void this.#purge());
+    const onError = (error: unknown, job: Job | null): void => {
+      const reason = reasonOf(error);
+      if (job === null) log.debug('Checking the queue failed', { reason });
+      else log.warn(CUT_OFF, { id: job.id, reason });
+    };
+    // A restart or reload may have fixed the cause of a pause, such as a password.
+    this.#slots.resume().catch((error: unknown) => onError(error, null));
+    this.#limitDestinations().catch((error: unknown) => onError(error, null));
+    const deliver = (job: Job, signal: AbortSignal): Promise<unknown> => this.#run(job, signal);
+    const leaseMsOf = (job: Job): number => this.#delivery.leaseMsOf(job);
+    const options = { concurrency, leaseMs, leaseMsOf, clock, onError, name, managesLeases: true };
+    this.#worker = new JobWorker(queue.jobs, deliver, options);
+  }
+
+  /**
+   * Limits the job groups that the scheduler does not manage: domains before their MX lookup, and
+   * the groups of 0.3.0 nodes. Their rate must not hold back a destination that allows more.
+   */
+  async #limitDestinations(): Promise<void> {
+    const { queue, destinationConcurrency: concurrency, destinations } = this.#options;
+    const rates = [
+      this.#options.destinationRate,
+      ...destinations.flatMap(({ rate }) => rate ?? []),
+    ];
+    const destinationRate = rates.includes(0) ? 0 : Math.max(...rates);
+    const perSecond = destinationRate / 60;
+    const rate = { capacity: Math.ceil(perSecond), perSecond };
+    const limits = destinationRate === 0 ? { concurrency } : { concurrency, rate };
+    await queue.jobs.admin.limit('groups', limits);
+  }
+
+  /**
+   * Takes nothing new. Waits up to `drainMs` for current deliveries, then aborts them and releases
+   * their leases. Those of which a server has the whole message go on until it answers.
+   */
+  async stop(drainMs: number): Promise<void> {
+    this.#purgeTimer?.cancel();
+    void this.#delivery.holdLeases();
+    void this.#scheduler.close();
+    await Promise.all([this.#worker?.stop(drainMs), this.#options.takeover.stop()]);
+    this.#options.nextHops.close();
+  }
+
+  /** After stop(): waits up to `answerMs` for these answers, and leaves the others to their leases. */
+  async end(answerMs: number): Promise<void> {
+    await this.#worker?.stop(answerMs);
+    this.#options.nextHops.end();
+    await this.#worker?.stop(ABORT_MS);
+    await settledWithin(this.#options.clock, this.#scheduler.close(), ABORT_MS);
+  }
+
+  async #run(job: Job, signal: AbortSignal): Promise<typeof LEFT> {
+    const { clock, log, onResult, onRecovered } = this.#options;
+    if (job.reason === LEASE_EXPIRED) {
+      onRecovered();
+      log.warn('Delivering a message again: the node that had it has died or hung', { id: job.id });
+    }
+    const started = clock.monotonic();
+    const abort = (): void => this.#delivery.abort();
+    signal.addEventListener('abort', abort);
+    let result: DeliveryResult = 'broken';
+    try {
+      result = await this.#delivery.run(job);
+    } catch (error) {
+      log.warn(CUT_OFF, { id: job.id, reason: reasonOf(error) });
+    } finally {
+      signal.removeEventListener('abort', abort);
+      if (result !== 'waiting') onResult(result, clock.monotonic() - started, job.tries + 1);
+    }
+    return LEFT;
+  }
+
+  async #purge(): Promise<void> {
+    const { queue, log } = this.#options;
+    try {
+      const count = await queue.purge();
+      if (count > 0) log.info('Deleted old failed messages', { count });
+      await this.#slots.sweep();
+    } catch (error) {
+      log.debug('Purge failed', { reason: reasonOf(error) });
+    }
+  }
+}

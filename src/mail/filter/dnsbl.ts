@@ -1,0 +1,106 @@
+// Refuses unauthenticated clients that DNSBLs list (RFC 5782). A DNSBL is ignored if it does not
+// answer, or if it lists every address, as abandoned lists do. Account keys in zone names appear
+// neither in replies nor in the log.
+
+import { Resolver } from 'node:dns/promises';
+import { reasonOf } from '../../base/errors.js';
+import type { LogFields, Logger } from '../../observe/logger.js';
+import { RecentAnswers } from '../../platform/answer-cache.js';
+import type { Clock } from '../../platform/clock.js';
+import { canonicalIp } from '../address/ip-address.js';
+import { LocalLimiter } from '../limits/local-limiter.js';
+import type { MailConfig } from '../settings.js';
+import { SmtpReply } from '../smtp-reply.js';
+import { counts, type DnsZone, isErrorAnswer, nameIn, withoutKey } from './dns-zone.js';
+
+type Settings = 'dnsLists' | 'dnsListsThreshold' | 'nextHopDns';
+
+const TIMEOUT_MS = 2_000;
+const TRIES = 2;
+/** A client sends many recipients in one session, and comes back soon. */
+const REMEMBERED_MS = 60_000;
+const REMEMBERED_MAX = 10_000;
+/** No list has it, unless it has everybody. */
+const NOBODY = '127.0.0.1';
+const REASON_MAX = 200;
+/** For each zone and kind of warning. */
+const WARNINGS = { max: 1, windowMs: 60_000 };
+
+export class DnsLists {
+  readonly #config: Pick<MailConfig, Settings>;
+  readonly #log: Logger;
+  readonly #clock: Clock;
+  readonly #warned = new LocalLimiter();
+  readonly #resolver = new Resolver({ timeout: TIMEOUT_MS, tries: TRIES });
+  readonly #recent: RecentAnswers<SmtpReply | null>;
+
+  constructor(config: Pick<MailConfig, Settings>, clock: Clock, log: Logger) {
+    this.#config = config;
+    this.#recent = new RecentAnswers(clock, REMEMBERED_MS, REMEMBERED_MAX);
+    this.#log = log;
+    this.#clock = clock;
+    if (config.nextHopDns.length > 0) this.#resolver.setServers(config.nextHopDns);
+  }
+
+  /** Never rejects. */
+  refusal(address: string): Promise<SmtpReply | null> {
+    if (this.#config.dnsLists.length === 0) return Promise.resolve(null);
+    const client = canonicalIp(address);
+    return this.#recent.to(client, () => this.#look(client));
+  }
+
+  async #look(client: string): Promise<SmtpReply | null> {
+    const { dnsLists, dnsListsThreshold } = this.#config;
+    const answers = await Promise.all(dnsLists.map((zone) => this.#has(zone, client)));
+    const found = dnsLists.filter((_, at) => answers[at]);
+    const score = found.reduce((sum, { weight }) => sum + weight, 0);
+    const worst = found.reduce((a, b) => (b.weight > a.weight ? b : a), found[0]!);
+    if (found.length === 0 || score < dnsListsThreshold) return null;
+    const why = await this.#reasonOf(worst, client);
+    const list = withoutKey(worst, worst.zone);
+    const text = `Service unavailable; Client host [${client}] blocked using ${list}`;
+    return new SmtpReply(554, `5.7.1 ${text}${why === '' ? '' : `; ${why}`}`);
+  }
+
+  async #has(zone: DnsZone, client: string): Promise<boolean> {
+    if (!(await this.#names(zone, client))) return false;
+    if (client === NOBODY || !(await this.#names(zone, NOBODY))) return true;
+    this.#warn('DNSBL lists every address; ignoring it', zone);
+    return false;
+  }
+
+  async #names(zone: DnsZone, client: string): Promise<boolean> {
+    try {
+      const answers = await this.#resolver.resolve4(nameIn(zone, client));
+      if (answers.some((one) => counts(zone, one))) return true;
+      const answer = answers.find((one) => isErrorAnswer(one) || !one.startsWith('127.'));
+      if (answer !== undefined) {
+        const advice = 'check the zone and its key, and use your own resolver (next_hop.dns)';
+        this.#warn('DNSBL answers with an error and blocks nothing', zone, { answer, advice });
+      }
+    } catch (error) {
+      const { code = '' } = error as NodeJS.ErrnoException;
+      if (code === 'ENOTFOUND' || code === 'ENODATA') return false;
+      this.#warn('DNSBL does not answer', zone, { reason: withoutKey(zone, reasonOf(error)) });
+    }
+    return false;
+  }
+
+  #warn(event: string, zone: DnsZone, fields: LogFields = {}): void {
+    if (this.#warned.take(`${zone.zone} ${event}`, WARNINGS, this.#clock.monotonic()) > 0) return;
+    this.#log.warn(event, { zone: withoutKey(zone, zone.zone), ...fields });
+  }
+
+  /** What the list says to the client; empty if nothing. */
+  async #reasonOf(zone: DnsZone, client: string): Promise<string> {
+    try {
+      const [text = []] = await this.#resolver.resolveTxt(nameIn(zone, client));
+      return withoutKey(zone, text.join(''))
+        .replace(/[^ -~]+/g, ' ')
+        .slice(0, REASON_MAX)
+        .trim();
+    } catch {
+      return '';
+    }
+  }
+}

@@ -1,0 +1,43 @@
+// The names of the keys that SMTP nodes use in the store, besides those of the mail queue
+// (client/jobs/keys.ts), which begin with `<ns>{q}:`:
+//
+//   <ns>session:<id>       hash
+//   <ns>sessions           zset id -> expiry in ms
+//   <ns>{cluster}:...      cluster/scripts.ts
+//   <ns>policy:{cluster}:...  the same for policy servers of Postfix
+//   <ns>mta-sts:<domain>   string, the policy of a domain (deliver/mta-sts.ts)
+//   <ns>recipient:<address>  string, a cached result of recipient verification
+//   <ns>proxy-key          string, the key of the connections between proxies and nodes
+//   <ns>removed            list, ids of deleted messages for the mail log
+
+import type { Store } from '../client/connection/store.js';
+
+/**
+ * What the keys of limits begin with. All limits of an event are one step, so a store with several
+ * groups of nodes needs them in one slot.
+ */
+export function limitPrefix(ratePrefix: string, { isCluster }: Pick<Store, 'isCluster'>): string {
+  return isCluster ? `${ratePrefix}{l}:` : ratePrefix;
+}
+
+export interface MailKeys {
+  readonly sessions: string;
+  readonly proxyKey: string;
+  readonly limitOverrides: string;
+  recipient(address: string): string;
+  session(id: string): string;
+  stsPolicy(domain: string): string;
+}
+
+/** `namespace` ends with a separator, as in `helios:mail:`. */
+export function mailKeys(namespace: string): MailKeys {
+  return {
+    sessions: `${namespace}sessions`,
+    proxyKey: `${namespace}proxy-key`,
+    // Keys with this tag are never evicted.
+    limitOverrides: `${namespace}{cluster}:limit-overrides`,
+    recipient: (address) => `${namespace}recipient:${address}`,
+    session: (id) => `${namespace}session:${id}`,
+    stsPolicy: (domain) => `${namespace}mta-sts:${domain}`,
+  };
+}

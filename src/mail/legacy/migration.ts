@@ -1,0 +1,267 @@
+// Takes over the mail that nodes of version 0.1.0 have accepted, whether they have ended or still
+// run. One node does it at a time; if it dies, another one goes on. A message moves in one step of
+// the store, so it is in one of the two queues at any moment.
+
+import { reasonOf } from '../../base/errors.js';
+import { StoreUnavailable } from '../../client/connection/store.js';
+import { prolong } from '../../client/coordination/scripts.js';
+import { writeEvenIfFull } from '../../client/jobs/full-store.js';
+import { PARTS_MAX, prepare } from '../../client/jobs/job.js';
+import { QueueKeys } from '../../client/jobs/keys.js';
+import type { JobStore } from '../../client/jobs/store.js';
+import type { Logger } from '../../observe/logger.js';
+import type { Clock, Timer } from '../../platform/clock.js';
+import { settledWithin } from '../../platform/deadline.js';
+import { systemEntropy } from '../../platform/entropy.js';
+import {
+  JOBS_MAX,
+  type MailJob,
+  MailQueue,
+  PART_BYTES,
+  RECIPIENTS_MAX,
+  type RecipientFailure,
+} from '../queue/queue.js';
+import { type FormerMessage, FormerQueue } from './legacy-queue.js';
+import { takeOver } from './scripts.js';
+
+export interface TakeoverOptions {
+  readonly store: JobStore;
+  /** Start of all keys. */
+  readonly namespace: string;
+  readonly destinationOf: (recipient: string) => string;
+  /** `next_hop.host`. */
+  readonly nextHopHost: unknown;
+  readonly clock: Clock;
+  readonly log: Logger;
+}
+
+/** What is ready to be moved in one step. */
+interface Prepared {
+  readonly message: FormerMessage;
+  readonly jobs: readonly MailJob[];
+  /** Whether the body is stored beside the jobs. */
+  readonly isCopied: boolean;
+}
+
+const LOOK_MS = 5_000;
+const LOCK_MS = 30_000;
+const STEP_MS = 10_000;
+const STOP_MS = 2_000;
+/** Longer than it takes to move messages that are prepared. */
+const MOVE_MS = 300_000;
+/** For how long a large body waits for its jobs. */
+const BODY_MS = 3_600_000;
+const BATCH_BYTES = 1024 * 1024;
+const REASON_LENGTH = 300;
+
+export class Takeover {
+  readonly #options: TakeoverOptions;
+  readonly #former: FormerQueue;
+  readonly #queue: MailQueue;
+  readonly #keys: QueueKeys;
+  /** The value of the lock, and the name of this caller's steps. */
+  readonly #token = systemEntropy.uuid();
+  #step = 0;
+  #timer: Timer | null = null;
+  #looking: Promise<void> | null = null;
+  #isStopping = false;
+  #hasTold = false;
+
+  constructor(options: TakeoverOptions) {
+    const { store, namespace, destinationOf, log } = options;
+    this.#options = options;
+    this.#former = new FormerQueue(store, namespace);
+    this.#keys = new QueueKeys(namespace, 'q');
+    this.#queue = new MailQueue(store, namespace, {
+      ...{ destinationOf, commitTimeoutMs: STEP_MS, orphanTtlMs: BODY_MS, failedRetentionMs: 0 },
+      onDamage: (id, reason) => log.error('Foreign data in the store', { id, reason }),
+    });
+  }
+
+  /** Looks for mail now and from time to time, since a node of 0.1.0 can be started again. */
+  start(): void {
+    this.#timer = this.#options.clock.every(LOOK_MS, () => void this.look());
+    void this.look();
+    this.#former.forgetNodes().catch(() => {});
+  }
+
+  async stop(): Promise<void> {
+    this.#isStopping = true;
+    this.#timer?.cancel();
+    if (this.#looking !== null) await settledWithin(this.#options.clock, this.#looking, STOP_MS);
+    this.#queue.close();
+  }
+
+  /** Takes over what is there. Never rejects. */
+  look(): Promise<void> {
+    this.#looking ??= this.#takeAll()
+      .catch((error: unknown) => {
+        const level = error instanceof StoreUnavailable ? 'debug' : 'warn';
+        const reason = reasonOf(error);
+        this.#options.log[level]('Mail of version 0.1.0 not taken over yet', { reason });
+      })
+      .finally(() => {
+        this.#looking = null;
+      });
+    return this.#looking;
+  }
+
+  async #takeAll(): Promise<void> {
+    const { store, namespace, log, clock } = this.#options;
+    if (await this.#former.isEmpty()) return;
+    const lock = this.#former.key('lock');
+    const locked = await writeEvenIfFull(store, 'set', lock, this.#token, 'PX', LOCK_MS, 'NX');
+    if (locked === null) return;
+    const holdFor = (ms: number): Promise<unknown> =>
+      store.script(prolong, [lock], [this.#token, ms], 0).catch(() => {});
+    const timer = clock.every(LOCK_MS / 3, () => void holdFor(LOCK_MS));
+    const counts = { waiting: 0, failed: 0 };
+    try {
+      await writeEvenIfFull(store, 'sadd', `${namespace}queues`, 'q');
+      for await (const page of this.#former.pages()) {
+        for (const some of portions(page, bytesOf, BATCH_BYTES)) await this.#take(some, counts);
+        if (this.#isStopping) return;
+      }
+    } finally {
+      if (counts.waiting + counts.failed > 0) {
+        log.info('Took over the mail of nodes of version 0.1.0', counts);
+        this.#tellNextHop();
+      }
+      timer.cancel();
+      await holdFor(0);
+    }
+  }
+
+  async #take(
+    messages: readonly FormerMessage[],
+    counts: { waiting: number; failed: number },
+  ): Promise<void> {
+    const { log } = this.#options;
+    const found = await Promise.all(
+      messages.filter(({ place }) => place !== 'leased').map((message) => this.#prepare(message)),
+    );
+    const prepared = found.filter((each) => each !== null);
+    const haveBodies = await this.#haveBodies(prepared);
+    const ready = prepared.filter((_, at) => haveBodies[at]);
+    for (const some of portions(ready, ({ jobs }) => jobs.length, JOBS_MAX)) {
+      const letters = await this.#move(some);
+      for (const [at, { message }] of some.entries()) {
+        if (letters[at] === '1') counts[message.place === 'dead' ? 'failed' : 'waiting'] += 1;
+        if (letters[at] !== 'x') continue;
+        log.error('Message lost', { id: message.id, reason: 'its data is not in the store' });
+      }
+    }
+  }
+
+  /** Null if it has to wait for the next look. */
+  async #prepare(message: FormerMessage): Promise<Prepared | null> {
+    const { id, content, place, tries, at } = message;
+    if (content === null) return { message, jobs: [], isCopied: false };
+    const isDeferred = place === 'delayed' && tries > 0;
+    const facts = isDeferred
+      ? { ...content.facts, progress: { dueAt: at ?? 0, early: 0 } }
+      : content.facts;
+    try {
+      const body = place === 'dead' ? null : await this.#bodyOf(message);
+      const jobs = await this.#queue.jobsOf(id, facts, body);
+      const isCopied = body !== null && jobs[0]?.payload.large !== undefined;
+      return { message, jobs: withFailures(jobs, content.failures), isCopied };
+    } catch (error) {
+      if (error instanceof StoreUnavailable) throw error;
+      this.#options.log.warn('Message not taken over yet', { id, reason: reasonOf(error) });
+      return null;
+    }
+  }
+
+  /** A body that another node has copied and left may be deleted soon, since it has no jobs. */
+  async #haveBodies(prepared: readonly Prepared[]): Promise<boolean[]> {
+    const until = (await this.#former.now()) + MOVE_MS;
+    return Promise.all(
+      prepared.map(({ message, isCopied }) =>
+        isCopied ? this.#queue.keepsBody(message.id, until) : true,
+      ),
+    );
+  }
+
+  /** The body if it has one part, otherwise the number of parts that it has now; null if it is lost. */
+  async #bodyOf(message: FormerMessage): Promise<Buffer | number | null> {
+    const { id, parts } = message;
+    const joined = Math.ceil(parts / PARTS_MAX);
+    let count = 0;
+    for (let from = 0; from < parts; from += joined) {
+      const some = Array.from({ length: Math.min(joined, parts - from) }, (_, at) =>
+        this.#former.part(id, from + at),
+      );
+      const found = (await Promise.all(some)).filter((bytes) => bytes !== null);
+      if (found.length < some.length) return null;
+      if (parts === 1) return found[0]!;
+      await this.#queue.putPart(id, count, Buffer.concat(found));
+      count += 1;
+    }
+    return count;
+  }
+
+  /** Resolves with a letter for each message (scripts.ts). */
+  async #move(prepared: readonly Prepared[]): Promise<string> {
+    const { store, clock } = this.#options;
+    const now = clock.now();
+    const names = ['pending', 'failed', 'done', 'owners', 'attempts', 'fence', 'lock'] as const;
+    const keys = [...this.#keys.all, this.#keys.step(this.#token)];
+    keys.push(...names.map((name) => this.#former.key(name)));
+    this.#step += 1;
+    const args: (string | number)[] = [this.#step, this.#token];
+    for (const { message, jobs } of prepared) {
+      const own = this.#former.keysOf(message);
+      const { id, score, tries, reason, place } = message;
+      const added = jobs.map((job) => prepare(job, now, { tries, reason }));
+      keys.push(...own, ...added.flatMap((job) => this.#keys.of(job)));
+      args.push(id, score, tries, place === 'dead' ? 'd' : 'w', own.length, added.length);
+      args.push(...added.flatMap((job) => job.args));
+    }
+    const letters = String(await store.script(takeOver, keys, args, STEP_MS));
+    if (letters === '') throw new Error('another node has gone on with it');
+    return letters;
+  }
+
+  #tellNextHop(): void {
+    if (this.#hasTold || this.#options.nextHopHost !== null) return;
+    this.#hasTold = true;
+    this.#options.log.warn(
+      'Mail now goes to the mail exchangers (MX) of its recipients, since next_hop.host is empty. ' +
+        'For version 0.1.0 that meant 127.0.0.1; set next_hop.host: 127.0.0.1 to keep it',
+    );
+  }
+}
+
+function bytesOf({ content }: FormerMessage): number {
+  return Math.min(content?.facts.sizeBytes ?? 0, PART_BYTES) + 1_000;
+}
+
+/** Consecutive items whose sizes are at most `max` together, or a single one. */
+function* portions<Item>(
+  items: readonly Item[],
+  sizeOf: (item: Item) => number,
+  max: number,
+): Generator<Item[]> {
+  let some: Item[] = [];
+  let size = 0;
+  for (const item of items) {
+    if (some.length > 0 && size + sizeOf(item) > max) {
+      yield some;
+      [some, size] = [[], 0];
+    }
+    some.push(item);
+    size += sizeOf(item);
+  }
+  if (some.length > 0) yield some;
+}
+
+/** As many for each job as it can have recipients. */
+function withFailures(jobs: readonly MailJob[], failures: readonly RecipientFailure[]): MailJob[] {
+  return jobs.map((job, at) => {
+    const own = failures
+      .slice(at * RECIPIENTS_MAX, (at + 1) * RECIPIENTS_MAX)
+      .map((failure) => ({ ...failure, reason: failure.reason.slice(0, REASON_LENGTH) }));
+    return { ...job, payload: { ...job.payload, failures: own } };
+  });
+}

@@ -1,0 +1,82 @@
+// The units that open connections hold. They are renewed in the store as long as the connection is
+// open, so that those of a node that died leave their window. A unit taken while the store was away
+// gets there with the next renewal.
+
+import { reasonOf } from '../../base/errors.js';
+import type { Store } from '../../client/connection/store.js';
+import type { Logger } from '../../observe/logger.js';
+import type { Clock, Timer } from '../../platform/clock.js';
+import { renewUnits } from './steps.js';
+
+export interface Unit {
+  readonly key: string;
+  readonly member: string;
+}
+
+/** Units in one step. */
+const BATCH = 500;
+
+export class Leases {
+  readonly #store: Store;
+  readonly #log: Logger;
+  readonly #leaseMs: number;
+  readonly #held = new Map<string, Set<string>>();
+  readonly #timer: Timer;
+
+  constructor(store: Store, clock: Clock, log: Logger, leaseMs: number) {
+    this.#store = store;
+    this.#log = log;
+    this.#leaseMs = leaseMs;
+    this.#timer = clock.every(leaseMs / 3, () => void this.#renew());
+  }
+
+  stop(): void {
+    this.#timer.cancel();
+  }
+
+  /** How many units of `key` this node holds. */
+  count(key: string): number {
+    return this.#held.get(key)?.size ?? 0;
+  }
+
+  hold({ key, member }: Unit): void {
+    const members = this.#held.get(key) ?? new Set();
+    this.#held.set(key, members.add(member));
+  }
+
+  release({ key, member }: Unit): void {
+    const members = this.#held.get(key);
+    members?.delete(member);
+    if (members?.size === 0) this.#held.delete(key);
+  }
+
+  /** The counters have other names now. */
+  rename(nameOf: (key: string) => string): void {
+    const held = [...this.#held];
+    this.#held.clear();
+    for (const [key, members] of held)
+      for (const member of members) this.hold({ key: nameOf(key), member });
+  }
+
+  async #renew(): Promise<void> {
+    const units = [...this.#held].flatMap(([key, members]) =>
+      [...members].map((member) => ({ key, member })),
+    );
+    try {
+      for (let from = 0; from < units.length && this.#store.up; from += BATCH) {
+        const batch = units.slice(from, from + BATCH).filter((unit) => this.#isHeld(unit));
+        const members = batch.map(({ member }) => member);
+        const keys = batch.map(({ key }) => key);
+        // A repeated renewal could bring back a unit that was released since.
+        if (keys.length > 0)
+          await this.#store.script(renewUnits, keys, [this.#leaseMs, ...members], 0);
+      }
+    } catch (error) {
+      this.#log.debug('Open connections not renewed', { reason: reasonOf(error) });
+    }
+  }
+
+  #isHeld({ key, member }: Unit): boolean {
+    return this.#held.get(key)?.has(member) === true;
+  }
+}

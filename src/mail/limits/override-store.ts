@@ -1,0 +1,60 @@
+// The overrides of limits in the store: a hash with a JSON value for each `<limit> <target>`. Its
+// field `version` changes with every write, so nodes poll that field only.
+
+import type { Store } from '../../client/connection/store.js';
+import { script } from '../../client/jobs/lua.js';
+import { systemEntropy } from '../../platform/entropy.js';
+import { mailKeys } from '../keys.js';
+import * as lua from '../lua/texts.js';
+import type { Override } from './override-table.js';
+
+const putOverride = script('limits_override', lua.putOverride);
+const WRITE_MS = 10_000;
+
+export class OverrideStore {
+  readonly #store: Store;
+  readonly #key: string;
+
+  constructor(store: Store, namespace: string) {
+    this.#store = store;
+    this.#key = mailKeys(namespace).limitOverrides;
+  }
+
+  version(): Promise<string | null> {
+    return this.#store.run('hget', (client) => client.hget(this.#key, 'version'));
+  }
+
+  /** Sorted by limit and target. */
+  async list(): Promise<Override[]> {
+    const hash = await this.#store.run('hgetall', (client) => client.hgetall(this.#key));
+    return Object.keys(hash)
+      .sort()
+      .flatMap((field) => decode(hash[field]!) ?? []);
+  }
+
+  set(override: Override): Promise<void> {
+    return this.#put(override, JSON.stringify(override));
+  }
+
+  delete(override: Override): Promise<void> {
+    return this.#put(override, '');
+  }
+
+  async #put({ limit, target }: Override, value: string): Promise<void> {
+    const args = [`${limit} ${target}`, value, systemEntropy.bytes(8).toString('hex')];
+    await this.#store.script(putOverride, [this.#key], args, WRITE_MS);
+  }
+}
+
+/** Null for the version, and for a damaged value. */
+function decode(json: string): Override | null {
+  try {
+    const override = JSON.parse(json) as Override;
+    const { limit, target, max, per = '', burst = '' } = override;
+    return [limit, target, max, per, burst].every((one) => typeof one === 'string')
+      ? override
+      : null;
+  } catch {
+    return null;
+  }
+}

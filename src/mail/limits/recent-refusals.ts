@@ -1,0 +1,37 @@
+// How often each limit has refused something at this node in the last minutes. The other nodes and
+// the dashboard are told.
+
+import { RECENT_MINUTES } from '../../client/jobs/lua.js';
+import type { Clock } from '../../platform/clock.js';
+
+export class RecentRefusals {
+  readonly #clock: Clock;
+  /** By limit, for each minute in which there were some. */
+  readonly #minutes = new Map<number, Map<string, number>>();
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  add(limit: string): void {
+    const now = this.#minute();
+    const counts = this.#minutes.get(now) ?? new Map<string, number>();
+    counts.set(limit, (counts.get(limit) ?? 0) + 1);
+    this.#minutes.set(now, counts);
+  }
+
+  /** Limits that have refused nothing are left out. */
+  get counts(): Readonly<Record<string, number>> {
+    const oldest = this.#minute() - RECENT_MINUTES + 1;
+    const sums = new Map<string, number>();
+    for (const [minute, counts] of this.#minutes) {
+      if (minute < oldest) this.#minutes.delete(minute);
+      else for (const [limit, count] of counts) sums.set(limit, (sums.get(limit) ?? 0) + count);
+    }
+    return Object.fromEntries(sums);
+  }
+
+  #minute(): number {
+    return Math.floor(this.#clock.monotonic() / 60_000);
+  }
+}

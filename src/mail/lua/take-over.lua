@@ -1,0 +1,74 @@
+--- Makes messages jobs, if they are as they were read. KEYS after those of a job queue: pending,
+--- failed, done, owners, attempts, fence, lock, then those of each message and of its jobs. ARGV
+--- after the number of the step: value of the lock, then for each message its id, score and
+--- attempts, whether it has failed (d or w), the numbers of its keys and of its jobs, and the jobs
+--- (adding.lua).
+---
+--- Returns '' if somebody else has the lock, or a letter for each message: 1 if it was taken over,
+--- 0 if it has changed or is being delivered. An id without jobs is the end of a lease of the job
+--- queue, which nodes of 0.1.0 take for a message when it is over: then it is put back, for l; or
+--- the message is missing, for x.
+--- include ../../client/jobs/lua/step ../../client/jobs/lua/clock ../../client/jobs/lua/state
+--- include ../../client/jobs/lua/ready ../../client/jobs/lua/adding
+local PENDING, FAILED, DONE, OWNERS, ATTEMPTS, FENCE, LOCK =
+  unpack(KEYS, FIRST_KEY, LOCK_KEY)
+if call('GET', LOCK) ~= ARGV[2] then return done('') end
+
+local function isAsRead(id, score, attempts, place)
+  if (call('HGET', ATTEMPTS, id) or '0') ~= attempts then return false end
+  local died = call('ZSCORE', FAILED, id)
+  if place == 'd' then return died == score end
+  if died or (call('ZSCORE', PENDING, id) or '') ~= score then return false end
+  -- One that is in neither had a lease. It was delivered if there are no attempts any more.
+  return score ~= '' or (attempts ~= '0' and tonumber(call('ZSCORE', LEASED, id) or 0) <= now)
+end
+local dead = {}
+local function addJob(key, at, place, time)
+  local id, digit, group, _, keys, state = unpack(ARGV, at, at + 5)
+  if keys ~= '' then state = addKeys(key, at, state) end
+  states[used + 1] = id
+  states[used + 2] =
+    place .. '0 ' .. group .. ' ' .. positionOf(digit, call('INCR', SEQ)) .. ' ' .. state
+  used = used + 2
+  local times = place == 'd' and dead or delayed
+  times[#times + 1] = time
+  times[#times + 1] = id
+end
+
+local reply, taken, key, at = {}, {}, MESSAGE_KEY, 3
+while at <= #ARGV do
+  local id, score, attempts, place, keys, jobs = unpack(ARGV, at, at + 5)
+  local first, last, letter = key, key + keys - 1, '0'
+  key, at = last + 1, at + 6
+  if isAsRead(id, score, attempts, place) then
+    local isLease = sub(id, 1, 1) == ' ' or call('ZSCORE', TOKENS, id)
+    letter = jobs ~= '0' and '1' or isLease and 'l' or 'x'
+  end
+  local known = call('HGET', STATE, id)
+  -- A lease that has ended was damage to nodes of later versions.
+  local isNew = letter == '1' and (not known or match(known, '^d.* damaged: no state'))
+  if isNew then call('ZREM', DEAD, id) end
+  for _ = 1, tonumber(jobs) do
+    if isNew then addJob(key, at, place, score == '' and now or score) end
+    local data = keysOf(at)
+    key, at = key + (data or 0), at + 6
+  end
+  reply[#reply + 1] = letter
+  if letter ~= '0' then taken[#taken + 1] = { id, letter, first, last } end
+end
+if #dead > 0 then call('ZADD', DEAD, unpack(dead)) end
+addAll()
+for _, message in ipairs(taken) do
+  local id, letter, first, last = unpack(message)
+  if letter == 'l' then call('ZADD', LEASED, 'NX', now, id) else call('ZREM', LEASED, id) end
+  if letter == '1' then call('ZADD', DONE, now, id) end
+  call('ZREM', PENDING, id)
+  call('ZREM', FAILED, id)
+  call('HDEL', OWNERS, id)
+  call('HDEL', ATTEMPTS, id)
+  for i = first, last do call('DEL', KEYS[i]) end
+end
+call('ZREMRANGEBYSCORE', DONE, '-inf', now - REPEATED_MS)
+call('PEXPIRE', DONE, DAY_MS)
+call('PEXPIRE', FENCE, DAY_MS)
+return done(table.concat(reply))

@@ -1,0 +1,378 @@
+// What an SMTP server needs besides its port: limits, relay rules, sessions, the queue and
+// delivery. The store shares all of it with other servers.
+
+import { reasonOf } from '../../base/errors.js';
+import { Store, type StoreTls } from '../../client/connection/store.js';
+import { storeRisks } from '../../client/connection/store-risks.js';
+import type { Logger } from '../../observe/logger.js';
+import type { Clock, Timer } from '../../platform/clock.js';
+import { systemEntropy } from '../../platform/entropy.js';
+import { systemProcess } from '../../platform/process.js';
+import { allowWarnings } from '../address/access-list.js';
+import { Dane } from '../deliver/dane.js';
+import { MtaSts } from '../deliver/mta-sts.js';
+import { MailServers } from '../deliver/mx-lookup.js';
+import { NextHops } from '../deliver/next-hop.js';
+import { SMTP_PORT } from '../deliver/next-hop-name.js';
+import { OAuthTokens } from '../deliver/oauth.js';
+import { type PhaseLimits, phaseLimits } from '../deliver/phase-limits.js';
+import { PublishedTls } from '../deliver/published-tls.js';
+import { Routing } from '../deliver/routing.js';
+import { SecureDns } from '../deliver/secure-dns.js';
+import { DeliveryWorker } from '../deliver/worker.js';
+import { DnsLists } from '../filter/dnsbl.js';
+import { Rspamd } from '../filter/rspamd.js';
+import { limitPrefix, mailKeys } from '../keys.js';
+import { Takeover } from '../legacy/migration.js';
+import { Greylist } from '../limits/greylist.js';
+import type { GreylistExemptions } from '../limits/greylist-exemptions.js';
+import { Limits } from '../limits/limits.js';
+import { OverrideCache } from '../limits/override-cache.js';
+import { OverrideStore } from '../limits/override-store.js';
+import { RecentRefusals } from '../limits/recent-refusals.js';
+import { type DkimKey, DkimKeys } from '../message/dkim.js';
+import { QueueCapacity } from '../queue/capacity.js';
+import { MailQueue } from '../queue/queue.js';
+import { Removals } from '../queue/removals.js';
+import { Admission } from '../receive/admission.js';
+import { UserList } from '../receive/auth.js';
+import { type CallbacksOptions, SmtpCallbacks } from '../receive/callbacks.js';
+import { ClientNames } from '../receive/client-names.js';
+import { HiddenProxies } from '../receive/hidden-proxies.js';
+import { RelayPolicy } from '../receive/relay-policy.js';
+import { SenderRules } from '../receive/sender-rules.js';
+import { SessionRegistry } from '../receive/sessions.js';
+import { KnownRecipients } from '../recipients/known-recipients.js';
+import { type FileContents, RecipientFile } from '../recipients/recipient-file.js';
+import { ASK_MS, AskedRecipients, probeSenderOf } from '../recipients/verification.js';
+import type { MailConfig } from '../settings.js';
+import { certificateProblem } from '../status/certificate-end.js';
+import { addDestinationMetrics } from '../status/destination-metrics.js';
+import { logRemoved } from '../status/mail-log.js';
+import { SmtpMetrics } from '../status/metrics.js';
+
+/** The configuration, and the contents of the files that it names. */
+export interface MailFiles {
+  readonly config: MailConfig;
+  readonly tls: { readonly cert: string; readonly key: string } | null;
+  readonly storeTls: StoreTls;
+  readonly nextHopCa: string | undefined;
+  readonly dkimKeys: readonly DkimKey[];
+  readonly recipientFile: FileContents | null;
+  readonly greylistExemptions: GreylistExemptions;
+}
+
+export interface MailParts extends MailFiles {
+  readonly clock: Clock;
+  readonly log: Logger;
+  readonly random: () => number;
+}
+
+/** What only the server knows. */
+export interface Surroundings {
+  /** Servers that share the limits, with this one. */
+  readonly nodeCount: () => number;
+  /** Names in SMTP of all that share the queue. */
+  readonly hostnames: () => readonly string[];
+  /** 0 while there is none. */
+  readonly smtpPort: () => number;
+}
+
+const CHECK_WITHIN_MS = 86_400_000;
+const HTTPS_PORT = 443;
+const DNS_MS = 5_000;
+const REMOVALS_MS = 2_000;
+
+export class MailService {
+  #parts: MailParts;
+  readonly #surroundings: Surroundings;
+  #routing: Routing;
+  #published: PublishedTls;
+  readonly #destinationOf = (recipient: string, sender = ''): string =>
+    this.#routing.groupOf(recipient, sender);
+  readonly #tokens: OAuthTokens;
+  #removals: Timer | null = null;
+  readonly metrics: SmtpMetrics;
+  readonly refusals: RecentRefusals;
+  readonly store: Store;
+  readonly sessions: SessionRegistry;
+  readonly limits: Limits;
+  relay: RelayPolicy;
+  #recipients: KnownRecipients;
+  #names: ClientNames;
+  readonly #hiddenProxies: HiddenProxies;
+  #admission: Admission;
+  readonly queue: MailQueue;
+  readonly capacity: QueueCapacity;
+  readonly callbacks: SmtpCallbacks;
+
+  constructor(parts: MailParts, surroundings: Surroundings) {
+    const { config, clock, log } = parts;
+    this.#parts = parts;
+    this.#surroundings = surroundings;
+    this.#routing = new Routing(config);
+    this.metrics = new SmtpMetrics(config.nodeId);
+    this.refusals = new RecentRefusals(clock);
+    this.#tokens = new OAuthTokens(clock);
+    this.store = this.#openStore();
+    addDestinationMetrics(this.metrics.registry, this.store, config.namespace);
+    this.sessions = new SessionRegistry({
+      ...{ store: this.store, keys: mailKeys(config.namespace), clock },
+      log: log.child('sessions'),
+      ttlMs: config.sessionTtlMs,
+    });
+    this.limits = this.#openLimits();
+    this.relay = new RelayPolicy(config);
+    this.capacity = new QueueCapacity({
+      store: this.store,
+      namespace: config.namespace,
+      maxBytes: () => this.#parts.config.queueMaxBytes,
+      clock,
+      log: log.child('queue'),
+    });
+    this.queue = new MailQueue(this.store, config.namespace, {
+      ...config,
+      destinationOf: this.#destinationOf,
+      onDamage: (id, reason) => {
+        if (!id.startsWith(config.namespace)) log.error('Message lost', { id, reason });
+        else log.error('Foreign data set aside in the store', { key: id, reason });
+      },
+    });
+    this.#published = this.#openPublished();
+    this.#countLimits();
+    this.#recipients = this.#openRecipients();
+    this.#names = new ClientNames(config.nextHopDns, clock);
+    this.#hiddenProxies = new HiddenProxies([config.hostname, systemProcess.hostname], clock, log);
+    this.#admission = this.#openAdmission();
+    this.callbacks = new SmtpCallbacks(this.#callbackParts());
+    void this.#checkStore();
+    this.#warnOfProblems();
+  }
+
+  /** What can change does, also for sessions that are open. A worker that runs stays as it is. */
+  use(files: MailFiles): void {
+    this.#parts = { ...this.#parts, ...files };
+    const { config } = files;
+    this.store.useTls(files.storeTls);
+    this.#routing = new Routing(config);
+    this.limits.use(config.limits);
+    this.#countLimits();
+    this.relay = new RelayPolicy(config);
+    this.#published = this.#openPublished();
+    this.#recipients.close();
+    this.#recipients = this.#openRecipients();
+    this.#names = new ClientNames(config.nextHopDns, this.#parts.clock);
+    this.#admission = this.#openAdmission(this.#admission);
+    this.callbacks.use(this.#callbackParts());
+    this.#warnOfProblems();
+  }
+
+  /** What its operator should mend, for the other nodes and `doctor`. */
+  get problems(): readonly string[] {
+    const { tls, clock } = this.#parts;
+    const certificate = certificateProblem(tls?.cert, clock.now());
+    const proxies = this.#hiddenProxies.problems((client) => this.relay.isOwn(client, ''));
+    return [certificate, this.#recipients.problem, ...proxies].filter((each) => each !== '');
+  }
+
+  #warnOfProblems(): void {
+    const { config, greylistExemptions, log } = this.#parts;
+    const all = [...this.problems, ...allowWarnings(config.allow), ...greylistExemptions.warnings];
+    for (const what of all) log.warn('Needs attention', { what });
+  }
+
+  openWorker(): DeliveryWorker {
+    const { config, clock, log, random } = this.#parts;
+    return new DeliveryWorker({
+      ...config,
+      queue: this.queue,
+      nextHops: this.#openNextHops(phaseLimits(config.nextHopTimeoutMs)),
+      store: this.store,
+      dkim: new DkimKeys(this.#parts.dkimKeys),
+      routing: this.#routing,
+      clock,
+      log: log.child('delivery'),
+      random,
+      onResult: (result, ms, attempt) => this.metrics.delivery(result, ms, attempt),
+      onRecovered: () => this.metrics.recovered.inc(),
+      takeover: new Takeover({
+        ...config,
+        ...{ store: this.store, clock, log: log.child('queue') },
+        destinationOf: this.#destinationOf,
+      }),
+    });
+  }
+
+  #openPublished(): PublishedTls {
+    const { config, clock, nextHopCa: ca } = this.#parts;
+    const log = this.#parts.log.child('delivery');
+    const { nextHopDns: dns, namespace } = config;
+    const keyOf = mailKeys(namespace).stsPolicy;
+    return new PublishedTls({
+      dane: new Dane(new SecureDns(dns, DNS_MS)),
+      mtaSts: new MtaSts({ store: this.store, keyOf, dns, ca, port: HTTPS_PORT, clock, log }),
+      clock,
+      log,
+    });
+  }
+
+  start(): void {
+    this.sessions.start();
+    this.capacity.start();
+    this.#removals = this.#parts.clock.every(REMOVALS_MS, () => void this.#logRemovals());
+  }
+
+  /** The connection to the store stays, for what is left to be done. */
+  async stop(): Promise<void> {
+    this.#removals?.cancel();
+    this.queue.close();
+    this.capacity.stop();
+    this.limits.stop();
+    this.#recipients.close();
+    await this.sessions.stop();
+  }
+
+  async #logRemovals(): Promise<void> {
+    if (!this.store.up) return;
+    const { config, log } = this.#parts;
+    try {
+      const ids = await new Removals(this.store, config.namespace).take();
+      for (const id of ids) logRemoved(log, id);
+    } catch (error) {
+      log.debug('Deleted messages are not in the log yet', { reason: reasonOf(error) });
+    }
+  }
+
+  /** Once, as soon as the store can be reached. */
+  async #checkStore(): Promise<void> {
+    const { log } = this.#parts;
+    try {
+      if (!(await this.store.waitUntilUp(CHECK_WITHIN_MS))) return;
+      const risks = storeRisks(String(await this.store.command('INFO')));
+      for (const reason of risks) log.warn('The store may lose queued mail', { reason });
+    } catch (error) {
+      log.debug('The store was not checked', { reason: reasonOf(error) });
+    }
+  }
+
+  #openNextHops(limits: PhaseLimits): NextHops {
+    const { config, random, nextHopCa } = this.#parts;
+    const servers = new MailServers({
+      dns: config.nextHopDns,
+      timeoutMs: limits.connectMs,
+      // With a host, it is the port of that host.
+      port: config.nextHopHost === null ? config.nextHopPort : SMTP_PORT,
+      random,
+      ownNames: () => [config.hostname, ...this.#surroundings.hostnames()],
+      ownPort: this.#surroundings.smtpPort,
+    });
+    const settings = {
+      verify: config.nextHopVerify,
+      ca: nextHopCa,
+      limits,
+      name: config.hostname,
+    };
+    return new NextHops(settings, { servers, published: this.#published, tokens: this.#tokens });
+  }
+
+  #openRecipients(): KnownRecipients {
+    const { config, recipientFile, clock } = this.#parts;
+    const { store, relay } = this;
+    const log = this.#parts.log.child('recipients');
+    const { recipientFile: path, namespace, nextHopTimeoutMs } = config;
+    const limits = phaseLimits(Math.min(nextHopTimeoutMs || ASK_MS, ASK_MS));
+    return new KnownRecipients({
+      ...{ config, relay },
+      file: recipientFile && new RecipientFile(path ?? '', recipientFile, clock, log),
+      asked: new AskedRecipients({
+        store,
+        namespace,
+        clock,
+        log,
+        sender: probeSenderOf(config),
+        nextHops: this.#openNextHops(limits),
+        destinationOf: (recipient) => this.#routing.destinationOf(recipient),
+      }),
+    });
+  }
+
+  #openStore(): Store {
+    const { config, storeTls, clock, log } = this.#parts;
+    return new Store({
+      address: config.storeUrl,
+      dns: config.storeDns,
+      cluster: config.storeCluster,
+      commandTimeoutMs: config.commandTimeoutMs,
+      tls: storeTls,
+      clientName: `helios-smtp-${config.nodeId}`,
+      clock,
+      log: log.child('store'),
+      observe: (command, ms, failed) => this.metrics.command(command, ms, failed),
+    });
+  }
+
+  #openLimits(): Limits {
+    const { config, clock, log } = this.#parts;
+    return new Limits({
+      limits: config.limits,
+      store: this.store,
+      clock,
+      log: log.child('limits'),
+      overrides: new OverrideCache(
+        new OverrideStore(this.store, config.namespace),
+        clock,
+        log.child('limits'),
+      ),
+      ratePrefix: config.ratePrefix,
+      prefix: () => limitPrefix(config.ratePrefix, this.store),
+      owner: `${config.nodeId}.${systemEntropy.bytes(6).toString('hex')}`,
+      commandTimeoutMs: config.commandTimeoutMs,
+      nodeCount: this.#surroundings.nodeCount,
+      onReached: (limit) => {
+        this.metrics.rateLimitHits.inc({ limit });
+        this.refusals.add(limit);
+      },
+      onAlone: () => this.metrics.localFallback.inc(),
+    });
+  }
+
+  /** A limit that nobody has reached is listed too. */
+  #countLimits(): void {
+    const { limits } = this.#parts.config;
+    for (const { name } of limits) this.metrics.rateLimitHits.inc({ limit: name }, 0);
+  }
+
+  #openAdmission(before?: Admission): Admission {
+    const { config, clock, log } = this.#parts;
+    const { limits, relay } = this;
+    const options = {
+      ...config,
+      ...{ limits, relay, recipients: this.#recipients, clock, log: log.child('smtp') },
+      dnsLists: new DnsLists(config, clock, log.child('smtp')),
+      greylist: new Greylist(this.store, config, this.#parts.greylistExemptions),
+      names: this.#names,
+      users: new UserList(config.authUsers),
+    };
+    return new Admission(options, before);
+  }
+
+  #callbackParts(): CallbacksOptions {
+    const { config, tls, dkimKeys, clock } = this.#parts;
+    const { store, sessions, metrics, queue } = this;
+    const log = this.#parts.log.child('smtp');
+    const { hostname, maxMessageBytes } = config;
+    return {
+      ...{ config, tls, store, sessions, metrics, clock, log, admission: this.#admission },
+      capacity: this.capacity,
+      names: this.#names,
+      senders: new SenderRules(config.authSenders, config.authUsers),
+      hiddenProxies: this.#hiddenProxies,
+      intake: {
+        ...{ queue, clock, log, hostname, maxMessageBytes, dkim: new DkimKeys(dkimKeys) },
+        defaultDomain: config.relayDomains.find((one) => !one.startsWith('.')) ?? hostname,
+        isCrowded: () => sessions.size > config.maxClients / 2,
+        filter: new Rspamd(config, this.#parts.log.child('filter')),
+      },
+    };
+  }
+}

@@ -1,0 +1,317 @@
+// An SMTP node: creates its parts (store, limiter, queue, sessions, worker, listeners), and starts
+// and stops them in order. Its SMTP servers are our own, or the one of a program that uses our
+// library (shared-mail.ts).
+
+import type { SMTPServer } from 'smtp-server';
+import { reasonOf } from '../../base/errors.js';
+import { StoreUnavailable } from '../../client/connection/store.js';
+import {
+  Cluster,
+  lookAtCluster,
+  type WantedState,
+  wantState,
+} from '../../client/coordination/cluster.js';
+import type { ClusterView, NodeState } from '../../client/coordination/view.js';
+import type { Logger } from '../../observe/logger.js';
+import { metricsText } from '../../observe/metrics-text.js';
+import { type HttpHandler, type HttpListener, listenHttp } from '../../platform/http.js';
+import { listenOrExplain } from '../../platform/listen.js';
+import { loadMeter } from '../../platform/load.js';
+import { mailKeys } from '../keys.js';
+import { QueueControl } from '../queue/queue-control.js';
+import { SmtpListener } from '../receive/listener.js';
+import { ProxyKey } from '../receive/proxy-link.js';
+import { ProxyPort } from '../receive/proxy-port.js';
+import { logRules } from '../receive/relay-policy.js';
+import { configAfter, logReload } from '../reload.js';
+import type { MailConfig } from '../settings.js';
+import { addCapacityMetrics } from '../status/capacity-metrics.js';
+import {
+  addClusterMetrics,
+  clusterStatus,
+  logEvent,
+  nodeList,
+  withNodeStates,
+} from '../status/cluster-status.js';
+import type { SmtpMetrics } from '../status/metrics.js';
+import { statusHandler } from '../status/status-server.js';
+import { type MailFiles, type MailParts, MailService } from './mail-service.js';
+import { Duty } from './maintenance-mode.js';
+
+const FAILURES_SHOWN = 50;
+const HEARTBEAT_MS = 2_000;
+/** A node that was silent for so long has failed. */
+const FAILURE_MS = 8_000;
+/** A failed node stays listed over a long weekend, or until somebody removes it. */
+const FORGET_MS = 4 * 86_400_000;
+
+export class SmtpNode {
+  #config: MailConfig;
+  readonly #log: Logger;
+  readonly service: MailService;
+  readonly cluster: Cluster;
+  readonly #duty: Duty;
+  readonly #listener: SmtpListener;
+  readonly #proxyPort: ProxyPort;
+  readonly #status: HttpHandler;
+  #http: HttpListener | null = null;
+  #stopping: Promise<void> | null = null;
+
+  constructor(parts: MailParts) {
+    const { config, clock, log } = parts;
+    this.#config = config;
+    this.#log = log;
+    const service = new MailService(parts, {
+      nodeCount: () => this.#runningNodes(),
+      hostnames: () => this.cluster.view.nodes.map(({ facts }) => String(facts.hostname)),
+      smtpPort: () => this.smtpPort,
+    });
+    this.service = service;
+    this.cluster = this.#openCluster(parts);
+    const { callbacks, sessions, store } = service;
+    this.#listener = new SmtpListener({
+      ...{ config, callbacks, sessions, clock },
+      log: log.child('smtp'),
+    });
+    this.#duty = new Duty({
+      listener: this.#listener,
+      openWorker: () => service.openWorker(),
+      drainTimeoutMs: config.drainTimeoutMs,
+      answerTimeoutMs: () => this.#config.nextHopDrainMs,
+      announce: (state) => this.cluster.announce(state),
+      log,
+    });
+    this.#proxyPort = new ProxyPort({
+      key: new ProxyKey(store, mailKeys(config.namespace)),
+      clock,
+      unready: () => this.#unready(),
+      accept: (socket, client) => this.#listener.serveProxied(socket, client),
+      log: log.child('proxy'),
+    });
+    this.#status = this.#statusOf(new QueueControl(store, config.namespace, clock));
+    addClusterMetrics(this.metrics.registry, () => this.cluster.view);
+    addCapacityMetrics(this.metrics.registry, () => service.capacity.use);
+    this.metrics.watch({
+      storeUp: () => store.up,
+      activeConnections: () => this.#listener.active,
+      activeDeliveries: () => this.#duty.deliveries,
+      depth: () => service.queue.depth(),
+    });
+  }
+
+  get metrics(): SmtpMetrics {
+    return this.service.metrics;
+  }
+
+  get smtpPort(): number {
+    return this.#listener.port;
+  }
+
+  get httpPort(): number {
+    return this.#http?.port ?? 0;
+  }
+
+  get storeUp(): boolean {
+    return this.service.store.up;
+  }
+
+  /** Whether the node takes mail, and what it does before maintenance and after it. */
+  get state(): NodeState {
+    return this.#duty.state;
+  }
+
+  /**
+   * Rejects with E_LISTEN if a port cannot be used. If the store is down, the node starts and waits
+   * for it.
+   */
+  start(): Promise<void> {
+    this.#listener.makeServers();
+    return this.#start(true);
+  }
+
+  /** The same with a server that has our callbacks. `hasHttp`: whether the port for HTTP opens. */
+  serve(server: SMTPServer, hasHttp: boolean): Promise<void> {
+    this.#listener.takeServer(server);
+    return this.#start(hasHttp);
+  }
+
+  /** Delivers mail for a server that is not known here. The other nodes do not hear of this one. */
+  async deliver(): Promise<void> {
+    await this.service.store.waitUntilUp(this.#config.commandTimeoutMs);
+    await this.service.capacity.measure();
+    await this.service.limits.loadOverrides();
+    if (this.#stopping !== null) return;
+    await this.#duty.start();
+    this.service.start();
+  }
+
+  async #start(hasHttp: boolean): Promise<void> {
+    try {
+      if (hasHttp) this.#http = await this.#listenHttp();
+      if (!(await this.service.store.waitUntilUp(this.#config.commandTimeoutMs))) {
+        this.#log.warn('Starting without the store: mail is refused with 451 until it is up');
+      }
+      await this.service.capacity.measure();
+      await this.service.limits.loadOverrides();
+      if (this.#stopping !== null) return;
+      const { smtpHost: host, proxyPort: port } = this.#config;
+      await listenOrExplain({ host, port }, 'helios-proxy', (at) =>
+        this.#proxyPort.listen(at.host, at.port),
+      );
+      await this.#duty.start();
+    } catch (error) {
+      this.#proxyPort.close();
+      await this.#http?.close();
+      this.service.limits.stop();
+      this.service.store.close();
+      throw error;
+    }
+    this.service.start();
+    await this.cluster.join(this.#duty.state);
+    logRules(this.#log, this.#config);
+    this.#log.info('Ready', {
+      node: this.#config.nodeId,
+      ...(this.storeUp ? {} : { store: 'away: mail gets 451 until it is there' }),
+      smtp: this.smtpPort,
+      ...this.#listener.userPorts,
+      http: this.httpPort,
+    });
+  }
+
+  /** Uses the files from now on, without a pause for anybody, and logs what takes a restart. */
+  reload(files: MailFiles): void {
+    const reload = configAfter(this.#config, files.config);
+    const { config } = reload;
+    this.#config = config;
+    this.service.use({ ...files, config });
+    this.#listener.renew();
+    this.#duty.renewWorker();
+    logRules(this.#log, config);
+    logReload(this.#log, reload);
+  }
+
+  /**
+   * For maintenance the node takes no more clients and messages, hands over or finishes those that
+   * it has, and gives back its leases. It stays so, also after a restart, until it is to be active.
+   * Resolves when the state is reached. Rejects if the store cannot be reached.
+   */
+  async want(state: WantedState): Promise<void> {
+    const { nodeId, namespace } = this.#config;
+    await wantState(this.service.store, namespace, nodeId, state);
+    await this.cluster.announce(this.#duty.state);
+    await this.#duty.want(state);
+  }
+
+  /**
+   * Finishes current work within the drain timeout, releases the leases and closes everything. May
+   * be called more than once.
+   */
+  stop(): Promise<void> {
+    this.#stopping ??= this.#stop();
+    return this.#stopping;
+  }
+
+  async #stop(): Promise<void> {
+    const { drainTimeoutMs } = this.#config;
+    this.#log.info('Stopping', { drainMs: drainTimeoutMs });
+    this.#proxyPort.close();
+    await this.#duty.end();
+    await this.service.stop();
+    await this.cluster.leave().catch((error: unknown) => {
+      this.#log.debug('Not signed off, the lease ends', { reason: reasonOf(error) });
+    });
+    await this.#http?.close();
+    this.service.store.close();
+    this.#log.info('Stopped');
+  }
+
+  #openCluster({ clock, log, config }: MailParts): Cluster {
+    const startedAt = clock.now();
+    const load = loadMeter();
+    const { capacity } = this.service;
+    return new Cluster(this.service.store, config.nodeId, {
+      ...{ prefix: config.namespace, heartbeatMs: HEARTBEAT_MS, failureMs: FAILURE_MS, clock },
+      forgetMs: FORGET_MS,
+      facts: () => ({
+        hostname: config.hostname,
+        region: config.region,
+        weight: config.proxyWeight,
+        proxy_address: config.proxyAddress,
+        proxy_port: this.#proxyPort.port,
+        smtp_port: this.smtpPort,
+        http_port: this.httpPort,
+        started_at: startedAt,
+        connections: this.#listener.active,
+        accepted: this.service.callbacks.accepted,
+        deliveries: this.#duty.deliveries,
+        queue_bytes: capacity.use.bytes,
+        queue_max_bytes: capacity.use.maxBytes,
+        queue_refusal: capacity.use.refusal,
+        load: load(),
+        refused: this.service.refusals.counts,
+        limits: this.#config.limits,
+        problems: this.service.problems,
+        at: clock.now(),
+      }),
+      onEvent: (event) => logEvent(log.child('cluster'), event),
+      onWanted: (state) => void this.#duty.want(state),
+      onError: (error) => {
+        const level = error instanceof StoreUnavailable ? 'debug' : 'warn';
+        log[level]('Heartbeat failed', { reason: reasonOf(error) });
+      },
+    });
+  }
+
+  /** Including this one. */
+  #runningNodes(): number {
+    return this.cluster.view.nodes.filter(({ isRunning }) => isRunning).length;
+  }
+
+  #look(): Promise<ClusterView> {
+    return lookAtCluster(this.service.store, this.#config.namespace);
+  }
+
+  #listenHttp(): Promise<HttpListener> {
+    const { metricsHost: host, metricsPort: port } = this.#config;
+    const onError = (error: unknown): void => {
+      this.#log.warn('HTTP request failed', { reason: reasonOf(error) });
+    };
+    return listenOrExplain({ host, port }, 'HTTP', (at) =>
+      listenHttp({ ...at, onError }, this.#status),
+    );
+  }
+
+  /** Why this node takes no sessions. With a full queue it still does, and replies with 452. */
+  #unready(): string[] {
+    return [
+      ...(this.service.store.up ? [] : ['the store is not connected']),
+      ...(this.#stopping === null ? [] : ['the node is stopping']),
+      ...(this.#duty.state === 'active' ? [] : [`the node is in the state ${this.#duty.state}`]),
+    ];
+  }
+
+  #statusOf(messages: QueueControl): HttpHandler {
+    const { queue, capacity } = this.service;
+    return statusHandler(
+      {
+        unready: () => [...this.#unready(), capacity.use.refusal].filter((why) => why !== ''),
+        metrics: () => metricsText(this.metrics.registry),
+        metricsType: this.metrics.registry.contentType,
+        sessions: async () => ({
+          sessions: withNodeStates(await this.service.sessions.list(), await this.#look()),
+        }),
+        nodes: async () => ({ nodes: nodeList(await this.#look()) }),
+        cluster: async () => clusterStatus(await this.#look()),
+        want: (state) => this.want(state),
+        state: () => this.#duty.state,
+        queue: async () => ({
+          ...(await queue.depth()),
+          delivering_here: this.#duty.deliveries,
+          last_failed: await queue.failures(FAILURES_SHOWN),
+        }),
+        messages,
+      },
+      this.#config.metricsToken,
+    );
+  }
+}

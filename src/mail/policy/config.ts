@@ -1,0 +1,52 @@
+// The configuration of helios-policy, from its command line, variables and YAML file.
+
+import {
+  type Command,
+  type Invocation,
+  type Loaded,
+  type Rule,
+  readCommand,
+} from '../../config/sources.js';
+import { LIMIT_RULE, STORE_RULES } from '../config.js';
+import type { Counted, Limit } from '../limits/limit.js';
+import { POLICY, type PolicySettings } from './settings.js';
+
+/** Throws ConfigError with all problems. `machineName` is the default for the id. */
+export function loadPolicyConfig(
+  invocation: Invocation,
+  machineName: string,
+): Command<Loaded<PolicySettings>> {
+  return readCommand(POLICY, invocation, (sources, options) => {
+    sources.takeOptions(options);
+    return sources.finish(RULES, { nodeId: () => machineName });
+  });
+}
+
+const RULES: readonly Rule<PolicySettings>[] = [
+  ...STORE_RULES,
+  LIMIT_RULE,
+  { about: ['limits'], check: limitsWork },
+];
+
+/** What Postfix does not tell, and what does it instead. */
+const UNKNOWN_HERE: Readonly<Partial<Record<Counted, string>>> = {
+  connections: 'smtpd_client_connection_rate_limit in main.cf',
+  'open-connections': 'smtpd_client_connection_count_limit in main.cf',
+  'failed-logins': 'smtpd_client_auth_rate_limit in main.cf',
+};
+
+function limitsWork({ values, origins, problems }: Loaded<PolicySettings>): void {
+  for (const limit of values.limits) {
+    const problem = problemOf(limit);
+    if (problem !== null) problems.add(origins.limits.label, `${limit.name}: ${problem}`);
+  }
+}
+
+function problemOf({ of, algorithm }: Limit): string | null {
+  const instead = UNKNOWN_HERE[of];
+  if (instead !== undefined) {
+    return `Postfix does not tell a policy server about ${of}; expected messages, recipients or bytes, and ${instead}`;
+  }
+  if (algorithm !== 'leaky-bucket') return null;
+  return 'Postfix would not wait as long as a leaky-bucket lets clients wait; expected token-bucket';
+}

@@ -1,0 +1,138 @@
+// What Postfix is told about a message: the greylist and the limits that all servers share. The
+// answer is never OK, which would end the checks of Postfix and could open a relay.
+
+import { reasonOf } from '../../base/errors.js';
+import type { Logger } from '../../observe/logger.js';
+import type { Clock } from '../../platform/clock.js';
+import { settledWithin } from '../../platform/deadline.js';
+import { AccessList } from '../address/access-list.js';
+import { isInNetworks } from '../address/networks.js';
+import type { Greylist } from '../limits/greylist.js';
+import type { Limits } from '../limits/limits.js';
+import { RecentNames } from '../limits/recent-names.js';
+import type { SmtpReply } from '../smtp-reply.js';
+import { type Mail, readMail } from './mail.js';
+import type { PolicyRequest } from './protocol.js';
+import type { Reservations } from './reservations.js';
+import type { PolicyConfig } from './settings.js';
+
+export interface DecisionsOptions {
+  readonly config: Pick<PolicyConfig, 'trusted' | 'allow' | 'dryRun'>;
+  readonly limits: Limits;
+  readonly greylist: Greylist;
+  /** The store has been away for so long that it is not asked. */
+  readonly isStoreAway: () => boolean;
+  readonly clock: Clock;
+  readonly log: Logger;
+}
+
+export interface Decision {
+  readonly result: 'passed' | 'greylisted' | 'limited';
+  /** As in access(5) of Postfix. */
+  readonly action: string;
+}
+
+const PASSED: Decision = { result: 'passed', action: 'DUNNO' };
+const REFUNDED: Decision = {
+  result: 'limited',
+  action: '450 4.7.1 The reservation for this message was cancelled, try again',
+};
+/** Postfix would wait longer, but its client waits too. */
+const ANSWER_MS = 1_900;
+/** The rest is for the limits. */
+const GREYLIST_MS = 900;
+/** How long a request waits for a refund, which then completes in the background. */
+const REFUND_MS = 400;
+
+export class Decisions {
+  #options: DecisionsOptions;
+  #allow: AccessList;
+  /** Names of what was let through. */
+  readonly #counted = new RecentNames();
+  #unnamed = 0;
+
+  constructor(options: DecisionsOptions) {
+    this.#options = options;
+    this.#allow = new AccessList(options.config.allow);
+  }
+
+  /** From now on. */
+  use(changed: Pick<DecisionsOptions, 'config' | 'greylist'>): void {
+    this.#options = { ...this.#options, ...changed };
+    this.#allow = new AccessList(changed.config.allow);
+  }
+
+  /** Never rejects. */
+  async decide(request: PolicyRequest, reservations: Reservations): Promise<Decision> {
+    const { clock, config, log } = this.#options;
+    const deadline = clock.monotonic() + ANSWER_MS;
+    const mail = readMail(request, () => `unnamed ${++this.#unnamed}`);
+    const isReserved = await reservations.begin(mail, REFUND_MS);
+    const decision = isReserved ? await this.#judge(mail, reservations, deadline) : REFUNDED;
+    const result = config.dryRun ? 'passed' : decision.result;
+    await reservations.end(mail, result, deadline - clock.monotonic());
+    if (decision.result === 'passed') return PASSED;
+    const { client, user } = mail.caller;
+    const queueId = request.get('queue_id') ?? '';
+    log.info(config.dryRun ? 'Would be refused' : 'Refused', {
+      ...{ client, user, from: mail.sender, to: mail.recipient },
+      // Postfix names a message when it has accepted a recipient.
+      ...(queueId === '' ? {} : { queueId }),
+      answer: decision.action,
+    });
+    return config.dryRun ? { ...decision, action: `WARN ${decision.action}` } : decision;
+  }
+
+  async #judge(mail: Mail, reservations: Reservations, deadline: number): Promise<Decision> {
+    const { client, senderDomain } = mail.caller;
+    const names = [mail.clientName, senderDomain];
+    if (this.#allow.hasClient(client) || names.some((name) => this.#allow.hasDomain(name))) {
+      return PASSED;
+    }
+    const early = await this.#tooEarly(mail);
+    if (early !== null) {
+      return { result: 'greylisted', action: `DEFER_IF_PERMIT ${early.message}` };
+    }
+    for (const count of mail.counts) {
+      const refusal = await this.#take(mail, count, reservations, deadline);
+      if (refusal === null) continue;
+      return { result: 'limited', action: `${refusal.responseCode} ${refusal.message}` };
+    }
+    return PASSED;
+  }
+
+  async #tooEarly(mail: Mail): Promise<SmtpReply | null> {
+    const { config, greylist, isStoreAway, clock, log } = this.#options;
+    const { client, user } = mail.caller;
+    if (mail.stage !== 'RCPT' || client === '' || user !== '' || isStoreAway()) return null;
+    if (this.#counted.has(mail.nameOf('recipients'))) return null;
+    if (isInNetworks(config.trusted, client)) return null;
+    const { sender, recipient } = mail;
+    const clientName = mail.clientName === 'unknown' ? '' : mail.clientName;
+    try {
+      const asked = greylist.refusal({ client, clientName, sender, recipient });
+      return (await settledWithin(clock, asked, GREYLIST_MS)) ? await asked : null;
+    } catch (error) {
+      log.debug('Not greylisted', { client, reason: reasonOf(error) });
+      return null;
+    }
+  }
+
+  /** What was counted for an earlier request about the same message is left out. */
+  async #take(
+    mail: Mail,
+    [of, amount]: Mail['counts'][number],
+    reservations: Reservations,
+    deadline: number,
+  ): Promise<SmtpReply | null> {
+    const { caller, nameOf } = mail;
+    const { clock, limits } = this.#options;
+    const left = of.filter((each) => !this.#counted.has(nameOf(each)));
+    if (left.length === 0) return null;
+    const withinMs = deadline - clock.monotonic();
+    const { refusal, charges } = await limits.take(left, caller, amount, { nameOf, withinMs });
+    reservations.add(mail, charges);
+    if (refusal === null) for (const each of left) this.#counted.add(nameOf(each));
+    return refusal;
+  }
+}

@@ -1,0 +1,143 @@
+// The connections of Postfix. They stay open, and requests are answered in their order. What is no
+// request ends the connection: Postfix then does what its default_action says.
+
+import { createServer, type Server, type Socket } from 'node:net';
+import { reasonOf } from '../../base/errors.js';
+import type { Logger } from '../../observe/logger.js';
+import type { Clock, Timer } from '../../platform/clock.js';
+import { settledWithin } from '../../platform/deadline.js';
+import { listenOrExplain } from '../../platform/listen.js';
+import { listenOnPath } from '../../platform/local-socket.js';
+import { listenOn } from '../../platform/net.js';
+import { isInNetworks, type Network } from '../address/networks.js';
+import { LocalLimiter } from '../limits/local-limiter.js';
+import { formatAnswer, NoRequest, type PolicyRequest, RequestReader } from './protocol.js';
+import type { ListenAt } from './settings.js';
+
+/** Neither function rejects. */
+export interface ConnectionHandler {
+  /** Resolves with the action. */
+  readonly answer: (request: PolicyRequest) => Promise<string>;
+  /** Postfix has closed the connection cleanly, between two requests. */
+  readonly end: () => Promise<void>;
+}
+
+export interface ListenerOptions {
+  readonly listen: ListenAt;
+  /** Who may connect, unless it is a Unix socket. */
+  readonly trusted: () => readonly Network[];
+  /** Called once for each connection. */
+  readonly accept: () => ConnectionHandler;
+  readonly clock: Clock;
+  readonly log: Logger;
+}
+
+/** From the beginning of a request to its end. */
+const REQUEST_MS = 10_000;
+/** Longer than any answer takes. */
+const STOP_MS = 2_500;
+/** Of answers that the other side does not read. */
+const UNREAD_BYTES_MAX = 64 * 1024;
+/** For each address. */
+const LINES = { max: 20, windowMs: 60_000 };
+
+export class PolicyListener {
+  readonly #options: ListenerOptions;
+  readonly #server: Server;
+  /** With whether a request is being answered. */
+  readonly #sockets = new Map<Socket, boolean>();
+  readonly #logged = new LocalLimiter();
+  #isStopping = false;
+
+  constructor(options: ListenerOptions) {
+    this.#options = options;
+    // Some tools send a request and nothing more, and then wait.
+    const settings = { noDelay: true, keepAlive: true, allowHalfOpen: true };
+    this.#server = createServer(settings, (socket) => void this.#serve(socket));
+  }
+
+  get connections(): number {
+    return this.#sockets.size;
+  }
+
+  /** 0 for a Unix socket. */
+  get port(): number {
+    const address = this.#server.address();
+    return typeof address === 'object' && address !== null ? address.port : 0;
+  }
+
+  /** Rejects with E_LISTEN. */
+  async listen(): Promise<void> {
+    const { listen } = this.#options;
+    if (typeof listen === 'string') await listenOnPath(this.#server, listen);
+    else await listenOrExplain(listen, 'policy.listen', (at) => listenOn(this.#server, at));
+    this.#server.on('error', (error) => {
+      this.#options.log.warn('A connection was not accepted', { reason: reasonOf(error) });
+    });
+  }
+
+  /** Requests that have arrived are answered. */
+  async stop(): Promise<void> {
+    this.#isStopping = true;
+    const closed = new Promise((resolve) => this.#server.close(resolve));
+    for (const [socket, isBusy] of this.#sockets) if (!isBusy) socket.destroy();
+    await settledWithin(this.#options.clock, closed, STOP_MS);
+    for (const socket of this.#sockets.keys()) socket.destroy();
+  }
+
+  async #serve(socket: Socket): Promise<void> {
+    const from = socket.remoteAddress ?? 'a Unix socket';
+    this.#sockets.set(socket, false);
+    try {
+      const { listen, trusted } = this.#options;
+      if (typeof listen !== 'string' && !isInNetworks(trusted(), from)) {
+        throw new NoRequest('its address is not in policy.trusted');
+      }
+      await this.#talk(socket);
+    } catch (error) {
+      this.#report(from, error);
+    } finally {
+      this.#sockets.delete(socket);
+      socket.destroySoon();
+    }
+  }
+
+  async #talk(socket: Socket): Promise<void> {
+    const reader = new RequestReader();
+    const handler = this.#options.accept();
+    let timer: Timer | null = null;
+    try {
+      for await (const chunk of socket) {
+        this.#sockets.set(socket, true);
+        for (const request of reader.read(chunk as Buffer)) {
+          timer?.cancel();
+          timer = null;
+          socket.write(formatAnswer(await handler.answer(request)), 'latin1');
+          if (socket.writableLength > UNREAD_BYTES_MAX) throw new NoRequest('it reads no answers');
+        }
+        this.#sockets.set(socket, false);
+        if (this.#isStopping) return;
+        if (reader.isInside) timer ??= this.#endLater(socket);
+      }
+    } finally {
+      timer?.cancel();
+    }
+    if (reader.isInside) throw new NoRequest('the last request has no empty line at its end');
+    await handler.end();
+  }
+
+  #endLater(socket: Socket): Timer {
+    const error = new NoRequest(`a request has not ended after ${REQUEST_MS / 1_000} s`);
+    return this.#options.clock.after(REQUEST_MS, () => socket.destroy(error));
+  }
+
+  #report(from: string, error: unknown): void {
+    const { clock, log } = this.#options;
+    const reason = reasonOf(error);
+    // Postfix may break a connection at any time.
+    if (!(error instanceof NoRequest)) log.debug('Connection lost', { from, reason });
+    else if (this.#logged.take(from, LINES, clock.monotonic()) === 0) {
+      log.warn('Not answered, connection closed', { from, reason });
+    }
+  }
+}

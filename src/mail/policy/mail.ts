@@ -1,0 +1,81 @@
+// What a request of Postfix says about a message, and what is counted at its stage.
+
+import { createHash } from 'node:crypto';
+import { isIP } from 'node:net';
+import { domainOf } from '../address/domains.js';
+import { canonicalIp } from '../address/ip-address.js';
+import type { Counted } from '../limits/limit.js';
+import type { Caller } from '../limits/uses.js';
+import type { PolicyRequest } from './protocol.js';
+
+export interface Mail {
+  /** The same in all requests about one message. */
+  readonly id: string;
+  /** The smtpd process that receives the message; null if the request has no `instance`. */
+  readonly process: string | null;
+  /** With `policy_context=refund`, the operator states that Postfix reports the end of data. */
+  readonly promisesEnd: boolean;
+  /** The recipients that Postfix has accepted; 0 before DATA. */
+  readonly recipientCount: number;
+  readonly caller: Required<Caller>;
+  /** As the DNS confirms it, or `unknown`. */
+  readonly clientName: string;
+  readonly sender: string;
+  readonly recipient: string;
+  readonly stage: string;
+  /** What is counted now, in steps, and how many units. */
+  readonly counts: readonly (readonly [of: readonly Counted[], amount: number])[];
+  /** Names a unit, so that a request that is repeated counts once. */
+  readonly nameOf: (of: Counted) => string;
+}
+
+/** `unique` names a message that Postfix has not named. */
+export function readMail(request: PolicyRequest, unique: () => string): Mail {
+  const read = (name: string): string => request.get(name) ?? '';
+  const client = canonicalIp(read('client_address'));
+  const [sender, recipient] = [read('sender'), read('recipient')];
+  const stage = read('protocol_state').toUpperCase();
+  const instance = read('instance') || unique();
+  const message = hash(instance);
+  const names: Partial<Record<Counted, string>> = {
+    messages: `m:${message}`,
+    recipients: `r:${stage === 'RCPT' ? hash(`${instance}\n${recipient}`) : message}`,
+    bytes: `b:${message}`,
+  };
+  const count = (name: string): number => (/^\d{1,15}$/.test(read(name)) ? Number(read(name)) : 0);
+  return {
+    id: message,
+    // An instance is `pid.seconds.microseconds.sequence`.
+    process: read('instance') === '' ? null : instance.slice(0, instance.indexOf('.') + 1),
+    promisesEnd: read('policy_context') === 'refund',
+    recipientCount: count('recipient_count'),
+    caller: {
+      client: isIP(client) === 0 ? '' : client,
+      user: read('sasl_username'),
+      senderDomain: domainOf(sender),
+      recipientDomain: domainOf(recipient),
+    },
+    clientName: read('client_name'),
+    sender,
+    recipient,
+    stage,
+    counts: countsAt(stage, count('size')),
+    nameOf: (of) => names[of] ?? message,
+  };
+}
+
+function countsAt(stage: string, bytes: number): Mail['counts'] {
+  if (stage === 'RCPT') return [[['messages', 'recipients'], 1]];
+  if (stage === 'DATA') return [[['messages'], 1]];
+  if (stage !== 'END-OF-MESSAGE') return [];
+  return bytes === 0
+    ? [[['messages'], 1]]
+    : [
+        [['messages'], 1],
+        [['bytes'], bytes],
+      ];
+}
+
+function hash(text: string): string {
+  return createHash('sha256').update(text).digest('base64url').slice(0, 16);
+}

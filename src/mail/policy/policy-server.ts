@@ -1,0 +1,258 @@
+// helios-policy: creates its parts, and starts and stops them in order.
+
+import { reasonOf } from '../../base/errors.js';
+import { Store, type StoreTls, StoreUnavailable } from '../../client/connection/store.js';
+import { Cluster } from '../../client/coordination/cluster.js';
+import { policyPrefix } from '../../client/coordination/refusals.js';
+import type { Logger } from '../../observe/logger.js';
+import { metricsText } from '../../observe/metrics-text.js';
+import type { Clock } from '../../platform/clock.js';
+import { systemEntropy } from '../../platform/entropy.js';
+import { type HttpListener, type HttpResponse, listenHttp } from '../../platform/http.js';
+import { listenOrExplain } from '../../platform/listen.js';
+import { allowWarnings } from '../address/access-list.js';
+import { limitPrefix } from '../keys.js';
+import { Greylist } from '../limits/greylist.js';
+import { GreylistExemptions } from '../limits/greylist-exemptions.js';
+import { Limits } from '../limits/limits.js';
+import { OverrideCache } from '../limits/override-cache.js';
+import { OverrideStore } from '../limits/override-store.js';
+import { RecentRefusals } from '../limits/recent-refusals.js';
+import { logReload, valuesAfter } from '../reload.js';
+import { Decisions } from './decisions.js';
+import { PolicyListener } from './listener.js';
+import { PolicyMetrics } from './metrics.js';
+import type { PolicyRequest } from './protocol.js';
+import { tooMany } from './replies.js';
+import { Reservations } from './reservations.js';
+import { type PolicyConfig, type PolicySettings, policySettings } from './settings.js';
+
+export interface PolicyParts {
+  readonly config: PolicyConfig;
+  readonly storeTls: StoreTls;
+  readonly clock: Clock;
+  readonly log: Logger;
+}
+
+/** Parts that are made once take these. */
+const AT_START: ReadonlySet<keyof PolicySettings> = new Set([
+  ...(['nodeId', 'storeUrl', 'storeCluster', 'storeDns', 'commandTimeoutMs'] as const),
+  ...(['ratePrefix', 'namespace', 'storeCa', 'storeCert', 'storeKey', 'storeVerify'] as const),
+  ...(['listen', 'metricsHost', 'metricsPort', 'logFormat'] as const),
+]);
+const HEARTBEAT_MS = 2_000;
+/** A server that was silent for so long does not share the limits any more. */
+const FAILURE_MS = 8_000;
+
+export class PolicyServer {
+  #parts: PolicyParts;
+  readonly #store: Store;
+  readonly #refusals: RecentRefusals;
+  /** What a dry run would have refused. */
+  readonly #warnings: RecentRefusals;
+  readonly #metrics: PolicyMetrics;
+  readonly #limits: Limits;
+  readonly #decisions: Decisions;
+  readonly #listener: PolicyListener;
+  readonly #cluster: Cluster;
+  #http: HttpListener | null = null;
+  #isStopping = false;
+
+  /** Throws ConfigError. */
+  constructor(parts: PolicyParts) {
+    const { config, clock, log } = parts;
+    const exemptions = readExemptions(config, log);
+    this.#parts = parts;
+    this.#store = this.#openStore();
+    this.#refusals = new RecentRefusals(clock);
+    this.#warnings = new RecentRefusals(clock);
+    this.#metrics = new PolicyMetrics(config.nodeId, {
+      storeUp: () => this.#store.up,
+      connections: () => this.#listener.connections,
+    });
+    this.#metrics.list(config.limits);
+    this.#limits = this.#openLimits();
+    this.#decisions = new Decisions({
+      ...{ config, limits: this.#limits, clock, log },
+      greylist: new Greylist(this.#store, config, exemptions),
+      isStoreAway: () => this.#store.downForMs > config.commandTimeoutMs,
+    });
+    this.#listener = new PolicyListener({
+      ...{ listen: config.listen, clock, log },
+      trusted: () => this.#parts.config.trusted,
+      accept: () => {
+        const reservations = new Reservations(this.#limits);
+        return {
+          answer: (request) => this.#answer(request, reservations),
+          end: () => reservations.close(config.commandTimeoutMs),
+        };
+      },
+    });
+    this.#cluster = this.#openCluster();
+  }
+
+  /** 0 for a Unix socket. */
+  get port(): number {
+    return this.#listener.port;
+  }
+
+  get httpPort(): number {
+    return this.#http?.port ?? 0;
+  }
+
+  /** Rejects with E_LISTEN. If the store is down, the server starts and waits for it. */
+  async start(): Promise<void> {
+    const { config, log } = this.#parts;
+    try {
+      this.#http = await this.#listenHttp();
+      await this.#store.waitUntilUp(config.commandTimeoutMs);
+      await this.#limits.loadOverrides();
+      await this.#listener.listen();
+    } catch (error) {
+      await this.#close();
+      throw error;
+    }
+    await this.#cluster.join();
+    if (config.limits.length === 0 && config.greylistMs === 0) {
+      log.warn('All mail passes: there are no limits and no greylist (limits, smtp.greylist)');
+    }
+    if (config.dryRun) log.warn('Dry run: nothing is refused (policy.dry_run)');
+    const at = typeof config.listen === 'string' ? config.listen : this.port;
+    log.info('Ready', { node: config.nodeId, policy: at, http: this.httpPort });
+  }
+
+  /** Changes what can change without a restart. Throws ConfigError, and then changes nothing. */
+  reload(next: PolicyConfig): void {
+    const { log } = this.#parts;
+    const reload = valuesAfter(policySettings, AT_START, this.#parts.config, next);
+    const { config } = reload;
+    const exemptions = readExemptions(config, log);
+    this.#parts = { ...this.#parts, config };
+    this.#metrics.list(config.limits);
+    this.#limits.use(config.limits);
+    this.#decisions.use({ config, greylist: new Greylist(this.#store, config, exemptions) });
+    logReload(log, reload);
+  }
+
+  /** Requests that have arrived are answered. */
+  async stop(): Promise<void> {
+    const { log } = this.#parts;
+    this.#isStopping = true;
+    log.info('Stopping');
+    await this.#listener.stop();
+    await this.#cluster.leave().catch((error: unknown) => {
+      log.debug('Not signed off, the lease ends', { reason: reasonOf(error) });
+    });
+    await this.#close();
+    log.info('Stopped');
+  }
+
+  async #close(): Promise<void> {
+    this.#limits.stop();
+    await this.#http?.close();
+    this.#store.close();
+  }
+
+  async #answer(request: PolicyRequest, reservations: Reservations): Promise<string> {
+    const { clock } = this.#parts;
+    const startedAt = clock.monotonic();
+    const decision = await this.#decisions.decide(request, reservations);
+    this.#metrics.answered(decision, clock.monotonic() - startedAt);
+    return decision.action;
+  }
+
+  #openStore(): Store {
+    const { config, storeTls, clock, log } = this.#parts;
+    return new Store({
+      address: config.storeUrl,
+      dns: config.storeDns,
+      cluster: config.storeCluster,
+      commandTimeoutMs: config.commandTimeoutMs,
+      tls: storeTls,
+      clientName: `helios-policy-${config.nodeId}`,
+      whenLost: 'Store lost: each limit does what its when_store_is_away says',
+      ...{ clock, log: log.child('store'), observe: () => {} },
+    });
+  }
+
+  #openLimits(): Limits {
+    const { config, clock, log } = this.#parts;
+    return new Limits({
+      ...{ limits: config.limits, store: this.#store, clock, log: log.child('limits') },
+      overrides: new OverrideCache(
+        new OverrideStore(this.#store, config.namespace),
+        clock,
+        log.child('limits'),
+      ),
+      ratePrefix: config.ratePrefix,
+      prefix: () => limitPrefix(config.ratePrefix, this.#store),
+      owner: `${config.nodeId}.${systemEntropy.bytes(6).toString('hex')}`,
+      commandTimeoutMs: config.commandTimeoutMs,
+      nodeCount: () => this.#cluster.view.nodes.filter(({ isRunning }) => isRunning).length,
+      onReached: (limit) => {
+        this.#metrics.rateLimitHits.inc({ limit });
+        (this.#parts.config.dryRun ? this.#warnings : this.#refusals).add(limit);
+      },
+      onAlone: () => this.#metrics.localFallback.inc(),
+      reached: tooMany,
+      logsRefusals: false,
+    });
+  }
+
+  #openCluster(): Cluster {
+    const { config, clock, log } = this.#parts;
+    const startedAt = clock.now();
+    return new Cluster(this.#store, config.nodeId, {
+      ...{ prefix: policyPrefix(config.namespace), heartbeatMs: HEARTBEAT_MS, clock },
+      failureMs: FAILURE_MS,
+      facts: () => ({
+        started_at: startedAt,
+        at: clock.now(),
+        http_port: this.httpPort,
+        refused: this.#refusals.counts,
+        would_refuse: this.#warnings.counts,
+        limits: this.#parts.config.limits,
+      }),
+      onError: (error) => {
+        const level = error instanceof StoreUnavailable ? 'debug' : 'warn';
+        log[level]('Heartbeat failed', { reason: reasonOf(error) });
+      },
+    });
+  }
+
+  #listenHttp(): Promise<HttpListener> {
+    const { config, log } = this.#parts;
+    const onError = (error: unknown): void => {
+      log.warn('HTTP request failed', { reason: reasonOf(error) });
+    };
+    return listenOrExplain({ host: config.metricsHost, port: config.metricsPort }, 'HTTP', (at) =>
+      listenHttp({ ...at, onError }, ({ path }) => this.#status(path)),
+    );
+  }
+
+  async #status(path: string): Promise<HttpResponse> {
+    const { registry } = this.#metrics;
+    if (path === '/healthz') return json(200, { status: 'ok' });
+    if (path === '/readyz') {
+      const isReady = this.#store.up && !this.#isStopping;
+      return json(isReady ? 200 : 503, { status: isReady ? 'ready' : 'not ready' });
+    }
+    if (path !== '/metrics') return json(404, { error: 'not found' });
+    const headers = { 'content-type': registry.contentType };
+    return { status: 200, headers, body: await metricsText(registry) };
+  }
+}
+
+/** Reads the whitelist files, and logs the warnings about them and about smtp.allow. */
+function readExemptions(config: PolicyConfig, log: Logger): GreylistExemptions {
+  const exemptions = new GreylistExemptions(config);
+  for (const what of [...allowWarnings(config.allow), ...exemptions.warnings]) {
+    log.warn('Needs attention', { what });
+  }
+  return exemptions;
+}
+
+function json(status: number, value: unknown): HttpResponse {
+  const headers = { 'content-type': 'application/json' };
+  return { status, headers, body: `${JSON.stringify(value)}\n` };
+}

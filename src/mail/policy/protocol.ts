@@ -1,0 +1,69 @@
+// The policy protocol of Postfix (SMTPD_POLICY_README): a request is lines of `name=value` and an
+// empty line, and so is an answer.
+
+import { OperationalError } from '../../base/errors.js';
+
+/** The attributes by name. Of several with one name the last counts. */
+export type PolicyRequest = ReadonlyMap<string, string>;
+
+/** What was sent is no request. Postfix goes on without an answer if the connection is closed. */
+export class NoRequest extends OperationalError {
+  constructor(text: string) {
+    super('E_POLICY', text);
+  }
+}
+
+/** Postfix sends less than 10 kB. */
+const REQUEST_BYTES_MAX = 64 * 1024;
+const LF = 0x0a;
+const NOTHING = Buffer.alloc(0);
+
+export class RequestReader {
+  #rest: Buffer = NOTHING;
+  #attributes = new Map<string, string>();
+  #bytes = 0;
+
+  /** A request has begun and not ended. */
+  get isInside(): boolean {
+    return this.#bytes > 0 || this.#rest.length > 0;
+  }
+
+  /** The requests that end in `chunk`. Throws NoRequest. */
+  *read(chunk: Buffer): Generator<PolicyRequest> {
+    const bytes = this.#rest.length === 0 ? chunk : Buffer.concat([this.#rest, chunk]);
+    let from = 0;
+    for (let end = bytes.indexOf(LF); end !== -1; end = bytes.indexOf(LF, from)) {
+      const line = bytes.toString('utf8', from, end).replace(/\r$/, '');
+      this.#bytes += end + 1 - from;
+      from = end + 1;
+      this.#checkSize(0);
+      if (line !== '') {
+        this.#take(line);
+        continue;
+      }
+      const request = this.#attributes;
+      this.#attributes = new Map();
+      this.#bytes = 0;
+      yield request;
+    }
+    this.#rest = from === bytes.length ? NOTHING : bytes.subarray(from);
+    this.#checkSize(this.#rest.length);
+  }
+
+  #take(line: string): void {
+    const at = line.indexOf('=');
+    if (line.includes('\0')) throw new NoRequest('it has a NUL byte');
+    if (at < 1) throw new NoRequest('a line is not name=value');
+    this.#attributes.set(line.slice(0, at), line.slice(at + 1));
+  }
+
+  #checkSize(more: number): void {
+    if (this.#bytes + more <= REQUEST_BYTES_MAX) return;
+    throw new NoRequest(`it has more than ${REQUEST_BYTES_MAX / 1024} kB`);
+  }
+}
+
+/** Answers go into the reply to the client, which has to be ASCII. */
+export function formatAnswer(action: string): string {
+  return `action=${action.replace(/[^ -~]/g, '?').slice(0, 500)}\n\n`;
+}

@@ -1,0 +1,95 @@
+// Every setting of helios-policy. Those that the mail nodes have too are the same rows.
+
+import { type Endpoint, parseEndpoint } from '../../config/endpoint.js';
+import { boolean, type Kind, kind } from '../../config/kinds.js';
+import { shown, Wrong } from '../../config/problem.js';
+import { programOf, setting, type Values } from '../../config/setting.js';
+import { mailSettings } from '../settings.js';
+
+/** A port, or the path of a Unix socket. */
+export type ListenAt = Endpoint | string;
+
+/** As Postfix names it: `inet:127.0.0.1:10031` or `unix:/path`. Both words may be left out. */
+const listenAt: Kind<ListenAt> = kind(
+  '[host]:port|path',
+  'host:port, or the absolute path of a Unix socket',
+  (value) => {
+    const [, word = '', place = value] = /^(inet|unix|local):(.*)$/.exec(value) ?? [];
+    if (word === 'inet' || !(word !== '' || place.startsWith('/'))) {
+      return parseEndpoint(place, true);
+    }
+    if (!place.startsWith('/')) return new Wrong(`${shown(place)} is not an absolute path`);
+    // The end of longer names is cut off (unix(7)).
+    return Buffer.byteLength(place) > 107 ? new Wrong('has more than 107 bytes') : place;
+  },
+);
+
+const { nodeId, storeUrl, storeDns, storeCluster, commandTimeoutMs, namespace } = mailSettings;
+const { ratePrefix, storeCa, storeCert, storeKey, storeVerify } = mailSettings;
+const { greylistMs, allow, limits, mynetworks } = mailSettings;
+const { greylistClients, greylistClientFiles, greylistRecipientFiles } = mailSettings;
+const { metricsHost, metricsPort, logLevel, logFormat } = mailSettings;
+
+export const policySettings = {
+  nodeId,
+  storeUrl,
+  storeDns,
+  storeCluster,
+  commandTimeoutMs,
+  ratePrefix,
+  namespace,
+  storeCa,
+  storeCert,
+  storeKey,
+  storeVerify,
+  listen: setting(
+    'policy.listen',
+    listenAt,
+    '127.0.0.1:10031',
+    'where Postfix asks: host:port, or the path of a Unix socket',
+  ),
+  trusted: setting(
+    'policy.trusted',
+    mynetworks.kind,
+    mynetworks.fallback,
+    'your own servers: they may ask here, and their mail is not greylisted',
+  ),
+  dryRun: setting(
+    'policy.dry_run',
+    boolean(),
+    'false',
+    'refuse nothing: Postfix logs a warning instead',
+  ),
+  limits: setting('limits', limits.kind, '', 'limits over all servers'),
+  greylistMs,
+  greylistClients,
+  greylistClientFiles,
+  greylistRecipientFiles,
+  allow: setting(
+    'smtp.allow',
+    allow.kind,
+    '',
+    'clients by address or name, and domains of senders, that no limit and greylist applies to',
+  ),
+  metricsHost,
+  metricsPort: setting(
+    'metrics.port',
+    metricsPort.kind,
+    '8100',
+    'HTTP: /metrics /healthz /readyz; 0: any free port',
+  ),
+  logLevel,
+  logFormat,
+};
+
+export type PolicySettings = typeof policySettings;
+export type PolicyConfig = Values<PolicySettings>;
+
+export const POLICY = programOf({
+  name: 'helios-policy',
+  summary: 'Limits and greylisting for Postfix, shared by all its servers.',
+  rows: policySettings,
+  redisRows: [],
+  prefix: '',
+  fileVariable: 'HELIOS_POLICY_CONFIG',
+});

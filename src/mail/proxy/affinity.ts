@@ -1,0 +1,49 @@
+// Remembers in the store which node a client had, so that it gets the same one at every proxy when
+// it comes back in time. Without the store, or without that node, the client gets any.
+
+import { reasonOf } from '../../base/errors.js';
+import type { Store } from '../../client/connection/store.js';
+import type { Logger } from '../../observe/logger.js';
+
+export interface AffinityOptions {
+  readonly store: Store;
+  /** Start of the keys. */
+  readonly namespace: string;
+  /** How long after its last session a client is remembered, ms; 0: not at all. */
+  readonly affinityMs: number;
+  readonly log: Logger;
+}
+
+export class Affinity {
+  readonly #options: AffinityOptions;
+
+  constructor(options: AffinityOptions) {
+    this.#options = options;
+  }
+
+  /** The id of the client's node; empty if there is none. */
+  async nodeOf(client: string): Promise<string> {
+    const { store, affinityMs } = this.#options;
+    if (affinityMs === 0 || !store.up) return '';
+    return (await this.#try(() => store.bytes(this.#key(client))))?.toString() ?? '';
+  }
+
+  async remember(client: string, node: string): Promise<void> {
+    const { store, affinityMs } = this.#options;
+    if (affinityMs === 0 || !store.up) return;
+    await this.#try(() => store.command('set', this.#key(client), node, 'PX', affinityMs));
+  }
+
+  #key(client: string): string {
+    return `${this.#options.namespace}affinity:${client}`;
+  }
+
+  async #try<T>(ask: () => Promise<T>): Promise<T | null> {
+    try {
+      return await ask();
+    } catch (error) {
+      this.#options.log.debug('The node of a client is not known', { reason: reasonOf(error) });
+      return null;
+    }
+  }
+}

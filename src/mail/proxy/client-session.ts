@@ -1,0 +1,167 @@
+// The SMTP session of one client. The proxy answers QUIT and STARTTLS itself and passes on
+// everything else, a command at a time. The client waits until a node has answered, and gets 421 if
+// none can.
+
+import type { SecureContext } from 'node:tls';
+import { reasonOf } from '../../base/errors.js';
+import type { Logger } from '../../observe/logger.js';
+import type { Clock } from '../../platform/clock.js';
+import { isTooSlow, TOO_SLOW } from '../receive/intake.js';
+import type { Purpose } from '../receive/ports.js';
+import { type ClientConnection, SessionOver } from './client-connection.js';
+import { ClientGone, type Conversation, NoNode, Refused } from './conversation.js';
+import { DataEnd } from './data-end.js';
+import type { Origin } from './proxy-header.js';
+import { type Reply, replyOf } from './reply.js';
+
+export interface SessionOptions {
+  readonly client: ClientConnection;
+  /** Null if a balancer has connected, which tells for whom. */
+  readonly remote: Origin | null;
+  readonly conversation: Conversation;
+  /** What the port is for. */
+  readonly purpose: Purpose;
+  /** Null if STARTTLS is not offered. */
+  readonly tls: SecureContext | null;
+  readonly maxMessageBytes: number;
+  /** Whether others may soon need the place of a slow client. */
+  readonly isCrowded: () => boolean;
+  readonly clock: Clock;
+  readonly log: Logger;
+}
+
+/** What the proxy understands of what a node may offer in its reply to EHLO. */
+const EXTENSIONS = /^(PIPELINING|8BITMIME|SMTPUTF8|ENHANCEDSTATUSCODES|DSN|SIZE|AUTH)\b/i;
+
+export class ClientSession {
+  readonly #options: SessionOptions;
+  #isStopping = false;
+  #isReading = false;
+
+  constructor(options: SessionOptions) {
+    this.#options = options;
+  }
+
+  /** Resolves when the session is over. */
+  async run(): Promise<void> {
+    const { client, conversation } = this.#options;
+    let last: Reply | null = null;
+    try {
+      last = await this.#talk();
+    } catch (error) {
+      last = this.#lastReply(error);
+    }
+    conversation.close();
+    client.end(last);
+  }
+
+  /** Ends the session after the transaction. */
+  stop(): void {
+    this.#isStopping = true;
+    if (this.#isReading && !this.#options.conversation.isInTransaction) this.abort();
+  }
+
+  /** Ends the session as soon as a node has answered. */
+  abort(): void {
+    this.#options.client.interrupt(new SessionOver('4.3.2 This server is stopping'));
+  }
+
+  #lastReply(error: unknown): Reply | null {
+    if (error instanceof ClientGone) return null;
+    if (error instanceof Refused) return error.reply;
+    if (error instanceof SessionOver) return replyOf(421, error.message);
+    const { log } = this.#options;
+    if (error instanceof NoNode) log.warn('No node for a session', { reason: error.message });
+    else log.error('A session failed', { reason: reasonOf(error) });
+    return replyOf(421, '4.3.2 No server can go on with this session, please try again later');
+  }
+
+  /** Resolves with the last reply, or with null if the client has gone. */
+  async #talk(): Promise<Reply | null> {
+    const { client, conversation, remote, purpose, tls } = this.#options;
+    const origin = remote ?? (await client.origin());
+    if (purpose === 'submissions' && tls !== null) {
+      await client.startTls(tls, true);
+      conversation.restart();
+    }
+    const greeting = await conversation.open({ ...origin, purpose });
+    if (client.hasInput) throw new SessionOver('5.5.1 You talk too soon');
+    await client.send(greeting);
+    for (;;) {
+      const line = await this.#nextLine();
+      if (line === null) return null;
+      const reply = await this.#answer(line);
+      if (reply === null) continue;
+      if (reply.code === 421 || reply.code === 221) return reply;
+      await client.send(reply);
+      if (reply.code === 354) {
+        const result = await this.#message();
+        if (result === null || result.code === 421) return result;
+        await client.send(result);
+      }
+    }
+  }
+
+  async #nextLine(): Promise<string | null> {
+    const { client, conversation } = this.#options;
+    if (this.#isStopping && !conversation.isInTransaction) this.abort();
+    this.#isReading = true;
+    const line = await client.line();
+    this.#isReading = false;
+    return line;
+  }
+
+  /** Null if there is nothing more to say. */
+  async #answer(line: string): Promise<Reply | null> {
+    const { conversation } = this.#options;
+    if (conversation.isLoggingIn) return conversation.ask(line);
+    const [verb = ''] = line.trim().toUpperCase().split(/\s/, 1);
+    if (verb === 'QUIT') return replyOf(221, '2.0.0 Bye');
+    if (verb === 'STARTTLS') return this.#startTls();
+    const reply = await conversation.ask(line);
+    return verb === 'EHLO' && reply.code === 250 ? this.#offer(reply) : reply;
+  }
+
+  #offer({ code, lines: [greeting = '', ...offered] }: Reply): Reply {
+    const { client, tls } = this.#options;
+    const lines = [greeting, ...offered.filter((line) => EXTENSIONS.test(line))];
+    if (tls !== null && !client.isSecure) lines.push('STARTTLS');
+    return { code, lines };
+  }
+
+  /** The client begins again after the handshake (RFC 3207). */
+  async #startTls(): Promise<Reply | null> {
+    const { client, conversation, tls } = this.#options;
+    if (tls === null) return replyOf(502, '5.5.1 TLS is not available');
+    if (client.isSecure) return replyOf(503, '5.5.1 TLS is active');
+    await client.send(replyOf(220, '2.0.0 Ready to start TLS'));
+    await client.startTls(tls);
+    conversation.restart();
+    return null;
+  }
+
+  /** Passes on a message. Resolves with the reply, or with null if the client has gone. */
+  async #message(): Promise<Reply | null> {
+    const { client, conversation, maxMessageBytes, isCrowded, clock } = this.#options;
+    const end = new DataEnd();
+    const begin = clock.monotonic();
+    for (let size = 0; ; ) {
+      const bytes = await client.bytes();
+      if (bytes === null) return null;
+      size += bytes.length;
+      if (isTooSlow(clock.monotonic() - begin, size, isCrowded())) throw new SessionOver(TOO_SLOW);
+      const at = end.find(bytes);
+      // Up to a third of the bytes are dots that only escape others.
+      const isTooLong = size > (maxMessageBytes * 4) / 3;
+      if (at < 0) {
+        if (isTooLong) conversation.dropMessage();
+        else await conversation.send(bytes);
+        continue;
+      }
+      client.unread(bytes.subarray(at));
+      if (!isTooLong) return conversation.finish(bytes.subarray(0, at));
+      conversation.dropMessage();
+      return replyOf(552, `5.3.4 Message is larger than the limit of ${maxMessageBytes} bytes`);
+    }
+  }
+}

@@ -1,0 +1,76 @@
+// Opens connections to nodes.
+
+import { reasonOf } from '../../base/errors.js';
+import type { Clock } from '../../platform/clock.js';
+import { systemEntropy } from '../../platform/entropy.js';
+import type { ProxiedClient, ProxyKey } from '../receive/proxy-link.js';
+import { type LinkOptions, NodeLink } from './node-link.js';
+import type { NodePool, ProxyNode } from './node-pool.js';
+import { isLeaving, type Reply } from './reply.js';
+
+export interface Greeted {
+  readonly link: NodeLink;
+  readonly greeting: Reply;
+}
+
+export interface ConnectorOptions {
+  readonly key: Pick<ProxyKey, 'bytes'>;
+  readonly pool: NodePool;
+  readonly clock: Clock;
+  readonly connectTimeoutMs: number;
+  readonly farTimeoutMs: number;
+  readonly replyTimeoutMs: number;
+}
+
+/** The proxy as a client. */
+const CHECK: Omit<ProxiedClient, 'session'> = {
+  ...{ address: '127.0.0.1', port: 0, tls: false, user: '', isCheck: true },
+  ...{ connection: 0, messages: 0, repeated: 0, isCounted: true },
+};
+
+export class Connector {
+  readonly #options: ConnectorOptions;
+
+  constructor(options: ConnectorOptions) {
+    this.#options = options;
+  }
+
+  /** Rejects with LinkLost. The link is a session of the node until it is closed. */
+  open(node: ProxyNode, hello: ProxiedClient): Promise<Greeted> {
+    const onData = (): void => {
+      node.isHeard = true;
+    };
+    const about = { links: node.links, onData };
+    return this.#options.pool.begin(node, () => this.#open(node, hello, about));
+  }
+
+  #open(
+    node: ProxyNode,
+    hello: ProxiedClient,
+    about: Pick<LinkOptions, 'links' | 'onData'>,
+  ): Promise<Greeted> {
+    const { key, pool, clock, replyTimeoutMs: replyMs } = this.#options;
+    const { connectTimeoutMs, farTimeoutMs } = this.#options;
+    const connectMs = pool.isFar(node) ? farTimeoutMs : connectTimeoutMs;
+    const { host, port } = node.facts;
+    const bytes = key.bytes ?? Buffer.alloc(0);
+    return NodeLink.open({ host, port, key: bytes, connectMs, replyMs, clock, ...about }, hello);
+  }
+
+  /** Null if the node takes mail, or why it does not. One that is only full keeps its sessions. */
+  async check(node: ProxyNode): Promise<string | null> {
+    try {
+      const session = systemEntropy.uuid();
+      const about = { links: new Set<NodeLink>(), onData: () => {} };
+      const { link, greeting } = await this.#open(node, { ...CHECK, session }, about);
+      const reply = greeting.code === 220 ? await link.ask('EHLO helios-proxy') : greeting;
+      link.close();
+      if (!isLeaving(reply)) return null;
+      // It can do nothing for the sessions that it has, whatever it says to them.
+      node.isHeard = false;
+      return reply.lines.join(' ');
+    } catch (error) {
+      return reasonOf(error);
+    }
+  }
+}

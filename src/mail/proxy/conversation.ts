@@ -1,0 +1,267 @@
+// A client's conversation with whatever node has its session. When a node is lost, the next step
+// begins at another one, where what the client has reached is repeated. A step whose reply was lost
+// is repeated as well. Only the end of a message could be done twice, so messages have names by
+// which the nodes know them again.
+
+import { OperationalError, reasonOf } from '../../base/errors.js';
+import type { Logger } from '../../observe/logger.js';
+import type { Clock } from '../../platform/clock.js';
+import type { Purpose } from '../receive/ports.js';
+import type { Affinity } from './affinity.js';
+import type { Connector } from './connector.js';
+import { KnownSession } from './known-session.js';
+import { LinkLost, type NodeLink } from './node-link.js';
+import type { NodePool, ProxyNode } from './node-pool.js';
+import type { Origin } from './proxy-header.js';
+import { isLeaving, type Reply } from './reply.js';
+
+export interface ConversationOptions {
+  readonly pool: NodePool;
+  readonly affinity: Affinity;
+  readonly connector: Connector;
+  readonly waitTimeoutMs: number;
+  readonly clock: Clock;
+  readonly log: Logger;
+  /** The session goes on at another node. */
+  readonly onMove: () => void;
+}
+
+/** Who has connected, and what the port is for. */
+export interface Client extends Origin {
+  readonly purpose: Purpose;
+}
+
+/** No node can go on with the session. */
+export class NoNode extends OperationalError {
+  constructor(reason: string) {
+    super('E_NO_NODE', reason);
+  }
+}
+
+/** Nobody waits for an answer any more. */
+export class ClientGone extends Error {}
+
+/** The node refuses the client, and another one would do the same. */
+export class Refused extends Error {
+  readonly reply: Reply;
+
+  constructor(reply: Reply) {
+    super(reply.lines.join(' '));
+    this.reply = reply;
+  }
+}
+
+/** A session that ends this many nodes in succession is what ends them. */
+const CRASHES_MAX = 3;
+/** Unless it went on for so long at the last one. */
+const FINE_MS = 10_000;
+const AGAIN_MS = 250;
+
+export class Conversation {
+  readonly #options: ConversationOptions;
+  /** Unique among all sessions of all proxies. */
+  readonly #session: string;
+  #client: Client = { address: '', port: 0, purpose: 'relay' };
+  #known = new KnownSession(false, 0);
+  #link: NodeLink | null = null;
+  #node: ProxyNode | null = null;
+  #connections = 0;
+  #isGreeted = false;
+  #crashes = 0;
+  #linkedAt = 0;
+  /** When the node has last taken a part of a message. */
+  #workedAt = 0;
+  #isClosed = false;
+
+  constructor(session: string, options: ConversationOptions) {
+    this.#session = session;
+    this.#options = options;
+  }
+
+  /** Resolves with the greeting. Rejects with NoNode or Refused. */
+  async open(client: Client): Promise<Reply> {
+    this.#client = client;
+    return (await this.#connect()).greeting;
+  }
+
+  get isInTransaction(): boolean {
+    return this.#known.mail !== '';
+  }
+
+  get isLoggingIn(): boolean {
+    return this.#known.login.length > 0;
+  }
+
+  /** Resolves with the reply to a line of the client. Rejects with NoNode. */
+  async ask(line: string): Promise<Reply> {
+    const reply = await this.#persist((link) => link.ask(line));
+    this.#known.note(line, reply);
+    return reply;
+  }
+
+  /** Sends the next part of a message, after DATA. Rejects with NoNode. */
+  async send(bytes: Buffer): Promise<void> {
+    await this.#known.data?.add(bytes);
+    // A new link gets all of the message, and so these bytes too.
+    if (!this.#link?.isOpen) {
+      await this.#connect();
+      return;
+    }
+    try {
+      await this.#link.send(bytes);
+      this.#workedAt = this.#options.clock.monotonic();
+    } catch (error) {
+      this.#noteLoss(error);
+    }
+  }
+
+  /** Sends the last part, with the end, and resolves with the reply. Rejects with NoNode. */
+  async finish(bytes: Buffer): Promise<Reply> {
+    const reply = await this.#persist((link) => link.finish(bytes));
+    await this.#known.endMessage();
+    return reply;
+  }
+
+  /** Nothing that was sent of the message counts. May be called more than once. */
+  dropMessage(): void {
+    if (this.#known.data === null) return;
+    this.#link?.close();
+    void this.#known.endMessage();
+  }
+
+  /** The client uses TLS now, and begins again. */
+  restart(): void {
+    this.#link?.close();
+    this.#link = null;
+    this.#known = new KnownSession(true, this.#known.messages);
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.#link?.close();
+    void this.#known.discard();
+  }
+
+  async #persist(step: (link: NodeLink) => Promise<Reply>): Promise<Reply> {
+    for (;;) {
+      const link = this.#link?.isOpen ? this.#link : (await this.#connect()).link;
+      try {
+        const reply = await step(link);
+        if (!isLeaving(reply)) {
+          this.#crashes = 0;
+          if (this.#node !== null) this.#options.pool.keep(this.#node);
+          return reply;
+        }
+        link.close();
+      } catch (error) {
+        this.#noteLoss(error);
+      }
+    }
+  }
+
+  /** Rethrows what is no loss. */
+  #noteLoss(error: unknown): void {
+    if (this.#isClosed) throw new ClientGone();
+    if (!(error instanceof LinkLost)) throw error;
+    const { log, pool } = this.#options;
+    log.info('Node lost', { session: this.#session, reason: error.message });
+    if (error.isExpected) return;
+    if (this.#node !== null) pool.lose(this.#node);
+    if (this.#workedAt - this.#linkedAt > FINE_MS) this.#crashes = 0;
+    this.#crashes += 1;
+    if (this.#crashes >= CRASHES_MAX) throw new NoNode(`${this.#crashes} nodes were lost`);
+  }
+
+  /** Finds a node, and brings it to where the client is. */
+  async #connect(): Promise<{ readonly link: NodeLink; readonly greeting: Reply }> {
+    const { pool, affinity, clock, waitTimeoutMs } = this.#options;
+    const { address } = this.#client;
+    const deadline = clock.monotonic() + waitTimeoutMs;
+    const tried = new Set<ProxyNode>();
+    const usual = await affinity.nodeOf(address);
+    for (let reason = 'there is none'; ; ) {
+      if (this.#isClosed) throw new ClientGone();
+      const node = pool.choose(address, tried, usual);
+      if (node !== null) {
+        const result = await this.#try(node);
+        if (typeof result !== 'string') {
+          void affinity.remember(address, node.id);
+          return result;
+        }
+        reason = `${node.id}: ${result}`;
+        tried.add(node);
+        continue;
+      }
+      const left = deadline - clock.monotonic();
+      if (left <= 0) throw new NoNode(reason);
+      await pool.changed(Math.min(left, AGAIN_MS));
+      tried.clear();
+    }
+  }
+
+  /** Or why the node cannot have the session. */
+  async #try(node: ProxyNode): Promise<{ link: NodeLink; greeting: Reply } | string> {
+    const { pool, connector, onMove } = this.#options;
+    let opened: Awaited<ReturnType<Connector['open']>>;
+    try {
+      opened = await connector.open(node, this.#introduction());
+    } catch (error) {
+      pool.report(node, false);
+      return reasonOf(error);
+    }
+    const { link, greeting } = opened;
+    this.#linkedAt = this.#options.clock.monotonic();
+    this.#node = node;
+    pool.report(node, true);
+    try {
+      if (greeting.code !== 220) return this.#refusedBy(link, greeting);
+      await this.#repeat(link);
+    } catch (error) {
+      link.close();
+      if (error instanceof Unrepeatable) return error.message;
+      this.#noteLoss(error);
+      return reasonOf(error);
+    }
+    if (this.#isGreeted) onMove();
+    this.#isGreeted = true;
+    this.#link = link;
+    if (this.#isClosed) link.close();
+    return opened;
+  }
+
+  #introduction(): Parameters<Connector['open']>[1] {
+    const { tls, user, messages, envelope } = this.#known;
+    const connection = this.#connections;
+    this.#connections += 1;
+    const facts = { tls, user, messages, repeated: envelope.length, connection, isCheck: false };
+    return { session: this.#session, ...this.#client, ...facts, isCounted: this.#isGreeted };
+  }
+
+  #refusedBy(link: NodeLink, greeting: Reply): string {
+    link.close();
+    const text = greeting.lines.join(' ');
+    // Policy (RFC 3463: X.7.X) is the same at all nodes.
+    if (!this.#isGreeted && /^[45]\.7\./.test(text)) throw new Refused(greeting);
+    return `${greeting.code} ${text}`;
+  }
+
+  async #repeat(link: NodeLink): Promise<void> {
+    const { hello, login, envelope, data } = this.#known;
+    if (hello !== '') await repeat(link, hello, 250);
+    for (const line of login) await repeat(link, line, 334);
+    for (const line of envelope) await repeat(link, line, 250);
+    if (data === null) return;
+    await repeat(link, 'DATA', 354);
+    for await (const bytes of data.read()) await link.send(bytes);
+  }
+}
+
+/** Another node has answered this differently. */
+class Unrepeatable extends Error {}
+
+async function repeat(link: NodeLink, line: string, expected: number): Promise<void> {
+  const { code, lines } = await link.ask(line);
+  if (Math.floor(code / 100) === Math.floor(expected / 100)) return;
+  const [verb] = line.split(/[ :]/, 1);
+  throw new Unrepeatable(`${verb} was answered with ${code} ${lines.join(' ')}`);
+}

@@ -1,0 +1,85 @@
+// Keeps the pool of nodes up to date: reads the registry in the store, and asks every node whether
+// it takes mail. While the store is away, the last known nodes stay.
+
+import { reasonOf } from '../../base/errors.js';
+import { type Store, StoreUnavailable } from '../../client/connection/store.js';
+import { lookAtCluster } from '../../client/coordination/cluster.js';
+import type { ClusterNode } from '../../client/coordination/view.js';
+import type { Logger } from '../../observe/logger.js';
+import type { Clock, Timer } from '../../platform/clock.js';
+import type { ProxyKey } from '../receive/proxy-link.js';
+import type { Connector } from './connector.js';
+import type { NodeFacts, NodePool, ProxyNode } from './node-pool.js';
+
+export interface WatchOptions {
+  readonly store: Store;
+  readonly namespace: string;
+  readonly key: ProxyKey;
+  readonly pool: NodePool;
+  readonly connector: Connector;
+  readonly intervalMs: number;
+  readonly clock: Clock;
+  readonly log: Logger;
+}
+
+export class NodeWatch {
+  readonly #options: WatchOptions;
+  #timer: Timer | null = null;
+  #isBusy = false;
+
+  constructor(options: WatchOptions) {
+    this.#options = options;
+  }
+
+  /** Resolves after the first look. */
+  async start(): Promise<void> {
+    this.#timer = this.#options.clock.every(this.#options.intervalMs, () => void this.#look());
+    await this.#look();
+  }
+
+  stop(): void {
+    this.#timer?.cancel();
+  }
+
+  async #look(): Promise<void> {
+    if (this.#isBusy) return;
+    this.#isBusy = true;
+    await this.#readRegistry();
+    await Promise.all(this.#options.pool.nodes.map((node) => this.#check(node)));
+    this.#isBusy = false;
+  }
+
+  async #readRegistry(): Promise<void> {
+    const { store, namespace, key, pool, log } = this.#options;
+    try {
+      await key.refresh();
+      pool.update((await lookAtCluster(store, namespace)).nodes.flatMap(readFacts));
+    } catch (error) {
+      const level = error instanceof StoreUnavailable ? 'debug' : 'warn';
+      log[level]('The registry was not read', { reason: reasonOf(error) });
+    }
+  }
+
+  async #check(node: ProxyNode): Promise<void> {
+    const { pool, connector, log } = this.#options;
+    const problem = await connector.check(node);
+    if (problem !== null) log.debug('A check failed', { node: node.id, reason: problem });
+    pool.checked(node, problem === null);
+  }
+}
+
+/** Nothing for a node that does not run, or has no port for proxies. */
+function readFacts({ id, state, isRunning, start, facts }: ClusterNode): NodeFacts[] {
+  const { proxy_address: host, proxy_port: port, weight, region, load } = facts;
+  if (!isRunning || typeof host !== 'string' || typeof port !== 'number') return [];
+  if (port < 1 || port > 65_535) return [];
+  return [
+    {
+      ...{ id, host, port, start },
+      region: String(region ?? ''),
+      load: typeof load === 'number' ? load : 0,
+      weight: typeof weight === 'number' && weight > 0 ? weight : 1,
+      isLeaving: state !== 'active',
+    },
+  ];
+}

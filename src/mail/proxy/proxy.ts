@@ -1,0 +1,170 @@
+// helios-proxy: creates its parts, and starts and stops them in order.
+
+import type { SecureContext } from 'node:tls';
+import { reasonOf } from '../../base/errors.js';
+import { Store, type StoreTls } from '../../client/connection/store.js';
+import type { Logger } from '../../observe/logger.js';
+import { metricsText } from '../../observe/metrics-text.js';
+import type { Clock } from '../../platform/clock.js';
+import { type HttpListener, type HttpResponse, listenHttp } from '../../platform/http.js';
+import { listenOrExplain } from '../../platform/listen.js';
+import { mailKeys } from '../keys.js';
+import type { MailPort } from '../receive/ports.js';
+import { ProxyKey } from '../receive/proxy-link.js';
+import { Affinity } from './affinity.js';
+import type { Chooser } from './balance.js';
+import { Connector } from './connector.js';
+import { Front } from './front.js';
+import { ProxyMetrics } from './metrics.js';
+import { NodePool, type ProxyNode } from './node-pool.js';
+import { NodeWatch } from './node-watch.js';
+import type { ProxyConfig } from './settings.js';
+
+export interface ProxyParts {
+  readonly config: ProxyConfig;
+  /** For STARTTLS; null if it is not offered. */
+  readonly tls: SecureContext | null;
+  readonly storeTls: StoreTls;
+  /** Null: `nodes.balance` decides. */
+  readonly chooser: Chooser | null;
+  readonly clock: Clock;
+  readonly log: Logger;
+}
+
+export class SmtpProxy {
+  readonly #config: ProxyConfig;
+  readonly #log: Logger;
+  readonly #store: Store;
+  readonly #pool: NodePool;
+  readonly #watch: NodeWatch;
+  readonly #front: Front;
+  readonly #metrics: ProxyMetrics;
+  #http: HttpListener | null = null;
+  #isStopping = false;
+
+  constructor(parts: ProxyParts) {
+    const { config, tls, storeTls, clock, log } = parts;
+    this.#config = config;
+    this.#log = log;
+    this.#store = new Store({
+      address: config.storeUrl,
+      dns: config.storeDns,
+      cluster: config.storeCluster,
+      commandTimeoutMs: config.commandTimeoutMs,
+      tls: storeTls,
+      clientName: 'helios-proxy',
+      ...{ clock, log: log.child('store'), observe: () => {} },
+    });
+    const key = new ProxyKey(this.#store, mailKeys(config.namespace));
+    this.#pool = new NodePool({
+      balance: config.balance,
+      chooser: parts.chooser,
+      slowStartMs: config.slowStartMs,
+      region: config.region,
+      fall: config.checkFall,
+      rise: config.checkRise,
+      clock,
+      onChange: ({ id, isUp }) => {
+        if (isUp) log.info('Node is up', { node: id });
+        else log.warn('Node does not answer, or takes no mail', { node: id });
+      },
+    });
+    const connector = new Connector({ ...config, key, pool: this.#pool, clock });
+    this.#watch = new NodeWatch({
+      ...{ store: this.#store, namespace: config.namespace, key, pool: this.#pool, connector },
+      ...{ intervalMs: config.checkMs, clock, log },
+    });
+    this.#front = new Front({
+      ...{ config, tls, clock, log, connector, pool: this.#pool },
+      affinity: new Affinity({ ...config, store: this.#store, log }),
+      waitTimeoutMs: config.waitTimeoutMs,
+      onMove: () => this.#metrics.moves.inc(),
+    });
+    this.#metrics = new ProxyMetrics(this.#pool, () => this.#front.active);
+  }
+
+  /** The first one. */
+  get smtpPort(): number {
+    return this.smtpPorts[0]!.port;
+  }
+
+  get smtpPorts(): readonly MailPort[] {
+    return this.#front.ports;
+  }
+
+  get httpPort(): number {
+    return this.#http?.port ?? 0;
+  }
+
+  /** Rejects with E_LISTEN. Clients wait while no node is known. */
+  async start(): Promise<void> {
+    try {
+      this.#http = await this.#listenHttp();
+      await this.#store.waitUntilUp(this.#config.commandTimeoutMs);
+      await this.#watch.start();
+      await this.#front.listen();
+    } catch (error) {
+      await this.#close();
+      throw error;
+    }
+    const nodes = this.#pool.nodes.map(({ id }) => id);
+    const ports = this.smtpPorts.map(({ port }) => port);
+    const smtp = ports.length > 1 ? ports.join() : ports[0];
+    this.#log.info('Ready', { smtp, http: this.httpPort, nodes });
+  }
+
+  /** For clients that begin TLS from now on. */
+  useCertificate(tls: SecureContext | null): void {
+    this.#front.tls = tls;
+  }
+
+  /** Finishes the running transactions within the drain timeout. */
+  async stop(): Promise<void> {
+    this.#isStopping = true;
+    const { drainTimeoutMs } = this.#config;
+    this.#log.info('Stopping', { drainMs: drainTimeoutMs });
+    await this.#front.stop(drainTimeoutMs);
+    await this.#close();
+    this.#log.info('Stopped');
+  }
+
+  async #close(): Promise<void> {
+    this.#watch.stop();
+    await this.#http?.close();
+    this.#store.close();
+  }
+
+  #listenHttp(): Promise<HttpListener> {
+    const { metricsHost: host, metricsPort: port } = this.#config;
+    const onError = (error: unknown): void => {
+      this.#log.warn('HTTP request failed', { reason: reasonOf(error) });
+    };
+    return listenOrExplain({ host, port }, 'HTTP', (at) =>
+      listenHttp({ ...at, onError }, ({ path }) => this.#answer(path)),
+    );
+  }
+
+  async #answer(path: string): Promise<HttpResponse> {
+    const { registry } = this.#metrics;
+    const usable = this.#pool.nodes.some(({ isUp, facts }) => isUp && !facts.isLeaving);
+    if (path === '/healthz') return json(200, { status: 'ok' });
+    if (path === '/readyz') {
+      const isReady = usable && !this.#isStopping;
+      return json(isReady ? 200 : 503, { status: isReady ? 'ready' : 'not ready' });
+    }
+    if (path === '/nodes') return json(200, { nodes: this.#pool.nodes.map(describe) });
+    if (path !== '/metrics') return json(404, { error: 'not found' });
+    const headers = { 'content-type': registry.contentType };
+    return { status: 200, headers, body: await metricsText(registry) };
+  }
+}
+
+function describe({ facts, isUp, sessions }: ProxyNode): unknown {
+  const { start: _, isLeaving, ...shown } = facts;
+  return { ...shown, state: isLeaving ? 'leaving' : isUp ? 'up' : 'down', sessions };
+}
+
+function json(status: number, value: unknown): HttpResponse {
+  const headers = { 'content-type': 'application/json' };
+  return { status, headers, body: `${JSON.stringify(value)}\n` };
+}

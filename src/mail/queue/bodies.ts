@@ -1,0 +1,131 @@
+// The bodies of messages that are too large for the jobs that deliver them. All jobs of a message
+// share its body. The last one that ends deletes it. If its node dies before, somebody finds out
+// later: each body is a job of its own in another queue, which is due when it is to be checked.
+
+import type { Job } from '../../client/jobs/job.js';
+import { QueueKeys } from '../../client/jobs/keys.js';
+import { JobQueue, type QueueOptions } from '../../client/jobs/queue.js';
+import { loadData, loadStates, readState } from '../../client/jobs/records.js';
+import type { JobStore } from '../../client/jobs/store.js';
+
+export interface LargeBody {
+  /** Queue id of the message. */
+  readonly id: string;
+  readonly parts: number;
+  /** How many jobs deliver the message. */
+  readonly jobs: number;
+  /** Size of the message. Older versions do not record it. */
+  readonly bytes?: number;
+}
+
+export class PartMissing extends Error {}
+
+const CHECK_MS = 3_600_000;
+const CHECKS_MAX = 1_000;
+const CHECKED_AT_ONCE = 100;
+
+/** The id of job number `at` of a message, from 0. */
+export function jobIdOf(message: string, at: number): string {
+  return at === 0 ? message : `${message}.${at + 1}`;
+}
+
+export function messageIdOf(job: string): string {
+  return job.replace(/\.\d+$/, '');
+}
+
+export class Bodies {
+  readonly #queue: JobQueue;
+  readonly #store: JobStore;
+  readonly #keys: QueueKeys;
+  /** Where the jobs that deliver messages are. */
+  readonly #states: string;
+
+  constructor(store: JobStore, mail: string, options: Partial<QueueOptions> & { prefix: string }) {
+    this.#store = store;
+    this.#queue = new JobQueue(store, 'bodies', options);
+    this.#keys = new QueueKeys(options.prefix, 'bodies');
+    this.#states = new QueueKeys(options.prefix, mail).named('state');
+  }
+
+  /** Stores a part of a body, which expires unless keep() follows. */
+  put(id: string, part: number, bytes: Buffer, expireMs: number): Promise<void> {
+    return this.#queue.parts.put(id, part, bytes, expireMs);
+  }
+
+  /** A part of a body that is not kept yet. Rejects with PartMissing if it does not exist. */
+  async part(id: string, part: number): Promise<Buffer> {
+    const bytes = await this.#queue.parts.get(id, part);
+    if (bytes === null) throw new PartMissing(`part ${part} of the message is not in the store`);
+    return bytes;
+  }
+
+  /** Deletes the parts of a body that is not kept. */
+  discard(id: string, parts: number): Promise<void> {
+    return this.#queue.parts.discard(id, parts);
+  }
+
+  /** Keeps a body until its jobs have ended. They must have been added within `delayMs`. */
+  async keep(body: LargeBody, delayMs: number): Promise<void> {
+    const { id, parts } = body;
+    await this.#queue.enqueue({ id, parts, payload: body, delayMs, attempts: CHECKS_MAX });
+  }
+
+  /** Whether a body that has no jobs yet is kept until `time`, by the clock of the store. */
+  async isKept(id: string, time: number): Promise<boolean> {
+    const job = await this.#queue.admin.get(id);
+    return job?.place === 'delayed' && (job.at ?? 0) > time;
+  }
+
+  /** Rejects with PartMissing if a part does not exist. */
+  async *read({ id, parts }: LargeBody): AsyncGenerator<Buffer> {
+    let next = this.part(id, 0);
+    for (let part = 1; part <= parts; part += 1) {
+      const bytes = await next;
+      // It comes while this one is used, and is of no interest if the reader stops there.
+      if (part < parts) next = this.part(id, part);
+      next.catch(() => {});
+      yield bytes;
+    }
+  }
+
+  /** To be called when a job has ended. */
+  async release(body: LargeBody): Promise<void> {
+    if (body.jobs > 1 && (await this.#isNeeded(body))) return;
+    await this.#queue.admin.remove([body.id]);
+  }
+
+  /** Deletes the bodies of those messages that have no jobs left. */
+  async releaseUnused(messages: readonly string[]): Promise<void> {
+    const ids = [...new Set(messages)];
+    const states = await loadStates(this.#store, this.#keys, ids);
+    const data = await loadData(this.#store, this.#keys, ids, states);
+    const bodies = data.flatMap((each) => (each === null ? [] : [each.payload as LargeBody]));
+    const needed = await Promise.all(bodies.map((body) => this.#isNeeded(body)));
+    await this.#queue.admin.remove(bodies.filter((_, at) => !needed[at]).map(({ id }) => id));
+  }
+
+  /** Deletes the body of a refused message, unless some of its jobs were added. */
+  async rollBack(id: string, parts: number): Promise<void> {
+    const [kept] = await loadStates(this.#store, this.#keys, [id]);
+    await (kept === null ? this.discard(id, parts) : this.releaseUnused([id]));
+  }
+
+  /** Deletes the bodies that are due for a check and have no jobs any more. */
+  async check(): Promise<void> {
+    const lease = (): Promise<Job[]> => this.#queue.lease({ max: CHECKED_AT_ONCE });
+    for (let due = await lease(); due.length > 0; due = await lease()) {
+      for (const job of due) {
+        const isNeeded = await this.#isNeeded(job.payload as LargeBody);
+        if (isNeeded) await this.#queue.nack(job, { reason: 'in use', delayMs: CHECK_MS });
+        else await this.#queue.ack(job);
+      }
+    }
+  }
+
+  async #isNeeded({ id, jobs }: LargeBody): Promise<boolean> {
+    const ids = Array.from({ length: jobs }, (_, at) => jobIdOf(id, at));
+    const texts = await this.#store.command('hmget', this.#states, ...ids);
+    // A dead job needs no body.
+    return (texts as (string | null)[]).some((text) => text !== null && !readState(text)?.isDead);
+  }
+}

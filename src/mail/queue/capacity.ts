@@ -1,0 +1,159 @@
+// Backpressure for incoming mail. New mail gets 452 while the queue is at queue.max_size, or while
+// the store is out of memory or disk space. Both are measured in the background, so that MAIL needs
+// no round trip to the store.
+
+import { reasonOf } from '../../base/errors.js';
+import { type Store, StoreUnavailable } from '../../client/connection/store.js';
+import { isOutOfMemory } from '../../client/jobs/full-store.js';
+import type { Logger } from '../../observe/logger.js';
+import type { Clock, Timer } from '../../platform/clock.js';
+import { SmtpReply } from '../smtp-reply.js';
+import { defaultMaxSize } from './default-size.js';
+import { queueBytes } from './queue-size.js';
+
+export const NO_STORAGE = new SmtpReply(
+  452,
+  '4.3.1 Insufficient system storage, please try again later',
+);
+
+const MEASURE_MS = 2_000;
+/** A node also measures after it has accepted this share of the limit. */
+const MEASURE_SHARE = 1 / 32;
+/** A full queue accepts mail again below this share of the limit. */
+const RESUME_SHARE = 0.9;
+/** Anybody can use the null sender, so incoming bounces have a limit too. */
+const BOUNCE_SHARE = 1.25;
+
+export interface CapacityOptions {
+  readonly store: Store;
+  readonly namespace: string;
+  /** queue.max_size: null for the default, 0 for no limit. */
+  readonly maxBytes: () => number | null;
+  readonly clock: Clock;
+  readonly log: Logger;
+}
+
+export interface QueueUse {
+  readonly bytes: number;
+  /** 0 if there is no limit. */
+  readonly maxBytes: number;
+  /** Why new mail is refused; empty if it is accepted. */
+  readonly refusal: string;
+}
+
+/** Why the store has refused a write for lack of space; empty for any other error. */
+export function shortageIn(error: unknown): string {
+  if (isOutOfMemory(error)) return 'the store is out of memory';
+  return reasonOf(error).startsWith('MISCONF ') ? 'the store cannot write to its disk' : '';
+}
+
+export class QueueCapacity {
+  readonly #options: CapacityOptions;
+  #timer: Timer | null = null;
+  #measuring: Promise<void> | null = null;
+  #measuredBytes = 0;
+  /** Accepted by this node since the last measurement began. */
+  #acceptedBytes = 0;
+  #defaultMaxBytes = Number.POSITIVE_INFINITY;
+  #wasFull = false;
+  #shortage = '';
+  #loggedRefusal = '';
+  #loggedFailure = '';
+
+  constructor(options: CapacityOptions) {
+    this.#options = options;
+  }
+
+  start(): void {
+    this.#timer ??= this.#options.clock.every(MEASURE_MS, () => void this.measure());
+  }
+
+  stop(): void {
+    this.#timer?.cancel();
+  }
+
+  get use(): QueueUse {
+    return {
+      bytes: this.#bytes,
+      maxBytes: Number.isFinite(this.#maxBytes) ? this.#maxBytes : 0,
+      refusal: this.#shortage || (this.#isFull ? 'the mail queue has reached queue.max_size' : ''),
+    };
+  }
+
+  /** The reply to MAIL if there is no room. `sender` is empty for a bounce. */
+  refuse(sender: string): SmtpReply | null {
+    // A program can use the SMTP callbacks without starting the node.
+    if (this.#timer === null) void this.measure();
+    const isFull = sender === '' ? this.#bytes >= BOUNCE_SHARE * this.#maxBytes : this.#isFull;
+    return isFull || this.#shortage !== '' ? NO_STORAGE : null;
+  }
+
+  noteAccepted(bytes: number): void {
+    this.#acceptedBytes += bytes;
+    if (this.#acceptedBytes >= MEASURE_SHARE * this.#maxBytes) void this.measure();
+  }
+
+  /** Never rejects. A value that cannot be measured stays as it was. */
+  measure(): Promise<void> {
+    this.#measuring ??= this.#measure().finally(() => {
+      this.#measuring = null;
+    });
+    return this.#measuring;
+  }
+
+  get #bytes(): number {
+    return this.#measuredBytes + this.#acceptedBytes;
+  }
+
+  get #maxBytes(): number {
+    return (this.#options.maxBytes() ?? this.#defaultMaxBytes) || Number.POSITIVE_INFINITY;
+  }
+
+  get #isFull(): boolean {
+    return this.#bytes >= this.#maxBytes * (this.#wasFull ? RESUME_SHARE : 1);
+  }
+
+  async #measure(): Promise<void> {
+    const { store, log } = this.#options;
+    if (!store.up) return;
+    const steps = [this.#measureQueue(), this.#readDefault(), this.#probeStore()];
+    const failed = (await Promise.allSettled(steps)).find((step) => step.status === 'rejected');
+    if (failed !== undefined) this.#logFailure(failed.reason);
+    this.#wasFull = this.#isFull;
+    const { refusal: reason, bytes, maxBytes } = this.use;
+    if (reason === this.#loggedRefusal) return;
+    this.#loggedRefusal = reason;
+    if (reason === '') log.info('Accepting new mail again', { bytes, maxBytes });
+    else log.warn('Refusing new mail with 452', { reason, bytes, maxBytes });
+  }
+
+  async #measureQueue(): Promise<void> {
+    const included = this.#acceptedBytes;
+    this.#measuredBytes = await queueBytes(this.#options.store, this.#options.namespace);
+    this.#acceptedBytes -= included;
+  }
+
+  async #readDefault(): Promise<void> {
+    const { store, maxBytes } = this.#options;
+    if (maxBytes() === null) this.#defaultMaxBytes = await defaultMaxSize(store);
+  }
+
+  /** Sends the queue's shard a write that a full store refuses, and that never changes anything. */
+  async #probeStore(): Promise<void> {
+    const { store, namespace } = this.#options;
+    try {
+      await store.command('set', `${namespace}{q}:probe`, '', 'XX');
+      this.#shortage = '';
+    } catch (error) {
+      if (shortageIn(error) === '') throw error;
+      this.#shortage = shortageIn(error);
+    }
+  }
+
+  #logFailure(error: unknown): void {
+    const reason = reasonOf(error);
+    if (error instanceof StoreUnavailable || reason === this.#loggedFailure) return;
+    this.#loggedFailure = reason;
+    this.#options.log.warn('Cannot check the mail queue against queue.max_size', { reason });
+  }
+}

@@ -1,0 +1,345 @@
+// What operators see and change of the mail queue, from any machine that reaches the store.
+// helios-cli and the HTTP port of a node use it. Bodies are only read when they are asked for.
+// Messages that no node has taken over from version 0.1.0 yet are treated like all others.
+
+import { DATA_BYTES_MAX } from '../../client/jobs/job.js';
+import { JobQueue } from '../../client/jobs/queue.js';
+import type { JobOutline, Place } from '../../client/jobs/queue-view.js';
+import type { JobStore } from '../../client/jobs/store.js';
+import type { Clock } from '../../platform/clock.js';
+import { restrictedDestinations, resumeDestinations } from '../deliver/destination-status.js';
+import { FormerQueue } from '../legacy/legacy-queue.js';
+import { headerOf } from '../message/message-head.js';
+import { Bodies, messageIdOf, PartMissing } from './bodies.js';
+import type {
+  DestinationStatus,
+  DomainSummary,
+  MailDetails,
+  MailEntry,
+  MailList,
+  MailState,
+} from './mail-entry.js';
+import type { Content } from './queue.js';
+import { Removals } from './removals.js';
+
+const STATES = {
+  ready: 'incoming',
+  leased: 'active',
+  delayed: 'deferred',
+  held: 'hold',
+  dead: 'failed',
+} as const satisfies Record<Place, MailState>;
+
+const PLACES = Object.keys(STATES) as readonly Place[];
+
+export const MAIL_STATES: readonly MailState[] = Object.values(STATES);
+
+export interface MailFilter {
+  /** All but failed ones by default. */
+  readonly states?: readonly MailState[];
+  /** An address, or a domain. */
+  readonly from?: string;
+  /** Of any recipient. */
+  readonly to?: string;
+  readonly olderThanMs?: number;
+}
+
+/** Limits of DomainSummary.ages. */
+export const AGES_MINUTES = [5, 10, 20, 40, 80, 160, 320, 640, 1280] as const;
+
+export const MAIL_CHANGES = ['retry', 'hold', 'release', 'delete'] as const;
+export type MailChange = (typeof MAIL_CHANGES)[number];
+
+const WAITING: readonly MailState[] = ['incoming', 'active', 'deferred', 'hold'];
+/** The states that a change is for, if none are named. */
+const FITTING: Readonly<Record<MailChange, readonly MailState[]>> = {
+  retry: ['deferred'],
+  hold: ['incoming', 'deferred'],
+  release: ['hold'],
+  delete: WAITING,
+};
+
+/** Enough for the envelope of nearly all messages. */
+const ENVELOPE_BYTES = 2_048;
+const TIMEOUT_MS = 10_000;
+
+type Outline = Pick<JobOutline, 'id' | 'place' | 'tries' | 'at' | 'reason'>;
+
+interface Found {
+  readonly job: Outline;
+  readonly content: Content | null;
+  readonly body: AsyncGenerator<Buffer>;
+}
+
+export class QueueControl {
+  readonly #jobs: JobQueue;
+  readonly #bodies: Bodies;
+  readonly #former: FormerQueue;
+  readonly #removals: Removals;
+  readonly #clock: Clock;
+  readonly #resume: () => Promise<void>;
+  /** The destinations that are throttled or paused. */
+  readonly destinations: () => Promise<DestinationStatus[]>;
+
+  /** `prefix` is the start of all keys. */
+  constructor(store: JobStore, prefix: string, clock: Clock) {
+    const options = { prefix, timeoutMs: TIMEOUT_MS, clock };
+    this.#jobs = new JobQueue(store, 'q', options);
+    this.#bodies = new Bodies(store, 'q', options);
+    this.#former = new FormerQueue(store, prefix);
+    this.#removals = new Removals(store, prefix);
+    this.#clock = clock;
+    this.#resume = () => resumeDestinations(store, prefix);
+    this.destinations = () => restrictedDestinations(store, prefix);
+  }
+
+  /** The oldest messages, at most `limit`. */
+  async list(filter: MailFilter, limit: number): Promise<MailList> {
+    let kept = new Map<string, MailEntry>();
+    let total = 0;
+    for await (const entries of this.#pages(filter)) {
+      total += entries.length;
+      for (const entry of entries) kept.set(entry.id, entry);
+      if (kept.size > 2 * limit) kept = oldest(kept, limit);
+    }
+    const messages = [...oldest(kept, limit).values()];
+    return { total: Math.max(total, messages.length), messages };
+  }
+
+  /** How many messages are in each state. One for several domains counts for each. */
+  async counts(): Promise<Record<MailState, number>> {
+    const [stats, former] = await Promise.all([this.#jobs.admin.stats(), this.#former.waiting()]);
+    const { ready, leased: active, delayed: deferred, held: hold, dead: failed } = stats;
+    return { incoming: ready + former, active, deferred, hold, failed };
+  }
+
+  /**
+   * Some messages without looking at all: those whose next attempt is due first, or the last ones
+   * that failed.
+   */
+  async next(states: readonly MailState[], limit: number): Promise<MailEntry[]> {
+    const { admin } = this.#jobs;
+    const now = this.#clock.now();
+    const entries: MailEntry[] = [];
+    for (const place of PLACES.filter((each) => states.includes(STATES[each]))) {
+      const left = limit - entries.length;
+      if (left <= 0) break;
+      const ids = await admin.ids(place, { limit: left, newestFirst: place === 'dead' });
+      const jobs = await admin.outlines(ids);
+      const contents = await this.#contents(jobs);
+      entries.push(...jobs.map((job, at) => entryOf(job, contents[at] ?? null, now)));
+    }
+    return entries;
+  }
+
+  /** Null if there is no such message. */
+  async show(id: string): Promise<MailDetails | null> {
+    const found = await this.#find(id);
+    if (found === null) return null;
+    const { job, content, body } = found;
+    const { clientIp: client = '', helo = '', user = '', node = '' } = content?.facts ?? {};
+    const first = await body.next();
+    const header = first.done === true ? '' : headerOf(first.value).toString('utf8');
+    const { failures = [] } = content ?? {};
+    return {
+      ...entryOf(job, content, this.#clock.now()),
+      client,
+      helo,
+      user,
+      node,
+      failures,
+      header,
+    };
+  }
+
+  /** The message as it was received. Null if there is none, or if it has failed. */
+  async body(id: string): Promise<AsyncIterable<Buffer> | null> {
+    const found = await this.#find(id);
+    return found === null || found.job.place === 'dead' ? null : found.body;
+  }
+
+  /**
+   * Resolves with whether each message was changed. `retry` is for deferred messages, `release` for
+   * those on hold. An active message cannot be held, and may be delivered though it is deleted.
+   */
+  async change(what: MailChange, ids: readonly string[]): Promise<boolean[]> {
+    if (what === 'retry' || what === 'release') await this.#resume();
+    return this.#change(what, ids);
+  }
+
+  async #change(what: MailChange, ids: readonly string[]): Promise<boolean[]> {
+    const former = await this.#former.change(what, ids);
+    const jobs = await this.#changeJobs(what, ids);
+    const changed = jobs.map((isChanged, at) => isChanged || former[at] === true);
+    if (what === 'delete') await this.#removals.add(ids.filter((_, at) => changed[at]));
+    return changed;
+  }
+
+  #changeJobs(what: MailChange, ids: readonly string[]): Promise<boolean[]> {
+    const { admin } = this.#jobs;
+    if (what === 'retry') return admin.hurry(ids);
+    if (what === 'delete') return this.#delete(ids);
+    return what === 'hold' ? admin.hold(ids) : admin.release(ids);
+  }
+
+  /** Frees large bodies at once: operators delete mail to make room. */
+  async #delete(ids: readonly string[]): Promise<boolean[]> {
+    const removed = await this.#jobs.admin.remove(ids);
+    await this.#bodies.releaseUnused(ids.filter((_, at) => removed[at]).map(messageIdOf));
+    return removed;
+  }
+
+  /** Changes all that fit. Calls `tell` with their number now and then, and resolves with it. */
+  async changeAll(
+    what: MailChange,
+    filter: MailFilter,
+    tell: (count: number) => void = () => {},
+  ): Promise<number> {
+    if (what === 'retry' || what === 'release') await this.#resume();
+    const states = filter.states ?? FITTING[what];
+    let count = 0;
+    for await (const entries of this.#pages({ ...filter, states })) {
+      const changed = await this.#change(
+        what,
+        entries.map(({ id }) => id),
+      );
+      count += changed.filter(Boolean).length;
+      tell(count);
+    }
+    return count;
+  }
+
+  /** The domains of recipients, or of senders, with most messages first. */
+  async summary(filter: MailFilter, by: 'from' | 'to'): Promise<DomainSummary[]> {
+    const counts = new Map<string, number[]>();
+    const now = this.#clock.now();
+    for await (const entries of this.#pages(filter)) {
+      for (const { from, to, receivedAt } of entries) {
+        const minutes = (now - receivedAt) / 60_000;
+        const column = AGES_MINUTES.findIndex((limit) => minutes < limit);
+        for (const domain of new Set((by === 'to' ? to : [from]).map(domainOf))) {
+          const ages = counts.get(domain) ?? Array<number>(AGES_MINUTES.length + 1).fill(0);
+          ages[column < 0 ? AGES_MINUTES.length : column]! += 1;
+          counts.set(domain, ages);
+        }
+      }
+    }
+    return [...counts]
+      .map(([domain, ages]) => ({ domain, total: ages.reduce((sum, one) => sum + one, 0), ages }))
+      .sort((a, b) => b.total - a.total || (a.domain < b.domain ? -1 : 1));
+  }
+
+  /**
+   * In no order. A message may come twice while others are added, but not because a node takes it
+   * over meanwhile.
+   */
+  async *#pages(filter: MailFilter): AsyncGenerator<MailEntry[]> {
+    const states = filter.states ?? WAITING;
+    const now = this.#clock.now();
+    const former = new Set<string>();
+    for await (const page of this.#former.pages()) {
+      const messages = page.filter(({ content }) => content !== null);
+      for (const { id } of messages) former.add(id);
+      const wanted = messages.filter((each) => states.includes(stateOf(each, now)));
+      const entries = wanted.map((each) => entryOf(each, each.content, now));
+      yield entries.filter((entry) => matches(entry, filter, now));
+    }
+    let next = '0';
+    do {
+      const page = await this.#jobs.admin.scan(next);
+      const wanted = page.jobs.filter(
+        (job) => states.includes(stateOf(job, now)) && !former.has(messageIdOf(job.id)),
+      );
+      const contents = await this.#contents(wanted);
+      const entries = wanted.map((job, at) => entryOf(job, contents[at] ?? null, now));
+      yield entries.filter((entry) => matches(entry, filter, now));
+      next = page.next;
+    } while (next !== '0');
+  }
+
+  async #find(id: string): Promise<Found | null> {
+    const former = await this.#former.find(id);
+    if (former !== null) {
+      return { job: former, content: former.content, body: this.#former.body(former) };
+    }
+    const job = await this.#jobs.admin.get(id);
+    const content = job?.payload as Content | null;
+    return job === null ? null : { job, content, body: this.#parts(content) };
+  }
+
+  /** Ends before a part that is missing. */
+  async *#parts(content: Content | null): AsyncGenerator<Buffer> {
+    const { body, large } = content ?? {};
+    if (body !== undefined) yield Buffer.from(body, 'base64');
+    try {
+      if (large !== undefined) yield* this.#bodies.read(large);
+    } catch (error) {
+      if (!(error instanceof PartMissing)) throw error;
+    }
+  }
+
+  async #contents(jobs: readonly JobOutline[]): Promise<(Content | null)[]> {
+    const { admin } = this.#jobs;
+    const ids = jobs.map(({ id }) => id);
+    const texts = await admin.beginnings(ids, ENVELOPE_BYTES);
+    return Promise.all(
+      texts.map(async (text, at) => {
+        const found = contentIn(text);
+        if (found !== undefined || text.length < ENVELOPE_BYTES) return found ?? null;
+        const [whole = ''] = await admin.beginnings([ids[at]!], DATA_BYTES_MAX);
+        return contentIn(whole) ?? null;
+      }),
+    );
+  }
+}
+
+function oldest(entries: ReadonlyMap<string, MailEntry>, limit: number): Map<string, MailEntry> {
+  const sorted = [...entries].sort(([, a], [, b]) => a.receivedAt - b.receivedAt);
+  return new Map(sorted.slice(0, limit));
+}
+
+/** The payload without its body. Undefined if its end is missing, or if it is none of ours. */
+function contentIn(text: string): Content | undefined {
+  // Within a string these quotes would be escaped.
+  const end = /,"(body|headers)":/.exec(text);
+  if (end === null) return undefined;
+  try {
+    const content = JSON.parse(
+      text.slice(0, end.index) + (end[1] === 'body' ? '}' : ''),
+    ) as Content;
+    return typeof content.facts?.envelope === 'object' ? content : undefined;
+  } catch {
+    return undefined;
+  }
+}
+
+/** A message whose time has come moves only when a worker looks for messages. */
+function stateOf({ place, at }: Outline, now: number): MailState {
+  return STATES[place === 'delayed' && (at ?? 0) <= now ? 'ready' : place];
+}
+
+function entryOf(job: Outline, content: Content | null, now: number): MailEntry {
+  const { id, tries, at, reason } = job;
+  const { envelope, sizeBytes = 0, receivedAt = 0 } = content?.facts ?? {};
+  const { from = '', to = [] } = envelope ?? {};
+  const rest = { bytes: sizeBytes, receivedAt, attempts: tries, at };
+  const damage = content === null ? 'its data in the store is missing or damaged' : reason;
+  return { id, state: stateOf(job, now), from, to, ...rest, reason: damage };
+}
+
+function matches(entry: MailEntry, filter: MailFilter, now: number): boolean {
+  const { from, to, olderThanMs = 0 } = filter;
+  if (now - entry.receivedAt < olderThanMs) return false;
+  if (from !== undefined && !isAt(entry.from, from)) return false;
+  return to === undefined || entry.to.some((address) => isAt(address, to));
+}
+
+function isAt(address: string, wanted: string): boolean {
+  const [one, other] = [address.toLowerCase(), wanted.toLowerCase()];
+  return one === other || domainOf(one) === other.replace(/^@/, '');
+}
+
+/** Empty for the sender of a bounce. */
+function domainOf(address: string): string {
+  return address.slice(address.lastIndexOf('@') + 1).toLowerCase();
+}

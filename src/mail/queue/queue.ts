@@ -1,0 +1,333 @@
+// The mail queue. A message is a job (src/client/jobs) for each destination, so that they do not hold up
+// each other. A small message is stored with its jobs, a larger one beside them (bodies.ts).
+//
+// Workers lease messages. If a worker dies, its lease expires and another node delivers the
+// message, so messages are delivered at least once.
+
+import type { Job, NewJob } from '../../client/jobs/job.js';
+import { JobQueue } from '../../client/jobs/queue.js';
+import type { JobStore } from '../../client/jobs/store.js';
+import { type DsnRequest, dsnFor } from '../message/dsn.js';
+import { Bodies, jobIdOf, type LargeBody } from './bodies.js';
+import type { Progress } from './retry.js';
+
+/** Size of a body part. The jobs of a message have the body if they are not larger together. */
+export const PART_BYTES = 64 * 1024;
+/** Most recipients of a job. Every server takes so many at once (RFC 5321 section 4.5.3.1.8). */
+export const RECIPIENTS_MAX = 100;
+/** Most jobs of a message, since they are added in one step. */
+export const JOBS_MAX = 1_000;
+
+export interface Envelope {
+  readonly from: string;
+  readonly to: readonly string[];
+  readonly eightBit: boolean;
+  readonly smtpUtf8: boolean;
+  readonly dsn?: DsnRequest;
+}
+
+export interface RecipientFailure {
+  readonly to: string;
+  readonly code: number;
+  readonly reason: string;
+}
+
+export interface MessageFacts {
+  readonly envelope: Envelope;
+  readonly sizeBytes: number;
+  readonly receivedAt: number;
+  readonly node: string;
+  readonly clientIp: string;
+  readonly helo: string;
+  readonly user: string;
+  /** Whether the sender was told that the message is delayed. */
+  readonly isDelayTold?: boolean;
+  /** Where a deferred message is in the schedule. */
+  readonly progress?: Progress;
+  /** The DKIM-Signature line, which is not in the stored body. */
+  readonly signature?: string;
+}
+
+export interface QueuedMessage {
+  readonly id: string;
+  readonly facts: MessageFacts;
+  /** Number of the delivery attempt, from 1. */
+  readonly attempt: number;
+  /** Recipients with permanent failures in earlier attempts. */
+  readonly failures: readonly RecipientFailure[];
+}
+
+/** A message that this node composed. Its body is one part. */
+export interface NewMessage {
+  readonly id: string;
+  readonly facts: MessageFacts;
+  readonly body: Buffer;
+}
+
+/** What a step records about failed recipients. */
+export interface Failures {
+  /** Why the last attempt failed. */
+  readonly reason: string;
+  /** The recipients that failed for good, in all attempts. */
+  readonly recipients: readonly RecipientFailure[];
+  /** Tells the sender, and is queued in the same step; null if nobody is to be told. */
+  readonly bounce: NewMessage | null;
+}
+
+export interface QueueDepth {
+  readonly pending: number;
+  readonly leased: number;
+  readonly failed: number;
+}
+
+export interface QueueSettings {
+  /** Recipients with the same destination share a job. The sender of a bounce is ''. */
+  readonly destinationOf: (recipient: string, sender: string) => string;
+  /** How long a commit is repeated while its outcome is unknown. */
+  readonly commitTimeoutMs: number;
+  /** Time after which the parts of an uncommitted message expire. */
+  readonly orphanTtlMs: number;
+  readonly failedRetentionMs: number;
+  /** Told of messages that are lost because the store has damaged data. */
+  readonly onDamage: (id: string, reason: string) => void;
+}
+
+/** Where the body of a message is. */
+interface Body {
+  /** In base64. */
+  readonly body?: string;
+  readonly large?: LargeBody;
+}
+
+/** The payload of a job. One that has failed for good has no body. */
+export interface Content extends Body {
+  readonly facts: MessageFacts;
+  readonly failures: readonly RecipientFailure[];
+}
+
+export type MailJob = NewJob & { readonly id: string; readonly payload: Content };
+
+/** The most for a job. The delivery ends them by itself, so that the sender is told. */
+export const ATTEMPTS_MAX = 1_000;
+/** What the next hop decided is recorded when the store is back. */
+const RECORD_MS = 86_400_000;
+
+export class MailQueue {
+  readonly #settings: QueueSettings;
+  readonly #intake: JobQueue;
+  readonly #bodies: Bodies;
+  /** For workers. */
+  readonly jobs: JobQueue;
+
+  /** `prefix` is the start of all keys. */
+  constructor(store: JobStore, prefix: string, settings: QueueSettings) {
+    const { onDamage, commitTimeoutMs } = settings;
+    this.#settings = settings;
+    const intake = { prefix, onDamage, timeoutMs: commitTimeoutMs };
+    this.#intake = new JobQueue(store, 'q', intake);
+    this.#bodies = new Bodies(store, 'q', intake);
+    this.jobs = new JobQueue(store, 'q', { prefix, onDamage, timeoutMs: RECORD_MS });
+  }
+
+  /** Stores a part of an uncommitted message. */
+  putPart(id: string, part: number, bytes: Buffer): Promise<void> {
+    return this.#bodies.put(id, part, bytes, this.#settings.orphanTtlMs);
+  }
+
+  /** A part of an uncommitted message. */
+  part(id: string, part: number): Promise<Buffer> {
+    return this.#bodies.part(id, part);
+  }
+
+  /**
+   * Makes the message visible. `body` is the whole message, or the number of parts already stored.
+   * Resolves with its id, or with that of the message that came before with the same `once`.
+   * Rejects if the outcome is unknown after `commitTimeoutMs`; the message must not be accepted
+   * then. With `isHeld` the message is on hold until an operator releases it.
+   */
+  async commit(
+    id: string,
+    facts: MessageFacts,
+    body: Buffer | number,
+    once?: string,
+    isHeld = false,
+  ): Promise<string> {
+    const jobs = await this.jobsOf(id, facts, body);
+    // Jobs that are added in the same turn share a step, up to 1,000.
+    const ids = await Promise.all(
+      jobs.map((job, at) => {
+        const key = once === undefined ? {} : { idempotencyKey: jobIdOf(once, at) };
+        return this.#intake.enqueue({ ...job, ...key, held: isHeld });
+      }),
+    );
+    return ids[0] ?? id;
+  }
+
+  /**
+   * The jobs of a message, one for each destination, when its body is stored. `body` is as for
+   * commit(), or null if nothing is left of it.
+   */
+  async jobsOf(id: string, facts: MessageFacts, body: Buffer | number | null): Promise<MailJob[]> {
+    const { from, to: recipients } = facts.envelope;
+    const groups = this.#groupsOf(recipients, (to) => this.#settings.destinationOf(to, from));
+    const lost = { large: { id, parts: 1, jobs: groups.length } };
+    const stored =
+      body === null ? lost : await this.#store(id, body, groups.length, facts.sizeBytes);
+    return groups.map(([group, to], at) =>
+      jobOf(jobIdOf(id, at), group, factsFor(facts, to), stored),
+    );
+  }
+
+  /** Whether the body of a message that has no jobs yet stays until `time` of the store. */
+  keepsBody(id: string, time: number): Promise<boolean> {
+    return this.#bodies.isKept(id, time);
+  }
+
+  async #store(id: string, body: Buffer | number, jobs: number, bytes: number): Promise<Body> {
+    if (typeof body !== 'number' && body.length * jobs <= PART_BYTES) {
+      return { body: body.toString('base64') };
+    }
+    if (typeof body !== 'number') await this.putPart(id, 0, body);
+    const large = { id, jobs, parts: typeof body === 'number' ? body : 1 };
+    const { orphanTtlMs, commitTimeoutMs } = this.#settings;
+    await this.#bodies.keep({ ...large, bytes }, orphanTtlMs + commitTimeoutMs);
+    return { large };
+  }
+
+  /** The recipients by destination, and at most RECIPIENTS_MAX in a group. */
+  #groupsOf(
+    to: readonly string[],
+    destinationOf: (recipient: string) => string,
+  ): (readonly [group: string, to: string[]])[] {
+    const last = new Map<string, string[]>();
+    const groups: (readonly [string, string[]])[] = [];
+    for (const recipient of to) {
+      const destination = destinationOf(recipient);
+      const open = last.get(destination);
+      if (open !== undefined && open.length < RECIPIENTS_MAX) {
+        open.push(recipient);
+        continue;
+      }
+      const recipients = [recipient];
+      last.set(destination, recipients);
+      groups.push([destination, recipients]);
+    }
+    return groups.length <= JOBS_MAX ? groups : this.#groupsOf(to, () => '');
+  }
+
+  /** Deletes the parts of an uncommitted message. */
+  discard(id: string, parts: number): Promise<void> {
+    return this.#bodies.discard(id, parts);
+  }
+
+  /** Frees what was stored of a message before a full store refused the rest. */
+  rollBack(id: string, parts: number): Promise<void> {
+    // commit() may have stored a small body as one part.
+    return this.#bodies.rollBack(id, Math.max(parts, 1));
+  }
+
+  message(job: Job): QueuedMessage {
+    const { facts, failures } = job.payload as Content;
+    return { id: job.id, facts, failures, attempt: job.tries + 1 };
+  }
+
+  /** Rejects with PartMissing if a part does not exist. */
+  async *body(job: Job): AsyncGenerator<Buffer> {
+    let top = (job.payload as Content).facts.signature ?? '';
+    for await (const bytes of this.#stored(job)) {
+      yield top === '' ? bytes : Buffer.concat([Buffer.from(top), bytes]);
+      top = '';
+    }
+  }
+
+  async *#stored(job: Job): AsyncGenerator<Buffer> {
+    const { body, large } = job.payload as Content;
+    if (body !== undefined) yield Buffer.from(body, 'base64');
+    if (large !== undefined) yield* this.#bodies.read(large);
+  }
+
+  /** Whether body() yields all at once. */
+  isSmall(job: Job): boolean {
+    return ((job.payload as Content).large?.parts ?? 1) === 1;
+  }
+
+  /** False if another worker has the lease. The sender is told by `notice`. */
+  async ack(job: Job, notice: NewMessage | null = null): Promise<boolean> {
+    if (notice !== null) await this.jobs.enqueue(this.#jobOfNew(notice), { evenIfFull: true });
+    const isOurs = await this.jobs.ack(job);
+    if (isOurs) await this.#release(job);
+    return isOurs;
+  }
+
+  /** Schedules another attempt after `delayMs`, for the recipients that `facts` has now. */
+  async retry(job: Job, facts: MessageFacts, delayMs: number, failed: Failures): Promise<boolean> {
+    const { reason, recipients: failures } = failed;
+    const payload: Content = { ...(job.payload as Content), facts, failures };
+    const change = { data: { ...job, payload }, ...this.#followerOf(failed) };
+    return (await this.jobs.nack(job, { reason, delayMs, ...change })) !== 'lost';
+  }
+
+  /** Deletes the body. The rest of the message is kept for `failedRetentionMs`. */
+  async fail(job: Job, failed: Failures): Promise<boolean> {
+    const { reason, recipients: failures } = failed;
+    const payload: Content = { facts: (job.payload as Content).facts, failures };
+    const change = { data: { ...job, payload }, ...this.#followerOf(failed) };
+    if ((await this.jobs.nack(job, { reason, dead: true, ...change })) === 'lost') return false;
+    await this.#release(job);
+    return true;
+  }
+
+  /** A body that remains is found by purge(). */
+  async #release(job: Job): Promise<void> {
+    const { large } = job.payload as Content;
+    if (large !== undefined) await this.#bodies.release(large).catch(() => {});
+  }
+
+  /**
+   * Deletes failed messages after their retention time, and bodies that nobody needs. Resolves with
+   * the number of messages.
+   */
+  async purge(): Promise<number> {
+    await this.#bodies.check();
+    return this.jobs.admin.purgeDead({ olderThanMs: this.#settings.failedRetentionMs });
+  }
+
+  async depth(): Promise<QueueDepth> {
+    const { ready, delayed, leased, dead } = await this.#intake.admin.stats();
+    return { pending: ready + delayed, leased, failed: dead };
+  }
+
+  /** The latest failed messages with their reasons. */
+  async failures(limit: number): Promise<Record<string, unknown>[]> {
+    const dead = await this.#intake.admin.list('dead', { limit, newestFirst: true });
+    return dead.map(({ id, at, reason, payload }) => {
+      const recipients = (payload as Content | null)?.failures ?? [];
+      return { id, failed_at: at ?? 0, reason, recipients };
+    });
+  }
+
+  close(): void {
+    this.jobs.close();
+  }
+
+  #followerOf({ bounce }: Failures): { readonly follower?: NewJob } {
+    return bounce === null ? {} : { follower: this.#jobOfNew(bounce) };
+  }
+
+  #jobOfNew({ id, facts, body }: NewMessage): NewJob {
+    const group = this.#settings.destinationOf(facts.envelope.to[0] ?? '', facts.envelope.from);
+    return jobOf(id, group, facts, { body: body.toString('base64') });
+  }
+}
+
+/** The same message for some of its recipients. */
+export function factsFor(facts: MessageFacts, to: readonly string[]): MessageFacts {
+  const { dsn } = facts.envelope;
+  const asked = dsn === undefined ? {} : { dsn: dsnFor(dsn, to) };
+  return { ...facts, envelope: { ...facts.envelope, to, ...asked } };
+}
+
+function jobOf(id: string, group: string, facts: MessageFacts, body: Body): MailJob {
+  const payload: Content = { facts, failures: [], ...body };
+  return { id, payload, attempts: ATTEMPTS_MAX, group: /^[!-~]{1,200}$/.test(group) ? group : '' };
+}

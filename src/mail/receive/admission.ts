@@ -1,0 +1,200 @@
+// Who may connect, log in, send, and to whom: the lists of clients, the relay rules, greylisting
+// and the limits, in the order in which a conversation meets them. Each method returns why the
+// client is refused, or null. It takes longer where a limit lets the client wait for its turn.
+
+import { reasonOf } from '../../base/errors.js';
+import type { Logger } from '../../observe/logger.js';
+import type { Clock } from '../../platform/clock.js';
+import { pause } from '../../platform/deadline.js';
+import { AccessList, type Listed } from '../address/access-list.js';
+import { domainOf } from '../address/domains.js';
+import { canonicalIp } from '../address/ip-address.js';
+import type { DnsLists } from '../filter/dnsbl.js';
+import type { Greylist } from '../limits/greylist.js';
+import type { Counted } from '../limits/limit.js';
+import type { Limits, Receipt, Taken, TakeOptions } from '../limits/limits.js';
+import type { Caller } from '../limits/uses.js';
+import type { KnownRecipients } from '../recipients/known-recipients.js';
+import { SmtpReply } from '../smtp-reply.js';
+import type { UserList } from './auth.js';
+import type { ClientNames } from './client-names.js';
+import type { RelayPolicy } from './relay-policy.js';
+
+export interface Visitor {
+  readonly client: string;
+  /** Empty without login. */
+  readonly user: string;
+}
+
+export interface AdmissionOptions {
+  readonly allow: readonly Listed[];
+  readonly deny: readonly Listed[];
+  /** Addresses of proxies. */
+  readonly proxyFrom: readonly string[];
+  readonly limits: Limits;
+  readonly relay: RelayPolicy;
+  readonly recipients: KnownRecipients;
+  readonly dnsLists: DnsLists;
+  readonly greylist: Greylist;
+  readonly names: ClientNames;
+  readonly users: UserList;
+  readonly clock: Clock;
+  readonly log: Logger;
+}
+
+export class Admission {
+  readonly #options: AdmissionOptions;
+  readonly #allow: AccessList;
+  readonly #deny: AccessList;
+  readonly #proxies: ReadonlySet<string>;
+  /** What open connections have taken. */
+  readonly #connections: Map<string, Promise<Taken>>;
+  /** The last login of each client, until it is decided. */
+  readonly #logins = new Map<string, Promise<SmtpReply | null>>();
+
+  /** `before`: whose open connections it takes over. */
+  constructor(options: AdmissionOptions, before?: Admission) {
+    this.#connections = before === undefined ? new Map() : before.#connections;
+    this.#options = options;
+    this.#allow = new AccessList(options.allow);
+    this.#deny = new AccessList(options.deny);
+    this.#proxies = new Set(options.proxyFrom.map(canonicalIp));
+  }
+
+  /**
+   * Each connection that was asked about needs a call of disconnect(). `isCounted`: it is that of a
+   * client whom another node has let in.
+   */
+  async connect(id: string, client: string, isCounted: boolean): Promise<SmtpReply | null> {
+    if (isCounted) {
+      const taken = this.#isFree({ client }) ? [] : ['open-connections' as const];
+      this.#connections.set(id, Promise.resolve(this.#options.limits.takeOver(taken, { client })));
+      return null;
+    }
+    if (this.#deny.hasClient(client) && !this.#allow.hasClient(client)) {
+      return new SmtpReply(554, `5.7.1 ${canonicalIp(client)} may not send mail here`);
+    }
+    const taken = this.#take(['connections', 'open-connections'], { client });
+    this.#connections.set(id, taken);
+    return this.#refusalOf(await taken);
+  }
+
+  disconnect(id: string): void {
+    const taken = this.#connections.get(id);
+    this.#connections.delete(id);
+    void taken?.then(({ giveBack }) => giveBack());
+  }
+
+  /** Whether the client may send to any domain, and in the name of ours. */
+  isOwn({ client, user }: Visitor): boolean {
+    return this.#options.relay.isOwn(client, user);
+  }
+
+  /** The configured spelling of a login name, which login() expects. */
+  resolveUser(name: string): string {
+    return this.#options.users.resolve(name);
+  }
+
+  /**
+   * One at a time for each client: while a password is checked it counts as wrong, so many right
+   * ones at the same moment would reach the limit.
+   */
+  async login(client: string, name: string, password: string): Promise<SmtpReply | null> {
+    const before = this.#logins.get(client);
+    const own = (async () => {
+      await before?.catch(() => undefined);
+      return this.#login(client, name, password);
+    })();
+    this.#logins.set(client, own);
+    try {
+      return await own;
+    } finally {
+      if (this.#logins.get(client) === own) this.#logins.delete(client);
+    }
+  }
+
+  async #login(client: string, name: string, password: string): Promise<SmtpReply | null> {
+    const { users, log } = this.#options;
+    // The attempt counts before the password is checked, so parallel guesses cannot exceed the
+    // limit. A device that repeats an outdated password makes one guess.
+    const nameOf = (): string => users.fingerprint(name, password);
+    const taken = await this.#take(['failed-logins'], { client, user: name }, 1, { nameOf });
+    if (taken.refusal !== null) return taken.refusal;
+    const isCorrect = await users.accepts(name, password).catch((error: unknown) => {
+      log.error('Password verification failed', { user: name, reason: reasonOf(error) });
+      return null;
+    });
+    // An unchecked repeat must not erase the guess that was counted earlier.
+    if (isCorrect === true || (isCorrect === null && !taken.isRepeat)) taken.giveBack();
+    if (isCorrect === true) return null;
+    if (isCorrect === null) return new SmtpReply(454, '4.7.0 Too many logins now, try again later');
+    return new SmtpReply(535, '5.7.8 User name or password is wrong');
+  }
+
+  async sender(visitor: Visitor, sender: string): Promise<SmtpReply | null> {
+    const senderDomain = domainOf(sender);
+    if (this.#deny.hasDomain(senderDomain) && !this.#isAllowed(visitor.client, senderDomain)) {
+      return new SmtpReply(550, `5.7.1 Mail from ${senderDomain} is not accepted`);
+    }
+    return this.#refusalOf(await this.#take(['messages'], { ...visitor, senderDomain }));
+  }
+
+  async recipient(visitor: Visitor, from: string, to: string): Promise<SmtpReply | null> {
+    const { relay, recipients, dnsLists } = this.#options;
+    const { client, user } = visitor;
+    const denied = relay.refusal(client, user, to);
+    if (denied !== null) return denied;
+    const unlisted = recipients.unlisted(to);
+    if (unlisted !== null) return unlisted;
+    const senderDomain = domainOf(from);
+    const isKnown = relay.isOwn(client, user) || this.#isAllowed(client, senderDomain);
+    const early = isKnown
+      ? null
+      : ((await dnsLists.refusal(client)) ?? (await this.#tooEarly(client, from, to)));
+    if (early !== null) return early;
+    const caller = { ...visitor, senderDomain, recipientDomain: domainOf(to) };
+    const refusal = await this.#refusalOf(await this.#take(['recipients'], caller));
+    return refusal ?? (relay.isOwn(client, user) ? null : recipients.unverified(to));
+  }
+
+  async data(visitor: Visitor, from: string, bytes: number): Promise<SmtpReply | null> {
+    const caller = { ...visitor, senderDomain: domainOf(from) };
+    return this.#refusalOf(await this.#take(['bytes'], caller, bytes));
+  }
+
+  async #tooEarly(client: string, sender: string, recipient: string): Promise<SmtpReply | null> {
+    const { greylist, names, log } = this.#options;
+    if (!greylist.isEnabled) return null;
+    try {
+      const clientName = await names.nameOf(client);
+      return await greylist.refusal({ client, clientName, sender, recipient });
+    } catch (error) {
+      // The message will need the store as well.
+      log.debug('Not greylisted', { client, reason: reasonOf(error) });
+      return null;
+    }
+  }
+
+  async #refusalOf({ refusal, pauseMs }: Taken): Promise<SmtpReply | null> {
+    if (pauseMs > 0) await pause(this.#options.clock, pauseMs);
+    return refusal;
+  }
+
+  #take(
+    of: readonly Counted[],
+    caller: Caller,
+    amount = 1,
+    options: TakeOptions = {},
+  ): Promise<Receipt> {
+    return this.#options.limits.take(this.#isFree(caller) ? [] : of, caller, amount, options);
+  }
+
+  #isFree({ client, senderDomain = '' }: Caller): boolean {
+    // A connection from the address of a proxy is a health check of the proxy.
+    return this.#proxies.has(canonicalIp(client)) || this.#isAllowed(client, senderDomain);
+  }
+
+  #isAllowed(client: string, senderDomain: string): boolean {
+    return this.#allow.hasClient(client) || this.#allow.hasDomain(senderDomain);
+  }
+}

@@ -1,0 +1,391 @@
+// What smtp-server asks for each command of a client: connects its callbacks with the admission
+// rules, the sessions and the queue. A message is accepted only when the queue has stored it.
+
+import type {
+  SMTPServerAddress,
+  SMTPServerAuthentication,
+  SMTPServerOptions,
+  SMTPServerSession,
+} from 'smtp-server';
+import { reasonOf } from '../../base/errors.js';
+import type { Store } from '../../client/connection/store.js';
+import type { Logger } from '../../observe/logger.js';
+import type { Clock } from '../../platform/clock.js';
+import { canonicalIp } from '../address/ip-address.js';
+import { dsnRequestOf } from '../message/dsn.js';
+import type { QueueCapacity } from '../queue/capacity.js';
+import type { MailConfig } from '../settings.js';
+import { SmtpReply } from '../smtp-reply.js';
+import {
+  type Client,
+  logAccepted,
+  logDropped,
+  logFailedLogin,
+  logHeld,
+  logRefused,
+} from '../status/mail-log.js';
+import type { SmtpMetrics } from '../status/metrics.js';
+import type { Admission, Visitor } from './admission.js';
+import type { ClientNames } from './client-names.js';
+import type { HiddenProxies } from './hidden-proxies.js';
+import { type IntakeOptions, receiveMessage } from './intake.js';
+import { isForUsers, type Purpose } from './ports.js';
+import { isText, offerLogins, protocolOptions } from './protocol.js';
+import { ProxiedSessions } from './proxied-sessions.js';
+import type { SenderRules } from './sender-rules.js';
+import type { SessionRegistry } from './sessions.js';
+
+export interface CallbacksOptions {
+  readonly config: MailConfig;
+  readonly tls: { readonly cert: string; readonly key: string } | null;
+  readonly store: Store;
+  readonly admission: Admission;
+  readonly sessions: SessionRegistry;
+  readonly names: ClientNames;
+  readonly capacity: QueueCapacity;
+  readonly senders: SenderRules;
+  readonly hiddenProxies: HiddenProxies;
+  readonly intake: IntakeOptions;
+  readonly metrics: SmtpMetrics;
+  readonly clock: Clock;
+  readonly log: Logger;
+}
+
+/** With all callbacks that a server of smtp-server can have, but one for the secure connection. */
+export type ServerOptions = SMTPServerOptions &
+  Required<
+    Pick<
+      SMTPServerOptions,
+      'onConnect' | 'onAuth' | 'onMailFrom' | 'onRcptTo' | 'onData' | 'onClose'
+    >
+  >;
+
+type Done = (error?: Error | null) => void;
+
+/** What is refused: a command, or the connection. */
+interface Step {
+  readonly session: SMTPServerSession;
+  readonly verb: string;
+  /** The address in the command. */
+  readonly address?: string;
+}
+
+const AUTH_FAILURES_MAX = 3;
+const TOO_MANY_LOGINS = new SmtpReply(421, '4.7.0 Too many failed logins');
+const STOPPING = new SmtpReply(421, '4.3.2 This server is stopping');
+
+export class SmtpCallbacks {
+  #options: CallbacksOptions;
+  readonly #authFailures = new Map<string, number>();
+  readonly proxied = new ProxiedSessions();
+  /** Of those whose last refusal is in the log. */
+  readonly #logged = new WeakSet<SMTPServerSession>();
+  /** Messages since the start. */
+  accepted = 0;
+  /** Refuses new connections and transactions. */
+  draining = false;
+
+  constructor(options: CallbacksOptions) {
+    this.#options = options;
+  }
+
+  /** Also for sessions that are open. */
+  use(options: CallbacksOptions): void {
+    this.#options = options;
+  }
+
+  /** The options of a server whose clients come for this purpose. */
+  optionsFor(purpose: Purpose): ServerOptions {
+    const { config, tls } = this.#options;
+    return {
+      ...protocolOptions(config, tls, purpose),
+      resolver: {
+        reverse: (address, done) => {
+          const { names } = this.#options;
+          void names.nameOf(address).then((name) => done(null, name === '' ? [] : [name]));
+        },
+      },
+      onConnect: (session, done) => void this.#connect(session, done),
+      onAuth: (auth, session, done) => void this.#login(auth, session, done),
+      onMailFrom: (address, session, done) => {
+        const isUser = isForUsers(purpose) || this.proxied.isForUsers(session.id);
+        const needsLogin = isUser || this.#options.config.authRequired;
+        void this.#mailFrom(address, session, needsLogin, done);
+      },
+      onRcptTo: (address, session, done) => void this.#rcptTo(address, session, done),
+      onData: (stream, session, done) => void this.#data(stream, session, done),
+      onClose: (session) => {
+        this.#authFailures.delete(session.id);
+        this.proxied.delete(session.id);
+        this.#options.admission.disconnect(session.id);
+        this.#options.sessions.close(session.id);
+      },
+    };
+  }
+
+  /** Tells of a refusal by the library. It also sends those that come from here. */
+  noteRefusal(step: Step, code: number, text: string): void {
+    if (!this.#logged.delete(step.session)) this.#log(step, code, text);
+  }
+
+  async #connect(session: SMTPServerSession, done: Done): Promise<void> {
+    const { config, metrics, sessions, clock, admission } = this.#options;
+    const step = { session, verb: 'CONNECT' };
+    if (this.proxied.isCheck(session.id)) {
+      done();
+      return;
+    }
+    metrics.connections.inc();
+    if (this.draining) {
+      this.#refuse(done, step, STOPPING);
+      return;
+    }
+    const isCounted = this.proxied.isCounted(session.id);
+    const refusal = await admission.connect(session.id, session.remoteAddress, isCounted);
+    if (refusal !== null) {
+      this.#refuse(done, step, refusal);
+      return;
+    }
+    this.proxied.restore(session, (name) => admission.resolveUser(name));
+    offerLogins(config, session);
+    sessions.open(session.id, {
+      node: config.nodeId,
+      clientIp: canonicalIp(session.remoteAddress),
+      startedAt: clock.now(),
+      helo: '',
+      user: userOf(session),
+      tls: session.secure,
+      state: 'connected',
+      mailFrom: '',
+      recipients: 0,
+      accepted: 0,
+      rejected: 0,
+    });
+    done();
+  }
+
+  async #login(
+    { method, username = '', password }: SMTPServerAuthentication,
+    session: SMTPServerSession,
+    done: (error?: Error | null, response?: { user: string }) => void,
+  ): Promise<void> {
+    const { sessions, admission, log } = this.#options;
+    const user = admission.resolveUser(username);
+    const refusal = await admission.login(session.remoteAddress, user, password ?? '');
+    if (refusal === null) {
+      sessions.update(session.id, { user, tls: session.secure });
+      done(null, { user });
+      return;
+    }
+    logFailedLogin(log, { ...clientOf(session), method, user, reason: refusal.message });
+    const failures = (this.#authFailures.get(session.id) ?? 0) + 1;
+    this.#authFailures.set(session.id, failures);
+    const isLast = failures >= AUTH_FAILURES_MAX;
+    this.#answer(done, session, isLast ? TOO_MANY_LOGINS : refusal);
+  }
+
+  async #mailFrom(
+    address: SMTPServerAddress,
+    session: SMTPServerSession,
+    needsLogin: boolean,
+    done: Done,
+  ): Promise<void> {
+    const { sessions, admission, hiddenProxies } = this.#options;
+    const refusal = await this.#refuseSender(address, session, needsLogin);
+    if (refusal !== null) {
+      this.#refuse(done, { session, verb: 'MAIL', address: address.address }, refusal);
+      return;
+    }
+    if (userOf(session) === '' && admission.isOwn(visitorOf(session))) {
+      hiddenProxies.note(session.remoteAddress, session.hostNameAppearsAs || '');
+    }
+    sessions.update(session.id, {
+      helo: session.hostNameAppearsAs,
+      tls: session.secure,
+      state: 'mail',
+      mailFrom: address.address,
+      recipients: 0,
+    });
+    done();
+  }
+
+  async #refuseSender(
+    address: SMTPServerAddress,
+    session: SMTPServerSession,
+    needsLogin: boolean,
+  ): Promise<SmtpReply | null> {
+    const { config, store, admission } = this.#options;
+    if (this.draining) return STOPPING;
+    if (!isText(address)) return new SmtpReply(501, '5.1.7 The address is not UTF-8');
+    // Where AUTH is not offered, the library does not ask for it.
+    if (needsLogin && userOf(session) === '') {
+      return new SmtpReply(530, '5.7.0 Log in first, after STARTTLS');
+    }
+    const isRepeated = this.proxied.isRepeated(session.id);
+    // The store is down: refuse the message before the client sends its data.
+    if (store.downForMs > config.commandTimeoutMs) {
+      const text = '4.3.0 The mail queue is not available now, please try again later';
+      return new SmtpReply(451, text);
+    }
+    if (address.address !== '') address.address = this.#complete(address.address);
+    if (isRepeated) return null;
+    return (
+      this.#options.senders.refuseSender(userOf(session), address.address) ??
+      this.#options.capacity.refuse(address.address) ??
+      admission.sender(visitorOf(session), address.address)
+    );
+  }
+
+  async #rcptTo(address: SMTPServerAddress, session: SMTPServerSession, done: Done): Promise<void> {
+    const { sessions } = this.#options;
+    const count = session.envelope.rcptTo.length;
+    const refusal = await this.#refuseRecipient(address, session, count);
+    if (refusal !== null) {
+      this.#refuse(done, { session, verb: 'RCPT', address: address.address }, refusal);
+      return;
+    }
+    const state = sessions.get(session.id);
+    if (state !== null) state.recipients = count + 1;
+    done();
+  }
+
+  async #refuseRecipient(
+    address: SMTPServerAddress,
+    session: SMTPServerSession,
+    count: number,
+  ): Promise<SmtpReply | null> {
+    const { config, admission } = this.#options;
+    if (count >= config.maxRecipients) {
+      const text = `4.5.3 Too many recipients, at most ${config.maxRecipients} in one message`;
+      return new SmtpReply(452, text);
+    }
+    if (!isText(address)) return new SmtpReply(501, '5.1.3 The address is not UTF-8');
+    // RFC 5321 section 4.5.1: everybody may write to the postmaster of this node.
+    const isPostmaster = address.address.toLowerCase() === 'postmaster';
+    const full = this.#complete(address.address);
+    const isRepeated = this.proxied.isRepeated(session.id);
+    const refusal = isRepeated
+      ? null
+      : await admission.recipient(
+          visitorOf(session),
+          senderOf(session),
+          isPostmaster ? address.address : full,
+        );
+    if (refusal === null) address.address = full;
+    return refusal;
+  }
+
+  /** Scripts and devices leave out the domain. */
+  #complete(address: string): string {
+    const { relayDomains, hostname } = this.#options.config;
+    const domain = relayDomains.find((one) => !one.startsWith('.')) ?? hostname;
+    return address.includes('@') ? address : `${address}@${domain}`;
+  }
+
+  async #data(
+    stream: Parameters<typeof receiveMessage>[1],
+    session: SMTPServerSession,
+    done: (error?: Error | null, message?: string) => void,
+  ): Promise<void> {
+    const { metrics, sessions, intake, log, admission } = this.#options;
+    metrics.received.inc();
+    sessions.update(session.id, { state: 'data' });
+    const state = sessions.get(session.id);
+    try {
+      const origin = this.#origin(session);
+      const { id, facts, isDropped, isHeld } = await receiveMessage(
+        intake,
+        stream,
+        origin,
+        async (sizeBytes) =>
+          // Another node may have counted and stored it.
+          this.proxied.isMoved(session)
+            ? null
+            : admission.data(visitorOf(session), origin.envelope.from, sizeBytes),
+      );
+      metrics.accepted.inc();
+      this.accepted += 1;
+      this.#options.capacity.noteAccepted(facts.sizeBytes);
+      if (state !== null) state.accepted += 1;
+      if (isDropped) logDropped(log, id, facts);
+      else logAccepted(log, id, facts, origin.clientName);
+      if (isHeld) logHeld(log, id, facts);
+      done(null, `2.0.0 Ok: queued as ${id}`);
+    } catch (error) {
+      if (state !== null) state.rejected += 1;
+      if (error instanceof SmtpReply) this.#refuse(done, { session, verb: 'DATA' }, error);
+      // The client has disconnected and will not get this reply.
+      else this.#answer(done, session, new SmtpReply(451, `4.3.0 ${reasonOf(error)}`));
+    }
+    sessions.update(session.id, { state: 'connected', mailFrom: '', recipients: 0 });
+  }
+
+  #origin(session: SMTPServerSession): Parameters<typeof receiveMessage>[2] {
+    const { envelope } = session;
+    const { config, admission, senders } = this.#options;
+    const once = this.proxied.messageOf(session);
+    const user = userOf(session);
+    return {
+      envelope: {
+        from: senderOf(session),
+        to: envelope.rcptTo.map((one) => one.address),
+        eightBit: envelope.bodyType === '8bitmime',
+        smtpUtf8: envelope.smtpUtf8 === true,
+        dsn: dsnRequestOf(envelope),
+      },
+      node: config.nodeId,
+      clientIp: canonicalIp(session.remoteAddress),
+      clientName: clientOf(session).name,
+      helo: session.hostNameAppearsAs,
+      user,
+      protocol: session.transmissionType,
+      isOwn: admission.isOwn(visitorOf(session)),
+      refuseAuthors: (from) => senders.refuseAuthors(user, from),
+      ...(once === undefined ? {} : { once }),
+    };
+  }
+
+  #refuse(done: Done, step: Step, reply: SmtpReply): void {
+    this.#log(step, reply.responseCode, reply.message);
+    this.#answer(done, step.session, reply);
+  }
+
+  /** The library sends the reply, of which noteRefusal() hears again. */
+  #answer(done: Done, session: SMTPServerSession, reply: SmtpReply): void {
+    this.#options.metrics.rejected.inc({ code: String(reply.responseCode) });
+    this.#logged.add(session);
+    done(reply);
+  }
+
+  #log({ session, verb, address = '' }: Step, code: number, text: string): void {
+    const to = session.envelope.rcptTo.map((one) => one.address);
+    logRefused(this.#options.log, {
+      ...clientOf(session),
+      ...{ verb, code, text },
+      from: verb === 'MAIL' ? address : senderOf(session),
+      to: verb === 'RCPT' ? [address].filter(Boolean) : to,
+      protocol: session.transmissionType,
+      helo: session.hostNameAppearsAs || '',
+      user: userOf(session),
+    });
+  }
+}
+
+function clientOf({ remoteAddress, clientHostname }: SMTPServerSession): Client {
+  // The library has the address in brackets where there is no name.
+  const name = /^\[|^$/.test(clientHostname) ? '' : clientHostname;
+  return { client: canonicalIp(remoteAddress), name };
+}
+
+function visitorOf(session: SMTPServerSession): Visitor {
+  return { client: session.remoteAddress, user: userOf(session) };
+}
+
+function senderOf({ envelope }: SMTPServerSession): string {
+  return envelope.mailFrom === false ? '' : envelope.mailFrom.address;
+}
+
+/** Empty without login. */
+function userOf(session: SMTPServerSession): string {
+  return typeof session.user === 'string' ? session.user : '';
+}

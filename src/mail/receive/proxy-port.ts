@@ -1,0 +1,153 @@
+// The port of a node for helios-proxy (proxy-link.ts).
+
+import type { Socket } from 'node:net';
+import { createServer, type Server, type TLSSocket } from 'node:tls';
+import { reasonOf } from '../../base/errors.js';
+import { StoreUnavailable } from '../../client/connection/store.js';
+import type { Logger } from '../../observe/logger.js';
+import type { Clock, Timer } from '../../platform/clock.js';
+import {
+  HELLO_BYTES_MAX,
+  PROXY_IDENTITY,
+  PROXY_TLS,
+  type ProxiedClient,
+  type ProxyKey,
+} from './proxy-link.js';
+
+export interface ProxyPortOptions {
+  readonly key: ProxyKey;
+  readonly clock: Clock;
+  /** Why the node takes no mail; empty if it does. */
+  readonly unready: () => readonly string[];
+  readonly accept: (socket: TLSSocket, client: ProxiedClient) => void;
+  readonly log: Logger;
+}
+
+const HELLO_MS = 10_000;
+const KEY_MS = 2_000;
+/** Connections that have not proved that they have the key. More end the oldest of them. */
+const UNKNOWN_MAX = 200;
+
+export class ProxyPort {
+  readonly #options: ProxyPortOptions;
+  readonly #server: Server;
+  #refresh: Timer | null = null;
+  /** By address and port of the other end, oldest first. */
+  readonly #unknown = new Map<string, Socket>();
+
+  constructor(options: ProxyPortOptions) {
+    const { key, log } = options;
+    this.#options = options;
+    this.#server = createServer({
+      ...PROXY_TLS,
+      handshakeTimeout: HELLO_MS,
+      pskCallback: (_socket, identity) => (identity === PROXY_IDENTITY ? key.bytes : null),
+    });
+    this.#server.on('connection', (socket: Socket) => this.#limit(socket));
+    this.#server.on('secureConnection', (socket) => this.#greeted(socket));
+    this.#server.on('tlsClientError', (error) => {
+      log.debug('A connection to the port for proxies failed', { reason: error.message });
+    });
+  }
+
+  get port(): number {
+    const address = this.#server.address();
+    return typeof address === 'object' && address !== null ? address.port : 0;
+  }
+
+  /** Rejects with the system's error. */
+  listen(host: string, port: number): Promise<void> {
+    this.#refresh = this.#options.clock.every(KEY_MS, () => void this.#readKey());
+    void this.#readKey();
+    return new Promise((resolve, reject) => {
+      this.#server.once('error', reject);
+      this.#server.listen({ host, port }, () => {
+        this.#server.off('error', reject);
+        this.#server.on('error', ({ message }) => {
+          this.#options.log.warn('The port for proxies failed', { reason: message });
+        });
+        resolve();
+      });
+    });
+  }
+
+  /** Connections that were accepted stay open. */
+  close(): void {
+    this.#refresh?.cancel();
+    this.#server.close();
+  }
+
+  async #readKey(): Promise<void> {
+    const { key, log } = this.#options;
+    await key.refresh().catch((error: unknown) => {
+      const level = error instanceof StoreUnavailable ? 'debug' : 'warn';
+      log[level]('The key of the proxies was not read', { reason: reasonOf(error) });
+    });
+  }
+
+  #limit(socket: Socket): void {
+    const name = nameOf(socket);
+    this.#unknown.set(name, socket);
+    socket.once('close', () => this.#unknown.delete(name));
+    const [oldest] = this.#unknown.values();
+    if (this.#unknown.size > UNKNOWN_MAX) oldest?.destroy();
+  }
+
+  /** Waits for the first line, after which the proxy waits for the greeting. */
+  #greeted(socket: TLSSocket): void {
+    this.#unknown.delete(nameOf(socket));
+    let text = '';
+    const read = (chunk: Buffer): void => {
+      text += chunk.toString('latin1');
+      if (!text.endsWith('\n') && text.length <= HELLO_BYTES_MAX) return;
+      socket.off('data', read);
+      socket.pause();
+      socket.setTimeout(0);
+      socket.off('timeout', end);
+      this.#begin(socket, Buffer.from(text, 'latin1').toString());
+    };
+    const end = (): void => {
+      socket.destroy();
+    };
+    socket.setTimeout(HELLO_MS, end);
+    socket.on('error', end);
+    socket.on('data', read);
+  }
+
+  #begin(socket: TLSSocket, text: string): void {
+    const hello = readHello(text);
+    if (hello === null) {
+      this.#options.log.warn('A proxy began with an invalid line', { line: text.slice(0, 200) });
+      socket.destroy();
+      return;
+    }
+    const [reason] = hello.isCheck ? this.#options.unready() : [];
+    if (reason === undefined) {
+      this.#options.accept(socket, hello);
+    } else {
+      socket.end(`421 4.3.2 ${reason}\r\n`);
+      socket.resume();
+    }
+  }
+}
+
+function nameOf({ remoteAddress, remotePort }: Socket): string {
+  return `${remoteAddress} ${remotePort}`;
+}
+
+function readHello(text: string): ProxiedClient | null {
+  let value: Partial<ProxiedClient>;
+  try {
+    value = JSON.parse(text) as Partial<ProxiedClient>;
+  } catch {
+    return null;
+  }
+  const { session, address, user } = value ?? {};
+  const words = [session, address, user].every((word) => typeof word === 'string');
+  const { connection, port, messages, repeated } = value ?? {};
+  const numbers = [connection, port, messages, repeated].every(Number.isSafeInteger);
+  const flags = [value?.tls, value?.isCounted, value?.isCheck].every(
+    (flag) => typeof flag === 'boolean',
+  );
+  return words && numbers && flags ? (value as ProxiedClient) : null;
+}

@@ -1,0 +1,163 @@
+// Recipient verification: probes the next hop with MAIL and RCPT, without a message. All nodes
+// share the results in `<ns>recipient:<address>`. A positive result is refreshed after a day, and
+// stays valid while the next hop is unavailable.
+
+import { reasonOf } from '../../base/errors.js';
+import { Turns } from '../../base/semaphore.js';
+import type { Store } from '../../client/connection/store.js';
+import type { Logger } from '../../observe/logger.js';
+import type { Clock } from '../../platform/clock.js';
+import { settledWithin } from '../../platform/deadline.js';
+import type { Destination } from '../deliver/routing.js';
+import { SendError } from '../deliver/send-error.js';
+import { mailKeys } from '../keys.js';
+import { LocalLimiter } from '../limits/local-limiter.js';
+import type { MailConfig } from '../settings.js';
+import { type Existence, existenceOf } from './probe-reply.js';
+
+/** What is known about an address. `unsure`: the next hop does not say now. */
+export interface Answer {
+  readonly is: Existence;
+  /** The reply of the next hop, or why there is none. */
+  readonly reason: string;
+}
+
+export interface AskedRecipientsOptions {
+  readonly store: Pick<Store, 'run'>;
+  readonly namespace: string;
+  /** The envelope sender of probes. It is fixed, so that a result holds for all mail. */
+  readonly sender: string;
+  readonly nextHops: {
+    ask(to: Destination, recipient: string, sender: string): Promise<string>;
+    close(): void;
+  };
+  readonly destinationOf: (recipient: string) => Destination;
+  readonly clock: Clock;
+  readonly log: Logger;
+}
+
+const HOUR_MS = 3_600_000;
+const KNOWN_MS = 7 * 24 * HOUR_MS;
+const RENEW_MS = 24 * HOUR_MS;
+const UNKNOWN_MS = HOUR_MS;
+/** Time for each command. Servers that slow down guessing clients answer within it. */
+export const ASK_MS = 10_000;
+/** How long a client waits for an answer. */
+const WAIT_MS = 15_000;
+/** A destination that gives no answer is left alone for so long. */
+const SILENT_MS = 30_000;
+const ASKED_AT_ONCE = 10;
+const WAITING_MAX = 1_000;
+/** A line of SMTP has room for it. */
+const REASON_MAX = 300;
+/** For each destination. */
+const WARNINGS = { max: 1, windowMs: 60_000 };
+
+export function probeSenderOf({ probeSender, hostname }: MailConfig): string {
+  if (probeSender === '<>') return '';
+  return probeSender.includes('@') ? probeSender : `${probeSender}@${hostname}`;
+}
+
+export class AskedRecipients {
+  readonly #options: AskedRecipientsOptions;
+  /** Questions without an answer yet, by address. */
+  readonly #open = new Map<string, Promise<Answer>>();
+  /** Why destinations gave no answer, and until when that counts. */
+  readonly #silent = new Map<string, { readonly reason: string; readonly until: number }>();
+  readonly #warned = new LocalLimiter();
+  readonly #turns = new Turns(ASKED_AT_ONCE);
+
+  constructor(options: AskedRecipientsOptions) {
+    this.#options = options;
+  }
+
+  async look(recipient: string): Promise<Answer> {
+    const address = recipient.toLowerCase();
+    const before = await this.#remembered(address);
+    if (before !== null && before.ageMs < (before.is === 'known' ? RENEW_MS : UNKNOWN_MS)) {
+      return before;
+    }
+    const asked = this.#open.get(address) ?? this.#begin(address, recipient);
+    if (before?.is === 'known') return before;
+    const isAnswered = await settledWithin(this.#options.clock, asked, WAIT_MS);
+    return isAnswered ? asked : { is: 'unsure', reason: 'the next hop takes long to answer' };
+  }
+
+  close(): void {
+    this.#options.nextHops.close();
+  }
+
+  /** Does not reject. */
+  #begin(address: string, recipient: string): Promise<Answer> {
+    const asked = this.#ask(address, recipient).finally(() => this.#open.delete(address));
+    this.#open.set(address, asked);
+    return asked;
+  }
+
+  async #ask(address: string, recipient: string): Promise<Answer> {
+    const to = this.#options.destinationOf(recipient);
+    if (this.#turns.waiting >= WAITING_MAX) {
+      return { is: 'unsure', reason: 'too many addresses are asked for now' };
+    }
+    return this.#turns.take(() => this.#askAt(to, address, recipient));
+  }
+
+  async #askAt(to: Destination, address: string, recipient: string): Promise<Answer> {
+    const { nextHops, sender, clock, log } = this.#options;
+    const silent = this.#silent.get(to.name);
+    if (silent !== undefined && clock.monotonic() < silent.until) {
+      return { is: 'unsure', reason: silent.reason };
+    }
+    try {
+      const reply = await nextHops.ask(to, recipient, sender);
+      this.#silent.delete(to.name);
+      const is = existenceOf(reply);
+      const reason = reply.slice(0, REASON_MAX);
+      if (is !== 'unsure') await this.#remember(address, { is, reason });
+      else if (
+        reply.startsWith('5') &&
+        this.#warned.take(to.name, WARNINGS, clock.monotonic()) === 0
+      ) {
+        log.warn('Recipient not verified: the probe was refused', { nextHop: to.name, reason });
+      }
+      return { is, reason };
+    } catch (error) {
+      const reason = reasonOf(error);
+      // The address is malformed, or DNS says that its domain takes no mail.
+      if (error instanceof SendError && error.code >= 500) return { is: 'unknown', reason };
+      this.#silent.set(to.name, { reason, until: clock.monotonic() + SILENT_MS });
+      log.warn('The next hop does not say who exists', { nextHop: to.name, reason });
+      return { is: 'unsure', reason };
+    }
+  }
+
+  async #remembered(address: string): Promise<(Answer & { readonly ageMs: number }) | null> {
+    const { store, clock } = this.#options;
+    try {
+      const text = await store.run('get', (client) => client.get(this.#key(address)));
+      const [, at = '', reason = ''] = /^(\d+) (.+)$/.exec(text ?? '') ?? [];
+      const is = existenceOf(reason);
+      // Version 0.3.0 caches every 5xx reply.
+      if (is === 'unsure') return null;
+      return { is, reason, ageMs: clock.now() - Number(at) };
+    } catch {
+      // The message will need the store as well.
+      return null;
+    }
+  }
+
+  async #remember(address: string, { is, reason }: Answer): Promise<void> {
+    const { store, clock, log } = this.#options;
+    const value = `${clock.now()} ${reason}`;
+    const ms = is === 'known' ? KNOWN_MS : UNKNOWN_MS;
+    try {
+      await store.run('set', (client) => client.set(this.#key(address), value, 'PX', ms));
+    } catch (error) {
+      log.debug('Answer not kept', { address, reason: reasonOf(error) });
+    }
+  }
+
+  #key(address: string): string {
+    return mailKeys(this.#options.namespace).recipient(address);
+  }
+}

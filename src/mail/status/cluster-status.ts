@@ -1,0 +1,92 @@
+// What a node shows of the cluster of SMTP nodes over HTTP. The metrics have the names of Zetian.
+
+import { Gauge, type Registry } from 'prom-client';
+import type {
+  ClusterEvent,
+  ClusterNode,
+  ClusterState,
+  ClusterView,
+} from '../../client/coordination/view.js';
+import type { Logger } from '../../observe/logger.js';
+import type { ListedSession } from '../receive/sessions.js';
+
+export function logEvent(log: Logger, event: ClusterEvent): void {
+  if ('node' in event) log.info(EVENTS[event.event], { node: event.node.id });
+  else if ('to' in event) log.info(STATES[event.to]);
+  // Without one there is an election, or this node does not reach the store.
+  else if ('leader' in event && event.leader !== null)
+    log.info('Leader of the SMTP nodes', { node: event.leader.id });
+}
+
+const STATES: Readonly<Record<ClusterState, string>> = {
+  forming: 'The SMTP nodes wait for more nodes',
+  healthy: 'All SMTP nodes are in service',
+  rebalancing: 'An SMTP node is coming or leaving',
+  degraded: 'Not all SMTP nodes are in service',
+  failed: 'Half of the SMTP nodes or more do not answer',
+  'split-brain': 'The other SMTP nodes are not known until the store answers',
+};
+
+const EVENTS = {
+  nodeJoined: 'Node has joined',
+  nodeLeft: 'Node has left',
+  nodeFailed: 'Node has failed',
+};
+
+export function nodeList({ nodes }: ClusterView): Record<string, unknown>[] {
+  return nodes.map(({ id, state, start, facts }) => ({
+    ...{ node_id: id, state, owner: `${id}.${start}`, draining: state === 'draining' },
+    ...facts,
+  }));
+}
+
+/** Sessions of a node that has failed are lost, or go on elsewhere if they came through a proxy. */
+export function withNodeStates(
+  sessions: readonly ListedSession[],
+  { nodes }: ClusterView,
+): Record<string, unknown>[] {
+  const states = new Map(nodes.map(({ id, state }) => [id, state]));
+  return sessions.map((one) => ({ ...one, node_state: states.get(one.node ?? '') ?? 'left' }));
+}
+
+export function clusterStatus({ state, nodes, leader }: ClusterView): Record<string, unknown> {
+  return {
+    status: state,
+    healthy_nodes: nodes.filter(isHealthy).length,
+    total_nodes: nodes.length,
+    leader: leader?.id ?? null,
+    term: leader?.term ?? null,
+    nodes: nodes.map(({ id, state: of, facts }) => ({
+      ...{ id, state: of, connections: facts.connections, deliveries: facts.deliveries },
+    })),
+  };
+}
+
+export function addClusterMetrics(registry: Registry, view: () => ClusterView): void {
+  const gauge = (name: string, help: string, read: (from: ClusterView) => number): void => {
+    new Gauge({
+      ...{ name: `zetian_cluster_${name}`, help, registers: [registry] },
+      collect() {
+        this.set(read(view()));
+      },
+    });
+  };
+  const sum = (fact: string) => (from: ClusterView) =>
+    from.nodes.reduce((all, { facts }) => all + (Number(facts[fact]) || 0), 0);
+  gauge('nodes_total', 'SMTP nodes, also those that have failed', ({ nodes }) => nodes.length);
+  gauge('sessions_active', 'SMTP connections at all nodes', sum('connections'));
+  gauge('messages_total', 'Messages accepted since the nodes were started', sum('accepted'));
+  gauge('leader_elections_total', 'Leaders until now', ({ leader }) => leader?.term ?? 0);
+  new Gauge({
+    ...{ name: 'zetian_cluster_node_health', help: '1 if the node is active' },
+    ...{ labelNames: ['node'], registers: [registry] },
+    collect() {
+      this.reset();
+      for (const node of view().nodes) this.set({ node: node.id }, isHealthy(node) ? 1 : 0);
+    },
+  });
+}
+
+function isHealthy({ state }: ClusterNode): boolean {
+  return state === 'active';
+}

@@ -1,0 +1,54 @@
+// Starts the thread of liveness.ts, which runs liveness-worker.ts as one file.
+
+import { Worker } from 'node:worker_threads';
+import { MainTicks, type PulseOrder, type PulseThread } from './liveness.js';
+import type { LinkIdentity } from './member-keys.js';
+
+export interface WorkerData {
+  readonly words: Int32Array;
+  readonly tickMs: number;
+  readonly identity: LinkIdentity;
+}
+
+export type WorkerMessage = PulseOrder | LinkIdentity;
+
+const MEMORY = { maxYoungGenerationSizeMb: 1, maxOldGenerationSizeMb: 32 };
+
+export class WorkerPulse implements PulseThread {
+  readonly #ticks = new MainTicks();
+  readonly #worker: Worker;
+
+  /** `failed`: the thread has ended because of an error. */
+  constructor(tickMs: number, identity: LinkIdentity, failed: (error: Error) => void) {
+    const workerData: WorkerData = { words: this.#ticks.words, tickMs, identity };
+    const program = new URL('./liveness-worker.cjs', import.meta.url);
+    this.#worker = new Worker(program, { workerData, execArgv: [], resourceLimits: MEMORY });
+    this.#worker.on('error', failed);
+    this.#worker.unref();
+  }
+
+  tick(delayed: boolean): void {
+    this.#ticks.tick(delayed);
+  }
+
+  enterScript(): void {
+    this.#ticks.enterScript();
+  }
+
+  order(order: PulseOrder): void {
+    this.#post(order);
+  }
+
+  /** New connections use this identity. */
+  identify(identity: LinkIdentity): void {
+    this.#post(identity);
+  }
+
+  async stop(): Promise<void> {
+    await this.#worker.terminate();
+  }
+
+  #post(message: WorkerMessage): void {
+    this.#worker.postMessage(message);
+  }
+}

@@ -1,0 +1,246 @@
+// Backups in an S3-compatible object store.
+
+import { createHash } from 'node:crypto';
+import { type Clock, systemClock } from '../../platform/clock.js';
+import type { Disk, FileToRead } from '../../platform/disk.js';
+import { findCredentials } from './aws-credentials.js';
+import { bucketError, type Variables } from './aws-http.js';
+import { isBackupName } from './names.js';
+import { S3Client } from './s3-client.js';
+import {
+  etagOf,
+  expectCompleted,
+  expectNoBody,
+  listingPageOf,
+  openUploadsOf,
+  rangeOf,
+  sizeOf,
+  uploadIdOf,
+} from './s3-replies.js';
+import { type Place, pathIn, type StoredFile, shortened } from './target.js';
+
+export type { Variables };
+
+/** A larger file is sent in parts of this size, or larger ones: there are 10,000 at most. */
+const PART_BYTES = 8 * 2 ** 20;
+const PARTS_MAX = 10_000;
+/** Asked for at a time. */
+const READ_BYTES = 8 * 2 ** 20;
+/** Delete markers can leave pages of a listing empty, but a listing must end. */
+const EMPTY_PAGES_MAX = 1_000;
+
+/** The body of a PUT with its checksum, which the store verifies and Object Lock requires. */
+interface Payload {
+  readonly body: Buffer;
+  readonly headers: { readonly 'content-md5': string };
+}
+
+/** `url`: `s3://bucket/prefix`. Rejects with E_BACKUP_PLACE if the configuration is incomplete. */
+export async function openBucket(
+  url: string,
+  disk: Disk,
+  env: Variables,
+  clock: Clock = systemClock,
+): Promise<Place> {
+  const [, bucket = '', rest = ''] = /^s3:\/\/([^/?#]+)\/?(.*?)\/*$/.exec(url) ?? [];
+  if (!/^[a-z0-9][a-z0-9.-]{1,61}[a-z0-9]$/.test(bucket)) {
+    throw bucketError(`${url} names no bucket: expected s3://bucket/prefix`);
+  }
+  const credentials = await findCredentials(env, disk, clock);
+  if (credentials === null) {
+    throw bucketError(
+      `${url} needs AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. If neither is set, ` +
+        'AWS_WEB_IDENTITY_TOKEN_FILE or ~/.aws/credentials is used',
+    );
+  }
+  const title = url.replace(/\/+$/, '');
+  const client = new S3Client({ bucket, title, env, credentials, clock });
+  return new Bucket(title, rest === '' ? '' : `${rest}/`, client);
+}
+
+class Bucket implements Place {
+  readonly title: string;
+  /** The key prefix: empty, or ending in a slash. */
+  readonly #prefix: string;
+  readonly #client: S3Client;
+
+  constructor(title: string, prefix: string, client: S3Client) {
+    this.title = title;
+    this.#prefix = prefix;
+    this.#client = client;
+  }
+
+  /** The store refuses to look into a bucket that does not exist. */
+  async absence(): Promise<string> {
+    return '';
+  }
+
+  async folders(): Promise<readonly string[]> {
+    const { folders } = await this.#list(this.#prefix);
+    return folders.filter(isBackupName);
+  }
+
+  async files(folder: string): Promise<readonly StoredFile[]> {
+    return (await this.#list(this.#key(pathIn(folder, '')))).files;
+  }
+
+  async open(name: string): Promise<FileToRead> {
+    const key = this.#key(name);
+    const size = await this.#client.send({ method: 'HEAD', key }, sizeOf);
+    let window: Buffer = Buffer.alloc(0);
+    let from = 0;
+    const read = async (position: number, room: Buffer): Promise<number> => {
+      let done = 0;
+      while (done < room.length && position + done < size) {
+        const at = position + done;
+        if (at < from || at >= from + window.length) {
+          window = await this.#download(key, at, size);
+          from = at;
+        }
+        done += window.copy(room, done, at - from);
+      }
+      return done;
+    };
+    return { size, read, close: async () => {} };
+  }
+
+  async write(name: string, bytes: number, chunks: AsyncIterable<Uint8Array>): Promise<void> {
+    const key = this.#key(name);
+    if (bytes > PART_BYTES) return this.#uploadInParts(key, bytes, chunks);
+    for await (const payload of inParts(chunks, bytes, bytes)) {
+      await this.#client.send({ method: 'PUT', key, ...payload }, expectNoBody);
+    }
+  }
+
+  async remove(folder: string, files: readonly StoredFile[]): Promise<void> {
+    for (const { name } of files) {
+      const key = this.#key(pathIn(folder, name));
+      await this.#client.send({ method: 'DELETE', key }, expectNoBody);
+    }
+  }
+
+  /** Handles one page of up to 1,000 uploads; the next call continues with those that remain. */
+  async abortUploads(before: number): Promise<void> {
+    const query = { uploads: '', prefix: this.#prefix };
+    const uploads = await this.#client.send({ method: 'GET', key: '', query }, openUploadsOf);
+    for (const { key, uploadId, initiated } of uploads) {
+      const [folder = ''] = key.slice(this.#prefix.length).split('/');
+      if (initiated < before && isBackupName(folder)) await this.#abort(key, uploadId);
+    }
+  }
+
+  #key(name: string): string {
+    return this.#prefix + name;
+  }
+
+  async #uploadInParts(
+    key: string,
+    bytes: number,
+    chunks: AsyncIterable<Uint8Array>,
+  ): Promise<void> {
+    const client = this.#client;
+    const partBytes = Math.max(PART_BYTES, Math.ceil(bytes / PARTS_MAX));
+    const uploadId = await client.send({ method: 'POST', key, query: { uploads: '' } }, uploadIdOf);
+    try {
+      const parts: string[] = [];
+      for await (const payload of inParts(chunks, bytes, partBytes)) {
+        const query = { partNumber: String(parts.length + 1), uploadId };
+        const etag = await client.send({ method: 'PUT', key, query, ...payload }, etagOf);
+        parts.push(`<Part><PartNumber>${query.partNumber}</PartNumber><ETag>${etag}</ETag></Part>`);
+      }
+      await this.#complete(key, uploadId, parts, bytes);
+    } catch (error) {
+      await this.#abort(key, uploadId).catch(() => {});
+      throw error;
+    }
+  }
+
+  async #complete(
+    key: string,
+    uploadId: string,
+    parts: readonly string[],
+    bytes: number,
+  ): Promise<void> {
+    const body = `<CompleteMultipartUpload>${parts.join('')}</CompleteMultipartUpload>`;
+    try {
+      await this.#client.send({ method: 'POST', key, query: { uploadId }, body }, expectCompleted);
+    } catch (error) {
+      // If only the reply was lost, the retry fails with NoSuchUpload although the object exists.
+      // A key is never reused for other content, so the size identifies the object.
+      const stored = await this.#client.send({ method: 'HEAD', key }, sizeOf).catch(() => null);
+      if (stored !== bytes) throw error;
+    }
+  }
+
+  #abort(key: string, uploadId: string): Promise<void> {
+    return this.#client.send({ method: 'DELETE', key, query: { uploadId } }, expectNoBody);
+  }
+
+  #download(key: string, from: number, objectBytes: number): Promise<Buffer> {
+    const to = Math.min(objectBytes, from + READ_BYTES);
+    const headers = { range: `bytes=${from}-${to - 1}` };
+    return this.#client.send({ method: 'GET', key, headers, objectBytes }, (reply) =>
+      rangeOf(reply, from, to, objectBytes),
+    );
+  }
+
+  async #list(prefix: string): Promise<{ files: StoredFile[]; folders: string[] }> {
+    const files = new Map<string, StoredFile>();
+    const folders = new Set<string>();
+    const tokens = new Set<string>();
+    const query: Record<string, string> = { 'list-type': '2', prefix, delimiter: '/' };
+    for (;;) {
+      const page = await this.#client.send({ method: 'GET', key: '', query }, listingPageOf);
+      for (const object of page.objects) {
+        const name = object.name.slice(prefix.length);
+        if (name !== '') files.set(name, { name, bytes: object.bytes });
+      }
+      for (const folder of page.prefixes) folders.add(folder.slice(prefix.length, -1));
+      if (page.token === '') return { files: [...files.values()], folders: [...folders] };
+      if (tokens.has(page.token) || tokens.size > files.size + folders.size + EMPTY_PAGES_MAX) {
+        throw bucketError(
+          `the listing of ${this.title} does not end: its continuation token makes no progress`,
+        );
+      }
+      tokens.add(page.token);
+      query['continuation-token'] = page.token;
+    }
+  }
+}
+
+/**
+ * Regroups `bytes` of data into parts; the last part may be shorter. Each chunk is hashed as it
+ * arrives, because hashing a whole part would block the event loop.
+ */
+async function* inParts(
+  chunks: AsyncIterable<Uint8Array>,
+  bytes: number,
+  partBytes: number,
+): AsyncGenerator<Payload> {
+  const part = Buffer.allocUnsafeSlow(partBytes);
+  let md5 = createHash('md5');
+  let length = 0;
+  let total = 0;
+  const payload = (): Payload => ({
+    body: part.subarray(0, length),
+    headers: { 'content-md5': md5.digest('base64') },
+  });
+  for await (const chunk of chunks) {
+    total += chunk.length;
+    if (total > bytes) break;
+    for (let at = 0; at < chunk.length; ) {
+      if (length === partBytes) {
+        yield payload();
+        md5 = createHash('md5');
+        length = 0;
+      }
+      const taken = chunk.subarray(at, at + partBytes - length);
+      part.set(taken, length);
+      md5.update(taken);
+      at += taken.length;
+      length += taken.length;
+    }
+  }
+  if (total !== bytes) throw shortened(total, bytes);
+  yield payload();
+}

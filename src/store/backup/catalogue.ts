@@ -1,0 +1,176 @@
+// Finds the backups in a place, and the one that has a moment.
+
+import { OperationalError, reasonOf } from '../../base/errors.js';
+import { isoTime } from '../../platform/iso-time.js';
+import { type Description, parseDescription } from './description.js';
+import { type InTime, isWithin, type Moment } from './moment.js';
+import { DESCRIPTION, piecesAmong, SNAPSHOT, type StoredPiece, startOf } from './names.js';
+import { type Place, pathIn, readWhole, type StoredFile } from './target.js';
+
+export interface StoredBackup {
+  readonly place: Place;
+  /** Empty if the place is the backup itself. */
+  readonly folder: string;
+  /** What --from takes. */
+  readonly title: string;
+  readonly about: Description;
+  readonly pieces: readonly StoredPiece[];
+  readonly bytes: number;
+  /** Its last entry, and the time of that, ms since 1970. */
+  readonly last: { readonly index: number; readonly term: number; readonly time: number };
+}
+
+/** A folder that is no backup, and why. */
+export interface BrokenBackup {
+  readonly folder: string;
+  readonly files: readonly StoredFile[];
+  /** False only if the backup is known to be unfinished. */
+  readonly isComplete: boolean;
+  /** A sentence without its subject. */
+  readonly problem: string;
+}
+
+export interface Catalogue {
+  /**
+   * By how far each led when it was made: the clock of a member may have jumped, and its snapshot
+   * may be older than that of the last backup.
+   */
+  readonly backups: readonly StoredBackup[];
+  readonly broken: readonly BrokenBackup[];
+}
+
+/** Whether there is a backup, complete or not. */
+export async function hasBackups(place: Place): Promise<boolean> {
+  return (await place.files('')).some(isOfBackup) || (await place.folders()).length > 0;
+}
+
+function isOfBackup({ name }: StoredFile): boolean {
+  return name === DESCRIPTION || name === SNAPSHOT;
+}
+
+export async function catalogueOf(place: Place): Promise<Catalogue> {
+  const own = await place.files('');
+  const isBackup = own.some(isOfBackup);
+  const folders = isBackup ? [''] : [...(await place.folders())].sort();
+  const backups: StoredBackup[] = [];
+  const broken: BrokenBackup[] = [];
+  for (const folder of folders) {
+    let files: readonly StoredFile[] | null = null;
+    try {
+      files = folder === '' ? own : await place.files(folder);
+      backups.push(await backupOf(place, folder, files));
+    } catch (error) {
+      if (!(error instanceof OperationalError)) throw error;
+      // A member may be removing this backup right now.
+      if (files !== null && (await place.files(folder)).length === 0) continue;
+      // Rejects if the whole place has become unavailable, rather than this one backup.
+      if (files === null) await place.files('');
+      const isComplete = files?.some(({ name }) => name === DESCRIPTION) ?? true;
+      const subject = OF_A_BACKUP.has(error.code)
+        ? ''
+        : `${titleOf(place, folder)} is unreadable: `;
+      broken.push({ folder, files: files ?? [], isComplete, problem: subject + reasonOf(error) });
+    }
+  }
+  backups.sort((a, b) => a.about.through - b.about.through || a.about.made - b.about.made);
+  return { backups, broken };
+}
+
+const OF_A_BACKUP: ReadonlySet<string> = new Set(['E_BACKUP', 'E_FORMAT_VERSION']);
+
+const DESCRIPTION_BYTES_MAX = 2 ** 20;
+
+function titleOf(place: Place, folder: string): string {
+  return folder === '' ? place.title : `${place.title}/${folder}`;
+}
+
+async function backupOf(
+  place: Place,
+  folder: string,
+  files: readonly StoredFile[],
+): Promise<StoredBackup> {
+  const title = titleOf(place, folder);
+  const sizeOf = (wanted: string): number => files.find(({ name }) => name === wanted)?.bytes ?? -1;
+  if (sizeOf(DESCRIPTION) < 0) {
+    throw new OperationalError('E_BACKUP', `${title} is not complete: it has no ${DESCRIPTION}`);
+  }
+  if (sizeOf(DESCRIPTION) > DESCRIPTION_BYTES_MAX) {
+    throw new OperationalError('E_BACKUP', `${title}/${DESCRIPTION} is damaged: it is too large`);
+  }
+  const path = pathIn(folder, DESCRIPTION);
+  const about = parseDescription(await readWhole(place, path), `${title}/${DESCRIPTION}`);
+  const bytes = sizeOf(SNAPSHOT);
+  if (bytes !== about.bytes) {
+    const what = bytes < 0 ? 'is missing' : `has ${bytes} bytes in place of ${about.bytes}`;
+    throw new OperationalError('E_BACKUP', `${title} is damaged: ${SNAPSHOT} ${what}`);
+  }
+  const { pieces, last } = withoutGaps(about, piecesAmong(files));
+  if (last.index < about.through) {
+    const gap = `the log after entry ${last.index} is missing`;
+    throw new OperationalError('E_BACKUP', `${title} is damaged: ${gap}`);
+  }
+  const all = files.reduce((sum, file) => sum + file.bytes, 0);
+  return { place, folder, title, about, pieces, bytes: all, last };
+}
+
+/** The pieces that follow the snapshot one after another. Two members may have stored the same. */
+function withoutGaps(
+  { index, term, time }: Description,
+  found: readonly StoredPiece[],
+): Pick<StoredBackup, 'pieces' | 'last'> {
+  const pieces: StoredPiece[] = [];
+  let last = { index, term, time };
+  for (const piece of found) {
+    if (piece.first > last.index + 1) break;
+    if (piece.index <= last.index) continue;
+    pieces.push(piece);
+    last = { index: piece.index, term: piece.term, time: piece.time };
+  }
+  return { pieces, last };
+}
+
+/** The error for a place without any. */
+export async function noBackups(place: Place): Promise<OperationalError> {
+  const why = (await place.absence()) || 'has no backups';
+  return new OperationalError('E_BACKUP', `${place.title} ${why}`);
+}
+
+/**
+ * The newest backup that begins at or before the moment, or the newest one. Rejects with E_BACKUP,
+ * with the reason. `onSkipped` is called for each newer backup that is damaged or unreadable.
+ */
+export async function backupWith(
+  place: Place,
+  moment: Moment | null,
+  onSkipped: (problem: string) => void = () => {},
+): Promise<StoredBackup> {
+  const { backups, broken } = await catalogueOf(place);
+  if (backups.length === 0) {
+    const problem = broken.at(-1)?.problem;
+    throw problem === undefined
+      ? await noBackups(place)
+      : new OperationalError('E_BACKUP', problem);
+  }
+  const clusters = new Set(backups.map(({ about }) => about.cluster));
+  if (clusters.size > 1) {
+    const newest = [...clusters].map(
+      (id) => backups.findLast(({ about }) => about.cluster === id)!.title,
+    );
+    throw new OperationalError(
+      'E_BACKUP',
+      `${place.title} has backups of ${clusters.size} clusters. Name one of them: the newest of ` +
+        `each are ${newest.join(' and ')}`,
+    );
+  }
+  const found = backups.findLast(({ about }) => isWithin(about, moment));
+  if (found === undefined) throw beginsLater(place.title, backups[0]!.about);
+  for (const { folder, isComplete, problem } of broken) {
+    if (isComplete && startOf(folder) >= startOf(found.folder)) onSkipped(problem);
+  }
+  return found;
+}
+
+export function beginsLater(what: string, { index, time }: InTime): OperationalError {
+  const begins = `${what} begins at entry ${index} of ${isoTime(time)}`;
+  return new OperationalError('E_BACKUP', `${begins}: it has nothing from before`);
+}

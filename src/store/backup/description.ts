@@ -1,0 +1,49 @@
+// What backup.json says of a backup.
+
+import { OperationalError } from '../../base/errors.js';
+import { isoTime } from '../../platform/iso-time.js';
+import type { CopyFacts } from './copy.js';
+
+/** Increase it when an older program would misread a backup. */
+const FORMAT = 1;
+
+export interface Description extends CopyFacts {
+  /** When the backup was complete, by the clock of who made it, ms since 1970. */
+  readonly made: number;
+}
+
+export function formatDescription(description: Description): Buffer {
+  const { time, made } = description;
+  const [at, madeAt] = [time, made].map(isoTime);
+  const text = JSON.stringify({ format: FORMAT, ...description, at, madeAt }, null, 2);
+  return Buffer.from(`${text}\n`);
+}
+
+const NUMBERS = ['index', 'term', 'time', 'bytes', 'through', 'made'] as const;
+const TEXTS = ['cluster', 'node', 'program', 'digest'] as const;
+
+/** Throws E_BACKUP. `what`: the file, for the message. */
+export function parseDescription(bytes: Buffer, what: string): Description {
+  const fields = fieldsOf(bytes);
+  if (typeof fields?.format === 'number' && fields.format > FORMAT) {
+    throw new OperationalError(
+      'E_FORMAT_VERSION',
+      `${what} is of a newer version of Helios (${String(fields.program)}): use that one`,
+    );
+  }
+  const isWhole =
+    fields?.format === FORMAT &&
+    NUMBERS.every((name) => Number.isSafeInteger(fields[name])) &&
+    TEXTS.every((name) => typeof fields[name] === 'string');
+  if (!isWhole) throw new OperationalError('E_BACKUP', `${what} is damaged`);
+  return fields as unknown as Description;
+}
+
+function fieldsOf(bytes: Buffer): Record<string, unknown> | null {
+  try {
+    const value: unknown = JSON.parse(bytes.toString());
+    return typeof value === 'object' ? (value as Record<string, unknown> | null) : null;
+  } catch {
+    return null;
+  }
+}

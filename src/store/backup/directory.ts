@@ -1,0 +1,105 @@
+// Backups in a directory. A file is written under a temporary name, synced and renamed.
+
+import { OperationalError } from '../../base/errors.js';
+import type { Disk, FileToRead } from '../../platform/disk.js';
+import { DiskFault, isDiskFull } from '../../platform/disk-fault.js';
+import { SnapshotSink } from '../storage/snapshot-sink.js';
+import { DESCRIPTION, isBackupName, isFileOfBackup } from './names.js';
+import { type Place, pathIn, type StoredFile, shortened } from './target.js';
+
+const TEMPORARY = 'temp-';
+
+export class Directory implements Place {
+  readonly title: string;
+  readonly #disk: Disk;
+
+  constructor(disk: Disk, path: string) {
+    this.#disk = disk;
+    this.title = path;
+  }
+
+  async absence(): Promise<string> {
+    try {
+      await this.#disk.list(this.title);
+      return '';
+    } catch (error) {
+      if (!isMissing(error)) throw error;
+      return (await this.#disk.exists(this.title)) ? 'is no directory' : 'does not exist';
+    }
+  }
+
+  async folders(): Promise<readonly string[]> {
+    return (await this.#names(this.title)).filter(isBackupName);
+  }
+
+  async files(folder: string): Promise<readonly StoredFile[]> {
+    const names = await this.#names(this.#path(folder));
+    const files = await Promise.all(
+      names.filter(isFileOfBackup).map(async (name) => {
+        const bytes = await this.#sizeOf(pathIn(folder, name));
+        return bytes === null ? [] : [{ name, bytes }];
+      }),
+    );
+    return files.flat();
+  }
+
+  /** Null if another member has just removed the file. */
+  async #sizeOf(name: string): Promise<number | null> {
+    try {
+      const file = await this.open(name);
+      await file.close();
+      return file.size;
+    } catch (error) {
+      if (isMissing(error)) return null;
+      throw error;
+    }
+  }
+
+  open(name: string): Promise<FileToRead> {
+    return this.#disk.open(this.#path(name), { create: false, readOnly: true });
+  }
+
+  async write(name: string, bytes: number, chunks: AsyncIterable<Uint8Array>): Promise<void> {
+    const disk = this.#disk;
+    const path = this.#path(name);
+    const at = path.lastIndexOf('/');
+    const directory = path.slice(0, at);
+    const sink = new SnapshotSink(disk, `${directory}/${TEMPORARY}${path.slice(at + 1)}`);
+    try {
+      await disk.makeDirectory(directory);
+      for await (const chunk of chunks) await sink.write([chunk]);
+      if (sink.bytes !== bytes) throw shortened(sink.bytes, bytes);
+      await sink.finish();
+      await disk.rename(sink.path, path);
+      await disk.syncDirectory(directory);
+    } catch (error) {
+      await sink.abort().catch(() => {});
+      if (!isDiskFull(error)) throw error;
+      throw new OperationalError('E_BACKUP_FULL', `the disk of ${this.title} is full`);
+    }
+  }
+
+  async remove(folder: string): Promise<void> {
+    if (!isBackupName(folder)) return;
+    // Whoever looks in the middle finds no backup, rather than half of one.
+    await this.#disk.remove(this.#path(pathIn(folder, DESCRIPTION)));
+    await this.#disk.removeDirectory(this.#path(folder));
+  }
+
+  #path(name: string): string {
+    return name === '' ? this.title : `${this.title}/${name}`;
+  }
+
+  async #names(directory: string): Promise<readonly string[]> {
+    try {
+      return await this.#disk.list(directory);
+    } catch (error) {
+      if (isMissing(error)) return [];
+      throw error;
+    }
+  }
+}
+
+function isMissing(error: unknown): boolean {
+  return error instanceof DiskFault && /^ENO(?:ENT|TDIR)$/.test(error.errno);
+}

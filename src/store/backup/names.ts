@@ -1,0 +1,61 @@
+// The names in a place with backups:
+//
+//   2026-12-24T071000Z-3fa9c1/            a backup: when it was begun, and a number by chance
+//     snapshot.rdb                        the state at one entry of the log
+//     log-1001-1730-5-1766560200123.aof   entries after it: first, last, term and time of the last
+//     backup.json                         written last: without it the backup is not complete
+//
+// Further pieces of the log may follow later.
+
+import { isoTime, parseIsoTime } from '../../platform/iso-time.js';
+import type { Position } from './moment.js';
+import type { StoredFile } from './target.js';
+
+export const SNAPSHOT = 'snapshot.rdb';
+export const DESCRIPTION = 'backup.json';
+
+const BACKUP = /^\d{4}-\d\d-\d\dT\d{6}Z-[0-9a-f]{6}$/;
+const PIECE = /^log-(\d{1,16})-(\d{1,16})-(\d{1,16})-(\d{1,16})\.aof$/;
+
+/** Entries `first` to `index`, the last one, which has this term and time (ms since 1970). */
+export interface Piece extends Position {
+  readonly first: number;
+  readonly time: number;
+}
+
+export interface StoredPiece extends Piece, StoredFile {}
+
+/** `now`: ms since 1970. `chance`: three bytes. */
+export function backupName(now: number, chance: Buffer): string {
+  const time = isoTime(now).replace(/\..*/, '').replaceAll(':', '');
+  const [date, clock] = time.split('T');
+  return `${date}T${clock}Z-${chance.toString('hex')}`;
+}
+
+/** When the backup with this name began, as Unix time in ms. */
+export function startOf(name: string): number {
+  return parseIsoTime(name.replace(/T(\d\d)(\d\d)(\d\d)Z.*/, 'T$1:$2:$3Z'));
+}
+
+export function isBackupName(name: string): boolean {
+  return BACKUP.test(name);
+}
+
+export function isFileOfBackup(name: string): boolean {
+  return name === SNAPSHOT || name === DESCRIPTION || PIECE.test(name);
+}
+
+export function pieceName({ first, index, term, time }: Piece): string {
+  return `log-${first}-${index}-${term}-${Math.floor(time)}.aof`;
+}
+
+/** The pieces of the log among files, in their order. */
+export function piecesAmong(files: readonly StoredFile[]): readonly StoredPiece[] {
+  const pieces = files.flatMap((file) => {
+    const numbers = PIECE.exec(file.name)?.slice(1).map(Number);
+    if (numbers === undefined) return [];
+    const [first = 0, index = 0, term = 0, time = 0] = numbers;
+    return [{ ...file, first, index, term, time }];
+  });
+  return pieces.sort((a, b) => a.first - b.first || a.index - b.index);
+}

@@ -1,0 +1,187 @@
+// The pops that wait for an element: BLPOP BRPOP BLMPOP BLMOVE BRPOPLPUSH BZPOPMIN BZPOPMAX BZMPOP.
+
+import type { Database } from '../keyspace/database.js';
+import { ListValue } from '../keyspace/list.js';
+import { SortedSetValue } from '../keyspace/sorted-set.js';
+import { type ErrorReply, NULL_ARRAY, type Reply } from '../resp/reply.js';
+import { seconds } from './arguments.js';
+import { parsePop } from './collection-arguments.js';
+import { asOther, asPop, asPopFrom, LIST_POPS, SCORE_POPS } from './effects.js';
+import { WRONG_TYPE } from './errors.js';
+import { countedKeys, key, keysFrom } from './key-specifications.js';
+import type { KeyWait, Waits } from './key-wait.js';
+import {
+  endsOf,
+  LIST_ENDS,
+  type ListEnd,
+  lmove,
+  popFirstList,
+  popMany,
+  rpoplpush,
+} from './lists/moves.js';
+import { popFirstSortedSet, popMembers, SCORE_ENDS, type ScoreEnd } from './sorted-sets/pops.js';
+import { type Command, type CommandContext, type Run, rowsOf } from './spec.js';
+import { editList, editSortedSet } from './typed-lookup.js';
+
+type Args = readonly string[];
+
+// What they wait for. All commands for one type share a queue.
+
+type Supplier = Pick<KeyWait, 'queue' | 'supply'>;
+
+const LISTS: Supplier = {
+  queue: 'list',
+  supply(name: string, db: Database, now: number): number | ErrorReply {
+    const value = db.peek(name, now);
+    if (value === undefined) return 0;
+    return value instanceof ListValue ? value.length : WRONG_TYPE;
+  },
+};
+
+const SORTED_SETS: Supplier = {
+  queue: 'sorted set',
+  supply(name: string, db: Database, now: number): number | ErrorReply {
+    const value = db.peek(name, now);
+    if (value === undefined) return 0;
+    return value instanceof SortedSetValue ? value.size : WRONG_TYPE;
+  },
+};
+
+/** `key [key ...] timeout` */
+function waitsForAny(supplier: Supplier): Waits {
+  return (args) => {
+    const [name, timeout] = [args[0]!, args.at(-1)!];
+    return {
+      ...supplier,
+      keys: args.slice(1, -1),
+      timeout: seconds(timeout),
+      retry: (from) => [name, from, timeout],
+    };
+  };
+}
+
+/** `timeout numkeys key [key ...] end [COUNT count]` */
+function waitsForCounted(supplier: Supplier, ends: readonly string[]): Waits {
+  return (args) => {
+    const { keys } = parsePop(args, 2, ends);
+    const rest = args.slice(3 + keys.length);
+    return {
+      ...supplier,
+      keys,
+      timeout: seconds(args[1]!),
+      retry: (from) => [args[0]!, args[1]!, '1', from, ...rest],
+    };
+  };
+}
+
+/** `source destination [end end] timeout` */
+const waitsForSource: Waits = (args) => {
+  if (args.length > 4) endsOf(args);
+  return { ...LISTS, keys: [args[1]!], timeout: seconds(args.at(-1)!), retry: () => args };
+};
+
+// One attempt each.
+
+function popList(end: ListEnd): Run {
+  return (context, args) => {
+    seconds(args.at(-1)!);
+    for (const name of args.slice(1, -1)) {
+      const list = editList(context, name);
+      if (list !== undefined) return [name, ...popMany(context, name, list, { end, count: 1 })];
+    }
+    return NULL_ARRAY;
+  };
+}
+
+function popSortedSet(end: ScoreEnd): Run {
+  return (context, args) => {
+    seconds(args.at(-1)!);
+    for (const name of args.slice(1, -1)) {
+      const found = editSortedSet(context, name);
+      if (found !== undefined)
+        return [name, ...popMembers(context, name, found, { end, count: 1 })];
+    }
+    return NULL_ARRAY;
+  };
+}
+
+function blmpop(context: CommandContext, args: Args): Reply {
+  const request = parsePop(args, 2, LIST_ENDS);
+  seconds(args[1]!);
+  return popFirstList(context, request);
+}
+
+function bzmpop(context: CommandContext, args: Args): Reply {
+  const request = parsePop(args, 2, SCORE_ENDS);
+  seconds(args[1]!);
+  return popFirstSortedSet(context, request);
+}
+
+function blmove(context: CommandContext, args: Args): Reply {
+  endsOf(args);
+  seconds(args[5]!);
+  return lmove(context, args);
+}
+
+function brpoplpush(context: CommandContext, args: Args): Reply {
+  seconds(args[3]!);
+  return rpoplpush(context, args);
+}
+
+const listRow = rowsOf('list');
+const sortedSetRow = rowsOf('sorted-set');
+
+const ANY_KEYS = [keysFrom(1, 'RW access delete', { lastKey: -2 })];
+const COUNTED_KEYS = [countedKeys(2, 'RW access delete')];
+const MOVE_KEYS = [key(1, 'RW access delete'), key(2, 'RW insert')];
+
+export const blockingPopCommands: readonly Command[] = [
+  listRow('blpop', -3, ['write', 'blocking'], popList('left'), {
+    keys: ANY_KEYS,
+    waits: waitsForAny(LISTS),
+    effects: asPop('LPOP'),
+    docs: ['2.0.0', 'O(N) for N keys', 'Pops from the head of a list, or waits for an element.'],
+  }),
+  listRow('brpop', -3, ['write', 'blocking'], popList('right'), {
+    keys: ANY_KEYS,
+    waits: waitsForAny(LISTS),
+    effects: asPop('RPOP'),
+    docs: ['2.0.0', 'O(N) for N keys', 'Pops from the tail of a list, or waits for an element.'],
+  }),
+  listRow('blmpop', -5, ['write', 'blocking'], blmpop, {
+    keys: COUNTED_KEYS,
+    waits: waitsForCounted(LISTS, LIST_ENDS),
+    effects: asPopFrom(2, LIST_POPS),
+    docs: ['7.0.0', 'O(N+M) for N keys and M elements', 'LMPOP, or waits for an element.'],
+  }),
+  listRow('blmove', 6, ['write', 'denyoom', 'blocking'], blmove, {
+    keys: MOVE_KEYS,
+    waits: waitsForSource,
+    effects: asOther('LMOVE', 1, -1),
+    docs: ['6.2.0', 'O(1)', 'LMOVE, or waits for an element.'],
+  }),
+  listRow('brpoplpush', 4, ['write', 'denyoom', 'blocking'], brpoplpush, {
+    keys: MOVE_KEYS,
+    waits: waitsForSource,
+    effects: asOther('RPOPLPUSH', 1, -1),
+    docs: ['2.2.0', 'O(1)', 'RPOPLPUSH, or waits for an element.'],
+  }),
+  sortedSetRow('bzpopmin', -3, ['write', 'fast', 'blocking'], popSortedSet('min'), {
+    keys: ANY_KEYS,
+    waits: waitsForAny(SORTED_SETS),
+    effects: asPop('ZPOPMIN'),
+    docs: ['5.0.0', 'O(log(N))', 'Pops the member with the lowest score, or waits for one.'],
+  }),
+  sortedSetRow('bzpopmax', -3, ['write', 'fast', 'blocking'], popSortedSet('max'), {
+    keys: ANY_KEYS,
+    waits: waitsForAny(SORTED_SETS),
+    effects: asPop('ZPOPMAX'),
+    docs: ['5.0.0', 'O(log(N))', 'Pops the member with the highest score, or waits for one.'],
+  }),
+  sortedSetRow('bzmpop', -5, ['write', 'blocking'], bzmpop, {
+    keys: COUNTED_KEYS,
+    waits: waitsForCounted(SORTED_SETS, SCORE_ENDS),
+    effects: asPopFrom(2, SCORE_POPS),
+    docs: ['7.0.0', 'O(K)+O(M*log(N)) for K keys and M members', 'ZMPOP, or waits for a member.'],
+  }),
+];

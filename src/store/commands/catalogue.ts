@@ -1,0 +1,142 @@
+// Commands by name: the one lookup for dispatch, the machine, scripts, COMMAND and ACL, and what
+// follows from a row: whether a number of arguments is right, and the ACL categories.
+
+import { assert } from '../../base/assert.js';
+import { NOT_FROM_SCRIPTS } from './errors.js';
+import {
+  CATEGORIES,
+  type Category,
+  type Command,
+  type CommandGroup,
+  type CommandLookup,
+  rowsOf,
+} from './spec.js';
+
+/** Spellings remembered by `find`; clients use one or two for each command. */
+const SPELLINGS_MAX = 4096;
+
+export class Catalogue implements CommandLookup {
+  /** By lower-case name; subcommands come right after their parent. */
+  readonly #rows = new Map<string, Command>();
+  readonly #children = new Map<Command, readonly Command[]>();
+  readonly #categories = new Map<Category, readonly Command[]>();
+  readonly #spellings = new Map<string, Command>();
+  /** The last word looked up and its command: a pipeline repeats itself. */
+  #lastWord = '';
+  #lastCommand: Command | null = null;
+
+  constructor(rows: Iterable<Command>) {
+    const families = new Map<string, Command[]>();
+    for (const row of rows) {
+      const word = row.name.split('|', 1)[0]!;
+      const family = families.get(word);
+      if (family === undefined) families.set(word, [row]);
+      else family.push(row);
+    }
+    for (const [word, family] of families) {
+      const parent = family.find(({ name }) => name === word) ?? parentOf(word, family);
+      const children = family.filter((row) => row !== parent);
+      this.#children.set(parent, children);
+      for (const row of [parent, ...children]) {
+        assert(!this.#rows.has(row.name), `command ${row.name} has one row`);
+        this.#rows.set(row.name, row);
+      }
+    }
+  }
+
+  /** Every command and subcommand. */
+  get rows(): readonly Command[] {
+    return [...this.#rows.values()];
+  }
+
+  /** The commands that are not subcommands. */
+  get firstWords(): readonly Command[] {
+    return [...this.#children.keys()];
+  }
+
+  upTo(level: number): CommandLookup {
+    if (this.rows.every((row) => row.level <= level)) return this;
+    return new Catalogue(this.rows.filter((row) => row.level <= level));
+  }
+
+  childrenOf(command: Command): readonly Command[] {
+    return this.#children.get(command) ?? [];
+  }
+
+  /** The commands and subcommands of an ACL category. */
+  inCategory(category: Category): readonly Command[] {
+    let found = this.#categories.get(category);
+    if (found === undefined) {
+      found = this.rows.filter((row) => categoriesOf(row).includes(category));
+      this.#categories.set(category, found);
+    }
+    return found;
+  }
+
+  /** By name in any case; a subcommand is `parent|child`. */
+  get(name: string): Command | undefined {
+    return this.#rows.get(name.toLowerCase());
+  }
+
+  /** The command that a request names. A parent takes its subcommand from args[1]. */
+  find(args: readonly string[]): Command | null {
+    const word = args[0]!;
+    if (word === this.#lastWord) return this.#lastCommand;
+    const known = this.#spellings.get(word);
+    if (known !== undefined) {
+      this.#lastWord = word;
+      this.#lastCommand = known;
+      return known;
+    }
+    const command = this.get(word);
+    if (command === undefined) return null;
+    if (this.childrenOf(command).length > 0) {
+      return args.length === 1 ? command : (this.get(`${word}|${args[1]}`) ?? null);
+    }
+    if (this.#spellings.size < SPELLINGS_MAX) this.#spellings.set(word, command);
+    return command;
+  }
+}
+
+/** The row of a word like CONFIG that is no command without a subcommand. */
+function parentOf(word: string, children: readonly Command[]): Command {
+  const [oldest] = children.toSorted((a, b) => versionNumber(a.since) - versionNumber(b.since));
+  const { group, since } = oldest!;
+  return rowsOf(group)(word, -2, [], () => NOT_FROM_SCRIPTS, {
+    categories: CATEGORIES.filter((name) => name !== 'slow').map((name) => `-${name}` as const),
+    docs: [since, 'Depends on subcommand.', `Commands that begin with ${word.toUpperCase()}.`],
+  });
+}
+
+/** A number by which versions like `2.8.13` compare. */
+export function versionNumber(version: string): number {
+  return version.split('.').reduce((sum, part) => 100 * sum + Number(part), 0);
+}
+
+/** `count` includes the name. */
+export function arityMatches({ arity }: { readonly arity: number }, count: number): boolean {
+  return arity >= 0 ? count === arity : count >= -arity;
+}
+
+/** The other groups have the name of their category, or no category. */
+const CATEGORY_OF_GROUP: Readonly<Partial<Record<CommandGroup, Category>>> = {
+  generic: 'keyspace',
+  'sorted-set': 'sortedset',
+  transactions: 'transaction',
+};
+
+/** The ACL categories of a command, without @. */
+export function categoriesOf({ flags, group, categories }: Command): readonly Category[] {
+  const found = new Set<string>([flags.includes('fast') ? 'fast' : 'slow']);
+  if (flags.includes('write')) found.add('write');
+  if (flags.includes('readonly')) found.add('read');
+  if (flags.includes('pubsub')) found.add('pubsub');
+  if (flags.includes('blocking')) found.add('blocking');
+  if (flags.includes('admin')) found.add('admin').add('dangerous');
+  found.add(CATEGORY_OF_GROUP[group] ?? group);
+  for (const change of categories) {
+    if (change.startsWith('+')) found.add(change.slice(1));
+    else found.delete(change.slice(1));
+  }
+  return CATEGORIES.filter((category) => found.has(category));
+}

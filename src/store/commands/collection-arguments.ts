@@ -1,0 +1,155 @@
+// Arguments and endings that the commands of hashes, lists, sets and sorted sets share. Error texts
+// are those of Redis 7.2.
+
+import type { Rng } from '../../base/rng.js';
+import type { EventName } from '../keyspace/events.js';
+import { ListValue } from '../keyspace/list.js';
+import { RawString } from '../keyspace/raw-string.js';
+import type { CollectionValue, Value } from '../keyspace/value.js';
+import { ErrorReply } from '../resp/reply.js';
+import { argument, int64, integer } from './arguments.js';
+import { NO_NUMKEYS, NOT_POSITIVE, SYNTAX } from './errors.js';
+import type { CommandContext } from './spec.js';
+
+/**
+ * DIVERGES: a negative count asks for that many elements with repeats. Redis sends up to 2^63; here
+ * a reply is built before it is sent, so more than this is refused.
+ */
+export const REPEATS_MAX = 1_048_576;
+
+const INT64_LIMIT = 2n ** 63n - 1n;
+const NO_COUNT = new ErrorReply('ERR count should be greater than 0');
+const OUT_OF_RANGE = new ErrorReply('ERR value is out of range');
+const OUT_OF_COUNT_RANGE = new ErrorReply(
+  `ERR value is out of range, value must between -${INT64_LIMIT} and ${INT64_LIMIT}`,
+);
+
+/** A count of zero or more; throws `error` for anything else. */
+export function nonNegative(text: string, error: ErrorReply = NOT_POSITIVE): number {
+  const value = integer(text, error);
+  if (value < 0) throw error;
+  return value;
+}
+
+/** A count of one or more; throws `error` for anything else. */
+export function atLeastOne(text: string, error: ErrorReply): number {
+  const value = integer(text, error);
+  if (value < 1) throw error;
+  return value;
+}
+
+/** An int64 that Redis may negate (LPOS RANK, HRANDFIELD count): the minimum is refused. */
+export function symmetricInteger(text: string): number {
+  if (int64(text) < -INT64_LIMIT) throw OUT_OF_COUNT_RANGE;
+  return integer(text);
+}
+
+/** The count of HRANDFIELD, SRANDMEMBER and ZRANDMEMBER; `pairs`: with values or scores. */
+export function randomCount(text: string, pairs: boolean): number {
+  const count = symmetricInteger(text);
+  if (count < -REPEATS_MAX) throw OUT_OF_RANGE;
+  if (pairs && int64(text) > INT64_LIMIT / 2n) throw OUT_OF_RANGE;
+  return count;
+}
+
+/**
+ * Random positions below `size`. A positive count asks for different ones, which are all of them in
+ * order if it is not less than `size`; a negative count for that many, maybe with repeats.
+ */
+export function randomPositions(rng: Rng, size: number, count: number): number[] {
+  const positions: number[] = [];
+  if (count < 0) {
+    for (let i = 0; i < -count; i++) positions.push(rng.below(size));
+    return positions;
+  }
+  if (count >= size) {
+    for (let i = 0; i < size; i++) positions.push(i);
+    return positions;
+  }
+  if (count * 3 > size) return shuffledHead(rng, size, count);
+  const chosen = new Set<number>();
+  while (chosen.size < count) chosen.add(rng.below(size));
+  for (const position of chosen) positions.push(position);
+  return positions;
+}
+
+/** The first `count` positions of a random permutation (Fisher-Yates). */
+function shuffledHead(rng: Rng, size: number, count: number): number[] {
+  const positions = Array.from({ length: size }, (_, i) => i);
+  for (let i = 0; i < count; i++) {
+    const other = i + rng.below(size - i);
+    const position = positions[other]!;
+    positions[other] = positions[i]!;
+    positions[i] = position;
+  }
+  positions.length = count;
+  return positions;
+}
+
+export interface PopRequest<End> {
+  readonly keys: readonly string[];
+  readonly end: End;
+  readonly count: number;
+}
+
+/** `numkeys key [key ...] end [COUNT count]` from args[at] on, where `end` is one of `ends`. */
+export function parsePop<End extends string>(
+  args: readonly string[],
+  at: number,
+  ends: readonly End[],
+): PopRequest<End> {
+  const endAt = at + 1 + atLeastOne(args[at]!, NO_NUMKEYS);
+  const end = ends.find((one) => one === args[endAt]?.toLowerCase());
+  if (end === undefined) throw SYNTAX;
+  const keys = args.slice(at + 1, endAt);
+  if (args.length === endAt + 1) return { keys, end, count: 1 };
+  if (args[endAt + 1]!.toLowerCase() !== 'count') throw SYNTAX;
+  const count = atLeastOne(argument(args, endAt + 2), NO_COUNT);
+  if (args.length > endAt + 3) throw SYNTAX;
+  return { keys, end, count };
+}
+
+/** The positions from `start` to before `end` that two indexes of LRANGE or ZRANGE mean. */
+export function indexRange(
+  first: number,
+  last: number,
+  size: number,
+): { start: number; end: number } {
+  const start = Math.max(0, first < 0 ? size + first : first);
+  const end = Math.min(size, (last < 0 ? size + last : last) + 1);
+  return start < end ? { start, end } : { start: 0, end: 0 };
+}
+
+type ValueWithSize = Exclude<Value, string | number>;
+
+function sizeOf(value: ValueWithSize): number {
+  return value instanceof ListValue || value instanceof RawString ? value.length : value.size;
+}
+
+/** Ends a command that removed elements from a collection, which goes with the last of them. */
+export function settle(
+  { db }: CommandContext,
+  key: string,
+  value: CollectionValue,
+  event: EventName,
+): void {
+  if (sizeOf(value) > 0) {
+    db.update(key, value, event);
+  } else {
+    db.delete(key, event);
+    db.notify(key, 'del');
+  }
+}
+
+/** Ends a STORE command: an empty result deletes the destination. Returns the size. */
+export function store(
+  { db, now }: CommandContext,
+  destination: string,
+  result: ValueWithSize,
+  event: EventName,
+): number {
+  const size = sizeOf(result);
+  if (size > 0) db.set(destination, result, event);
+  else if (db.hasForWrite(destination, now)) db.delete(destination);
+  return size;
+}

@@ -1,0 +1,80 @@
+// The subcommands of DEBUG that read data, and those that tune what Helios does not have: they do
+// nothing, so that test suites written for Redis run. The others are in server/commands/debug.ts.
+
+import { hexadecimal } from '../../base/sha1.js';
+import { ErrorReply, OK, type Reply, SimpleString } from '../resp/reply.js';
+import { keyspaceDigest, valueDigest } from './digest.js';
+import { NO_SUCH_KEY } from './errors.js';
+import { encodingOf } from './keys/object.js';
+import { type Command, type CommandContext, type CommandFlag, rowsOf } from './spec.js';
+
+type Args = readonly string[];
+
+const NOT_LISTPACK = new ErrorReply('ERR Not a listpack encoded object.');
+const LISTPACK_SEEN = new SimpleString('The value is a listpack');
+
+function digest(context: CommandContext): Reply {
+  return new SimpleString(hexadecimal(keyspaceDigest(context.keyspace)));
+}
+
+function digestValue(context: CommandContext, args: Args): Reply {
+  return args.slice(2).map((key) => new SimpleString(hexadecimal(valueDigest(context.db, key))));
+}
+
+/** `serializedlength` is the estimate of memory.ts: nothing here serialises a single value. */
+function object(context: CommandContext, args: Args): Reply {
+  const { table } = context.db;
+  const slot = table.find(args[2]!);
+  if (slot < 0) throw NO_SUCH_KEY;
+  const value = table.valueAt(slot)!;
+  const access = context.keyspace.readAccess(table.accessAt(slot));
+  const idle = access.kind === 'idle' ? access.seconds : 0;
+  const bytes = table.bytesAt(slot);
+  const address = `0x${slot.toString(16).padStart(12, '0')}`;
+  return new SimpleString(
+    `Value at:${address} refcount:1 encoding:${encodingOf(value, context.inScript)} ` +
+      `serializedlength:${bytes} lru:${table.accessAt(slot)} lru_seconds_idle:${idle}`,
+  );
+}
+
+function listpack(context: CommandContext, args: Args): Reply {
+  const value = context.db.peek(args[2]!, context.now);
+  if (value === undefined) throw NO_SUCH_KEY;
+  if (encodingOf(value, context.inScript) !== 'listpack') throw NOT_LISTPACK;
+  return LISTPACK_SEEN;
+}
+
+const accepted = (): Reply => OK;
+
+const row = rowsOf('server');
+const FLAGS: readonly CommandFlag[] = ['admin', 'noscript', 'loading', 'stale'];
+
+export const debugCommands: readonly Command[] = [
+  row('debug|digest', 2, FLAGS, digest, {
+    docs: ['1.0.0', 'O(N)', 'Returns a digest of all data.'],
+  }),
+  row('debug|digest-value', -2, FLAGS, digestValue, {
+    docs: ['1.0.0', 'O(N)', 'Returns the digests of values.'],
+  }),
+  row('debug|object', 3, FLAGS, object, {
+    docs: ['1.0.0', 'O(1)', 'Describes the value at a key.'],
+  }),
+  row('debug|listpack', 3, FLAGS, listpack, {
+    docs: ['1.0.0', 'O(1)', 'Fails unless the encoding of a value is listpack.'],
+  }),
+  row('debug|quicklist-packed-threshold', 3, FLAGS, accepted, {
+    docs: ['1.0.0', 'O(1)', 'Does nothing.'],
+  }),
+  row('debug|stringmatch-len', 4, FLAGS, accepted, {
+    docs: ['1.0.0', 'O(1)', 'Does nothing.'],
+  }),
+  row('debug|jmap', -2, FLAGS, accepted, {
+    docs: ['1.0.0', 'O(1)', 'Does nothing.'],
+  }),
+  row('debug|pause-cron', 3, FLAGS, accepted, {
+    docs: ['7.2.0', 'O(1)', 'Does nothing.'],
+  }),
+  row('debug|change-repl-id', 2, FLAGS, accepted, {
+    docs: ['1.0.0', 'O(1)', 'Does nothing.'],
+  }),
+];

@@ -1,0 +1,106 @@
+// The digest of DEBUG DIGEST, the same as that of a Redis 7.2 with equal data. `xor` joins parts
+// without an order, `mix` parts with one. As in Redis, expired keys count until they are reclaimed.
+// Snapshots have a faster digest of their own (keyspace/digest.ts).
+
+import { formatShortest } from '../../base/numbers.js';
+import { sha1, sha1Bytes } from '../../base/sha1.js';
+import type { Database } from '../keyspace/database.js';
+import { HashValue } from '../keyspace/hash.js';
+import type { Keyspace } from '../keyspace/keyspace.js';
+import { ListValue } from '../keyspace/list.js';
+import { RawString } from '../keyspace/raw-string.js';
+import { SetValue } from '../keyspace/set.js';
+import { StreamValue } from '../keyspace/stream.js';
+import type { CollectionValue, TypeName, Value } from '../keyspace/value.js';
+import { typeName } from '../keyspace/value.js';
+import { textOf } from './typed-lookup.js';
+
+const DIGEST_BYTES = 20;
+
+/** The numbers that Redis gives to types. */
+const TYPE_NUMBERS: Readonly<Record<TypeName, number>> = {
+  string: 0,
+  list: 1,
+  set: 2,
+  zset: 3,
+  hash: 4,
+  stream: 6,
+};
+
+function xorInto(digest: Uint8Array, other: Uint8Array): void {
+  for (let i = 0; i < DIGEST_BYTES; i++) digest[i] = digest[i]! ^ other[i]!;
+}
+
+function xor(digest: Uint8Array, text: string): void {
+  xorInto(digest, sha1(text));
+}
+
+function mix(digest: Uint8Array, text: string): void {
+  xorInto(digest, sha1(text));
+  digest.set(sha1Bytes(digest));
+}
+
+/** The four bytes of a number, most significant first. */
+function bigEndian(value: number): string {
+  return String.fromCharCode(value >>> 24, (value >>> 16) & 255, (value >>> 8) & 255, value & 255);
+}
+
+function mixEntry(digest: Uint8Array, first: string, second: string, expires = false): void {
+  const entry = new Uint8Array(DIGEST_BYTES);
+  mix(entry, first);
+  mix(entry, second);
+  if (expires) xor(entry, '!!hexpire!!');
+  xorInto(digest, sha1Bytes(entry));
+}
+
+function mixCollection(digest: Uint8Array, value: CollectionValue): void {
+  if (value instanceof ListValue) {
+    for (const element of value) mix(digest, element);
+  } else if (value instanceof SetValue) {
+    for (const member of value) xor(digest, member);
+  } else if (value instanceof HashValue) {
+    for (const [field, text] of value) mixEntry(digest, field, text, value.expireAt(field) > 0);
+  } else if (value instanceof StreamValue) {
+    for (const { id, items } of value) {
+      mix(digest, `${id.ms}.${id.seq}`);
+      for (const item of items) mix(digest, item);
+    }
+  } else {
+    for (const [member, score] of value) mixEntry(digest, member, formatShortest(score));
+  }
+}
+
+function mixValue(digest: Uint8Array, value: Value, expireAt: number): void {
+  mix(digest, bigEndian(TYPE_NUMBERS[typeName(value)]));
+  if (typeof value !== 'object' || value instanceof RawString) mix(digest, textOf(value));
+  else mixCollection(digest, value);
+  if (expireAt !== 0) xor(digest, '!!expire!!');
+}
+
+/** The digest of a value, its type and whether it expires; zeros if there is no key. */
+export function valueDigest(database: Database, key: string): Uint8Array {
+  const digest = new Uint8Array(DIGEST_BYTES);
+  const slot = database.table.find(key);
+  if (slot >= 0) mixValue(digest, database.table.valueAt(slot)!, database.table.expireAt(slot));
+  return digest;
+}
+
+/** The digest of all databases; zeros if there are no keys. */
+export function keyspaceDigest(keyspace: Keyspace): Uint8Array {
+  const total = new Uint8Array(DIGEST_BYTES);
+  for (const database of keyspace.databases) {
+    if (database.size === 0) continue;
+    mix(total, bigEndian(database.index));
+    const { table } = database;
+    for (let slot = 0; slot < table.slotCount; slot++) {
+      const key = table.keyAt(slot);
+      if (key === undefined) continue;
+      const digest = new Uint8Array(DIGEST_BYTES);
+      mix(digest, key);
+      mixValue(digest, table.valueAt(slot)!, table.expireAt(slot));
+      // Redis hashes the digest of each key once more here.
+      xorInto(total, sha1Bytes(digest));
+    }
+  }
+  return total;
+}

@@ -1,0 +1,85 @@
+// Geo commands. The members are those of a sorted set, whose scores are places (geohash.ts).
+
+import type { SortedSetValue } from '../../keyspace/sorted-set.js';
+import { NULL_ARRAY, type Reply } from '../../resp/reply.js';
+import { SYNTAX } from '../errors.js';
+import { key } from '../key-specifications.js';
+import { zaddWith } from '../sorted-sets/sorted-sets.js';
+import { type Command, type CommandContext, rowsOf } from '../spec.js';
+import { readSortedSet } from '../typed-lookup.js';
+import { coordinates, placeAt, unitOf } from './arguments.js';
+import { distance, geohashText, type Place, placeOf, scoreOf } from './geohash.js';
+import { geoSearchCommands } from './search.js';
+
+type Args = readonly string[];
+
+const zadd = zaddWith(false);
+
+function geoadd(context: CommandContext, args: Args): Reply {
+  let at = 2;
+  const options = new Set<string>();
+  for (; at < args.length; at++) {
+    const word = args[at]!.toLowerCase();
+    if (word !== 'nx' && word !== 'xx' && word !== 'ch') break;
+    options.add(word);
+  }
+  if ((args.length - at) % 3 !== 0 || (options.has('nx') && options.has('xx'))) throw SYNTAX;
+  const members: string[] = [];
+  for (; at < args.length; at += 3) {
+    members.push(String(scoreOf(placeAt(args, at))), args[at + 2]!);
+  }
+  return zadd(context, ['zadd', args[1]!, ...options, ...members]);
+}
+
+/** The place of each member in args[from] and behind it; null for one that does not exist. */
+function places(set: SortedSetValue | undefined, args: Args, from: number): (Place | null)[] {
+  return args.slice(from).map((member) => {
+    const score = set?.score(member);
+    return score === undefined ? null : placeOf(score);
+  });
+}
+
+function geohash(context: CommandContext, args: Args): Reply {
+  const found = places(readSortedSet(context, args[1]!), args, 2);
+  return found.map((place) => (place === null ? null : geohashText(place)));
+}
+
+function geopos(context: CommandContext, args: Args): Reply {
+  const found = places(readSortedSet(context, args[1]!), args, 2);
+  return found.map((place) => (place === null ? NULL_ARRAY : coordinates(place)));
+}
+
+function geodist(context: CommandContext, args: Args): Reply {
+  if (args.length > 5) throw SYNTAX;
+  const unit = args.length > 4 ? unitOf(args[4]!) : 1;
+  const set = readSortedSet(context, args[1]!);
+  const [from, to] = places(set, args.slice(0, 4), 2);
+  return from && to ? (distance(from, to) / unit).toFixed(4) : null;
+}
+
+const row = rowsOf('geo');
+const LEVEL = 3;
+
+export const geoCommands: readonly Command[] = [
+  row('geoadd', -5, ['write', 'denyoom'], geoadd, {
+    keys: [key(1, 'RW update')],
+    level: LEVEL,
+    docs: ['3.2.0', 'O(log(N)) for each member', 'Adds places to a sorted set.'],
+  }),
+  row('geopos', -2, ['readonly'], geopos, {
+    keys: [key(1, 'RO access')],
+    level: LEVEL,
+    docs: ['3.2.0', 'O(1) for each member', 'Returns longitude and latitude of members.'],
+  }),
+  row('geohash', -2, ['readonly'], geohash, {
+    keys: [key(1, 'RO access')],
+    level: LEVEL,
+    docs: ['3.2.0', 'O(1) for each member', 'Returns the places of members as geohash texts.'],
+  }),
+  row('geodist', -4, ['readonly'], geodist, {
+    keys: [key(1, 'RO access')],
+    level: LEVEL,
+    docs: ['3.2.0', 'O(1)', 'Returns the distance between two members.'],
+  }),
+  ...geoSearchCommands,
+];

@@ -1,0 +1,301 @@
+// GEOSEARCH, GEORADIUS and their relatives: the members in an area around a place.
+
+import { SortedSetValue } from '../../keyspace/sorted-set.js';
+import { countLookups } from '../../keyspace/work.js';
+import { ErrorReply, type Reply } from '../../resp/reply.js';
+import { integer } from '../arguments.js';
+import { store } from '../collection-arguments.js';
+import { SYNTAX } from '../errors.js';
+import { type KeySpecification, key, optionKey } from '../key-specifications.js';
+import { type Command, type CommandContext, type Run, rowsOf } from '../spec.js';
+import { readSortedSet } from '../typed-lookup.js';
+import { boxAt, coordinates, placeAt, radiusAt, type Size } from './arguments.js';
+import { type Area, distanceWithin, type Place, placeOf, rangesFor } from './geohash.js';
+
+type Args = readonly string[];
+
+const NO_MEMBER = new ErrorReply('ERR could not decode requested zset member');
+const NO_COUNT = new ErrorReply('ERR COUNT must be > 0');
+const ANY_NEEDS_COUNT = new ErrorReply('ERR the ANY argument requires COUNT argument');
+
+/** What the command determines. */
+interface Form {
+  /** The argument that is the key. */
+  readonly keyAt: number;
+  /** What stands before the options: longitude and latitude, a member, or nothing (GEOSEARCH). */
+  readonly centre: 'place' | 'member' | 'option';
+  /** STORE or STOREDIST may be given. */
+  readonly maySave: boolean;
+}
+
+interface Search {
+  centre: Place | null;
+  size: Size | null;
+  /** FROMMEMBER, FROMLONLAT, BYRADIUS and BYBOX, if they were given. */
+  readonly given: Set<string>;
+  readonly with: Set<string>;
+  any: boolean;
+  order: '' | 'asc' | 'desc';
+  /** 0 for all. */
+  count: number;
+  destination: string | null;
+  savesDistance: boolean;
+}
+
+interface Found {
+  readonly member: string;
+  readonly score: number;
+  readonly place: Place;
+  readonly distance: number;
+}
+
+function memberPlace(set: SortedSetValue, member: string): Place {
+  const score = set.score(member);
+  if (score === undefined) throw NO_MEMBER;
+  return placeOf(score);
+}
+
+/** Options with arguments. They return how many these are; 0 if the option has no place here. */
+const OPTIONS: Readonly<
+  Record<string, (search: Search, args: Args, at: number, set?: SortedSetValue) => number>
+> = {
+  count: (search, args, at) => {
+    search.count = integer(args[at + 1]!);
+    if (search.count <= 0) throw NO_COUNT;
+    return 1;
+  },
+  frommember: (search, args, at, set) => {
+    if (search.given.has('fromlonlat')) return 0;
+    if (set !== undefined) search.centre = memberPlace(set, args[at + 1]!);
+    return 1;
+  },
+  fromlonlat: (search, args, at) => {
+    if (search.given.has('frommember')) return 0;
+    search.centre = placeAt(args, at + 1);
+    return 2;
+  },
+  byradius: (search, args, at) => {
+    if (search.given.has('bybox')) return 0;
+    search.size = radiusAt(args, at + 1);
+    return 2;
+  },
+  bybox: (search, args, at) => {
+    if (search.given.has('byradius')) return 0;
+    search.size = boxAt(args, at + 1);
+    return 3;
+  },
+  store: (search, args, at) => {
+    search.destination = args[at + 1]!;
+    search.savesDistance = false;
+    return 1;
+  },
+  storedist: (search, args, at) => {
+    search.destination = args[at + 1]!;
+    search.savesDistance = true;
+    return 1;
+  },
+};
+const ARGUMENTS: Readonly<Record<string, number>> = {
+  ...{ count: 1, frommember: 1, fromlonlat: 2, byradius: 2, bybox: 3, store: 1, storedist: 1 },
+};
+const FLAGS = new Set(['withdist', 'withhash', 'withcoord']);
+
+/** Reads the option at args[at]; returns the number of its arguments. */
+function readOption(
+  search: Search,
+  args: Args,
+  at: number,
+  { centre, maySave }: Form,
+  set: SortedSetValue | undefined,
+): number {
+  const word = args[at]!.toLowerCase();
+  if (FLAGS.has(word)) search.with.add(word);
+  else if (word === 'any') search.any = true;
+  else if (word === 'asc' || word === 'desc') search.order = word;
+  else if (word === 'storedist' && centre === 'option' && maySave) search.savesDistance = true;
+  else {
+    const isStore = word === 'store' || word === 'storedist';
+    const isSearch = /^(?:from|by)/.test(word);
+    const isKnown = isStore ? maySave && centre !== 'option' : !isSearch || centre === 'option';
+    if (!isKnown || !Object.hasOwn(OPTIONS, word)) throw SYNTAX;
+    if (at + ARGUMENTS[word]! >= args.length) throw SYNTAX;
+    const taken = OPTIONS[word]!(search, args, at, set);
+    if (taken === 0) throw SYNTAX;
+    search.given.add(word);
+    return taken;
+  }
+  return 0;
+}
+
+function parse(args: Args, form: Form, set: SortedSetValue | undefined): Search {
+  const search: Search = {
+    ...{ centre: null, size: null, given: new Set(), with: new Set(), any: false, order: '' },
+    ...{ count: 0, destination: null, savesDistance: false },
+  };
+  let at = form.keyAt + 1;
+  if (form.centre === 'place') {
+    search.centre = placeAt(args, at);
+    search.size = radiusAt(args, at + 2);
+    at += 4;
+  } else if (form.centre === 'member') {
+    if (set !== undefined) {
+      search.centre = memberPlace(set, args[at]!);
+      search.size = radiusAt(args, at + 1);
+    }
+    at += 3;
+  } else if (form.maySave) {
+    search.destination = args[1]!;
+  }
+  for (; at < args.length; at++) at += readOption(search, args, at, form, set);
+  check(search, form, args[0]!);
+  if (search.count > 0 && search.order === '' && !search.any) search.order = 'asc';
+  return search;
+}
+
+function check({ destination, given, with: shown, any, count }: Search, form: Form, name: string) {
+  const isSearch = form.centre === 'option';
+  if (destination !== null && shown.size > 0) {
+    const what = isSearch ? 'GEOSEARCHSTORE' : 'STORE option in GEORADIUS';
+    throw new ErrorReply(
+      `ERR ${what} is not compatible with WITHDIST, WITHHASH and WITHCOORD options`,
+    );
+  }
+  const exactlyOne = (pair: string): ErrorReply =>
+    new ErrorReply(`ERR exactly one of ${pair} can be specified for ${name}`);
+  if (isSearch && !given.has('frommember') && !given.has('fromlonlat')) {
+    throw exactlyOne('FROMMEMBER or FROMLONLAT');
+  }
+  if (isSearch && !given.has('byradius') && !given.has('bybox')) {
+    throw exactlyOne('BYRADIUS and BYBOX');
+  }
+  if (any && count === 0) throw ANY_NEEDS_COUNT;
+}
+
+/** The members in an area; with `limit` > 0 the first that are found. */
+function membersIn(set: SortedSetValue, area: Area, limit: number): Found[] {
+  const found: Found[] = [];
+  for (const [from, to] of rangesFor(area)) {
+    const members: string[] = [];
+    const scores: number[] = [];
+    set.collect(set.firstAtLeast(from), set.firstAtLeast(to), members, scores);
+    countLookups(members.length);
+    for (let i = 0; i < members.length; i++) {
+      if (limit > 0 && found.length >= limit) return found;
+      const place = placeOf(scores[i]!);
+      const distance = distanceWithin(area, place);
+      if (distance === null) continue;
+      found.push({ member: members[i]!, score: scores[i]!, place, distance });
+    }
+  }
+  return found;
+}
+
+function searchWith(form: Form): Run {
+  return (context, args) => {
+    const set = readSortedSet(context, args[form.keyAt]!);
+    const search = parse(args, form, set);
+    const { destination, count, order } = search;
+    const found = set === undefined ? [] : run(set, search);
+    if (order !== '') {
+      const sign = order === 'asc' ? 1 : -1;
+      found.sort((a, b) => sign * (a.distance - b.distance));
+    }
+    if (count > 0 && found.length > count) found.length = count;
+    if (destination === null) return found.map((each) => shown(each, search));
+    return save(context, destination, found, search, form);
+  };
+}
+
+function run(set: SortedSetValue, { centre, size, any, count }: Search): Found[] {
+  const { width, height, unit } = size!;
+  const area = { centre: centre!, width: width * unit, height: height && height * unit };
+  return membersIn(set, area, any ? count : 0);
+}
+
+function shown({ member, score, place, distance }: Found, { with: facts, size }: Search): Reply {
+  if (facts.size === 0) return member;
+  const items: Reply[] = [member];
+  if (facts.has('withdist')) items.push((distance / size!.unit).toFixed(4));
+  // The score of a member that GEOADD did not add can have a fraction.
+  if (facts.has('withhash')) items.push(Math.trunc(score));
+  if (facts.has('withcoord')) items.push(coordinates(place));
+  return items;
+}
+
+function save(
+  context: CommandContext,
+  destination: string,
+  found: readonly Found[],
+  { savesDistance, size }: Search,
+  { centre }: Form,
+): Reply {
+  const result = new SortedSetValue(context.keyspace.limits);
+  for (const { member, score, distance } of found) {
+    result.set(member, savesDistance ? distance / size!.unit : score);
+  }
+  const event = centre === 'option' ? 'geosearchstore' : 'georadiusstore';
+  return store(context, destination, result, event);
+}
+
+/** The last key behind STORE or STOREDIST among the options from args[from] on. */
+function savedKeys(from: number): readonly KeySpecification[] {
+  const last = savedKey(from);
+  return [optionKey(from, 'OW update', 'STORE', last), optionKey(from, 'OW update', 'STOREDIST')];
+}
+
+function savedKey(from: number): (args: Args) => readonly number[] {
+  return (args) => {
+    let found = 0;
+    for (let at = from; at < args.length - 1; at++) {
+      if (/^store(?:dist)?$/i.test(args[at]!)) found = ++at;
+    }
+    return found === 0 ? [] : [found];
+  };
+}
+
+const row = rowsOf('geo');
+const LEVEL = 3;
+const PLACE = { keyAt: 1, centre: 'place', maySave: true } as const;
+const MEMBER = { keyAt: 1, centre: 'member', maySave: true } as const;
+const SEARCH = { keyAt: 1, centre: 'option', maySave: false } as const;
+const COST = 'O(N+log(M)), N members in the area';
+
+export const geoSearchCommands: readonly Command[] = [
+  row('geosearch', -7, ['readonly'], searchWith(SEARCH), {
+    keys: [key(1, 'RO access')],
+    level: LEVEL,
+    differs: 'Around the outermost places of the map it finds what is there; Redis finds nothing.',
+    docs: ['6.2.0', COST, 'Returns the members in a circle or a box.'],
+  }),
+  row(
+    'geosearchstore',
+    -8,
+    ['write', 'denyoom'],
+    searchWith({ ...SEARCH, keyAt: 2, maySave: true }),
+    {
+      keys: [key(1, 'OW update'), key(2, 'RO access')],
+      level: LEVEL,
+      docs: ['6.2.0', COST, 'Stores the members in a circle or a box.'],
+    },
+  ),
+  row('georadius', -6, ['write', 'denyoom'], searchWith(PLACE), {
+    keys: [key(1, 'RO access'), ...savedKeys(6)],
+    level: LEVEL,
+    docs: ['3.2.0', COST, 'Returns or stores the members around a place.'],
+  }),
+  row('georadius_ro', -6, ['readonly'], searchWith({ ...PLACE, maySave: false }), {
+    keys: [key(1, 'RO access')],
+    level: LEVEL,
+    docs: ['3.2.10', COST, 'Returns the members around a place.'],
+  }),
+  row('georadiusbymember', -5, ['write', 'denyoom'], searchWith(MEMBER), {
+    keys: [key(1, 'RO access'), ...savedKeys(5)],
+    level: LEVEL,
+    docs: ['3.2.0', COST, 'Returns or stores the members around another.'],
+  }),
+  row('georadiusbymember_ro', -5, ['readonly'], searchWith({ ...MEMBER, maySave: false }), {
+    keys: [key(1, 'RO access')],
+    level: LEVEL,
+    docs: ['3.2.10', COST, 'Returns the members around another.'],
+  }),
+];

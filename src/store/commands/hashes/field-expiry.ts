@@ -1,0 +1,287 @@
+// Fields of hashes that expire: HEXPIRE, HTTL and the like, HSETEX, HGETEX and HGETDEL. Replies,
+// errors and events are those of Redis 8; HSETEX also takes NX and XX as in Valkey 9.
+
+import { HashValue } from '../../keyspace/hash.js';
+import { ErrorReply, type Reply } from '../../resp/reply.js';
+import { int64 } from '../arguments.js';
+import { type ClientTimes, timeAt } from '../client-times.js';
+import { settle } from '../collection-arguments.js';
+import { deadline, type TimeUnit } from '../deadlines.js';
+import { invalidExpire } from '../errors.js';
+import { key } from '../key-specifications.js';
+import { allowed, type Condition, isCondition } from '../keys/expiry.js';
+import { type Command, type CommandContext, rowsOf } from '../spec.js';
+import { editHash, readHash } from '../typed-lookup.js';
+import { fieldsAmongOptions, onlyFields, timesAmongOptions } from './field-arguments.js';
+import { asFields } from './field-effects.js';
+
+type Args = readonly string[];
+
+const NEGATIVE_TIME = new ErrorReply('ERR invalid expire time, must be >= 0');
+const NO_COUNT = new ErrorReply('ERR Parameter `numFields` should be greater than 0');
+const BAD_COUNT = new ErrorReply('ERR invalid number of fields');
+const MANY_CONDITIONS = new ErrorReply('ERR Multiple condition flags specified');
+const FNX_AND_FXX = new ErrorReply('ERR Only one of FXX or FNX arguments can be specified');
+
+/** Later times have no place in the files of Redis. */
+const TIME_MAX = 2 ** 46 - 1;
+
+/** When fields expire, in ms since 1970. */
+function fieldDeadline(name: string, text: string, unit: TimeUnit, base: number): number {
+  if (int64(text) < 0) throw NEGATIVE_TIME;
+  const at = deadline(name, text, unit, base);
+  if (at > TIME_MAX) throw invalidExpire(name);
+  return at;
+}
+
+function expire(name: string, unit: TimeUnit, relative: boolean) {
+  return (context: CommandContext, args: Args): Reply => {
+    const { db, now } = context;
+    const hash = editHash(context, args[1]!);
+    const conditions = new Set<Condition>();
+    const at = fieldDeadline(name, args[2]!, unit, relative ? now : 0);
+    const option = (word: string): number => {
+      const condition = word.toLowerCase();
+      if (!isCondition(condition)) return -1;
+      conditions.add(condition);
+      return 0;
+    };
+    const fields = fieldsAmongOptions(args, 3, { step: 1, badCount: NO_COUNT, option });
+    if (conditions.size > 1) throw MANY_CONDITIONS;
+    if (hash === undefined) return fields.map(() => -2);
+    const replies = fields.map((field) => {
+      const current = hash.expireAt(field);
+      if (current < 0) return -2;
+      if (!allowed(conditions, at, current)) return 0;
+      setExpiry(hash, field, at, now);
+      return at <= now ? 2 : 1;
+    });
+    if (replies.includes(1)) db.update(args[1]!, hash, 'hexpire');
+    else if (replies.includes(2)) settle(context, args[1]!, hash, 'hdel');
+    return replies;
+  };
+}
+
+/** A field whose time is past goes at once. */
+function setExpiry(hash: HashValue, field: string, at: number, now: number): void {
+  if (at <= now) hash.delete(field);
+  else hash.setExpireAt(field, at);
+}
+
+/** Replies with a number for each field: -2 if it does not exist, -1 if it does not expire. */
+function show(unit: TimeUnit, shown: (at: number, context: CommandContext) => number) {
+  return (context: CommandContext, args: Args): Reply => {
+    const hash = readHash(context, args[1]!);
+    return onlyFields(args).map((field) => {
+      const at = hash?.expireAt(field) ?? -1;
+      if (at <= 0) return at - 1;
+      return Math.ceil(Math.max(0, shown(at, context)) / unit);
+    });
+  };
+}
+
+const remaining = (at: number, context: CommandContext): number => at - context.clock;
+const moment = (at: number, context: CommandContext): number => at + context.clocksAhead;
+
+function hpersist(context: CommandContext, args: Args): Reply {
+  const hash = editHash(context, args[1]!);
+  const replies = onlyFields(args).map((field) => {
+    const at = hash?.expireAt(field) ?? -1;
+    if (at > 0) hash!.setExpireAt(field, 0);
+    return at > 0 ? 1 : at - 1;
+  });
+  if (replies.includes(1)) context.db.update(args[1]!, hash!, 'hpersist');
+  return replies;
+}
+
+const EXPIRY_WORDS = new Map<string, { unit: TimeUnit; relative: boolean }>([
+  ['EX', { unit: 1000, relative: true }],
+  ['PX', { unit: 1, relative: true }],
+  ['EXAT', { unit: 1000, relative: false }],
+  ['PXAT', { unit: 1, relative: false }],
+]);
+
+/** The options of HSETEX and HGETEX. */
+class FieldOptions {
+  /** '', one of EXPIRY_WORDS, or `other`. */
+  expiry = '';
+  at = 0;
+  condition = '';
+  keyCondition = '';
+  readonly #name: string;
+  readonly #args: Args;
+  /** KEEPTTL or PERSIST. */
+  readonly #other: string;
+  readonly #now: number;
+
+  constructor(name: string, args: Args, other: string, now: number) {
+    this.#name = name;
+    this.#args = args;
+    this.#other = other;
+    this.#now = now;
+  }
+
+  take(word: string, at: number): number {
+    const time = EXPIRY_WORDS.get(word);
+    if (time !== undefined || word === this.#other) {
+      if (this.expiry !== '') {
+        throw new ErrorReply(
+          `ERR Only one of EX, PX, EXAT, PXAT or ${this.#other} arguments can be specified`,
+        );
+      }
+      this.expiry = word;
+      if (time === undefined) return 0;
+      const text = this.#args[at + 1];
+      if (text === undefined) throw new ErrorReply('ERR missing expire time');
+      this.at = fieldDeadline(this.#name, text, time.unit, time.relative ? this.#now : 0);
+      return 1;
+    }
+    if (this.#other !== 'KEEPTTL') return -1;
+    if (word === 'FNX' || word === 'FXX') {
+      if (this.condition !== '') throw FNX_AND_FXX;
+      this.condition = word;
+      return 0;
+    }
+    if (word !== 'NX' && word !== 'XX') return -1;
+    this.keyCondition = word;
+    return 0;
+  }
+
+  /** Whether a field, or the key, is as its condition wants it. */
+  static allows(condition: string, exists: boolean): boolean {
+    return condition === '' || condition.endsWith('XX') === exists;
+  }
+}
+
+function hsetex(context: CommandContext, args: Args): Reply {
+  const { db, keyspace, now } = context;
+  const options = new FieldOptions('hsetex', args, 'KEEPTTL', now);
+  const option = options.take.bind(options);
+  const pairs = fieldsAmongOptions(args, 2, { step: 2, badCount: BAD_COUNT, option });
+  const found = editHash(context, args[1]!);
+  if (!FieldOptions.allows(options.keyCondition, found !== undefined)) return 0;
+  for (let i = 0; i < pairs.length; i += 2) {
+    if (!FieldOptions.allows(options.condition, found?.has(pairs[i]!) === true)) return 0;
+  }
+  const hash = found ?? new HashValue(keyspace.limits);
+  const expires = options.expiry !== '' && options.expiry !== 'KEEPTTL';
+  for (let i = 0; i < pairs.length; i += 2) {
+    hash.set(pairs[i]!, pairs[i + 1]!);
+    if (options.expiry !== 'KEEPTTL') hash.setExpireAt(pairs[i]!, options.at);
+  }
+  db.update(args[1]!, hash, 'hset');
+  if (!expires) return 1;
+  if (options.at > now) {
+    db.notify(args[1]!, 'hexpire');
+    return 1;
+  }
+  for (let i = 0; i < pairs.length; i += 2) hash.delete(pairs[i]!);
+  settle(context, args[1]!, hash, 'hdel');
+  return 1;
+}
+
+function hgetex(context: CommandContext, args: Args): Reply {
+  const { db, now } = context;
+  const hash = editHash(context, args[1]!);
+  const options = new FieldOptions('hgetex', args, 'PERSIST', now);
+  const option = options.take.bind(options);
+  const fields = fieldsAmongOptions(args, 2, { step: 1, badCount: BAD_COUNT, option });
+  if (hash === undefined) return fields.map(() => null);
+  let changed = false;
+  const values = fields.map((field) => {
+    const value = hash.get(field) ?? null;
+    if (value === null || options.expiry === '') return value;
+    if (options.expiry === 'PERSIST') {
+      changed ||= hash.expireAt(field) > 0;
+      hash.setExpireAt(field, 0);
+    } else {
+      changed = true;
+      setExpiry(hash, field, options.at, now);
+    }
+    return value;
+  });
+  if (!changed) return values;
+  if (options.expiry === 'PERSIST') db.update(args[1]!, hash, 'hpersist');
+  else if (options.at > now) db.update(args[1]!, hash, 'hexpire');
+  else settle(context, args[1]!, hash, 'hdel');
+  return values;
+}
+
+function hgetdel(context: CommandContext, args: Args): Reply {
+  const hash = editHash(context, args[1]!);
+  const fields = onlyFields(args);
+  if (hash === undefined) return fields.map(() => null);
+  const values = fields.map((field) => {
+    const value = hash.get(field) ?? null;
+    if (value !== null) hash.delete(field);
+    return value;
+  });
+  if (values.some((value) => value !== null)) settle(context, args[1]!, hash, 'hdel');
+  return values;
+}
+
+const row = rowsOf('hash');
+const LEVEL = 3;
+
+function expireRow(
+  name: string,
+  unit: TimeUnit,
+  times: ClientTimes | null,
+  summary: string,
+): Command {
+  return row(name, -6, ['write', 'fast'], expire(name, unit, times === null), {
+    keys: [key(1, 'RW update')],
+    level: LEVEL,
+    times,
+    effects: asFields(1),
+    docs: ['7.4.0', 'O(N) for N fields', summary],
+  });
+}
+
+function showRow(name: string, run: Command['run'], tips: string[], summary: string): Command {
+  return row(name, -5, ['readonly', 'fast'], run, {
+    keys: [key(1, 'RO access')],
+    level: LEVEL,
+    tips,
+    docs: ['7.4.0', 'O(N) for N fields', summary],
+  });
+}
+
+const VARIES = ['nondeterministic_output'];
+
+export const fieldExpiryCommands: readonly Command[] = [
+  expireRow('hexpire', 1000, null, 'Makes fields expire after some seconds.'),
+  expireRow('hpexpire', 1, null, 'Makes fields expire after some milliseconds.'),
+  expireRow('hexpireat', 1000, timeAt(2, 1000), 'Makes fields expire at a Unix time in seconds.'),
+  expireRow('hpexpireat', 1, timeAt(2, 1), 'Makes fields expire at a Unix time in milliseconds.'),
+  showRow('httl', show(1000, remaining), VARIES, 'Returns the seconds until fields expire.'),
+  showRow('hpttl', show(1, remaining), VARIES, 'Returns the milliseconds until fields expire.'),
+  showRow('hexpiretime', show(1000, moment), [], 'Returns when fields expire, in seconds.'),
+  showRow('hpexpiretime', show(1, moment), [], 'Returns when fields expire, in milliseconds.'),
+  row('hpersist', -5, ['write', 'fast'], hpersist, {
+    keys: [key(1, 'RW update')],
+    level: LEVEL,
+    effects: asFields(1),
+    docs: ['7.4.0', 'O(N) for N fields', 'Removes the expiry of fields.'],
+  }),
+  row('hsetex', -6, ['write', 'denyoom', 'fast'], hsetex, {
+    keys: [key(1, 'RW update')],
+    level: LEVEL,
+    times: timesAmongOptions(2, 2),
+    effects: asFields(2),
+    docs: ['8.0.0', 'O(N) for N fields', 'Sets fields that expire, optionally with a condition.'],
+  }),
+  row('hgetex', -5, ['write', 'fast'], hgetex, {
+    keys: [key(1, 'RW access update')],
+    level: LEVEL,
+    times: timesAmongOptions(2, 1),
+    effects: asFields(1),
+    docs: ['8.0.0', 'O(N) for N fields', 'Returns fields and sets or removes their expiry.'],
+  }),
+  row('hgetdel', -5, ['write', 'fast'], hgetdel, {
+    keys: [key(1, 'RW access delete')],
+    level: LEVEL,
+    effects: asFields(1),
+    docs: ['8.0.0', 'O(N) for N fields', 'Returns fields and deletes them.'],
+  }),
+];

@@ -1,0 +1,161 @@
+// HyperLogLog commands: about how many different elements there were. A value is a string with the
+// bytes that Redis would have.
+// DIVERGES: a damaged value stays as it is. PFCOUNT does not store the count in the string, since a
+// read changes nothing.
+
+import { narrow } from '../../../base/numbers.js';
+import { RawString } from '../../keyspace/raw-string.js';
+import { countBytes, countEdits } from '../../keyspace/work.js';
+import { ErrorReply, OK, type Reply, SimpleString } from '../../resp/reply.js';
+import { printable } from '../errors.js';
+import { key, keysFrom } from '../key-specifications.js';
+import { type Command, type CommandContext, rowsOf } from '../spec.js';
+import { bytesOf, editString, readStringValue } from '../typed-lookup.js';
+import { estimate, REGISTERS, Registers } from './registers.js';
+
+type Args = readonly string[];
+
+const NOT_SPARSE = new ErrorReply('ERR HLL encoding is not sparse');
+const NO_KEY = new ErrorReply('ERR The specified key does not exist');
+const TEST_FAILED = new ErrorReply('ERR TESTFAILED dense/sparse disagree');
+
+function read(context: CommandContext, key: string): Registers | null {
+  const value = readStringValue(context, key);
+  return value === undefined ? null : new Registers(bytesOf(value));
+}
+
+/** To be stored with `keep`. */
+function edit(context: CommandContext, key: string): Registers | null {
+  const value = editString(context, key);
+  return value === undefined
+    ? null
+    : new Registers(value instanceof RawString ? Buffer.from(value.view()) : bytesOf(value));
+}
+
+function keep(context: CommandContext, key: string, registers: Registers): void {
+  context.db.update(key, registers.bytes.latin1Slice(), 'pfadd');
+}
+
+function pfadd(context: CommandContext, args: Args): Reply {
+  const found = edit(context, args[1]!);
+  const registers = found ?? new Registers();
+  countEdits(args.length - 2);
+  let changed = found === null;
+  for (let i = 2; i < args.length; i++) {
+    if (registers.add(args[i]!, context.keyspace.limits.sparseSketchBytes)) changed = true;
+  }
+  if (!changed) return 0;
+  registers.dropCachedCount();
+  keep(context, args[1]!, registers);
+  return 1;
+}
+
+/** The highest value of each register in several keys. */
+function union(context: CommandContext, keys: Args): { merged: Uint8Array; isDense: boolean } {
+  const merged = new Uint8Array(REGISTERS);
+  let isDense = false;
+  for (const key of keys) {
+    const registers = read(context, key);
+    if (registers === null) continue;
+    countBytes(4 * REGISTERS);
+    if (!registers.isSparse) isDense = true;
+    const values = registers.values();
+    for (let i = 0; i < REGISTERS; i++) if (values[i]! > merged[i]!) merged[i] = values[i]!;
+  }
+  return { merged, isDense };
+}
+
+function pfcount(context: CommandContext, args: Args): Reply {
+  if (args.length > 2) return estimate(union(context, args.slice(1)).merged);
+  const registers = read(context, args[1]!);
+  if (registers === null) return 0;
+  const cached = registers.cachedCount;
+  if (cached !== null) return narrow(BigInt.asIntN(64, cached));
+  countBytes(4 * REGISTERS);
+  return estimate(registers.values());
+}
+
+function pfmerge(context: CommandContext, args: Args): Reply {
+  const { merged, isDense } = union(context, args.slice(1));
+  const registers = edit(context, args[1]!) ?? new Registers();
+  if (isDense) registers.makeDense();
+  const { sparseSketchBytes } = context.keyspace.limits;
+  for (let i = 0; i < REGISTERS; i++) {
+    if (merged[i] !== 0) registers.raise(i, merged[i]!, sparseSketchBytes);
+  }
+  registers.dropCachedCount();
+  keep(context, args[1]!, registers);
+  return OK;
+}
+
+/** Shows and changes the form of a value, for tests. */
+function pfdebug(context: CommandContext, args: Args): Reply {
+  const registers = edit(context, args[2]!);
+  if (registers === null) return NO_KEY;
+  const word = args[1]!.toLowerCase();
+  if (word === 'encoding') return new SimpleString(registers.isSparse ? 'sparse' : 'dense');
+  if (word === 'decode') return registers.isSparse ? decoded(registers) : NOT_SPARSE;
+  if (word !== 'getreg' && word !== 'todense') {
+    return new ErrorReply(`ERR Unknown PFDEBUG subcommand '${printable(args[1]!)}'`);
+  }
+  const changes = registers.isSparse;
+  countBytes(4 * REGISTERS);
+  if (changes) {
+    registers.makeDense();
+    context.db.amend(args[2]!, registers.bytes.latin1Slice());
+  }
+  if (word === 'getreg') return [...registers.values()];
+  return changes ? 1 : 0;
+}
+
+function decoded(registers: Registers): string {
+  const runs = Array.from(registers.runs(), ({ value, length, bytes }) => {
+    if (value > 0) return `v:${value},${length}`;
+    return `${bytes === 1 ? 'z' : 'Z'}:${length}`;
+  });
+  return runs.join(' ');
+}
+
+/** Compares the two forms after the same elements. */
+function pfselftest(): Reply {
+  const sparse = new Registers();
+  const dense = new Registers();
+  dense.makeDense();
+  for (let i = 0; i < 1000; i++) {
+    for (const registers of [sparse, dense]) registers.add(`element:${i}`, 3000);
+  }
+  const found = estimate(sparse.values());
+  const isRight = found === estimate(dense.values()) && Math.abs(found - 1000) < 50;
+  return isRight ? OK : TEST_FAILED;
+}
+
+const row = rowsOf('hyperloglog');
+const LEVEL = 3;
+
+export const hyperloglogCommands: readonly Command[] = [
+  row('pfadd', -2, ['write', 'denyoom', 'fast'], pfadd, {
+    keys: [key(1, 'RW insert')],
+    level: LEVEL,
+    docs: ['2.8.9', 'O(1) for each element', 'Adds elements to a HyperLogLog.'],
+  }),
+  row('pfcount', -2, ['readonly'], pfcount, {
+    keys: [keysFrom(1, 'RW access')],
+    level: LEVEL,
+    differs: 'It does not store the count in the value, so read-only scripts may call it.',
+    docs: ['2.8.9', 'O(N) for N keys', 'Estimates how many different elements were added.'],
+  }),
+  row('pfmerge', -2, ['write', 'denyoom'], pfmerge, {
+    keys: [key(1, 'RW access insert'), keysFrom(2, 'RO access')],
+    level: LEVEL,
+    docs: ['2.8.9', 'O(N) for N keys', 'Merges HyperLogLogs into one.'],
+  }),
+  row('pfdebug', 3, ['write', 'denyoom', 'admin'], pfdebug, {
+    keys: [key(2, 'RW access')],
+    level: LEVEL,
+    docs: ['2.8.9', 'N/A', 'Shows or changes the form of a HyperLogLog, for tests.'],
+  }),
+  row('pfselftest', 1, ['admin'], pfselftest, {
+    level: LEVEL,
+    docs: ['2.8.9', 'N/A', 'Tests HyperLogLog, for tests.'],
+  }),
+];

@@ -1,0 +1,278 @@
+// HyperLogLog as Redis stores it in a string: 16,384 registers of 6 bits behind a header. Few
+// different elements take the sparse form, runs of equal registers; it must be built step by step
+// as Redis builds it, so that the bytes are the same.
+//
+//   HYLL, u8 form, 3 bytes 0, u64 cached count (the highest bit set: none), registers
+//
+// Runs: 00xxxxxx zeros (1 to 64), 01xxxxxx xxxxxxxx zeros (1 to 16384), 1vvvvvxx a value (1 to 32,
+// 1 to 4 times).
+
+import { ErrorReply } from '../../resp/reply.js';
+import { elementHash, hashHigh, hashLow } from './hash.js';
+
+export const REGISTERS = 16_384;
+const INDEX_BITS = 14;
+/** The most zeros in a row that a hash can have behind the index. */
+const RUN_MAX = 64 - INDEX_BITS;
+const HEADER_BYTES = 16;
+const FORM_AT = 4;
+/** The last byte of the cached count. */
+const CACHE_AT = 15;
+const NO_CACHE = 0x80;
+const DENSE = 0;
+const SPARSE = 1;
+const DENSE_BYTES = HEADER_BYTES + (REGISTERS * 6) / 8;
+const SPARSE_VALUE_MAX = 32;
+const SPARSE_RUN_MAX = 4;
+const SHORT_ZEROS_MAX = 64;
+
+const NOT_SKETCH = new ErrorReply('WRONGTYPE Key is not a valid HyperLogLog string value.');
+const CORRUPT = new ErrorReply('INVALIDOBJ Corrupted HLL object detected');
+
+/** What is at a place of the sparse form. */
+interface Run {
+  /** 0 for zeros. */
+  readonly value: number;
+  readonly length: number;
+  readonly bytes: 1 | 2;
+}
+
+export class Registers {
+  #bytes: Buffer;
+  /** Where the search for a higher register of the sparse form may begin. */
+  #start = HEADER_BYTES;
+  #startIndex = 0;
+  #lastIndex = -1;
+
+  /** Uses the bytes without copying them. Throws unless they have the header of a HyperLogLog. */
+  constructor(bytes: Buffer = emptySketch()) {
+    this.#bytes = bytes;
+    const form = bytes[FORM_AT]!;
+    const isSketch =
+      bytes.length >= HEADER_BYTES && bytes.latin1Slice(0, FORM_AT) === 'HYLL' && form <= SPARSE;
+    if (!isSketch || (form === DENSE && bytes.length !== DENSE_BYTES)) throw NOT_SKETCH;
+  }
+
+  get bytes(): Buffer {
+    return this.#bytes;
+  }
+
+  get isSparse(): boolean {
+    return this.#bytes[FORM_AT] === SPARSE;
+  }
+
+  /** Takes an element into account; true when a register has changed. `sparseMax`: in bytes. */
+  add(element: string, sparseMax: number): boolean {
+    elementHash(element);
+    const rest = hashLow >>> INDEX_BITS;
+    let zeros = RUN_MAX;
+    if (rest !== 0) zeros = trailingZeros(rest);
+    else if (hashHigh !== 0) zeros = 32 - INDEX_BITS + trailingZeros(hashHigh);
+    return this.raise(hashLow & (REGISTERS - 1), zeros + 1, sparseMax);
+  }
+
+  /** Sets a register to a value if that is higher; returns whether it was. */
+  raise(index: number, value: number, sparseMax: number): boolean {
+    if (this.isSparse) return this.#raiseSparse(index, value, sparseMax);
+    if (registerAt(this.#bytes, index) >= value) return false;
+    const at = HEADER_BYTES + ((index * 6) >> 3);
+    const shift = (index * 6) & 7;
+    const bytes = this.#bytes;
+    bytes[at] = (bytes[at]! & ~(63 << shift)) | (value << shift);
+    if (shift > 2) {
+      const left = 8 - shift;
+      bytes[at + 1] = (bytes[at + 1]! & ~(63 >> left)) | (value >> left);
+    }
+    return true;
+  }
+
+  makeDense(): void {
+    if (!this.isSparse) return;
+    const dense = Buffer.alloc(DENSE_BYTES);
+    this.#bytes.copy(dense, 0, 0, HEADER_BYTES);
+    dense[FORM_AT] = DENSE;
+    const registers = this.values();
+    this.#bytes = dense;
+    for (let i = 0; i < REGISTERS; i++) if (registers[i] !== 0) this.raise(i, registers[i]!, 0);
+  }
+
+  /** The value of each register. */
+  values(): Uint8Array {
+    const values = new Uint8Array(REGISTERS);
+    if (!this.isSparse) {
+      for (let i = 0; i < REGISTERS; i++) values[i] = registerAt(this.#bytes, i);
+      return values;
+    }
+    let index = 0;
+    for (const { value, length } of this.runs()) {
+      if (index + length > REGISTERS) throw CORRUPT;
+      values.fill(value, index, index + length);
+      index += length;
+    }
+    if (index !== REGISTERS) throw CORRUPT;
+    return values;
+  }
+
+  /** Of the sparse form. */
+  *runs(): IterableIterator<Run> {
+    for (let at = HEADER_BYTES; at < this.#bytes.length; ) {
+      const run = this.#runAt(at);
+      yield run;
+      at += run.bytes;
+    }
+  }
+
+  /** The count that Redis has stored; null if it is out of date. */
+  get cachedCount(): bigint | null {
+    if ((this.#bytes[CACHE_AT]! & NO_CACHE) !== 0) return null;
+    return this.#bytes.readBigUInt64LE(8);
+  }
+
+  dropCachedCount(): void {
+    this.#bytes[CACHE_AT]! |= NO_CACHE;
+  }
+
+  #runAt(at: number): Run {
+    const byte = this.#bytes[at]!;
+    if (byte >= 0x80) return { value: ((byte >> 2) & 31) + 1, length: (byte & 3) + 1, bytes: 1 };
+    if (byte < 0x40) return { value: 0, length: byte + 1, bytes: 1 };
+    return { value: 0, length: ((byte & 63) << 8) + (this.#bytes[at + 1] ?? 0) + 1, bytes: 2 };
+  }
+
+  #raiseSparse(index: number, value: number, sparseMax: number): boolean {
+    if (value > SPARSE_VALUE_MAX) return this.#raiseDense(index, value);
+    let first = this.#startIndex;
+    let at = this.#start;
+    // The run before the one that is found must be known, too.
+    if (index <= this.#lastIndex || index < first + this.#runAt(at).length) {
+      first = 0;
+      at = HEADER_BYTES;
+    }
+    let before = at;
+    let beforeIndex = first;
+    const bytes = this.#bytes;
+    // Most of the time is spent here, so it makes no objects.
+    for (;;) {
+      if (at >= bytes.length) throw CORRUPT;
+      const byte = bytes[at]!;
+      const isLong = byte >= 0x40 && byte < 0x80;
+      let length = byte < 0x80 ? byte + 1 : (byte & 3) + 1;
+      if (isLong) length = ((byte & 63) << 8) + (bytes[at + 1] ?? 0) + 1;
+      if (index < first + length) break;
+      before = at;
+      beforeIndex = first;
+      first += length;
+      at += isLong ? 2 : 1;
+    }
+    const run = this.#runAt(at);
+    if (run.value >= value) return false;
+    const inserted = [
+      ...runBytes(run.value, index - first),
+      ...runBytes(value, 1),
+      ...runBytes(run.value, first + run.length - 1 - index),
+    ];
+    const growth = inserted.length - run.bytes;
+    if (growth > 0 && this.#bytes.length + growth > sparseMax) {
+      return this.#raiseDense(index, value);
+    }
+    this.#splice(at, run.bytes, inserted);
+    this.#joinFrom(before);
+    [this.#start, this.#startIndex, this.#lastIndex] = [before, beforeIndex, index];
+    return true;
+  }
+
+  #raiseDense(index: number, value: number): boolean {
+    this.makeDense();
+    return this.raise(index, value, 0);
+  }
+
+  #splice(at: number, removed: number, inserted: readonly number[]): void {
+    const bytes = this.#bytes;
+    if (removed === inserted.length) {
+      for (let i = 0; i < removed; i++) bytes[at + i] = inserted[i]!;
+      return;
+    }
+    const changed = Buffer.allocUnsafe(bytes.length - removed + inserted.length);
+    bytes.copy(changed, 0, 0, at);
+    for (let i = 0; i < inserted.length; i++) changed[at + i] = inserted[i]!;
+    bytes.copy(changed, at + inserted.length, at + removed);
+    this.#bytes = changed;
+  }
+
+  /** Joins neighbours of the same value, among the next five runs as Redis does. */
+  #joinFrom(start: number): void {
+    let at = start;
+    for (let left = 5; left > 0 && at < this.#bytes.length; left--) {
+      const run = this.#runAt(at);
+      const next = at + run.bytes < this.#bytes.length ? this.#runAt(at + run.bytes) : null;
+      const length = run.length + (next?.length ?? 0);
+      if (run.value > 0 && next?.value === run.value && length <= SPARSE_RUN_MAX) {
+        this.#splice(at, 2, runBytes(run.value, length));
+      } else {
+        at += run.bytes;
+      }
+    }
+  }
+}
+
+function emptySketch(): Buffer {
+  const zeros = runBytes(0, REGISTERS);
+  const header = Buffer.alloc(HEADER_BYTES);
+  header.latin1Write('HYLL');
+  header[FORM_AT] = SPARSE;
+  return Buffer.concat([header, Buffer.from(zeros)]);
+}
+
+/** The sparse form of equal registers; nothing for none. */
+function runBytes(value: number, length: number): number[] {
+  if (length === 0) return [];
+  if (value > 0) return [0x80 | ((value - 1) << 2) | (length - 1)];
+  if (length <= SHORT_ZEROS_MAX) return [length - 1];
+  return [0x40 | ((length - 1) >> 8), (length - 1) & 255];
+}
+
+function registerAt(bytes: Buffer, index: number): number {
+  const at = HEADER_BYTES + ((index * 6) >> 3);
+  const shift = (index * 6) & 7;
+  return ((bytes[at]! | ((bytes[at + 1] ?? 0) << 8)) >> shift) & 63;
+}
+
+function trailingZeros(word: number): number {
+  return 31 - Math.clz32(word & -word);
+}
+
+/**
+ * Estimates the number of different elements from the registers: algorithm 6 of Otmar Ertl, "New
+ * cardinality estimation algorithms for HyperLogLog sketches", which Redis uses.
+ */
+export function estimate(registers: Uint8Array): number {
+  const counts = new Float64Array(64);
+  for (const value of registers) counts[value]!++;
+  let sum = REGISTERS * tau((REGISTERS - counts[RUN_MAX + 1]!) / REGISTERS);
+  for (let value = RUN_MAX; value >= 1; value--) sum = 0.5 * (sum + counts[value]!);
+  sum += REGISTERS * sigma(counts[0]! / REGISTERS);
+  return Math.round((0.5 / Math.LN2) * REGISTERS * (REGISTERS / sum));
+}
+
+function sigma(start: number): number {
+  if (start === 1) return Number.POSITIVE_INFINITY;
+  let [x, weight, sum] = [start, 1, start];
+  for (let before = -1; before !== sum; weight *= 2) {
+    x *= x;
+    before = sum;
+    sum += x * weight;
+  }
+  return sum;
+}
+
+function tau(start: number): number {
+  if (start === 0 || start === 1) return 0;
+  let [x, weight, sum] = [start, 1, 1 - start];
+  for (let before = -1; before !== sum; ) {
+    x = Math.sqrt(x);
+    before = sum;
+    weight *= 0.5;
+    sum -= (1 - x) * (1 - x) * weight;
+  }
+  return sum / 3;
+}

@@ -1,0 +1,202 @@
+// Where a command's keys are and what it does to them. Rows use the functions below; COMMAND INFO,
+// COMMAND GETKEYS and the cost of a command in a script follow from what they return.
+
+import { parseSafeInteger } from '../../base/numbers.js';
+
+type Args = readonly string[];
+
+/** What is done to a key, in the words of COMMAND INFO. */
+export type KeyUse =
+  | 'RO'
+  | 'RO access'
+  | 'RW access'
+  | 'RW access delete'
+  | 'RW access insert'
+  | 'RW access update'
+  | 'RW access update variable_flags'
+  | 'RW delete'
+  | 'RW delete variable_flags'
+  | 'RW insert'
+  | 'RW update'
+  | 'RW update delete'
+  | 'OW insert'
+  | 'OW update'
+  | 'RM delete'
+  | 'not_key';
+
+/**
+ * The place of keys as COMMAND INFO describes it. Arguments are counted from the name, which is 0.
+ */
+export type KeyPlace =
+  /** `lastKey` is a distance from the first key, or if negative from the end of the arguments. */
+  | Readonly<{ type: 'range'; begin: number; lastKey: number; step: number }>
+  /** Argument `begin` is the number of the keys that follow it. */
+  | Readonly<{ type: 'keynum'; begin: number; step: number }>
+  /**
+   * Arguments behind `word`, which is argument `begin` or a later one; negative: from the end back.
+   */
+  | Readonly<{ type: 'keyword'; begin: number; word: string; which: 'next' | 'half' | 'all' }>
+  | Readonly<{ type: 'unknown' }>;
+
+export interface KeySpecification {
+  readonly place: KeyPlace;
+  /** What is done to the keys; `variable_flags` means that it depends on the arguments. */
+  readonly use: KeyUse;
+  readonly useIn: (args: Args) => KeyUse;
+  /** The arguments that are keys, in order; null when the command would refuse its arguments. */
+  readonly find: (args: Args) => readonly number[] | null;
+}
+
+/** One key. `useIn` is given if the use is `variable_flags`. */
+export function key(
+  at: number,
+  use: KeyUse,
+  useIn: KeySpecification['useIn'] = () => use,
+): KeySpecification {
+  const place: KeyPlace = { type: 'range', begin: at, lastKey: 0, step: 1 };
+  const found = [at];
+  return { place, use, useIn, find: () => found };
+}
+
+/** Keys from argument `begin` to the last one. `lastKey` and `step` are those of KeyPlace. */
+export function keysFrom(
+  begin: number,
+  use: KeyUse,
+  { lastKey = -1, step = 1 } = {},
+): KeySpecification {
+  const place: KeyPlace = { type: 'range', begin, lastKey, step };
+  const find = (args: Args): readonly number[] => {
+    const last = lastKey < 0 ? args.length + lastKey : begin + lastKey;
+    return positions(begin, last, step);
+  };
+  return { place, use, useIn: () => use, find };
+}
+
+/** Shard channels, which a cluster places like keys; the parameters are those of KeyPlace. */
+export function shardChannels(begin: number, lastKey: number): KeySpecification {
+  const place: KeyPlace = { type: 'range', begin, lastKey, step: 1 };
+  return { place, use: 'not_key', useIn: () => 'not_key', find: () => [] };
+}
+
+/** `numkeys key [key ...]`, the number at argument `begin`. With `step` 2 each key has a value. */
+export function countedKeys(begin: number, use: KeyUse, step = 1): KeySpecification {
+  const find = (args: Args): readonly number[] | null => {
+    const word = args[begin] ?? '';
+    // parseInt is a call into C++.
+    const count = parseSafeInteger(word) ?? Number.parseInt(word, 10);
+    return count >= 1 && begin + count * step < args.length
+      ? positions(begin + 1, begin + count * step, step)
+      : null;
+  };
+  return { place: { type: 'keynum', begin, step }, use, useIn: () => use, find };
+}
+
+/** `STREAMS key [key ...] id [id ...]`; `keysAt` returns the position of the first key, or -1. */
+export function streamKeys(
+  begin: number,
+  use: KeyUse,
+  keysAt: (args: Args) => number,
+): KeySpecification {
+  const find = (args: Args): readonly number[] | null => {
+    const first = keysAt(args);
+    const count = (args.length - first) / 2;
+    return first > 0 && count >= 1 && Number.isInteger(count)
+      ? positions(first, first + count - 1, 1)
+      : null;
+  };
+  return {
+    place: { type: 'keyword', begin, word: 'STREAMS', which: 'half' },
+    use,
+    useIn: () => use,
+    find,
+  };
+}
+
+/** A key behind an option from argument `begin` on. `find` returns its position, if it counts. */
+export function optionKey(
+  begin: number,
+  use: KeyUse,
+  word: string,
+  find: KeySpecification['find'] = () => [],
+): KeySpecification {
+  return { place: { type: 'keyword', begin, word, which: 'next' }, use, useIn: () => use, find };
+}
+
+/**
+ * Keys that options name; `find` returns their positions, none for keys that depend on the data.
+ */
+export function optionKeys(
+  use: KeyUse,
+  find: KeySpecification['find'] = () => [],
+): KeySpecification {
+  return { place: { type: 'unknown' }, use, useIn: () => use, find };
+}
+
+/** Short lists are kept, since with several groups each call of a script needs one. */
+const KEPT = 32;
+const kept = new Array<readonly number[] | undefined>(KEPT * KEPT);
+
+function positions(first: number, last: number, step: number): readonly number[] {
+  if (step !== 1 || last < first || last >= KEPT) return listOf(first, last, step);
+  kept[first * KEPT + last] ??= listOf(first, last, step);
+  return kept[first * KEPT + last]!;
+}
+
+function listOf(first: number, last: number, step: number): readonly number[] {
+  const found: number[] = [];
+  for (let at = first; at <= last; at += step) found.push(at);
+  return found;
+}
+
+export interface UsedKey {
+  /** The argument that is the key. */
+  readonly at: number;
+  readonly use: KeyUse;
+}
+
+/** The keys of one call, in order; none when the command would refuse its arguments. */
+export function keysOf(keys: readonly KeySpecification[], args: Args): readonly UsedKey[] {
+  const found: UsedKey[] = [];
+  for (const specification of keys) {
+    const own = specification.find(args);
+    if (own === null) return [];
+    for (const at of own) found.push({ at, use: specification.useIn(args) });
+  }
+  return found;
+}
+
+/** The three numbers by which clients older than key specifications find keys. */
+export interface KeyRange {
+  readonly first: number;
+  /** Negative: counted from the end of the arguments. */
+  readonly last: number;
+  readonly step: number;
+}
+
+/** The range that the specifications at fixed places cover together; zeros when there is none. */
+export function keyRange(keys: readonly KeySpecification[]): KeyRange {
+  const ranges = keys.map(({ place }) => place).filter((place) => place.type === 'range');
+  const [first, last] = [ranges[0], ranges.at(-1)];
+  if (first === undefined || last === undefined) return { first: 0, last: 0, step: 0 };
+  const end = last.lastKey < 0 ? last.lastKey : last.begin + last.lastKey;
+  return { first: first.begin, last: end, step: first.step };
+}
+
+/** The position of the key if every call has exactly one; otherwise 0. */
+export function onlyKeyOf(keys: readonly KeySpecification[]): number {
+  if (keys.length !== 1) return 0;
+  const { place, use } = keys[0]!;
+  return place.type === 'range' && place.lastKey === 0 && use !== 'not_key' ? place.begin : 0;
+}
+
+/** Where these keys are. It allocates little: with several groups every command needs it. */
+export function keyPositions(keys: readonly KeySpecification[], args: Args): readonly number[] {
+  if (keys.length === 1) return keys[0]!.find(args) ?? [];
+  const found: number[] = [];
+  for (const { find } of keys) {
+    const own = find(args);
+    if (own === null) return [];
+    for (const at of own) found.push(at);
+  }
+  return found;
+}

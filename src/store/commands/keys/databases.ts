@@ -1,0 +1,91 @@
+// Commands on whole databases.
+
+import { DATABASE_COUNT } from '../../keyspace/keyspace.js';
+import { countReads } from '../../keyspace/work.js';
+import { ErrorReply, OK, type Reply } from '../../resp/reply.js';
+import { int32 } from '../arguments.js';
+import { asRequest } from '../effects.js';
+import { DATABASE_OUT_OF_RANGE, SYNTAX, TAKES_IMPORT } from '../errors.js';
+import { type Command, type CommandContext, rowsOf } from '../spec.js';
+
+type Args = readonly string[];
+
+const INVALID_FIRST = new ErrorReply('ERR invalid first DB index');
+const INVALID_SECOND = new ErrorReply('ERR invalid second DB index');
+const FLUSH_MODES: ReadonlySet<string> = new Set(['sync', 'async']);
+
+/**
+ * As in Redis, expired keys count until they are reclaimed. Not so in a script: members may reclaim
+ * them at different times.
+ */
+function dbsize(context: CommandContext): Reply {
+  const { db, now } = context;
+  if (!context.inScript || db.volatileSize === 0) return db.size;
+  let live = 0;
+  for (const _key of db.unorderedKeys(now)) live++;
+  countReads(4 * live);
+  return live;
+}
+
+/** Both modes do the same: the garbage collector frees the memory. */
+function checkMode(args: Args): void {
+  if (args.length === 1) return;
+  if (args.length > 2 || !FLUSH_MODES.has(args[1]!.toLowerCase())) throw SYNTAX;
+}
+
+function flushdb(context: CommandContext, args: Args): Reply {
+  checkMode(args);
+  if (context.db.takesImport) throw TAKES_IMPORT;
+  context.keyspace.flush([context.db]);
+  return OK;
+}
+
+function flushall(context: CommandContext, args: Args): Reply {
+  checkMode(args);
+  const { databases } = context.keyspace;
+  if (databases.some(({ takesImport }) => takesImport)) throw TAKES_IMPORT;
+  context.keyspace.flush(databases);
+  return OK;
+}
+
+function swapdb(context: CommandContext, args: Args): Reply {
+  const first = int32(args[1]!, INVALID_FIRST, INVALID_FIRST);
+  const second = int32(args[2]!, INVALID_SECOND, INVALID_SECOND);
+  const beyond = (index: number): boolean => index < 0 || index >= DATABASE_COUNT;
+  if (beyond(first) || beyond(second)) throw DATABASE_OUT_OF_RANGE;
+  const { keyspace } = context;
+  const [a, b] = [keyspace.database(first), keyspace.database(second)];
+  if (a.takesImport || b.takesImport) throw TAKES_IMPORT;
+  if (a !== b) keyspace.swap(a, b);
+  return OK;
+}
+
+const row = rowsOf('server');
+
+export const databaseCommands: readonly Command[] = [
+  row('dbsize', 1, ['readonly', 'fast'], dbsize, {
+    categories: ['+keyspace'],
+    tips: ['request_policy:all_shards', 'response_policy:agg_sum'],
+    databases: (_args, selected) => [selected],
+    docs: ['1.0.0', 'O(1)', 'Counts the keys of the database.'],
+  }),
+  row('flushdb', -1, ['write'], flushdb, {
+    categories: ['+dangerous', '+keyspace'],
+    tips: ['request_policy:all_shards', 'response_policy:all_succeeded'],
+    databases: (_args, selected) => [selected],
+    effects: asRequest,
+    docs: ['1.0.0', 'O(1)', 'Deletes all keys of the database.'],
+  }),
+  row('flushall', -1, ['write'], flushall, {
+    categories: ['+dangerous', '+keyspace'],
+    tips: ['request_policy:all_shards', 'response_policy:all_succeeded'],
+    databases: () => Array.from({ length: DATABASE_COUNT }, (_, i) => i),
+    effects: asRequest,
+    docs: ['1.0.0', 'O(1)', 'Deletes all keys of all databases.'],
+  }),
+  row('swapdb', 3, ['write', 'fast'], swapdb, {
+    categories: ['+dangerous', '+keyspace'],
+    databases: (args) => args.slice(1).map(Number),
+    docs: ['4.0.0', 'O(1)', 'Exchanges two databases.'],
+  }),
+];

@@ -1,0 +1,140 @@
+// DUMP and RESTORE. The format of a value is in storage/rdb/dump.ts, the only part of storage/ that
+// commands use.
+
+import { HashValue } from '../../keyspace/hash.js';
+import type { Value } from '../../keyspace/value.js';
+import { countBytes } from '../../keyspace/work.js';
+import { ErrorReply, OK, type Reply } from '../../resp/reply.js';
+import { dumpValue, functionsRdb, restoreValue, UnsupportedValue } from '../../storage/rdb/dump.js';
+import { argument, integer } from '../arguments.js';
+import type { ClientTimes } from '../client-times.js';
+import { asValues } from '../effects.js';
+import { SYNTAX } from '../errors.js';
+import { key } from '../key-specifications.js';
+import { type Command, type CommandContext, type Effects, rowsOf } from '../spec.js';
+
+export { dumpValue, functionsRdb };
+
+const BUSY_KEY = new ErrorReply('BUSYKEY Target key name already exists.');
+const TOO_LARGE = new ErrorReply('ERR the value is larger than 512 MB and cannot be dumped');
+const BAD_PAYLOAD = new ErrorReply('ERR DUMP payload version or checksum are wrong');
+const BAD_TTL = new ErrorReply('ERR Invalid TTL value, must be >= 0');
+const BAD_IDLE = new ErrorReply('ERR Invalid IDLETIME value, must be >= 0');
+const BAD_FREQ = new ErrorReply('ERR Invalid FREQ value, must be >= 0 and <= 255');
+
+function dump(context: CommandContext, args: readonly string[]): Reply {
+  const value = context.db.lookup(args[1]!, context.now);
+  if (value === undefined) return null;
+  const payload = dumpValue(value);
+  if (payload === null) throw TOO_LARGE;
+  countBytes(3 * payload.length);
+  return payload;
+}
+
+const times: ClientTimes = (args) => {
+  return args.slice(4).some((word) => /^absttl$/i.test(word)) ? [[2, 1]] : [];
+};
+
+interface RestoreOptions {
+  readonly replace: boolean;
+  readonly absolute: boolean;
+  /** Seconds, and a use count; -1 if not given. They are access marks, which are not replicated. */
+  readonly idle: number;
+  readonly frequency: number;
+}
+
+function restoreOptions(args: readonly string[]): RestoreOptions {
+  let replace = false;
+  let absolute = false;
+  let idle = -1;
+  let frequency = -1;
+  for (let i = 4; i < args.length; i++) {
+    const word = args[i]!.toUpperCase();
+    if (word === 'REPLACE') replace = true;
+    else if (word === 'ABSTTL') absolute = true;
+    else if (word === 'IDLETIME' && frequency < 0) {
+      idle = bounded(argument(args, ++i), Number.MAX_SAFE_INTEGER, BAD_IDLE);
+    } else if (word === 'FREQ' && idle < 0) {
+      frequency = bounded(argument(args, ++i), 255, BAD_FREQ);
+    } else throw SYNTAX;
+  }
+  return { replace, absolute, idle, frequency };
+}
+
+function bounded(text: string, max: number, error: ErrorReply): number {
+  const value = integer(text);
+  if (value < 0 || value > max) throw error;
+  return value;
+}
+
+/** Undefined if all its fields have expired. */
+function decoded({ keyspace, now, level }: CommandContext, payload: string): Value | undefined {
+  const isOldCluster = level < 3;
+  try {
+    const value = restoreValue(payload, { limits: keyspace.limits, now, onlyShared: isOldCluster });
+    if (value !== null) return value;
+  } catch (error) {
+    if (!(error instanceof UnsupportedValue)) throw error;
+    if (!isOldCluster)
+      throw new ErrorReply(`ERR Helios does not have such values: ${error.message}`);
+  }
+  throw BAD_PAYLOAD;
+}
+
+function restore(context: CommandContext, args: readonly string[]): Reply {
+  const { replace, absolute, idle, frequency } = restoreOptions(args);
+  const key = args[1]!;
+  const { db, now } = context;
+  const found = db.hasForWrite(key, now);
+  if (found && !replace) throw BUSY_KEY;
+  const ttl = integer(args[2]!);
+  if (ttl < 0) throw BAD_TTL;
+  const value = decoded(context, args[3]!);
+  countBytes(2 * args[3]!.length);
+  const expireAt = ttl === 0 || absolute ? ttl : now + ttl;
+  if (value === undefined || (expireAt !== 0 && expireAt <= now)) {
+    if (found) db.delete(key);
+    return OK;
+  }
+  db.set(key, value, 'restore', Math.min(expireAt, Number.MAX_SAFE_INTEGER));
+  const { markAccess, placeAccess } = context.keyspace;
+  db.table.setAccess(db.table.find(key), placeAccess(markAccess(0), idle, frequency));
+  return OK;
+}
+
+/** The request with an absolute time, and with the value in a form that every follower knows. */
+const restoreEffects: Effects = (change, tell) => {
+  const { args, context, deletion } = change;
+  const [name, key] = args as [string, string];
+  const value = context.db.peek(key, context.now);
+  if (value === undefined) {
+    tell([deletion, key]);
+    return;
+  }
+  const payload = value instanceof HashValue && value.volatileSize > 0 ? null : dumpValue(value);
+  if (payload === null) {
+    asValues(change, tell);
+    return;
+  }
+  const absolute = restoreOptions(args).absolute ? [] : ['ABSTTL'];
+  tell([name, key, String(context.db.expireAt(key)), payload, ...args.slice(4), ...absolute]);
+};
+
+const row = rowsOf('generic');
+
+export const dumpCommands: readonly Command[] = [
+  row('dump', 2, ['readonly'], dump, {
+    keys: [key(1, 'RO access')],
+    tips: ['nondeterministic_output'],
+    differs:
+      'Of a stream it leaves out when consumers were active, so that Redis 7.0 can restore it.',
+    docs: ['2.6.0', 'O(N) for N bytes', 'Returns a value in the format of RDB files.'],
+  }),
+  row('restore', -4, ['write', 'denyoom'], restore, {
+    keys: [key(1, 'OW update')],
+    times,
+    categories: ['+dangerous'],
+    effects: restoreEffects,
+    docs: ['2.6.0', 'O(N) for N bytes', 'Creates a key from what DUMP returned.'],
+  }),
+];

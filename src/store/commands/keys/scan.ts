@@ -1,0 +1,142 @@
+// KEYS, SCAN and RANDOMKEY. The cursor of SCAN is the next slot of the KeyTable. A key keeps its
+// slot, so SCAN returns each key that is there from the first call to the last. Members have
+// different slots. In a script, whose writes must be the same on all members, the replies are in
+// key order, and SCAN returns all keys at once with cursor 0.
+
+import { latin1 } from '../../../base/latin1.js';
+import { type TypeName, typeName } from '../../keyspace/value.js';
+import { countReads, countSort } from '../../keyspace/work.js';
+import { ErrorReply, type Reply, TextsReply } from '../../resp/reply.js';
+import { argument, integer } from '../arguments.js';
+import { matches } from '../element-scan.js';
+import { SYNTAX } from '../errors.js';
+import { type Command, type CommandContext, rowsOf } from '../spec.js';
+
+type Args = readonly string[];
+
+const INVALID_CURSOR = new ErrorReply('ERR invalid cursor');
+const UINT64_MAX = 2n ** 64n - 1n;
+
+interface Filter {
+  /** Null matches every key. */
+  pattern: string | null;
+  /** Null for every type; an unknown one matches nothing. */
+  type: string | null;
+  count: number;
+}
+
+function parseFilter(args: Args): Filter {
+  const filter: Filter = { pattern: null, type: null, count: 10 };
+  for (let i = 2; i < args.length; i++) {
+    const word = args[i]!.toLowerCase();
+    if (word === 'count') {
+      filter.count = integer(argument(args, ++i));
+      if (filter.count < 1) throw SYNTAX;
+    } else if (word === 'match') {
+      const pattern = argument(args, ++i);
+      filter.pattern = pattern === '*' ? null : pattern;
+    } else if (word === 'type') {
+      filter.type = argument(args, ++i).toLowerCase();
+    } else {
+      throw SYNTAX;
+    }
+  }
+  return filter;
+}
+
+/** The cursor of SCAN, HSCAN, SSCAN and ZSCAN, parsed like strtoul in C. */
+export function parseCursor(text: string): number {
+  if (text === '') return 0;
+  if (!/^[+-]?[0-9]+$/.test(text)) throw INVALID_CURSOR;
+  const value = BigInt(text.replace('+', ''));
+  const magnitude = value < 0n ? -value : value;
+  if (magnitude > UINT64_MAX) throw INVALID_CURSOR;
+  return Number(BigInt.asUintN(64, value));
+}
+
+function passes(context: CommandContext, filter: Filter, key: string): boolean {
+  if (filter.pattern !== null && !matches(filter.pattern, key)) return false;
+  if (filter.type === null) return true;
+  const value = context.db.peek(key, context.now);
+  return value !== undefined && typeName(value) === (filter.type as TypeName);
+}
+
+function scan(context: CommandContext, args: Args): Reply {
+  const cursor = parseCursor(args[1]!);
+  const filter = parseFilter(args);
+  if (context.inScript)
+    return ['0', sortedKeys(context).filter((key) => passes(context, filter, key))];
+  const { table } = context.db;
+  const keys: string[] = [];
+  let sampled = 0;
+  let slot = cursor;
+  // Empty slots of removed keys count too, so that a call has a bound.
+  const last = Math.min(table.slotCount, cursor + 10 * filter.count);
+  for (; slot < last && sampled < filter.count; slot++) {
+    const key = table.keyAt(slot);
+    if (key === undefined) continue;
+    sampled++;
+    if (context.keyspace.isElsewhere?.(key)) continue;
+    if (context.db.has(key, context.now) && passes(context, filter, key)) keys.push(key);
+  }
+  return [slot < table.slotCount ? String(slot) : '0', keys];
+}
+
+function sortedKeys(context: CommandContext): string[] {
+  return sorted([...context.db.unorderedKeys(context.now)]);
+}
+
+/** In the order of their bytes. */
+function sorted(keys: string[]): string[] {
+  let bytes = 0;
+  for (const key of keys) bytes += key.length;
+  countSort(keys.length, bytes);
+  return keys.sort();
+}
+
+/** Each key is read from the table of the database. */
+const READS_PER_KEY = 40;
+
+function keys(context: CommandContext, args: Args): Reply {
+  const pattern = args[1]!;
+  const isFound = (key: string): boolean => pattern === '*' || matches(pattern, key);
+  if (context.inScript) {
+    const all = [...context.db.unorderedKeys(context.now)];
+    if (context.level >= 3) countReads(READS_PER_KEY * all.length);
+    return sorted(all.filter(isFound));
+  }
+  const found = new TextsReply();
+  context.db.visitKeys(context.now, ({ bytes, start, end }) => {
+    if (pattern === '*' || isFound(latin1(bytes, start, end))) found.add(bytes, start, end);
+  });
+  return found;
+}
+
+function randomkey(context: CommandContext): Reply {
+  if (!context.inScript) return context.db.randomKey(context.rng, context.now) ?? null;
+  const all = sortedKeys(context);
+  return all[context.rng.below(Math.max(1, all.length))] ?? null;
+}
+
+const row = rowsOf('generic');
+
+export const scanCommands: readonly Command[] = [
+  row('keys', 2, ['readonly'], keys, {
+    categories: ['+dangerous'],
+    tips: ['request_policy:all_shards', 'nondeterministic_output_order'],
+    databases: (_args, selected) => [selected],
+    docs: ['1.0.0', 'O(N) for N keys', 'Lists the keys that match a pattern.'],
+  }),
+  row('scan', -2, ['readonly'], scan, {
+    tips: ['nondeterministic_output', 'request_policy:special', 'response_policy:special'],
+    differs:
+      'In a script all keys come at once, in order, since members keep them at different places.',
+    databases: (_args, selected) => [selected],
+    docs: ['2.8.0', 'O(1) for each call', 'Lists the keys of the database in steps.'],
+  }),
+  row('randomkey', 1, ['readonly'], randomkey, {
+    tips: ['request_policy:all_shards', 'response_policy:special', 'nondeterministic_output'],
+    databases: (_args, selected) => [selected],
+    docs: ['1.0.0', 'O(1)', 'Returns a random key.'],
+  }),
+];

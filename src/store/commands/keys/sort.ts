@@ -1,0 +1,251 @@
+// SORT and SORT_RO. Strings are compared by their bytes, and ties broken by the bytes of the
+// elements, so that STORE has the same result on every member.
+
+import { keySlot } from '../../../base/key-slot.js';
+import { parseDouble } from '../../../base/numbers.js';
+import { HashValue } from '../../keyspace/hash.js';
+import { ListValue } from '../../keyspace/list.js';
+import { RawString } from '../../keyspace/raw-string.js';
+import { SetValue } from '../../keyspace/set.js';
+import { SortedSetValue } from '../../keyspace/sorted-set.js';
+import { countCopy, countLookups, countSort } from '../../keyspace/work.js';
+import { ErrorReply, type Reply } from '../../resp/reply.js';
+import { argument, integer } from '../arguments.js';
+import { store } from '../collection-arguments.js';
+import { asValues } from '../effects.js';
+import { SYNTAX, WRONG_TYPE } from '../errors.js';
+import { key, optionKeys } from '../key-specifications.js';
+import { type Command, type CommandContext, rowsOf } from '../spec.js';
+import { lengthOf, textOf } from '../typed-lookup.js';
+
+type Args = readonly string[];
+type Sortable = ListValue | SetValue | SortedSetValue;
+
+const NOT_DOUBLES = new ErrorReply("ERR One or more scores can't be converted into double");
+
+interface Options {
+  descending: boolean;
+  alpha: boolean;
+  offset: number;
+  /** Negative: no limit. */
+  count: number;
+  by: string | null;
+  /** A BY pattern without a star means: do not sort. */
+  keepOrder: boolean;
+  store: string | null;
+  get: string[];
+}
+
+/** What BY and GET read depends on the data, so it cannot be compared with the keys of the user. */
+function mayFollow(context: CommandContext, args: Args, option: 'BY' | 'GET', at: number): void {
+  const { permissions, db, keyspace } = context;
+  if (permissions !== null && !permissions.readsAllKeys(args, db.index)) {
+    throw denied(option, 'due to insufficient ACL permissions.');
+  }
+  const pattern = args[at]!;
+  if (keyspace.isShared && pattern !== '#' && slotOf(pattern) !== keySlot(args[1]!)) {
+    const why = 'when keys formed by the pattern may be in different slots.';
+    throw denied(option, `in cluster mode ${why}`);
+  }
+}
+
+function denied(option: string, why: string): ErrorReply {
+  return new ErrorReply(`ERR ${option} option of SORT denied ${why}`);
+}
+
+/** Of all keys that a pattern may name; -1 if they can be in several. */
+function slotOf(pattern: string): number {
+  const fixed = pattern.slice(0, pattern.search(/[*?[\\]|$/));
+  const begin = fixed.indexOf('{');
+  const hasTag = begin >= 0 && fixed.indexOf('}', begin) > begin + 1;
+  return hasTag || fixed === pattern ? keySlot(fixed) : -1;
+}
+
+function parseOptions(context: CommandContext, args: Args, readOnly: boolean): Options {
+  const options: Options = {
+    descending: false,
+    alpha: false,
+    offset: 0,
+    count: -1,
+    by: null,
+    keepOrder: false,
+    store: null,
+    get: [],
+  };
+  for (let i = 2; i < args.length; i++) {
+    const word = args[i]!.toLowerCase();
+    if (word === 'asc' || word === 'desc') options.descending = word === 'desc';
+    else if (word === 'alpha') options.alpha = true;
+    else if (word === 'by') {
+      setBy(options, argument(args, ++i));
+      if (!options.keepOrder) mayFollow(context, args, 'BY', i);
+    } else if (word === 'get') {
+      options.get.push(argument(args, ++i));
+      mayFollow(context, args, 'GET', i);
+    } else if (word === 'store' && !readOnly) options.store = argument(args, ++i);
+    else if (word === 'limit' && i + 2 < args.length) {
+      options.offset = integer(args[++i]!);
+      options.count = integer(args[++i]!);
+    } else throw SYNTAX;
+  }
+  return options;
+}
+
+function setBy(options: Options, pattern: string): void {
+  options.by = pattern;
+  if (starIn(pattern) < 0) options.keepOrder = true;
+}
+
+/** The position of the star, or -1. As in C, the pattern ends at a NUL. */
+function starIn(pattern: string): number {
+  const end = pattern.indexOf('\0');
+  const star = pattern.indexOf('*');
+  return end >= 0 && star > end ? -1 : star;
+}
+
+/** The value that a BY or GET pattern refers to for an element; null if there is none. */
+function follow(context: CommandContext, pattern: string, element: string): string | null {
+  if (pattern === '#') return element;
+  const star = starIn(pattern);
+  if (star < 0) return null;
+  const arrow = pattern.indexOf('->', star + 1);
+  const isField = arrow >= 0 && arrow + 2 < pattern.length;
+  const end = isField ? arrow : pattern.length;
+  const key = pattern.slice(0, star) + element + pattern.slice(star + 1, end);
+  if (context.permissions?.hides(key) || context.keyspace.isElsewhere?.(key)) return null;
+  const value = context.db.lookup(key, context.now);
+  countLookups(2);
+  if (isField) {
+    return value instanceof HashValue
+      ? (value.liveAt(context.now).get(pattern.slice(arrow + 2)) ?? null)
+      : null;
+  }
+  if (value === undefined) return null;
+  if (typeof value === 'object' && !(value instanceof RawString)) return null;
+  countCopy(lengthOf(value));
+  return textOf(value);
+}
+
+function sortable(context: CommandContext, key: string): Sortable | null {
+  const value = context.db.lookup(key, context.now);
+  if (value === undefined) return null;
+  if (value instanceof ListValue || value instanceof SetValue || value instanceof SortedSetValue) {
+    return value;
+  }
+  throw WRONG_TYPE;
+}
+
+function elementsOf(value: Sortable | null): string[] {
+  if (value === null) return [];
+  if (!(value instanceof SortedSetValue)) return [...value];
+  const members: string[] = [];
+  for (const [member] of value) members.push(member);
+  return members;
+}
+
+function byBytes(a: string, b: string): number {
+  if (a === b) return 0;
+  return a < b ? -1 : 1;
+}
+
+interface Weighted {
+  readonly element: string;
+  readonly score: number;
+  /** Null if the BY pattern refers to no value: such elements come first. */
+  readonly text: string | null;
+}
+
+function weigh(context: CommandContext, element: string, options: Options): Weighted {
+  const text = options.by === null ? element : follow(context, options.by, element);
+  if (options.alpha || text === null) return { element, score: 0, text };
+  const score = text === '' ? 0 : parseDouble(text.replace(/^[ \t-\r]+/, ''));
+  if (score === null) throw NOT_DOUBLES;
+  return { element, score, text };
+}
+
+function compareWeights(a: Weighted, b: Weighted, alpha: boolean): number {
+  if (!alpha) return a.score < b.score ? -1 : a.score > b.score ? 1 : byBytes(a.element, b.element);
+  if (a.text === null || b.text === null) {
+    if (a.text !== b.text) return a.text === null ? -1 : 1;
+    return byBytes(a.element, b.element);
+  }
+  return byBytes(a.text, b.text) || byBytes(a.element, b.element);
+}
+
+function sorted(context: CommandContext, elements: readonly string[], options: Options): string[] {
+  const weights = elements.map((element) => weigh(context, element, options));
+  const sign = options.descending ? -1 : 1;
+  countSort(
+    weights.length,
+    weights.reduce((sum, { text }) => sum + (text?.length ?? 0), 0),
+  );
+  weights.sort((a, b) => sign * compareWeights(a, b, options.alpha));
+  return weights.map((weight) => weight.element);
+}
+
+function ordered(context: CommandContext, key: string, options: Options): string[] {
+  const value = sortable(context, key);
+  const elements = elementsOf(value);
+  if (!options.keepOrder) return sorted(context, elements, options);
+  if (value instanceof SetValue) {
+    // The order of a set may differ between members.
+    const stable = options.store !== null || context.inScript;
+    return stable ? sorted(context, elements, { ...options, by: null, alpha: true }) : elements;
+  }
+  return options.descending ? elements.reverse() : elements;
+}
+
+function limited(elements: readonly string[], options: Options): readonly string[] {
+  const start = Math.max(0, options.offset);
+  return elements.slice(start, options.count < 0 ? undefined : start + options.count);
+}
+
+function run(context: CommandContext, args: Args, readOnly: boolean): Reply {
+  const options = parseOptions(context, args, readOnly);
+  const elements = limited(ordered(context, args[1]!, options), options);
+  let output: readonly (string | null)[] = elements;
+  if (options.get.length > 0) {
+    output = elements.flatMap((element) =>
+      options.get.map((pattern) => follow(context, pattern, element)),
+    );
+  }
+  return options.store === null ? output : storeList(context, options.store, output);
+}
+
+function storeList(
+  context: CommandContext,
+  key: string,
+  output: readonly (string | null)[],
+): Reply {
+  const list = new ListValue(context.keyspace.limits);
+  for (const text of output) list.pushTail(text ?? '');
+  return store(context, key, list, 'sortstore');
+}
+
+/** The position of the last STORE key. */
+function storeKey(args: Args): readonly number[] {
+  let store = 0;
+  for (let i = 2; i < args.length; i++) {
+    const word = args[i]!.toLowerCase();
+    if (word === 'limit') i += 2;
+    else if (word === 'get' || word === 'by') i++;
+    else if (word === 'store' && i + 1 < args.length) store = i + 1;
+  }
+  return store === 0 ? [] : [store];
+}
+
+const row = rowsOf('generic');
+
+export const sortCommands: readonly Command[] = [
+  row('sort', -2, ['write', 'denyoom'], (context, args) => run(context, args, false), {
+    keys: [key(1, 'RO access'), optionKeys('RO access'), optionKeys('OW update', storeKey)],
+    categories: ['+dangerous', '+list', '+set', '+sortedset', '-keyspace'],
+    effects: asValues,
+    docs: ['1.0.0', 'O(N*log(N))', 'Sorts a list, set or sorted set; may store the result.'],
+  }),
+  row('sort_ro', -2, ['readonly'], (context, args) => run(context, args, true), {
+    keys: [key(1, 'RO access'), optionKeys('RO access')],
+    categories: ['+dangerous', '+list', '+set', '+sortedset', '-keyspace'],
+    docs: ['7.0.0', 'O(N*log(N))', 'Sorts a list, set or sorted set.'],
+  }),
+];

@@ -1,0 +1,87 @@
+// Enforces the memory limits of a log entry on each of its writes. Every decision depends only on
+// the entry and on Keyspace.bytes, so all members refuse or stop the same command.
+
+import type { MemoryLimits } from '../../base/log-entry.js';
+import type { Keyspace } from '../keyspace/keyspace.js';
+import { KEY_BYTES } from '../keyspace/memory.js';
+import { OUT_OF_MEMORY } from './errors.js';
+
+/** From this feature level on, entries carry memory limits. */
+export const MEMORY_LIMITS_LEVEL = 4;
+
+/**
+ * How far one script or transaction may grow the data past the limit, in addition to an allowance
+ * for its arguments. It must exceed every queue step, because half a step would lose jobs.
+ */
+export const RESERVE_BYTES = 32 * 2 ** 20;
+/** Covers the key or collection element that one argument can create. */
+const ARGUMENT_OVERHEAD_BYTES = 128;
+/** A script may always pass this much to one call, or return it. */
+const SCRIPT_COPY_BYTES_MIN = 64 * 2 ** 20;
+/** One stopped script leaves the data below this margin over the hard limit; a second does not. */
+const OVERDRAFT_BYTES = 1.5 * RESERVE_BYTES;
+/** The first key of the queue and coordination scripts of all versions. */
+const QUEUE_SCRIPT_KEY = /\{cluster\}:|(?:queues|removed|\}:(?:seq|wake|workers|settings|lock))$/;
+const UNLIMITED = Number.POSITIVE_INFINITY;
+
+export class MemoryBudget {
+  /** Null if there are no limits, as in entries below MEMORY_LIMITS_LEVEL. */
+  limits: MemoryLimits | null = null;
+  readonly #keyspace: Keyspace;
+  #bytesAtStart = 0;
+  #reserve = RESERVE_BYTES;
+
+  constructor(keyspace: Keyspace) {
+    this.#keyspace = keyspace;
+  }
+
+  /** Starts a command, script or transaction. Returns true if there is no room for another key. */
+  beginWrite(): boolean {
+    if (this.limits === null) return false;
+    this.#bytesAtStart = this.#keyspace.bytes;
+    this.#reserve = RESERVE_BYTES;
+    return this.#bytesAtStart + KEY_BYTES > this.limits.refuseAbove;
+  }
+
+  /** Extends the reserve, so that a write is never interrupted for storing what its client sent. */
+  allowFor(args: readonly string[]): void {
+    for (const arg of args) this.#reserve += 2 * arg.length + ARGUMENT_OVERHEAD_BYTES;
+  }
+
+  /** Whether the current write has grown the data past the limit by more than its reserve. */
+  get isSpent(): boolean {
+    if (this.limits === null) return false;
+    const limit = Math.min(this.limits.refuseAbove, this.limits.hard);
+    return this.#keyspace.bytes > this.#ceilingOver(limit);
+  }
+
+  /**
+   * As in Redis, a script that deletes first may keep writing in a full store. Repeating it would
+   * grow the data without bound, so far past the hard limit only queue steps may write at all.
+   */
+  deniesAllWrites(scriptKeys: readonly string[]): boolean {
+    if (this.limits === null) return false;
+    const { refuseAbove, hard } = this.limits;
+    if (this.#bytesAtStart <= Math.max(refuseAbove, hard + OVERDRAFT_BYTES)) return false;
+    return !QUEUE_SCRIPT_KEY.test(scriptKeys[0] ?? '');
+  }
+
+  /** The most that a script may copy out of the interpreter for one call or for its reply. */
+  get scriptCopyBytesMax(): number {
+    if (this.limits === null) return UNLIMITED;
+    return Math.max(SCRIPT_COPY_BYTES_MIN, Math.floor(this.limits.hard / 4));
+  }
+
+  /**
+   * For commands that can allocate far more than their arguments, such as SETRANGE. Throws if the
+   * allocation is larger than the reserve and does not fit under the hard limit.
+   */
+  checkAllocation(bytes: number): void {
+    if (bytes <= RESERVE_BYTES || this.limits === null) return;
+    if (this.#keyspace.bytes + bytes > this.#ceilingOver(this.limits.hard)) throw OUT_OF_MEMORY;
+  }
+
+  #ceilingOver(limit: number): number {
+    return Math.max(limit, this.#bytesAtStart) + this.#reserve;
+  }
+}

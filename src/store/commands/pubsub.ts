@@ -1,0 +1,34 @@
+// PUBLISH and SPUBLISH. They go through the log like writes and change nothing: each member sends
+// the message to its own subscribers when it applies the entry (server/pubsub/pubsub.ts).
+
+import type { Reply } from '../resp/reply.js';
+import { asRequest } from './effects.js';
+import { shardChannels } from './key-specifications.js';
+import { type Command, type CommandContext, rowsOf } from './spec.js';
+
+function publisher(toShard: boolean) {
+  return (context: CommandContext, [, channel, message]: readonly string[]): Reply => {
+    const receivers = context.publish(channel!, message!, toShard);
+    // Members know different numbers, and a script must do the same on all of them.
+    return context.inScript ? 0 : receivers;
+  };
+}
+
+const row = rowsOf('pubsub');
+const FLAGS = ['pubsub', 'loading', 'stale', 'fast'] as const;
+
+export const pubsubCommands: readonly Command[] = [
+  row('publish', 3, FLAGS, publisher(false), {
+    channels: { which: 'first', arePatterns: false },
+    logged: true,
+    effects: asRequest,
+    docs: ['2.0.0', 'O(N), N subscribers of the channel', 'Sends a message to a channel.'],
+  }),
+  row('spublish', 3, FLAGS, publisher(true), {
+    channels: { which: 'first', arePatterns: false },
+    keys: [shardChannels(1, 0)],
+    logged: true,
+    effects: asRequest,
+    docs: ['7.0.0', 'O(N), N subscribers of the channel', 'Sends a message to a shard channel.'],
+  }),
+];

@@ -1,0 +1,296 @@
+// Libraries of functions. They are the same on every member and part of snapshots, as code: what a
+// library registers follows from it. A change is made completely or not at all.
+
+import { assert } from '../../../base/assert.js';
+import { splitQuoted } from '../../../base/quoted-words.js';
+import { sha1Hex } from '../../../base/sha1.js';
+import { LibraryEngine, type RegisteredFunction } from '../../lua/library-engine.js';
+import type { LuaInterpreter } from '../../lua/lua-vm.js';
+import { ErrorReply, type Reply } from '../../resp/reply.js';
+import { restoreLibraries } from '../../storage/rdb/dump.js';
+import type { CommandContext, FunctionHost, FunctionLibrary, RestorePolicy } from '../spec.js';
+import { errorText } from './conversion.js';
+import { redisLibrary } from './redis-api.js';
+import { checkRights, type ScriptRun } from './script-run.js';
+import { rightsOf, type ScriptRights } from './shebang.js';
+
+/**
+ * From this level on, the function index depends only on the list of libraries. Below it, FUNCTION
+ * RESTORE REPLACE can drop a function that moves between libraries from the index, and another
+ * library can then register the same name.
+ */
+export const FUNCTION_INDEX_LEVEL = 4;
+
+interface Library extends FunctionLibrary {
+  /** For the engine: the name of its image, and the code after the header. */
+  readonly program: { readonly name: string; readonly code: string };
+  readonly loadFuel: number;
+}
+
+interface Callable {
+  readonly library: Library;
+  readonly name: string;
+  readonly rights: ScriptRights;
+}
+
+export class FunctionLibraries implements FunctionHost {
+  /** As a part of the machine's state. */
+  readonly name = 'functions';
+  readonly since = 3;
+  /** In the order in which they were loaded. */
+  readonly #libraries = new Map<string, Library>();
+  /** By name in lower case. */
+  readonly #functions = new Map<string, Callable>();
+  readonly #interpreter: LuaInterpreter;
+  readonly #run: ScriptRun;
+  #engine: LibraryEngine | null = null;
+  #hasExactIndex = false;
+  /** True if a function name is registered twice. The library that was loaded last provides it. */
+  #hasDuplicates = false;
+
+  constructor(interpreter: LuaInterpreter, run: ScriptRun) {
+    this.#interpreter = interpreter;
+    this.#run = run;
+  }
+
+  /** The feature level of the cluster. Reaching FUNCTION_INDEX_LEVEL recovers dropped functions. */
+  set level(level: number) {
+    this.#hasExactIndex = level >= FUNCTION_INDEX_LEVEL;
+    if (this.#hasExactIndex) this.#rebuildIndex();
+  }
+
+  /** The engine starts with the first library. */
+  #start(): LibraryEngine {
+    this.#engine ??= new LibraryEngine(this.#interpreter, [(vm) => redisLibrary(vm, this.#run)]);
+    return this.#engine;
+  }
+
+  /** What Lua uses; 0 before it runs. */
+  get engineBytes(): number {
+    return this.#engine?.vm.usedBytes ?? 0;
+  }
+
+  /** Of the code, as text and compiled. */
+  get codeBytes(): number {
+    return this.bytes + (this.#engine?.imageBytes ?? 0);
+  }
+
+  /** The size of the code. */
+  get bytes(): number {
+    return this.libraries.reduce((sum, { code }) => sum + code.length, 0);
+  }
+
+  get libraries(): readonly FunctionLibrary[] {
+    return [...this.#libraries.values()];
+  }
+
+  /** Equal for equal lists of libraries. */
+  get digest(): string {
+    return sha1Hex([...this.#libraries.values()].map(({ program }) => program.name).join());
+  }
+
+  get functionCount(): number {
+    return this.#functions.size;
+  }
+
+  rightsOf(functionName: string): ScriptRights | null {
+    return this.#functions.get(functionName.toLowerCase())?.rights ?? null;
+  }
+
+  /**
+   * Throws if the library is invalid, exists and may not be replaced, or has a function of another.
+   */
+  add(code: string, replace: boolean): string {
+    const { name, body } = headerOf(code);
+    if (!replace && this.#libraries.has(name)) throw failure(`Library '${name}' already exists`);
+    const library = this.#make(name, code, body);
+    this.#join([library]);
+    return name;
+  }
+
+  restore(codes: readonly string[], policy: RestorePolicy): void {
+    const libraries = this.#compileAll(codes);
+    if (policy === 'flush') this.#clear();
+    if (policy === 'append') {
+      const known = libraries.find(({ name }) => this.#libraries.has(name));
+      if (known !== undefined) throw failure(`Library ${known.name} already exists`);
+    }
+    this.#join(libraries);
+  }
+
+  /**
+   * The function that restoring `payload` with REPLACE would drop below FUNCTION_INDEX_LEVEL, or
+   * null. Throws if a library is invalid.
+   */
+  droppedByReplace(payload: string): string | null {
+    const codes = restoreLibraries(payload);
+    if (typeof codes === 'string') return null;
+    const restored = new Set<string>();
+    for (const library of this.#compileAll(codes)) {
+      const replaced = this.#libraries.get(library.name)?.functions ?? [];
+      const dropped = replaced.find(({ name }) => restored.has(name.toLowerCase()));
+      if (dropped !== undefined) return dropped.name;
+      for (const { name } of library.functions) restored.add(name.toLowerCase());
+    }
+    return null;
+  }
+
+  delete(name: string): boolean {
+    const existed = this.#remove(name);
+    if (this.#hasExactIndex && this.#hasDuplicates) this.#rebuildIndex();
+    return existed;
+  }
+
+  #remove(name: string): boolean {
+    const library = this.#libraries.get(name);
+    if (library === undefined) return false;
+    this.#libraries.delete(name);
+    for (const each of library.functions) this.#functions.delete(each.name.toLowerCase());
+    return true;
+  }
+
+  flush(): void {
+    this.#clear();
+    this.#engine?.forgetImages();
+  }
+
+  /** The code of each; latin1. */
+  dump(): readonly string[] {
+    return this.libraries.map(({ code }) => code);
+  }
+
+  load(codes: readonly string[] = []): void {
+    const problem = this.replaceAll(codes);
+    assert(problem === null, `stored libraries can be loaded: ${problem?.text}`);
+  }
+
+  /**
+   * Replaces all libraries with those of a dump, or returns an error and changes nothing. Duplicate
+   * function names are accepted, because 0.3.0 can store them.
+   */
+  replaceAll(codes: readonly string[]): ErrorReply | null {
+    this.#engine?.forgetImages();
+    try {
+      const libraries = codes.map((code) => {
+        const { name, body } = headerOf(code);
+        const known = this.#libraries.get(name);
+        return known?.code === code ? known : this.#make(name, code, body);
+      });
+      this.#libraries.clear();
+      for (const library of libraries) this.#libraries.set(library.name, library);
+      this.#rebuildIndex();
+      return null;
+    } catch (error) {
+      if (error instanceof ErrorReply) return error;
+      throw error;
+    }
+  }
+
+  run(
+    context: CommandContext,
+    functionName: string,
+    keys: readonly string[],
+    args: readonly string[],
+    readOnly: boolean,
+  ): Reply {
+    const callable = this.#functions.get(functionName.toLowerCase());
+    assert(callable !== undefined, 'the function exists');
+    const { library, name, rights } = callable;
+    checkRights(context, rights, readOnly);
+    const engine = this.#start();
+    this.#run.budget.enterLibrary(library.name, library.loadFuel);
+    const runnable = { name, rights, readOnly, keys, args };
+    return this.#run.run(context, engine, runnable, (fuel, handlers) =>
+      engine.run(library.program, name, { keys, args, fuel }, handlers),
+    );
+  }
+
+  #clear(): void {
+    this.#libraries.clear();
+    this.#functions.clear();
+  }
+
+  #rebuildIndex(): void {
+    this.#functions.clear();
+    let registered = 0;
+    for (const library of this.#libraries.values()) {
+      this.#index(library);
+      registered += library.functions.length;
+    }
+    this.#hasDuplicates = registered > this.#functions.size;
+  }
+
+  #index(library: Library): void {
+    for (const each of library.functions) this.#functions.set(...callableOf(library, each));
+  }
+
+  /** Throws if a library is invalid, or conflicts with another one in `codes`. */
+  #compileAll(codes: readonly string[]): readonly Library[] {
+    const compiled = new FunctionLibraries(this.#interpreter, this.#run);
+    compiled.#engine = this.#start();
+    for (const code of codes) compiled.add(code, false);
+    return [...compiled.#libraries.values()];
+  }
+
+  #make(name: string, code: string, body: string): Library {
+    const program = { name: sha1Hex(code), code: body };
+    const engine = this.#start();
+    const functions = this.#run.budget.meterLoad(engine, () => engine.load(program.name, body));
+    if (typeof functions === 'string') throw failure(functions);
+    if (functions.length === 0) throw failure('No functions registered');
+    return { name, code, functions, program, loadFuel: engine.lastLoadFuel };
+  }
+
+  /** Adds libraries in place of those with the same names. */
+  #join(libraries: readonly Library[]): void {
+    const names = new Set(libraries.map(({ name }) => name));
+    for (const { name } of libraries.flatMap(({ functions }) => functions)) {
+      const known = this.#functions.get(name.toLowerCase());
+      if (known !== undefined && !names.has(known.library.name)) {
+        throw failure(`Function ${name} already exists`);
+      }
+    }
+    if (this.#hasExactIndex) for (const name of names) this.#remove(name);
+    for (const library of libraries) {
+      this.#remove(library.name);
+      this.#libraries.set(library.name, library);
+      this.#index(library);
+    }
+    if (this.#hasExactIndex && this.#hasDuplicates) this.#rebuildIndex();
+  }
+}
+
+function callableOf(library: Library, { name, flags }: RegisteredFunction): [string, Callable] {
+  return [name.toLowerCase(), { library, name, rights: rightsOf(flags) }];
+}
+
+function failure(text: string): ErrorReply {
+  return new ErrorReply(errorText(`ERR ${text}`));
+}
+
+/** The first line of a library: `#!lua name=counters`. `body`: the rest, with the line end. */
+function headerOf(code: string): { name: string; body: string } {
+  if (!code.startsWith('#!')) throw failure('Missing library metadata');
+  const end = code.indexOf('\n');
+  const words = end < 0 ? null : splitQuoted(code.slice(0, end));
+  if (words === null) throw failure('Invalid library metadata');
+  const [engine, ...options] = words;
+  let name: string | null = null;
+  for (const option of options) {
+    if (!/^name=/i.test(option)) throw failure(`Invalid metadata value given: ${option}`);
+    if (name !== null) {
+      throw failure('Invalid metadata value, name argument was given multiple times');
+    }
+    name = option.slice('name='.length);
+  }
+  if (name === null) throw failure('Library name was not given');
+  if (!/^\w+$/.test(name)) {
+    throw failure(
+      'Library names can only contain letters, numbers, or underscores(_) and must be at least ' +
+        'one character long',
+    );
+  }
+  const language = engine!.slice(2);
+  if (language.toLowerCase() !== 'lua') throw failure(`Engine '${language}' not found`);
+  return { name, body: code.slice(end) };
+}

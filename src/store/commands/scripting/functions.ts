@@ -1,0 +1,182 @@
+// FUNCTION and FCALL. All members have the same libraries: LOAD, RESTORE, DELETE and FLUSH change
+// them through the log. FCALL_RO runs on one node.
+
+import { globMatches } from '../../../base/glob.js';
+import { ErrorReply, MapReply, OK, type Reply, SetReply, SimpleString } from '../../resp/reply.js';
+import { dumpLibraries, restoreLibraries } from '../../storage/rdb/dump.js';
+import { asRequest } from '../effects.js';
+import { NOT_BUSY, TOO_MANY_KEYS } from '../errors.js';
+import { countedKeys } from '../key-specifications.js';
+import {
+  type Command,
+  type CommandContext,
+  type FunctionLibrary,
+  type RestorePolicy,
+  type Run,
+  rowsOf,
+} from '../spec.js';
+import { scriptingOf } from './scripting.js';
+
+const NOT_FOUND = new ErrorReply('ERR Function not found');
+const NO_LIBRARY = new ErrorReply('ERR Library not found');
+const BAD_COUNT = new ErrorReply('ERR Bad number of keys provided');
+const NEGATIVE_KEYS = new ErrorReply("ERR Number of keys can't be negative");
+const FLUSH_MODE = new ErrorReply('ERR FUNCTION FLUSH only supports SYNC|ASYNC option');
+const NO_NAME = new ErrorReply('ERR library name argument was not given');
+const POLICY = new ErrorReply(
+  'ERR Wrong restore policy given, value should be either FLUSH, APPEND or REPLACE.',
+);
+
+const FIRST_KEY = 3;
+
+function call(readOnly: boolean): Run {
+  return (context, args): Reply => {
+    const { functions } = scriptingOf(context);
+    if (functions.rightsOf(args[1]!) === null) throw NOT_FOUND;
+    if (!/^(0|-?[1-9]\d{0,17})$/.test(args[2]!)) throw BAD_COUNT;
+    const count = Number(args[2]);
+    if (count > args.length - FIRST_KEY) throw TOO_MANY_KEYS;
+    if (count < 0) throw NEGATIVE_KEYS;
+    const keys = args.slice(FIRST_KEY, FIRST_KEY + count);
+    return functions.run(context, args[1]!, keys, args.slice(FIRST_KEY + count), readOnly);
+  };
+}
+
+function load(context: CommandContext, args: readonly string[]): Reply {
+  const options = args.slice(2, -1);
+  const unknown = options.find((option) => !/^replace$/i.test(option));
+  if (unknown !== undefined) throw new ErrorReply(`ERR Unknown option given: ${unknown}`);
+  return scriptingOf(context).functions.add(args.at(-1)!, options.length > 0);
+}
+
+function remove(context: CommandContext, args: readonly string[]): Reply {
+  if (!scriptingOf(context).functions.delete(args[2]!)) throw NO_LIBRARY;
+  return OK;
+}
+
+function flush(context: CommandContext, args: readonly string[]): Reply {
+  if (args.length > 3) throw tooMany('flush');
+  if (args.length === 3 && !/^a?sync$/i.test(args[2]!)) throw FLUSH_MODE;
+  scriptingOf(context).functions.flush();
+  return OK;
+}
+
+function tooMany(name: string): ErrorReply {
+  return new ErrorReply(
+    `ERR unknown subcommand or wrong number of arguments for '${name}'. Try FUNCTION HELP.`,
+  );
+}
+
+function dump(context: CommandContext): Reply {
+  return dumpLibraries(scriptingOf(context).functions.libraries.map(({ code }) => code));
+}
+
+function restore(context: CommandContext, args: readonly string[]): Reply {
+  if (args.length > 4) throw tooMany('restore');
+  const policy = (args[3] ?? 'append').toLowerCase();
+  if (!/^(flush|append|replace)$/.test(policy)) throw POLICY;
+  const codes = restoreLibraries(args[2]!);
+  if (typeof codes === 'string') throw new ErrorReply(`ERR ${codes}`);
+  scriptingOf(context).functions.restore(codes, policy as RestorePolicy);
+  return OK;
+}
+
+function list(context: CommandContext, args: readonly string[]): Reply {
+  let withCode = false;
+  let pattern: string | null = null;
+  for (let i = 2; i < args.length; i++) {
+    const option = args[i]!.toUpperCase();
+    if (option === 'WITHCODE' && !withCode) withCode = true;
+    else if (option === 'LIBRARYNAME' && pattern === null) {
+      pattern = args[++i] ?? null;
+      if (pattern === null) throw NO_NAME;
+    } else throw new ErrorReply(`ERR Unknown argument ${args[i]}`);
+  }
+  return scriptingOf(context)
+    .functions.libraries.filter(({ name }) => pattern === null || globMatches(pattern, name, true))
+    .map((library) => shown(library, withCode));
+}
+
+function shown({ name, functions, code }: FunctionLibrary, withCode: boolean): Reply {
+  const rows = functions.map((each) => {
+    const flags = new SetReply(each.flags.map((flag) => new SimpleString(flag)));
+    return new MapReply(['name', each.name, 'description', each.description, 'flags', flags]);
+  });
+  const fields: Reply[] = ['library_name', name, 'engine', 'LUA', 'functions', rows];
+  return new MapReply(withCode ? [...fields, 'library_code', code] : fields);
+}
+
+function stats(context: CommandContext): Reply {
+  const { libraries } = scriptingOf(context).functions;
+  const count = libraries.reduce((sum, { functions }) => sum + functions.length, 0);
+  const lua = new MapReply(['libraries_count', libraries.length, 'functions_count', count]);
+  return new MapReply(['running_script', null, 'engines', new MapReply(['LUA', lua])]);
+}
+
+const row = rowsOf('scripting');
+
+const CALL_FLAGS = ['noscript', 'stale', 'skip_monitor', 'no_mandatory_keys'] as const;
+const TO_ALL = ['request_policy:all_shards', 'response_policy:all_succeeded'];
+/** Members that do not know functions must not get any. */
+const LEVEL = 3;
+
+export const functionCommands: readonly Command[] = [
+  row('fcall', -3, CALL_FLAGS, call(false), {
+    differs: 'It finds the variables of its library as they were after `FUNCTION LOAD`.',
+    keys: [countedKeys(2, 'RW access update')],
+    logged: true,
+    level: LEVEL,
+    docs: ['7.0.0', 'Depends on the function', 'Runs a function on all members.'],
+  }),
+  row('fcall_ro', -3, ['readonly', ...CALL_FLAGS], call(true), {
+    keys: [countedKeys(2, 'RO access')],
+    categories: ['-read'],
+    level: LEVEL,
+    docs: [
+      '7.0.0',
+      'Depends on the function',
+      'Runs a function that does not write, on this node.',
+    ],
+  }),
+  row('function|load', -3, ['write', 'denyoom', 'noscript'], load, {
+    changesCommon: true,
+    tips: TO_ALL,
+    level: LEVEL,
+    effects: asRequest,
+    docs: ['7.0.0', 'O(N) for N bytes', 'Adds a library of functions and returns its name.'],
+  }),
+  row('function|restore', -3, ['write', 'denyoom', 'noscript'], restore, {
+    changesCommon: true,
+    tips: TO_ALL,
+    level: LEVEL,
+    effects: asRequest,
+    docs: ['7.0.0', 'O(N) for N bytes', 'Adds the libraries that FUNCTION DUMP returned.'],
+  }),
+  row('function|delete', 3, ['write', 'noscript'], remove, {
+    changesCommon: true,
+    tips: TO_ALL,
+    effects: asRequest,
+    docs: ['7.0.0', 'O(N) for N functions', 'Deletes a library with its functions.'],
+  }),
+  row('function|flush', -2, ['write', 'noscript'], flush, {
+    changesCommon: true,
+    tips: TO_ALL,
+    effects: asRequest,
+    docs: ['7.0.0', 'O(N) for N functions', 'Deletes all libraries.'],
+  }),
+  row('function|list', -2, ['noscript'], list, {
+    tips: ['nondeterministic_output_order'],
+    docs: ['7.0.0', 'O(N) for N functions', 'Lists the libraries and their functions.'],
+  }),
+  row('function|dump', 2, ['noscript'], dump, {
+    docs: ['7.0.0', 'O(N) for N bytes', 'Returns all libraries, for FUNCTION RESTORE.'],
+  }),
+  row('function|stats', 2, ['noscript', 'allow_busy'], stats, {
+    tips: ['nondeterministic_output', 'request_policy:all_shards', 'response_policy:special'],
+    docs: ['7.0.0', 'O(N) for N libraries', 'Counts libraries and functions; none is running.'],
+  }),
+  row('function|kill', 2, ['noscript', 'allow_busy'], () => NOT_BUSY, {
+    tips: ['request_policy:all_shards', 'response_policy:one_succeeded'],
+    docs: ['7.0.0', 'O(1)', 'Always fails: no function runs between two commands.'],
+  }),
+];

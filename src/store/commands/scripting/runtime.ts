@@ -1,0 +1,166 @@
+// The script cache, which is the same on every member and part of snapshots.
+
+import { assert } from '../../../base/assert.js';
+import { sha1Hex } from '../../../base/sha1.js';
+import type { LuaInterpreter } from '../../lua/lua-vm.js';
+import { ScriptEngine } from '../../lua/script-engine.js';
+import { ErrorReply, type Reply } from '../../resp/reply.js';
+import type { Catalogue } from '../catalogue.js';
+import type { CommandContext, ScriptHost } from '../spec.js';
+import { errorText } from './conversion.js';
+import { FunctionLibraries } from './function-libraries.js';
+import { evalFunctions, redisLibrary } from './redis-api.js';
+import type { ScriptLimits } from './script-budget.js';
+import { checkRights, type Execute, ScriptRun } from './script-run.js';
+import { parseHeader, type Script, type ScriptRights } from './shebang.js';
+
+const COMPILE_FAILED = 'ERR Error compiling script (new function): ';
+
+export class Scripting implements ScriptHost {
+  /** As a part of the machine's state. */
+  readonly name = 'scripts';
+  readonly #scripts = new Map<string, Script>();
+  readonly #byBody = new Map<string, Script>();
+  readonly #interpreter: LuaInterpreter;
+  readonly commands: Catalogue;
+  /** The run of a script or function; there is one at a time. */
+  readonly running: ScriptRun;
+  readonly functions: FunctionLibraries;
+  #engine: ScriptEngine | null = null;
+  #isStrict = false;
+  /** The size of all cached scripts. */
+  bytes = 0;
+
+  constructor(
+    interpreter: LuaInterpreter,
+    commands: Catalogue,
+    execute: Execute,
+    limits: ScriptLimits,
+  ) {
+    this.#interpreter = interpreter;
+    this.commands = commands;
+    this.running = new ScriptRun(commands, execute, limits);
+    this.functions = new FunctionLibraries(interpreter, this.running);
+  }
+
+  /** Not before there is a script: it takes a fifth of the processor time of a start. */
+  #start(): ScriptEngine {
+    this.#engine ??= new ScriptEngine(
+      this.#interpreter,
+      [(vm) => redisLibrary(vm, this.running, evalFunctions)],
+      this.#isStrict,
+    );
+    return this.#engine;
+  }
+
+  /** The feature level: the interpreter is another one since the third. */
+  set level(level: number) {
+    const isStrict = level >= 3;
+    if (isStrict !== this.#isStrict) this.#engine = null;
+    this.#isStrict = isStrict;
+    this.functions.level = level;
+  }
+
+  /** What Lua uses; 0 before it runs. */
+  get engineBytes(): number {
+    return this.#engine?.vm.usedBytes ?? 0;
+  }
+
+  /** Of the code, as text and compiled. */
+  get codeBytes(): number {
+    return this.bytes + (this.#engine?.imageBytes ?? 0);
+  }
+
+  get count(): number {
+    return this.#scripts.size;
+  }
+
+  find(sha: string): Script | undefined {
+    return this.#scripts.get(sha.length === 40 ? sha.toLowerCase() : sha);
+  }
+
+  has(sha: string): boolean {
+    return this.#scripts.has(sha);
+  }
+
+  /** Compiles a script without caching it. Throws if it does not compile. */
+  prepare(body: string): Script {
+    const known = this.#byBody.get(body);
+    if (known !== undefined) return known;
+    const header = parseHeader(body);
+    if (typeof header === 'string') throw new ErrorReply(errorText(`ERR ${header}`));
+    const script = { sha: sha1Hex(body), body, header };
+    const image = this.#start().compile(script.sha, body.slice(header.length));
+    if (typeof image !== 'string') return script;
+    throw new ErrorReply(errorText(`${COMPILE_FAILED}${image}`));
+  }
+
+  /** Caches a script that `prepare` returned. */
+  keep(script: Script): void {
+    if (this.#scripts.has(script.sha)) return;
+    this.#scripts.set(script.sha, script);
+    this.#byBody.set(script.body, script);
+    this.bytes += script.body.length;
+  }
+
+  flush(): void {
+    this.#scripts.clear();
+    this.#byBody.clear();
+    this.bytes = 0;
+    this.#engine?.forgetImages();
+  }
+
+  /** The bodies in the order in which they were added; latin1. */
+  dump(): readonly string[] {
+    return [...this.#byBody.keys()];
+  }
+
+  load(bodies: readonly string[]): void {
+    this.flush();
+    for (const body of bodies) {
+      const header = parseHeader(body);
+      assert(typeof header !== 'string', 'a kept script has a valid header');
+      this.keep({ sha: sha1Hex(body), body, header });
+    }
+    // Now, since no client waits yet.
+    if (bodies.length > 0) this.#start();
+  }
+
+  /** Whether `args` runs a script or function whose flags say that it needs memory. */
+  needsMemory(args: readonly string[]): boolean {
+    const rights = this.rightsOf(args);
+    return rights !== null && !rights.compatible && !rights.allowOom;
+  }
+
+  /** Whether `args` runs a script or function whose flags say that it does not write. */
+  isReadOnly(args: readonly string[]): boolean {
+    return this.rightsOf(args)?.noWrites === true;
+  }
+
+  /** Of the script or function that `args` runs; null if it runs none, or one that is not known. */
+  rightsOf([name, script = '']: readonly string[]): ScriptRights | null {
+    const word = name!.toLowerCase();
+    if (word === 'fcall') return this.functions.rightsOf(script);
+    if (word === 'evalsha') return this.find(script)?.header ?? null;
+    const header = word === 'eval' ? parseHeader(script) : '';
+    return typeof header === 'string' ? null : header;
+  }
+
+  run(
+    context: CommandContext,
+    script: Script,
+    keys: readonly string[],
+    args: readonly string[],
+    readOnly: boolean,
+  ): Reply {
+    const { sha: name, header: rights, body } = script;
+    checkRights(context, rights, readOnly);
+    const engine = this.#start();
+    const image = engine.compile(name, body.slice(rights.length));
+    if (typeof image === 'string') throw new ErrorReply(errorText(`${COMPILE_FAILED}${image}`));
+    const runnable = { name, rights, readOnly, keys, args };
+    return this.running.run(context, engine, runnable, (fuel, handlers) =>
+      engine.run(image, { keys, args, fuel }, handlers),
+    );
+  }
+}

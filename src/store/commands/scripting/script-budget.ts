@@ -1,0 +1,99 @@
+// The work that Lua code may do, counted in interpreter steps (fuel). All scripts, function calls
+// and library loads of one transaction share one budget.
+
+import { WORK_PER_MS, work } from '../../keyspace/work.js';
+import { ErrorReply } from '../../resp/reply.js';
+
+/** Below this feature level each script has its own budget, and loading a library is free. */
+export const SHARED_BUDGET_LEVEL = 4;
+
+export interface ScriptLimits {
+  /** `busy-reply-threshold`: how much a script may do without writing, as the ms it takes. */
+  readonly luaTimeLimit: number;
+  /** A lower threshold stops no script earlier. */
+  readonly luaTimeLimitMin: number;
+}
+
+/** The interpreter's meter has 32 bits. */
+const FUEL_MAX = 2 ** 31 - 1;
+
+const SPENT = new ErrorReply(
+  'ERR Lua code in this request has already done more than busy-reply-threshold allows; ' +
+    'the command was not executed',
+);
+
+export class ScriptBudget {
+  /** The fuel of a full budget. */
+  full = 0;
+  /** Remaining fuel. */
+  fuel = 0;
+  /** Remaining extra fuel for scripts that keep writing. */
+  reserve = 0;
+  /** Called before Lua code starts on a new budget. It must not change the state. */
+  onStart: () => void = () => {};
+  readonly #limits: ScriptLimits;
+  #isShared = false;
+  #isFilled = false;
+  /** The library that the transaction called last; empty for none. */
+  #library = '';
+
+  constructor(limits: ScriptLimits) {
+    this.#limits = limits;
+  }
+
+  /** All Lua code shares one budget until `end`. */
+  begin(): void {
+    this.#isShared = true;
+    this.#isFilled = false;
+    this.#library = '';
+  }
+
+  end(): void {
+    this.#isShared = false;
+  }
+
+  /** Called before Lua code runs. Returns true if the budget is new, and throws if it is spent. */
+  admit(level: number): boolean {
+    if (this.#isShared && this.#isFilled) {
+      if (this.fuel <= 0) throw SPENT;
+      return false;
+    }
+    this.#fill(level);
+    this.onStart();
+    return true;
+  }
+
+  /** Runs `load` and charges the fuel it used. Loading a snapshot has no budget and never fails. */
+  meterLoad<T>(engine: { readonly lastLoadFuel: number }, load: () => T): T {
+    if (!this.#isShared) return load();
+    this.admit(SHARED_BUDGET_LEVEL);
+    const result = load();
+    this.fuel -= engine.lastLoadFuel;
+    work.units += engine.lastLoadFuel;
+    return result;
+  }
+
+  /**
+   * A call reloads its library if another one has displaced it from the cache. Caches differ
+   * between members, so a transaction pays for a load whenever it switches libraries.
+   */
+  enterLibrary(name: string, loadFuel: number): void {
+    if (!this.#isShared) return;
+    if (this.#library !== '' && this.#library !== name) this.fuel -= loadFuel;
+    this.#library = name;
+  }
+
+  /**
+   * Redis lets a script continue past the threshold, so people set it low as an early warning. A
+   * low value must not stop their scripts. Scripts that keep writing get half as much again; one
+   * that writes nothing for that long is probably in an endless loop.
+   */
+  #fill(level: number): void {
+    const { luaTimeLimit, luaTimeLimitMin } = this.#limits;
+    const ms = level < 3 ? luaTimeLimit : Math.max(luaTimeLimit, luaTimeLimitMin);
+    this.full = Math.min(ms * WORK_PER_MS, FUEL_MAX);
+    this.fuel = this.full;
+    this.reserve = level < 3 ? 0 : Math.min(Math.floor(this.full / 2), FUEL_MAX - this.full);
+    this.#isFilled = true;
+  }
+}

@@ -1,0 +1,210 @@
+// One run of a script or function: what it may call, and what it costs. What it wrote before it
+// failed or was stopped stays, as in Redis; every member stops it at the same step.
+
+import { assert } from '../../../base/assert.js';
+import { WORK_PER_MS, work } from '../../keyspace/work.js';
+import type { LuaEngine, RunHandlers, StopReason } from '../../lua/lua-engine.js';
+import { type LuaVm, OutOfMemory } from '../../lua/lua-vm.js';
+import { ErrorReply, type Reply } from '../../resp/reply.js';
+import { arityMatches, type Catalogue } from '../catalogue.js';
+import { NOT_FROM_SCRIPTS, OUT_OF_MEMORY } from '../errors.js';
+import { denialInScript, noPermissionInScript } from '../permissions.js';
+import type { Command, CommandContext, DeniedCall } from '../spec.js';
+import { cText, errorText, type RespVersion, replyOf } from './conversion.js';
+import type { ScriptCalls } from './redis-api.js';
+import { ScriptBudget, type ScriptLimits } from './script-budget.js';
+import type { ScriptRights } from './shebang.js';
+
+/** Runs a command; errors are replies. */
+export type Execute = (command: Command, context: CommandContext, args: readonly string[]) => Reply;
+
+/** A script that takes longer than this is a long one, ms. */
+const LONG_MS = 50;
+
+const UNKNOWN = new ErrorReply('ERR Unknown Redis command called from script');
+const WRONG_COUNT = new ErrorReply('ERR Wrong number of args calling Redis command from script');
+const READ_ONLY = new ErrorReply('ERR Write commands are not allowed from read-only scripts.');
+const WRITES_FLAG = new ErrorReply(
+  'ERR Can not execute a script with write flag using *_ro command.',
+);
+
+/** Whether a script that ran as a read has failed since it would write. */
+export function wouldWrite(reply: Reply): boolean {
+  if (!(reply instanceof ErrorReply)) return false;
+  return reply.text.startsWith(READ_ONLY.text) || reply.text === WRITES_FLAG.text;
+}
+
+const STOPPED: Readonly<Record<StopReason, string>> = {
+  fuel: 'ERR script did more than busy-reply-threshold allows and was stopped; what it wrote before stays',
+  depth:
+    'ERR script matched a pattern with too many parts and was stopped; what it wrote before stays',
+  memory: 'OOM script exceeded its memory reserve and was stopped; what it wrote before stays',
+  fault: 'ERR script was stopped by a fault of the interpreter; what it wrote before stays',
+};
+
+/** What runs, for error messages and the engine. */
+export interface Runnable {
+  /** The SHA1 of a script, or the name of a function. */
+  readonly name: string;
+  readonly rights: ScriptRights;
+  /** From EVAL_RO, EVALSHA_RO or FCALL_RO. */
+  readonly readOnly: boolean;
+  readonly keys: readonly string[];
+  readonly args: readonly string[];
+}
+
+export class ScriptRun implements ScriptCalls {
+  resp: RespVersion = 2;
+  /** Called once in each long script. It must not change the state. */
+  onLong: () => void = () => {};
+  /** Called when the user of a script may not run one of its commands. */
+  onDenied: (...denied: DeniedCall) => void = () => {};
+  /** Called with each command that a script runs, if somebody wants to know. */
+  onCall: ((command: Command, args: readonly string[], db: number) => void) | null = null;
+  /** Called with the reply of each command that a script has run. */
+  onReply: (command: Command, reply: Reply) => void = () => {};
+  readonly budget: ScriptBudget;
+  readonly #commands: Catalogue;
+  readonly #execute: Execute;
+  #vm: LuaVm | null = null;
+  #context: CommandContext | null = null;
+  #readOnly = false;
+  /** Commands that need memory are refused until the script has written something. */
+  #outOfMemory = false;
+  #deniesAllWrites = false;
+  /** With less fuel than this the script is a long one, and may get more. */
+  #longBelow = 0;
+  #isLong = false;
+  /** It has written since it got fuel. */
+  #hasWritten = false;
+
+  constructor(commands: Catalogue, execute: Execute, limits: ScriptLimits) {
+    this.#commands = commands;
+    this.#execute = execute;
+    this.budget = new ScriptBudget(limits);
+  }
+
+  /** `start` runs the code on `engine`, with so much fuel. */
+  run(
+    context: CommandContext,
+    engine: LuaEngine,
+    { name, rights, readOnly, keys, args }: Runnable,
+    start: (fuel: number, handlers: RunHandlers<Reply>) => Reply,
+  ): Reply {
+    assert(this.#context === null, 'a script does not run inside a script');
+    const { vm } = engine;
+    const { db, memory } = context;
+    const { budget } = this;
+    if (budget.admit(context.level)) this.#isLong = false;
+    const { fuel, reserve } = budget;
+    const before = work.units;
+    this.#longBelow = budget.full - LONG_MS * WORK_PER_MS;
+    this.#hasWritten = false;
+    memory.allowFor(keys);
+    memory.allowFor(args);
+    engine.copyBytesMax = memory.scriptCopyBytesMax;
+    this.#vm = vm;
+    this.#context = context;
+    this.#readOnly = readOnly || rights.noWrites;
+    this.#outOfMemory = context.outOfMemory && !rights.allowOom;
+    this.#deniesAllWrites = memory.deniesAllWrites(keys);
+    this.resp = 2;
+    engine.random.startFrom(() => context.rng.uint32());
+    context.inScript = true;
+    try {
+      return start(fuel, {
+        value: (state) => replyOf(vm, state, this.resp),
+        failure: (state) => failureOf(vm, state, name),
+        stopped: (reason) => new ErrorReply(`${STOPPED[reason]}. script: ${name}`),
+      });
+    } finally {
+      budget.fuel = vm.fuel;
+      work.units = before + fuel + reserve - budget.reserve - budget.fuel;
+      context.db = db;
+      context.inScript = false;
+      this.#context = null;
+    }
+  }
+
+  /** redis.call: checks the command against what this script may do, and runs it. */
+  call(args: readonly string[]): Reply {
+    const context = this.#context!;
+    const command = this.#commands.find(args);
+    if (command === null || command.level > context.level) return UNKNOWN;
+    const { flags } = command;
+    if (!arityMatches(command, args.length)) return WRONG_COUNT;
+    if (flags.includes('noscript')) return NOT_FROM_SCRIPTS;
+    const denial = denialInScript(context, command, args);
+    if (denial !== null) {
+      this.onDenied(context.permissions!, command, args, denial);
+      return noPermissionInScript(context.permissions!, command, denial);
+    }
+    const writes = flags.includes('write');
+    if (this.#readOnly && (writes || command.logged)) return READ_ONLY;
+    if (writes) {
+      if (this.#deniesAllWrites) return OUT_OF_MEMORY;
+      if (flags.includes('denyoom')) {
+        if (this.#outOfMemory) return OUT_OF_MEMORY;
+        if (context.memory.isSpent) throw new OutOfMemory();
+      }
+      this.#outOfMemory = false;
+      this.#hasWritten = true;
+    }
+    this.onCall?.(command, args, context.db.index);
+    const before = work.units;
+    const reply = this.#execute(command, context, args);
+    this.onReply(command, reply);
+    const vm = this.#vm!;
+    vm.charge(work.units - before);
+    if (vm.fuel < this.#longBelow) this.#goOn(vm);
+    return reply;
+  }
+
+  #goOn(vm: LuaVm): void {
+    if (!this.#isLong) this.onLong();
+    this.#isLong = true;
+    if (!this.#hasWritten) return;
+    this.#hasWritten = false;
+    const { budget } = this;
+    const added = Math.min(budget.full - vm.fuel, budget.reserve);
+    budget.reserve -= added;
+    vm.addFuel(added);
+    if (budget.reserve === 0) this.#longBelow = Number.NEGATIVE_INFINITY;
+  }
+
+  mayCall(args: readonly string[]): boolean | null {
+    const command = this.#commands.find(args);
+    if (command === null) return null;
+    return denialInScript(this.#context!, command, args) === null;
+  }
+}
+
+/** Throws if a script with these rights may not begin. */
+export function checkRights(
+  context: CommandContext,
+  rights: ScriptRights,
+  readOnly: boolean,
+): void {
+  if (readOnly && !rights.compatible && !rights.noWrites) throw WRITES_FLAG;
+  if (context.outOfMemory && !rights.compatible && !rights.allowOom) throw OUT_OF_MEMORY;
+}
+
+/** The reply for the error object on top of the stack. */
+function failureOf(vm: LuaVm, state: number, name: string): Reply {
+  const plain = vm.toText(state, -1);
+  if (plain !== null) {
+    return new ErrorReply(errorText(`ERR Error running script ${name}, ${plain.slice(0, 100)}`));
+  }
+  const text = fieldText(vm, state, 'err') ?? 'ERR script failed without a message';
+  const source = fieldText(vm, state, 'source');
+  const line = fieldText(vm, state, 'line');
+  const place = source === null || line === null ? '' : ` script: ${name}, on ${source}:${line}.`;
+  return new ErrorReply(errorText(`${text}${place}`));
+}
+
+function fieldText(vm: LuaVm, state: number, field: string): string | null {
+  vm.rawGetField(state, -1, field);
+  const text = vm.toText(state, -1);
+  vm.lua.lua_settop(state, -2);
+  return text === null ? null : cText(text);
+}

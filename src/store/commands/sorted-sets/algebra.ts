@@ -1,0 +1,272 @@
+// Intersection, union and difference of sorted sets, and of sets, whose members have score 1. Sums
+// of doubles depend on their order, so scores are combined in that of Redis: smallest source first.
+
+import type { PackingLimits } from '../../keyspace/packing-limits.js';
+import { SetValue } from '../../keyspace/set.js';
+import { type SortedSetEncoding, SortedSetValue } from '../../keyspace/sorted-set.js';
+import { countEdits, countLookups } from '../../keyspace/work.js';
+import { DoubleReply, ErrorReply, PairsReply, type Reply } from '../../resp/reply.js';
+import { argument, double, integer } from '../arguments.js';
+import { nonNegative, store } from '../collection-arguments.js';
+import { NEGATIVE_LIMIT, SYNTAX, WRONG_TYPE } from '../errors.js';
+import { countedKeys, key } from '../key-specifications.js';
+import { type Command, type CommandContext, type Run, rowsOf } from '../spec.js';
+
+const NOT_WEIGHT = new ErrorReply('ERR weight value is not a float');
+
+type Args = readonly string[];
+type Operation = 'union' | 'intersection' | 'difference';
+type Purpose = 'reply' | 'store' | 'count';
+type Combine = (a: number, b: number) => number;
+
+interface Source {
+  readonly value: SetValue | SortedSetValue | undefined;
+  weight: number;
+}
+
+interface Request {
+  readonly sources: Source[];
+  combine: Combine;
+  withScores: boolean;
+  /** 0: no limit. */
+  limit: number;
+}
+
+/** The sum of infinities with opposite signs is 0. */
+function sum(a: number, b: number): number {
+  const total = a + b;
+  return Number.isNaN(total) ? 0 : total;
+}
+
+/** As in Redis, the first of -0 and 0 is returned, unlike with Math.min. */
+function lower(a: number, b: number): number {
+  if (b < a) return b;
+  return a;
+}
+
+function higher(a: number, b: number): number {
+  if (b > a) return b;
+  return a;
+}
+
+const AGGREGATES: ReadonlyMap<string, Combine> = new Map<string, Combine>([
+  ['sum', sum],
+  ['min', lower],
+  ['max', higher],
+]);
+
+function sizeOf(source: Source): number {
+  return source.value?.size ?? 0;
+}
+
+function weighted(source: Source, score: number): number {
+  const result = source.weight * score;
+  return Number.isNaN(result) ? 0 : result;
+}
+
+/** Undefined if the source does not have the member. */
+function scoreIn(source: Source, member: string): number | undefined {
+  if (source.value instanceof SetValue) return source.value.has(member) ? 1 : undefined;
+  return source.value?.score(member);
+}
+
+function* entries(source: Source): IterableIterator<readonly [member: string, score: number]> {
+  if (source.value instanceof SetValue) for (const member of source.value) yield [member, 1];
+  else if (source.value !== undefined) yield* source.value;
+}
+
+function readSource(context: CommandContext, key: string): Source {
+  const value = context.db.lookup(key, context.now);
+  if (value !== undefined && !(value instanceof SetValue || value instanceof SortedSetValue)) {
+    throw WRONG_TYPE;
+  }
+  return { value, weight: 1 };
+}
+
+function parse(
+  context: CommandContext,
+  args: Args,
+  form: { readonly operation: Operation; readonly purpose: Purpose },
+): Request {
+  const countAt = form.purpose === 'store' ? 2 : 1;
+  const count = integer(args[countAt]!);
+  if (count < 1) {
+    throw new ErrorReply(
+      `ERR at least 1 input key is needed for '${args[0]!.toLowerCase()}' command`,
+    );
+  }
+  if (count > args.length - countAt - 1) throw SYNTAX;
+  const sources: Source[] = [];
+  for (let i = 1; i <= count; i++) sources.push(readSource(context, args[countAt + i]!));
+  const request: Request = { sources, combine: sum, withScores: false, limit: 0 };
+  const canWeigh = form.operation !== 'difference' && form.purpose !== 'count';
+  for (let at = countAt + count + 1; at < args.length; ) {
+    const word = args[at]!.toLowerCase();
+    if (canWeigh && (word === 'weights' || word === 'aggregate')) {
+      at = word === 'weights' ? parseWeights(args, at, request) : parseAggregate(args, at, request);
+    } else if (form.purpose === 'reply' && word === 'withscores') {
+      request.withScores = true;
+      at++;
+    } else if (form.purpose === 'count' && word === 'limit') {
+      request.limit = nonNegative(argument(args, at + 1), NEGATIVE_LIMIT);
+      at += 2;
+    } else {
+      throw SYNTAX;
+    }
+  }
+  return request;
+}
+
+function parseWeights(args: Args, at: number, request: Request): number {
+  const { sources } = request;
+  if (args.length - at < sources.length + 1) throw SYNTAX;
+  for (let i = 0; i < sources.length; i++) {
+    sources[i]!.weight = double(args[at + 1 + i]!, NOT_WEIGHT);
+  }
+  return at + 1 + sources.length;
+}
+
+function parseAggregate(args: Args, at: number, request: Request): number {
+  const combine = AGGREGATES.get(argument(args, at + 1).toLowerCase());
+  if (combine === undefined) throw SYNTAX;
+  request.combine = combine;
+  return at + 2;
+}
+
+type Scores = Map<string, number>;
+
+function union(request: Request): Scores {
+  const scores: Scores = new Map();
+  for (const source of request.sources.sort((a, b) => sizeOf(a) - sizeOf(b))) {
+    for (const [member, score] of entries(source)) {
+      const value = weighted(source, score);
+      const before = scores.get(member);
+      scores.set(member, before === undefined ? value : request.combine(before, value));
+    }
+    countEdits(sizeOf(source));
+  }
+  return scores;
+}
+
+function intersection(request: Request): Scores {
+  const scores: Scores = new Map();
+  const [smallest, ...others] = request.sources.sort((a, b) => sizeOf(a) - sizeOf(b));
+  let read = 0;
+  for (const [member, score] of entries(smallest!)) {
+    read++;
+    let total = weighted(smallest!, score);
+    let isEverywhere = true;
+    for (const other of others) {
+      const value = scoreIn(other, member);
+      isEverywhere = value !== undefined;
+      if (value === undefined) break;
+      total = request.combine(total, value * other.weight);
+    }
+    if (!isEverywhere) continue;
+    scores.set(member, total);
+    if (request.limit > 0 && scores.size >= request.limit) break;
+  }
+  countLookups(read * request.sources.length);
+  countEdits(scores.size);
+  return scores;
+}
+
+function difference(request: Request): Scores {
+  const scores: Scores = new Map();
+  const [first, ...others] = request.sources;
+  for (const [member, score] of entries(first!)) {
+    if (!others.some((other) => scoreIn(other, member) !== undefined)) scores.set(member, score);
+  }
+  countLookups(sizeOf(first!) * request.sources.length);
+  countEdits(scores.size);
+  return scores;
+}
+
+const OPERATIONS: Readonly<Record<Operation, (request: Request) => Scores>> = {
+  union,
+  intersection,
+  difference,
+};
+
+function replying(operation: Operation): Run {
+  return (context, args) => {
+    const request = parse(context, args, { operation, purpose: 'reply' });
+    // Redis uses the large encoding here, which keeps -0.
+    const result = SortedSetValue.restore(OPERATIONS[operation](request), 'skiplist');
+    const items: Reply[] = [];
+    for (const [member, score] of result) {
+      items.push(member);
+      if (request.withScores) items.push(new DoubleReply(score));
+    }
+    return request.withScores ? new PairsReply(items) : items;
+  };
+}
+
+/** The encoding of a result. It is chosen before members are added: only the large one keeps -0. */
+function encodingFor(scores: Scores, limits: Readonly<PackingLimits>): SortedSetEncoding {
+  if (scores.size > limits.sortedSetEntries) return 'skiplist';
+  for (const member of scores.keys()) {
+    if (member.length > limits.sortedSetValueBytes) return 'skiplist';
+  }
+  return 'listpack';
+}
+
+const STORE_EVENTS = {
+  union: 'zunionstore',
+  intersection: 'zinterstore',
+  difference: 'zdiffstore',
+} as const;
+
+function storing(operation: Operation): Run {
+  return (context, args) => {
+    const request = parse(context, args, { operation, purpose: 'store' });
+    const scores = OPERATIONS[operation](request);
+    const { limits } = context.keyspace;
+    const result = SortedSetValue.restore(scores, encodingFor(scores, limits), limits);
+    return store(context, args[1]!, result, STORE_EVENTS[operation]);
+  };
+}
+
+function zintercard(context: CommandContext, args: Args): Reply {
+  const request = parse(context, args, { operation: 'intersection', purpose: 'count' });
+  return intersection(request).size;
+}
+
+const COMBINE = 'O(N*K+M*log(M)) for K sources of N, M members in the result';
+
+const row = rowsOf('sorted-set');
+
+export const sortedSetAlgebraCommands: readonly Command[] = [
+  row('zunion', -3, ['readonly'], replying('union'), {
+    keys: [countedKeys(1, 'RO access')],
+    docs: ['6.2.0', COMBINE, 'Returns the members of all sources with combined scores.'],
+  }),
+  row('zunionstore', -4, ['write', 'denyoom'], storing('union'), {
+    keys: [key(1, 'OW update'), countedKeys(2, 'RO access')],
+    docs: ['2.0.0', COMBINE, 'Stores the members of all sources with combined scores.'],
+  }),
+  row('zinter', -3, ['readonly'], replying('intersection'), {
+    keys: [countedKeys(1, 'RO access')],
+    docs: ['6.2.0', COMBINE, 'Returns the members that all sources have, with combined scores.'],
+  }),
+  row('zinterstore', -4, ['write', 'denyoom'], storing('intersection'), {
+    keys: [key(1, 'OW update'), countedKeys(2, 'RO access')],
+    docs: ['2.0.0', COMBINE, 'Stores the members that all sources have, with combined scores.'],
+  }),
+  row('zintercard', -3, ['readonly'], zintercard, {
+    keys: [countedKeys(1, 'RO access')],
+    docs: [
+      '7.0.0',
+      'O(N*K) for K sources of N members',
+      'Counts the members that all sources have.',
+    ],
+  }),
+  row('zdiff', -3, ['readonly'], replying('difference'), {
+    keys: [countedKeys(1, 'RO access')],
+    docs: ['6.2.0', COMBINE, 'Returns the members that only the first source has.'],
+  }),
+  row('zdiffstore', -4, ['write', 'denyoom'], storing('difference'), {
+    keys: [key(1, 'OW update'), countedKeys(2, 'RO access')],
+    docs: ['6.2.0', COMBINE, 'Stores the members that only the first source has.'],
+  }),
+];

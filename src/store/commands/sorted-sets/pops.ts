@@ -1,0 +1,87 @@
+// ZPOPMIN, ZPOPMAX and ZMPOP.
+
+import type { SortedSetValue } from '../../keyspace/sorted-set.js';
+import { DoubleReply, NULL_ARRAY, PairsReply, type Reply } from '../../resp/reply.js';
+import { nonNegative, type PopRequest, parsePop, settle } from '../collection-arguments.js';
+import { asPopFrom, SCORE_POPS } from '../effects.js';
+import { SYNTAX } from '../errors.js';
+import { countedKeys, key } from '../key-specifications.js';
+import { type Command, type CommandContext, type Run, rowsOf } from '../spec.js';
+import { editSortedSet } from '../typed-lookup.js';
+
+export type ScoreEnd = 'min' | 'max';
+
+type Args = readonly string[];
+
+/** Removes up to `count` members from one end. Returns member, score, member, score... */
+export function popMembers(
+  context: CommandContext,
+  key: string,
+  sortedSet: SortedSetValue,
+  options: { readonly end: ScoreEnd; readonly count: number },
+): Reply[] {
+  const { size } = sortedSet;
+  const count = Math.min(options.count, size);
+  const members: string[] = [];
+  const scores: number[] = [];
+  if (options.end === 'min') sortedSet.take(0, count, members, scores);
+  else sortedSet.take(size - count, size, members, scores);
+  const items: Reply[] = [];
+  for (let i = 0; i < count; i++) {
+    const at = options.end === 'min' ? i : count - 1 - i;
+    items.push(members[at]!, new DoubleReply(scores[at]!));
+  }
+  settle(context, key, sortedSet, options.end === 'min' ? 'zpopmin' : 'zpopmax');
+  return items;
+}
+
+function pop(end: ScoreEnd): Run {
+  return (context, args) => {
+    if (args.length > 3) return SYNTAX;
+    const count = args.length === 3 ? nonNegative(args[2]!) : 1;
+    const sortedSet = editSortedSet(context, args[1]!);
+    if (sortedSet === undefined || count === 0) return [];
+    const items = popMembers(context, args[1]!, sortedSet, { end, count });
+    return args.length === 3 ? new PairsReply(items) : items;
+  };
+}
+
+export const SCORE_ENDS: readonly ScoreEnd[] = ['min', 'max'];
+
+/** Pops from the first sorted set that exists. */
+export function popFirstSortedSet(context: CommandContext, request: PopRequest<ScoreEnd>): Reply {
+  for (const key of request.keys) {
+    const sortedSet = editSortedSet(context, key);
+    if (sortedSet !== undefined) return [key, nested(popMembers(context, key, sortedSet, request))];
+  }
+  return NULL_ARRAY;
+}
+
+function zmpop(context: CommandContext, args: Args): Reply {
+  return popFirstSortedSet(context, parsePop(args, 1, SCORE_ENDS));
+}
+
+/** Pairs as arrays, in RESP2 too. */
+function nested(items: readonly Reply[]): Reply[] {
+  const result: Reply[] = [];
+  for (let i = 0; i < items.length; i += 2) result.push([items[i]!, items[i + 1]!]);
+  return result;
+}
+
+const row = rowsOf('sorted-set');
+
+export const sortedSetPopCommands: readonly Command[] = [
+  row('zpopmin', -2, ['write', 'fast'], pop('min'), {
+    keys: [key(1, 'RW access delete')],
+    docs: ['5.0.0', 'O(M*log(N)) for M members', 'Pops the members with the lowest scores.'],
+  }),
+  row('zpopmax', -2, ['write', 'fast'], pop('max'), {
+    keys: [key(1, 'RW access delete')],
+    docs: ['5.0.0', 'O(M*log(N)) for M members', 'Pops the members with the highest scores.'],
+  }),
+  row('zmpop', -4, ['write'], zmpop, {
+    keys: [countedKeys(1, 'RW access delete')],
+    effects: asPopFrom(1, SCORE_POPS),
+    docs: ['7.0.0', 'O(M*log(N)) for M members', 'Pops members of the first one that exists.'],
+  }),
+];

@@ -1,0 +1,112 @@
+// Ranges in the arguments of sorted set commands, and the scores that ZSCAN prints. The bounds of a
+// range are whatever strtod in C accepts.
+
+import { parseDouble } from '../../../base/numbers.js';
+import type { SortedSetValue } from '../../keyspace/sorted-set.js';
+import { ErrorReply } from '../../resp/reply.js';
+import { NOT_FLOAT_RANGE } from '../errors.js';
+
+const NOT_LEX_RANGE = new ErrorReply('ERR min or max not valid string range item');
+
+const DECIMAL = /^[+-]?(?:[0-9]+\.?[0-9]*|\.[0-9]+)(?:[eE][+-]?[0-9]+)?$/;
+
+/** Like strtod without a check of ERANGE: 1e400 is infinite, 1e-400 is 0. */
+function loosely(text: string): number | null {
+  return parseDouble(text) ?? (DECIMAL.test(text) ? Number(text) : null);
+}
+
+/** The ranks from `start` to before `end`; none if end <= start. */
+export interface RankRange {
+  readonly start: number;
+  readonly end: number;
+}
+
+/** Finds the ranks between two bounds. */
+export type RangeFinder = (sortedSet: SortedSetValue) => RankRange;
+
+interface ScoreBound {
+  readonly score: number;
+  readonly isOpen: boolean;
+}
+
+function scoreBound(text: string): ScoreBound {
+  const isOpen = text.startsWith('(');
+  const end = text.indexOf('\0');
+  const body = text.slice(isOpen ? 1 : 0, end < 0 ? text.length : end);
+  const digits = body.replace(/^[ \t\n\v\f\r]+/, '');
+  const score = body === '' ? 0 : loosely(digits);
+  if (score === null) throw NOT_FLOAT_RANGE;
+  return { score, isOpen };
+}
+
+/** Scores from `min` to `max`; `(` excludes a bound. */
+export function scoreRange(min: string, max: string): RangeFinder {
+  const low = scoreBound(min);
+  const high = scoreBound(max);
+  return (sortedSet) => ({
+    start: low.isOpen ? sortedSet.firstAbove(low.score) : sortedSet.firstAtLeast(low.score),
+    end: high.isOpen ? sortedSet.firstAtLeast(high.score) : sortedSet.firstAbove(high.score),
+  });
+}
+
+interface MemberBound {
+  readonly kind: 'lowest' | 'highest' | 'open' | 'closed';
+  readonly member: string;
+}
+
+function memberBound(text: string): MemberBound {
+  const member = text.slice(1);
+  if (text === '-') return { kind: 'lowest', member };
+  if (text === '+') return { kind: 'highest', member };
+  if (text.startsWith('(')) return { kind: 'open', member };
+  if (text.startsWith('[')) return { kind: 'closed', member };
+  throw NOT_LEX_RANGE;
+}
+
+/** Members in byte order from `min` to `max`: `-`, `+`, `[member` or `(member`. */
+export function memberRange(min: string, max: string): RangeFinder {
+  const low = memberBound(min);
+  const high = memberBound(max);
+  return (sortedSet) => ({
+    start: placeOf(sortedSet, low, 'open'),
+    end: placeOf(sortedSet, high, 'closed'),
+  });
+}
+
+/** The rank of the first member after a bound, or at it if the bound includes it. */
+function placeOf(
+  sortedSet: SortedSetValue,
+  bound: MemberBound,
+  beyondWhen: 'open' | 'closed',
+): number {
+  if (bound.kind === 'lowest') return 0;
+  if (bound.kind === 'highest') return sortedSet.size;
+  return bound.kind === beyondWhen
+    ? sortedSet.firstMemberAbove(bound.member)
+    : sortedSet.firstMemberAtLeast(bound.member);
+}
+
+const DIGITS = 17;
+
+/**
+ * A double with 17 significant digits, like %.17g in C. Redis prints so in ZSCAN of a large sorted
+ * set, and the shortest form (formatDouble) everywhere else.
+ */
+export function formatPrecise(value: number): string {
+  if (value === 0) return Object.is(value, -0) ? '-0' : '0';
+  if (Number.isSafeInteger(value)) return String(value);
+  if (Math.abs(value) === Number.POSITIVE_INFINITY) return value > 0 ? 'inf' : '-inf';
+  const [mantissa = '', exponentText = '0'] = value.toExponential(DIGITS - 1).split('e');
+  const exponent = Number(exponentText);
+  const sign = value < 0 ? '-' : '';
+  const digits = mantissa.replace(/[-.]/g, '').replace(/0+$/, '');
+  if (exponent < -4 || exponent >= DIGITS) {
+    const fraction = digits.length > 1 ? `.${digits.slice(1)}` : '';
+    const size = String(Math.abs(exponent)).padStart(2, '0');
+    return `${sign}${digits[0]}${fraction}e${exponent < 0 ? '-' : '+'}${size}`;
+  }
+  if (exponent < 0) return `${sign}0.${'0'.repeat(-exponent - 1)}${digits}`;
+  const whole = digits.slice(0, exponent + 1).padEnd(exponent + 1, '0');
+  const fraction = digits.slice(exponent + 1);
+  return sign + whole + (fraction === '' ? '' : `.${fraction}`);
+}

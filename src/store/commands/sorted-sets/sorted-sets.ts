@@ -1,0 +1,259 @@
+// Sorted set commands on members. Removing the last one deletes the key. Ranges are in sorted-set-
+// ranges.ts, unions and the like in algebra.ts, pops in pops.ts.
+
+import { formatDouble } from '../../../base/numbers.js';
+import { SortedSetValue } from '../../keyspace/sorted-set.js';
+import { countLookups } from '../../keyspace/work.js';
+import { DoubleReply, ErrorReply, NULL_ARRAY, PairsReply, type Reply } from '../../resp/reply.js';
+import { double } from '../arguments.js';
+import { randomCount, randomPositions, settle } from '../collection-arguments.js';
+import { EMPTY_SCAN, scanAdmits, scanOptions } from '../element-scan.js';
+import { SYNTAX, wrongArity } from '../errors.js';
+import { key } from '../key-specifications.js';
+import { parseCursor } from '../keys/scan.js';
+import { type Command, type CommandContext, type Run, rowsOf } from '../spec.js';
+import { editSortedSet, readSortedSet } from '../typed-lookup.js';
+import { sortedSetAlgebraCommands } from './algebra.js';
+import { sortedSetPopCommands } from './pops.js';
+import { sortedSetRangeCommands } from './ranges.js';
+import { formatPrecise } from './scores.js';
+
+const NX_WITH_XX = new ErrorReply('ERR XX and NX options at the same time are not compatible');
+const NX_GT_LT = new ErrorReply(
+  'ERR GT, LT, and/or NX options at the same time are not compatible',
+);
+const ONE_INCREMENT = new ErrorReply('ERR INCR option supports a single increment-element pair');
+const SCORE_NAN = new ErrorReply('ERR resulting score is not a number (NaN)');
+
+type Args = readonly string[];
+
+interface AddOptions {
+  nx: boolean;
+  xx: boolean;
+  gt: boolean;
+  lt: boolean;
+  ch: boolean;
+  incr: boolean;
+}
+
+/** What ZADD did with a member; `kept`: an option forbids the change. */
+type Outcome = 'added' | 'updated' | 'same' | 'kept';
+
+/** Parses the options; returns the position of the first score. */
+function parseAddOptions(args: Args, options: AddOptions): number {
+  let at = 2;
+  for (; at < args.length; at++) {
+    const word = args[at]!.toLowerCase();
+    if (word !== 'nx' && word !== 'xx' && word !== 'gt' && word !== 'lt') {
+      if (word !== 'ch' && word !== 'incr') break;
+    }
+    options[word] = true;
+  }
+  const pairs = args.length - at;
+  if (pairs === 0 || pairs % 2 !== 0) throw SYNTAX;
+  const { nx, gt, lt } = options;
+  if (nx && options.xx) throw NX_WITH_XX;
+  if ((nx && (gt || lt)) || (gt && lt)) throw NX_GT_LT;
+  if (options.incr && pairs > 2) throw ONE_INCREMENT;
+  return at;
+}
+
+/** Whether the options allow the score `next` for a member with score `old`. */
+function admits(options: AddOptions, old: number | undefined, next: number): boolean {
+  if (old === undefined) return !options.xx;
+  if (options.nx) return false;
+  return !(options.lt && next >= old) && !(options.gt && next <= old);
+}
+
+function addMember(
+  sortedSet: SortedSetValue,
+  member: string,
+  score: number,
+  options: AddOptions,
+): Outcome {
+  const old = sortedSet.score(member);
+  if (!admits(options, old, score)) return 'kept';
+  if (old === score) return 'same';
+  sortedSet.change(member, old, score);
+  return old === undefined ? 'added' : 'updated';
+}
+
+/** ZADD, and ZINCRBY. GEOADD adds its members with it. */
+export function zaddWith(incr: boolean): Run {
+  return (context, args) => {
+    const options = { nx: false, xx: false, gt: false, lt: false, ch: false, incr };
+    const first = parseAddOptions(args, options);
+    const scores: number[] = [];
+    for (let i = first; i < args.length; i += 2) scores.push(double(args[i]!));
+    const found = editSortedSet(context, args[1]!);
+    if (found === undefined && options.xx) return options.incr ? null : 0;
+    const sortedSet = found ?? new SortedSetValue(context.keyspace.limits);
+    if (options.incr) return increment(context, args, sortedSet, { options, by: scores[0]! });
+    const { sortedSetEntries } = context.keyspace.limits;
+    if (scores.length > sortedSetEntries) sortedSet.convertToSkiplist();
+    let added = 0;
+    let updated = 0;
+    for (let i = 0; i < scores.length; i++) {
+      const outcome = addMember(sortedSet, args[first + 2 * i + 1]!, scores[i]!, options);
+      if (outcome === 'added') added++;
+      else if (outcome === 'updated') updated++;
+    }
+    if (added + updated > 0) context.db.update(args[1]!, sortedSet, 'zadd');
+    else context.db.keep(args[1]!, sortedSet);
+    return options.ch ? added + updated : added;
+  };
+}
+
+function increment(
+  context: CommandContext,
+  args: Args,
+  sortedSet: SortedSetValue,
+  change: { readonly options: AddOptions; readonly by: number },
+): Reply {
+  const member = args[args.length - 1]!;
+  const old = sortedSet.score(member);
+  if (change.options.nx && old !== undefined) return null;
+  const score = old === undefined ? change.by : old + change.by;
+  if (Number.isNaN(score)) return SCORE_NAN;
+  const outcome = addMember(sortedSet, member, score, change.options);
+  if (outcome === 'added' || outcome === 'updated') {
+    context.db.update(args[1]!, sortedSet, 'zincr');
+  }
+  return outcome === 'kept' ? null : new DoubleReply(score);
+}
+
+function zrem(context: CommandContext, args: Args): Reply {
+  const sortedSet = editSortedSet(context, args[1]!);
+  if (sortedSet === undefined) return 0;
+  let removed = 0;
+  for (let i = 2; i < args.length; i++) if (sortedSet.delete(args[i]!)) removed++;
+  if (removed > 0) settle(context, args[1]!, sortedSet, 'zrem');
+  return removed;
+}
+
+function zcard(context: CommandContext, args: Args): Reply {
+  return readSortedSet(context, args[1]!)?.size ?? 0;
+}
+
+function scoreReply(score: number | undefined): Reply {
+  return score === undefined ? null : new DoubleReply(score);
+}
+
+function zscore(context: CommandContext, args: Args): Reply {
+  return scoreReply(readSortedSet(context, args[1]!)?.score(args[2]!));
+}
+
+function zmscore(context: CommandContext, args: Args): Reply {
+  const sortedSet = readSortedSet(context, args[1]!);
+  const scores: Reply[] = [];
+  for (let i = 2; i < args.length; i++) scores.push(scoreReply(sortedSet?.score(args[i]!)));
+  return scores;
+}
+
+function zrankFrom(end: 'lowest' | 'highest'): Run {
+  return (context, args) => {
+    if (args.length > 4) return wrongArity(args[0]!.toLowerCase());
+    const withScore = args.length === 4;
+    if (withScore && args[3]!.toLowerCase() !== 'withscore') return SYNTAX;
+    const sortedSet = readSortedSet(context, args[1]!);
+    const ascending = sortedSet?.rank(args[2]!) ?? -1;
+    if (sortedSet === undefined || ascending < 0) return withScore ? NULL_ARRAY : null;
+    const rank = end === 'lowest' ? ascending : sortedSet.size - 1 - ascending;
+    return withScore ? [rank, scoreReply(sortedSet.score(args[2]!))] : rank;
+  };
+}
+
+function zrandmember(context: CommandContext, args: Args): Reply {
+  if (args.length === 2) {
+    const sortedSet = readSortedSet(context, args[1]!);
+    return sortedSet?.at(context.rng.below(sortedSet.size))?.[0] ?? null;
+  }
+  const withScores = args.length > 3;
+  const count = randomCount(args[2]!, false);
+  if (args.length > 4 || (withScores && args[3]!.toLowerCase() !== 'withscores')) return SYNTAX;
+  if (withScores) randomCount(args[2]!, true);
+  const sortedSet = readSortedSet(context, args[1]!);
+  if (sortedSet === undefined) return [];
+  const items: Reply[] = [];
+  for (const rank of randomPositions(context.rng, sortedSet.size, count)) {
+    const [member, score] = sortedSet.at(rank)!;
+    items.push(member);
+    if (withScores) items.push(new DoubleReply(score));
+  }
+  return withScores ? new PairsReply(items) : items;
+}
+
+function zscan(context: CommandContext, args: Args): Reply {
+  const cursor = parseCursor(args[2]!);
+  const sortedSet = readSortedSet(context, args[1]!);
+  if (sortedSet === undefined) return EMPTY_SCAN;
+  const scan = scanOptions(args, context.level);
+  const isSmall = sortedSet.encoding === 'listpack';
+  // Only here Redis prints the scores of a large sorted set with 17 digits.
+  const print = isSmall ? formatDouble : formatPrecise;
+  // The order of `scan` depends on when its index was built, which differs between members. In a
+  // script, whose writes must be the same, all members are returned at once.
+  const part =
+    isSmall || context.inScript
+      ? { cursor: 0, members: Array.from(sortedSet, (entry) => entry[0]) }
+      : sortedSet.scan(cursor, scan.count);
+  countLookups(part.members.length);
+  const items: string[] = [];
+  for (const member of part.members) {
+    if (!scanAdmits(scan, member)) continue;
+    items.push(member);
+    if (!scan.namesOnly) items.push(print(sortedSet.score(member)!));
+  }
+  return [String(part.cursor), items];
+}
+
+const row = rowsOf('sorted-set');
+
+export const sortedSetCommands: readonly Command[] = [
+  row('zadd', -4, ['write', 'denyoom', 'fast'], zaddWith(false), {
+    keys: [key(1, 'RW update')],
+    docs: ['1.2.0', 'O(log(N)) for each member', 'Adds members or changes their scores.'],
+  }),
+  row('zrem', -3, ['write', 'fast'], zrem, {
+    keys: [key(1, 'RW delete')],
+    docs: ['1.2.0', 'O(log(N)) for each member', 'Removes members.'],
+  }),
+  row('zincrby', 4, ['write', 'denyoom', 'fast'], zaddWith(true), {
+    keys: [key(1, 'RW access update')],
+    docs: ['1.2.0', 'O(log(N))', 'Adds to the score of a member; a missing one counts as 0.'],
+  }),
+  row('zcard', 2, ['readonly', 'fast'], zcard, {
+    keys: [key(1, 'RO')],
+    docs: ['1.2.0', 'O(1)', 'Counts the members.'],
+  }),
+  row('zscore', 3, ['readonly', 'fast'], zscore, {
+    keys: [key(1, 'RO access')],
+    docs: ['1.2.0', 'O(1)', 'Returns the score of a member.'],
+  }),
+  row('zmscore', -3, ['readonly', 'fast'], zmscore, {
+    keys: [key(1, 'RO access')],
+    docs: ['6.2.0', 'O(N) for N members', 'Returns the scores of several members.'],
+  }),
+  row('zrank', -3, ['readonly', 'fast'], zrankFrom('lowest'), {
+    keys: [key(1, 'RO access')],
+    docs: ['2.0.0', 'O(log(N))', 'Returns how many members have a lower score.'],
+  }),
+  row('zrevrank', -3, ['readonly', 'fast'], zrankFrom('highest'), {
+    keys: [key(1, 'RO access')],
+    docs: ['2.0.0', 'O(log(N))', 'Returns how many members have a higher score.'],
+  }),
+  row('zrandmember', -2, ['readonly'], zrandmember, {
+    keys: [key(1, 'RO access')],
+    tips: ['nondeterministic_output'],
+    differs: 'A negative count is at least -1,048,576.',
+    docs: ['6.2.0', 'O(M*log(N)) for M members', 'Returns random members.'],
+  }),
+  row('zscan', -3, ['readonly'], zscan, {
+    keys: [key(1, 'RO access')],
+    tips: ['nondeterministic_output'],
+    docs: ['2.8.0', 'O(1) for each call', 'Lists members and scores in steps.'],
+  }),
+  ...sortedSetRangeCommands,
+  ...sortedSetPopCommands,
+  ...sortedSetAlgebraCommands,
+];

@@ -1,0 +1,285 @@
+// XPENDING, XCLAIM and XAUTOCLAIM: entries that a consumer has got and not acknowledged, and giving
+// them to another one.
+
+import type { Consumer, ConsumerGroup } from '../../keyspace/consumer-group.js';
+import type { StreamEntry } from '../../keyspace/stream.js';
+import { formatId, ID_MIN, isBefore, type StreamId } from '../../keyspace/stream-id.js';
+import { countEdits, countLookups, countReads } from '../../keyspace/work.js';
+import { ErrorReply, NULL_ARRAY, type Reply } from '../../resp/reply.js';
+import { newRows, type Row } from '../../resp/rows-reply.js';
+import { argument, counter, int64, integer } from '../arguments.js';
+import { atLeastOne } from '../collection-arguments.js';
+import { printable, SYNTAX } from '../errors.js';
+import { key } from '../key-specifications.js';
+import { type Command, type CommandContext, rowsOf } from '../spec.js';
+import { editStream, readStream } from '../typed-lookup.js';
+import { intervalEnd, intervalStart, parseId, streamId } from './arguments.js';
+import { consumerFor } from './consumer-groups.js';
+import { xautoclaimEffects, xclaimEffects } from './effects.js';
+import { entryRow } from './streams.js';
+
+const BAD_COUNT = new ErrorReply('ERR COUNT must be > 0');
+
+/** Entries that XAUTOCLAIM looks at for each that it may return. */
+const ATTEMPTS = 10;
+const COUNT = 100;
+const COUNT_MAX = 2n ** 59n - 1n;
+
+type Args = readonly string[];
+
+function noGroup(args: Args): ErrorReply {
+  const [key, group] = [printable(args[1]!), printable(args[2]!)];
+  return new ErrorReply(`NOGROUP No such key '${key}' or consumer group '${group}'`);
+}
+
+interface PendingRange {
+  readonly start: StreamId;
+  readonly end: StreamId;
+  readonly count: number;
+  /** Only entries that were delivered at least this long ago, ms. */
+  readonly idle: number;
+  readonly consumer: string | undefined;
+}
+
+/** `[IDLE ms] start end count [consumer]` */
+function pendingRange(args: Args): PendingRange {
+  if (args.length < 6 || args.length > 9) throw SYNTAX;
+  const hasIdle = args[3]!.toLowerCase() === 'idle';
+  const idle = hasIdle ? integer(args[4]!) : 0;
+  if (hasIdle && args.length < 8) throw SYNTAX;
+  const at = hasIdle ? 5 : 3;
+  const count = integer(args[at + 2]!);
+  const start = intervalStart(args[at]!);
+  return { start, end: intervalEnd(args[at + 1]!), count, idle, consumer: args[at + 3] };
+}
+
+function xpending(context: CommandContext, args: Args): Reply {
+  const range = args.length === 3 ? null : pendingRange(args);
+  const group = readStream(context, args[1]!)?.group(args[2]!);
+  if (group === undefined) return noGroup(args);
+  return range === null ? summaryOf(group) : pendingIn(group, range, context);
+}
+
+function summaryOf({ pending, consumers }: ConsumerGroup): Reply {
+  if (pending.size === 0) return [0, null, null, NULL_ARRAY];
+  const owners = consumers.filter((consumer) => consumer.pending.size > 0);
+  countReads(consumers.length);
+  return [
+    pending.size,
+    formatId(pending.idAt(0)),
+    formatId(pending.lastId),
+    owners.map((consumer) => [consumer.name, String(consumer.pending.size)]),
+  ];
+}
+
+function pendingIn(
+  group: ConsumerGroup,
+  range: PendingRange,
+  { clock, inScript }: CommandContext,
+): Reply {
+  const owner = range.consumer === undefined ? null : group.consumer(range.consumer);
+  if (owner === undefined) return [];
+  const ids = owner?.pending ?? group.pending;
+  const found = newRows(inScript);
+  let read = 0;
+  for (
+    let at = ids.seek(range.start);
+    at < ids.end && found.length < range.count;
+    at = ids.next(at)
+  ) {
+    const id = ids.idAt(at);
+    if (isBefore(range.end, id)) break;
+    read++;
+    const place = owner === null ? at : group.pending.find(id);
+    const idle = clock - group.deliveredAt(place);
+    if (range.idle !== 0 && idle < range.idle) continue;
+    const { name } = group.ownerAt(place);
+    found.push([formatId(id), name, Math.max(0, idle), group.deliveriesAt(place)]);
+  }
+  countLookups(read);
+  return found;
+}
+
+interface ClaimOptions {
+  /** When the entries count as delivered. */
+  deliveredAt: number;
+  /** The new number of deliveries; null to add one. */
+  deliveries: number | null;
+  /** Returns only ids, and adds no delivery. */
+  justId: boolean;
+}
+
+/** Gives the pending entry at a place to a consumer, and returns what the reply shows of it. */
+function claim(
+  group: ConsumerGroup,
+  place: number,
+  consumer: Consumer,
+  { id, items }: StreamEntry,
+  { deliveredAt, deliveries, justId }: ClaimOptions,
+): Row {
+  group.reassign(place, id, consumer);
+  const more = justId ? 0 : 1;
+  group.setDelivery(place, deliveredAt, deliveries ?? group.deliveriesAt(place) + more);
+  consumer.activeAt = consumer.seenAt;
+  return justId ? formatId(id) : entryRow({ id, items });
+}
+
+interface XclaimOptions extends ClaimOptions {
+  readonly ids: readonly StreamId[];
+  /** Also claims entries that are not pending. */
+  force: boolean;
+  /** Becomes the last id of the group if that is lower. */
+  lastId: StreamId;
+}
+
+/** The ids from args[5] on, and the options that follow them. */
+function xclaimOptions(args: Args, now: number): XclaimOptions {
+  const ids: StreamId[] = [];
+  for (let id = parseId(args[5]!); id !== null; id = parseId(args[5 + ids.length] ?? '')) {
+    ids.push(id);
+  }
+  const options: XclaimOptions = {
+    ...{ ids, deliveredAt: now, deliveries: null },
+    ...{ force: false, justId: false, lastId: ID_MIN },
+  };
+  for (let at = 5 + ids.length; at < args.length; at++) {
+    const word = args[at]!.toLowerCase();
+    if (word === 'force') options.force = true;
+    else if (word === 'justid') options.justId = true;
+    else readXclaimOption(options, args, at++, now);
+  }
+  return options;
+}
+
+/** Reads an option that has an argument. */
+function readXclaimOption(options: XclaimOptions, args: Args, at: number, now: number): void {
+  const name = args[at]!.toUpperCase();
+  const text = args[at + 1];
+  const error = new ErrorReply(`ERR Invalid ${name} option argument for XCLAIM`);
+  if (name === 'LASTID' && text !== undefined) {
+    options.lastId = streamId(text);
+  } else if (name === 'RETRYCOUNT' && text !== undefined) {
+    const count = counter(text, error);
+    options.deliveries = count < 0 ? null : count;
+  } else if ((name === 'IDLE' || name === 'TIME') && text !== undefined) {
+    const value = integer(text, error);
+    const time = name === 'IDLE' ? now - value : value;
+    // An import runs the commands of a log at time 0.
+    options.deliveredAt = time < 0 || (time > now && now > 0) ? now : time;
+  } else {
+    throw new ErrorReply(`ERR Unrecognized XCLAIM option '${printable(args[at]!)}'`);
+  }
+}
+
+function xclaim(context: CommandContext, args: Args): Reply {
+  const { now } = context;
+  const stream = editStream(context, args[1]!);
+  const group = stream?.group(args[2]!);
+  if (stream === undefined || group === undefined) return noGroup(args);
+  const idle = Math.max(0, integer(args[4]!, badIdleTime('XCLAIM')));
+  const options = xclaimOptions(args, now);
+  if (isBefore(group.lastId, options.lastId)) group.lastId = options.lastId;
+  const consumer = consumerFor(context, args[1]!, group, args[3]!);
+  const claimed: Reply[] = [];
+  for (const id of options.ids) {
+    const items = stream.get(id);
+    let place = group.pending.find(id);
+    if (items === undefined) {
+      group.release(id);
+    } else if (place < 0) {
+      if (!options.force) continue;
+      place = group.assign(id, consumer);
+      group.setDelivery(place, now, 1);
+      claimed.push(claim(group, place, consumer, { id, items }, options));
+    } else if (idle === 0 || now - group.deliveredAt(place) >= idle) {
+      claimed.push(claim(group, place, consumer, { id, items }, options));
+    }
+  }
+  countEdits(options.ids.length);
+  context.db.amend(args[1]!, stream);
+  return claimed;
+}
+
+function badIdleTime(command: string): ErrorReply {
+  return new ErrorReply(`ERR Invalid min-idle-time argument for ${command}`);
+}
+
+function xautoclaim(context: CommandContext, args: Args): Reply {
+  const { now } = context;
+  const idle = Math.max(0, integer(args[4]!, badIdleTime('XAUTOCLAIM')));
+  const start = intervalStart(args[5]!);
+  const { count, justId } = xautoclaimOptions(args);
+  const stream = editStream(context, args[1]!);
+  const group = stream?.group(args[2]!);
+  if (stream === undefined || group === undefined) return noGroup(args);
+  const consumer = consumerFor(context, args[1]!, group, args[3]!);
+  const claimed = newRows(context.inScript);
+  const deleted: string[] = [];
+  const itemsOf = stream.getInOrder();
+  const { pending } = group;
+  let at = pending.seek(start);
+  let attempts = 0;
+  for (; at < pending.end && attempts < count * ATTEMPTS; attempts++) {
+    if (claimed.length + deleted.length >= count) break;
+    const id = pending.idAt(at);
+    const items = itemsOf(id);
+    if (items === undefined) {
+      group.release(id);
+      deleted.push(formatId(id));
+      at = pending.seek(id);
+      continue;
+    }
+    if (idle === 0 || now - group.deliveredAt(at) >= idle) {
+      const options = { deliveredAt: now, deliveries: null, justId };
+      claimed.push(claim(group, at, consumer, { id, items }, options));
+    }
+    at = pending.next(at);
+  }
+  countEdits(attempts);
+  const next = at < pending.end ? pending.idAt(at) : ID_MIN;
+  context.db.amend(args[1]!, stream);
+  return [formatId(next), claimed, deleted];
+}
+
+function autoclaimCount(text: string): number {
+  if (int64(text, BAD_COUNT) > COUNT_MAX) throw BAD_COUNT;
+  return atLeastOne(text, BAD_COUNT);
+}
+
+function xautoclaimOptions(args: Args): { count: number; justId: boolean } {
+  let count = COUNT;
+  let justId = false;
+  for (let i = 6; i < args.length; i++) {
+    const word = args[i]!.toLowerCase();
+    if (word === 'count') count = autoclaimCount(argument(args, ++i));
+    else if (word === 'justid') justId = true;
+    else throw SYNTAX;
+  }
+  return { count, justId };
+}
+
+const row = rowsOf('stream');
+
+export const streamClaimCommands: readonly Command[] = [
+  row('xpending', -3, ['readonly'], xpending, {
+    keys: [key(1, 'RO access')],
+    tips: ['nondeterministic_output'],
+    docs: ['5.0.0', 'O(N) for N entries', 'Returns what is pending in a consumer group.'],
+  }),
+  row('xclaim', -6, ['write', 'fast'], xclaim, {
+    keys: [key(1, 'RW update')],
+    tips: ['nondeterministic_output'],
+    effects: xclaimEffects,
+    docs: ['5.0.0', 'O(log N) for N pending entries', 'Gives pending entries to a consumer.'],
+  }),
+  row('xautoclaim', -6, ['write', 'fast'], xautoclaim, {
+    keys: [key(1, 'RW delete')],
+    tips: ['nondeterministic_output'],
+    effects: xautoclaimEffects,
+    docs: [
+      '6.2.0',
+      'O(1) if COUNT is small',
+      'Gives entries to a consumer that were pending for long.',
+    ],
+  }),
+];

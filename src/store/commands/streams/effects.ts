@@ -1,0 +1,136 @@
+// What followers are told of changes to streams whose result depends on time: ids that were chosen,
+// entries that were removed by `~`, and who has which pending entry since when.
+
+import type { ConsumerGroup } from '../../keyspace/consumer-group.js';
+import { StreamValue } from '../../keyspace/stream.js';
+import { formatId, ID_MIN, isBefore, isSameId, type StreamId } from '../../keyspace/stream-id.js';
+import { ItemsReply, type Reply } from '../../resp/reply.js';
+import type { Change, CommandContext, Effects, Tell } from '../spec.js';
+import { intervalStart, parseId } from './arguments.js';
+import { parseRead } from './read-options.js';
+import type { ReferencePolicy } from './references.js';
+import { trimOptions } from './trimming.js';
+
+const IDS_PER_COMMAND = 1000;
+
+/**
+ * The entries that a request has trimmed with DELREF or ACKED, keyed by its arguments. Neither the
+ * reply nor the trimmed stream identifies them.
+ */
+export const trimmedIds = new WeakMap<readonly string[], readonly StreamId[]>();
+
+/** As it is now, without counting as read. */
+export function streamAt({ db, now }: CommandContext, key: string): StreamValue | undefined {
+  const value = db.peek(key, now);
+  return value instanceof StreamValue ? value : undefined;
+}
+
+export const xaddEffects: Effects = (change, tell) => {
+  const { context, args, reply } = change;
+  const { strategy, policy, end } = trimOptions(args, true, context.level);
+  const length = String(streamAt(context, args[1]!)?.size ?? 0);
+  const trimming = strategy === null || policy !== null ? [] : ['MAXLEN', '=', length];
+  tell(['XADD', args[1]!, ...trimming, String(reply), ...args.slice(end + 1)]);
+  if (strategy !== null && policy !== null) tellTrimming(change, policy, tell);
+};
+
+export const xtrimEffects: Effects = (change, tell) => {
+  const { policy } = trimOptions(change.args, false, change.context.level);
+  tellTrimming(change, policy, tell);
+};
+
+function tellTrimming({ context, args }: Change, policy: ReferencePolicy | null, tell: Tell): void {
+  const key = args[1]!;
+  const stream = streamAt(context, key);
+  if (stream === undefined) return;
+  const removed = policy === 'delref' || policy === 'acked' ? trimmedIds.get(args)! : [];
+  if (policy === 'delref') {
+    const ids = removed.map(formatId);
+    for (const { name } of stream.groups) tellForIds(['XACK', key, name], ids, tell);
+  }
+  // ACKED skips pending entries. The gaps after them need XDEL, which also raises the replica's
+  // max-deleted-entry-id.
+  const gaps = stream.size === 0 ? [] : removed.filter((id) => isBefore(stream.firstId, id));
+  tellForIds(['XDEL', key], gaps.map(formatId), tell);
+  tell(['XTRIM', key, 'MAXLEN', '=', String(stream.size)]);
+}
+
+/** Sends `command` followed by the ids, in batches. Sends nothing if there are no ids. */
+export function tellForIds(command: readonly string[], ids: readonly string[], tell: Tell): void {
+  for (let at = 0; at < ids.length; at += IDS_PER_COMMAND) {
+    tell([...command, ...ids.slice(at, at + IDS_PER_COMMAND)]);
+  }
+}
+
+export const xreadgroupEffects: Effects = (change, tell) => {
+  const { args, context, reply } = change;
+  const { keys, group: name, consumer, noAck } = parseRead(args, true, false);
+  const found = new Map<Reply, Reply>(
+    reply instanceof ItemsReply ? (reply.items as [Reply, Reply][]) : [],
+  );
+  for (const key of keys) {
+    const group = streamAt(context, key)?.group(name!);
+    if (group === undefined) continue;
+    const entries = (found.get(key) ?? []) as readonly (readonly [string, Reply])[];
+    const ids = noAck ? [] : entries.map(([id]) => parseId(id)!);
+    tellPending(key, group, consumer, ids, tell);
+    if (entries.length > 0) tellProgress(key, group, tell);
+  }
+};
+
+export const xclaimEffects: Effects = ({ context, args }, tell) => {
+  const group = streamAt(context, args[1]!)?.group(args[2]!);
+  if (group === undefined) return;
+  const ids: StreamId[] = [];
+  for (let id = parseId(args[5]!); id !== null; id = parseId(args[5 + ids.length] ?? '')) {
+    ids.push(id);
+  }
+  tellPending(args[1]!, group, args[3]!, ids, tell);
+};
+
+export const xautoclaimEffects: Effects = ({ context, args, reply }, tell) => {
+  const group = streamAt(context, args[1]!)?.group(args[2]!);
+  if (group === undefined) return;
+  const [next, , deleted] = reply as readonly [string, Reply, readonly string[]];
+  const last = parseId(next)!;
+  const { pending } = group;
+  const ids = deleted.map((id) => parseId(id)!);
+  for (let at = pending.seek(intervalStart(args[5]!)); at < pending.end; at = pending.next(at)) {
+    const id = pending.idAt(at);
+    if (!isSameId(last, ID_MIN) && isSameId(id, last)) break;
+    const isClaimed = group.deliveredAt(at) === context.now;
+    if (isClaimed && group.ownerAt(at).name === args[3]) ids.push(id);
+  }
+  tellPending(args[1]!, group, args[3]!, ids, tell);
+};
+
+/** Tells of each entry whose it is now, and at least that the consumer exists. */
+function tellPending(
+  key: string,
+  group: ConsumerGroup,
+  consumer: string,
+  ids: readonly StreamId[],
+  tell: Tell,
+): void {
+  const last = formatId(group.lastId);
+  let isKnown = false;
+  for (const id of ids) {
+    const place = group.pending.find(id);
+    if (place < 0) {
+      tell(['XACK', key, group.name, formatId(id)]);
+      continue;
+    }
+    const owner = group.ownerAt(place).name;
+    isKnown ||= owner === consumer;
+    const time = String(group.deliveredAt(place));
+    const count = String(group.deliveriesAt(place));
+    const how = ['TIME', time, 'RETRYCOUNT', count, 'FORCE', 'JUSTID', 'LASTID', last];
+    tell(['XCLAIM', key, group.name, owner, '0', formatId(id), ...how]);
+  }
+  if (!isKnown) tell(['XGROUP', 'CREATECONSUMER', key, group.name, consumer]);
+}
+
+function tellProgress(key: string, { name, lastId, entriesRead }: ConsumerGroup, tell: Tell): void {
+  const read = entriesRead === null ? [] : ['ENTRIESREAD', String(entriesRead)];
+  tell(['XGROUP', 'SETID', key, name, formatId(lastId), ...read]);
+}

@@ -1,0 +1,162 @@
+// XINFO: what there is to know about a stream, its groups and their consumers.
+
+import type { Consumer, ConsumerGroup } from '../../keyspace/consumer-group.js';
+import type { IdTable } from '../../keyspace/id-table.js';
+import type { StreamValue } from '../../keyspace/stream.js';
+import { formatId, ID_MAX, ID_MIN } from '../../keyspace/stream-id.js';
+import { lagOf } from '../../keyspace/stream-progress.js';
+import { countLookups } from '../../keyspace/work.js';
+import { MapReply, type Reply } from '../../resp/reply.js';
+import { newRows, type Row } from '../../resp/rows-reply.js';
+import { integer } from '../arguments.js';
+import { NO_SUCH_KEY } from '../errors.js';
+import { key } from '../key-specifications.js';
+import { type Command, type CommandContext, rowsOf } from '../spec.js';
+import { readStream } from '../typed-lookup.js';
+import { noSuchGroup, wrongSubcommand } from './consumer-groups.js';
+import { entryRow } from './streams.js';
+
+/** Entries that FULL shows of each list without COUNT. */
+const SHOWN = 10;
+
+type Args = readonly string[];
+
+function streamFor(context: CommandContext, args: Args): StreamValue {
+  const stream = readStream(context, args[2]!);
+  if (stream === undefined) throw NO_SUCH_KEY;
+  return stream;
+}
+
+function groups(context: CommandContext, args: Args): Reply {
+  const stream = streamFor(context, args);
+  return stream.groups.map((group) => {
+    const { name, consumers, pending, lastId, entriesRead } = group;
+    return new MapReply([
+      ...['name', name, 'consumers', consumers.length, 'pending', pending.size],
+      ...['last-delivered-id', formatId(lastId), 'entries-read', entriesRead],
+      ...['lag', lagOf(group, stream)],
+    ]);
+  });
+}
+
+function consumers(context: CommandContext, args: Args): Reply {
+  const group = streamFor(context, args).group(args[3]!);
+  if (group === undefined) return noSuchGroup(args);
+  return group.consumers.map(({ name, pending, seenAt, activeAt }) => {
+    const idle = Math.max(0, context.clock - seenAt);
+    const inactive = activeAt < 0 ? -1 : context.clock - activeAt;
+    return new MapReply([
+      ...['name', name, 'pending', pending.size, 'idle', idle, 'inactive', inactive],
+    ]);
+  });
+}
+
+function stream(context: CommandContext, args: Args): Reply {
+  const found = streamFor(context, args);
+  const count = args.length === 3 ? null : countShown(args);
+  return new MapReply([
+    ...['length', found.size, 'radix-tree-keys', found.nodes.length],
+    // DIVERGES: nodes are in an array.
+    ...['radix-tree-nodes', found.nodes.length + 1],
+    ...['last-generated-id', formatId(found.lastId)],
+    ...['max-deleted-entry-id', formatId(found.maxDeletedId), 'entries-added', found.added],
+    ...['recorded-first-entry-id', formatId(found.firstId)],
+    ...(count === null ? summaryOf(found) : fullOf(found, { count, inScript: context.inScript })),
+  ]);
+}
+
+/** `FULL [COUNT n]` */
+function countShown(args: Args): number {
+  const hasCount = args.length === 6 && args[4]!.toLowerCase() === 'count';
+  if (args[3]!.toLowerCase() !== 'full' || (args.length !== 4 && !hasCount)) {
+    throw wrongSubcommand(args);
+  }
+  const count = hasCount ? integer(args[5]!) : SHOWN;
+  if (count === 0) return Number.POSITIVE_INFINITY;
+  return count < 0 ? SHOWN : count;
+}
+
+function summaryOf(found: StreamValue): Reply[] {
+  const [first, last] = [false, true].map((isReverse) => {
+    const [entry] = found.read(ID_MIN, ID_MAX, 1, isReverse);
+    return entry === undefined ? null : entryRow(entry);
+  });
+  return ['groups', found.groups.length, 'first-entry', first!, 'last-entry', last!];
+}
+
+/** How many entries FULL shows of each list, and to whom. */
+interface Shown {
+  readonly count: number;
+  readonly inScript: boolean;
+}
+
+function fullOf(found: StreamValue, shown: Shown): Reply[] {
+  const entries = newRows(shown.inScript);
+  const range = { start: ID_MIN, end: ID_MAX, limit: shown.count, isReverse: false };
+  found.visit(range, (entry) => entries.push(entryRow(entry)));
+  return [
+    'entries',
+    entries,
+    'groups',
+    found.groups.map((group) => fullGroup(found, group, shown)),
+  ];
+}
+
+function fullGroup(found: StreamValue, group: ConsumerGroup, shown: Shown): Reply {
+  const { name, lastId, entriesRead, pending } = group;
+  const owned = (place: number): Row[] => [group.ownerAt(place).name];
+  return new MapReply([
+    ...['name', name, 'last-delivered-id', formatId(lastId), 'entries-read', entriesRead],
+    ...['lag', lagOf(group, found), 'pel-count', pending.size],
+    ...['pending', pendingOf(group, pending, shown, owned)],
+    ...['consumers', group.consumers.map((consumer) => fullConsumer(group, consumer, shown))],
+  ]);
+}
+
+function fullConsumer(
+  group: ConsumerGroup,
+  { name, seenAt, activeAt, pending }: Consumer,
+  shown: Shown,
+): Reply {
+  return new MapReply([
+    ...['name', name, 'seen-time', seenAt, 'active-time', activeAt, 'pel-count', pending.size],
+    ...['pending', pendingOf(group, pending, shown, () => [])],
+  ]);
+}
+
+/** The first ids of a group or a consumer, each with what `more` returns, time and deliveries. */
+function pendingOf(
+  group: ConsumerGroup,
+  ids: IdTable,
+  shown: Shown,
+  more: (place: number) => Row[],
+): Reply {
+  const rows = newRows(shown.inScript);
+  for (let at = 0; at < ids.end && rows.length < shown.count; at = ids.next(at)) {
+    const id = ids.idAt(at);
+    const place = ids === group.pending ? at : group.pending.find(id);
+    const delivery = [group.deliveredAt(place), group.deliveriesAt(place)];
+    rows.push([formatId(id), ...more(place), ...delivery]);
+  }
+  countLookups(rows.length);
+  return rows;
+}
+
+const row = rowsOf('stream');
+
+export const streamInfoCommands: readonly Command[] = [
+  row('xinfo|consumers', 4, ['readonly'], consumers, {
+    keys: [key(2, 'RO access')],
+    tips: ['nondeterministic_output'],
+    docs: ['5.0.0', 'O(N) for N consumers', 'Describes the consumers of a group.'],
+  }),
+  row('xinfo|groups', 3, ['readonly'], groups, {
+    keys: [key(2, 'RO access')],
+    docs: ['5.0.0', 'O(N) for N groups', 'Describes the consumer groups of a stream.'],
+  }),
+  row('xinfo|stream', -3, ['readonly'], stream, {
+    keys: [key(2, 'RO access')],
+    differs: 'The numbers of radix tree nodes are others: entries are not kept in a tree.',
+    docs: ['5.0.0', 'O(1), with FULL O(N) for N entries shown', 'Describes a stream.'],
+  }),
+];

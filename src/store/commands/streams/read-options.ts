@@ -1,0 +1,101 @@
+// The options of XREAD and XREADGROUP.
+
+import { ErrorReply } from '../../resp/reply.js';
+import { integer, milliseconds } from '../arguments.js';
+import { SYNTAX } from '../errors.js';
+
+const GROUP_IN_XREAD = new ErrorReply(
+  'ERR The GROUP option is only supported by XREADGROUP. You called XREAD instead.',
+);
+const NOACK_IN_XREAD = new ErrorReply(
+  'ERR The NOACK option is only supported by XREADGROUP. You called XREAD instead.',
+);
+const NO_GROUP_OPTION = new ErrorReply('ERR Missing GROUP option for XREADGROUP');
+
+type Args = readonly string[];
+
+interface ReadOptions {
+  /** The most entries of each stream. */
+  count: number;
+  /** How long to wait, ms; null to reply at once. */
+  block: number | null;
+  group: string | null;
+  consumer: string;
+  /** Whether entries count as acknowledged when they are delivered. */
+  noAck: boolean;
+}
+
+export interface ReadRequest extends Readonly<ReadOptions> {
+  readonly keys: readonly string[];
+  /** One for each key. */
+  readonly ids: readonly string[];
+}
+
+export function parseRead(args: Args, isGroup: boolean, inScript: boolean): ReadRequest {
+  const options: ReadOptions = {
+    count: Number.POSITIVE_INFINITY,
+    block: null,
+    group: null,
+    consumer: '',
+    noAck: false,
+  };
+  const keysAt = readOptions(options, args, isGroup, inScript);
+  const count = (args.length - keysAt) / 2;
+  if (!Number.isInteger(count)) throw unbalanced(isGroup);
+  if (isGroup && options.group === null) throw NO_GROUP_OPTION;
+  return { ...options, keys: args.slice(keysAt, keysAt + count), ids: args.slice(keysAt + count) };
+}
+
+/** Returns the position of the first key, which comes after STREAMS. */
+function readOptions(
+  options: ReadOptions,
+  args: Args,
+  isGroup: boolean,
+  inScript: boolean,
+): number {
+  for (let at = 1; ; at++) {
+    const word = args[at]?.toLowerCase();
+    const left = args.length - 1 - at;
+    if (word === 'streams' && left > 0) return at + 1;
+    if (word === 'block' && left > 0) {
+      if (inScript) throw notInScript(args[0]!);
+      options.block = milliseconds(args[++at]!);
+    } else if (word === 'count' && left > 0) {
+      const count = integer(args[++at]!);
+      options.count = count > 0 ? count : Number.POSITIVE_INFINITY;
+    } else if (word === 'group' && left > 1) {
+      if (!isGroup) throw GROUP_IN_XREAD;
+      options.group = args[++at]!;
+      options.consumer = args[++at]!;
+    } else if (word === 'noack') {
+      if (!isGroup) throw NOACK_IN_XREAD;
+      options.noAck = true;
+    } else {
+      throw SYNTAX;
+    }
+  }
+}
+
+function notInScript(name: string): ErrorReply {
+  return new ErrorReply(`ERR ${name} command is not allowed with BLOCK option from scripts`);
+}
+
+function unbalanced(isGroup: boolean): ErrorReply {
+  const [name, symbol] = isGroup ? ['xreadgroup', '>'] : ['xread', '$'];
+  return new ErrorReply(
+    `ERR Unbalanced '${name}' list of streams: ` +
+      `for each stream key an ID or '${symbol}' must be specified.`,
+  );
+}
+
+/** The position of the first key for COMMAND GETKEYS and ACLs, which check no values; or -1. */
+export function findKeys(args: Args): number {
+  const words: Readonly<Record<string, number>> = { block: 1, count: 1, group: 2, noack: 0 };
+  for (let at = 1; at < args.length; at++) {
+    const word = args[at]!.toLowerCase();
+    if (word === 'streams') return at + 1;
+    const more = Object.hasOwn(words, word) ? words[word]! : args.length;
+    at += more;
+  }
+  return -1;
+}

@@ -1,0 +1,167 @@
+// XREAD and XREADGROUP: entries of several streams after given ids. `run` is one attempt, which
+// replies NULL_ARRAY if there are none.
+
+import type { Consumer, ConsumerGroup } from '../../keyspace/consumer-group.js';
+import type { StreamValue } from '../../keyspace/stream.js';
+import {
+  formatId,
+  ID_MAX,
+  ID_MIN,
+  idAfter,
+  idBefore,
+  isBefore,
+  isSameId,
+  type StreamId,
+} from '../../keyspace/stream-id.js';
+import { advance } from '../../keyspace/stream-progress.js';
+import { countEdits, countLookups } from '../../keyspace/work.js';
+import { EntriesReply, ErrorReply, NULL_ARRAY, type Reply } from '../../resp/reply.js';
+import { printable } from '../errors.js';
+import { streamKeys } from '../key-specifications.js';
+import { type Command, type CommandContext, rowsOf } from '../spec.js';
+import { editStream, readStream } from '../typed-lookup.js';
+import { streamId } from './arguments.js';
+import { consumerFor } from './consumer-groups.js';
+import { xreadgroupEffects } from './effects.js';
+import { findKeys, parseRead, type ReadRequest } from './read-options.js';
+import { entryRow } from './streams.js';
+import { waitsForEntries, waitsForNew } from './waits.js';
+
+const NEW_IN_XREAD = new ErrorReply(
+  'ERR The > ID can be specified only when calling XREADGROUP using the GROUP <group> ' +
+    '<consumer> option.',
+);
+const LAST_IN_GROUP = new ErrorReply(
+  'ERR The $ ID is meaningless in the context of XREADGROUP: you want to read the history of ' +
+    'this consumer by specifying a proper ID, or use the > ID to get new messages. The $ ID ' +
+    'would just return an empty result set.',
+);
+
+const END_IN_GROUP = new ErrorReply(LAST_IN_GROUP.text.replaceAll('$ ID', '+ ID'));
+
+type Args = readonly string[];
+
+function xread(context: CommandContext, args: Args): Reply {
+  const { keys, ids, count } = parseRead(args, false, context.inScript);
+  const reads = keys.map((key, i) => {
+    const stream = readStream(context, key);
+    return { key, stream, after: idForRead(ids[i]!, stream, context.level) };
+  });
+  const found: Reply[] = [];
+  for (const { key, stream, after } of reads) {
+    if (stream === undefined || !isBefore(after, stream.lastEntryId)) continue;
+    found.push([key, stream.read(idAfter(after)!, ID_MAX, count).map(entryRow)]);
+  }
+  return found.length === 0 ? NULL_ARRAY : new EntriesReply(found);
+}
+
+function idForRead(text: string, stream: StreamValue | undefined, level: number): StreamId {
+  if (text === '$') return stream?.lastId ?? ID_MIN;
+  // The last entry, or whatever comes next.
+  if (text === '+' && level >= 3) {
+    return stream === undefined || stream.size === 0 ? ID_MIN : idBefore(stream.lastEntryId)!;
+  }
+  if (text === '>') throw NEW_IN_XREAD;
+  return streamId(text);
+}
+
+/** What XREADGROUP reads of one stream. */
+interface GroupRead {
+  readonly key: string;
+  readonly stream: StreamValue;
+  readonly group: ConsumerGroup;
+  /** The highest id for entries that no consumer has got yet. */
+  readonly after: StreamId;
+}
+
+function xreadgroup(context: CommandContext, args: Args): Reply {
+  const request = parseRead(args, true, context.inScript);
+  const reads = request.keys.map((key, i): GroupRead => {
+    const stream = editStream(context, key);
+    const group = stream?.group(request.group!);
+    if (stream === undefined || group === undefined) throw noGroup(key, request.group!);
+    return { key, stream, group, after: idForGroup(request.ids[i]!, context.level) };
+  });
+  const found: Reply[] = [];
+  for (const read of reads) {
+    const consumer = consumerFor(context, read.key, read.group, request.consumer);
+    const entries = isSameId(read.after, ID_MAX)
+      ? deliverNew(read, consumer, request, context.now)
+      : deliverAgain(read, consumer, request.count, context.now);
+    if (entries !== null) found.push([read.key, entries]);
+    context.db.amend(read.key, read.stream);
+  }
+  return found.length === 0 ? NULL_ARRAY : new EntriesReply(found);
+}
+
+function noGroup(key: string, group: string): ErrorReply {
+  const place = `key '${printable(key)}' or consumer group '${printable(group)}'`;
+  return new ErrorReply(`NOGROUP No such ${place} in XREADGROUP with GROUP option`);
+}
+
+function idForGroup(text: string, level: number): StreamId {
+  if (text === '+' && level >= 3) throw END_IN_GROUP;
+  if (text === '$') throw LAST_IN_GROUP;
+  return text === '>' ? ID_MAX : streamId(text);
+}
+
+/** Null if all entries were delivered. */
+function deliverNew(
+  { stream, group }: GroupRead,
+  consumer: Consumer,
+  { count, noAck }: ReadRequest,
+  now: number,
+): Reply[] | null {
+  if (!isBefore(group.lastId, stream.lastEntryId)) return null;
+  const entries = stream.read(idAfter(group.lastId)!, ID_MAX, count);
+  for (const { id } of entries) {
+    advance(group, stream, id);
+    if (noAck) continue;
+    group.setDelivery(group.assign(id, consumer), now, 1);
+    consumer.activeAt = now;
+  }
+  if (!noAck) countEdits(entries.length);
+  return entries.map(entryRow);
+}
+
+/** What the consumer has got and not acknowledged. */
+function deliverAgain(
+  { stream, group, after }: GroupRead,
+  { pending }: Consumer,
+  count: number,
+  now: number,
+): Reply[] {
+  const entries: Reply[] = [];
+  const itemsOf = stream.getInOrder();
+  const first = pending.seek(idAfter(after)!);
+  for (let at = first; at < pending.end && entries.length < count; at = pending.next(at)) {
+    const id = pending.idAt(at);
+    const items = itemsOf(id);
+    entries.push([formatId(id), items ?? NULL_ARRAY]);
+    if (items === undefined) continue;
+    const place = group.pending.find(id);
+    group.setDelivery(place, now, group.deliveriesAt(place) + 1);
+  }
+  countLookups(entries.length);
+  return entries;
+}
+
+const row = rowsOf('stream');
+
+export const streamReadCommands: readonly Command[] = [
+  row('xread', -4, ['readonly', 'blocking'], xread, {
+    keys: [streamKeys(1, 'RO access', findKeys)],
+    waits: waitsForEntries,
+    docs: ['5.0.0', 'O(N) for N entries', 'Returns the entries of streams after given ids.'],
+  }),
+  row('xreadgroup', -7, ['write', 'blocking'], xreadgroup, {
+    keys: [streamKeys(4, 'RO access', findKeys)],
+    waits: waitsForNew,
+    effects: xreadgroupEffects,
+    docs: [
+      '5.0.0',
+      'O(N) for N entries',
+      'Returns new entries to a consumer of a group, or those that it has not acknowledged.',
+    ],
+  }),
+];

@@ -1,0 +1,142 @@
+// The options of XADD and XTRIM: which entries to remove, and whether XADD creates a stream.
+
+import type { PackingLimits } from '../../keyspace/packing-limits.js';
+import type { Trimming } from '../../keyspace/stream.js';
+import { ID_MIN, type StreamId } from '../../keyspace/stream-id.js';
+import { ErrorReply } from '../../resp/reply.js';
+import { integer } from '../arguments.js';
+import { SYNTAX } from '../errors.js';
+import { streamId } from './arguments.js';
+import { isReferencePolicy, type ReferencePolicy, STREAM_REFERENCES_LEVEL } from './references.js';
+
+const TWO_STRATEGIES = new ErrorReply(
+  'ERR syntax error, MAXLEN and MINID options at the same time are not compatible',
+);
+const NO_STRATEGY = new ErrorReply(
+  'ERR syntax error, XTRIM must be called with a trimming strategy',
+);
+const LIMIT_ALONE = new ErrorReply(
+  'ERR syntax error, LIMIT cannot be used without specifying a trimming strategy',
+);
+const LIMIT_OF_EXACT = new ErrorReply(
+  'ERR syntax error, LIMIT cannot be used without the special ~ option',
+);
+const NEGATIVE_LENGTH = new ErrorReply('ERR The MAXLEN argument must be >= 0.');
+const NEGATIVE_LIMIT = new ErrorReply('ERR The LIMIT argument must be >= 0.');
+
+/** Nodes that approximate trimming removes without a LIMIT, and the most entries of them. */
+const NODES_REMOVED = 100;
+const ENTRIES_REMOVED = 1_000_000;
+/** If the entries of a node have no limit. */
+const ENTRIES_REMOVED_OF_LARGE = 10_000;
+
+export interface TrimOptions {
+  /** Null without MAXLEN and MINID. */
+  strategy: 'maxlen' | 'minid' | null;
+  length: number;
+  first: StreamId;
+  approximate: boolean;
+  /** Null if it is not given. */
+  limit: number | null;
+  policy: ReferencePolicy | null;
+  /** NOMKSTREAM. */
+  onlyExisting: boolean;
+  /** Where the first argument is that is no option. */
+  end: number;
+}
+
+/** Reads options from args[2] on. XADD ends them with an id, which is not an error here. */
+export function trimOptions(args: readonly string[], isAdd: boolean, level: number): TrimOptions {
+  const options: TrimOptions = {
+    strategy: null,
+    length: 0,
+    first: ID_MIN,
+    approximate: false,
+    limit: null,
+    policy: null,
+    onlyExisting: false,
+    end: 2,
+  };
+  for (; options.end < args.length; options.end++) {
+    const word = args[options.end]!.toLowerCase();
+    const hasArgument = options.end + 1 < args.length;
+    if (hasArgument && (word === 'maxlen' || word === 'minid')) {
+      readStrategy(args, options, word);
+    } else if (hasArgument && word === 'limit') {
+      options.limit = nonNegativeOr(args[++options.end]!, NEGATIVE_LIMIT);
+    } else if (isAdd && word === 'nomkstream') {
+      options.onlyExisting = true;
+    } else if (
+      isReferencePolicy(word) &&
+      options.policy === null &&
+      level >= STREAM_REFERENCES_LEVEL
+    ) {
+      options.policy = word;
+    } else if (isAdd) {
+      break;
+    } else {
+      throw SYNTAX;
+    }
+  }
+  return options;
+}
+
+function readStrategy(
+  args: readonly string[],
+  options: TrimOptions,
+  strategy: 'maxlen' | 'minid',
+): void {
+  if (options.strategy !== null) throw TWO_STRATEGIES;
+  options.strategy = strategy;
+  const next = args[++options.end]!;
+  if (options.end + 1 < args.length && (next === '~' || next === '=')) {
+    options.approximate = next === '~';
+    options.end++;
+  }
+  const text = args[options.end]!;
+  if (strategy === 'minid') options.first = streamId(text);
+  else options.length = nonNegativeOr(text, NEGATIVE_LENGTH);
+}
+
+function nonNegativeOr(text: string, error: ErrorReply): number {
+  const value = integer(text);
+  if (value < 0) throw error;
+  return value;
+}
+
+/** What the options ask to remove; null for nothing. */
+export function trimmingOf(
+  { strategy, length, first, approximate, limit }: TrimOptions,
+  isAdd: boolean,
+  { streamNodeEntries }: Readonly<PackingLimits>,
+): Trimming | null {
+  if (strategy === null && limit) throw LIMIT_ALONE;
+  if (strategy === null && !isAdd) throw NO_STRATEGY;
+  if (limit !== null && !approximate) throw LIMIT_OF_EXACT;
+  if (strategy === null) return null;
+  const usual = Number.isFinite(streamNodeEntries)
+    ? Math.min(NODES_REMOVED * streamNodeEntries, ENTRIES_REMOVED)
+    : ENTRIES_REMOVED_OF_LARGE;
+  const most = limit ?? (approximate ? usual : 0);
+  return {
+    length: strategy === 'maxlen' ? length : null,
+    first,
+    approximate,
+    limit: most === 0 ? Number.POSITIVE_INFINITY : most,
+  };
+}
+
+/**
+ * A primary rewrites `~` trimming as exact trimming but keeps LIMIT, which is then invalid for
+ * clients and ignored by replicas.
+ */
+export function withoutTrimLimit(args: readonly string[]): readonly string[] {
+  for (let at = 2; at < args.length; at++) {
+    const word = args[at]!.toLowerCase();
+    if (word === 'limit') return args.toSpliced(at, 2);
+    if (word === 'maxlen' || word === 'minid') at += args[at + 1] === '=' ? 2 : 1;
+    // The entry ID ends the options of XADD.
+    else if (/^\d/.test(word)) break;
+  }
+  return args;
+}

@@ -1,0 +1,53 @@
+// What XREAD and XREADGROUP wait for with BLOCK.
+
+import type { Database } from '../../keyspace/database.js';
+import { StreamValue } from '../../keyspace/stream.js';
+import { formatId, isBefore } from '../../keyspace/stream-id.js';
+import { lagOf } from '../../keyspace/stream-progress.js';
+import { WRONG_TYPE } from '../errors.js';
+import type { Waits } from '../key-wait.js';
+import { parseRead } from './read-options.js';
+
+/** All who wait get the entry. Some may wait for later ids: they look at it in vain. */
+export const waitsForEntries: Waits = (args, db, now) => {
+  const { block, keys } = parseRead(args, false, false);
+  if (block === null) return null;
+  const idsAt = args.length - keys.length;
+  // From now on `$` would mean another id.
+  const resolved = args.map((text, i) => {
+    return i >= idsAt && text === '$' ? lastIdOf(keys[i - idsAt]!, db, now) : text;
+  });
+  return {
+    ...{ keys, timeout: block, queue: 'stream', retry: () => resolved },
+    supply(key, db, now) {
+      const value = db.peek(key, now);
+      if (value === undefined) return 0;
+      if (!(value instanceof StreamValue)) return WRONG_TYPE;
+      return value.size === 0 ? 0 : Number.POSITIVE_INFINITY;
+    },
+  };
+};
+
+function lastIdOf(key: string, db: Database, now: number): string {
+  const value = db.peek(key, now);
+  return value instanceof StreamValue ? formatId(value.lastId) : '0-0';
+}
+
+/**
+ * The consumers of a group take entries from each other. If the group is gone, all of them get the
+ * error. What a consumer has got before is never waited for.
+ */
+export const waitsForNew: Waits = (args) => {
+  const { block, keys, ids, group, count } = parseRead(args, true, false);
+  if (block === null || ids.some((id) => id !== '>')) return null;
+  return {
+    ...{ keys, timeout: block, queue: `group ${group}`, retry: () => args },
+    supply(key, db, now) {
+      const stream = db.peek(key, now);
+      const found = stream instanceof StreamValue ? stream.group(group!) : undefined;
+      if (!(stream instanceof StreamValue) || found === undefined) return Number.POSITIVE_INFINITY;
+      if (!isBefore(found.lastId, stream.lastEntryId)) return null;
+      return Math.max(1, Math.ceil((lagOf(found, stream) ?? 1) / count));
+    },
+  };
+};

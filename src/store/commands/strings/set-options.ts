@@ -1,0 +1,86 @@
+// The options of SET, GETEX and MSETEX.
+
+import { argument } from '../arguments.js';
+import { futureDeadline, type TimeUnit } from '../deadlines.js';
+import { SYNTAX } from '../errors.js';
+import {
+  isValueCondition,
+  VALUE_CONDITIONS,
+  VALUE_CONDITIONS_LEVEL,
+  type ValueCondition,
+} from './value-conditions.js';
+
+type ExpiryWord = 'ex' | 'px' | 'exat' | 'pxat';
+
+interface Options {
+  condition: '' | 'nx' | 'xx' | ValueCondition;
+  /** The string or digest that a ValueCondition compares with. */
+  expected: string;
+  get: boolean;
+  /** At most one kind; if it is repeated, the last one counts. */
+  expiry: '' | 'keepttl' | 'persist' | ExpiryWord;
+  amount: string;
+}
+
+const TIMES: Readonly<Record<ExpiryWord, { unit: TimeUnit; relative: boolean }>> = {
+  ex: { unit: 1000, relative: true },
+  px: { unit: 1, relative: true },
+  exat: { unit: 1000, relative: false },
+  pxat: { unit: 1, relative: false },
+};
+
+const MSETEX_ONLY = ['nx', 'xx', 'keepttl'];
+export const MSETEX_OPTIONS: ReadonlySet<string> = new Set([...Object.keys(TIMES), ...MSETEX_ONLY]);
+/** Below feature level 3. */
+const OLD_SET_OPTIONS: ReadonlySet<string> = new Set([...MSETEX_OPTIONS, 'get']);
+const LEVEL_3_SET_OPTIONS: ReadonlySet<string> = new Set([...OLD_SET_OPTIONS, 'ifeq']);
+const SET_OPTIONS: ReadonlySet<string> = new Set([...OLD_SET_OPTIONS, ...VALUE_CONDITIONS]);
+
+export function setOptions(level: number): ReadonlySet<string> {
+  if (level >= VALUE_CONDITIONS_LEVEL) return SET_OPTIONS;
+  return level < 3 ? OLD_SET_OPTIONS : LEVEL_3_SET_OPTIONS;
+}
+
+export const GETEX_OPTIONS: ReadonlySet<string> = new Set([...Object.keys(TIMES), 'persist']);
+
+/** Parses args[from] and what follows. Throws SYNTAX if an option is unknown or excluded. */
+export function parseOptions(
+  words: ReadonlySet<string>,
+  args: readonly string[],
+  from: number,
+): Options {
+  const options: Options = { condition: '', expected: '', get: false, expiry: '', amount: '' };
+  for (let i = from; i < args.length; i++) {
+    const word = args[i]!.toLowerCase();
+    if (!words.has(word)) throw SYNTAX;
+    if (word === 'get') {
+      options.get = true;
+    } else if (word === 'nx' || word === 'xx') {
+      if (options.condition !== '' && options.condition !== word) throw SYNTAX;
+      options.condition = word;
+    } else if (isValueCondition(word)) {
+      // Valkey, which introduced IFEQ, refuses a repeated condition. Redis takes the last one.
+      const isRepeated = options.condition === word && word !== 'ifeq';
+      if (options.condition !== '' && !isRepeated) throw SYNTAX;
+      options.condition = word;
+      options.expected = argument(args, ++i);
+    } else {
+      setExpiry(options, word as Options['expiry']);
+      if (word in TIMES) options.amount = argument(args, ++i);
+    }
+  }
+  return options;
+}
+
+function setExpiry(options: Options, word: Options['expiry']): void {
+  if (options.expiry !== '' && options.expiry !== word) throw SYNTAX;
+  options.expiry = word;
+}
+
+/** The expiry as a Unix time in ms; 0 if there is none. */
+export function optionDeadline(command: string, options: Options, now: number): number {
+  const { expiry } = options;
+  if (expiry === '' || expiry === 'keepttl' || expiry === 'persist') return 0;
+  const { unit, relative } = TIMES[expiry];
+  return futureDeadline(command, options.amount, unit, relative ? now : 0);
+}

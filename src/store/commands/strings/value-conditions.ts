@@ -1,0 +1,38 @@
+// Compare-and-set and compare-and-delete: the conditions that SET and DELEX put on a string.
+
+import { xxh3 } from '../../../base/xxh3.js';
+import { countBytes } from '../../keyspace/work.js';
+import { ErrorReply } from '../../resp/reply.js';
+
+/** Adds DELEX, DIGEST, and the conditions of SET other than IFEQ. */
+export const VALUE_CONDITIONS_LEVEL = 4;
+
+export const VALUE_CONDITIONS = ['ifeq', 'ifne', 'ifdeq', 'ifdne'] as const;
+export type ValueCondition = (typeof VALUE_CONDITIONS)[number];
+
+const DIGEST_LENGTH = 16;
+const BAD_DIGEST = new ErrorReply(`ERR must be exactly ${DIGEST_LENGTH} hexadecimal characters`);
+/** Hashing a byte takes about as long as examining this many. */
+const HASH_COST = 3;
+
+export function isValueCondition(word: string): word is ValueCondition {
+  return (VALUE_CONDITIONS as readonly string[]).includes(word);
+}
+
+export function stringDigest(value: string): string {
+  countBytes(HASH_COST * value.length);
+  return xxh3(Buffer.from(value, 'latin1'));
+}
+
+/** `value` is null for a missing key, which differs from every string and every digest. */
+export function conditionHolds(
+  condition: ValueCondition,
+  operand: string,
+  value: string | null,
+): boolean {
+  const wantsEqual = condition === 'ifeq' || condition === 'ifdeq';
+  if (value === null) return !wantsEqual;
+  if (condition === 'ifeq' || condition === 'ifne') return (value === operand) === wantsEqual;
+  if (operand.length !== DIGEST_LENGTH) throw BAD_DIGEST;
+  return (stringDigest(value) === operand.toLowerCase()) === wantsEqual;
+}

@@ -1,0 +1,258 @@
+// A sequence of strings in chunks of limited length. Operations at both ends take O(1) amortised
+// time; those in the middle change one short array after a walk over the chunk lengths from the
+// nearer end. The division into chunks does not affect any result.
+// Invariants: no chunk is empty or longer than CHUNK_MAX; the chunk lengths add up to `length`.
+
+import { assert } from '../../base/assert.js';
+import { arrayFor } from '../../base/long-array.js';
+import { ownChunk } from './copy-on-write.js';
+import { countReads } from './work.js';
+
+export const CHUNK_MAX = 256;
+
+export class ChunkedList {
+  /**
+   * Replaced when the first chunk is added: an array literal allocates one element, a push into an
+   * empty array seventeen.
+   */
+  #chunks: string[][] = [];
+  #length = 0;
+  /** Chunk and offset of the position last passed to #locate. */
+  #chunk = 0;
+  #offset = 0;
+  #shared: WeakSet<string[]> | null = null;
+
+  get length(): number {
+    return this.#length;
+  }
+
+  /** The element at a position; undefined outside [0, length). */
+  get(at: number): string | undefined {
+    if (at < 0 || at >= this.#length) return undefined;
+    this.#locate(at);
+    return this.#chunks[this.#chunk]![this.#offset];
+  }
+
+  /** Replaces the element at a position in [0, length) and returns the old one. */
+  set(at: number, value: string): string {
+    assert(at >= 0 && at < this.#length, 'list position in range');
+    this.#locate(at);
+    const chunk = this.#own(this.#chunk);
+    const old = chunk[this.#offset]!;
+    chunk[this.#offset] = value;
+    return old;
+  }
+
+  pushHead(value: string): void {
+    const first = this.#chunks[0];
+    if (first === undefined) this.#chunks = [[value]];
+    else if (first.length >= CHUNK_MAX) this.#chunks.unshift([value]);
+    else this.#own(0).unshift(value);
+    this.#length++;
+  }
+
+  pushTail(value: string): void {
+    const last = this.#chunks[this.#chunks.length - 1];
+    if (last === undefined) this.#chunks = [[value]];
+    else if (last.length >= CHUNK_MAX) this.#chunks.push([value]);
+    else this.#own(this.#chunks.length - 1).push(value);
+    this.#length++;
+  }
+
+  popHead(): string | undefined {
+    if (this.#length === 0) return undefined;
+    const first = this.#own(0);
+    const value = first.shift();
+    if (first.length === 0) this.#chunks.shift();
+    this.#length--;
+    return value;
+  }
+
+  popTail(): string | undefined {
+    if (this.#length === 0) return undefined;
+    const last = this.#own(this.#chunks.length - 1);
+    const value = last.pop();
+    if (last.length === 0) this.#chunks.pop();
+    this.#length--;
+    return value;
+  }
+
+  /** Inserts a value before the element at `at`, or at the end when `at` is the length. */
+  insertAt(at: number, value: string): void {
+    assert(at >= 0 && at <= this.#length, 'list position in range');
+    if (at === this.#length) this.pushTail(value);
+    else if (at === 0) this.pushHead(value);
+    else this.#insertInside(at, value);
+  }
+
+  #insertInside(at: number, value: string): void {
+    this.#locate(at);
+    const chunk = this.#own(this.#chunk);
+    chunk.splice(this.#offset, 0, value);
+    if (chunk.length > CHUNK_MAX) {
+      this.#chunks.splice(this.#chunk + 1, 0, chunk.splice(CHUNK_MAX >> 1));
+    }
+    this.#length++;
+  }
+
+  /** Removes and returns the element at a position in [0, length). */
+  removeAt(at: number): string {
+    assert(at >= 0 && at < this.#length, 'list position in range');
+    if (at === 0) return this.popHead()!;
+    if (at === this.#length - 1) return this.popTail()!;
+    this.#locate(at);
+    const chunk = this.#own(this.#chunk);
+    const [removed] = chunk.splice(this.#offset, 1);
+    if (chunk.length < CHUNK_MAX >> 2) this.#join(this.#chunk);
+    this.#length--;
+    return removed!;
+  }
+
+  /**
+   * Removes up to `limit` elements equal to `value`, starting from the head or the tail. Returns
+   * their number.
+   */
+  removeEqual(value: string, limit: number, fromTail: boolean): number {
+    const chunks = this.#chunks;
+    let removed = 0;
+    let read = 0;
+    for (let i = 0; i < chunks.length && removed < limit; i++) {
+      const number = fromTail ? chunks.length - 1 - i : i;
+      if (!chunks[number]!.includes(value)) {
+        read += chunks[number]!.length;
+        continue;
+      }
+      const chunk = this.#own(number);
+      const { length } = chunk;
+      const reach = removeFromChunk(chunk, value, limit - removed, fromTail);
+      removed += length - chunk.length;
+      read += removed === limit ? reach : length;
+    }
+    countReads(read, value);
+    if (removed === 0) return 0;
+    let kept = 0;
+    for (const chunk of chunks) if (chunk.length > 0) chunks[kept++] = chunk;
+    chunks.length = kept;
+    this.#length -= removed;
+    return removed;
+  }
+
+  /** Removes all elements outside [start, end), which must be within [0, length]. */
+  keep(start: number, end: number): void {
+    if (start >= end) {
+      this.#chunks = [];
+      this.#length = 0;
+      return;
+    }
+    this.#locate(end - 1);
+    const last = this.#chunk;
+    this.#own(last).length = this.#offset + 1;
+    this.#chunks.length = last + 1;
+    this.#length = end;
+    this.#locate(start);
+    this.#own(this.#chunk).splice(0, this.#offset);
+    this.#chunks.splice(0, this.#chunk);
+    this.#length = end - start;
+  }
+
+  /** The elements in [start, end), which must be within [0, length]. */
+  slice(start: number, end: number): string[] {
+    if (start >= end) return [];
+    const length = end - start;
+    const result = arrayFor<string>(length);
+    this.#locate(start);
+    let offset = this.#offset;
+    for (let i = this.#chunk, at = 0; at < length; i++) {
+      const chunk = this.#chunks[i]!;
+      const stop = Math.min(chunk.length, offset + length - at);
+      for (; offset < stop; offset++) result[at++] = chunk[offset]!;
+      offset = 0;
+    }
+    return result;
+  }
+
+  /**
+   * Calls `ends` for each element, from the head or the tail, until it returns true. Several times
+   * faster than an iterator.
+   */
+  walk(fromTail: boolean, ends: (value: string) => boolean): void {
+    const chunks = this.#chunks;
+    for (let i = 0; i < chunks.length; i++) {
+      const chunk = chunks[fromTail ? chunks.length - 1 - i : i]!;
+      const last = chunk.length - 1;
+      for (let j = 0; j <= last; j++) if (ends(chunk[fromTail ? last - j : j]!)) return;
+    }
+  }
+
+  *forward(): IterableIterator<string> {
+    for (const chunk of this.#chunks) for (const value of chunk) yield value;
+  }
+
+  copy(): ChunkedList {
+    const copy = new ChunkedList();
+    copy.#shared = this.#shared = new WeakSet(this.#chunks);
+    copy.#chunks = this.#chunks.slice();
+    copy.#length = this.#length;
+    return copy;
+  }
+
+  /** A chunk that may be changed. */
+  #own(number: number): string[] {
+    return ownChunk(this.#chunks, number, this.#shared, (chunk) => chunk.slice());
+  }
+
+  /** Sets #chunk and #offset for a position in [0, length), starting from the nearer end. */
+  #locate(at: number): void {
+    countReads(Math.min(at, this.#length - at) >> 10);
+    if (at < this.#length >> 1) {
+      let chunk = 0;
+      let offset = at;
+      while (offset >= this.#chunks[chunk]!.length) offset -= this.#chunks[chunk++]!.length;
+      this.#chunk = chunk;
+      this.#offset = offset;
+      return;
+    }
+    let chunk = this.#chunks.length - 1;
+    let start = this.#length - this.#chunks[chunk]!.length;
+    while (start > at) start -= this.#chunks[--chunk]!.length;
+    this.#chunk = chunk;
+    this.#offset = at - start;
+  }
+
+  /** Removes an empty chunk, or joins a short chunk with the next one if both are small. */
+  #join(at: number): void {
+    const chunk = this.#own(at);
+    if (chunk.length === 0) {
+      this.#chunks.splice(at, 1);
+      return;
+    }
+    const next = this.#chunks[at + 1];
+    if (next === undefined || chunk.length + next.length > CHUNK_MAX >> 1) return;
+    for (const value of next) chunk.push(value);
+    this.#chunks.splice(at + 1, 1);
+  }
+}
+
+/**
+ * Removes up to `limit` elements equal to `value` from an array. Returns how many it had to read,
+ * from the end where it began.
+ */
+function removeFromChunk(chunk: string[], value: string, limit: number, fromTail: boolean): number {
+  let skipped = 0;
+  if (fromTail) {
+    for (const item of chunk) if (item === value) skipped++;
+    skipped = Math.max(0, skipped - limit);
+  }
+  let seen = 0;
+  let kept = 0;
+  let reach = 0;
+  for (let i = 0; i < chunk.length; i++) {
+    const item = chunk[i]!;
+    const matches = item === value && seen++ >= skipped && seen - skipped <= limit;
+    if (!matches) chunk[kept++] = item;
+    else if (!fromTail) reach = i + 1;
+    else if (reach === 0) reach = chunk.length - i;
+  }
+  chunk.length = kept;
+  return reach;
+}

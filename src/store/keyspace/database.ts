@@ -1,0 +1,436 @@
+// A numbered database: its keys with their values and expiries, and their memory usage. A key whose
+// expiry is at or before `now` does not exist for any lookup, even before it is deleted; `now` is
+// always the replicated time. Every change goes through lookupWrite, set, update, delete or a
+// method for expiries, so that a running snapshot can save the old value (ChangeObserver) and
+// listeners are notified.
+
+import { assert } from '../../base/assert.js';
+import type { Span } from '../../base/latin1.js';
+import type { Rng } from '../../base/rng.js';
+import { DeadlineQueue } from './deadline-queue.js';
+import type { EventName } from './events.js';
+import { ExpiringHashes } from './expiring-hashes.js';
+import type { HashValue } from './hash.js';
+import { type ByteKind, KeyTable, type StoredKey } from './key-table.js';
+import type { PackingLimits } from './packing-limits.js';
+import { KIND } from './record-pages.js';
+import type { Value } from './value.js';
+
+/** Called before each change to a slot, so that the snapshot writer can save the old value. */
+export interface ChangeObserver {
+  beforeChange(table: KeyTable, slot: number): void;
+  /** A new key was inserted. It is not part of the snapshot. */
+  afterInsert(table: KeyTable, slot: number): void;
+}
+
+/** The part of Keyspace used by its databases. */
+export interface DatabaseOwner {
+  dirty: number;
+  readonly stats: { hits: number; misses: number; expired: number; expiredFields: number };
+  readonly onMiss: ((db: number, key: string) => void) | null;
+  readonly onDirty: ((db: number, key: string) => void) | null;
+  readonly onFieldExpired: ((db: number, key: string, field: string) => void) | null;
+  readonly isElsewhere: ((key: string) => boolean) | null;
+  readonly observer: ChangeObserver | null;
+  readonly limits: Readonly<PackingLimits>;
+  noteAccess(table: KeyTable, slot: number): void;
+  /** Records a change and notifies the listeners. */
+  changed(db: number, key: string, event: EventName): void;
+  /** Notifies the listeners of another event of a change already recorded. */
+  notify(db: number, key: string, event: EventName): void;
+}
+
+export class Database {
+  readonly index: number;
+  /** It takes over the data of another server, which alone decides what has expired. */
+  takesImport = false;
+  readonly #keyspace: DatabaseOwner;
+  #table: KeyTable;
+  /** Every slot with an expiry, including expired ones. */
+  #deadlines: DeadlineQueue;
+  #expiringHashes = new ExpiringHashes();
+
+  constructor(index: number, keyspace: DatabaseOwner) {
+    this.index = index;
+    this.#keyspace = keyspace;
+    this.#table = new KeyTable(keyspace.limits);
+    this.#deadlines = new DeadlineQueue(this.#table);
+  }
+
+  /** Number of keys, including expired keys not deleted yet (as for DBSIZE). */
+  get size(): number {
+    return this.#table.size;
+  }
+
+  get volatileSize(): number {
+    return this.#deadlines.size;
+  }
+
+  /** Number of hashes with fields that expire. */
+  get expiringHashes(): number {
+    return this.#expiringHashes.size;
+  }
+
+  /** Whether a key or a field expires. */
+  get hasDeadlines(): boolean {
+    return this.volatileSize > 0 || this.expiringHashes > 0;
+  }
+
+  /** Estimated size of keys and values (memory.ts). */
+  get bytes(): number {
+    return this.#table.bytes;
+  }
+
+  /** For iteration by slot (SCAN, snapshots, sampling). Read only. */
+  get table(): KeyTable {
+    return this.#table;
+  }
+
+  /** The value for a read command. Counts a hit or miss and updates the access stamp. */
+  lookup(key: string, now: number): Value | undefined {
+    const slot = this.#liveSlot(key, now);
+    if (slot < 0) {
+      this.#missed(key);
+      return undefined;
+    }
+    this.#keyspace.stats.hits++;
+    this.#keyspace.noteAccess(this.#table, slot);
+    return this.#table.valueAt(slot);
+  }
+
+  /** The value, without changing counters or the access stamp (TYPE, TTL, OBJECT). */
+  peek(key: string, now: number): Value | undefined {
+    const slot = this.#liveSlot(key, now);
+    return slot < 0 ? undefined : this.#table.valueAt(slot);
+  }
+
+  has(key: string, now: number): boolean {
+    return this.#liveSlot(key, now) >= 0;
+  }
+
+  /** The same for a command that reads: counts a hit or miss (EXISTS, TYPE, TTL). */
+  exists(key: string, now: number): boolean {
+    const exists = this.has(key, now);
+    if (exists) this.#keyspace.stats.hits++;
+    else this.#missed(key);
+    return exists;
+  }
+
+  #missed(key: string): void {
+    this.#keyspace.stats.misses++;
+    this.#keyspace.onMiss?.(this.index, key);
+  }
+
+  /**
+   * The value for a command that writes the key or may do so. To change the value in place, call
+   * this first and `update` afterwards. Deletes the key if it has expired. A running snapshot saves
+   * the current value.
+   */
+  lookupWrite(key: string, now: number): Value | undefined {
+    const slot = this.#slotForWrite(key, now);
+    return slot < 0 ? undefined : this.#table.valueAt(slot);
+  }
+
+  /** As lookupWrite, for a command that does not need the value: whether the key exists. */
+  hasForWrite(key: string, now: number): boolean {
+    return this.#slotForWrite(key, now) >= 0;
+  }
+
+  /** Sets a key to a value with a new expiry (ms since 1970; 0 for none). */
+  set(key: string, value: Value, event: EventName = 'set', expireAt = 0): void {
+    let slot = this.#table.find(key);
+    if (slot < 0) {
+      slot = this.#insert(key, value);
+    } else {
+      this.#keyspace.observer?.beforeChange(this.#table, slot);
+      this.#table.setValue(slot, value);
+      this.#keyspace.noteAccess(this.#table, slot);
+      this.#noteFields(key, value);
+    }
+    this.#changeExpiry(slot, expireAt);
+    this.#keyspace.changed(this.index, key, event);
+  }
+
+  /**
+   * Sets a key to a value and keeps its expiry. Also completes a change in place. Call lookupWrite
+   * first, or the expiry of an expired key would be kept.
+   */
+  update(key: string, value: Value, event: EventName): void {
+    const slot = this.#table.find(key);
+    if (slot < 0) {
+      this.#insert(key, value);
+    } else {
+      this.#table.setValue(slot, value);
+      this.#noteFields(key, value);
+    }
+    this.#keyspace.changed(this.index, key, event);
+  }
+
+  /** Stores a value that has got another encoding but no other content. No listener is notified. */
+  keep(key: string, value: Value): void {
+    const slot = this.#table.find(key);
+    if (slot >= 0) this.#table.setValue(slot, value);
+    this.#keyspace.onDirty?.(this.index, key);
+  }
+
+  /**
+   * Completes a change in place that does not count for WATCH: Redis has such changes of streams.
+   * Listeners get the event, if there is one.
+   */
+  amend(key: string, value: Value, event: EventName | null = null): void {
+    this.keep(key, value);
+    this.#keyspace.dirty++;
+    if (event !== null) this.notify(key, event);
+  }
+
+  /**
+   * Deletes a key; true when it existed. An expired key counts as existing unless lookupWrite was
+   * called first.
+   */
+  delete(key: string, event: EventName = 'del'): boolean {
+    const slot = this.#table.find(key);
+    if (slot < 0) return false;
+    this.#removeSlot(slot, key);
+    this.#keyspace.changed(this.index, key, event);
+    return true;
+  }
+
+  /** Notifies listeners of another event of the last change, such as the expiry of SET with EX. */
+  notify(key: string, event: EventName): void {
+    this.#keyspace.notify(this.index, key, event);
+  }
+
+  /** Expiry in ms since 1970; 0 when the key does not exist or has none. */
+  expireAt(key: string): number {
+    const slot = this.#table.find(key);
+    return slot < 0 ? 0 : this.#table.expireAt(slot);
+  }
+
+  /**
+   * Sets the expiry (ms since 1970, > 0) of an existing key. If it is in the past, the key has
+   * expired.
+   */
+  setExpireAt(key: string, at: number): void {
+    const slot = this.#table.find(key);
+    assert(slot >= 0 && at > 0, 'expiry needs an existing key and a positive time');
+    this.#keyspace.observer?.beforeChange(this.#table, slot);
+    this.#changeExpiry(slot, at);
+    this.#keyspace.changed(this.index, key, 'expire');
+  }
+
+  /** Removes the expiry; true when there was one. */
+  persist(key: string): boolean {
+    const slot = this.#table.find(key);
+    if (slot < 0 || this.#table.expireAt(slot) === 0) return false;
+    this.#keyspace.observer?.beforeChange(this.#table, slot);
+    this.#changeExpiry(slot, 0);
+    this.#keyspace.changed(this.index, key, 'persist');
+    return true;
+  }
+
+  /** The earliest expiry of a key or a field in ms; Infinity when there is none. */
+  nextDeadline(): number {
+    if (this.takesImport) return Number.POSITIVE_INFINITY;
+    const field = this.#expiringHashes.first()?.at ?? Number.POSITIVE_INFINITY;
+    return Math.min(this.#nextKeyDeadline(), field);
+  }
+
+  #nextKeyDeadline(): number {
+    const slot = this.#deadlines.first();
+    return slot < 0 ? Number.POSITIVE_INFINITY : this.#table.expireAt(slot);
+  }
+
+  /**
+   * Deletes up to `budget` keys and then fields expired at `now`, ordered by expiry, then by key,
+   * so that every member deletes the same ones. Returns their number.
+   */
+  deleteExpired(now: number, budget: number): number {
+    if (this.takesImport) return 0;
+    let removed = 0;
+    while (removed < budget && this.#nextKeyDeadline() <= now) {
+      this.#expire(this.#deadlines.first());
+      removed++;
+    }
+    while (removed < budget) {
+      const next = this.#expiringHashes.first();
+      if (next === undefined || next.at > now) break;
+      const slot = this.#table.find(next.key);
+      this.#keyspace.observer?.beforeChange(this.#table, slot);
+      const hash = this.#table.valueAt(slot) as HashValue;
+      removed += this.expireFields(next.key, hash, now, budget - removed);
+    }
+    return removed;
+  }
+
+  /**
+   * Deletes up to `budget` expired fields of a hash that lookupWrite has returned, and the key with
+   * the last of them. Returns their number.
+   */
+  expireFields(key: string, hash: HashValue, now: number, budget?: number): number {
+    const { onFieldExpired } = this.#keyspace;
+    const tell = onFieldExpired && ((field: string) => onFieldExpired(this.index, key, field));
+    const removed = hash.deleteExpired(now, budget, tell);
+    this.#keyspace.stats.expiredFields += removed;
+    this.update(key, hash, 'hexpired');
+    if (hash.size === 0) this.delete(key);
+    return removed;
+  }
+
+  /**
+   * A random key that has not expired, or undefined. Tries a limited number of random slots, then
+   * all in order.
+   */
+  randomKey(rng: Rng, now: number): string | undefined {
+    const slots = this.#table.slotCount;
+    for (let tries = 0; tries < 100 && this.size > 0; tries++) {
+      const key = this.#liveKeyAt(rng.below(slots), now);
+      if (key !== undefined) return key;
+    }
+    for (let slot = 0; slot < slots; slot++) {
+      const key = this.#liveKeyAt(slot, now);
+      if (key !== undefined) return key;
+    }
+    return undefined;
+  }
+
+  /** Calls `visit` with the bytes of each key that has not expired, in slot order. */
+  visitKeys(now: number, visit: (key: Span) => void): void {
+    const table = this.#table;
+    const none = { bytes: Buffer.alloc(0), start: 0, end: 0 };
+    const stored: StoredKey = { kind: KIND.text, key: none, value: { ...none } };
+    for (let slot = 0; slot < table.slotCount; slot++) {
+      const at = table.expireAt(slot);
+      if (!table.isUsed(slot) || this.#isOver(at, now)) continue;
+      if (this.#keyspace.isElsewhere?.(table.keyAt(slot)!)) continue;
+      table.read(slot, stored);
+      visit(stored.key);
+    }
+  }
+
+  /**
+   * The keys that have not expired, in no defined order. Free slots take no time, so that the work
+   * of a script can be counted by keys. The database must not change during the iteration.
+   */
+  *unorderedKeys(now: number): IterableIterator<string> {
+    for (const slot of this.#table.slots()) {
+      const key = this.#liveKeyAt(slot, now);
+      if (key !== undefined) yield key;
+    }
+  }
+
+  /** Deletes all keys. A running snapshot keeps the old table. */
+  flush(): void {
+    this.#table = new KeyTable(this.#keyspace.limits);
+    this.#deadlines = new DeadlineQueue(this.#table);
+    this.#expiringHashes = new ExpiringHashes();
+  }
+
+  /** Swaps the contents of two databases (SWAPDB). */
+  swapWith(other: Database): void {
+    [this.#table, other.#table] = [other.#table, this.#table];
+    [this.#deadlines, other.#deadlines] = [other.#deadlines, this.#deadlines];
+    const hashes = this.#expiringHashes;
+    this.#expiringHashes = other.#expiringHashes;
+    other.#expiringHashes = hashes;
+  }
+
+  /**
+   * Adds a key while a snapshot is loaded, without recording a change. `expireAt` 0 for none. False
+   * when the key already exists.
+   */
+  load(key: Span, value: Value, expireAt: number): boolean {
+    const slot = this.#table.insertBytes(key, value);
+    if (slot >= 0 && hasExpiringFields(value)) this.#noteFields(this.#table.keyAt(slot)!, value);
+    return this.#loaded(slot, expireAt);
+  }
+
+  /** As `load`, for a text or a packed collection that is still bytes. */
+  loadRecord(key: Span, kind: ByteKind, value: Span, expireAt: number): boolean {
+    return this.#loaded(this.#table.insertRecord(key, kind, value), expireAt);
+  }
+
+  #loaded(slot: number, expireAt: number): boolean {
+    if (slot < 0) return false;
+    this.#keyspace.noteAccess(this.#table, slot);
+    this.#changeExpiry(slot, expireAt);
+    return true;
+  }
+
+  #slotForWrite(key: string, now: number): number {
+    const slot = this.#table.find(key);
+    if (slot < 0) return -1;
+    const at = this.#table.expireAt(slot);
+    if (this.#isOver(at, now)) {
+      this.#expire(slot);
+      return -1;
+    }
+    this.#keyspace.noteAccess(this.#table, slot);
+    this.#keyspace.observer?.beforeChange(this.#table, slot);
+    this.#keyspace.onDirty?.(this.index, key);
+    return slot;
+  }
+
+  #liveSlot(key: string, now: number): number {
+    const slot = this.#table.find(key);
+    if (slot < 0) return -1;
+    const at = this.#table.expireAt(slot);
+    return this.#isOver(at, now) ? -1 : slot;
+  }
+
+  #liveKeyAt(slot: number, now: number): string | undefined {
+    const at = this.#table.expireAt(slot);
+    const key = this.#isOver(at, now) ? undefined : this.#table.keyAt(slot);
+    const { isElsewhere } = this.#keyspace;
+    return isElsewhere !== null && key !== undefined && isElsewhere(key) ? undefined : key;
+  }
+
+  /** `at`: an expiry, 0 for none. */
+  #isOver(at: number, now: number): boolean {
+    return at !== 0 && at <= now && !this.takesImport;
+  }
+
+  #insert(key: string, value: Value): number {
+    const slot = this.#table.insert(key, value);
+    this.#keyspace.noteAccess(this.#table, slot);
+    this.#keyspace.observer?.afterInsert(this.#table, slot);
+    this.#keyspace.notify(this.index, key, 'new');
+    this.#noteFields(key, value);
+    return slot;
+  }
+
+  /** Follows a change of a value. */
+  #noteFields(key: string, value: Value): void {
+    const expires = hasExpiringFields(value);
+    if (!expires && this.#expiringHashes.size === 0) return;
+    this.#expiringHashes.note(key, expires ? value.nextExpiry : Number.POSITIVE_INFINITY);
+  }
+
+  #expire(slot: number): void {
+    const key = this.#table.keyAt(slot)!;
+    this.#removeSlot(slot, key);
+    this.#keyspace.stats.expired++;
+    this.#keyspace.changed(this.index, key, 'expired');
+  }
+
+  #removeSlot(slot: number, key: string): void {
+    this.#keyspace.observer?.beforeChange(this.#table, slot);
+    if (this.#table.expireAt(slot) !== 0) this.#deadlines.remove(slot);
+    if (this.#expiringHashes.size > 0) this.#expiringHashes.note(key, Number.POSITIVE_INFINITY);
+    this.#table.remove(slot);
+  }
+
+  /** `at` 0: removes the expiry. */
+  #changeExpiry(slot: number, at: number): void {
+    if (at !== 0) {
+      this.#table.setExpireAt(slot, at);
+      this.#deadlines.update(slot);
+    } else if (this.#table.expireAt(slot) !== 0) {
+      this.#table.setExpireAt(slot, 0);
+      this.#deadlines.remove(slot);
+    }
+  }
+}
+
+function hasExpiringFields(value: Value): value is HashValue {
+  return typeof value === 'object' && value.type === 'hash' && value.volatileSize > 0;
+}

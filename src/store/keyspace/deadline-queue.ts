@@ -1,0 +1,117 @@
+// The slots with an expiry, ordered by expiry, then by key: a binary heap of slot numbers. The
+// order does not depend on slots or history. The owner calls `update` and `remove`, so that each
+// slot with an expiry is in the heap exactly once. It takes eight bytes per slot.
+
+import { assert } from '../../base/assert.js';
+
+/** Where the slots are: a database with keys, or a hash with fields. */
+export interface DeadlineOwner {
+  readonly slotCount: number;
+  expireAt(slot: number): number;
+  /** Whether the name at a slot comes before that at another. */
+  isBefore(slot: number, other: number): boolean;
+}
+
+export class DeadlineQueue {
+  readonly #table: DeadlineOwner;
+  /** The heap, in [0, size). */
+  #slots: Int32Array = new Int32Array(0);
+  /** For each slot, its index in the heap plus one; 0 when it is not in the heap. */
+  #places: Int32Array = new Int32Array(0);
+  #size = 0;
+
+  constructor(table: DeadlineOwner) {
+    this.#table = table;
+  }
+
+  get size(): number {
+    return this.#size;
+  }
+
+  /** The slot that expires first, or -1. */
+  first(): number {
+    return this.#size === 0 ? -1 : this.#slots[0]!;
+  }
+
+  /** The same queue for a copy of its owner. */
+  copy(table: DeadlineOwner): DeadlineQueue {
+    const copy = new DeadlineQueue(table);
+    copy.#slots = this.#slots.slice(0, this.#size);
+    copy.#places = this.#places.slice();
+    copy.#size = this.#size;
+    return copy;
+  }
+
+  /**
+   * Adds a slot, or moves it after its expiry has changed. Call it after setting the expiry in the
+   * table.
+   */
+  update(slot: number): void {
+    if (slot >= this.#places.length) this.#places = grown(this.#places, this.#table.slotCount);
+    let at = this.#places[slot]! - 1;
+    if (at < 0) {
+      at = this.#size++;
+      if (at === this.#slots.length) this.#slots = grown(this.#slots, this.#size);
+      this.#place(at, slot);
+    }
+    this.#sift(at, slot);
+  }
+
+  /** Removes a slot. Call it before removing the key from the table. */
+  remove(slot: number): void {
+    const at = this.#places[slot]! - 1;
+    assert(at >= 0, 'a slot with an expiry is in the queue');
+    this.#places[slot] = 0;
+    const last = this.#slots[--this.#size]!;
+    if (last !== slot) this.#sift(at, last);
+  }
+
+  /** Moves the slot at `at` up or down to its position. */
+  #sift(at: number, slot: number): void {
+    const risen = this.#rise(at, slot);
+    if (risen === at) this.#sink(at, slot);
+  }
+
+  #rise(start: number, slot: number): number {
+    let at = start;
+    while (at > 0) {
+      const parent = (at - 1) >> 1;
+      if (!this.#before(slot, this.#slots[parent]!)) break;
+      this.#place(at, this.#slots[parent]!);
+      at = parent;
+    }
+    this.#place(at, slot);
+    return at;
+  }
+
+  #sink(start: number, slot: number): void {
+    const size = this.#size;
+    let at = start;
+    for (let child = 2 * at + 1; child < size; child = 2 * at + 1) {
+      const right = child + 1;
+      if (right < size && this.#before(this.#slots[right]!, this.#slots[child]!)) child = right;
+      if (!this.#before(this.#slots[child]!, slot)) break;
+      this.#place(at, this.#slots[child]!);
+      at = child;
+    }
+    this.#place(at, slot);
+  }
+
+  #place(at: number, slot: number): void {
+    this.#slots[at] = slot;
+    this.#places[slot] = at + 1;
+  }
+
+  #before(a: number, b: number): boolean {
+    const atA = this.#table.expireAt(a);
+    const atB = this.#table.expireAt(b);
+    if (atA !== atB) return atA < atB;
+    return this.#table.isBefore(a, b);
+  }
+}
+
+function grown(old: Int32Array, needed: number): Int32Array {
+  const next = new Int32Array(Math.max(4, needed, Math.ceil(old.length * 1.5)));
+  next.set(old);
+  return next;
+}

@@ -1,0 +1,471 @@
+// The digest of a data set: 64 bits in two 32-bit halves, the sum of a hash for each key (database,
+// name, type, value, expiry) and for each other part of the state. A sum does not depend on the
+// order, so a snapshot, a load and a separate count give the same result. The hash covers only what
+// commands can see, not encodings or slots. It detects errors, not attacks. It uses 32-bit
+// arithmetic without bigint, and allocates nothing for a string key. A large value is added in
+// steps.
+
+import { putInteger, type Span } from '../../base/latin1.js';
+import { finish as finishSteps, type Steps } from '../../base/steps.js';
+import { PENDING_WORDS } from './consumer-group.js';
+import type { HashValue } from './hash.js';
+import { ID_WORDS, type IdTable } from './id-table.js';
+import { Intset } from './intset.js';
+import { ListValue } from './list.js';
+import type { Listpack } from './listpack.js';
+import { RawString } from './raw-string.js';
+import { SetValue } from './set.js';
+import { SortedSetValue } from './sorted-set.js';
+import { StreamValue } from './stream.js';
+import { formatId } from './stream-id.js';
+import {
+  type CollectionValue,
+  isLarge,
+  type LargeValue,
+  type TypeName,
+  typeName,
+  type Value,
+} from './value.js';
+
+/** Odd constants that mix bits well (the golden ratio and the primes of xxHash32). */
+const M1 = 0x9e3779b1 | 0;
+const M2 = 0x85ebca77 | 0;
+const M3 = 0xc2b2ae3d | 0;
+const M4 = 0x27d4eb2f | 0;
+
+const SEED_A = 0x243f6a88;
+const SEED_B = 0x13198a2e;
+
+const TYPE_TAGS = { string: 1, list: 2, set: 3, zset: 4, hash: 5, stream: 6 } as const;
+/** Used instead of a type for a part of the state that is not a key. */
+const TEXT_TAG = 255;
+
+/** From this length on, copying a text to bytes first is faster. */
+const COPIED_MIN = 24;
+const SCRATCH_BYTES = 64 * 1024;
+const scratch = Buffer.allocUnsafeSlow(SCRATCH_BYTES);
+
+/** The two halves of the current hash. */
+let a = 0;
+let b = 0;
+
+const double = new Float64Array(1);
+const words = new Int32Array(double.buffer);
+
+export class Digest {
+  #low = 0;
+  #high = 0;
+  #keys = 0;
+
+  /** Number of keys added. */
+  get keys(): number {
+    return this.#keys;
+  }
+
+  /** Adds a key. `expireAt`: ms since 1970, 0 for none. */
+  add(db: number, key: string | Span, value: Value, expireAt: number): void {
+    if (isLarge(value)) {
+      finishSteps(this.addLarge(db, key, value, expireAt));
+      return;
+    }
+    beginKey(typeName(value), db, key, expireAt);
+    if (typeof value === 'string') absorb(value);
+    else if (typeof value === 'number') absorb(String(value));
+    else if (value instanceof RawString) absorbSpan(value.view(), 0, value.length);
+    else absorbPacked(value);
+    this.#addKey();
+  }
+
+  /** As `add`, in steps. The value must not change before the last one. */
+  *addLarge(db: number, key: string | Span, value: LargeValue, expireAt: number): Steps {
+    beginKey(value.type, db, key, expireAt);
+    if (value instanceof ListValue) {
+      word(value.length);
+      yield* inSteps(value, absorb);
+    } else if (value instanceof StreamValue) {
+      yield* absorbStream(value);
+    } else {
+      yield* absorbElements(value);
+    }
+    this.#addKey();
+  }
+
+  /** Like `add`, for a string key and value that are still bytes; creates no strings. */
+  addString(db: number, key: Span, value: Span, expireAt: number): void {
+    beginKey('string', db, key, expireAt);
+    absorbSpan(value.bytes, value.start, value.end);
+    this.#addKey();
+  }
+
+  /**
+   * Adds a key whose value is read element by element. The caller calls `add` of the result for
+   * each, and then `end`. `length`: the number of elements, which only a list needs at first.
+   */
+  addElements(
+    db: number,
+    key: Span,
+    type: 'list' | 'set' | 'zset' | 'hash',
+    expireAt: number,
+    length = 0,
+  ): ElementsDigest {
+    beginKey(type, db, key, expireAt);
+    return new ElementsDigest(type === 'list' ? length : null, () => this.#addKey());
+  }
+
+  /** Adds a part of the state that is not a key. */
+  addText(name: string, text: string): void {
+    begin(TEXT_TAG, 0);
+    absorb(name);
+    absorb(text);
+    this.#sum();
+  }
+
+  /** Returns sixteen hexadecimal digits. */
+  toString(): string {
+    return hex(this.#high) + hex(this.#low);
+  }
+
+  #addKey(): void {
+    this.#keys++;
+    this.#sum();
+  }
+
+  #sum(): void {
+    finish();
+    this.#low = (this.#low + a) | 0;
+    this.#high = (this.#high + b) | 0;
+  }
+}
+
+/** The part of a digest for the elements of one value, without the value. */
+export class ElementsDigest {
+  readonly #isList: boolean;
+  readonly #addKey: () => void;
+  #a: number;
+  #b: number;
+  #size = 0;
+  #sumA = 0;
+  #sumB = 0;
+
+  /** Goes on from the current hash. `length`: of a list; null if the order does not matter. */
+  constructor(length: number | null, addKey: () => void) {
+    this.#isList = length !== null;
+    this.#addKey = addKey;
+    if (length !== null) word(length);
+    this.#a = a;
+    this.#b = b;
+  }
+
+  /** Adds an element of a list. */
+  push({ bytes, start, end }: Span): void {
+    a = this.#a;
+    b = this.#b;
+    absorbSpan(bytes, start, end);
+    this.#a = a;
+    this.#b = b;
+  }
+
+  /** Adds a member, or a field with its value and expiry. */
+  add(name: Span, content?: Span | number, expireAt = 0): void {
+    begin(0, 0);
+    absorbSpan(name.bytes, name.start, name.end);
+    if (typeof content === 'number') absorbDouble(content);
+    else if (content !== undefined) absorbSpan(content.bytes, content.start, content.end);
+    if (expireAt !== 0) absorbDouble(expireAt);
+    finish();
+    this.#sumA = (this.#sumA + a) | 0;
+    this.#sumB = (this.#sumB + b) | 0;
+    this.#size++;
+  }
+
+  end(): void {
+    a = this.#a;
+    b = this.#b;
+    if (!this.#isList) {
+      word(this.#size);
+      word(this.#sumA);
+      word(this.#sumB);
+    }
+    this.#addKey();
+  }
+}
+
+/** Whether the text has the form returned by toString. */
+export function isDigest(text: string): boolean {
+  return /^[0-9a-f]{16}$/.test(text);
+}
+
+function hex(half: number): string {
+  return (half >>> 0).toString(16).padStart(8, '0');
+}
+
+function beginKey(type: TypeName, db: number, key: string | Span, expireAt: number): void {
+  begin(TYPE_TAGS[type], db);
+  if (typeof key === 'string') absorb(key);
+  else absorbSpan(key.bytes, key.start, key.end);
+  time(expireAt);
+}
+
+function absorbPacked(value: Exclude<CollectionValue, StreamValue>): void {
+  const { packed } = value;
+  if (value instanceof ListValue) {
+    word(value.length);
+    for (let at = value.packed!.first; at < value.packed!.end; ) at = entry(value.packed!, at);
+    return;
+  }
+  const outer = beginSum();
+  if (packed instanceof Intset) addIntegers(packed);
+  else addEntries(packed!, value.type);
+  endSum(outer, value.size);
+}
+
+function* absorbElements(value: HashValue | SetValue | SortedSetValue): Steps {
+  const outer = beginSum();
+  if (value instanceof SetValue) yield* inSteps(value, (member) => addElement(member));
+  else if (value instanceof SortedSetValue) yield* inSteps(value, (item) => addElement(...item));
+  else yield* inSteps(value.withExpiries(), (item) => addElement(...item));
+  endSum(outer, value.size);
+}
+
+/** Deleted entries count too, since they decide when a node is full. */
+function* absorbStream(stream: StreamValue): Steps {
+  const { nodes, groups, added } = stream;
+  const ids = [stream.firstId, stream.lastId, stream.maxDeletedId].map(formatId);
+  absorb([nodes.length, groups.length, added, ...ids].join());
+  yield* inSteps(nodes, ({ id, pack }) => {
+    absorb(formatId(id));
+    absorbSpan(pack.view(), 0, pack.length);
+  });
+  for (const { name, lastId, entriesRead, pending, consumers } of groups) {
+    absorb(name);
+    absorb([formatId(lastId), entriesRead, consumers.length].join());
+    yield* absorbRows(pending, PENDING_WORDS);
+    for (const consumer of consumers) {
+      absorb(consumer.name);
+      absorb([consumer.seenAt, consumer.activeAt].join());
+      yield* absorbRows(consumer.pending, ID_WORDS);
+    }
+  }
+}
+
+/** Adds the first words of each row. */
+function* absorbRows(table: IdTable, count: number): Steps {
+  word(table.size);
+  yield* inSteps(table.chunks(), ({ words, width, rows }) => {
+    absorbed += rows * width;
+    for (let at = 0; at < rows * width; at += width) {
+      for (let i = 0; i < count; i++) word(words[at + i]!);
+    }
+  });
+}
+
+/** Absorbed in a step, in characters and words. */
+const STEP_LENGTH = 4096;
+/** What an element takes besides its characters. */
+const ELEMENT_LENGTH = 32;
+let absorbed = 0;
+
+/** Calls `absorbItem` for each item. Other digests may be computed between two steps. */
+function* inSteps<T>(items: Iterable<T>, absorbItem: (item: T) => void): Steps {
+  for (const item of items) {
+    absorbItem(item);
+    absorbed += ELEMENT_LENGTH;
+    if (absorbed < STEP_LENGTH) continue;
+    const state = [a, b, sumA, sumB] as const;
+    yield;
+    [a, b, sumA, sumB] = state;
+    absorbed = 0;
+  }
+}
+
+/** The sum over the elements of a collection without an order. */
+let sumA = 0;
+let sumB = 0;
+
+/** Returns the hash so far, for `endSum`. */
+function beginSum(): readonly [a: number, b: number] {
+  sumA = 0;
+  sumB = 0;
+  return [a, b];
+}
+
+function endSum(outer: readonly [a: number, b: number], size: number): void {
+  [a, b] = outer;
+  word(size);
+  word(sumA);
+  word(sumB);
+}
+
+function addElement(name: string, content?: string | number, expireAt = 0): void {
+  begin(0, 0);
+  absorb(name);
+  if (typeof content === 'string') absorb(content);
+  else if (content !== undefined) absorbDouble(content);
+  if (expireAt !== 0) absorbDouble(expireAt);
+  addToSum();
+}
+
+function addToSum(): void {
+  finish();
+  sumA = (sumA + a) | 0;
+  sumB = (sumB + b) | 0;
+}
+
+/** Adds the elements of a listpack without making strings of them. */
+function addEntries(pack: Listpack, type: 'set' | 'hash' | 'zset'): void {
+  for (let at = pack.first; at < pack.end; ) {
+    begin(0, 0);
+    at = entry(pack, at);
+    if (type === 'hash') {
+      at = entry(pack, at);
+    } else if (type === 'zset') {
+      absorbDouble(pack.number(at));
+      at = pack.next(at);
+    }
+    addToSum();
+  }
+}
+
+const digits = Buffer.allocUnsafeSlow(20);
+
+function addIntegers(intset: Intset): void {
+  const { count } = intset;
+  for (let i = 0; i < count; i++) {
+    begin(0, 0);
+    absorbSpan(digits, 0, putInteger(digits, 0, intset.at(i)));
+    addToSum();
+  }
+}
+
+const span: Span = { bytes: Buffer.alloc(0), start: 0, end: 0 };
+
+/** Adds the text of an entry and returns the offset of the next one. */
+function entry(pack: Listpack, at: number): number {
+  pack.span(at, span);
+  absorbSpan(span.bytes, span.start, span.end);
+  return pack.next(at);
+}
+
+function begin(tag: number, db: number): void {
+  a = SEED_A;
+  b = SEED_B;
+  word(tag | (db << 8));
+}
+
+function word(value: number): void {
+  a ^= Math.imul(value, M1);
+  a = (Math.imul((a << 13) | (a >>> 19), M2) + b) | 0;
+  b ^= Math.imul(value, M3);
+  b = (Math.imul((b << 15) | (b >>> 17), M4) + a) | 0;
+}
+
+/** Ms since 1970. */
+function time(ms: number): void {
+  word(ms | 0);
+  word(Math.floor(ms / 2 ** 32));
+}
+
+/** Adding 0 makes -0 equal to 0. */
+function absorbDouble(score: number): void {
+  double[0] = score + 0;
+  word(words[0]!);
+  word(words[1]!);
+}
+
+/**
+ * Adds the characters, eight at a time, and then the length, so that the boundary between two texts
+ * matters. Most of the time of a digest is spent here. Long texts are copied to bytes first, which
+ * are four times as fast to read.
+ */
+function absorb(text: string): void {
+  const { length } = text;
+  absorbed += length;
+  if (length < COPIED_MIN) {
+    absorbCharacters(text);
+  } else {
+    for (let at = 0; at < length; at += SCRATCH_BYTES) {
+      const part = length <= SCRATCH_BYTES ? text : text.slice(at, at + SCRATCH_BYTES);
+      scratch.latin1Write(part, 0, part.length);
+      absorbBytes(scratch, 0, part.length);
+    }
+  }
+  word(length);
+}
+
+/** Like `absorb`, for bytes. */
+function absorbSpan(bytes: Uint8Array, start: number, end: number): void {
+  absorbed += end - start;
+  const whole = start + ((end - start) & ~7);
+  absorbBytes(bytes, start, whole);
+  let x = a;
+  let y = b;
+  // As `word` for each byte that is left, and for the length.
+  for (let at = whole; at <= end; at++) {
+    const value = at < end ? bytes[at]! : end - start;
+    x ^= Math.imul(value, M1);
+    x = (Math.imul((x << 13) | (x >>> 19), M2) + y) | 0;
+    y ^= Math.imul(value, M3);
+    y = (Math.imul((y << 15) | (y >>> 17), M4) + x) | 0;
+  }
+  a = x;
+  b = y;
+}
+
+function absorbCharacters(text: string): void {
+  const { length } = text;
+  let x = a;
+  let y = b;
+  let at = 0;
+  for (; at + 8 <= length; at += 8) {
+    const k =
+      text.charCodeAt(at) |
+      (text.charCodeAt(at + 1) << 8) |
+      (text.charCodeAt(at + 2) << 16) |
+      (text.charCodeAt(at + 3) << 24);
+    const l =
+      text.charCodeAt(at + 4) |
+      (text.charCodeAt(at + 5) << 8) |
+      (text.charCodeAt(at + 6) << 16) |
+      (text.charCodeAt(at + 7) << 24);
+    x ^= Math.imul(k, M1);
+    x = (Math.imul((x << 13) | (x >>> 19), M2) + y) | 0;
+    y ^= Math.imul(l, M3);
+    y = (Math.imul((y << 15) | (y >>> 17), M4) + x) | 0;
+  }
+  a = x;
+  b = y;
+  for (; at < length; at++) word(text.charCodeAt(at));
+}
+
+/** Adds bytes. Their number must be a multiple of eight except at the end of a text. */
+function absorbBytes(bytes: Uint8Array, start: number, end: number): void {
+  let x = a;
+  let y = b;
+  let at = start;
+  for (; at + 8 <= end; at += 8) {
+    const k = bytes[at]! | (bytes[at + 1]! << 8) | (bytes[at + 2]! << 16) | (bytes[at + 3]! << 24);
+    const l =
+      bytes[at + 4]! | (bytes[at + 5]! << 8) | (bytes[at + 6]! << 16) | (bytes[at + 7]! << 24);
+    x ^= Math.imul(k, M1);
+    x = (Math.imul((x << 13) | (x >>> 19), M2) + y) | 0;
+    y ^= Math.imul(l, M3);
+    y = (Math.imul((y << 15) | (y >>> 17), M4) + x) | 0;
+  }
+  a = x;
+  b = y;
+  for (; at < end; at++) word(bytes[at]!);
+}
+
+/** Mixes both halves, so that every bit depends on all others. */
+function finish(): void {
+  a = (a + b) | 0;
+  b = (b + a) | 0;
+  a = Math.imul(a ^ (a >>> 16), M2);
+  a = Math.imul(a ^ (a >>> 13), M3);
+  a ^= a >>> 16;
+  b = Math.imul(b ^ (b >>> 15), M4);
+  b = Math.imul(b ^ (b >>> 13), M1);
+  b ^= b >>> 16;
+  a = (a + b) | 0;
+  b = (b + a) | 0;
+}

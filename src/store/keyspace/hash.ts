@@ -1,0 +1,262 @@
+// The value of a hash. A small one is a listpack in which fields and values alternate, in the order
+// of insertion. A large one is a table (field-table.ts), and stays one. The bytes, or the order in
+// the table, are the whole state: a hash rebuilt with `restore` gives the same results for all
+// later edits, random choices and scans. A hash whose fields expire is a table.
+
+import { assert } from '../../base/assert.js';
+import { FieldTable } from './field-table.js';
+import { Listpack } from './listpack.js';
+import { MutableValue } from './memory.js';
+import { DEFAULT_LIMITS, type PackingLimits } from './packing-limits.js';
+import { countEdits } from './work.js';
+
+export type HashEncoding = 'listpack' | 'hashtable';
+
+export class HashValue extends MutableValue {
+  readonly type = 'hash';
+  readonly #limits: Readonly<PackingLimits>;
+  #pack: Listpack | null;
+  /** Null while the hash is packed. */
+  #table: FieldTable | null = null;
+  /** The hash without fields that expired before it was changed again, for reads. */
+  #live: { readonly hash: HashValue; readonly since: number } | null = null;
+
+  constructor(limits: Readonly<PackingLimits> = DEFAULT_LIMITS, pack = new Listpack()) {
+    super();
+    this.#limits = limits;
+    this.#pack = pack;
+  }
+
+  /** Rebuilds a hash from its fields in order, whatever the limits. None may be repeated. */
+  static restore(
+    entries: Iterable<readonly [field: string, value: string]>,
+    encoding: HashEncoding,
+    limits: Readonly<PackingLimits> = DEFAULT_LIMITS,
+  ): HashValue {
+    const hash = new HashValue(limits);
+    if (encoding === 'hashtable') hash.convertToHashtable();
+    for (const [field, value] of entries) hash.#append(field, value);
+    countEdits(hash.size);
+    return hash;
+  }
+
+  /** The same fields, values, expiries and order. */
+  copy(): HashValue {
+    if (this.#pack !== null) return HashValue.restore(this, 'listpack', this.#limits);
+    countEdits(this.size);
+    return this.#with(this.#table!.copy());
+  }
+
+  /** Null for a hashtable. */
+  get packed(): Listpack | null {
+    return this.#pack;
+  }
+
+  get bytes(): number {
+    return this.#pack === null ? this.#table!.bytes : this.#pack.length;
+  }
+
+  get size(): number {
+    return this.#pack === null ? this.#table!.size : this.#pack.count >> 1;
+  }
+
+  get encoding(): HashEncoding {
+    return this.#pack === null ? 'hashtable' : 'listpack';
+  }
+
+  has(field: string): boolean {
+    return this.#pack === null ? this.#table!.has(field) : this.#find(field) >= 0;
+  }
+
+  get(field: string): string | undefined {
+    const pack = this.#pack;
+    if (pack === null) return this.#table!.get(field);
+    const at = this.#find(field);
+    return at < 0 ? undefined : pack.text(pack.next(at));
+  }
+
+  /** Returns true when the field is new. */
+  set(field: string, value: string): boolean {
+    const limits = this.#limits;
+    if (field.length > limits.hashValueBytes || value.length > limits.hashValueBytes) {
+      this.convertToHashtable();
+    }
+    const pack = this.#pack;
+    if (pack === null) return this.#table!.set(field, value);
+    const at = this.#find(field);
+    if (at >= 0) {
+      pack.replace(pack.next(at), value);
+      return false;
+    }
+    if (this.size >= limits.hashEntries) this.convertToHashtable();
+    this.#append(field, value);
+    return true;
+  }
+
+  /** Returns true when the field existed. */
+  delete(field: string): boolean {
+    const pack = this.#pack;
+    if (pack === null) return this.#table!.delete(field);
+    const at = this.#find(field);
+    if (at >= 0) pack.remove(at, pack.next(pack.next(at)), 2);
+    return at >= 0;
+  }
+
+  /** The number of fields that expire. */
+  get volatileSize(): number {
+    return this.#table?.volatileSize ?? 0;
+  }
+
+  /** When the next field expires, in ms since 1970; Infinity if none does. */
+  get nextExpiry(): number {
+    const first = this.#table?.firstExpiring ?? -1;
+    return first < 0 ? Number.POSITIVE_INFINITY : this.#table!.expireAt(first);
+  }
+
+  /** When a field expires, in ms since 1970; 0 for never, -1 for no such field. */
+  expireAt(field: string): number {
+    const table = this.#table;
+    if (table === null) return this.has(field) ? 0 : -1;
+    const position = table.find(field);
+    return position < 0 ? -1 : table.expireAt(position);
+  }
+
+  expireAtPosition(position: number): number {
+    return this.#table?.expireAt(position) ?? 0;
+  }
+
+  /** Sets when an existing field expires; 0 for never. */
+  setExpireAt(field: string, at: number): void {
+    if (at === 0 && this.volatileSize === 0) return;
+    this.convertToHashtable();
+    this.#table!.setExpireAt(this.#table!.find(field), at);
+  }
+
+  /**
+   * Deletes up to `budget` fields expired at `now`, by expiry, then by name. Returns their number;
+   * `onDelete` gets their names.
+   */
+  deleteExpired(
+    now: number,
+    budget = Number.POSITIVE_INFINITY,
+    onDelete: ((field: string) => void) | null = null,
+  ): number {
+    this.#live = null;
+    let removed = 0;
+    for (; removed < budget && this.nextExpiry <= now; removed++) {
+      const table = this.#table!;
+      const [field] = table.at(table.firstExpiring);
+      table.delete(field);
+      onDelete?.(field);
+    }
+    return removed;
+  }
+
+  /** The value of a field, unless it has expired by then. */
+  getAt(now: number, field: string): string | undefined {
+    if (this.nextExpiry > now) return this.get(field);
+    const end = this.expireAt(field);
+    return end > 0 && end <= now ? undefined : this.get(field);
+  }
+
+  hasExpired(now: number, position: number): boolean {
+    const end = this.expireAtPosition(position);
+    return end > 0 && end <= now;
+  }
+
+  /** The hash as it is at a time: itself, or a copy without the fields that have expired by then. */
+  liveAt(now: number): HashValue {
+    if (this.nextExpiry > now) return this;
+    const known = this.#live;
+    if (known !== null && known.since <= now && known.hash.nextExpiry > now) return known.hash;
+    const hash = this.copy();
+    hash.deleteExpired(now);
+    this.#live = { hash, since: now };
+    return hash;
+  }
+
+  /** Field and value at a position in [0, size). */
+  at(position: number): [field: string, value: string] {
+    const pack = this.#pack;
+    if (pack === null) return this.#table!.at(position);
+    assert(position < this.size, 'hash position in range');
+    const at = pack.seek(2 * position);
+    return [pack.text(at), pack.text(pack.next(at))];
+  }
+
+  /** Fields and values in turn, in order of position. */
+  toArray(): string[] {
+    return this.#collect(true, true);
+  }
+
+  fields(): string[] {
+    return this.#collect(true, false);
+  }
+
+  values(): string[] {
+    return this.#collect(false, true);
+  }
+
+  /** In order of position. The hash must not change during the iteration. */
+  *[Symbol.iterator](): IterableIterator<[field: string, value: string]> {
+    const table = this.#table;
+    if (table !== null) {
+      for (let i = 0; i < table.size; i++) yield table.at(i);
+      return;
+    }
+    const items = this.toArray();
+    for (let i = 0; i < items.length; i += 2) yield [items[i]!, items[i + 1]!];
+  }
+
+  /** Each field with its value and when it expires, in order of position; 0 for never. */
+  *withExpiries(): IterableIterator<[field: string, value: string, expireAt: number]> {
+    for (let i = 0; i < this.size; i++) yield [...this.at(i), this.expireAtPosition(i)];
+  }
+
+  /** See `frozen` in value.ts. Not for a packed one. */
+  freeze(): HashValue {
+    return this.#with(this.#table!.freeze());
+  }
+
+  #with(table: FieldTable): HashValue {
+    const hash = new HashValue(this.#limits);
+    hash.#pack = null;
+    hash.#table = table;
+    return hash;
+  }
+
+  /** Changes to the encoding for large hashes, which is permanent. */
+  convertToHashtable(): void {
+    if (this.#pack === null) return;
+    const items = this.toArray();
+    this.#table = new FieldTable();
+    this.#pack = null;
+    for (let i = 0; i < items.length; i += 2) this.#table.set(items[i]!, items[i + 1]!);
+  }
+
+  #find(field: string): number {
+    return this.#pack!.find(field, this.#pack!.first, 2);
+  }
+
+  #append(field: string, value: string): void {
+    if (this.#pack === null) {
+      this.#table!.set(field, value);
+    } else {
+      this.#pack.push(field);
+      this.#pack.push(value);
+    }
+  }
+
+  #collect(fields: boolean, values: boolean): string[] {
+    const pack = this.#pack;
+    if (pack === null) return this.#table!.toArray(fields, values);
+    const items: string[] = [];
+    for (let at = pack.first; at < pack.end; ) {
+      if (fields) items.push(pack.text(at));
+      at = pack.next(at);
+      if (values) items.push(pack.text(at));
+      at = pack.next(at);
+    }
+    return items;
+  }
+}

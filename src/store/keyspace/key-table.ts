@@ -1,0 +1,431 @@
+// The keys of a database with their values, expiries and access stamps, by slot. A key keeps its
+// slot until it is deleted, so SCAN cursors, snapshots, random choice and eviction sampling all use
+// slot numbers. The slot freed last is reused first, so members with the same history have the same
+// layout.
+// Keys, short strings and small collections are bytes in pages (record-pages.ts). Other values are
+// objects, to which the record refers. A value read from a record is made for the reader: after a
+// change it has to be stored again, and a packed one is valid until its key changes.
+
+import { assert } from '../../base/assert.js';
+import { copyBytes, copyPiece, latin1, putLatin1, type Span } from '../../base/latin1.js';
+import { Column } from './column.js';
+import { KEY_BYTES } from './memory.js';
+import { DEFAULT_LIMITS, type PackingLimits } from './packing-limits.js';
+import {
+  KIND,
+  type Kind,
+  keyWordOf,
+  type RecordOwner,
+  RecordPages,
+  roomAt,
+  unitsOf,
+  wordOf,
+} from './record-pages.js';
+import { SlotIndex } from './slot-index.js';
+import { SoughtKey } from './sought-key.js';
+import { kindOf, openPacked, type Value, valueBytes } from './value.js';
+
+/** Longer strings are kept as JavaScript strings. */
+const TEXT_BYTES_MAX = 16_384;
+/** Larger packed collections keep their own bytes, so that an edit does not copy them twice. */
+const PACKED_BYTES_MAX = 2048;
+
+/** What a record holds: the bytes of the key and of the value, if the value has any. */
+export interface StoredKey {
+  kind: Kind;
+  readonly key: Span;
+  readonly value: Span;
+}
+
+type StoredObject = Exclude<Value, number>;
+/** Kinds whose bytes can come from a file. */
+export type ByteKind = Exclude<Kind, typeof KIND.number | typeof KIND.reference>;
+
+const sought = new SoughtKey();
+
+export class KeyTable implements RecordOwner {
+  readonly #limits: Readonly<PackingLimits>;
+  readonly #records = new RecordPages();
+  readonly #index = new SlotIndex();
+  /** Two for each slot: the position of its record, 0 if it is free, and the access stamp. */
+  readonly #slots = new Column(Uint32Array);
+  /** In ms since 1970, 0 for none. */
+  readonly #expires = new Column(Float64Array);
+  /** The free slots in [0, freeCount), in reverse order of reuse. */
+  #free = new Uint32Array(0);
+  #freeCount = 0;
+  #slotCount = 0;
+  readonly #objects: (StoredObject | undefined)[] = [];
+  readonly #freeObjects: number[] = [];
+  #bytes = 0;
+  /** What `find` found last; null if it has been removed. */
+  #lastKey: string | null = null;
+  #lastSlot = -1;
+  #lastHash = 0;
+
+  constructor(limits: Readonly<PackingLimits> = DEFAULT_LIMITS) {
+    this.#limits = limits;
+  }
+
+  get size(): number {
+    return this.#slotCount - this.#freeCount;
+  }
+
+  /** Number of slots, used and free. */
+  get slotCount(): number {
+    return this.#slotCount;
+  }
+
+  /** Estimated size of keys and values (memory.ts). */
+  get bytes(): number {
+    return this.#bytes;
+  }
+
+  /** Whether commands that need memory must be refused (record-pages.ts). */
+  get isFull(): boolean {
+    return this.#records.isFull;
+  }
+
+  /** The slot of a key, or -1. */
+  find(key: string): number {
+    // A command that changes a value looks for its key twice.
+    if (key === this.#lastKey) return this.#lastSlot;
+    sought.setText(key);
+    const slot = this.#index.find(sought.hash, this);
+    if (slot >= 0) {
+      this.#lastKey = key;
+      this.#lastSlot = slot;
+      this.#lastHash = sought.hash;
+    }
+    return slot;
+  }
+
+  /** Whether a slot has the key that is being looked for. */
+  holds(slot: number): boolean {
+    const position = this.#slots.get(2 * slot);
+    const { words } = this.#records.pageOf(position);
+    if (words[wordOf(position) + 1]! >>> 3 !== sought.length) return false;
+    return sought.matches(words, keyWordOf(position));
+  }
+
+  /** The slots in use, in no defined order. Free slots take no time. */
+  slots(): IterableIterator<number> {
+    return this.#index.slots();
+  }
+
+  isUsed(slot: number): boolean {
+    return this.#slots.get(2 * slot) !== 0;
+  }
+
+  keyAt(slot: number): string | undefined {
+    const position = this.#slots.get(2 * slot);
+    if (position === 0) return undefined;
+    const { bytes, words } = this.#records.pageOf(position);
+    const start = 4 * keyWordOf(position);
+    return latin1(bytes, start, start + (words[wordOf(position) + 1]! >>> 3));
+  }
+
+  valueAt(slot: number): Value | undefined {
+    const position = this.#slots.get(2 * slot);
+    if (position === 0) return undefined;
+    const { bytes, words } = this.#records.pageOf(position);
+    const word = wordOf(position);
+    const head = words[word + 1]!;
+    const size = words[word + 2]!;
+    const start = 4 * keyWordOf(position) + (head >>> 3);
+    const kind = (head & 7) as Kind;
+    if (kind === KIND.text) return latin1(bytes, start, start + size);
+    if (kind === KIND.reference) return this.#objects[size];
+    if (kind === KIND.number) return integerAt(bytes, start, start + size);
+    return openPacked(kind, this.#limits, bytes, start, size >>> 16);
+  }
+
+  /** Describes the record of a used slot. Valid until the key changes. */
+  read(slot: number, stored: StoredKey): void {
+    const position = this.#slots.get(2 * slot);
+    const { bytes, words } = this.#records.pageOf(position);
+    const head = words[wordOf(position) + 1]!;
+    const { key, value } = stored;
+    stored.kind = (head & 7) as Kind;
+    key.bytes = bytes;
+    key.start = 4 * keyWordOf(position);
+    key.end = key.start + (head >>> 3);
+    value.bytes = bytes;
+    value.start = key.end;
+    value.end = key.end + roomAt(words, wordOf(position));
+  }
+
+  /** Estimated size of a key and its value. */
+  bytesAt(slot: number): number {
+    const position = this.#slots.get(2 * slot);
+    const { words } = this.#records.pageOf(position);
+    return KEY_BYTES + (words[wordOf(position) + 1]! >>> 3) + this.#valueBytesAt(position);
+  }
+
+  /** Whether the key of a used slot comes before that of another, in the order of their bytes. */
+  isBefore(slot: number, other: number): boolean {
+    const a = this.#slots.get(2 * slot);
+    const b = this.#slots.get(2 * other);
+    const pageA = this.#records.pageOf(a);
+    const pageB = this.#records.pageOf(b);
+    const [startA, startB] = [4 * keyWordOf(a), 4 * keyWordOf(b)];
+    const lengthA = pageA.words[wordOf(a) + 1]! >>> 3;
+    const lengthB = pageB.words[wordOf(b) + 1]! >>> 3;
+    for (let i = 0; i < lengthA && i < lengthB; i++) {
+      const difference = pageA.bytes[startA + i]! - pageB.bytes[startB + i]!;
+      if (difference !== 0) return difference < 0;
+    }
+    return lengthA < lengthB;
+  }
+
+  /** Adds a key that does not exist yet and returns its slot. */
+  insert(key: string, value: Value): number {
+    sought.setText(key);
+    return this.#insertSought(value);
+  }
+
+  /** As `insert`, for a key that is still bytes; -1 if it exists. */
+  insertBytes(key: Span, value: Value): number {
+    return this.#seek(key) ? -1 : this.#insertSought(value);
+  }
+
+  /** As insertBytes, for a value that is bytes too: a text, or a packed collection. */
+  insertRecord(key: Span, kind: ByteKind, value: Span): number {
+    if (this.#seek(key)) return -1;
+    const { bytes, start, end } = value;
+    const length = end - start;
+    if (length > (kind === KIND.text ? TEXT_BYTES_MAX : PACKED_BYTES_MAX)) {
+      return this.#insertSought(
+        kind === KIND.text
+          ? latin1(bytes, start, end)
+          : openPacked(kind, this.#limits, bytes, start, length),
+      );
+    }
+    const slot = this.#takeSlot();
+    const position = this.#place(slot, kind, length);
+    const { bytes: target, words } = this.#records.pageOf(position);
+    if (kind !== KIND.text) words[wordOf(position) + 2] = length | (length << 16);
+    this.#bytes += KEY_BYTES + sought.length + length;
+    copyPiece(bytes, start, end, target, 4 * keyWordOf(position) + sought.length);
+    this.#compactIfDue();
+    return slot;
+  }
+
+  setValue(slot: number, value: Value): void {
+    const old = this.#slots.get(2 * slot);
+    const { words } = this.#records.pageOf(old);
+    const word = wordOf(old);
+    const keyLength = words[word + 1]! >>> 3;
+    const oldRoom = roomAt(words, word);
+    this.#bytes -= this.#valueBytesAt(old);
+    if ((words[word + 1]! & 7) === KIND.reference) this.#dropObject(words[word + 2]!);
+    const kind = storedKind(value);
+    const room = roomFor(kind, value, oldRoom);
+    const units = unitsOf(keyLength, room);
+    let position = old;
+    if (units !== unitsOf(keyLength, oldRoom)) {
+      position = this.#records.reserve(units);
+      this.#moveKey(old, position, keyLength);
+      this.#records.free(old, unitsOf(keyLength, oldRoom));
+      this.#slots.set(2 * slot, position);
+    }
+    this.#writeValue(position, kind, keyLength, value, room);
+    this.#compactIfDue();
+  }
+
+  remove(slot: number): void {
+    const position = this.#slots.get(2 * slot);
+    const { bytes, words } = this.#records.pageOf(position);
+    const word = wordOf(position);
+    const keyLength = words[word + 1]! >>> 3;
+    const isLast = this.#lastKey !== null && slot === this.#lastSlot;
+    if (!isLast) {
+      const start = 4 * keyWordOf(position);
+      sought.setBytes(bytes, start, start + keyLength);
+    }
+    this.#index.remove(isLast ? this.#lastHash : sought.hash, slot);
+    this.#bytes -= this.bytesAt(slot);
+    if ((words[word + 1]! & 7) === KIND.reference) this.#dropObject(words[word + 2]!);
+    this.#records.free(position, unitsOf(keyLength, roomAt(words, word)));
+    this.#slots.set(2 * slot, 0);
+    if (this.#expires.get(slot) !== 0) this.#expires.set(slot, 0);
+    if (isLast) this.#lastKey = null;
+    this.#pushFree(slot);
+    this.#compactIfDue();
+  }
+
+  /** The free slots, in reverse order of reuse. */
+  get freeSlots(): Uint32Array {
+    return this.#free.subarray(0, this.#freeCount);
+  }
+
+  /**
+   * Prepares an empty table for loading. The next keys inserted get the slots below `slotCount`
+   * that are not in `free`, in ascending order; after them `free` is used. So a loaded table
+   * behaves like the saved one.
+   */
+  setLayout(slotCount: number, free: Uint32Array): void {
+    assert(this.#slotCount === 0, 'the layout is set in an empty table');
+    const isFree = new Uint8Array(slotCount);
+    for (const slot of free) {
+      isFree[slot] = 1;
+      this.#pushFree(slot);
+    }
+    for (let slot = slotCount - 1; slot >= 0; slot--) if (isFree[slot] === 0) this.#pushFree(slot);
+    this.#slotCount = slotCount;
+  }
+
+  /** Makes room in the index of an empty table for keys that will be loaded. */
+  expect(keys: number): void {
+    if (this.size === 0) this.#index.reserve(keys);
+  }
+
+  expireAt(slot: number): number {
+    return this.#expires.get(slot);
+  }
+
+  setExpireAt(slot: number, at: number): void {
+    this.#expires.set(slot, at);
+  }
+
+  /** Access stamps (Keyspace.markAccess) are not replicated. */
+  accessAt(slot: number): number {
+    return this.#slots.get(2 * slot + 1);
+  }
+
+  setAccess(slot: number, stamp: number): void {
+    this.#slots.set(2 * slot + 1, stamp);
+  }
+
+  moved(slot: number, position: number): void {
+    this.#slots.set(2 * slot, position);
+  }
+
+  #compactIfDue(): void {
+    if (this.#records.isDue) this.#records.compact(this);
+  }
+
+  #seek({ bytes, start, end }: Span): boolean {
+    sought.setBytes(bytes, start, end);
+    return this.#index.find(sought.hash, this) >= 0;
+  }
+
+  #insertSought(value: Value): number {
+    const kind = storedKind(value);
+    const slot = this.#takeSlot();
+    const room = roomFor(kind, value, 0);
+    const position = this.#place(slot, kind, room);
+    this.#bytes += KEY_BYTES + sought.length;
+    this.#writeValue(position, kind, sought.length, value, room);
+    this.#compactIfDue();
+    return slot;
+  }
+
+  #takeSlot(): number {
+    return this.#freeCount > 0 ? this.#free[--this.#freeCount]! : this.#slotCount++;
+  }
+
+  #pushFree(slot: number): void {
+    if (this.#freeCount === this.#free.length) {
+      const grown = new Uint32Array(Math.max(64, 2 * this.#freeCount));
+      grown.set(this.#free);
+      this.#free = grown;
+    }
+    this.#free[this.#freeCount++] = slot;
+  }
+
+  /** Makes a record with the key that is being looked for, and enters it in the index. */
+  #place(slot: number, kind: Kind, size: number): number {
+    const { length } = sought;
+    const position = this.#records.reserve(unitsOf(length, size));
+    const { words } = this.#records.pageOf(position);
+    const word = wordOf(position);
+    words[word] = slot;
+    words[word + 1] = (length << 3) | kind;
+    words[word + 2] = size;
+    sought.writeTo(words, keyWordOf(position));
+    this.#slots.set(2 * slot, position);
+    this.#slots.set(2 * slot + 1, 0);
+    this.#index.add(sought.hash, slot);
+    return position;
+  }
+
+  #moveKey(from: number, to: number, keyLength: number): void {
+    const source = this.#records.pageOf(from);
+    const target = this.#records.pageOf(to);
+    target.words[wordOf(to)] = source.words[wordOf(from)]!;
+    const start = 4 * keyWordOf(from);
+    copyBytes(source.bytes, start, start + keyLength, target.bytes, 4 * keyWordOf(to));
+  }
+
+  #writeValue(position: number, kind: Kind, keyLength: number, value: Value, room: number): void {
+    const { bytes, words } = this.#records.pageOf(position);
+    const word = wordOf(position);
+    const length = valueBytes(value);
+    const at = 4 * keyWordOf(position) + keyLength;
+    words[word + 1] = (keyLength << 3) | kind;
+    if (kind === KIND.reference) {
+      words[word + 2] = this.#keepObject(value as StoredObject);
+    } else if (typeof value === 'object') {
+      words[word + 2] = length | (room << 16);
+      value.packed!.store(bytes, at, room);
+    } else {
+      words[word + 2] = length;
+      putLatin1(bytes, at, String(value));
+    }
+    this.#bytes += length;
+  }
+
+  #valueBytesAt(position: number): number {
+    const { words } = this.#records.pageOf(position);
+    const word = wordOf(position);
+    const size = words[word + 2]!;
+    const kind = words[word + 1]! & 7;
+    if (kind !== KIND.reference) return kind < KIND.reference ? size : size & 0xffff;
+    const object = this.#objects[size]!;
+    return typeof object === 'string' ? object.length : object.accounted;
+  }
+
+  #keepObject(value: StoredObject): number {
+    if (typeof value === 'object') {
+      value.accounted = value.bytes;
+      value.packed?.keep();
+    }
+    const number = this.#freeObjects.pop() ?? this.#objects.length;
+    this.#objects[number] = value;
+    return number;
+  }
+
+  #dropObject(number: number): void {
+    this.#objects[number] = undefined;
+    this.#freeObjects.push(number);
+  }
+}
+
+/** Reads the digits of a safe integer. */
+function integerAt(bytes: Buffer, start: number, end: number): number {
+  const isNegative = bytes[start] === 45;
+  let value = 0;
+  for (let at = isNegative ? start + 1 : start; at < end; at++)
+    value = 10 * value + (bytes[at]! - 48);
+  return isNegative ? -value : value;
+}
+
+/** Bytes to reserve for a value in a record that has `room` for one. */
+function roomFor(kind: Kind, value: Value, room: number): number {
+  if (kind === KIND.reference) return 0;
+  const length = valueBytes(value);
+  if (kind < KIND.reference || room === 0) return length;
+  // A collection that grows will probably grow again.
+  return length <= room && 2 * length >= room ? room : length + (length >> 3);
+}
+
+/** Small collections are packed, long strings and other values are referred to. */
+function storedKind(value: Value): Kind {
+  if (typeof value === 'string') {
+    return value.length <= TEXT_BYTES_MAX ? KIND.text : KIND.reference;
+  }
+  if (typeof value === 'number') return KIND.number;
+  if (value.packed === null || value.packed.length > PACKED_BYTES_MAX) return KIND.reference;
+  return kindOf(value);
+}

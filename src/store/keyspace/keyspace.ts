@@ -1,0 +1,222 @@
+// The replicated data set: sixteen databases, and what they share (listeners, counters, changes for
+// WATCH, and the observer of a running snapshot). It changes only in machine/apply and when a
+// snapshot is loaded.
+
+import { assert } from '../../base/assert.js';
+import { type ChangeObserver, Database, type DatabaseOwner } from './database.js';
+import type { EventName, KeyspaceListener } from './events.js';
+import type { KeyTable } from './key-table.js';
+import { DEFAULT_LIMITS, type PackingLimits } from './packing-limits.js';
+import { RecentTouches } from './recent-touches.js';
+
+export const DATABASE_COUNT = 16;
+
+/**
+ * Computes a new access stamp: a time (LRU, OBJECT IDLETIME) or a logarithmic counter (LFU, OBJECT
+ * FREQ). Stamps are not replicated.
+ */
+export type AccessMarker = (stamp: number) => number;
+
+/**
+ * Up to this size, a change to a whole database counts as a change to each of its keys, so that
+ * WATCH of an absent key is not affected, as in Redis. For larger databases it counts as a change
+ * to every possible key.
+ */
+const CHANGED_EACH_MAX = 512;
+
+/**
+ * The meaning of an access stamp: seconds since the last use, or the use counter of an LFU policy.
+ */
+export type AccessReading =
+  | { readonly kind: 'idle'; readonly seconds: number }
+  | { readonly kind: 'frequency'; readonly count: number };
+
+export class Keyspace implements DatabaseOwner {
+  /** When collections are packed. The object of the machine, whose settings change it. */
+  readonly limits: Readonly<PackingLimits>;
+  readonly databases: readonly Database[];
+  readonly touches = new RecentTouches();
+  /** Counters of this node for INFO, not replicated. */
+  readonly stats = { hits: 0, misses: 0, expired: 0, expiredFields: 0, evicted: 0 };
+  /** Number of changes since the last snapshot (rdb_changes_since_last_save). */
+  dirty = 0;
+  /** Called with each field of a hash that expires, if somebody needs its name. */
+  onFieldExpired: DatabaseOwner['onFieldExpired'] = null;
+  /**
+   * Set during a slot migration. Called for every key that is changed or looked up for writing,
+   * including changes that WATCH, tracking and notifications ignore.
+   */
+  onDirty: DatabaseOwner['onDirty'] = null;
+  /** Set while a snapshot is written. */
+  observer: ChangeObserver | null = null;
+  /**
+   * Computes a new access stamp from the old one. Set by the server, which knows the clock and the
+   * policy.
+   */
+  markAccess: AccessMarker = (stamp) => stamp;
+  /** Interprets a stamp for OBJECT IDLETIME and FREQ. Set by the server. */
+  readAccess: (stamp: number) => AccessReading = () => ({ kind: 'idle', seconds: 0 });
+  /**
+   * Computes the stamp for an idle time (s) or use counter given to RESTORE, -1 if not given. Set
+   * by the server.
+   */
+  placeAccess: (stamp: number, idleSeconds: number, frequency: number) => number = (stamp) => stamp;
+
+  /** Several groups share the keys. */
+  isShared = false;
+  /** Whether another group owns a key, which then exists for no command; null: none is. */
+  isElsewhere: DatabaseOwner['isElsewhere'] = null;
+
+  /** Called when a command that reads has not found a key; null while nobody asks. */
+  onMiss: ((db: number, key: string) => void) | null = null;
+
+  /** Replaced instead of changed, so that a listener can remove itself during a call. */
+  #listeners: readonly KeyspaceListener[] = [];
+  /** Index of the entry being applied. */
+  #applyingIndex = 0;
+
+  constructor(limits: Readonly<PackingLimits> = DEFAULT_LIMITS) {
+    this.limits = limits;
+    this.databases = Array.from({ length: DATABASE_COUNT }, (_, i) => new Database(i, this));
+  }
+
+  database(index: number): Database {
+    const database = this.databases[index];
+    assert(database !== undefined, 'database index in range');
+    return database;
+  }
+
+  /** Decides which writes are refused, so it must be equal on all members, however they loaded. */
+  get bytes(): number {
+    const { databases } = this;
+    let sum = 0;
+    for (let i = 0; i < DATABASE_COUNT; i++) sum += databases[i]!.bytes;
+    return sum;
+  }
+
+  get size(): number {
+    return this.databases.reduce((sum, database) => sum + database.size, 0);
+  }
+
+  /** Whether a database can take no more keys and short values: they have up to 28 GB there. */
+  get isFull(): boolean {
+    return this.databases.some(({ table }) => table.isFull);
+  }
+
+  beginEntry(index: number): void {
+    this.#applyingIndex = index;
+  }
+
+  noteAccess(table: KeyTable, slot: number): void {
+    table.setAccess(slot, this.markAccess(table.accessAt(slot)));
+  }
+
+  addListener(listener: KeyspaceListener): void {
+    this.#listeners = [...this.#listeners, listener];
+  }
+
+  removeListener(listener: KeyspaceListener): void {
+    this.#listeners = this.#listeners.filter((other) => other !== listener);
+  }
+
+  changed(db: number, key: string, event: EventName): void {
+    this.dirty++;
+    this.touches.record(db, key, this.#applyingIndex);
+    this.onDirty?.(db, key);
+    // On the hot path: calling `notify` without listeners would cost 4 % of a SET.
+    if (this.#listeners.length > 0) this.notify(db, key, event);
+  }
+
+  notify(db: number, key: string, event: EventName): void {
+    for (const listener of this.#listeners) listener.keyChanged(db, key, event);
+  }
+
+  /** Deletes all keys of the databases. */
+  flush(databases: readonly Database[]): void {
+    for (const listener of this.#listeners) listener.flushing?.();
+    for (const database of databases) {
+      const keys = keysOf([database]);
+      if (keys === null) this.dirty += database.size;
+      database.flush();
+      this.#changedAll([database], keys, 'flushdb');
+    }
+  }
+
+  /** Swaps the contents of two databases. */
+  swap(a: Database, b: Database): void {
+    const keys = keysOf([a, b]);
+    a.swapWith(b);
+    this.dirty++;
+    this.#changedAll([a, b], keys, 'swapdb');
+  }
+
+  /** Swaps contents with another keyspace, into which a snapshot was loaded. */
+  adopt(other: Keyspace): void {
+    for (const database of this.databases) {
+      database.swapWith(other.database(database.index));
+      this.#notifyAll(database.index, null);
+    }
+  }
+
+  /** Other groups own some of the keys from now on, and change them without notice here. */
+  ownersChanged(): void {
+    this.touches.recordAll(this.#applyingIndex);
+    for (const { index } of this.databases) this.#notifyAll(index, null);
+  }
+
+  /** Whether a hash has fields that expire. */
+  get hasExpiringFields(): boolean {
+    return this.databases.some(({ expiringHashes }) => expiringHashes > 0);
+  }
+
+  /** The time (ms) when the next key or field expires; Infinity when none does. */
+  nextDeadline(): number {
+    let next = Number.POSITIVE_INFINITY;
+    for (const database of this.databases) {
+      if (database.hasDeadlines) next = Math.min(next, database.nextDeadline());
+    }
+    return next;
+  }
+
+  /** Deletes up to `budget` expired keys and fields, in database order. Returns their number. */
+  deleteExpired(now: number, budget: number): number {
+    let removed = 0;
+    for (const database of this.databases) {
+      if (database.hasDeadlines) removed += database.deleteExpired(now, budget - removed);
+    }
+    return removed;
+  }
+
+  /** `keys` null: every possible key. */
+  #changedAll(
+    databases: readonly Database[],
+    keys: readonly string[] | null,
+    event: 'flushdb' | 'swapdb',
+  ): void {
+    for (const { index } of databases) {
+      if (keys === null) {
+        this.touches.recordAll(this.#applyingIndex);
+        this.#notifyAll(index, event);
+      } else {
+        for (const key of keys) this.changed(index, key, event);
+      }
+    }
+  }
+
+  #notifyAll(db: number, event: 'flushdb' | 'swapdb' | null): void {
+    for (const listener of this.#listeners) listener.databaseChanged(db, event);
+  }
+}
+
+/**
+ * The keys of the databases, or null when there are too many. Sorted, because slots differ between
+ * members.
+ */
+function keysOf(databases: readonly Database[]): string[] | null {
+  if (databases.reduce((sum, { size }) => sum + size, 0) > CHANGED_EACH_MAX) return null;
+  const keys = new Set<string>();
+  for (const { table } of databases) {
+    for (const slot of table.slots()) keys.add(table.keyAt(slot)!);
+  }
+  return [...keys].sort();
+}

@@ -1,0 +1,292 @@
+// The value of a list. A small one is a listpack, a large one a `quicklist`: chunks of elements.
+// Its state is the sequence of elements and the encoding: a list rebuilt with `restore` gives the
+// same results for all later commands. A quicklist that shrinks to half of the limits becomes a
+// listpack. DIVERGES: Redis converts it back only if all elements are in one node, which depends on
+// how they were added. Here only the total size counts, so that members restored from a snapshot
+// agree with the others.
+
+import { assert } from '../../base/assert.js';
+import { ChunkedList } from './chunked-list.js';
+import { Listpack, listpackEntryBytes } from './listpack.js';
+import { MutableValue, stringBytes } from './memory.js';
+import { DEFAULT_LIMITS, type PackingLimits } from './packing-limits.js';
+import { countLookups, countReads } from './work.js';
+
+export type ListEncoding = 'listpack' | 'quicklist';
+
+/** The object, its chunk table and one chunk, including spare array capacity. */
+const BASE_BYTES = 296;
+/** An array element in a chunk. */
+const ENTRY_BYTES = 8;
+/** A listpack without elements. */
+const EMPTY_BYTES = 7;
+
+export class ListValue extends MutableValue {
+  readonly type = 'list';
+  readonly #limits: Readonly<PackingLimits>;
+  #pack: Listpack | null;
+  /** Empty while the list is packed. */
+  #items = new ChunkedList();
+  /** Estimated size of the quicklist, and that of a listpack with the same elements. */
+  #itemBytes = BASE_BYTES;
+  #packedBytes = EMPTY_BYTES;
+
+  constructor(limits: Readonly<PackingLimits> = DEFAULT_LIMITS, pack = new Listpack()) {
+    super();
+    this.#limits = limits;
+    this.#pack = pack;
+  }
+
+  /** Rebuilds a list from its elements in order, whatever the limits. */
+  static restore(
+    values: Iterable<string>,
+    encoding: ListEncoding,
+    limits: Readonly<PackingLimits> = DEFAULT_LIMITS,
+  ): ListValue {
+    const list = new ListValue(limits);
+    if (encoding === 'quicklist') list.#pack = null;
+    for (const value of values) list.#insert(list.length, value);
+    countLookups(list.length);
+    return list;
+  }
+
+  /** Null for a quicklist. */
+  get packed(): Listpack | null {
+    return this.#pack;
+  }
+
+  get bytes(): number {
+    return this.#pack === null ? this.#itemBytes : this.#pack.length;
+  }
+
+  get length(): number {
+    return this.#pack === null ? this.#items.length : this.#pack.count;
+  }
+
+  get encoding(): ListEncoding {
+    return this.#pack === null ? 'quicklist' : 'listpack';
+  }
+
+  /** The element at a position from the head; undefined outside [0, length). */
+  get(at: number): string | undefined {
+    const pack = this.#pack;
+    if (pack === null) return this.#items.get(at);
+    return at < 0 || at >= pack.count ? undefined : pack.text(pack.seek(at));
+  }
+
+  /** Replaces the element at a position in [0, length). */
+  set(at: number, value: string): void {
+    this.willGrow(value.length, 1);
+    if (this.#pack !== null) {
+      this.#pack.replace(this.#pack.seek(at), value);
+      return;
+    }
+    this.#count(this.#items.set(at, value), -1);
+    this.#count(value, 1);
+    this.#shrink();
+  }
+
+  /**
+   * Pushes values[from...] one by one. Like Redis, it chooses the encoding from their total size
+   * first.
+   */
+  pushAll(values: readonly string[], from: number, end: 'head' | 'tail'): void {
+    let characters = 0;
+    for (let i = from; i < values.length; i++) characters += values[i]!.length;
+    this.willGrow(characters, values.length - from);
+    for (let i = from; i < values.length; i++) {
+      this.#insert(end === 'head' ? 0 : this.length, values[i]!);
+    }
+  }
+
+  pushHead(value: string): void {
+    this.insertAt(0, value);
+  }
+
+  pushTail(value: string): void {
+    this.insertAt(this.length, value);
+  }
+
+  popHead(): string | undefined {
+    return this.length === 0 ? undefined : this.removeAt(0);
+  }
+
+  popTail(): string | undefined {
+    return this.length === 0 ? undefined : this.removeAt(this.length - 1);
+  }
+
+  /** Inserts a value before the element at `at`, or at the end when `at` is the length. */
+  insertAt(at: number, value: string): void {
+    this.willGrow(value.length, 1);
+    this.#insert(at, value);
+  }
+
+  /** Removes and returns the element at a position in [0, length). */
+  removeAt(at: number): string {
+    const pack = this.#pack;
+    if (pack !== null) {
+      const from = pack.seek(at);
+      const value = pack.text(from);
+      pack.remove(from, pack.next(from), 1);
+      return value;
+    }
+    const value = this.#items.removeAt(at);
+    this.#count(value, -1);
+    this.#shrink();
+    return value;
+  }
+
+  /**
+   * Removes up to `limit` elements equal to `value`, starting from the head or the tail. Returns
+   * their number.
+   */
+  removeEqual(value: string, limit: number, fromTail: boolean): number {
+    if (this.#pack !== null) return removeFromPack(this.#pack, value, limit, fromTail);
+    const removed = this.#items.removeEqual(value, limit, fromTail);
+    this.#itemBytes -= removed * (ENTRY_BYTES + stringBytes(value));
+    this.#packedBytes -= removed * listpackEntryBytes(value);
+    if (removed > 0) this.#shrink();
+    return removed;
+  }
+
+  /** Removes all elements outside [start, end), which must be within [0, length]. */
+  keep(start: number, end: number): void {
+    const pack = this.#pack;
+    const removed = this.length - Math.max(0, end - start);
+    if (removed === 0) return;
+    if (pack === null) {
+      this.#keepItems(start, end);
+    } else if (start >= end) {
+      pack.remove(pack.first, pack.end, pack.count);
+    } else {
+      pack.remove(pack.seek(end), pack.end, pack.count - end);
+      pack.remove(pack.first, pack.seek(start), start);
+    }
+  }
+
+  /** The elements in [start, end), limited to the list. */
+  slice(start: number, end: number): string[] {
+    const [from, to] = [Math.max(0, start), Math.min(end, this.length)];
+    const pack = this.#pack;
+    if (pack === null) return this.#items.slice(from, to);
+    const values: string[] = [];
+    if (from >= to) return values;
+    let at = pack.seek(from);
+    for (let left = to - from; left > 0; left--, at = pack.next(at)) values.push(pack.text(at));
+    return values;
+  }
+
+  /** From head to tail. The list must not change during the iteration. */
+  [Symbol.iterator](): IterableIterator<string> {
+    if (this.#pack === null) return this.#items.forward();
+    return this.slice(0, this.length)[Symbol.iterator]();
+  }
+
+  /** See `frozen` in value.ts. Not for a packed one. */
+  freeze(): ListValue {
+    const copy = new ListValue(this.#limits);
+    copy.#pack = null;
+    copy.#items = this.#items.copy();
+    copy.#itemBytes = this.#itemBytes;
+    copy.#packedBytes = this.#packedBytes;
+    return copy;
+  }
+
+  /** The same elements and encoding. */
+  copy(): ListValue {
+    if (this.#pack !== null) return ListValue.restore(this, 'listpack', this.#limits);
+    countLookups(this.length);
+    return this.freeze();
+  }
+
+  /** Calls `ends` for each element, from the head or the tail, until it returns true. */
+  walk(fromTail: boolean, ends: (value: string) => boolean): void {
+    if (this.#pack === null) {
+      this.#items.walk(fromTail, ends);
+      return;
+    }
+    const values = this.slice(0, this.length);
+    if (fromTail) values.reverse();
+    values.some(ends);
+  }
+
+  /**
+   * Adjusts the encoding before elements with this total length are added. Methods that add
+   * elements call it themselves.
+   */
+  willGrow(characters: number, elements: number): void {
+    const pack = this.#pack;
+    const { listBytes, listEntries } = this.#limits;
+    if (pack === null) return;
+    if (pack.length + characters <= listBytes && pack.count + elements <= listEntries) return;
+    const values = this.slice(0, this.length);
+    this.#pack = null;
+    for (const value of values) this.#insert(this.length, value);
+  }
+
+  #insert(at: number, value: string): void {
+    const pack = this.#pack;
+    if (pack === null) {
+      this.#count(value, 1);
+      this.#items.insertAt(at, value);
+    } else {
+      pack.insert(pack.seek(at), value);
+    }
+  }
+
+  #keepItems(start: number, end: number): void {
+    const kept = Math.max(0, end - start);
+    const removed = this.length - kept;
+    // The smaller part is counted.
+    if (kept < removed) {
+      const rest = this.#items.slice(start, end);
+      this.#itemBytes = BASE_BYTES;
+      this.#packedBytes = EMPTY_BYTES;
+      for (const value of rest) this.#count(value, 1);
+    } else {
+      for (const value of this.#items.slice(0, start)) this.#count(value, -1);
+      for (const value of this.#items.slice(end, this.length)) this.#count(value, -1);
+    }
+    countReads(Math.min(kept, removed));
+    this.#items.keep(start, end);
+    this.#shrink();
+  }
+
+  #shrink(): void {
+    const { listBytes, listEntries } = this.#limits;
+    if (this.#packedBytes > listBytes / 2 || this.#items.length > listEntries / 2) return;
+    const pack = new Listpack();
+    for (const value of this.#items.forward()) pack.push(value);
+    assert(pack.length === this.#packedBytes, 'the size of the listpack was counted right');
+    this.#pack = pack;
+    this.#items = new ChunkedList();
+    this.#itemBytes = BASE_BYTES;
+    this.#packedBytes = EMPTY_BYTES;
+  }
+
+  #count(value: string, sign: 1 | -1): void {
+    this.#itemBytes += sign * (ENTRY_BYTES + stringBytes(value));
+    this.#packedBytes += sign * listpackEntryBytes(value);
+  }
+}
+
+function removeFromPack(pack: Listpack, value: string, limit: number, fromTail: boolean): number {
+  let removed = 0;
+  if (!fromTail) {
+    for (let at = pack.find(value, pack.first, 1); at >= 0 && removed < limit; removed++) {
+      pack.remove(at, pack.next(at), 1);
+      at = pack.find(value, at, 1);
+    }
+    return removed;
+  }
+  if (pack.find(value, pack.first, 1) < 0) return 0;
+  for (let end = pack.end; end > pack.first && removed < limit; ) {
+    const at = pack.previous(end);
+    if (pack.isSame(at)) {
+      pack.remove(at, end, 1);
+      removed++;
+    }
+    end = at;
+  }
+  return removed;
+}

@@ -1,0 +1,445 @@
+// A listpack, the compact format of Redis 7 for sequences of strings and integers:
+//
+//   u32 total bytes, u16 count, entries, 255
+//
+// An entry is its encoding and data, followed by their length in base 128, stored backwards. A text
+// that is an integer in canonical form is stored as one, in the fewest bytes. So equal texts have
+// equal bytes.
+
+import { assert } from '../../base/assert.js';
+import { copyBytes, latin1, putInteger, putLatin1, type Span } from '../../base/latin1.js';
+import { formatDouble, parseDouble, parseInt64 } from '../../base/numbers.js';
+import { int32At, PackedBytes } from './packed-bytes.js';
+import { countReads } from './work.js';
+
+const HEADER_BYTES = 6;
+const END = 255;
+const EMPTY = Buffer.from([7, 0, 0, 0, 0, 0, END]);
+/** The most entries of a collection. The count has 16 bits, of which the highest means unknown. */
+export const ENTRIES_MAX = 65_534;
+const UNKNOWN = 65_535;
+
+const INT64 = 0xf4;
+/** Bytes of the entries that begin with 0xf1 to 0xf4. */
+const INTEGER_SIZES = [4, 5, 6, 10] as const;
+
+/** Bytes for the longest entry so far. Those for a very long one are not kept. */
+const ROOM_MIN = 1024;
+const ROOM_KEPT = 65_536;
+
+/** The entry that is looked for or inserted. */
+const entry = { bytes: Buffer.allocUnsafeSlow(ROOM_MIN), size: 0 };
+
+/** Steps from one entry to the next, or over one: the fields of a hash are every second entry. */
+export type Step = 1 | 2;
+
+export class Listpack extends PackedBytes {
+  /** The listpack at an offset of a buffer, which may take `room` bytes there. */
+  constructor(bytes: Buffer = EMPTY, start = 0, room = EMPTY.length) {
+    super(bytes, start, int32At(bytes, start), room);
+  }
+
+  /** Not known of a stream's node with more than ENTRIES_MAX entries. */
+  get count(): number {
+    return this.bytes[this.start + 4]! | (this.bytes[this.start + 5]! << 8);
+  }
+
+  /** Offset of the first entry. */
+  get first(): number {
+    return HEADER_BYTES;
+  }
+
+  /** Offset behind the last entry. */
+  get end(): number {
+    return this.length - 1;
+  }
+
+  next(at: number): number {
+    return at + sizeAt(this.bytes, this.start + at);
+  }
+
+  previous(at: number): number {
+    const { bytes, start } = this;
+    let size = 0;
+    let digits = 0;
+    let byte = 128;
+    for (; byte >= 128; digits++) {
+      byte = bytes[start + at - 1 - digits]!;
+      size += (byte & 127) * 128 ** digits;
+    }
+    return at - digits - size;
+  }
+
+  /** Offset of the entry at a position in [0, count]. */
+  seek(position: number): number {
+    const { count } = this;
+    assert(position >= 0 && position <= count, 'listpack position in range');
+    countReads(Math.min(position, count - position) >> 2);
+    let at = this.end;
+    if (position * 2 > count) {
+      for (let left = count - position; left > 0; left--) at = this.previous(at);
+      return at;
+    }
+    at = this.first;
+    for (let left = position; left > 0; left--) at = this.next(at);
+    return at;
+  }
+
+  text(at: number): string {
+    const { bytes } = this;
+    const from = this.start + at;
+    const first = bytes[from]!;
+    if (first < 0x80) return String(first);
+    if (first < 0xc0) return latin1(bytes, from + 1, from + 1 + (first & 63));
+    const head = headAt(bytes, from);
+    if (head === 0) return String(integerAt(bytes, from));
+    return latin1(bytes, from + head, from + head + textLength(bytes, from));
+  }
+
+  /** The text of an entry as bytes, valid until the next call for an integer. */
+  span(at: number, span: Span): void {
+    const { bytes } = this;
+    const from = this.start + at;
+    const head = headAt(bytes, from);
+    if (head === 0) {
+      span.bytes = digitBytes;
+      span.start = 0;
+      span.end = putInteger(digitBytes, 0, integerAt(bytes, from));
+    } else {
+      span.bytes = bytes;
+      span.start = from + head;
+      span.end = span.start + textLength(bytes, from);
+    }
+  }
+
+  /** An entry as a number; NaN if its text is none. */
+  number(at: number): number {
+    const from = this.start + at;
+    if (headAt(this.bytes, from) === 0) return Number(integerAt(this.bytes, from));
+    return parseDouble(this.text(at)) ?? Number.NaN;
+  }
+
+  /** An entry that is known to be an integer. */
+  integer(at: number): number | bigint {
+    return integerAt(this.bytes, this.start + at);
+  }
+
+  /** The offset of the first entry from `at` on that has the text, or -1. */
+  find(text: string, at: number, step: Step): number {
+    encode(text);
+    const { bytes, start } = this;
+    const first = entry.bytes[0]!;
+    let from = start + at;
+    let read = 0;
+    for (let byte = bytes[from]!; byte !== END; byte = bytes[from]!) {
+      if (byte === first && isEntry(bytes, from)) return from - start;
+      from += sizeAt(bytes, from);
+      if (step === 2) from += sizeAt(bytes, from);
+      read++;
+    }
+    countReads(read >> 2);
+    return -1;
+  }
+
+  /** Whether an entry has the text that `find` or an edit had last. */
+  isSame(at: number): boolean {
+    return isEntry(this.bytes, this.start + at);
+  }
+
+  hasText(at: number, text: string): boolean {
+    encode(text);
+    return this.isSame(at);
+  }
+
+  insert(at: number, text: string): void {
+    encode(text);
+    this.#write(at, 0, 1);
+  }
+
+  insertNumber(at: number, value: number): void {
+    if (Number.isSafeInteger(value)) setEntrySize(encodeInteger(value));
+    else encode(formatDouble(value));
+    this.#write(at, 0, 1);
+  }
+
+  push(text: string): void {
+    this.insert(this.end, text);
+  }
+
+  pushInteger(value: number | bigint): void {
+    setEntrySize(encodeInteger(value));
+    this.#write(this.end, 0, 1);
+  }
+
+  replaceInteger(at: number, value: number): void {
+    setEntrySize(encodeInteger(value));
+    this.#write(at, sizeAt(this.bytes, this.start + at), 0);
+  }
+
+  replace(at: number, text: string): void {
+    encode(text);
+    this.#write(at, sizeAt(this.bytes, this.start + at), 0);
+  }
+
+  /** Removes the entries between two offsets, of which there are `count`. */
+  remove(from: number, to: number, count: number): void {
+    this.splice(from, to - from, 0);
+    this.#setHeader(this.count - count);
+  }
+
+  /** Puts the encoded entry in the place of `removed` bytes. */
+  #write(at: number, removed: number, added: number): void {
+    const { size } = entry;
+    this.splice(at, removed, size);
+    const { bytes, start } = this;
+    for (let i = 0; i < size; i++) bytes[start + at + i] = entry.bytes[i]!;
+    this.#setHeader(Math.min(this.count + added, UNKNOWN));
+  }
+
+  #setHeader(count: number): void {
+    const { bytes, start, length } = this;
+    bytes[start] = length & 255;
+    bytes[start + 1] = (length >> 8) & 255;
+    bytes[start + 2] = (length >> 16) & 255;
+    bytes[start + 3] = length >>> 24;
+    bytes[start + 4] = count & 255;
+    bytes[start + 5] = count >> 8;
+  }
+}
+
+/** Packs texts that are still bytes, one after the other. */
+export class ListpackBuilder {
+  #bytes = Buffer.allocUnsafeSlow(ROOM_MIN);
+  #end = HEADER_BYTES;
+  #count = 0;
+
+  begin(): void {
+    this.#end = HEADER_BYTES;
+    this.#count = 0;
+  }
+
+  push(text: Span): void {
+    const { bytes: from, start, end } = text;
+    const mayBe = end > start && mayBeInteger(from[start]!, from[end - 1]!, end - start);
+    if (mayBe) encode(latin1(from, start, end));
+    else encodeSpan(text);
+    const { bytes, size } = entry;
+    // Behind the last entry is the end.
+    if (this.#end + size >= this.#bytes.length) {
+      const grown = Buffer.allocUnsafeSlow(2 * (this.#end + size));
+      this.#bytes.copy(grown, 0, 0, this.#end);
+      this.#bytes = grown;
+    }
+    copyBytes(bytes, 0, size, this.#bytes, this.#end);
+    this.#end += size;
+    this.#count++;
+  }
+
+  /** Sets the span to the listpack, which is valid until the next call of `begin`. */
+  finish(span: Span): void {
+    assert(this.#count <= ENTRIES_MAX, 'a listpack has at most 65534 entries');
+    this.#bytes[this.#end++] = END;
+    this.#bytes.writeUInt32LE(this.#end, 0);
+    this.#bytes.writeUInt16LE(this.#count, 4);
+    span.bytes = this.#bytes;
+    span.start = 0;
+    span.end = this.#end;
+  }
+}
+
+const digitBytes = Buffer.allocUnsafeSlow(20);
+
+/** Whether the bytes there are those of `entry`. The first ones tell the length. */
+function isEntry(bytes: Buffer, from: number): boolean {
+  const { bytes: wanted, size } = entry;
+  for (let i = 0; i < size; i++) if (bytes[from + i] !== wanted[i]) return false;
+  return true;
+}
+
+/** Bytes of an entry with its back length. */
+function sizeAt(bytes: Buffer, at: number): number {
+  const first = bytes[at]!;
+  if (first < 0x80) return 2;
+  if (first < 0xc0) return first - 0x80 + 2;
+  if (first < 0xe0) return 3;
+  if (first > 0xf0) return INTEGER_SIZES[first - 0xf1]!;
+  const size = headAt(bytes, at) + textLength(bytes, at);
+  return size + backLengthBytes(size);
+}
+
+/** Bytes before the characters of a text; 0 for an integer. */
+function headAt(bytes: Buffer, at: number): 0 | 1 | 2 | 5 {
+  const first = bytes[at]!;
+  if (first < 0x80 || first > 0xf0) return 0;
+  if (first < 0xc0) return 1;
+  if (first < 0xe0) return 0;
+  return first < 0xf0 ? 2 : 5;
+}
+
+function textLength(bytes: Buffer, at: number): number {
+  const first = bytes[at]!;
+  if (first < 0xc0) return first & 63;
+  return first < 0xf0 ? ((first & 15) << 8) | bytes[at + 1]! : bytes.readUInt32LE(at + 1);
+}
+
+function integerAt(bytes: Buffer, at: number): number | bigint {
+  const first = bytes[at]!;
+  if (first < 0x80) return first;
+  if (first < 0xe0) {
+    const value = ((first & 31) << 8) | bytes[at + 1]!;
+    return value >= 4096 ? value - 8192 : value;
+  }
+  if (first !== INT64) {
+    // The last of four bytes are those of a shorter integer.
+    const missing = 0xf3 - first;
+    return int32At(bytes, at + 1 - missing) >> (8 * missing);
+  }
+  const high = int32At(bytes, at + 5);
+  // Within the safe integers.
+  if (high >= -(2 ** 21) && high < 2 ** 21) return high * 2 ** 32 + (int32At(bytes, at + 1) >>> 0);
+  return bytes.readBigInt64LE(at + 1);
+}
+
+/** Makes a text the content of `entry`. */
+function encode(text: string): void {
+  const { length } = text;
+  makeRoom(length);
+  const integer = integerIn(text);
+  if (integer !== null) {
+    setEntrySize(encodeInteger(integer));
+    return;
+  }
+  const at = encodeLength(length);
+  putLatin1(entry.bytes, at, text);
+  setEntrySize(at + length);
+}
+
+/** As `encode`, for a text that is no integer. */
+function encodeSpan({ bytes, start, end }: Span): void {
+  makeRoom(end - start);
+  const at = encodeLength(end - start);
+  copyBytes(bytes, start, end, entry.bytes, at);
+  setEntrySize(at + end - start);
+}
+
+function makeRoom(length: number): void {
+  const { length: room } = entry.bytes;
+  if (length + 16 > room || (room > ROOM_KEPT && length < ROOM_KEPT / 2)) {
+    entry.bytes = Buffer.allocUnsafeSlow(Math.max(ROOM_MIN, length + 16));
+  }
+}
+
+/** Completes `entry`, whose encoding and data have a size. */
+function setEntrySize(size: number): void {
+  entry.size = size + putBackLength(entry.bytes, size);
+}
+
+function integerIn(text: string): number | bigint | null {
+  const { length } = text;
+  const mayBe = length > 0 && mayBeInteger(text.charCodeAt(0), text.charCodeAt(length - 1), length);
+  return mayBe ? parseInt64(text) : null;
+}
+
+/** Most texts can be told by their first and last character. */
+function mayBeInteger(first: number, last: number, length: number): boolean {
+  return length <= 20 && isDigit(last) && (isDigit(first) || first === 45);
+}
+
+function isDigit(code: number): boolean {
+  return code >= 48 && code <= 57;
+}
+
+/** Writes what stands before the characters of a text, and returns where they begin. */
+function encodeLength(length: number): number {
+  const { bytes } = entry;
+  let at = 1;
+  if (length < 64) {
+    bytes[0] = 0x80 | length;
+  } else if (length < 4096) {
+    bytes[0] = 0xe0 | (length >>> 8);
+    bytes[at++] = length & 255;
+  } else {
+    bytes[0] = 0xf0;
+    at = bytes.writeUInt32LE(length, 1);
+  }
+  return at;
+}
+
+function encodeInteger(value: number | bigint): number {
+  const { bytes } = entry;
+  if (typeof value === 'bigint') {
+    bytes[0] = INT64;
+    return bytes.writeBigInt64LE(value, 1);
+  }
+  if (value >= 0 && value < 128) {
+    bytes[0] = value;
+    return 1;
+  }
+  if (value >= -4096 && value < 4096) {
+    bytes[0] = 0xc0 | ((value >> 8) & 31);
+    bytes[1] = value & 255;
+    return 2;
+  }
+  for (let size = 2; size <= 4; size++) {
+    const limit = 2 ** (8 * size - 1);
+    if (value < -limit || value >= limit) continue;
+    bytes[0] = 0xef + size;
+    return bytes.writeIntLE(value, 1, size);
+  }
+  bytes[0] = INT64;
+  const high = Math.floor(value / 2 ** 32);
+  bytes.writeUInt32LE(value - high * 2 ** 32, 1);
+  return bytes.writeInt32LE(high, 5);
+}
+
+/** Writes the length behind an entry and returns how many bytes it takes. */
+function putBackLength(bytes: Buffer, size: number): number {
+  if (size <= 127) {
+    bytes[size] = size;
+    return 1;
+  }
+  const digits = backLengthBytes(size);
+  for (let i = 0; i < digits; i++) {
+    const digit = Math.floor(size / 128 ** (digits - 1 - i)) & 127;
+    bytes[size + i] = i === 0 ? digit : digit | 128;
+  }
+  return digits;
+}
+
+function backLengthBytes(size: number): number {
+  if (size <= 127) return 1;
+  if (size < 16_383) return 2;
+  if (size < 2_097_151) return 3;
+  return size < 268_435_455 ? 4 : 5;
+}
+
+/** Bytes that a text takes in a listpack. */
+export function listpackEntryBytes(text: string): number {
+  const { length } = text;
+  const integer = integerIn(text);
+  const head = length < 64 ? 1 : length < 4096 ? 2 : 5;
+  const size = integer === null ? head + length : encodeInteger(integer);
+  return size + backLengthBytes(size);
+}
+
+/**
+ * What is wrong with bytes that should be a listpack; null if they can be read. What another
+ * program has written has to be encoded anew.
+ */
+export function checkListpack({ bytes, start, end }: Span): string | null {
+  const length = end - start;
+  const last = end - 1;
+  if (length < EMPTY.length || int32At(bytes, start) !== length || bytes[last] !== END) {
+    return 'a listpack has the wrong size or no terminator';
+  }
+  let count = 0;
+  let at = start + HEADER_BYTES;
+  for (; at < last; count++) {
+    if (bytes[at]! > INT64) return 'a listpack entry has an unknown encoding';
+    if (at + Math.max(headAt(bytes, at), 1) >= last) break;
+    at += sizeAt(bytes, at);
+  }
+  if (at !== last) return 'a listpack entry extends past the end';
+  const known = bytes[start + 4]! | (bytes[start + 5]! << 8);
+  return count === known || known === UNKNOWN ? null : 'a listpack has the wrong number of entries';
+}

@@ -1,0 +1,236 @@
+// The memory of a key table. A record has a key and, if it is short, the value, as bytes; records
+// lie one after another in pages outside of V8's heap, which the garbage collector does not look
+// at. A freed record leaves a gap. `compact` moves the records of pages with many gaps together,
+// and their memory goes back to the system. A freed or moved record is not written over, so a value
+// that was read from it can still be used.
+//
+//   u32 slot (FREED: a gap), u32 8 * key length + kind, u32 value size, key, value
+//
+// A position is the number of a page and a multiple of eight bytes in it. Position 0 is no record.
+
+import { assert } from '../../base/assert.js';
+
+/**
+ * What the value of a record is, and its size: the length of a text or number, the number of a
+ * reference, which has no bytes, or the length of a packed collection (from `hash` on) with the
+ * room for it in the upper 16 bits.
+ */
+export const KIND = {
+  text: 0,
+  number: 1,
+  reference: 2,
+  hash: 3,
+  list: 4,
+  set: 5,
+  integerSet: 6,
+  sortedSet: 7,
+} as const;
+
+export type Kind = (typeof KIND)[keyof typeof KIND];
+
+const HEADER_BYTES = 12;
+const HEADER_WORDS = HEADER_BYTES / 4;
+const FREED = -1;
+
+const PAGE_BITS = 18;
+/** Positions in a page: units of eight bytes. */
+const PAGE_UNITS = 2 ** PAGE_BITS;
+/**
+ * Units that a page has. With the header of the C library it takes 2 MB, so that Linux can provide
+ * the memory at once (bin/node-with-heap) instead of at the first write to each 4 KB.
+ */
+const PAGE_ROOM = PAGE_UNITS - 512;
+const PAGES_MAX = 2 ** (32 - PAGE_BITS);
+/** With more pages than this, a database takes no more data (`isFull`). */
+const PAGES_FULL = (7 / 8) * PAGES_MAX;
+/** The first page grows up to the full size, so that an empty database needs little. */
+const FIRST_PAGE_UNITS = 512;
+/** Units that are reserved or freed between two calls of `compact`. */
+const CHANGED_MIN = 2 ** 14;
+/** Gaps may take one part in this many of the memory. */
+const GAP_PARTS = 4;
+/** Long records are cheap to move for the memory that it frees, so they are packed more tightly. */
+const GAP_PARTS_LONG = 8;
+const LONG_RECORD_UNITS = 64;
+
+export interface Page {
+  readonly bytes: Buffer;
+  readonly words: Int32Array;
+  /** Where the next record begins, in units. Unit 0 is not used. */
+  end: number;
+  /** Units of freed records. */
+  freed: number;
+}
+
+function newPage(units: number): Page {
+  const memory = new ArrayBuffer(8 * units);
+  return { bytes: Buffer.from(memory), words: new Int32Array(memory), end: 1, freed: 0 };
+}
+
+/** The length of a record in units. */
+export function unitsOf(keyLength: number, valueLength: number): number {
+  return (HEADER_BYTES + keyLength + valueLength + 7) >>> 3;
+}
+
+/** Bytes for the value of a record that begins at a word. */
+export function roomAt(words: Int32Array, at: number): number {
+  const kind = words[at + 1]! & 7;
+  if (kind < KIND.reference) return words[at + 2]!;
+  return kind === KIND.reference ? 0 : words[at + 2]! >>> 16;
+}
+
+/** Learns where the record of a slot is after it was moved. */
+export interface RecordOwner {
+  moved(slot: number, position: number): void;
+}
+
+export class RecordPages {
+  readonly #pages: (Page | null)[] = [];
+  /** Numbers of pages that were released. */
+  readonly #vacant: number[] = [];
+  /** Where the next record goes if there is room. */
+  #current = -1;
+  #units = 0;
+  #freed = 0;
+  #records = 0;
+  /** Units reserved and freed since the last call of `compact`. */
+  #changed = 0;
+
+  pageOf(position: number): Page {
+    return this.#pages[position >>> PAGE_BITS]!;
+  }
+
+  /** Whether positions for new records run out: there are 32 GB of them. */
+  get isFull(): boolean {
+    return this.#pages.length - this.#vacant.length > PAGES_FULL;
+  }
+
+  /** Whether it is time to call `compact`. */
+  get isDue(): boolean {
+    return this.#changed >= CHANGED_MIN;
+  }
+
+  /** Reserves units for a record and returns its position. The caller writes it. */
+  reserve(units: number): number {
+    let number = this.#current;
+    let page = number < 0 ? null : this.#pages[number]!;
+    if (page === null || page.end + units > page.words.length >> 1) {
+      number = this.#makeRoom(units);
+      page = this.#pages[number]!;
+    }
+    const position = number * PAGE_UNITS + page.end;
+    page.end += units;
+    this.#units += units;
+    this.#records++;
+    this.#changed += units;
+    return position;
+  }
+
+  free(position: number, units: number): void {
+    const number = position >>> PAGE_BITS;
+    const page = this.#pages[number]!;
+    page.words[wordOf(position)] = FREED;
+    page.freed += units;
+    this.#freed += units;
+    this.#records--;
+    this.#changed += units;
+    if (number !== this.#current) this.#releaseIfEmpty(number);
+  }
+
+  /** Moves records while gaps take too much of the memory. */
+  compact(owner: RecordOwner): void {
+    const areLong = this.#units - this.#freed >= LONG_RECORD_UNITS * this.#records;
+    const parts = areLong ? GAP_PARTS_LONG : GAP_PARTS;
+    // Moving `parts - 1` units for each changed one would only keep the gaps from growing.
+    let left = parts * this.#changed;
+    while (left > 0 && this.#freed >= PAGE_ROOM && parts * this.#freed >= this.#units) {
+      const sparsest = this.#sparsest();
+      if (sparsest < 0) break;
+      const page = this.#pages[sparsest]!;
+      left -= page.end - page.freed;
+      this.#moveRecords(page, owner);
+      this.#release(sparsest);
+    }
+    this.#changed = 0;
+  }
+
+  /** The number of the page with the most gaps, or -1. */
+  #sparsest(): number {
+    let sparsest = -1;
+    let most = 0;
+    this.#pages.forEach((page, number) => {
+      if (page === null || number === this.#current || page.freed <= most) return;
+      sparsest = number;
+      most = page.freed;
+    });
+    return sparsest;
+  }
+
+  #releaseIfEmpty(number: number): void {
+    const { end, freed } = this.#pages[number]!;
+    if (freed === end - 1) this.#release(number);
+  }
+
+  #release(number: number): void {
+    const { end, freed } = this.#pages[number]!;
+    this.#units -= end - 1;
+    this.#freed -= freed;
+    this.#pages[number] = null;
+    this.#vacant.push(number);
+  }
+
+  #moveRecords({ words, end }: Page, owner: RecordOwner): void {
+    for (let unit = 1, units = 0; unit < end; unit += units) {
+      units = unitsOf(words[2 * unit + 1]! >>> 3, roomAt(words, 2 * unit));
+      const slot = words[2 * unit]!;
+      if (slot === FREED) continue;
+      const position = this.reserve(units);
+      const target = this.pageOf(position).words;
+      const to = wordOf(position);
+      if (units >= LONG_RECORD_UNITS) target.set(words.subarray(2 * unit, 2 * (unit + units)), to);
+      else for (let i = 0; i < 2 * units; i++) target[to + i] = words[2 * unit + i]!;
+      this.#records--;
+      owner.moved(slot, position);
+    }
+  }
+
+  /** Returns the number of a page with room, maybe a new one. */
+  #makeRoom(units: number): number {
+    const current = this.#current;
+    const page = current < 0 ? null : this.#pages[current]!;
+    if (page !== null && page.words.length < 2 * PAGE_ROOM && page.end + units <= PAGE_ROOM) {
+      this.#pages[current] = enlarged(page, units);
+      return current;
+    }
+    const number = this.#vacant.pop() ?? this.#pages.length;
+    assert(number < PAGES_MAX, 'the keys and short values of a database take up to 32 GB');
+    const first = this.#pages.length === 0 ? FIRST_PAGE_UNITS : PAGE_ROOM;
+    this.#pages[number] = newPage(Math.max(first, units + 1));
+    // A long record does not end a page that is almost empty.
+    if (page === null || page.end > units) {
+      this.#current = number;
+      if (page !== null) this.#releaseIfEmpty(current);
+    }
+    return number;
+  }
+}
+
+function enlarged(page: Page, units: number): Page {
+  let size = page.words.length;
+  while (page.end + units > size) size *= 2;
+  const copy = newPage(Math.min(PAGE_ROOM, size));
+  copy.words.set(page.words);
+  copy.end = page.end;
+  copy.freed = page.freed;
+  return copy;
+}
+
+/** The first word of a record in its page. */
+export function wordOf(position: number): number {
+  return 2 * (position & (PAGE_UNITS - 1));
+}
+
+/** The first word of the key of a record in its page. */
+export function keyWordOf(position: number): number {
+  return wordOf(position) + HEADER_WORDS;
+}

@@ -1,0 +1,182 @@
+// The value of a set. A small one is packed: integers in an intset, in numeric order; other members
+// in a listpack, in the order of insertion. A large one is a table (member-table.ts). An intset can
+// become a listpack or hashtable, and a listpack a hashtable, but never the reverse. The bytes, or
+// the order in the table, are the whole state: a set rebuilt with `restore` gives the same results
+// for all later edits, random choices and scans.
+
+import { assert } from '../../base/assert.js';
+import { parseInt64 } from '../../base/numbers.js';
+import { type Int64, Intset } from './intset.js';
+import { Listpack } from './listpack.js';
+import { MemberTable } from './member-table.js';
+import { MutableValue } from './memory.js';
+import { DEFAULT_LIMITS, type PackingLimits } from './packing-limits.js';
+import { countEdits } from './work.js';
+
+export type SetEncoding = 'intset' | 'listpack' | 'hashtable';
+
+export class SetValue extends MutableValue {
+  readonly type = 'set';
+  readonly #limits: Readonly<PackingLimits>;
+  #pack: Intset | Listpack | null;
+  /** Null while the set is packed. */
+  #table: MemberTable | null = null;
+
+  constructor(
+    limits: Readonly<PackingLimits> = DEFAULT_LIMITS,
+    pack: Intset | Listpack = new Intset(),
+  ) {
+    super();
+    this.#limits = limits;
+    this.#pack = pack;
+  }
+
+  /** Rebuilds a set from its members in order, whatever the limits. None may be repeated. */
+  static restore(
+    members: Iterable<string>,
+    encoding: SetEncoding,
+    limits: Readonly<PackingLimits> = DEFAULT_LIMITS,
+  ): SetValue {
+    const set = new SetValue(limits);
+    set.convertTo(encoding);
+    for (const member of members) {
+      if (encoding === 'intset') set.#addInteger(parseInt64(member)!);
+      else set.#append(member);
+    }
+    countEdits(set.size);
+    return set;
+  }
+
+  /** The same members, order and encoding. */
+  copy(): SetValue {
+    if (this.#pack !== null) return SetValue.restore(this, this.encoding, this.#limits);
+    countEdits(this.size);
+    return this.#with(this.#table!.copy());
+  }
+
+  /** Null for a hashtable. */
+  get packed(): Intset | Listpack | null {
+    return this.#pack;
+  }
+
+  get bytes(): number {
+    return this.#pack === null ? this.#table!.bytes : this.#pack.length;
+  }
+
+  get size(): number {
+    return this.#pack === null ? this.#table!.members.length : this.#pack.count;
+  }
+
+  get encoding(): SetEncoding {
+    if (this.#pack === null) return 'hashtable';
+    return this.#pack instanceof Intset ? 'intset' : 'listpack';
+  }
+
+  has(member: string): boolean {
+    const pack = this.#pack;
+    if (pack === null) return this.#table!.has(member);
+    if (pack instanceof Listpack) return pack.find(member, pack.first, 1) >= 0;
+    const value = parseInt64(member);
+    return value !== null && pack.isAt(pack.place(value), value);
+  }
+
+  /** Returns true when the member is new. */
+  add(member: string): boolean {
+    if (this.#pack === null) return this.#table!.add(member);
+    if (this.#pack instanceof Intset) {
+      const value = parseInt64(member);
+      if (value !== null) {
+        const isNew = this.#addInteger(value);
+        if (this.size > this.#limits.setIntegers) this.convertTo('hashtable');
+        return isNew;
+      }
+    } else if (this.has(member)) {
+      return false;
+    }
+    this.convertTo(this.#fitsListpack(member) ? 'listpack' : 'hashtable');
+    this.#append(member);
+    return true;
+  }
+
+  /** Returns true when the member existed. */
+  delete(member: string): boolean {
+    const pack = this.#pack;
+    if (pack === null) return this.#table!.delete(member);
+    if (pack instanceof Listpack) {
+      const at = pack.find(member, pack.first, 1);
+      if (at >= 0) pack.remove(at, pack.next(at), 1);
+      return at >= 0;
+    }
+    const value = parseInt64(member);
+    const position = value === null ? 0 : pack.place(value);
+    if (value === null || !pack.isAt(position, value)) return false;
+    pack.remove(position);
+    return true;
+  }
+
+  /** The member at a position in [0, size). */
+  at(position: number): string {
+    assert(position >= 0 && position < this.size, 'set position in range');
+    const pack = this.#pack;
+    if (pack === null) return this.#table!.members.get(position);
+    return pack instanceof Intset ? String(pack.at(position)) : pack.text(pack.seek(position));
+  }
+
+  /** All members by position, in a new array. */
+  toArray(): string[] {
+    const pack = this.#pack;
+    if (pack === null) return this.#table!.members.toArray();
+    if (pack instanceof Intset) return pack.toArray();
+    const members: string[] = [];
+    for (let at = pack.first; at < pack.end; at = pack.next(at)) members.push(pack.text(at));
+    return members;
+  }
+
+  /** In order of position. The set must not change during the iteration. */
+  [Symbol.iterator](): IterableIterator<string> {
+    const members = this.#pack === null ? this.#table!.members : this.toArray();
+    return members[Symbol.iterator]();
+  }
+
+  /** See `frozen` in value.ts. Not for a packed one. */
+  freeze(): SetValue {
+    return this.#with(this.#table!.freeze());
+  }
+
+  #with(table: MemberTable): SetValue {
+    const set = new SetValue(this.#limits);
+    set.#pack = null;
+    set.#table = table;
+    return set;
+  }
+
+  /**
+   * Changes to an encoding for larger sets. Does nothing if the set has it, or one for still larger
+   * sets. `expected`: how many members it will have.
+   */
+  convertTo(encoding: SetEncoding, expected = 0): void {
+    const pack = this.#pack;
+    if (pack === null || encoding === 'intset' || encoding === this.encoding) return;
+    const members = this.toArray();
+    this.#pack = encoding === 'listpack' ? new Listpack() : null;
+    if (encoding === 'hashtable') this.#table = new MemberTable(expected);
+    for (const member of members) this.#append(member);
+  }
+
+  #fitsListpack(member: string): boolean {
+    return this.size < this.#limits.setEntries && member.length <= this.#limits.setValueBytes;
+  }
+
+  #addInteger(value: Int64): boolean {
+    const intset = this.#pack as Intset;
+    const position = intset.place(value);
+    if (intset.isAt(position, value)) return false;
+    intset.insert(position, value);
+    return true;
+  }
+
+  #append(member: string): void {
+    if (this.#pack === null) this.#table!.push(member);
+    else (this.#pack as Listpack).push(member);
+  }
+}

@@ -1,0 +1,205 @@
+// The value of a sorted set: members ordered by score, then by bytes. A small one is packed
+// (score-pack.ts), a large one a table (ranked-set.ts), which it stays. Its state is the set of
+// pairs and the encoding: a sorted set rebuilt with `restore` gives the same results for all later
+// commands. Helios has no skip list; that is only the name returned by OBJECT ENCODING.
+
+import { assert } from '../../base/assert.js';
+import type { Listpack } from './listpack.js';
+import { MutableValue } from './memory.js';
+import { DEFAULT_LIMITS, type PackingLimits } from './packing-limits.js';
+import { RankedSet } from './ranked-set.js';
+import type { ScanPart } from './scan-order.js';
+import { ScorePack } from './score-pack.js';
+import { countEdits } from './work.js';
+
+export type SortedSetEncoding = 'listpack' | 'skiplist';
+
+export class SortedSetValue extends MutableValue {
+  readonly type = 'zset';
+  readonly #limits: Readonly<PackingLimits>;
+  #members: ScorePack | RankedSet;
+
+  constructor(limits: Readonly<PackingLimits> = DEFAULT_LIMITS, pack?: Listpack) {
+    super();
+    this.#limits = limits;
+    this.#members = new ScorePack(pack);
+  }
+
+  /** Rebuilds a sorted set from its members, whatever the limits. None may be repeated. */
+  static restore(
+    entries: Iterable<readonly [member: string, score: number]>,
+    encoding: SortedSetEncoding,
+    limits: Readonly<PackingLimits> = DEFAULT_LIMITS,
+  ): SortedSetValue {
+    const sortedSet = new SortedSetValue(limits);
+    if (encoding === 'skiplist') sortedSet.convertToSkiplist();
+    for (const [member, score] of entries) sortedSet.#members.add(member, score);
+    countEdits(sortedSet.size);
+    return sortedSet;
+  }
+
+  /** The same members, scores and encoding. */
+  copy(): SortedSetValue {
+    const members = this.#members;
+    if (members instanceof ScorePack) return SortedSetValue.restore(this, 'listpack', this.#limits);
+    const copy = new SortedSetValue(this.#limits);
+    copy.#members = members.copy();
+    countEdits(this.size);
+    return copy;
+  }
+
+  /** Null for a skiplist. */
+  get packed(): Listpack | null {
+    return this.#members instanceof ScorePack ? this.#members.listpack : null;
+  }
+
+  get bytes(): number {
+    return this.#members.bytes;
+  }
+
+  get size(): number {
+    return this.#members.size;
+  }
+
+  get encoding(): SortedSetEncoding {
+    return this.#members instanceof ScorePack ? 'listpack' : 'skiplist';
+  }
+
+  has(member: string): boolean {
+    return this.score(member) !== undefined;
+  }
+
+  score(member: string): number | undefined {
+    return this.#members.score(member);
+  }
+
+  /**
+   * Sets the score of a member (never NaN); true when the member is new. If the scores are equal,
+   * nothing changes, not even the sign of 0.
+   */
+  set(member: string, score: number): boolean {
+    const old = this.score(member);
+    this.change(member, old, score);
+    return old === undefined;
+  }
+
+  /** Like `set`, for a caller that already knows the old score (undefined: no member). */
+  change(member: string, old: number | undefined, score: number): void {
+    assert(!Number.isNaN(score), 'a score is a number');
+    if (old === score) return;
+    if (old !== undefined) this.#members.remove(member);
+    else if (this.#outgrows(member)) this.convertToSkiplist();
+    this.#members.add(member, score);
+  }
+
+  /** Returns true when the member existed. */
+  delete(member: string): boolean {
+    return this.#members.remove(member);
+  }
+
+  /** Removes the members at ranks [start, end), limited to the size. Returns their number. */
+  removeRange(start: number, end: number): number {
+    const [from, to] = [Math.max(0, start), Math.min(end, this.size)];
+    if (from >= to) return 0;
+    // Earlier versions count this as work (work.ts), and all have to count alike.
+    this.packed?.seek(2 * from);
+    this.#members.removeRange(from, to);
+    return to - from;
+  }
+
+  /** As removeRange, and appends the members and their scores to the arrays in ascending order. */
+  take(start: number, end: number, members: string[], scores: number[]): void {
+    const [from, to] = [Math.max(0, start), Math.min(end, this.size)];
+    if (from >= to) return;
+    this.#members.collect(from, to, members, scores);
+    this.#members.removeRange(from, to);
+  }
+
+  /** The rank in ascending order, from 0; -1 when the member does not exist. */
+  rank(member: string): number {
+    return this.has(member) ? this.#members.rank(member) : -1;
+  }
+
+  /** Member and score at a rank; undefined outside [0, size). */
+  at(rank: number): [member: string, score: number] | undefined {
+    if (rank < 0 || rank >= this.size) return undefined;
+    const members: string[] = [];
+    const scores: number[] = [];
+    this.#members.collect(rank, rank + 1, members, scores);
+    return [members[0]!, scores[0]!];
+  }
+
+  /** The first rank with a score >= `score`, or the size. */
+  firstAtLeast(score: number): number {
+    return this.#members.countBelow(score, false);
+  }
+
+  /** The first rank with a score > `score`, or the size. */
+  firstAbove(score: number): number {
+    return this.#members.countBelow(score, true);
+  }
+
+  /** The first rank with a member >= `member`. All scores must be equal. */
+  firstMemberAtLeast(member: string): number {
+    return this.#members.countMembersBelow(member, false);
+  }
+
+  /** The first rank with a member > `member`. All scores must be equal. */
+  firstMemberAbove(member: string): number {
+    return this.#members.countMembersBelow(member, true);
+  }
+
+  /**
+   * Appends the members and scores at ranks [start, end), limited to the size, to the arrays in
+   * ascending order.
+   */
+  collect(start: number, end: number, members: string[], scores: number[]): void {
+    const [from, to] = [Math.max(0, start), Math.min(end, this.size)];
+    if (from < to) this.#members.collect(from, to, members, scores);
+  }
+
+  /** Ascending. The sorted set must not change during the iteration. */
+  *[Symbol.iterator](): IterableIterator<[member: string, score: number]> {
+    if (this.#members instanceof RankedSet) {
+      yield* this.#members.forward();
+      return;
+    }
+    const members: string[] = [];
+    const scores: number[] = [];
+    this.collect(0, this.size, members, scores);
+    for (let i = 0; i < members.length; i++) yield [members[i]!, scores[i]!];
+  }
+
+  /** See `frozen` in value.ts. Not for a packed one. */
+  freeze(): SortedSetValue {
+    const copy = new SortedSetValue(this.#limits);
+    copy.#members = (this.#members as RankedSet).freeze();
+    return copy;
+  }
+
+  /**
+   * Returns about `count` members from the cursor of the previous call, 0 for the first; all of a
+   * small sorted set. A member that exists during the whole scan is returned, in rare cases twice.
+   * Not for scripts, because the order differs between nodes.
+   */
+  scan(cursor: number, count: number): ScanPart {
+    if (this.#members instanceof RankedSet) return this.#members.scan(cursor, count);
+    const members: string[] = [];
+    this.collect(0, this.size, members, []);
+    return { cursor: 0, members };
+  }
+
+  /** Changes to the encoding for large sorted sets, which is permanent. */
+  convertToSkiplist(): void {
+    if (this.#members instanceof RankedSet) return;
+    const table = new RankedSet();
+    for (const [member, score] of this) table.add(member, score);
+    this.#members = table;
+  }
+
+  /** Whether a new member does not fit in the listpack. */
+  #outgrows(member: string): boolean {
+    const { sortedSetEntries, sortedSetValueBytes } = this.#limits;
+    return this.size >= sortedSetEntries || member.length > sortedSetValueBytes;
+  }
+}

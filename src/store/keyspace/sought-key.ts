@@ -1,0 +1,100 @@
+// The key that a table looks for, as bytes, as 32-bit words and as a hash. Words are compared and
+// hashed faster than characters. The hash is HalfSipHash-1-2 with a secret, so that nobody can
+// choose keys that all have the same hash.
+
+import { putLatin1 } from '../../base/latin1.js';
+
+const FIRST_BYTES = 4096;
+/** More memory than this is not kept after a very long key. */
+const KEPT_BYTES = 65_536;
+
+/** The secret of this process. */
+let secretA = 0x2545f491;
+let secretB = 0x3c6ef372;
+
+/** Call it before there are keys. Nothing that the members must agree on depends on it. */
+export function setHashSecret(a: number, b: number): void {
+  secretA = a | 0;
+  secretB = b | 0;
+}
+
+export class SoughtKey {
+  length = 0;
+  hash = 0;
+  /** The key, followed by zeros up to the end of its last word. */
+  bytes = Buffer.from(new ArrayBuffer(FIRST_BYTES));
+  #words = new Int32Array(this.bytes.buffer);
+  /** What setText was called with, unless another key came after it. */
+  #text: string | null = null;
+
+  setText(text: string): void {
+    // A key that is not found is often inserted next.
+    if (text === this.#text) return;
+    this.#begin(text.length);
+    this.#text = text;
+    putLatin1(this.bytes, 0, text);
+    this.hash = this.#hash();
+  }
+
+  setBytes(bytes: Uint8Array, start: number, end: number): void {
+    this.#begin(end - start);
+    const own = this.bytes;
+    for (let i = start; i < end; i++) own[i - start] = bytes[i]!;
+    this.hash = this.#hash();
+  }
+
+  /** Whether the bytes that begin at a word are the key, whatever follows them. */
+  matches(words: Int32Array, at: number): boolean {
+    const own = this.#words;
+    const whole = this.length >> 2;
+    for (let i = 0; i < whole; i++) if (own[i] !== words[at + i]) return false;
+    const rest = this.length & 3;
+    return rest === 0 || ((own[whole]! ^ words[at + whole]!) & ((1 << (8 * rest)) - 1)) === 0;
+  }
+
+  /** Writes the key from a word on, and zeros to the end of its last word. */
+  writeTo(words: Int32Array, at: number): void {
+    const own = this.#words;
+    for (let i = 0; 4 * i < this.length; i++) words[at + i] = own[i]!;
+  }
+
+  #begin(length: number): void {
+    const room = this.bytes.length;
+    if (length + 4 > room || room > KEPT_BYTES) {
+      this.bytes = Buffer.from(new ArrayBuffer((Math.max(FIRST_BYTES, 2 * length) + 7) & ~3));
+      this.#words = new Int32Array(this.bytes.buffer);
+    }
+    this.#words[length >> 2] = 0;
+    this.length = length;
+    this.#text = null;
+  }
+
+  #hash(): number {
+    const words = this.#words;
+    const last = this.length >> 2;
+    let a = secretA;
+    let b = secretB;
+    let c = secretA ^ 0x6c796765;
+    let d = secretB ^ 0x74656462;
+    // One round for each word, the last with the length, and two for the end.
+    for (let i = 0; i <= last + 2; i++) {
+      let word = 0;
+      if (i < last) word = words[i]!;
+      else if (i === last) word = words[i]! | (this.length << 24);
+      else if (i === last + 1) c ^= 0xff;
+      d ^= word;
+      a = (a + b) | 0;
+      b = ((b << 5) | (b >>> 27)) ^ a;
+      a = (a << 16) | (a >>> 16);
+      c = (c + d) | 0;
+      d = ((d << 8) | (d >>> 24)) ^ c;
+      a = (a + d) | 0;
+      d = ((d << 7) | (d >>> 25)) ^ a;
+      c = (c + b) | 0;
+      b = ((b << 13) | (b >>> 19)) ^ c;
+      c = (c << 16) | (c >>> 16);
+      a ^= word;
+    }
+    return b ^ d;
+  }
+}

@@ -1,0 +1,406 @@
+// The value of a stream: entries in the order of their ids, in nodes (stream-node.ts), and consumer
+// groups. What approximate trimming removes depends on which entries are in which node. So nodes
+// are part of the state: they are saved, loaded and copied as they are.
+
+import { ConsumerGroup, type Tally } from './consumer-group.js';
+import { ownChunk } from './copy-on-write.js';
+import { MutableValue } from './memory.js';
+import { NameMap } from './name-map.js';
+import { DEFAULT_LIMITS, type PackingLimits } from './packing-limits.js';
+import { ID_MAX, ID_MIN, idAfter, isBefore, isSameId, type StreamId } from './stream-id.js';
+import { StreamNode } from './stream-node.js';
+import { countCopy, countReads } from './work.js';
+
+/** The object, and the objects of a node. */
+const BASE_BYTES = 400;
+const NODE_BYTES = 300;
+
+/** What it takes to find an entry in a node. */
+const NODE_READS = 100;
+
+/** Where an entry is, until the next change. */
+interface Place {
+  readonly number: number;
+  readonly node: StreamNode;
+  readonly at: number;
+}
+
+export interface StreamEntry {
+  readonly id: StreamId;
+  /** Fields and values in turn. */
+  readonly items: string[];
+}
+
+export interface EntryRange {
+  readonly start: StreamId;
+  readonly end: StreamId;
+  readonly limit: number;
+  readonly isReverse: boolean;
+}
+
+/** What to remove from the beginning. */
+export interface Trimming {
+  /** The most entries to keep; null to remove by id. */
+  readonly length: number | null;
+  /** The first id to keep. */
+  readonly first: StreamId;
+  /** Whether to remove only whole nodes. */
+  readonly approximate: boolean;
+  /** The most entries to remove. */
+  readonly limit: number;
+}
+
+export class StreamValue extends MutableValue {
+  readonly type = 'stream';
+  readonly encoding = 'stream';
+  readonly packed = null;
+  /** The first entry; ID_MIN if there is none. */
+  firstId = ID_MIN;
+  /** The last id that was given to an entry or set. */
+  lastId = ID_MIN;
+  /** The last id that was deleted other than by trimming. */
+  maxDeletedId = ID_MIN;
+  /** Entries that were ever added. */
+  added = 0;
+  readonly #limits: Readonly<PackingLimits>;
+  readonly #tally: Tally = { bytes: BASE_BYTES };
+  readonly #groups = new NameMap<ConsumerGroup>();
+  #nodes: StreamNode[] = [];
+  #shared: WeakSet<StreamNode> | null = null;
+  #size = 0;
+
+  constructor(limits: Readonly<PackingLimits> = DEFAULT_LIMITS) {
+    super();
+    this.#limits = limits;
+  }
+
+  get bytes(): number {
+    return this.#tally.bytes;
+  }
+
+  get size(): number {
+    return this.#size;
+  }
+
+  get nodes(): readonly StreamNode[] {
+    return this.#nodes;
+  }
+
+  /** In the order of their names. */
+  get groups(): readonly ConsumerGroup[] {
+    return this.#groups.sorted;
+  }
+
+  group(name: string): ConsumerGroup | undefined {
+    return this.#groups.get(name);
+  }
+
+  addGroup(name: string, lastId: StreamId, entriesRead: number | null): ConsumerGroup {
+    const group = new ConsumerGroup(name, lastId, entriesRead, this.#tally);
+    this.#groups.add(name, group);
+    return group;
+  }
+
+  deleteGroup(group: ConsumerGroup): void {
+    group.close();
+    this.#groups.delete(group.name);
+  }
+
+  /** Adds an entry with the fields and values in args[from] and later. Its id is after `lastId`. */
+  append(id: StreamId, args: readonly string[], from: number): void {
+    let node = this.#nodes.at(-1);
+    if (node === undefined || this.#isFull(node, args, from)) {
+      node = StreamNode.begin(id, args, from);
+      this.addNode(node);
+    } else {
+      node = this.#own(this.#nodes.length - 1);
+    }
+    const before = node.pack.length;
+    node.append(id, args, from);
+    this.#tally.bytes += node.pack.length - before;
+    this.#size++;
+    this.added++;
+    this.lastId = id;
+    if (this.#size === 1) this.firstId = id;
+  }
+
+  /** Adds a node behind the others, with its entries. */
+  addNode(node: StreamNode): void {
+    this.#nodes.push(node);
+    this.#size += node.live;
+    this.#tally.bytes += NODE_BYTES + node.pack.length;
+  }
+
+  /**
+   * The entries from `start` to `end`, or in reverse order from `end` to `start`. `limit`: the most
+   * of them.
+   */
+  read(
+    start: StreamId,
+    end: StreamId,
+    limit = Number.POSITIVE_INFINITY,
+    isReverse = false,
+  ): StreamEntry[] {
+    const entries: StreamEntry[] = [];
+    this.visit({ start, end, limit, isReverse }, (entry) => entries.push(entry));
+    return entries;
+  }
+
+  /** Calls `take` with the entries that `read` would return. */
+  visit({ start, end, limit, isReverse }: EntryRange, take: (entry: StreamEntry) => void): void {
+    let entries = 0;
+    let elements = 0;
+    for (const { node, at } of isReverse ? this.#upTo(end) : this.#from(start)) {
+      const id = node.idAt(at);
+      if (isReverse ? isBefore(id, start) : isBefore(end, id)) break;
+      const items = node.itemsAt(at);
+      elements += items.length;
+      take({ id, items });
+      if (++entries >= limit) break;
+    }
+    countReads(NODE_READS + 4 * entries + elements);
+  }
+
+  *[Symbol.iterator](): IterableIterator<StreamEntry> {
+    yield* this.read(ID_MIN, ID_MAX);
+  }
+
+  /** The items of an entry; undefined if it does not exist. */
+  get(id: StreamId): string[] | undefined {
+    const place = this.#find(id);
+    return place?.node.itemsAt(place.at);
+  }
+
+  /**
+   * Returns a `get` that is fast for ids in ascending order, and to be used for no others. It is
+   * valid until an entry is added or deleted.
+   */
+  getInOrder(): (id: StreamId) => string[] | undefined {
+    let last: Place | undefined;
+    return (id) => {
+      const place = this.#find(id, last);
+      last = place ?? last;
+      return place?.node.itemsAt(place.at);
+    };
+  }
+
+  has(id: StreamId): boolean {
+    return this.#find(id) !== undefined;
+  }
+
+  /** The id of the last entry that is not deleted; ID_MIN if there is none. */
+  get lastEntryId(): StreamId {
+    for (const { node, at } of this.#upTo(ID_MAX)) return node.idAt(at);
+    return ID_MIN;
+  }
+
+  /** Deletes entries and returns how many of them existed. */
+  delete(ids: readonly StreamId[]): number {
+    let deleted = 0;
+    for (const id of ids) {
+      const place = this.#find(id);
+      if (place === undefined) continue;
+      this.#delete(place);
+      if (isBefore(this.maxDeletedId, id)) this.maxDeletedId = id;
+      deleted++;
+    }
+    if (deleted > 0) this.findFirst();
+    return deleted;
+  }
+
+  /** Removes entries from the beginning and returns their number. */
+  trim(trimming: Trimming): number {
+    const { length, first, approximate, limit } = trimming;
+    const before = this.#size;
+    let nodes = 0;
+    for (const [number, node] of this.#nodes.entries()) {
+      const { live } = node;
+      if (length !== null && this.#size <= length) break;
+      if (before - this.#size + live > limit) break;
+      const isWhole = length === null ? isBefore(node.lastId, first) : this.#size - live >= length;
+      if (!isWhole) {
+        if (!approximate) this.#trimNode(this.#own(number), trimming);
+        break;
+      }
+      this.#size -= live;
+      this.#tally.bytes -= NODE_BYTES + node.pack.length;
+      nodes++;
+    }
+    this.#nodes.splice(0, nodes);
+    countReads(nodes);
+    if (this.#size < before) this.findFirst();
+    return before - this.#size;
+  }
+
+  /**
+   * Like `trim`, but removes only the entries that `mayRemove` accepts, and returns their ids. Nodes
+   * that begin after `last` are not examined. As in Redis, this trims inside a node even if
+   * `approximate` is set, and stops after the first node that could not have been removed whole.
+   */
+  trimSelected(
+    trimming: Trimming,
+    last: StreamId,
+    mayRemove: (id: StreamId) => boolean,
+  ): StreamId[] {
+    const { length, first, limit } = trimming;
+    const removed: StreamId[] = [];
+    const select = (id: StreamId): boolean => {
+      if (!mayRemove(id)) return false;
+      removed.push(id);
+      return true;
+    };
+    let visited = 0;
+    let kept = 0;
+    for (let isWhole = true; isWhole && visited < this.#nodes.length; visited++) {
+      const { id, live, lastId } = this.#nodes[visited]!;
+      if (length !== null && this.#size <= length) break;
+      if (removed.length + live > limit || isBefore(last, id)) break;
+      isWhole = length === null ? isBefore(lastId, first) : this.#size - live >= length;
+      const node = this.#own(visited);
+      countReads(NODE_READS + 10 * live);
+      this.#trimNode(node, trimming, select);
+      if (isWhole && node.live === 0) this.#tally.bytes -= NODE_BYTES + node.pack.length;
+      else this.#nodes[kept++] = node;
+    }
+    this.#nodes.splice(kept, visited - kept);
+    if (removed.length > 0) this.findFirst();
+    return removed;
+  }
+
+  /** Sets `firstId`. To be called after nodes were loaded. */
+  findFirst(): void {
+    this.firstId = ID_MIN;
+    for (const { node, at } of this.#from(ID_MIN)) {
+      this.firstId = node.idAt(at);
+      return;
+    }
+  }
+
+  copy(): StreamValue {
+    const copy = new StreamValue(this.#limits);
+    copy.#shared = this.#shared = new WeakSet(this.#nodes);
+    for (const node of this.#nodes) copy.addNode(node);
+    for (const group of this.groups) copy.#groups.add(group.name, group.copy(copy.#tally));
+    copy.#takeCounters(this);
+    countCopy(this.bytes);
+    return copy;
+  }
+
+  /** See `frozen` in value.ts. */
+  freeze(): StreamValue {
+    this.#shared = new WeakSet(this.#nodes);
+    const copy = new StreamValue(this.#limits);
+    copy.#nodes = this.#nodes.slice();
+    copy.#size = this.#size;
+    for (const group of this.groups) copy.#groups.add(group.name, group.freeze(copy.#tally));
+    copy.#takeCounters(this);
+    return copy;
+  }
+
+  #takeCounters({ firstId, lastId, maxDeletedId, added }: StreamValue): void {
+    this.firstId = firstId;
+    this.lastId = lastId;
+    this.maxDeletedId = maxDeletedId;
+    this.added = added;
+  }
+
+  /** A node that may be changed. */
+  #own(number: number): StreamNode {
+    return ownChunk(this.#nodes, number, this.#shared, (node) => node.copy());
+  }
+
+  /** Redis counts the bytes without what the listpack adds to them. */
+  #isFull(node: StreamNode, args: readonly string[], from: number): boolean {
+    const { streamNodeBytes, streamNodeEntries } = this.#limits;
+    let bytes = node.pack.length;
+    for (let i = from; i < args.length; i++) bytes += args[i]!.length;
+    return bytes >= streamNodeBytes || node.live + node.deleted >= streamNodeEntries;
+  }
+
+  /** The entries from an id on that are not deleted. */
+  *#from(id: StreamId): IterableIterator<Place> {
+    const first = this.#nodeOf(id);
+    for (let number = first; number < this.#nodes.length; number++) {
+      const node = this.#nodes[number]!;
+      let at = number === first ? node.seek(id) : node.first;
+      for (; at < node.end; at = node.after(at)) {
+        if (!node.isDeleted(at)) yield { number, node, at };
+      }
+    }
+  }
+
+  /** The entries up to an id that are not deleted, in reverse order. */
+  *#upTo(id: StreamId): IterableIterator<Place> {
+    const next = idAfter(id);
+    const last = this.#nodeOf(id);
+    for (let number = last; number >= 0; number--) {
+      const node = this.#nodes[number];
+      if (node === undefined) return;
+      const isWhole = number < last || next === null || isBefore(this.lastId, next);
+      for (let at = isWhole ? node.end : node.seek(next); at > node.first; ) {
+        at = node.before(at);
+        if (!node.isDeleted(at)) yield { number, node, at };
+      }
+    }
+  }
+
+  /** The last node that does not begin after an id, or the first one. */
+  #nodeOf(id: StreamId): number {
+    let low = 0;
+    let high = this.#nodes.length;
+    while (high - low > 1) {
+      const middle = (low + high) >> 1;
+      if (isBefore(id, this.#nodes[middle]!.id)) high = middle;
+      else low = middle;
+    }
+    return low;
+  }
+
+  /** `before`: the place of an entry that is not after the one looked for. */
+  #find(id: StreamId, before?: Place): Place | undefined {
+    countReads(NODE_READS);
+    const number = this.#nodeOf(id);
+    const node = this.#nodes[number];
+    if (node === undefined || isBefore(id, this.firstId)) return undefined;
+    const at = node.seek(id, node === before?.node ? before.at : node.first);
+    if (at === node.end || node.isDeleted(at) || !isSameId(node.idAt(at), id)) return undefined;
+    return { number, node, at };
+  }
+
+  #delete({ number, node, at }: Place): void {
+    this.#size--;
+    if (node.live === 1) {
+      this.#tally.bytes -= NODE_BYTES + node.pack.length;
+      this.#nodes.splice(number, 1);
+    } else {
+      const own = this.#own(number);
+      own.mark(at);
+      this.#countDeleted(own, 1);
+    }
+  }
+
+  /** Deletes entries from the beginning of a node. */
+  #trimNode(
+    node: StreamNode,
+    { length, first }: Trimming,
+    select?: (id: StreamId) => boolean,
+  ): void {
+    let deleted = 0;
+    for (let at = node.first; at < node.end; at = node.after(at)) {
+      const isKept =
+        length === null ? !isBefore(node.idAt(at), first) : this.#size - deleted <= length;
+      if (isKept) break;
+      if (node.isDeleted(at) || select?.(node.idAt(at)) === false) continue;
+      node.mark(at);
+      deleted++;
+    }
+    this.#size -= deleted;
+    this.#countDeleted(node, deleted);
+  }
+
+  #countDeleted(node: StreamNode, deleted: number): void {
+    const before = node.pack.length;
+    node.countDeleted(deleted);
+    this.#tally.bytes += node.pack.length - before;
+  }
+}

@@ -1,0 +1,70 @@
+// Texts by position. They are in chunks, so that a table of millions grows without copying them and
+// can share them (copy-on-write.ts).
+
+import { arrayFor } from '../../base/long-array.js';
+import { ownChunk } from './copy-on-write.js';
+
+const CHUNK_BITS = 10;
+const CHUNK = 2 ** CHUNK_BITS;
+
+export class TextColumn {
+  readonly #chunks: string[][];
+  #length: number;
+  #shared: WeakSet<string[]> | null = null;
+
+  constructor(chunks: string[][] = [], length = 0) {
+    this.#chunks = chunks;
+    this.#length = length;
+  }
+
+  get length(): number {
+    return this.#length;
+  }
+
+  /** The text at a position in [0, length). */
+  get(at: number): string {
+    return this.#chunks[at >>> CHUNK_BITS]![at & (CHUNK - 1)]!;
+  }
+
+  set(at: number, text: string): void {
+    this.#own(at >>> CHUNK_BITS)[at & (CHUNK - 1)] = text;
+  }
+
+  push(text: string): void {
+    const number = this.#length++ >>> CHUNK_BITS;
+    if (number === this.#chunks.length) this.#chunks.push([text]);
+    else this.#own(number).push(text);
+  }
+
+  /** Removes the last of the texts and returns it. There must be one. */
+  pop(): string {
+    const number = --this.#length >>> CHUNK_BITS;
+    const text = this.#own(number).pop()!;
+    if (this.#chunks[number]!.length === 0) this.#chunks.pop();
+    return text;
+  }
+
+  toArray(): string[] {
+    const [first = []] = this.#chunks;
+    if (this.#chunks.length <= 1) return first.slice();
+    const texts = arrayFor<string>(this.#length);
+    let at = 0;
+    for (const chunk of this.#chunks) for (const text of chunk) texts[at++] = text;
+    return texts;
+  }
+
+  /** The column must not change during the iteration. */
+  *[Symbol.iterator](): IterableIterator<string> {
+    for (const chunk of this.#chunks) yield* chunk;
+  }
+
+  copy(): TextColumn {
+    const copy = new TextColumn(this.#chunks.slice(), this.#length);
+    copy.#shared = this.#shared = new WeakSet(this.#chunks);
+    return copy;
+  }
+
+  #own(number: number): string[] {
+    return ownChunk(this.#chunks, number, this.#shared, (chunk) => chunk.slice());
+  }
+}

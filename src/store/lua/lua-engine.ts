@@ -1,0 +1,204 @@
+// The environment of Redis in a Lua VM, and runs of code in it. What is compiled becomes an image
+// of the VM's memory, and each run starts from an image (lua-vm.ts explains why). A run ends with a
+// value, a Lua error, or a stop because of exhausted fuel or memory, deep recursion or a fault in
+// the VM. None of these is fatal for the process.
+
+import { AssertionError, assert } from '../../base/assert.js';
+import { bit } from './bit.js';
+import { cjson } from './cjson.js';
+import { cmsgpack } from './cmsgpack.js';
+import type { HostFunction } from './host-functions.js';
+import type { Library, LibraryMaker } from './library.js';
+import { LUA_GLOBALSINDEX } from './lua-api.js';
+import { type Image, type LuaInterpreter, LuaVm, OutOfFuel, OutOfMemory } from './lua-vm.js';
+import { mathRandom, RandomSequence } from './math-random.js';
+import { struct } from './struct.js';
+
+const IMAGES_BYTES_MAX = 64 * 2 ** 20;
+const PER_STRING_FUEL = 8;
+/** Before the third feature level errors cost nothing more than other steps. */
+export const ERROR_FUEL = 250;
+
+/** Positions on the Lua stack of every image; what else the prelude returns comes after them. */
+export const GLOBALS = 1;
+export const HANDLER = 2;
+
+export type StopReason = 'fuel' | 'memory' | 'depth' | 'fault';
+
+export interface RunInput {
+  readonly keys: readonly string[];
+  readonly args: readonly string[];
+  /** The run is stopped when it has used this much, at the same step on every member. */
+  readonly fuel: number;
+}
+
+/**
+ * Functions for the possible ends of a run. For `value` and `failure`, the result is on top of the
+ * stack.
+ */
+export interface RunHandlers<T> {
+  value(state: number): T;
+  failure(state: number): T;
+  stopped(reason: StopReason): T;
+}
+
+/**
+ * The Lua code that runs once, and how many values it returns. `errorFuel`: what an error costs,
+ * since it is an exception of JavaScript.
+ */
+export interface Prelude {
+  readonly code: string;
+  readonly results: number;
+  readonly errorFuel: number;
+}
+
+export class LuaEngine {
+  readonly vm: LuaVm;
+  readonly random = new RandomSequence();
+  /** The limit of LuaVm.countCopy for the next run. */
+  copyBytesMax = Number.POSITIVE_INFINITY;
+  /** Before anything was compiled. */
+  protected readonly base: Image;
+  /** Least recently used first. */
+  readonly #images = new Map<string, Image>();
+  #imageBytes = 0;
+  readonly #begins: (() => void)[] = [];
+
+  constructor(interpreter: LuaInterpreter, makers: readonly LibraryMaker[], prelude: Prelude) {
+    const libraries: Library[] = [];
+    const all = [cjson, cmsgpack, struct, bit, ...makers];
+    this.vm = new LuaVm(interpreter, prelude.errorFuel, (vm) => {
+      libraries.push(mathRandom(vm, this.random), ...all.map((make) => make(vm)));
+      return [...refusals(vm), ...libraries.flatMap(({ functions }) => Object.values(functions))];
+    });
+    for (const { begin } of libraries) if (begin !== undefined) this.#begins.push(begin);
+    this.#openLibraries(libraries, prelude);
+    this.base = this.vm.capture();
+  }
+
+  /** Of what was compiled. */
+  get imageBytes(): number {
+    return this.#imageBytes;
+  }
+
+  forgetImages(): void {
+    this.#images.clear();
+    this.#imageBytes = 0;
+  }
+
+  protected imageOf(name: string): Image | undefined {
+    const known = this.#images.get(name);
+    if (known === undefined) return undefined;
+    this.#images.delete(name);
+    this.#images.set(name, known);
+    return known;
+  }
+
+  protected remember(name: string, image: Image): void {
+    const bytes = image.data.length + image.heap.length;
+    this.#images.set(name, image);
+    this.#imageBytes += bytes;
+    for (const [oldest, { data, heap }] of this.#images) {
+      if (this.#imageBytes <= IMAGES_BYTES_MAX || oldest === name) break;
+      this.#images.delete(oldest);
+      this.#imageBytes -= data.length + heap.length;
+    }
+  }
+
+  /** Starts from an image. `prepare` pushes a function and its arguments, and returns their number. */
+  protected call<T>(
+    image: Image,
+    fuel: number,
+    prepare: (state: number) => number,
+    handlers: RunHandlers<T>,
+  ): T {
+    const { vm } = this;
+    vm.restore(image, fuel, this.copyBytesMax);
+    for (let i = 0; i < this.#begins.length; i++) this.#begins[i]!();
+    const { lua, state } = vm;
+    try {
+      const failed = lua.lua_pcall(state, prepare(state), 1, HANDLER) !== 0;
+      vm.resetCopies();
+      return failed ? handlers.failure(state) : handlers.value(state);
+    } catch (error) {
+      return handlers.stopped(this.reasonOf(error));
+    }
+  }
+
+  /** The reason for an exception from the VM. Failed assertions are thrown again. */
+  protected reasonOf(error: unknown): StopReason {
+    if (error instanceof AssertionError) throw error;
+    if (error instanceof OutOfMemory) return 'memory';
+    if (error instanceof OutOfFuel || this.vm.fuel < 0) return 'fuel';
+    return this.vm.tooDeep ? 'depth' : 'fault';
+  }
+
+  protected pushTexts(state: number, values: readonly string[]): void {
+    const { vm } = this;
+    vm.lua.lua_createtable(state, values.length, 0);
+    if (values.length > 64) vm.charge(values.length * PER_STRING_FUEL);
+    for (let i = 0; i < values.length; i++) {
+      vm.pushString(state, values[i]!);
+      vm.lua.lua_rawseti(state, -2, i + 1);
+    }
+  }
+
+  #openLibraries(libraries: readonly Library[], { code, results }: Prelude): void {
+    const { vm } = this;
+    const { lua, state } = vm;
+    lua.luaopen_base(state);
+    lua.luaopen_table(state);
+    lua.luaopen_string(state);
+    lua.luaopen_math(state);
+    lua.luaopen_debug(state);
+    lua.lua_settop(state, 0);
+    let place = REFUSALS;
+    for (const library of libraries) place = this.#addLibrary(library, place);
+    const loaded = vm.load(state, code, '=prelude');
+    assert(loaded, 'the prelude compiles');
+    for (let i = 0; i < REFUSALS; i++) vm.pushFunction(state, i);
+    assert(lua.lua_pcall(state, REFUSALS, results, 0) === 0, 'the prelude runs');
+  }
+
+  #addLibrary(library: Library, firstPlace: number): number {
+    const { vm } = this;
+    const { lua, state } = vm;
+    let place = firstPlace;
+    vm.getField(state, LUA_GLOBALSINDEX, library.name);
+    if (lua.lua_type(state, -1) === 0) {
+      lua.lua_settop(state, -2);
+      lua.lua_createtable(state, 0, 0);
+    }
+    for (const name of Object.keys(library.functions)) {
+      vm.pushFunction(state, place++);
+      vm.setField(state, -2, name);
+    }
+    for (const [name, value] of Object.entries(library.constants ?? {})) {
+      if (typeof value === 'number') lua.lua_pushnumber(state, value);
+      else vm.pushString(state, value);
+      vm.setField(state, -2, name);
+    }
+    for (const name of library.nulls ?? []) {
+      lua.lua_pushlightuserdata(state, 0);
+      vm.setField(state, -2, name);
+    }
+    vm.setField(state, LUA_GLOBALSINDEX, library.name);
+    return place;
+  }
+}
+
+const REFUSALS = 2;
+
+/** Functions called when a script reads an unknown global or writes any global. */
+function refusals(vm: LuaVm): readonly HostFunction[] {
+  return [
+    (state) => {
+      const name = vm.toText(state, 2);
+      if (name === null) {
+        vm.raise(state, 'Second argument to luaProtectedTableError must be a string or number');
+      }
+      vm.raise(state, `Script attempted to access nonexistent global variable '${name}'`);
+    },
+    (state) => vm.raise(state, 'Attempt to modify a readonly table'),
+  ];
+}

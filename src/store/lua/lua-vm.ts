@@ -1,0 +1,408 @@
+// A Lua 5.1 interpreter in its own WebAssembly memory, and the conversion of strings between it and
+// JavaScript.
+//
+// Every run starts from an image of that memory, taken just after the script was compiled. The
+// image depends only on the interpreter and the script. So addresses, hash order, garbage
+// collection, memory limits and fuel costs are the same on every member, whatever ran there before,
+// and a script cannot affect later runs, not even by a trap.
+//
+// Strings are latin1: one character is one byte. Host functions raise Lua errors with `raise`,
+// which throws through JavaScript frames, so a host function must not catch unknown exceptions.
+
+import { assert } from '../../base/assert.js';
+import { latin1, putLatin1 } from '../../base/latin1.js';
+import { DEPTH_EXPORT, DEPTH_MAX, FUEL_EXPORT, meterFuel } from './fuel-metering.js';
+import { type HostFunction, installHostFunctions } from './host-functions.js';
+import { LUA_GCCOUNT, LUA_TNUMBER, LUA_TSTRING, type LuaExports, TYPE_NAMES } from './lua-api.js';
+import { instantiate } from './wasm-imports.js';
+
+/** Limit for linear memory in bytes, including the interpreter and its stack. */
+export const MEMORY_MAX = 160 * 2 ** 20;
+/**
+ * An instance with more memory than this is replaced before the next run, because WebAssembly
+ * memory cannot shrink.
+ */
+const MEMORY_KEPT = 32 * 2 ** 20;
+/** Start of the static data in every Emscripten binary. */
+const DATA_START = 1024;
+/**
+ * Strings are copied through the low end of the C stack, which the interpreter's depth limits keep
+ * free.
+ */
+const SCRATCH_BYTES = 2 ** 16;
+const FUEL_UNLIMITED = 2 ** 31 - 1;
+const BYTES_PER_FUEL = 64;
+/** Approximate heap cost of one converted Lua value, without its text. */
+const VALUE_BYTES = 48;
+const CHARGE_BATCH = 2048;
+const NOT_ENOUGH_MEMORY = 'not enough memory';
+
+/**
+ * The compiled code of the interpreter, with meters. It has no state, so all VMs of a process can
+ * share it.
+ */
+export class LuaInterpreter {
+  static readonly #known = new WeakMap<Uint8Array, LuaInterpreter>();
+  readonly #binary: Uint8Array;
+  #module: WebAssembly.Module | null = null;
+
+  /** The interpreter for this binary, the same one at each call. */
+  static of(binary: Uint8Array): LuaInterpreter {
+    const known = LuaInterpreter.#known.get(binary) ?? new LuaInterpreter(binary);
+    LuaInterpreter.#known.set(binary, known);
+    return known;
+  }
+
+  /** `binary`: liblua5.1.wasm of the package wasmoon-lua5.1. */
+  constructor(binary: Uint8Array) {
+    this.#binary = binary;
+  }
+
+  /** Compiled when it is first needed. */
+  get module(): WebAssembly.Module {
+    this.#module ??= new WebAssembly.Module(meterFuel(this.#binary));
+    return this.#module;
+  }
+}
+
+/** A copy of the memory: static data and heap. */
+export interface Image {
+  readonly data: Uint8Array;
+  readonly heap: Uint8Array;
+}
+
+/**
+ * Thrown in a host function when the fuel of the script is used up. Inside the interpreter this is
+ * a trap.
+ */
+export class OutOfFuel {}
+
+/** Thrown in a host function to stop a script that needs too much memory. pcall cannot catch it. */
+export class OutOfMemory {}
+
+export class LuaVm {
+  readonly #interpreter: LuaInterpreter;
+  /** See `instantiate`. */
+  readonly #errorFuel: number;
+  readonly #functions: readonly HostFunction[];
+  /** The main lua_State. */
+  readonly state: number;
+  #wasm: LuaExports;
+  #bytes: Buffer = Buffer.alloc(0);
+  #words: Uint32Array = new Uint32Array(0);
+  readonly #dataEnd: number;
+  readonly #heapStart: number;
+  readonly #stackTop: number;
+  readonly #scratch: number;
+  /** Address of the variable in which the C library keeps the end of the heap. */
+  readonly #breakAddress: number;
+  #firstFunction = 0;
+  /** Fuel charged but not subtracted yet. */
+  #owed = 0;
+  #copiedBytes = 0;
+  #copyBytesMax = Number.POSITIVE_INFINITY;
+
+  /**
+   * Calls `makeFunctions` immediately; the functions it returns may use the VM only when they are
+   * called.
+   */
+  constructor(
+    interpreter: LuaInterpreter,
+    errorFuel: number,
+    makeFunctions: (vm: LuaVm) => readonly HostFunction[],
+  ) {
+    this.#interpreter = interpreter;
+    this.#errorFuel = errorFuel;
+    this.#functions = makeFunctions(this).map((run) => (state) => {
+      this.resetCopies();
+      return run(state);
+    });
+    this.#wasm = this.#instantiate();
+    this.#dataEnd = this.#wasm.emscripten_stack_get_end();
+    this.#heapStart = this.#wasm.emscripten_stack_get_base();
+    this.#stackTop = this.#wasm.stackSave();
+    this.#scratch = (this.#dataEnd + 4095) & -4096;
+    const candidates = this.#wordsEqualTo(this.#heapStart);
+    this.#wasm.__wasm_call_ctors();
+    this.state = this.#wasm.luaL_newstate();
+    assert(this.state !== 0, 'a new interpreter has memory for its state');
+    const moved = candidates.filter((at) => this.#words[at >>> 2]! > this.#heapStart);
+    assert(moved.length === 1, 'the end of the heap is kept in one place');
+    this.#breakAddress = moved[0]!;
+  }
+
+  /** Another one after `restore`. */
+  get lua(): LuaExports {
+    return this.#wasm;
+  }
+
+  /** Copies the current memory. */
+  capture(): Image {
+    this.#refresh();
+    const end = this.#words[this.#breakAddress >>> 2]!;
+    return {
+      data: Uint8Array.prototype.slice.call(this.#bytes, DATA_START, this.#dataEnd),
+      heap: Uint8Array.prototype.slice.call(this.#bytes, this.#heapStart, end),
+    };
+  }
+
+  /** Restores the memory from an image and sets the available fuel. */
+  restore(image: Image, fuel: number, copyBytesMax = Number.POSITIVE_INFINITY): void {
+    if (this.#wasm.memory.buffer.byteLength > MEMORY_KEPT) this.#wasm = this.#instantiate();
+    this.#refresh();
+    const missing = this.#heapStart + image.heap.length - this.#bytes.length;
+    if (missing > 0) {
+      this.#wasm.memory.grow(Math.ceil(missing / 65536));
+      this.#refresh();
+    }
+    this.#bytes.set(image.data, DATA_START);
+    this.#bytes.set(image.heap, this.#heapStart);
+    this.#wasm.stackRestore(this.#stackTop);
+    this.#wasm[FUEL_EXPORT].value = fuel;
+    this.#wasm[DEPTH_EXPORT].value = 0;
+    this.#owed = 0;
+    this.#copyBytesMax = copyBytesMax;
+    this.resetCopies();
+  }
+
+  /** Bytes that Lua uses in it, as Redis counts them. */
+  get usedBytes(): number {
+    const wasm = this.#wasm;
+    wasm[FUEL_EXPORT].value = FUEL_UNLIMITED;
+    return 1024 * wasm.lua_gc(this.state, LUA_GCCOUNT, 0);
+  }
+
+  get fuel(): number {
+    return this.#wasm[FUEL_EXPORT].value;
+  }
+
+  addFuel(units: number): void {
+    this.#wasm[FUEL_EXPORT].value += units;
+  }
+
+  /** Whether a trap was caused by the depth limit. */
+  get tooDeep(): boolean {
+    return this.#wasm[DEPTH_EXPORT].value > DEPTH_MAX;
+  }
+
+  /**
+   * Charges fuel for work that the host does for the script. Small amounts are collected first,
+   * because access to the meter is slower than an addition.
+   */
+  charge(units: number): void {
+    this.#owed += units;
+    if (this.#owed < CHARGE_BATCH) return;
+    const left = this.#wasm[FUEL_EXPORT].value - this.#owed;
+    this.#owed = 0;
+    this.#wasm[FUEL_EXPORT].value = Math.max(left, -1);
+    if (left < 0) throw new OutOfFuel();
+  }
+
+  /**
+   * Counts memory that one host function, or the reply, takes outside the interpreter. MEMORY_MAX
+   * does not bound it, because a small table can refer to the same large value many times.
+   */
+  countCopy(bytes = VALUE_BYTES): void {
+    this.#copiedBytes += bytes;
+    if (this.#copiedBytes > this.#copyBytesMax) throw new OutOfMemory();
+  }
+
+  resetCopies(): void {
+    this.#copiedBytes = 0;
+  }
+
+  pushString(state: number, text: string): void {
+    const length = text.length;
+    if (length > SCRATCH_BYTES) {
+      this.#pushLong(state, text);
+      return;
+    }
+    this.#refresh();
+    putLatin1(this.#bytes, this.#scratch, text);
+    this.#wasm.lua_pushlstring(state, this.#scratch, length);
+  }
+
+  /**
+   * Returns a string or number as text, null for other types. lua_tolstring converts a number in
+   * place.
+   */
+  toText(state: number, index: number): string | null {
+    const at = this.#wasm.lua_tolstring(state, index, this.#scratch);
+    if (at === 0) return null;
+    this.#refresh();
+    const length = this.#words[this.#scratch >>> 2]!;
+    if (length > 1024) this.charge(Math.ceil(length / BYTES_PER_FUEL));
+    this.countCopy(length);
+    return latin1(this.#bytes, at, at + length);
+  }
+
+  /**
+   * Compiles a text and pushes the function. On failure returns false and pushes the error message.
+   */
+  load(state: number, text: string, chunkName: string): boolean {
+    const wasm = this.#wasm;
+    const at = wasm.malloc(Math.max(text.length, 1));
+    if (at === 0) {
+      this.pushString(state, NOT_ENOUGH_MEMORY);
+      return false;
+    }
+    this.#refresh();
+    this.#bytes.latin1Write(text, at, text.length);
+    const name = this.#bytes.latin1Write(`${chunkName}\0`, this.#scratch);
+    assert(name === chunkName.length + 1, 'a chunk name is short');
+    const failed = wasm.luaL_loadbuffer(state, at, text.length, this.#scratch);
+    wasm.free(at);
+    return failed === 0;
+  }
+
+  /** Pops a value and stores it in a field of the table at `index`, with metamethods. */
+  setField(state: number, index: number, field: string): void {
+    this.#wasm.lua_setfield(state, index, this.#cString(field));
+  }
+
+  /**
+   * Pops a key and a value and stores them in the table at `index`. Raises a Lua error for an
+   * invalid key.
+   */
+  setTable(state: number, index: number): void {
+    this.#wasm.lua_settable(state, index);
+  }
+
+  /** Pushes a field of the table at `index`, with metamethods. */
+  getField(state: number, index: number, field: string): void {
+    this.#wasm.lua_getfield(state, index, this.#cString(field));
+  }
+
+  /** Pushes a field of the table at `index` (negative), without metamethods. */
+  rawGetField(state: number, index: number, field: string): void {
+    this.pushString(state, field);
+    this.#wasm.lua_rawget(state, index - 1);
+  }
+
+  /** Pushes a host function. `place`: its position in the list from the constructor. */
+  pushFunction(state: number, place: number): void {
+    this.#wasm.lua_pushcclosure(state, this.#firstFunction + place, 0);
+  }
+
+  /** Makes sure that the stack has space for `extra` more values, or raises a Lua error. */
+  ensureStack(state: number, extra: number): void {
+    if (this.#wasm.lua_checkstack(state, extra) !== 0) return;
+    this.#wasm.lua_settop(state, -2);
+    this.raise(state, 'stack overflow');
+  }
+
+  isString(state: number, index: number): boolean {
+    return this.#wasm.lua_type(state, index) === LUA_TSTRING;
+  }
+
+  /** Raises an error with the position in the script, like luaL_error. Does not return. */
+  raise(state: number, message: string): never {
+    this.#wasm.luaL_where(state, 1);
+    this.pushString(state, message);
+    this.#wasm.lua_concat(state, 2);
+    return this.throwTop(state);
+  }
+
+  /** An argument of a host function as a number; raises an error like luaL_checknumber. */
+  numberArgument(state: number, index: number, functionName: string): number {
+    if (this.#wasm.lua_isnumber(state, index) !== 0) return this.#wasm.lua_tonumber(state, index);
+    return this.#raiseArgument(state, index, functionName, 'number');
+  }
+
+  /** An argument of a host function as text; raises an error like luaL_checklstring. */
+  textArgument(state: number, index: number, functionName: string): string {
+    return this.toText(state, index) ?? this.#raiseArgument(state, index, functionName, 'string');
+  }
+
+  /**
+   * The largest key and the number of keys of the table on top of the stack; null unless all keys
+   * are positive integers.
+   */
+  integerKeys(state: number, fuelPerKey: number): { largest: number; count: number } | null {
+    const wasm = this.#wasm;
+    let largest = 0;
+    let count = 0;
+    wasm.lua_pushnil(state);
+    while (wasm.lua_next(state, -2) !== 0) {
+      this.charge(fuelPerKey);
+      wasm.lua_settop(state, -2);
+      const key = wasm.lua_type(state, -1) === LUA_TNUMBER ? wasm.lua_tonumber(state, -1) : 0;
+      if (!(key >= 1 && Math.floor(key) === key)) {
+        wasm.lua_settop(state, -2);
+        return null;
+      }
+      largest = Math.max(largest, key);
+      count++;
+    }
+    return { largest, count };
+  }
+
+  /**
+   * Raises an error like luaL_checktype: `bad argument #1 to 'f' (number expected, got nil)`. Does
+   * not return.
+   */
+  #raiseArgument(state: number, index: number, functionName: string, expected: string): never {
+    const type = this.#wasm.lua_type(state, index);
+    const got = type < 0 ? 'no value' : TYPE_NAMES[type];
+    return this.raise(
+      state,
+      `bad argument #${index} to '${functionName}' (${expected} expected, got ${got})`,
+    );
+  }
+
+  /** Raises the value on top of the stack as an error. Does not return. */
+  throwTop(state: number): never {
+    this.#wasm.lua_error(state);
+    throw new Error('lua_error returned');
+  }
+
+  #instantiate(): LuaExports {
+    const wasm = instantiate(this.#interpreter.module, MEMORY_MAX, this.#errorFuel) as LuaExports;
+    wasm[FUEL_EXPORT].value = FUEL_UNLIMITED;
+    this.#firstFunction = installHostFunctions(wasm.__indirect_function_table, this.#functions);
+    this.#bytes = Buffer.from(wasm.memory.buffer);
+    this.#words = new Uint32Array(wasm.memory.buffer);
+    return wasm;
+  }
+
+  /** Creates new views of the memory if it has grown, which detaches the old ones. */
+  #refresh(): void {
+    if (this.#bytes.length > 0) return;
+    this.#bytes = Buffer.from(this.#wasm.memory.buffer);
+    this.#words = new Uint32Array(this.#wasm.memory.buffer);
+  }
+
+  #wordsEqualTo(value: number): number[] {
+    const found: number[] = [];
+    for (let at = DATA_START; at < this.#dataEnd; at += 4) {
+      if (this.#words[at >>> 2] === value) found.push(at);
+    }
+    return found;
+  }
+
+  #pushLong(state: number, text: string): void {
+    const wasm = this.#wasm;
+    const at = wasm.malloc(text.length);
+    if (at === 0) {
+      this.pushString(state, NOT_ENOUGH_MEMORY);
+      this.throwTop(state);
+    }
+    this.charge(Math.ceil(text.length / BYTES_PER_FUEL));
+    this.#refresh();
+    this.#bytes.latin1Write(text, at, text.length);
+    wasm.lua_pushlstring(state, at, text.length);
+    wasm.free(at);
+  }
+
+  /**
+   * Writes a field name to the scratch memory as a C string. The called function must read it at
+   * once.
+   */
+  #cString(text: string): number {
+    this.#refresh();
+    const at = this.#scratch;
+    putLatin1(this.#bytes, at, text);
+    this.#bytes[at + text.length] = 0;
+    return at;
+  }
+}

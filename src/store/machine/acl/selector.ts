@@ -1,0 +1,335 @@
+// A set of rights: which commands may be run, on which keys, and with which channels. A user has
+// one, and further ones that are written in brackets. One of them must allow all of a command.
+
+import { globMatches } from '../../../base/glob.js';
+import { absentCommands } from '../../commands/absent-commands.js';
+import type { Catalogue } from '../../commands/catalogue.js';
+import { type KeyUse, keysOf } from '../../commands/key-specifications.js';
+import { isOwnKey } from '../../commands/reserved-keys.js';
+import { CATEGORIES, type Command, type Denial } from '../../commands/spec.js';
+
+type Args = readonly string[];
+
+/** From it on, rules may name databases, and commands that exist only elsewhere. */
+const NEWER_RULES_LEVEL = 3;
+
+const READ = 1;
+const WRITE = 2;
+const KEY_PREFIXES = ['', '%R~', '%W~', '~'] as const;
+
+const COMMAND_DENIED: Denial = { reason: 'command', at: 0 };
+
+export const SYNTAX_ERROR = 'Syntax error';
+const UNKNOWN = 'Unknown command or category name in ACL';
+const NESTED_ARGUMENT = 'Allowing first-arg of a subcommand is not supported';
+
+const AFTER_ALL_KEYS =
+  "Adding a pattern after the * pattern (or the 'allkeys' flag) is not valid and does not have " +
+  "any effect. Try 'resetkeys' to start with an empty list of patterns";
+const AFTER_ALL_CHANNELS =
+  "Adding a pattern after the * pattern (or the 'allchannels' flag) is not valid and does not " +
+  "have any effect. Try 'resetchannels' to start with an empty list of channels";
+
+/** What C calls a space, and NUL. */
+export const HAS_SPACE = /[ \t\n\v\f\r\0]/;
+
+/** Longer names match only a pattern that begins like them: another one would take seconds. */
+const SEARCHED_LENGTH_MAX = 16 * 1024;
+
+function matches(pattern: string, name: string): boolean {
+  const star = pattern.indexOf('*');
+  const searches = star >= 0 && star < pattern.length - 1;
+  return !(searches && name.length > SEARCHED_LENGTH_MAX) && globMatches(pattern, name);
+}
+
+/** What is done to a key, as rights. Asking whether it exists needs none beyond a pattern. */
+function rightsFor(use: KeyUse): number {
+  const writes = use.includes('insert') || use.includes('update') || use.includes('delete');
+  return (use.includes('access') ? READ : 0) | (writes ? WRITE : 0);
+}
+
+export interface SelectorDump {
+  /** Whether the commands without a rule are allowed, also those of later versions. */
+  readonly allCommands: boolean;
+  /** Such as `+get` and `-@write`, in the order in which they count. */
+  readonly commands: readonly string[];
+  /** Patterns with their rights; null: all keys. */
+  readonly keys: readonly (readonly [pattern: string, rights: number])[] | null;
+  /** Null: all channels. */
+  readonly channels: readonly string[] | null;
+  /** Only these; missing for all. */
+  readonly databases?: readonly number[];
+}
+
+export class Selector {
+  readonly #catalogue: Catalogue;
+  #allCommands = false;
+  /** Rules by what they are about: the sign is the value. */
+  readonly #rules = new Map<string, '+' | '-'>();
+  /** The commands for which the opposite of `#allCommands` holds. */
+  readonly #exceptions = new Set<Command>();
+  /** Commands that are allowed only with one of these first arguments, in lower case. */
+  readonly #firstArguments = new Map<Command, Set<string>>();
+  #keys: Map<string, number> | null = new Map();
+  #channels: Set<string> | null = new Set();
+  /** Null: all. */
+  #databases: readonly number[] | null = null;
+
+  constructor(catalogue: Catalogue, dump?: SelectorDump) {
+    this.#catalogue = catalogue;
+    if (dump === undefined) return;
+    this.#allCommands = dump.allCommands;
+    for (const rule of dump.commands) this.#setCommand(rule);
+    this.#keys = dump.keys === null ? null : new Map(dump.keys);
+    this.#channels = dump.channels === null ? null : new Set(dump.channels);
+    this.#databases = dump.databases ?? null;
+  }
+
+  dump(): SelectorDump {
+    return {
+      allCommands: this.#allCommands,
+      commands: [...this.#rules].map(([about, sign]) => sign + about),
+      keys: this.#keys === null ? null : [...this.#keys],
+      channels: this.#channels === null ? null : [...this.#channels],
+      ...(this.#databases === null ? {} : { databases: this.#databases }),
+    };
+  }
+
+  // What it allows.
+
+  get allowsAll(): boolean {
+    const allowsCommands = this.#allCommands && this.#exceptions.size === 0;
+    return (
+      allowsCommands && this.#keys === null && this.#channels === null && this.#databases === null
+    );
+  }
+
+  /** Whoever may change users can take every right. */
+  get #changesUsers(): boolean {
+    const command = this.#catalogue.get('acl|setuser');
+    return command !== undefined && this.#allows(command, []);
+  }
+
+  denial(command: Command, args: Args, guardsOwnKeys: boolean, db: number): Denial | null {
+    if (!this.#allows(command, args)) return COMMAND_DENIED;
+    if (this.#databases !== null && !databasesOf(command, args, db).every(this.allowsDatabase)) {
+      return { reason: 'database', at: 0 };
+    }
+    const guards = guardsOwnKeys && args.some(isOwnKey) && !this.#changesUsers;
+    if ((this.#keys !== null || guards) && command.keys.length > 0) {
+      for (const { at, use } of keysOf(command.keys, args)) {
+        const mustBeNamed = guards && isOwnKey(args[at]!);
+        if (!this.#allowsKey(args[at]!, rightsFor(use), mustBeNamed)) return { reason: 'key', at };
+      }
+    }
+    return command.channels === null ? null : this.#channelDenial(command, args);
+  }
+
+  readonly allowsDatabase = (db: number): boolean => this.#databases?.includes(db) ?? true;
+
+  get readsAllKeys(): boolean {
+    return this.#keys === null || ((this.#keys.get('*') ?? 0) & READ) !== 0;
+  }
+
+  allowsCommand(command: Command): boolean {
+    return this.#allows(command, []);
+  }
+
+  #allows(command: Command, args: Args): boolean {
+    if (this.#exceptions.has(command) !== this.#allCommands) return true;
+    if (command.flags.includes('no_auth')) return true;
+    return this.#firstArguments.get(command)?.has((args[1] ?? '').toLowerCase()) === true;
+  }
+
+  /** `mustBeNamed`: a pattern of nothing but stars does not count. */
+  #allowsKey(key: string, rights: number, mustBeNamed: boolean): boolean {
+    if (this.#keys === null) return !mustBeNamed;
+    for (const [pattern, given] of this.#keys) {
+      if (mustBeNamed && /^\*+$/.test(pattern)) continue;
+      if ((given & rights) === rights && matches(pattern, key)) return true;
+    }
+    return false;
+  }
+
+  #channelDenial({ channels }: Command, args: Args): Denial | null {
+    if (this.#channels === null) return null;
+    const last = channels!.which === 'first' ? 1 : args.length - 1;
+    for (let at = 1; at <= last; at++) {
+      if (!this.allowsChannel(args[at]!, channels!.arePatterns)) return { reason: 'channel', at };
+    }
+    return null;
+  }
+
+  /** A pattern to subscribe to must be among the rules letter for letter. */
+  allowsChannel(name: string, isPattern: boolean): boolean {
+    if (this.#channels === null || (isPattern && this.#channels.has(name))) return true;
+    return !isPattern && [...this.#channels].some((pattern) => matches(pattern, name));
+  }
+
+  // Rules.
+
+  /**
+   * Applies a rule of ACL SETUSER; returns what is wrong with it, or null. `level`: the feature
+   * level of the cluster.
+   */
+  apply(rule: string, level: number): string | null {
+    switch (rule.toLowerCase()) {
+      case '+@all':
+      case 'allcommands':
+      case '-@all':
+      case 'nocommands':
+        this.#setAllCommands(/^[+a]/i.test(rule));
+        return null;
+      case '~*':
+      case 'allkeys':
+        this.#keys = null;
+        return null;
+      case 'resetkeys':
+        this.#keys = new Map();
+        return null;
+      case '&*':
+      case 'allchannels':
+        this.#channels = null;
+        return null;
+      case 'resetchannels':
+        this.#channels = new Set();
+        return null;
+    }
+    if (level >= NEWER_RULES_LEVEL) {
+      const databases = databaseRule(rule);
+      if (databases !== undefined) {
+        this.#databases = databases;
+        return null;
+      }
+    }
+    if (/^[~%]/.test(rule)) return this.#addKeys(rule);
+    if (rule.startsWith('&')) return this.#addChannels(rule.slice(1));
+    return /^[+-]/.test(rule) ? this.#setCommand(rule, level) : SYNTAX_ERROR;
+  }
+
+  #addKeys(rule: string): string | null {
+    if (this.#keys === null) return AFTER_ALL_KEYS;
+    const [prefix, letters] = /^(?:~|%(r|w|rw|wr)(?:~|$))/i.exec(rule) ?? [];
+    if (prefix === undefined) return SYNTAX_ERROR;
+    const pattern = rule.slice(prefix.length);
+    if (HAS_SPACE.test(pattern)) return SYNTAX_ERROR;
+    const given = (letters ?? 'rw').toLowerCase();
+    const rights = (given.includes('r') ? READ : 0) | (given.includes('w') ? WRITE : 0);
+    this.#keys.set(pattern, (this.#keys.get(pattern) ?? 0) | rights);
+    return null;
+  }
+
+  #addChannels(pattern: string): string | null {
+    if (this.#channels === null) return AFTER_ALL_CHANNELS;
+    if (HAS_SPACE.test(pattern)) return SYNTAX_ERROR;
+    this.#channels.add(pattern);
+    return null;
+  }
+
+  #setAllCommands(allowed: boolean): void {
+    this.#allCommands = allowed;
+    this.#rules.clear();
+    this.#exceptions.clear();
+    this.#firstArguments.clear();
+  }
+
+  /** A rule with a sign, for a command, a subcommand, a category or a first argument. */
+  #setCommand(rule: string, level = Number.POSITIVE_INFINITY): string | null {
+    const sign = rule.startsWith('+') ? '+' : '-';
+    const about = rule.slice(1).toLowerCase();
+    if (about.startsWith('@')) {
+      const category = CATEGORIES.find((each) => each === about.slice(1));
+      if (category === undefined) return UNKNOWN;
+      for (const command of this.#catalogue.inCategory(category)) this.#set(command, sign);
+    } else {
+      const command = this.#catalogue.get(about);
+      if (command === undefined && level >= NEWER_RULES_LEVEL && absentCommands.has(about)) {
+        this.#note(about, sign);
+        return null;
+      }
+      if (command === undefined) return sign === '+' ? this.#addFirstArgument(about) : UNKNOWN;
+      if (command.level > level) return UNKNOWN;
+      this.#set(command, sign);
+    }
+    this.#note(about, sign);
+    return null;
+  }
+
+  /** `+select|0`: the command is allowed with this first argument. */
+  #addFirstArgument(about: string): string | null {
+    const at = about.lastIndexOf('|');
+    const command = at < 0 ? undefined : this.#catalogue.get(about.slice(0, at));
+    if (command === undefined) return UNKNOWN;
+    if (command.name.includes('|')) return NESTED_ARGUMENT;
+    const argument = about.slice(at + 1);
+    if (argument === '' || HAS_SPACE.test(argument)) return SYNTAX_ERROR;
+    if (this.#catalogue.childrenOf(command).length > 0) return UNKNOWN;
+    const known = this.#firstArguments.get(command);
+    if (known === undefined) this.#firstArguments.set(command, new Set([argument]));
+    else known.add(argument);
+    this.#note(about, '+');
+    return null;
+  }
+
+  #set(command: Command, sign: '+' | '-'): void {
+    this.#firstArguments.delete(command);
+    for (const each of [command, ...this.#catalogue.childrenOf(command)]) {
+      if ((sign === '+') === this.#allCommands) this.#exceptions.delete(each);
+      else this.#exceptions.add(each);
+    }
+  }
+
+  /** Remembers a rule as the last one, without those that it replaces. */
+  #note(about: string, sign: '+' | '-'): void {
+    this.#rules.delete(about);
+    if (!/[@|]/.test(about)) {
+      for (const other of this.#rules.keys()) {
+        if (other.startsWith(`${about}|`)) this.#rules.delete(other);
+      }
+    }
+    this.#rules.set(about, sign);
+  }
+
+  // What ACL LIST and GETUSER show.
+
+  get commandsText(): string {
+    const rules = [...this.#rules].map(([about, sign]) => sign + about);
+    return [this.#allCommands ? '+@all' : '-@all', ...rules].join(' ');
+  }
+
+  get keysText(): string {
+    if (this.#keys === null) return '~*';
+    return [...this.#keys].map(([pattern, rights]) => KEY_PREFIXES[rights] + pattern).join(' ');
+  }
+
+  get channelsText(): string {
+    if (this.#channels === null) return '&*';
+    return [...this.#channels].map((pattern) => `&${pattern}`).join(' ');
+  }
+
+  /** Empty for all databases, as in Redis, which has no such rules. */
+  get databasesText(): string {
+    if (this.#databases === null) return '';
+    return this.#databases.length === 0 ? 'resetdbs' : `db=${this.#databases.join()}`;
+  }
+
+  toString(): string {
+    const channels = this.#channels === null ? [] : ['resetchannels'];
+    const rights = [this.keysText, ...channels, this.channelsText, this.databasesText];
+    return [...rights, this.commandsText].filter((text) => text !== '').join(' ');
+  }
+}
+
+function databasesOf(command: Command, args: Args, db: number): readonly number[] {
+  if (command.databases !== null) return command.databases(args, db);
+  return command.keys.length > 0 ? [db] : [];
+}
+
+/** What `alldbs`, `resetdbs` or `db=0,1` allows, null for all; undefined for another rule. */
+function databaseRule(rule: string): readonly number[] | null | undefined {
+  const word = rule.toLowerCase();
+  if (word === 'alldbs') return null;
+  if (word === 'resetdbs') return [];
+  if (!/^db=\d{1,5}(?:,\d{1,5})*$/.test(word)) return undefined;
+  return [...new Set(word.slice(3).split(',').map(Number))];
+}

@@ -1,0 +1,207 @@
+// The rules of one user, as ACL SETUSER gives them: whether and how one may log in, and the rights.
+// Rules that were applied to a copy replace the old ones as a whole, so each SETUSER does all or
+// nothing.
+
+import type { Catalogue } from '../../commands/catalogue.js';
+import { isOwnKey } from '../../commands/reserved-keys.js';
+import type { Command, Denial, Permissions } from '../../commands/spec.js';
+import { Selector, type SelectorDump, SYNTAX_ERROR } from './selector.js';
+
+const NOT_A_HASH =
+  'The password hash must be exactly 64 characters and contain only lowercase hexadecimal characters';
+const NO_SUCH_PASSWORD = 'The password you are trying to remove from the user does not exist';
+
+export interface RulesDump {
+  readonly enabled: boolean;
+  readonly noPassword: boolean;
+  readonly sanitizes: boolean;
+  /** SHA-256 in hexadecimal digits. */
+  readonly passwords: readonly string[];
+  /** The first one is the user's own, the others are those in brackets. */
+  readonly selectors: readonly SelectorDump[];
+}
+
+export class UserRules {
+  readonly #catalogue: Catalogue;
+  enabled = false;
+  /** Any password will do. */
+  noPassword = false;
+  /** Shown only: RESTORE always checks what it gets. */
+  #sanitizes = true;
+  readonly #passwords = new Set<string>();
+  /** A rule about passwords was applied to this object. */
+  setsPassword = false;
+  #own: Selector;
+  #others: readonly Selector[] = [];
+
+  constructor(catalogue: Catalogue, dump?: RulesDump) {
+    this.#catalogue = catalogue;
+    this.#own = new Selector(catalogue, dump?.selectors[0]);
+    if (dump === undefined) return;
+    this.enabled = dump.enabled;
+    this.noPassword = dump.noPassword;
+    this.#sanitizes = dump.sanitizes;
+    for (const hash of dump.passwords) this.#passwords.add(hash);
+    this.#others = dump.selectors.slice(1).map((each) => new Selector(catalogue, each));
+  }
+
+  dump(): RulesDump {
+    return {
+      enabled: this.enabled,
+      noPassword: this.noPassword,
+      sanitizes: this.#sanitizes,
+      passwords: this.passwords,
+      selectors: this.selectors.map((each) => each.dump()),
+    };
+  }
+
+  get passwords(): readonly string[] {
+    return [...this.#passwords];
+  }
+
+  get selectors(): readonly Selector[] {
+    return [this.#own, ...this.#others];
+  }
+
+  /** Null if everything is allowed. `guardsOwnKeys`: those of commands/reserved-keys.ts must be named. */
+  permissionsOf(userName: string, guardsOwnKeys = true): Permissions | null {
+    const { selectors } = this;
+    if (selectors.some((each) => each.allowsAll)) return null;
+    return new SomePermissions(userName, selectors, this.#catalogue, guardsOwnKeys);
+  }
+
+  /** Applies a rule; returns what is wrong with it, or null. `level`: of the cluster. */
+  apply(rule: string, level: number): string | null {
+    if (/^(?:[#!]|nopass$|reset(?:pass)?$)/i.test(rule)) this.setsPassword = true;
+    if (rule.startsWith('#') || rule.startsWith('!')) return this.#setPassword(rule);
+    if (rule.startsWith('(') && rule.endsWith(')')) return this.#addSelector(rule, level);
+    switch (rule.toLowerCase()) {
+      case '':
+        return null;
+      case 'on':
+      case 'off':
+        this.enabled = rule.length === 2;
+        return null;
+      case 'sanitize-payload':
+      case 'skip-sanitize-payload':
+        this.#sanitizes = !/^skip/i.test(rule);
+        return null;
+      case 'nopass':
+      case 'resetpass':
+        this.noPassword = /^n/i.test(rule);
+        this.#passwords.clear();
+        return null;
+      case 'clearselectors':
+        this.#others = [];
+        return null;
+      case 'reset':
+        this.#reset();
+        return null;
+      default:
+        return this.#own.apply(rule, level);
+    }
+  }
+
+  #reset(): void {
+    this.enabled = false;
+    this.noPassword = false;
+    this.#sanitizes = true;
+    this.#passwords.clear();
+    this.#own = new Selector(this.#catalogue);
+    this.#others = [];
+  }
+
+  #setPassword(rule: string): string | null {
+    const hash = rule.slice(1);
+    if (!/^[0-9a-f]{64}$/.test(hash)) return NOT_A_HASH;
+    if (rule.startsWith('!')) return this.#passwords.delete(hash) ? null : NO_SUCH_PASSWORD;
+    this.#passwords.add(hash);
+    this.noPassword = false;
+    return null;
+  }
+
+  #addSelector(rule: string, level: number): string | null {
+    if (rule.length < 2) return SYNTAX_ERROR;
+    const selector = new Selector(this.#catalogue);
+    const words = rule.slice(1, -1).split(/[ \t\n\v\f\r]+/);
+    for (const word of words.filter((each) => each !== '')) {
+      const problem = selector.apply(word, level);
+      if (problem !== null) return problem;
+    }
+    this.#others = [...this.#others, selector];
+    return null;
+  }
+
+  /** The words of `flags` in ACL GETUSER. */
+  get flags(): readonly string[] {
+    return [
+      this.enabled ? 'on' : 'off',
+      ...(this.noPassword ? ['nopass'] : []),
+      this.#sanitizes ? 'sanitize-payload' : 'skip-sanitize-payload',
+    ];
+  }
+
+  /** As ACL LIST shows it. */
+  toString(): string {
+    const hashes = this.passwords.map((hash) => `#${hash}`);
+    const others = this.#others.map((each) => `(${each})`);
+    return [...this.flags, ...hashes, this.#own, ...others].join(' ');
+  }
+}
+
+class SomePermissions implements Permissions {
+  readonly userName: string;
+  readonly #selectors: readonly Selector[];
+  readonly #catalogue: Catalogue;
+  readonly #guardsOwnKeys: boolean;
+
+  constructor(
+    userName: string,
+    selectors: readonly Selector[],
+    catalogue: Catalogue,
+    guardsOwnKeys: boolean,
+  ) {
+    this.userName = userName;
+    this.#selectors = selectors;
+    this.#catalogue = catalogue;
+    this.#guardsOwnKeys = guardsOwnKeys;
+  }
+
+  /** The most specific one of all selectors, as Redis tells it. */
+  denial(command: Command, args: readonly string[], db = 0): Denial | null {
+    let found: Denial | null = null;
+    for (const selector of this.#selectors) {
+      const denial = selector.denial(command, args, this.#guardsOwnKeys, db);
+      if (denial === null) return null;
+      if (found === null || isMoreSpecific(denial, found)) found = denial;
+    }
+    return found;
+  }
+
+  allowsCommand(command: Command): boolean {
+    return this.#selectors.some((each) => each.allowsCommand(command));
+  }
+
+  allowsChannel(name: string, isPattern: boolean): boolean {
+    return this.#selectors.some((each) => each.allowsChannel(name, isPattern));
+  }
+
+  readsAllKeys(args: readonly string[], db: number): boolean {
+    const command = this.#catalogue.find(args);
+    if (command === null) return false;
+    return this.#selectors.some(
+      (each) => each.readsAllKeys && each.denial(command, args, this.#guardsOwnKeys, db) === null,
+    );
+  }
+
+  hides(key: string): boolean {
+    return this.#guardsOwnKeys && isOwnKey(key);
+  }
+}
+
+const ORDER: readonly Denial['reason'][] = ['command', 'database', 'key', 'channel'];
+
+function isMoreSpecific(a: Denial, b: Denial): boolean {
+  const difference = ORDER.indexOf(a.reason) - ORDER.indexOf(b.reason);
+  return difference > 0 || (difference === 0 && a.at > b.at);
+}

@@ -1,0 +1,284 @@
+// The users as of this place in the log. A write names its user by number, which no later user
+// gets: so a write of a user who was deleted is not taken for one of a new user with the same name.
+
+import type { WriteRun } from '../../../base/log-entry.js';
+import type { Catalogue } from '../../commands/catalogue.js';
+import type { Denial, Permissions, UsersHost } from '../../commands/spec.js';
+import { ErrorReply, OK, type Reply } from '../../resp/reply.js';
+import { EndedLogins, type EndedLoginsDump } from './revoked-logins.js';
+import { HAS_SPACE } from './selector.js';
+import { type RulesDump, UserRules } from './user-rules.js';
+
+const DEFAULT = 0;
+/** From it on `~*` does not name the keys of commands/reserved-keys.ts in what is applied. */
+const OWN_KEYS_LEVEL = 3;
+/** For what the nodes write themselves. It is no user, so nobody can take its permissions away. */
+export const NODE = 1;
+const FIRST_NUMBER = 2;
+
+/** Bounds what checking a command and changing a user take. */
+const RULES_BYTES_MAX = 16 * 1024;
+/** Of the rules of all users: they are one value in a snapshot. */
+const ALL_BYTES_MAX = 16 * 1024 * 1024;
+
+/**
+ * As the first rule: the others have no effect if the user's password was ever set. Redis ignores
+ * an empty rule.
+ */
+export const UNLESS_PASSWORD_SET = '';
+
+/**
+ * A name for ACL DELUSER that ends a login: `login`, then the number of the user, the id and the
+ * expiry. No user has a name with spaces, so redis-server, which can load the log, ignores it.
+ */
+const ENDED_LOGIN = /^login (\d+) (\S{1,64}) (\d{1,15})$/;
+
+const BAD_NAME = new ErrorReply("ERR Usernames can't contain spaces or null characters");
+const NOT_DEFAULT = new ErrorReply("ERR The 'default' user cannot be removed");
+const TOO_LONG = new ErrorReply(
+  `ERR the rules of one user have at most ${RULES_BYTES_MAX} bytes, and those of all users ` +
+    `${ALL_BYTES_MAX}`,
+);
+
+const COMMAND_DENIED: Denial = { reason: 'command', at: 0 };
+
+export interface UserDump {
+  readonly number: number;
+  readonly name: string;
+  readonly passwordSince: number;
+  readonly rules: RulesDump;
+  readonly endedLogins?: EndedLoginsDump;
+}
+
+export interface UsersDump {
+  readonly next: number;
+  readonly users: readonly UserDump[];
+}
+
+/** Connections refer to it, and see each change. */
+export class User {
+  readonly number: number;
+  readonly name: string;
+  rules: UserRules;
+  /** When the passwords last changed: replicated time, ms; 0: they never did. */
+  passwordSince: number;
+  /** Null if the user may do everything. */
+  permissions: Permissions | null = null;
+  /** The same as members below feature level 3 apply them. */
+  #former: Permissions | null = null;
+  deleted = false;
+  readonly endedLogins = new EndedLogins();
+  /** Of the rules as a text. */
+  bytes = 0;
+
+  constructor(number: number, name: string, rules: UserRules, passwordSince: number) {
+    this.number = number;
+    this.name = name;
+    this.rules = rules;
+    this.passwordSince = passwordSince;
+    this.setRules(rules);
+  }
+
+  setRules(rules: UserRules): void {
+    this.rules = rules;
+    this.permissions = rules.permissionsOf(this.name);
+    this.#former = rules.permissionsOf(this.name, false);
+    this.bytes = this.name.length + String(rules).length;
+  }
+
+  /** Those that count when a write is applied. `level`: of the cluster. */
+  permissionsAt(level: number): Permissions | null {
+    return level < OWN_KEYS_LEVEL ? this.#former : this.permissions;
+  }
+
+  remove(): void {
+    this.deleted = true;
+    this.permissions = {
+      userName: this.name,
+      denial: () => COMMAND_DENIED,
+      allowsCommand: () => false,
+      allowsChannel: () => false,
+      readsAllKeys: () => false,
+      hides: () => true,
+    };
+    this.#former = this.permissions;
+  }
+}
+
+export class Users implements UsersHost {
+  readonly name = 'users';
+  readonly #catalogue: Catalogue;
+  readonly #listeners: (() => void)[] = [];
+  readonly #byNumber = new Map<number, User>();
+  readonly #byName = new Map<string, User>();
+  /**
+   * As whom the node itself connects: may do everything, and nobody can change that. The name is
+   * that of Redis; programs split the lines of CLIENT LIST at spaces.
+   */
+  readonly node: User;
+  /** Makes the writes of users that were deleted. */
+  readonly #nobody: User;
+  #next = FIRST_NUMBER;
+  #bytes = 0;
+  /** The feature level of the cluster. */
+  level = 1;
+
+  constructor(catalogue: Catalogue) {
+    this.#catalogue = catalogue;
+    this.#nobody = new User(NODE, '', new UserRules(catalogue), 0);
+    this.#nobody.remove();
+    const rules = new UserRules(catalogue);
+    for (const rule of ['on', 'nopass', '~*', '&*', '+@all']) rules.apply(rule, this.level);
+    this.node = new User(NODE, '(superuser)', rules, 0);
+    this.#add(new User(DEFAULT, 'default', rules, 0));
+  }
+
+  /** `run` is called after each change, also by a snapshot. It must not change the state. */
+  onChange(run: () => void): void {
+    this.#listeners.push(run);
+  }
+
+  get default(): User {
+    return this.#byNumber.get(DEFAULT)!;
+  }
+
+  find(name: string): User | undefined {
+    return this.#byName.get(name);
+  }
+
+  /** Who has made the writes of a run; null: the node. */
+  authorOf({ user }: WriteRun): User | null {
+    return user === NODE ? null : (this.#byNumber.get(user) ?? this.#nobody);
+  }
+
+  /** In the order of their names. */
+  get all(): readonly User[] {
+    return [...this.#byName.values()].sort((a, b) => (a.name < b.name ? -1 : 1));
+  }
+
+  /**
+   * ACL SETUSER, with passwords as hashes. Applies all rules or none. `now`: replicated time, ms.
+   */
+  set(name: string, args: readonly string[], now: number): Reply {
+    if (HAS_SPACE.test(name)) return BAD_NAME;
+    const user = this.#byName.get(name);
+    if (args[0] === UNLESS_PASSWORD_SET && user !== undefined && user.passwordSince > 0) return OK;
+    if (args.reduce((sum, rule) => sum + rule.length, 0) > RULES_BYTES_MAX) return TOO_LONG;
+    const rules = new UserRules(this.#catalogue, user?.rules.dump());
+    const problem = this.#apply(rules, args);
+    if (problem !== null) return new ErrorReply(`ERR ${problem}`);
+    const { length } = String(rules);
+    const others = this.#bytes - (user?.bytes ?? 0);
+    if (length > RULES_BYTES_MAX || others + name.length + length > ALL_BYTES_MAX) return TOO_LONG;
+    this.#replace(user ?? this.#create(name), rules, now);
+    this.#changed();
+    return OK;
+  }
+
+  #apply(rules: UserRules, args: readonly string[]): string | null {
+    const joined = joinBrackets(args);
+    if (typeof joined === 'string') return joined;
+    for (const rule of joined) {
+      const problem = rules.apply(rule, this.level);
+      if (problem !== null) return `Error in ACL SETUSER modifier '${rule}': ${problem}`;
+    }
+    return null;
+  }
+
+  #create(name: string): User {
+    const user = new User(this.#next++, name, new UserRules(this.#catalogue), 0);
+    this.#add(user);
+    return user;
+  }
+
+  #replace(user: User, rules: UserRules, now: number): void {
+    if (rules.setsPassword) user.passwordSince = now;
+    this.#bytes -= user.bytes;
+    user.setRules(rules);
+    this.#bytes += user.bytes;
+  }
+
+  /** ACL DELUSER: the number of users deleted. `now`: replicated time, ms. */
+  delete(names: readonly string[], now: number): Reply {
+    const [, number, id = '', expires] = ENDED_LOGIN.exec(names[0] ?? '') ?? [];
+    const leaving = this.#byNumber.get(Number(number));
+    leaving?.endedLogins.add(id, Number(expires), now);
+    if (names.includes(this.default.name)) return NOT_DEFAULT;
+    let deleted = 0;
+    for (const name of names) {
+      const user = this.#byName.get(name);
+      if (user === undefined) continue;
+      this.#remove(user);
+      deleted++;
+    }
+    if (deleted > 0 || leaving !== undefined) this.#changed();
+    return deleted;
+  }
+
+  dump(): UsersDump {
+    const users = [...this.#byNumber.values()].map((user) => {
+      const { number, name, passwordSince, rules } = user;
+      const endedLogins = user.endedLogins.dump();
+      const more = endedLogins === null ? {} : { endedLogins };
+      return { number, name, passwordSince, rules: rules.dump(), ...more };
+    });
+    return { next: this.#next, users };
+  }
+
+  /** Users that stay keep their objects, to which connections refer. */
+  load({ next, users }: UsersDump): void {
+    const before = new Map(this.#byNumber);
+    this.#byNumber.clear();
+    this.#byName.clear();
+    this.#bytes = 0;
+    this.#next = next;
+    for (const { number, name, passwordSince, rules: dump, endedLogins } of users) {
+      const rules = new UserRules(this.#catalogue, dump);
+      const known = before.get(number);
+      const user = known?.name === name ? known : new User(number, name, rules, passwordSince);
+      user.passwordSince = passwordSince;
+      user.endedLogins.load(endedLogins);
+      user.setRules(rules);
+      this.#add(user);
+    }
+    for (const user of before.values()) {
+      if (this.#byNumber.get(user.number) !== user) user.remove();
+    }
+    this.#changed();
+  }
+
+  #add(user: User): void {
+    this.#byNumber.set(user.number, user);
+    this.#byName.set(user.name, user);
+    this.#bytes += user.bytes;
+  }
+
+  #remove(user: User): void {
+    this.#byNumber.delete(user.number);
+    this.#byName.delete(user.name);
+    this.#bytes -= user.bytes;
+    user.remove();
+  }
+
+  #changed(): void {
+    for (const listener of this.#listeners) listener();
+  }
+}
+
+/** A selector in brackets may come in several arguments. Returns an error text if it has no end. */
+function joinBrackets(args: readonly string[]): readonly string[] | string {
+  const joined: string[] = [];
+  let open: string[] = [];
+  for (const arg of args) {
+    if (open.length > 0 || (arg.startsWith('(') && !arg.endsWith(')'))) {
+      open.push(arg);
+      if (!arg.endsWith(')')) continue;
+      joined.push(open.join(' '));
+      open = [];
+    } else {
+      joined.push(arg);
+    }
+  }
+  if (open.length === 0) return joined;
+  return `Unmatched parenthesis in acl selector starting at '${open[0]}'.`;
+}

@@ -1,0 +1,71 @@
+// The settings that all members share (settings/cluster-settings.ts), as of this place in the log.
+
+import { Wrong } from '../../config/problem.js';
+import type { ScriptLimits } from '../commands/scripting/script-budget.js';
+import { type PackingLimits, packingLimits } from '../keyspace/packing-limits.js';
+import { ErrorReply, OK, type Reply } from '../resp/reply.js';
+import {
+  clusterSettings,
+  initialText,
+  type NamedText,
+  readClusterSetting,
+} from '../settings/cluster-settings.js';
+
+const LUA_TIME_LIMIT = 'busy-reply-threshold';
+
+export class ClusterSettings implements ScriptLimits {
+  readonly name = 'settings';
+  /** Called after each change, also by a snapshot. */
+  onChange: () => void = () => {};
+  /**
+   * What was set, by name. The others have their defaults; those are not part of the state, since
+   * members of another version may have more of them.
+   */
+  #texts: ReadonlyMap<string, string> = new Map();
+  luaTimeLimit = this.#number(LUA_TIME_LIMIT);
+  /** The same at all members; tests stop scripts earlier. */
+  luaTimeLimitMin = 1000;
+  /** One object, which the keyspace uses. */
+  readonly limits: PackingLimits = packingLimits((name) => this.#number(name));
+
+  /** Nothing was ever set. */
+  get areInitial(): boolean {
+    return this.#texts.size === 0;
+  }
+
+  /** As CONFIG GET shows it. */
+  text(name: string): string {
+    return this.#texts.get(name) ?? initialText(clusterSettings.get(name)!);
+  }
+
+  /** CONFIG SET: changes all parameters or none. `pairs` alternates name and text. */
+  set(pairs: readonly string[]): Reply {
+    const texts = new Map(this.#texts);
+    for (let at = 0; at < pairs.length; at += 2) {
+      const [name, text = ''] = pairs.slice(at, at + 2) as [string, string?];
+      const value = readClusterSetting(name, text);
+      if (value instanceof Wrong) return new ErrorReply(`ERR CONFIG SET ${name}: ${value.redis}`);
+      texts.set(name, text);
+    }
+    this.load([...texts]);
+    return OK;
+  }
+
+  dump(): readonly NamedText[] {
+    return [...this.#texts];
+  }
+
+  load(texts: readonly NamedText[]): void {
+    this.#texts = new Map(texts);
+    this.luaTimeLimit = this.#number(LUA_TIME_LIMIT);
+    Object.assign(
+      this.limits,
+      packingLimits((name) => this.#number(name)),
+    );
+    this.onChange();
+  }
+
+  #number(name: string): number {
+    return Number(readClusterSetting(name, this.text(name)));
+  }
+}

@@ -1,0 +1,96 @@
+// Runs one command against the keyspace: for writes out of the log, for reads on this node, and for
+// redis.call of scripts.
+
+import { AssertionError } from '../../base/assert.js';
+import { Rng } from '../../base/rng.js';
+import { arityMatches } from '../commands/catalogue.js';
+import { wrongArity } from '../commands/errors.js';
+import { MemoryBudget } from '../commands/memory-budget.js';
+import type {
+  Command,
+  CommandContext,
+  ImportHost,
+  Permissions,
+  Publish,
+  ScriptHost,
+  SettingsHost,
+  UsersHost,
+} from '../commands/spec.js';
+import type { Database } from '../keyspace/database.js';
+import type { Keyspace } from '../keyspace/keyspace.js';
+import { ErrorReply, type Reply } from '../resp/reply.js';
+
+/** The context of the entry or read that is running; one object, reset for each. */
+export class ExecutionContext implements CommandContext {
+  readonly keyspace: Keyspace;
+  db: Database;
+  now = 0;
+  clock = 0;
+  clocksAhead = 0;
+  inScript = false;
+  outOfMemory = false;
+  readonly memory: MemoryBudget;
+  level = 1;
+  publish: Publish = () => 0;
+  stop: (ms: number) => void = () => {};
+  permissions: Permissions | null = null;
+  readonly scripting: ScriptHost | null;
+  readonly settings: SettingsHost | null;
+  readonly users: UsersHost | null;
+  readonly imports?: ImportHost;
+  #seed = 0;
+  #rng: Rng | null = null;
+
+  constructor(
+    keyspace: Keyspace,
+    scripting: ScriptHost | null = null,
+    settings: SettingsHost | null = null,
+    users: UsersHost | null = null,
+    imports?: ImportHost,
+  ) {
+    this.keyspace = keyspace;
+    this.memory = new MemoryBudget(keyspace);
+    this.scripting = scripting;
+    this.settings = settings;
+    this.users = users;
+    if (imports !== undefined) this.imports = imports;
+    this.db = keyspace.database(0);
+  }
+
+  /** Made on first use: most entries need no random numbers. */
+  get rng(): Rng {
+    this.#rng ??= new Rng(this.#seed);
+    return this.#rng;
+  }
+
+  begin(now: number, clock: number, seed: number, db: number): void {
+    this.db = this.keyspace.database(db);
+    this.now = now;
+    this.clock = clock;
+    this.inScript = false;
+    this.#seed = seed;
+    this.#rng = null;
+  }
+}
+
+/**
+ * Runs a command and turns what it throws into its reply. Anything but an ErrorReply is a bug in
+ * the command. It happens on every member alike, so it becomes an error reply: ending the process
+ * would end all members. `onBug` tells the operator.
+ */
+export function execute(
+  command: Command,
+  context: CommandContext,
+  args: readonly string[],
+  onBug: (command: string, error: unknown) => void,
+): Reply {
+  if (!arityMatches(command, args.length)) return wrongArity(command.name);
+  try {
+    return command.run(context, args);
+  } catch (error) {
+    if (error instanceof ErrorReply) return error;
+    if (error instanceof AssertionError) throw error;
+    onBug(command.name, error);
+    return new ErrorReply(`ERR internal error in '${command.name}', see the server log`);
+  }
+}

@@ -1,0 +1,561 @@
+// The replicated state machine of one member. `apply` is the only place that changes the keyspace.
+// Its result depends on nothing but the state before and the entry, so that all members stay equal:
+// no clock, randomness, I/O or promise is used here. Only the origin of a write gets its reply.
+
+import { assert } from '../../base/assert.js';
+import { OperationalError } from '../../base/errors.js';
+import type { LogRecord, MemoryLimits, OriginRun } from '../../base/log-entry.js';
+import { arityMatches, type Catalogue } from '../commands/catalogue.js';
+import { execAbort, OUT_OF_MEMORY, TAKES_IMPORT, wrongArity } from '../commands/errors.js';
+import { EVICT, evict } from '../commands/eviction.js';
+import { importRefusal } from '../commands/import.js';
+import { MEMORY_LIMITS_LEVEL } from '../commands/memory-budget.js';
+import { noPermission, noPermissionInExec } from '../commands/permissions.js';
+import { dataCommands } from '../commands/registry.js';
+import { Scripting } from '../commands/scripting/runtime.js';
+import { SHARED_BUDGET_LEVEL } from '../commands/scripting/script-budget.js';
+import type { Execute } from '../commands/scripting/script-run.js';
+import {
+  type Command,
+  type CommandContext,
+  type DeniedCall,
+  FEATURE_LEVEL,
+  type Permissions,
+  type Publish,
+} from '../commands/spec.js';
+import { Keyspace } from '../keyspace/keyspace.js';
+import { work } from '../keyspace/work.js';
+import type { LuaInterpreter } from '../lua/lua-vm.js';
+import { ErrorReply, NULL_ARRAY, OK, type Reply } from '../resp/reply.js';
+import { type User, Users } from './acl/users.js';
+import { AuditLog } from './audit-log.js';
+import { ClusterSettings } from './cluster-settings.js';
+import { EffectRecorder, type EffectsListener } from './effects.js';
+import { ExecutionContext, execute } from './executor.js';
+import { CHECKED_IMPORT_LEVEL, Import } from './import.js';
+import { Origins } from './origins.js';
+import { fieldOf, type Part } from './parts.js';
+import { isSelect, PayloadReader } from './payload.js';
+import { CommonState } from './sharding/common-state.js';
+import { SLOTS_COMMAND, Slots, withoutRetry } from './sharding/slots.js';
+
+/** Receives the results of this node's own writes, in sequence order. */
+export interface ResultSink {
+  beforeApply(seq: number): void;
+  applied(seq: number, reply: Reply): void;
+}
+
+/** What it does must not change the state. */
+export type ReadObserver = (command: Command, args: readonly string[]) => void;
+
+/** This node and its incarnation, as an origin of writes. */
+export interface OriginIdentity {
+  readonly node: string;
+  readonly incarnation: number;
+}
+
+/** What a snapshot carries besides the keys. */
+export interface MachineState {
+  readonly index: number;
+  readonly term: number;
+  readonly time: number;
+  /** JSON values by the fields of a snapshot that have them. */
+  readonly parts: Readonly<Record<string, unknown>>;
+}
+
+const NO_RESULTS: ResultSink = { beforeApply: () => {}, applied: () => {} };
+const NO_USER = new ErrorReply('NOPERM The user of this connection no longer exists');
+const SKIPPED = new ErrorReply(
+  'ERR The operator skipped the log entry of this command; it was not executed',
+);
+const EXEC_OUT_OF_MEMORY = execAbort(OUT_OF_MEMORY);
+/** The scripts and functions of a machine without an interpreter. */
+const NO_SCRIPTS: readonly Part[] = [
+  { name: 'scripts', dump: () => [], load: () => {} },
+  { name: 'functions', since: 3, dump: () => [], load: () => {} },
+];
+
+/** `context`: as ACL LOG calls it. */
+export type OnDenied = (...denied: [...DeniedCall, context: 'toplevel' | 'multi' | 'lua']) => void;
+
+/** What the machine reads of a config entry. */
+interface ConfigPayload {
+  readonly roster: { readonly level: number };
+  /** Names and texts in turn. */
+  readonly settings?: readonly string[];
+}
+
+function levelTooHigh(level: number, supported: number): OperationalError {
+  return new OperationalError(
+    'E_FEATURE_LEVEL',
+    `the cluster uses feature level ${level}, and this program supports ${supported}: upgrade this ` +
+      'member. Its data is kept.',
+  );
+}
+
+/**
+ * The most expired keys that one entry deletes. The others stay until the next entry; no command
+ * sees them.
+ */
+const RECLAIM_PER_ENTRY = 256;
+
+export class Machine {
+  readonly settings = new ClusterSettings();
+  readonly keyspace = new Keyspace(this.settings.limits);
+  /** Replicated time: the time of the last entry applied, ms. */
+  time = 0;
+  /**
+   * Ms by which the clocks of clients are ahead of the replicated time; 0 if that is little. The
+   * replica updates it. What is written does not depend on it.
+   */
+  clocksAhead = 0;
+  appliedIndex = 0;
+  appliedTerm = 0;
+  /** The feature level of the cluster: commands above it cannot be used yet. */
+  level = 1;
+  readonly users: Users;
+  readonly audit = new AuditLog(this.keyspace);
+  /** Null without an interpreter. */
+  readonly scripting: Scripting | null;
+  readonly imports: Import;
+  readonly slots: Slots;
+  /** Client writes applied by this process since its start. */
+  writes = 0;
+  /** The work of long ones, in the units of keyspace/work. */
+  work = 0;
+  /** The hard limit of the last entry that let the data grow; 0 if this process applied none. */
+  lastHardLimit = 0;
+  /** Writes of other nodes are being applied. */
+  appliesForeign = false;
+  /** Called with each command that reads keys, also within transactions and scripts. */
+  onRead: ReadObserver | null = null;
+  /** Called with each message that is published. What it does must not change the state. */
+  onPublish: Publish = () => 0;
+  /** Called when a script of this node's clients sleeps. */
+  onStop: (ms: number) => void = () => {};
+  /** Called with failures that only a bug can cause. */
+  onBug: (command: string, error: unknown) => void = () => {};
+  /** A user was refused something that this member carries out. It must not change the state. */
+  onDenied: OnDenied = () => {};
+  /** Lua code is about to run. */
+  onScript: () => void = () => {};
+  /** A script has run for some time and goes on. */
+  onLongScript: () => void = () => {};
+
+  /** A client of another node pops, or tries to pop, by a command that waits for elements. */
+  onRival: () => void = () => {};
+
+  /** Tells others what writes do; null while nobody listens. */
+  #effects: EffectRecorder | null = null;
+  readonly #self: OriginIdentity;
+  readonly #commands: Catalogue;
+  readonly #levelMax: number;
+  readonly #origins = new Origins();
+  readonly #parts: readonly Part[];
+  readonly #reader = new PayloadReader();
+  readonly #writeContext: ExecutionContext;
+  readonly #readContext: ExecutionContext;
+  /** Who made the writes that run; null for what the nodes write themselves. */
+  #user: User | null = null;
+  /** The leader has refused growth for the whole entry. */
+  #entryIsOutOfMemory = false;
+
+  /**
+   * Without an interpreter EVAL answers an error: a member of a cluster always has one. `commands`
+   * are those that exist for scripts, whether they may call them or not. `levelMax`: the highest
+   * feature level that this program supports.
+   */
+  constructor(
+    self: OriginIdentity,
+    interpreter: LuaInterpreter | null = null,
+    commands: Catalogue = dataCommands,
+    levelMax = FEATURE_LEVEL,
+  ) {
+    this.#self = self;
+    this.#commands = commands;
+    this.#levelMax = levelMax;
+    this.users = new Users(commands);
+    this.scripting = interpreter === null ? null : this.#makeScripting(interpreter);
+    const { keyspace, settings, users } = this;
+    this.imports = new Import(keyspace, commands, (args, db) => this.#runForeign(args, db));
+    const { imports, scripting } = this;
+    this.#writeContext = new ExecutionContext(keyspace, scripting, settings, users, imports);
+    this.#writeContext.publish = (...message) => this.onPublish(...message);
+    this.#readContext = new ExecutionContext(keyspace, scripting, null, null, imports);
+    const stop = (ms: number): void => {
+      if (!this.appliesForeign) this.onStop(ms);
+    };
+    Object.assign(this.#writeContext, { stop });
+    Object.assign(this.#readContext, { stop });
+    const scripts = scripting === null ? NO_SCRIPTS : [scripting, scripting.functions];
+    this.slots = new Slots(
+      keyspace,
+      new CommonState(settings, users, scripting?.functions ?? null),
+    );
+    const level: Part = {
+      name: 'level',
+      dump: () => this.level,
+      load: (value) => this.#setLevel(Number(value)),
+    };
+    this.#parts = [
+      ...[level, settings, users, this.#origins],
+      ...[this.keyspace.touches, ...scripts, this.audit, imports, this.slots],
+    ];
+  }
+
+  /** The first entry of a new cluster, whose only member runs this program. */
+  beginCluster(): void {
+    const payload = Buffer.from(JSON.stringify({ roster: { level: this.#levelMax } }));
+    const { time, appliedIndex } = this;
+    const position = { index: appliedIndex + 1, term: 1, time, seed: 0, outOfMemory: false };
+    this.apply({ ...position, kind: 'config', runs: [], payload }, NO_RESULTS);
+  }
+
+  /** Tells `listener` from now on what writes do; null: nobody. */
+  tellEffects(listener: EffectsListener | null): void {
+    this.#effects?.stop();
+    this.#effects = listener === null ? null : new EffectRecorder(this.keyspace, listener);
+  }
+
+  /** Applies the next entry. `sink` gets the replies to writes of this incarnation of this node. */
+  apply(record: LogRecord, sink: ResultSink): void {
+    this.#begin(record);
+    this.keyspace.deleteExpired(this.time, RECLAIM_PER_ENTRY);
+    this.#effects?.endExpiry();
+    if (record.kind === 'config') this.#applyConfig(record.payload);
+    this.#effects?.endWrite(this.time);
+    if (record.kind !== 'batch') return;
+    for (const run of record.runs) this.writes += run.count;
+    // From zero, whatever this process has counted before: only small numbers are exact.
+    work.units = 0;
+    this.#reader.reset(record.payload);
+    this.#writeContext.begin(this.time, this.time, record.seed, 0);
+    this.#limitWrites(record);
+    for (const run of record.runs) this.#applyRun(run, sink);
+    assert(this.#reader.isAtEnd(), 'an entry has the writes its runs count');
+    this.work += work.units;
+  }
+
+  /**
+   * Passes over an entry that cannot be applied. Its writes count as processed: their origins go on
+   * with the next ones and do not send them again.
+   */
+  skip(record: LogRecord, sink: ResultSink): void {
+    this.#begin(record);
+    for (const run of record.runs) {
+      const own = this.#isOwn(run);
+      const origin = this.#origins.open(run.node, run.incarnation);
+      for (let seq = run.firstSeq; seq < run.firstSeq + run.count; seq++) {
+        if (!(origin?.admit(seq) && own)) continue;
+        sink.beforeApply(seq);
+        sink.applied(seq, SKIPPED);
+      }
+    }
+  }
+
+  /** The command of the entry that ran last; null if none did. For the report of a failure. */
+  lastCommand({ payload }: LogRecord): readonly string[] | null {
+    return this.#reader.lastOf(payload);
+  }
+
+  /**
+   * Runs a command that only reads on the current state. `clock`: the time to show, ms.
+   * `permissions`: of the user who asks, null for everything. Keys that have expired by `goneBy`
+   * are gone too, if that is after the time of the state.
+   */
+  read(
+    command: Command,
+    args: readonly string[],
+    db: number,
+    clock: number,
+    seed = 0,
+    permissions: Permissions | null = null,
+    goneBy = 0,
+  ): Reply {
+    const context = this.#readContext;
+    context.permissions = permissions;
+    const denial = permissions?.denial(command, args, db) ?? null;
+    if (denial !== null) {
+      this.onDenied(permissions!, command, args, denial, 'toplevel');
+      return noPermission(permissions!, command, denial);
+    }
+    const shown = Math.max(this.time, clock);
+    context.begin(Math.max(this.time, goneBy), shown, seed, db);
+    context.clocksAhead = this.clocksAhead;
+    return this.#execute(command, context, args);
+  }
+
+  /** Runs the reads of one transaction, whose scripts share a budget. */
+  readTogether(reads: () => Reply): Reply {
+    const budget = this.scripting?.running.budget;
+    budget?.begin();
+    try {
+      return reads();
+    } finally {
+      budget?.end();
+    }
+  }
+
+  /** Sets the limits for read-only scripts. Writes get their limits from the log. */
+  limitReads(limits: MemoryLimits): void {
+    this.#readContext.memory.limits = limits;
+  }
+
+  /** The last sequence number applied for an incarnation of a node. */
+  lastSeq(node: string, incarnation: number): number {
+    return this.#origins.lastSeq(node, incarnation);
+  }
+
+  /** The fields that a snapshot has at a feature level for the parts of the state. */
+  fieldsAt(level: number): readonly string[] {
+    return this.#partsAt(level).map(fieldOf);
+  }
+
+  #partsAt(level: number): readonly Part[] {
+    return this.#parts.filter(({ since = 1 }) => since <= level);
+  }
+
+  dumpState(): MachineState {
+    const { appliedIndex: index, appliedTerm: term, time } = this;
+    const parts = Object.fromEntries(
+      this.#partsAt(this.level).map((part) => [fieldOf(part), part.dump(index)]),
+    );
+    return { index, term, time, parts };
+  }
+
+  /** Loads the parts of a snapshot whose keys are already in the keyspace. */
+  loadState(state: MachineState): void {
+    this.appliedIndex = state.index;
+    this.appliedTerm = state.term;
+    this.time = state.time;
+    for (const part of this.#parts) part.load(state.parts[fieldOf(part)]);
+  }
+
+  /**
+   * The Raft core handles the membership. The machine reads only the feature level, and the first
+   * settings of a new cluster, which only the first entry of a log has.
+   */
+  #applyConfig(payload: Uint8Array): void {
+    const { roster, settings } = JSON.parse(Buffer.from(payload).toString()) as ConfigPayload;
+    this.#setLevel(roster.level);
+    this.audit.setLevel(roster.level, this.time);
+    if (settings !== undefined) this.settings.set(settings);
+  }
+
+  #setLevel(level: number): void {
+    if (level > this.#levelMax) throw levelTooHigh(level, this.#levelMax);
+    this.level = level;
+    this.users.level = level;
+    this.imports.level = level;
+    if (this.scripting !== null) this.scripting.level = level;
+    if (level > 1) this.keyspace.touches.limitLength();
+    this.#writeContext.level = level;
+    this.#readContext.level = level;
+  }
+
+  #makeScripting(interpreter: LuaInterpreter): Scripting {
+    const run: Execute = (command, context, args) => this.#execute(command, context, args);
+    const scripting = new Scripting(interpreter, this.#commands, run, this.settings);
+    scripting.running.budget.onStart = () => this.onScript();
+    scripting.running.onLong = () => this.onLongScript();
+    scripting.running.onDenied = (...denied) => this.onDenied(...denied, 'lua');
+    return scripting;
+  }
+
+  #begin(record: LogRecord): void {
+    assert(record.index === this.appliedIndex + 1, 'entries are applied in order, once');
+    this.appliedIndex = record.index;
+    this.appliedTerm = record.term;
+    this.time = Math.max(this.time, record.time);
+    this.keyspace.beginEntry(record.index);
+  }
+
+  #limitWrites({ outOfMemory, memoryLimits }: LogRecord): void {
+    const limits = this.level >= MEMORY_LIMITS_LEVEL ? (memoryLimits ?? null) : null;
+    this.#entryIsOutOfMemory = outOfMemory;
+    this.#writeContext.memory.limits = limits;
+    if (limits !== null && !outOfMemory) this.lastHardLimit = limits.hard;
+  }
+
+  #isOwn({ node, incarnation }: OriginRun): boolean {
+    return node === this.#self.node && incarnation === this.#self.incarnation;
+  }
+
+  #applyRun(run: OriginRun, sink: ResultSink): void {
+    const own = this.#isOwn(run);
+    const origin = this.#origins.open(run.node, run.incarnation);
+    const user = this.users.authorOf(run);
+    this.#user = user;
+    this.appliesForeign = !own;
+    const context = this.#writeContext;
+    const budget = this.level >= SHARED_BUDGET_LEVEL ? this.scripting?.running.budget : undefined;
+    for (let i = 0; i < run.count; i++) {
+      const seq = run.firstSeq + i;
+      const fresh = origin?.admit(seq) ?? false;
+      if (own && fresh) sink.beforeApply(seq);
+      const isGone = user?.deleted === true;
+      context.outOfMemory = context.memory.beginWrite() || this.#entryIsOutOfMemory;
+      budget?.begin();
+      const reply = this.#applyWrite(run, fresh && !isGone);
+      budget?.end();
+      this.#effects?.endWrite(this.time);
+      if (own && fresh) sink.applied(seq, isGone ? NO_USER : reply);
+    }
+    this.appliesForeign = false;
+  }
+
+  /** Reads a write, a command or a transaction, and carries it out if `wanted`. */
+  #applyWrite(run: OriginRun, wanted: boolean): Reply {
+    const command = this.#reader.nextWrite(run.watchIndex > 0);
+    const untouched = run.watchIndex === 0 || this.#isUntouchedSince(run.watchIndex);
+    const runs = wanted && untouched;
+    if (command !== null) return runs ? this.#run(command) : null;
+    // A transaction is refused as a whole, as when EXEC is refused before it enters the log.
+    const refused = runs ? this.#refusalOfTransaction() : null;
+    const replies = this.#applyTransaction(runs && refused === null);
+    if (refused !== null) return refused;
+    return untouched ? replies : NULL_ARRAY;
+  }
+
+  /** Whether no entry after `watchIndex` has touched a key that the write just read watches. */
+  #isUntouchedSince(watchIndex: number): boolean {
+    const { db, watch } = this.#reader;
+    for (let i = 1; i < watch.length; i++) {
+      const { touches } = this.keyspace;
+      if (touches.touchedSince(db, watch[i]!, watchIndex, this.appliedIndex)) return false;
+    }
+    return true;
+  }
+
+  #applyTransaction(runs: boolean): Reply {
+    const replies: Reply[] = [];
+    const reader = this.#reader;
+    for (let args = reader.nextInTransaction(); args !== null; args = reader.nextInTransaction()) {
+      if (isSelect(args)) replies.push(OK);
+      else if (runs) replies.push(this.#run(args, true));
+    }
+    return replies;
+  }
+
+  #refusalOfTransaction(): ErrorReply | null {
+    if (this.#writeContext.outOfMemory && this.#transactionNeedsMemory()) return EXEC_OUT_OF_MEMORY;
+    if (this.slots.map === null) return null;
+    let refused: ErrorReply | null = null;
+    this.#reader.transactionHas((args) => {
+      const command = this.#commands.find(args);
+      refused = command === null ? null : this.slots.refusal(command, args, true);
+      return refused !== null;
+    });
+    return refused;
+  }
+
+  #transactionNeedsMemory(): boolean {
+    return this.#reader.transactionHas(
+      (args) =>
+        this.#commands.find(args)?.flags.includes('denyoom') === true ||
+        this.scripting?.needsMemory(args) === true,
+    );
+  }
+
+  #run(args: readonly string[], inExec = false): Reply {
+    const context = this.#writeContext;
+    const { db } = this.#reader;
+    if (this.#user === null && this.audit.takes(args, db)) return this.audit.add(args, this.time);
+    if (context.db.index !== db) context.db = this.keyspace.database(db);
+    const command = this.#commands.find(args);
+    if (command === null) {
+      if (args[0] === EVICT) return evict(context, args);
+      if (args[0] === SLOTS_COMMAND && this.#user === null) return this.#changeSlots(args);
+      return new ErrorReply(`ERR unknown command '${args[0]!.slice(0, 128)}'`);
+    }
+    if (this.appliesForeign && command.waits !== null) this.onRival();
+    context.permissions = this.#user === null ? null : this.#user.permissionsAt(this.level);
+    if (context.permissions !== null) {
+      const refusal = this.#refusal(context.permissions, command, args, inExec);
+      if (refusal !== null) return refusal;
+    }
+    if (context.outOfMemory && command.flags.includes('denyoom')) return OUT_OF_MEMORY;
+    if (inExec && command.flags.includes('denyoom')) {
+      if (context.memory.isSpent) return OUT_OF_MEMORY;
+      context.memory.allowFor(args);
+    }
+    if (this.slots.map !== null) return this.#runInShard(command, args, inExec);
+    return this.#execute(command, context, args);
+  }
+
+  /** Only the reply is rewritten, so this needs no feature level. */
+  #runInShard(command: Command, args: readonly string[], inExec: boolean): Reply {
+    const before = this.slots.writes;
+    const reply = this.#execute(command, this.#writeContext, args);
+    // A script counts as one write itself.
+    const hadEffects = inExec || this.slots.writes > before + 1;
+    return hadEffects ? withoutRetry(reply) : reply;
+  }
+
+  #changeSlots(args: readonly string[]): Reply {
+    // Libraries that another shard has accepted must load here too, whatever they cost.
+    this.scripting?.running.budget.end();
+    const run = (): Reply => this.slots.change(args, this.#writeContext);
+    return this.#effects === null ? run() : this.#effects.passOver(run);
+  }
+
+  /** What keeps a command from running in this group; null if nothing does. */
+  #refusalOfSlot(
+    command: Command,
+    context: CommandContext,
+    args: readonly string[],
+  ): ErrorReply | null {
+    const { slots } = this;
+    if (context.inScript && slots.isLikeScript(command, args)) return null;
+    const writes = context === this.#writeContext && !command.flags.includes('readonly');
+    if (context.inScript) return slots.refusalInScript(command, args, writes);
+    return slots.refusal(command, args, writes);
+  }
+
+  #execute(command: Command, context: CommandContext, args: readonly string[]): Reply {
+    const { onRead } = this;
+    if (this.slots.map !== null) {
+      const refused = this.#refusalOfSlot(command, context, args);
+      if (refused !== null) return refused;
+      if (context === this.#writeContext) this.slots.beforeWrite(command);
+    }
+    if (onRead !== null && command.flags.includes('readonly')) onRead(command, args);
+    if (context.db.takesImport && command.flags.includes('write') && command.keys.length > 0) {
+      return TAKES_IMPORT;
+    }
+    const effects = context === this.#writeContext ? this.#effects : null;
+    if (effects === null) return execute(command, context, args, this.onBug);
+    effects.begin(command, context, args);
+    const reply = execute(command, context, args, this.onBug);
+    effects.end(command, context, args, reply);
+    return reply;
+  }
+
+  /** At time 0: the source decides what has expired, and sends all times as they are there. */
+  #runForeign(args: readonly string[], db: number): Reply {
+    const context = this.#writeContext;
+    const { db: before, now } = context;
+    const clock = this.level < CHECKED_IMPORT_LEVEL ? 0 : now;
+    Object.assign(context, { db: this.keyspace.database(db), now: 0, clock });
+    const reply = this.#execute(this.#commands.find(args)!, context, args);
+    Object.assign(context, { db: before, now, clock: now });
+    return reply;
+  }
+
+  /** The user may have been changed after the node that received the command accepted it. */
+  #refusal(
+    user: Permissions,
+    command: Command,
+    args: readonly string[],
+    inExec: boolean,
+  ): ErrorReply | null {
+    if (!arityMatches(command, args.length)) return wrongArity(command.name);
+    const denial = user.denial(command, args, this.#writeContext.db.index);
+    if (denial === null) {
+      if (this.level < CHECKED_IMPORT_LEVEL) return null;
+      return importRefusal(user, command, args, this.#commands);
+    }
+    this.onDenied(user, command, args, denial, inExec ? 'multi' : 'toplevel');
+    return inExec ? noPermissionInExec(denial) : noPermission(user, command, denial);
+  }
+}

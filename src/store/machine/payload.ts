@@ -1,0 +1,282 @@
+// The grammar of an entry's payload: building it, checking one that another member built, and
+// reading it.
+//
+//   payload      write* SELECT*     RESP arrays of bulk strings; begins and ends in database 0
+//   write        SELECT* [WATCH key...] (command | transaction)
+//   transaction  MULTI command* EXEC
+//
+// A SELECT outside of a transaction only moves to the database of what follows. One inside was sent
+// by the client and has a reply. WATCH stands before a write whose run has a watchIndex, which is
+// always a transaction. How many writes there are is in the runs (base/log-entry.ts).
+
+import type { WriteRun } from '../../base/log-entry.js';
+import { DATABASE_COUNT } from '../keyspace/keyspace.js';
+import { encodeCommand, nextCommand } from '../resp/request.js';
+
+const ARGUMENTS_MAX = 1024 * 1024;
+
+const MULTI = encodeCommand(['MULTI']);
+const EXEC = encodeCommand(['EXEC']);
+const SELECTS: readonly Buffer[] = Array.from({ length: DATABASE_COUNT }, (_, db) =>
+  encodeCommand(['SELECT', String(db)]),
+);
+
+/** One write of a client as it was sent: `chunk[start, end)`, which must not change any more. */
+export interface WriteBytes {
+  readonly chunk: Buffer;
+  readonly start: number;
+  readonly end: number;
+  /** Database selected when the write was sent. */
+  readonly db: number;
+  /** Database selected after it: differs from db only for a transaction with SELECT inside. */
+  readonly endDb: number;
+  /**
+   * 0, or the applied index up to which this node saw the WATCHed keys untouched
+   * (WriteRun.watchIndex).
+   */
+  readonly watchIndex: number;
+  /** Number of the user who sent it (WriteRun.user). */
+  readonly user: number;
+}
+
+export interface BuiltPayload {
+  readonly runs: readonly WriteRun[];
+  readonly payload: Buffer;
+}
+
+/**
+ * Joins writes into one payload; they get the sequence numbers from `firstSeq` on. Neighbours in
+ * the same chunk become one slice, so bytes are copied once at most.
+ */
+export function buildPayload(writes: readonly WriteBytes[], firstSeq: number): BuiltPayload {
+  const slices: Buffer[] = [];
+  const runs: WriteRun[] = [];
+  let db = 0;
+  let chunk: Buffer | null = null;
+  let start = 0;
+  let end = 0;
+  let run: { firstSeq: number; count: number; watchIndex: number; user: number } | null = null;
+  for (let i = 0; i < writes.length; i++) {
+    const write = writes[i]!;
+    if (write.chunk === chunk && write.start === end && write.db === db) {
+      end = write.end;
+    } else {
+      if (chunk !== null) slices.push(chunk.subarray(start, end));
+      if (write.db !== db) slices.push(SELECTS[write.db]!);
+      chunk = write.chunk;
+      start = write.start;
+      end = write.end;
+    }
+    db = write.endDb;
+    const { watchIndex, user } = write;
+    if (run !== null && watchIndex === 0 && run.watchIndex === 0 && run.user === user) {
+      run.count++;
+    } else {
+      run = { firstSeq: firstSeq + i, count: 1, watchIndex, user };
+      runs.push(run);
+    }
+  }
+  if (chunk !== null) slices.push(chunk.subarray(start, end));
+  if (db !== 0) slices.push(SELECTS[0]!);
+  return { runs, payload: slices.length === 1 ? slices[0]! : Buffer.concat(slices) };
+}
+
+/**
+ * The bytes of a transaction. `watched`: the keys that must be untouched, or null. `select`: a
+ * database to select first, which adds a reply, or null.
+ */
+export function encodeTransaction(
+  watched: Iterable<string> | null,
+  select: number | null,
+  commands: readonly Buffer[],
+): Buffer {
+  return Buffer.concat([
+    ...(watched === null ? [] : [encodeCommand(['WATCH', ...watched])]),
+    MULTI,
+    ...(select === null ? [] : [SELECTS[select]!]),
+    ...commands,
+    EXEC,
+  ]);
+}
+
+/**
+ * Reads payloads write by write. Their bytes were checked when they were built and again by the
+ * CRC of the entry, so anything malformed is damage or a bug: nextCommand asserts.
+ */
+export class PayloadReader {
+  #bytes: Buffer = Buffer.alloc(0);
+  #at = 0;
+  /** The database of the command that was read last. */
+  db = 0;
+  /** The WATCH before the write that was read last: its name, then the keys. */
+  watch: readonly string[] = [];
+
+  reset(payload: Uint8Array): void {
+    this.#bytes = Buffer.from(payload.buffer, payload.byteOffset, payload.byteLength);
+    this.#at = 0;
+    this.db = 0;
+  }
+
+  /**
+   * The next write, `guarded` by a WATCH or not: the arguments of its command, the name first; null
+   * for a transaction, whose commands nextInTransaction reads.
+   */
+  nextWrite(guarded: boolean): string[] | null {
+    let args = this.#next();
+    while (isSelect(args)) {
+      this.db = Number(args[1]);
+      args = this.#next();
+    }
+    if (guarded) {
+      this.watch = args;
+      args = this.#next();
+    }
+    return isWord(args[0]!, 'multi') ? null : args;
+  }
+
+  /** The next command of a transaction, a SELECT that has been carried out, or null at its end. */
+  nextInTransaction(): string[] | null {
+    const args = this.#next();
+    if (isWord(args[0]!, 'exec')) return null;
+    if (isSelect(args)) this.db = Number(args[1]);
+    return args;
+  }
+
+  /** Whether `test` holds for a command of the transaction that nextInTransaction is to read. */
+  transactionHas(test: (args: readonly string[]) => boolean): boolean {
+    const { db } = this;
+    const at = this.#at;
+    let args = this.nextInTransaction();
+    while (args !== null && !test(args)) args = this.nextInTransaction();
+    this.#at = at;
+    this.db = db;
+    return args !== null;
+  }
+
+  /** The command of `payload` that was read last; null if none was. */
+  lastOf(payload: Uint8Array): readonly string[] | null {
+    const { buffer, byteOffset } = this.#bytes;
+    if (payload.buffer !== buffer || payload.byteOffset !== byteOffset) return null;
+    let last: readonly string[] | null = null;
+    for (let at = 0; at < this.#at; ) {
+      const { args, end } = nextCommand(this.#bytes, at);
+      last = args;
+      at = end;
+    }
+    return last;
+  }
+
+  /** True when no write follows. */
+  isAtEnd(): boolean {
+    while (this.#at < this.#bytes.length) if (!isSelect(this.#next())) return false;
+    return true;
+  }
+
+  #next(): string[] {
+    const { args, end } = nextCommand(this.#bytes, this.#at);
+    this.#at = end;
+    return args;
+  }
+}
+
+export function isSelect(args: readonly string[]): boolean {
+  return isWord(args[0]!, 'select');
+}
+
+function isWord(word: string, lower: string): boolean {
+  return word.length === lower.length && word.toLowerCase() === lower;
+}
+
+/** What is wrong with a payload that another member built; null when it may enter the log. */
+export function checkPayload(
+  payload: Buffer,
+  runs: readonly { count: number; watchIndex: number }[],
+): string | null {
+  return new Checker(payload).check(runs);
+}
+
+/** Follows the grammar without a string for each argument. Never throws. */
+class Checker {
+  readonly #bytes: Buffer;
+  #at = 0;
+  /** Lower-case name of the command just read, when it is short, and its first argument if SELECT. */
+  #word = '';
+  #argument = '';
+  #db = '0';
+
+  constructor(payload: Buffer) {
+    this.#bytes = payload;
+  }
+
+  check(runs: readonly { count: number; watchIndex: number }[]): string | null {
+    for (const run of runs) {
+      for (let i = 0; i < run.count; i++) {
+        if (!this.#write(run.watchIndex > 0)) return `payload damaged near byte ${this.#at}`;
+      }
+    }
+    while (this.#at < this.#bytes.length) {
+      if (!this.#command() || this.#word !== 'select')
+        return 'payload has more writes than its runs';
+    }
+    return this.#db === '0' ? null : 'payload does not end in database 0';
+  }
+
+  #write(guarded: boolean): boolean {
+    do {
+      if (!this.#command()) return false;
+    } while (this.#word === 'select');
+    if (guarded) {
+      const watches = this.#word === 'watch';
+      if (!watches || !this.#command() || this.#word !== 'multi') return false;
+    }
+    return this.#word === 'multi' ? this.#transaction() : this.#word !== 'exec';
+  }
+
+  /** From behind MULTI to EXEC. */
+  #transaction(): boolean {
+    while (this.#command()) {
+      if (this.#word === 'exec') return true;
+      if (this.#word === 'multi' || this.#word === 'watch') return false;
+    }
+    return false;
+  }
+
+  /** Steps over one command; false when there is none, or a SELECT of no database. */
+  #command(): boolean {
+    const count = this.#length(42);
+    if (count < 1 || count > ARGUMENTS_MAX) return false;
+    for (let i = 0; i < count; i++) {
+      const length = this.#length(36);
+      const end = this.#at + length;
+      if (length < 0 || end + 2 > this.#bytes.length) return false;
+      if (i === 0) this.#word = length <= 6 ? this.#text(end).toLowerCase() : '';
+      if (i === 1 && this.#word === 'select') this.#argument = this.#text(end);
+      this.#at = end + 2;
+    }
+    if (this.#word !== 'select') return true;
+    this.#db = this.#argument;
+    return count === 2 && /^(?:\d|1[0-5])$/.test(this.#db);
+  }
+  #text(end: number): string {
+    return this.#bytes.latin1Slice(this.#at, Math.min(end, this.#at + 16));
+  }
+
+  /** Reads `*n` or `$n`; -1 when it is not one. */
+  #length(marker: number): number {
+    const bytes = this.#bytes;
+    if (bytes[this.#at] !== marker) return -1;
+    let value = 0;
+    let at = this.#at + 1;
+    for (let digits = 0; digits < 10; digits++) {
+      const byte = bytes[at];
+      if (byte === 13 && digits > 0 && bytes[at + 1] === 10) {
+        this.#at = at + 2;
+        return value;
+      }
+      if (byte === undefined || byte < 48 || byte > 57) return -1;
+      value = value * 10 + byte - 48;
+      at++;
+    }
+    return -1;
+  }
+}

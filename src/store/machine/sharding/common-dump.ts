@@ -1,0 +1,88 @@
+// Validates the users, settings and functions that another shard sends, before any of them is
+// loaded. The check applies at all feature levels: it accepts everything that a released node
+// sends.
+
+import { Wrong } from '../../../config/problem.js';
+import {
+  clusterSettings,
+  type NamedText,
+  readClusterSetting,
+} from '../../settings/cluster-settings.js';
+import type { UsersDump } from '../acl/users.js';
+import { type Check, isCount, isText, listOf, objectOf } from './slot-arguments.js';
+
+export type CommonDump = readonly [
+  settings: readonly NamedText[] | null,
+  users: UsersDump | null,
+  libraries: readonly string[] | null,
+];
+
+const isBoolean = (value: unknown): boolean => typeof value === 'boolean';
+
+function or(absent: null | undefined, check: Check<unknown>): Check<unknown> {
+  return (value) => value === absent || check(value);
+}
+
+function tupleOf(...checks: readonly Check<unknown>[]): Check<unknown> {
+  return (value) => Array.isArray(value) && checks.every((check, at) => check(value[at]));
+}
+
+const isSelector = objectOf({
+  allCommands: isBoolean,
+  commands: listOf(isText),
+  keys: or(null, listOf(tupleOf(isText, isCount))),
+  channels: or(null, listOf(isText)),
+  databases: or(undefined, listOf(isCount)),
+});
+
+const isUser = objectOf({
+  number: isCount,
+  name: isText,
+  passwordSince: Number.isFinite,
+  rules: objectOf({
+    enabled: isBoolean,
+    noPassword: isBoolean,
+    sanitizes: isBoolean,
+    passwords: listOf(isText),
+    selectors: listOf(isSelector),
+  }),
+  endedLogins: or(
+    undefined,
+    objectOf({ generation: isCount, expiries: listOf(tupleOf(isText, isCount)) }),
+  ),
+});
+
+const hasShape = tupleOf(
+  or(null, listOf(tupleOf(isText, isText))),
+  or(null, objectOf({ next: isCount, users: listOf(isUser) })),
+  or(null, listOf(isText)),
+);
+
+/** A shard of a later version may have settings that are unknown here. */
+function isValidSetting([name, text]: NamedText): boolean {
+  return !(clusterSettings.has(name) && readClusterSetting(name, text) instanceof Wrong);
+}
+
+function areConsistent({ next, users }: UsersDump): boolean {
+  return (
+    users.some(({ number, name }) => number === 0 && name === 'default') &&
+    users.every(({ number }) => number < next) &&
+    new Set(users.map(({ number }) => number)).size === users.length &&
+    new Set(users.map(({ name }) => name)).size === users.length
+  );
+}
+
+/** Null if the text is malformed. */
+export function parseCommonDump(text: string): CommonDump | null {
+  let value: unknown;
+  try {
+    value = JSON.parse(text);
+  } catch {
+    return null;
+  }
+  if (!hasShape(value)) return null;
+  const [settings, users] = value as CommonDump;
+  const isValid =
+    (settings ?? []).every(isValidSetting) && (users === null || areConsistent(users));
+  return isValid ? (value as CommonDump) : null;
+}

@@ -1,0 +1,117 @@
+// Validates the arguments of the internal SLOTS command (slots.ts). They come from other shards and
+// from GROUPS JOIN, and a malformed entry would crash every member on every replay. The check
+// applies at all feature levels: it accepts everything that a released node generates.
+
+import { parseSlots, SLOTS } from '../../../base/key-slot.js';
+import { DATABASE_COUNT } from '../../keyspace/keyspace.js';
+
+/** Replaces the expiry of a key whose value continues in the next piece. */
+export const MORE = '+';
+
+type Args = readonly string[];
+export type Check<T> = (value: T) => boolean;
+
+export const isText = (value: unknown): boolean => typeof value === 'string';
+const isName = (value: unknown): boolean => isText(value) && value !== '';
+export const isCount = (value: unknown): boolean =>
+  Number.isSafeInteger(value) && Number(value) >= 0;
+const isPort = (value: unknown): boolean => isCount(value) && Number(value) <= 65_535;
+const isNumeral = (text: string): boolean => /^\d{1,15}$/.test(text);
+const isSlotList = (text: string): boolean => parseSlots(text) !== null;
+const isDatabase = (text: string): boolean => isNumeral(text) && Number(text) < DATABASE_COUNT;
+const isExpiry = (text: string): boolean => text === MORE || /^\d{1,19}(?:\.\d+)?$/.test(text);
+
+export function listOf(check: Check<unknown>): Check<unknown> {
+  return (value) => Array.isArray(value) && value.every(check);
+}
+
+export function objectOf(fields: Readonly<Record<string, Check<unknown>>>): Check<unknown> {
+  return (value) =>
+    typeof value === 'object' &&
+    value !== null &&
+    Object.entries(fields).every(([name, check]) => check(Reflect.get(value, name)));
+}
+
+function jsonOf(check: Check<unknown>): Check<string> {
+  return (text) => {
+    try {
+      return check(JSON.parse(text));
+    } catch {
+      return false;
+    }
+  };
+}
+
+/** Ranges must ascend without overlap, which also bounds the work of applying them. */
+function isOwnership(value: unknown): boolean {
+  let previous = -1;
+  return listOf((range) => {
+    if (!Array.isArray(range)) return false;
+    const [from, to, shard, epoch] = range as readonly unknown[];
+    if (![from, to, epoch].every(isCount) || !isText(shard)) return false;
+    const isInOrder = previous < Number(from) && Number(from) <= Number(to);
+    previous = Number(to);
+    return isInOrder && previous < SLOTS;
+  })(value);
+}
+
+const isMember = objectOf({ id: isText, host: isText, port: isPort, tlsPort: isPort });
+const isShard = objectOf({ id: isName, members: listOf(isMember) });
+const isInvitation = objectOf({
+  self: isName,
+  secret: isName,
+  owned: isOwnership,
+  groups: (value) => Array.isArray(value) && value.length > 0 && value.every(isShard),
+});
+
+/** Further arguments are ignored, so that a later version can add some. */
+function startsWith(...checks: readonly Check<string>[]): Check<Args> {
+  return (args) => args.length >= checks.length && checks.every((check, at) => check(args[at]!));
+}
+
+const isPieceHead = startsWith(isNumeral, isName, isNumeral);
+const isPieceKey = startsWith(isDatabase, isText, isExpiry, isText);
+
+function isPiece(args: Args): boolean {
+  for (let at = 3; at < args.length; at += 4) {
+    if (!isPieceKey(args.slice(at, at + 4))) return false;
+  }
+  return isPieceHead(args);
+}
+
+const CHECKS = {
+  found: startsWith(isName, isName),
+  join: startsWith(jsonOf(isInvitation)),
+  leave: startsWith(),
+  group: startsWith(jsonOf(isShard)),
+  forget: startsWith(isName),
+  claim: startsWith(isName, isNumeral, isSlotList),
+  learn: startsWith(jsonOf(isOwnership)),
+  move: startsWith(isName, isSlotList),
+  renew: startsWith(isNumeral),
+  freeze: startsWith(isNumeral),
+  give: startsWith(isNumeral),
+  cancel: startsWith(isNumeral),
+  told: startsWith(isNumeral),
+  begin: startsWith(isNumeral, isName, isSlotList),
+  piece: isPiece,
+  complete: isPieceHead,
+  take: startsWith(isNumeral, isName, isNumeral, isSlotList),
+  drop: startsWith(isNumeral, isName),
+  abandon: startsWith(isNumeral, isName),
+  delete: startsWith(isDatabase),
+  deleted: startsWith(isSlotList),
+  adopt: startsWith(isNumeral, isText),
+  // common-state.ts and shard-secrets.ts validate the arguments of their steps.
+  common: startsWith(isName),
+  secret: startsWith(isName),
+  publish: startsWith(isText, isText),
+};
+
+export const SLOT_CHANGES = Object.keys(CHECKS);
+
+export type SlotChange = keyof typeof CHECKS;
+
+export function isWellFormed(change: string, args: Args): change is SlotChange {
+  return Object.hasOwn(CHECKS, change) && CHECKS[change as SlotChange](args);
+}

@@ -1,0 +1,346 @@
+// The table of metrics: name, kind, help, and where the value is read. Names follow the dashboards
+// for Valkey (valkey_...) where those have the metric.
+
+import { SLOTS } from '../../base/key-slot.js';
+import type { Latencies } from '../replica/group.js';
+import { daysLeft } from '../server/info/process.js';
+import type { Server } from '../server/server.js';
+import { counter, gauge, type MetricRow } from './metric-row.js';
+import { REDIS_ROWS } from './redis-rows.js';
+
+const MICROS = 1e-6;
+
+/** `count` is of all samples, the quantiles are of the last ones. */
+function latency(name: string, what: string, stage: keyof Latencies): MetricRow {
+  return {
+    ...{ name, help: `${what}, in seconds`, kind: 'summary' },
+    read({ latencies }, emit) {
+      const { p50, p99, max, count } = latencies[stage];
+      emit(p50 * MICROS, { quantile: '0.5' });
+      emit(p99 * MICROS, { quantile: '0.99' });
+      emit(max * MICROS, { quantile: '1' });
+      emit(count, {}, '_count');
+    },
+  };
+}
+
+const SERVER_ROWS: readonly MetricRow[] = [
+  gauge('valkey_up', '1: the server answers', () => 1),
+  gauge('valkey_uptime_in_seconds', 'Seconds since start', ({ server }) =>
+    Math.floor((server.clock.monotonic() - server.stats.startedAt) / 1000),
+  ),
+  gauge('valkey_connected_clients', 'Connections now', ({ server }) => server.clients.size),
+  gauge(
+    'valkey_used_memory_bytes',
+    'Size of keys and values, as used_memory in INFO',
+    ({ server }) => server.group.machine.keyspace.bytes,
+  ),
+  gauge(
+    'valkey_maxmemory_bytes',
+    'Limit for the data set; 0: none',
+    ({ server }) => server.settings.values.maxmemory,
+  ),
+  gauge(
+    'helios_memory_capacity_bytes',
+    'Size of keys and values that fits on this node',
+    ({ server }) => server.group.capacities.own,
+  ),
+  gauge(
+    'helios_memory_hard_limit_bytes',
+    'Smallest capacity among the voters',
+    ({ server }) => server.group.capacities.hardLimit,
+  ),
+  gauge('helios_memory_full', '1 while writes that add data are refused', ({ server }) =>
+    Number(server.group.outOfMemory),
+  ),
+  gauge(
+    'helios_dataset_bytes',
+    'Size of keys and values, which maxmemory limits',
+    ({ server }) => server.group.machine.keyspace.bytes,
+  ),
+  counter(
+    'valkey_commands_processed_total',
+    'Commands executed',
+    ({ server }) => server.stats.commandsProcessed,
+  ),
+  counter(
+    'valkey_connections_received_total',
+    'Connections accepted',
+    ({ server }) => server.stats.connectionsReceived,
+  ),
+  counter(
+    'valkey_rejected_connections_total',
+    'Connections refused',
+    ({ server }) => server.stats.connectionsRejected,
+  ),
+  counter(
+    'valkey_net_input_bytes_total',
+    'Bytes from clients',
+    ({ server }) => server.stats.bytesIn,
+  ),
+  counter(
+    'valkey_net_output_bytes_total',
+    'Bytes to clients',
+    ({ server }) => server.stats.bytesOut,
+  ),
+  counter(
+    'valkey_keyspace_hits_total',
+    'Lookups that found a key',
+    ({ server }) => server.group.machine.keyspace.stats.hits,
+  ),
+  counter(
+    'valkey_keyspace_misses_total',
+    'Lookups that found none',
+    ({ server }) => server.group.machine.keyspace.stats.misses,
+  ),
+  counter(
+    'valkey_expired_keys_total',
+    'Keys removed because they expired',
+    ({ server }) => server.group.machine.keyspace.stats.expired,
+  ),
+  counter(
+    'valkey_evicted_keys_total',
+    'Keys evicted because of maxmemory',
+    ({ server }) => server.group.machine.keyspace.stats.evicted,
+  ),
+  {
+    name: 'valkey_commands_total',
+    help: 'Calls by command',
+    kind: 'counter',
+    read({ server }, emit) {
+      for (const [cmd, { calls }] of server.stats.commands) emit(calls, { cmd });
+    },
+  },
+  {
+    name: 'valkey_errors_total',
+    help: 'Error replies by their first word',
+    kind: 'counter',
+    read({ server }, emit) {
+      for (const [err, count] of server.stats.errors) emit(count, { err });
+    },
+  },
+  {
+    ...{ name: 'helios_certificate_days_left', help: 'Until the TLS certificate expires' },
+    kind: 'gauge',
+    read({ server }, emit) {
+      if (server.instruments.certificateExpiresAt !== 0) emit(daysLeft(server));
+    },
+  },
+  {
+    ...{ name: 'helios_certificate_expiry_timestamp_seconds', help: 'End of the TLS certificate' },
+    kind: 'gauge',
+    read({ server }, emit) {
+      const { certificateExpiresAt: end } = server.instruments;
+      if (end !== 0) emit(end / 1000);
+    },
+  },
+  gauge(
+    'atlas_store_keys',
+    'Keys in all databases',
+    ({ server }) => server.group.machine.keyspace.size,
+  ),
+];
+
+const RAFT_ROWS: readonly MetricRow[] = [
+  gauge('helios_raft_is_leader', '1: this node leads', ({ status }) =>
+    status.role === 'Leader' ? 1 : 0,
+  ),
+  gauge(
+    'helios_group_slots',
+    'Slots of 16,384 that the group of this node owns',
+    ({ server: { group } }) => {
+      const { map, self } = group.machine.slots;
+      return map === null ? SLOTS : map.slotsOf(self).length;
+    },
+  ),
+  gauge('helios_raft_term', 'Current term', ({ status }) => status.term),
+  gauge('helios_raft_commit_index', 'Last committed entry', ({ status }) => status.commitIndex),
+  gauge('helios_raft_applied_index', 'Last applied entry', ({ status }) => status.appliedIndex),
+  gauge('helios_raft_last_index', 'Last entry of the log', ({ status }) => status.lastIndex),
+  gauge('helios_raft_first_index', 'First entry of the log', ({ status }) => status.firstIndex),
+  gauge('helios_raft_voters', 'Voting members', ({ status }) => status.voters),
+  counter(
+    'helios_raft_elections_total',
+    'Elections started by this node',
+    ({ status }) => status.elections,
+  ),
+  gauge('helios_raft_lease_held', '1: reads need no round of heartbeats', ({ status }) =>
+    status.lease.state === 'held' ? 1 : 0,
+  ),
+  gauge('helios_behind', '1: this node is catching up and refuses clients', ({ status }) =>
+    status.behind ? 1 : 0,
+  ),
+  gauge('helios_quarantined', "1: the data here differs from the majority's", ({ status }) =>
+    status.integrity.quarantine === '' ? 0 : 1,
+  ),
+  gauge(
+    'helios_checkpoint_index',
+    'Newest index at which members compare their data',
+    ({ status }) => status.integrity.checkpoint,
+  ),
+  counter(
+    'helios_digest_mismatches_total',
+    "Checkpoints at which the data here differed from the majority's",
+    ({ status }) => status.integrity.mismatches,
+  ),
+  counter(
+    'helios_digest_splits_total',
+    'Checkpoints at which no majority had the same data',
+    ({ status }) => status.integrity.splits,
+  ),
+  {
+    name: 'helios_peer_refused_total',
+    help: 'Refused connections and data of other nodes, by cause',
+    kind: 'counter',
+    read: ({ status }, emit) => {
+      for (const [reason, count] of Object.entries(status.peerRefusals)) emit(count, { reason });
+    },
+  },
+  {
+    name: 'helios_raft_peer_match_index',
+    help: 'Last entry known to be on a member',
+    kind: 'gauge',
+    read: ({ status }, emit) => {
+      for (const { id, match } of status.peers) emit(match, { peer: id });
+    },
+  },
+  {
+    name: 'helios_raft_peer_lag',
+    help: 'Entries a member is behind the leader',
+    kind: 'gauge',
+    read: ({ status }, emit) => {
+      for (const { id, lag } of status.peers) emit(lag, { peer: id });
+    },
+  },
+  {
+    name: 'helios_raft_peer_connected',
+    help: '1: connected to a member',
+    kind: 'gauge',
+    read: ({ status }, emit) => {
+      for (const { id, connected } of status.peers) emit(connected ? 1 : 0, { peer: id });
+    },
+  },
+  gauge('helios_disk_full', '1: less free space than disk_free_min', ({ status }) =>
+    Number(status.disk.full),
+  ),
+  gauge('helios_disk_refusing_growth', '1: writes that need more space are refused', ({ status }) =>
+    Number(status.disk.refusing),
+  ),
+  gauge('helios_disk_stalled', '1: a write to the log hangs or waits for space', ({ status }) =>
+    Number(status.disk.stalled),
+  ),
+  counter('helios_disk_stalls_total', 'Times the disk stalled', ({ status }) => status.disk.stalls),
+  gauge('helios_disk_free_bytes', 'Free space on the data disk', ({ status }) =>
+    Number.isFinite(status.disk.freeBytes) ? status.disk.freeBytes : Number.NaN,
+  ),
+  latency('helios_fsync_seconds', 'Time of fdatasync of the log', 'fsync'),
+  latency('helios_queue_seconds', 'Time until the leader has a write in its log', 'queue'),
+  latency('helios_replication_seconds', 'Time from append to commit', 'commit'),
+  latency('helios_apply_seconds', 'Time from commit to apply', 'apply'),
+];
+
+const MEMBERSHIP_ROWS: readonly MetricRow[] = [
+  gauge('helios_raft_learners', 'Members that do not vote', ({ server }) => {
+    return server.group.membership().members.filter(({ role }) => role === 'learner').length;
+  }),
+  gauge('helios_raft_change_pending', '1: a membership change is in progress', ({ server }) =>
+    server.group.membership().pending === 'none' ? 0 : 1,
+  ),
+  gauge('helios_raft_transferring', '1: a leadership transfer is in progress', ({ server }) =>
+    server.group.membership().transferee === '' ? 0 : 1,
+  ),
+  gauge('helios_raft_removed_uuids', 'Data directories removed for good', ({ server }) => {
+    return server.group.membership().removed;
+  }),
+  {
+    name: 'helios_raft_info',
+    help: '1, with the identity of this node as labels',
+    kind: 'gauge',
+    read: ({ server }, emit) => {
+      const { clusterId, uuid, standing } = server.group.membership();
+      emit(1, { cluster_id: clusterId, uuid, standing });
+    },
+  },
+];
+
+const DISK_ROWS: readonly MetricRow[] = [
+  gauge(
+    'helios_log_bytes',
+    'Bytes of log on disk',
+    ({ server }) => server.group.persistence().logBytes,
+  ),
+  gauge(
+    'helios_log_history_bytes',
+    'Bytes of log from before the snapshot',
+    ({ server }) => server.group.persistence().historyBytes,
+  ),
+  gauge(
+    'helios_snapshot_bytes',
+    'Bytes of the last snapshot',
+    ({ server }) => server.group.persistence().snapshotBytes,
+  ),
+  gauge('helios_snapshot_last_ok', '1: the last snapshot succeeded', ({ server }) =>
+    server.group.persistence().lastSnapshotOk ? 1 : 0,
+  ),
+  counter(
+    'helios_snapshot_failures_total',
+    'Snapshots that could not be written or verified',
+    ({ server }) => server.group.persistence().snapshotFailures,
+  ),
+  gauge(
+    'helios_snapshot_last_timestamp_seconds',
+    'Time at which the last snapshot was finished',
+    ({ server }) => Math.floor(server.group.persistence().lastSnapshotAt / 1000),
+  ),
+  gauge('helios_backup_last_ok', '0: the last scheduled backup failed', ({ server }) =>
+    (server.backups?.problem ?? '') === '' ? 1 : 0,
+  ),
+  gauge(
+    'helios_backup_last_timestamp_seconds',
+    'Time at which this node last completed a scheduled backup; 0: it makes none',
+    ({ server }) => Math.floor((server.backups?.madeAt ?? 0) / 1000),
+  ),
+];
+
+/** What the dashboards of RivetQ show of a cluster. */
+const RIVETQ_ROWS: readonly MetricRow[] = [
+  gauge('rivetq_cluster_nodes', 'Members', ({ server }) => {
+    return server.group.membership().members.length;
+  }),
+  gauge('rivetq_cluster_is_leader', '1: this node leads', ({ status }) =>
+    status.role === 'Leader' ? 1 : 0,
+  ),
+  gauge('rivetq_raft_committed_index', 'Last committed entry', (sample) => {
+    return sample.status.commitIndex;
+  }),
+  gauge('rivetq_raft_applied_index', 'Last applied entry', ({ status }) => status.appliedIndex),
+  {
+    name: 'rivetq_proxy_forwarded_total',
+    help: 'Writes of clients of this node that it passed on to a leader',
+    kind: 'counter',
+    read({ status }, emit) {
+      for (const [target_node, count] of status.forwarded) emit(count, { target_node });
+    },
+  },
+  counter(
+    'rivetq_proxy_forward_errors_total',
+    'Commands refused for lack of a leader, or whose outcome is unknown',
+    ({ server: { stats } }) =>
+      (stats.errors.get('CLUSTERDOWN') ?? 0) + (stats.errors.get('UNKNOWN') ?? 0),
+  ),
+];
+
+/** All metrics of a node. */
+export function metricRows(server: Server): MetricRow[] {
+  return [
+    ...[...SERVER_ROWS, ...databaseRows(server), ...RAFT_ROWS, ...MEMBERSHIP_ROWS, ...DISK_ROWS],
+    ...[...RIVETQ_ROWS, ...REDIS_ROWS],
+  ];
+}
+
+/** `valkey_db0_keys` and so on: dashboards expect one metric for each database. */
+function databaseRows(server: Server): MetricRow[] {
+  return server.group.machine.keyspace.databases.map((database) =>
+    gauge(`valkey_db${database.index}_keys`, 'Keys in a database', () => database.size),
+  );
+}

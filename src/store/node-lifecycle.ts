@@ -1,0 +1,433 @@
+// One life of a node on its directories: its member of the group, and the server that clients
+// connect to. Starts them in this order, and stops them so that no accepted write is lost:
+// leadership is handed over, accepted work is finished, clients are disconnected, files are closed.
+// A last snapshot, after which the directory is a plain Redis one, is taken only on demand: it can
+// take long. node.ts begins the next life.
+
+import { Rng } from '../base/rng.js';
+import { sha1Hex } from '../base/sha1.js';
+import type { LogOutput } from '../observe/logger.js';
+import type { Timer } from '../platform/clock.js';
+import { pause } from '../platform/deadline.js';
+import type { HttpListener } from '../platform/http.js';
+import { listenOrExplain } from '../platform/listen.js';
+import type { Connection, Listener, Net } from '../platform/net.js';
+import type { Platform } from '../platform/platform.js';
+import { environment } from '../platform/process.js';
+import { tlsConnector } from '../platform/tls-connector.js';
+import { listenUnix } from '../platform/unix-listener.js';
+import { waitUntil } from '../platform/wait-until.js';
+import { listenMetrics, Metrics } from './metrics/metrics.js';
+import type { MemberProfile } from './peer/handshake.js';
+import type { GroupParts } from './replica/assemble.js';
+import { loadSealingKey } from './replica/boot/sealing-key.js';
+import { electionTicksOf, type ReplicationLimits } from './replica/boot/start-core.js';
+import { estimateCapacity } from './replica/capacity.js';
+import type { Group } from './replica/group.js';
+import { GroupMember, type RestartOrder } from './replica/group-member.js';
+import { LoadingGroup } from './replica/loading-group.js';
+import { formatAddress } from './replica/membership/member-addresses.js';
+import { buildUsers, ConfiguredUsers } from './server/acl/configured-users.js';
+import { KnownUsers } from './server/acl/known-users.js';
+import { followUsers } from './server/acl/user-connections.js';
+import { BlockedClients } from './server/blocking/blocked-clients.js';
+import { ClientTls } from './server/client-tls.js';
+import { allCommands } from './server/commands/registry.js';
+import { listenOnAll } from './server/connection/listener.js';
+import { MovedConnection } from './server/connection/moved-connection.js';
+import { RespServer } from './server/connection/resp-server.js';
+import { MemoryPolicy } from './server/eviction/memory-policy.js';
+import { MemoryWarnings } from './server/eviction/memory-warnings.js';
+import { Instruments } from './server/instruments/instruments.js';
+import { announceLeaders } from './server/pubsub/failover-notifications.js';
+import { KeyspaceNotifications } from './server/pubsub/keyspace-notifications.js';
+import { MaintenanceNews } from './server/pubsub/maintenance-notifications.js';
+import { PubSub } from './server/pubsub/pubsub.js';
+import { followReplicas } from './server/replication/min-replicas.js';
+import type { ScheduledBackups } from './server/scheduled-backups.js';
+import { countScriptCalls } from './server/script-stats.js';
+import { Settings } from './server/settings/settings.js';
+import { Groups } from './server/sharding/shards.js';
+import { SharedSettings } from './server/shared-settings.js';
+import { Tracking } from './server/tracking/tracking.js';
+import { atlasSettings } from './settings/atlas-settings.js';
+import { checkElectionTimeout } from './settings/check.js';
+import { hasPlainPort, httpUrlOf, tlsFilesOf, usesTls } from './settings/client-ports.js';
+import type { Config } from './settings/load.js';
+import type { Reload, ReloadReport } from './settings/reload.js';
+import { removeFormerData } from './storage/legacy-data.js';
+
+export interface LifeOptions {
+  readonly config: Config;
+  readonly version: string;
+  readonly logger: LogOutput;
+  readonly fatal: (error: unknown) => never;
+  readonly platform: Platform;
+  readonly limits: ReplicationLimits;
+  /** The highest feature level this program supports. */
+  readonly level: number;
+  readonly shutdown: (save: boolean) => void;
+  readonly restart: (order: RestartOrder) => void;
+  /** Reads the configuration again. Throws ConfigError. */
+  readonly reload: () => ReloadReport;
+}
+
+/** Between two ticks of the features that need them. */
+const TICK_MS = 500;
+/** How long a node that stops waits for clients that do not take their last replies. */
+const LINGER_MS_MAX = 500;
+/** How long the start of a lone node waits until it can answer. */
+const SETTLE_MS_MAX = 2000;
+/** Between two attempts to answer after the start. */
+const LOOK_MS = 20;
+
+function profileOf({ config, platform, version: program }: LifeOptions): MemberProfile {
+  const tlsPort = config.tlsPort === 0 ? '' : String(config.tlsPort);
+  const capacity = String(estimateCapacity(config, platform.process));
+  return { httpUrl: httpUrlOf(config), program, tlsPort, capacity };
+}
+
+export class NodeLife {
+  readonly #options: LifeOptions;
+  readonly #member: GroupMember;
+  readonly #configuredUsers: ConfiguredUsers;
+  #server: RespServer | null = null;
+  /** Has the clients that come while there is no group; null afterwards. */
+  #lobby: RespServer | null = null;
+  readonly #listeners: Listener[] = [];
+  #tls: ClientTls | null = null;
+  #gateway: HttpListener | null = null;
+  #health: HttpListener | null = null;
+  #metrics: Metrics | null = null;
+  #memoryPolicy: MemoryPolicy | null = null;
+  #blocked: BlockedClients | null = null;
+  #maintenance: MaintenanceNews | null = null;
+  #groups: Groups | null = null;
+  #timer: Timer | null = null;
+  #shared: SharedSettings | null = null;
+  #backups: ScheduledBackups | null = null;
+  #stopping = false;
+
+  constructor(options: LifeOptions) {
+    this.#options = options;
+    this.#configuredUsers = new ConfiguredUsers(options.config.users, {
+      disk: options.platform.disk,
+      clock: options.platform.clock,
+      directory: options.config.raftDataDir,
+      logger: options.logger,
+    });
+    this.#member = new GroupMember({
+      ...options,
+      commands: allCommands,
+      profile: profileOf(options),
+      checkPorts: () => this.#checkPorts(),
+      onTurnStart: () => this.#server?.arrivals.run(),
+      onTurnEnd: () => {
+        this.#memoryPolicy?.check();
+        this.#blocked?.serve();
+        this.#server?.topology.endTurn();
+        this.#server?.flushOutputs();
+      },
+      onGap: () => this.#server?.noteGap(),
+    });
+  }
+
+  /** For tests and the simulator; null until the node takes part in the group. */
+  get parts(): GroupParts | null {
+    return this.#member.parts;
+  }
+
+  /**
+   * Resolves when clients can connect. Rejects with an OperationalError for what an operator can
+   * correct.
+   */
+  async start(): Promise<void> {
+    const { config, logger } = this.#options;
+    if (config.metricsEnabled) await this.#openMetrics();
+    await this.#openLobby();
+    const group = await this.#startMember();
+    if (group === null) return;
+    const server = this.#makeServer(group);
+    this.#server = server;
+    server.readiness.loading = true;
+    const shared = await this.#shareSettings(server);
+    if (this.#stopping) return;
+    this.#tls?.follow(server);
+    const { gatewayListen } = config;
+    if (gatewayListen !== null) await this.#openGateway(server, gatewayListen);
+    server.takeOver(this.#lobby!);
+    this.#lobby = null;
+    if (config.backupTo !== '') await this.#scheduleBackups(server, config.backupTo);
+    if (config.metricsEnabled) this.#metrics = new Metrics(server).withProcessMetrics();
+    const address = this.#listeners.map(({ host, port }) => formatAddress(host, port)).join(' ');
+    logger.info('Listening', { address });
+    void this.#load(server, shared).then((done) => {
+      if (done) logger.info('Ready to accept connections', { address });
+    });
+    // Whoever starts a lone node may expect that its settings count.
+    const isDone = (): boolean => !server.readiness.loading;
+    if (shared.isAlone) await waitUntil(server.clock, SETTLE_MS_MAX, isDone);
+  }
+
+  /** Resolves when clients are served; with false if the node stops before. */
+  async #load({ readiness, clock }: RespServer, shared: SharedSettings): Promise<boolean> {
+    while (!this.#stopping) {
+      if (shared.ready && (await readiness.tryLoaded())) return true;
+      await pause(clock, LOOK_MS);
+    }
+    return false;
+  }
+
+  /** Opens the port once that is not open yet. */
+  async #checkPorts(): Promise<void> {
+    const { config, platform } = this.#options;
+    const { gatewayListen: at } = config;
+    if (at === null || at.port === 0) return;
+    const listener = await listenOrExplain(at, '-gateway-listen', (each) =>
+      platform.net.listen(each, (connection) => connection.destroy()),
+    );
+    await listener.close();
+  }
+
+  /** Opens the ports at which clients wait until there is a group. */
+  async #openLobby(): Promise<void> {
+    const { config, platform, logger } = this.#options;
+    const { clock, disk, net } = platform;
+    const lobby = this.#newServer(new LoadingGroup(config.raftNodeId, allCommands, clock), '');
+    lobby.readiness.loading = true;
+    lobby.readiness.opening = true;
+    await new KnownUsers(disk, config.raftDataDir, logger, lobby).recall();
+    await this.#configuredUsers.open();
+    this.#configuredUsers.guard(lobby);
+    this.#lobby = lobby;
+    const accept = (connection: Connection): void => {
+      if (this.#lobby === null) this.#server!.accept(connection);
+      else this.#lobby.accept(new MovedConnection(connection));
+    };
+    const settingsNow = (): Settings => (this.#server ?? lobby).settings;
+    const entrance = {
+      accept: (connection: Connection) =>
+        this.#configuredUsers.admit(connection, () => accept(connection)),
+      get settings() {
+        return settingsNow();
+      },
+    };
+    const { listen: at, sentinelPort, tlsPort } = config;
+    if (usesTls(config)) this.#tls = new ClientTls(lobby, logger.child('tls'));
+    if (hasPlainPort(config)) await this.#open(net, at.port, '-listen', entrance);
+    if (sentinelPort !== 0) await this.#open(net, sentinelPort, '-sentinel-port', entrance);
+    if (tlsPort !== 0) await this.#open(this.#tls!, tlsPort, '-tls-port', entrance);
+    if (config.unixSocket !== '') {
+      const mode = Number.parseInt(String(config.unixSocketPerm), 8);
+      this.#listeners.push(await listenUnix(config.unixSocket, mode, entrance.accept));
+    }
+  }
+
+  async #startMember(): Promise<Group | null> {
+    try {
+      return await this.#member.start();
+    } catch (error) {
+      this.#lobby?.close();
+      await Promise.all([this.#closeListeners(), this.#health?.close()]);
+      throw error;
+    }
+  }
+
+  async #open(
+    net: Pick<Net, 'listen'>,
+    port: number,
+    use: string,
+    server: Pick<RespServer, 'settings' | 'accept'>,
+  ): Promise<void> {
+    this.#listeners.push(...(await listenOnAll(net, server, this.#options.config, { port, use })));
+  }
+
+  async #openGateway(server: RespServer, at: { host: string; port: number }): Promise<void> {
+    const { logger, platform, reload } = this.#options;
+    // Loaded only where it is used: it takes time and memory.
+    const { openGateway } = await import('../gateway/gateway.js');
+    const options = {
+      ...{ server, signer: this.#member.parts!.net, entropy: platform.entropy },
+      ...{ logger: logger.child('http'), tls: this.#tls, reload },
+    };
+    this.#gateway = await listenOrExplain(at, '-gateway-listen', (each) =>
+      openGateway(each, options),
+    );
+    logger.info('HTTP API', { address: formatAddress(at.host, this.#gateway.port) });
+  }
+
+  async #scheduleBackups(server: RespServer, to: string): Promise<void> {
+    const { config, logger, platform } = this.#options;
+    // Loaded only where they are used, as the gateway is.
+    const [{ ScheduledBackups }, { openPlace }] = await Promise.all([
+      import('./server/scheduled-backups.js'),
+      import('./backup/open-target.js'),
+    ]);
+    this.#backups = new ScheduledBackups({
+      ...{ server, entropy: platform.entropy, logger: logger.child('backup') },
+      openPlace: () => openPlace(to, platform.disk, environment),
+      intervalMs: config.backupInterval,
+      keep: config.backupKeep,
+      logIntervalMs: config.backupLogInterval,
+    });
+    server.backups = this.#backups.status;
+  }
+
+  /** Resolves when all connections are gone. */
+  async #closeListeners(): Promise<void> {
+    this.#configuredUsers.close();
+    const all = [...this.#listeners, ...(this.#gateway === null ? [] : [this.#gateway])];
+    await Promise.all(all.map((listener) => listener.close()));
+  }
+
+  /** This node is the only member of its cluster. */
+  get isAlone(): boolean {
+    return this.#shared?.isAlone ?? false;
+  }
+
+  /** Throws a ConfigError if a value is refused; then nothing has changed. */
+  reload(reload: Reload): void {
+    const { config } = reload;
+    buildUsers(config.users, allCommands);
+    this.#shared?.reload(reload);
+    this.#configuredUsers.reload(config.users);
+    this.#tls?.reload();
+    this.#member.reload(config).catch((error: unknown) => {
+      this.#options.logger.error('Keys of members not read again', { error: String(error) });
+    });
+  }
+
+  /** Resolves when the process may end. `save`: with a last snapshot. */
+  async stop(save: boolean): Promise<void> {
+    if (this.#stopping) return;
+    this.#stopping = true;
+    this.#groups?.stop();
+    // Until then clients are told that this node is the master, so they must be able to connect.
+    await this.#member.handOver();
+    const { clusterEnabled } = this.#options.config;
+    // In Cluster mode they come back, and are told where to go.
+    if (clusterEnabled) await this.#maintenance?.moveClients();
+    let clientsGone = false;
+    void this.#closeListeners().then(() => {
+      clientsGone = true;
+    });
+    if (!clusterEnabled) await this.#maintenance?.moveClients();
+    await Promise.all([this.#member.drain(), this.#backups?.stop()]);
+    this.#lobby?.close();
+    this.#server?.close();
+    await this.#member.stop(save);
+    await waitUntil(this.#options.platform.clock, LINGER_MS_MAX, () => clientsGone);
+    await this.#close();
+    this.#options.logger.info('Stopped');
+  }
+
+  /** Ends this life at once and leaves its directories as `order` says, for the next one. */
+  async abandon(order: RestartOrder): Promise<void> {
+    if (this.#stopping) return;
+    this.#stopping = true;
+    this.#groups?.stop();
+    const listenerClosed = this.#closeListeners();
+    this.#member.abandon();
+    this.#lobby?.close();
+    this.#server?.close();
+    await Promise.all([listenerClosed, this.#backups?.stop()]);
+    await this.#member.setAside(order);
+    await this.#close();
+  }
+
+  async #close(): Promise<void> {
+    this.#timer?.cancel();
+    await this.#health?.close();
+    await this.#member.close();
+  }
+
+  /** Before the data is loaded: whoever checks whether the process lives would end it otherwise. */
+  async #openMetrics(): Promise<void> {
+    const { config, logger } = this.#options;
+    const options = { metrics: () => this.#metrics, logger: logger.child('metrics') };
+    this.#health = await listenOrExplain(config.metricsPort, '-metrics-port', (at) =>
+      listenMetrics({ ...at, ...options }),
+    );
+  }
+
+  #newServer(group: Group, replicationId: string): RespServer {
+    const { config, platform, version, logger, shutdown } = this.#options;
+    const { clock, entropy, process } = platform;
+    const { configFile } = config;
+    const runId = entropy.bytes(20).toString('hex');
+    const settings = new Settings(config);
+    const identity = { version, runId, replicationId, configFile };
+    return new RespServer({
+      ...{ clock, group, settings, commands: allCommands, seed: entropy.seed48() },
+      instruments: new Instruments(settings, process, identity),
+      shutdown: ({ save }) => shutdown(save),
+      warn: (message) => logger.child('server').warn(message),
+    });
+  }
+
+  #makeServer(group: Group): RespServer {
+    const { config, platform, logger } = this.#options;
+    const { entropy } = platform;
+    const { known, store, replica, core } = this.#member.parts!;
+    const server = this.#newServer(group, sha1Hex(known.map(({ id }) => id).join(',')));
+    const { settings } = server;
+    new KeyspaceNotifications(server, new PubSub(server));
+    const memoryPolicy = new MemoryPolicy(server, new Rng(entropy.seed48()));
+    this.#memoryPolicy = memoryPolicy;
+    this.#blocked = new BlockedClients(server, new Rng(entropy.seed48()));
+    new Tracking(server);
+    followUsers(server);
+    this.#configuredUsers.guard(server);
+    countScriptCalls(server);
+    followReplicas(server);
+    announceLeaders(server);
+    this.#maintenance = new MaintenanceNews(server);
+    this.#groups = new Groups({
+      ...{ server, entropy, logger: logger.child('groups'), tls: config.tlsPort !== 0 },
+      net: config.tlsPort !== 0 ? tlsConnector(() => tlsFilesOf(settings.values)) : platform.net,
+      loadKey: () => loadSealingKey(config.raftDataDir, platform),
+    });
+    settings.onCheck(checkElectionTimeout);
+    settings.onChange(({ aofFsync, writeTimeout, logLevel, raftElectionTimeout }, changed) => {
+      store.fsync = aofFsync;
+      if (changed.includes(atlasSettings.raftElectionTimeout)) {
+        core.electionTicks = electionTicksOf({ ...config, raftElectionTimeout });
+      }
+      replica.requestTimeoutMs = writeTimeout;
+      logger.setLevel(logLevel);
+      memoryPolicy.reload();
+    });
+    return server;
+  }
+
+  async #shareSettings(server: RespServer): Promise<SharedSettings> {
+    const { config, logger, platform } = this.#options;
+    const { clock, group } = server;
+    const users = new KnownUsers(platform.disk, config.raftDataDir, logger, server);
+    await users.recall();
+    let isUpgraded = false;
+    const shared = new SharedSettings(server, config, logger, () => {
+      users.follow();
+      isUpgraded = true;
+    });
+    this.#shared = shared;
+    const memoryWarnings = new MemoryWarnings(server, logger.child('memory'));
+    const tick = (): void => {
+      // While it is not certain which members have data, the way back stays open.
+      if (isUpgraded && group.quarantine === null) {
+        isUpgraded = false;
+        void removeFormerData(platform.disk, config.dataDir).catch((error: unknown) =>
+          logger.warn('Files of an older version not removed', { error }),
+        );
+      }
+      this.#memoryPolicy!.tick();
+      memoryWarnings.tick();
+      this.#blocked!.tick();
+      shared.poll();
+      this.#configuredUsers.poll(server);
+    };
+    tick();
+    this.#timer = clock.every(TICK_MS, tick);
+    return shared;
+  }
+}

@@ -1,0 +1,205 @@
+// The listening side of member connections: does the handshake, then passes frames on with their
+// sender. Connections without a valid hello in time, or with invalid frames, are closed. Those that
+// have not greeted yet are limited in number.
+
+import type { Clock } from '../../platform/clock.js';
+import type { LinkProof } from '../../platform/member-net.js';
+import type { Connection, Listener } from '../../platform/net.js';
+import { FRAME_BYTES_MAX, FrameDecoder, FrameKind } from './frame.js';
+import {
+  decodeHello,
+  encodeJson,
+  encodeRefusal,
+  type Hello,
+  type MemberIdentity,
+  type Refusal,
+  refusalOf,
+} from './handshake.js';
+import { PONG, PongLimiter } from './keep-alive.js';
+import type { PeerNet } from './peer-net.js';
+import type { RefusalCause } from './refusals.js';
+
+const GREETING_MS_MAX = 5000;
+/** Connections that have not greeted yet. Above that the oldest is closed. */
+const STRANGERS_MAX = 128;
+const NO_HELLO = refusalOf('expected a hello', '', 'greeting');
+
+/** An accepted connection after the handshake. */
+export interface AcceptedLink {
+  readonly hello: Hello;
+  /** Sends a frame back. Only for `bulk` connections; Raft messages use the outgoing ones. */
+  send(frame: Uint8Array): void;
+  /** Pauses reading while the receiver writes to disk. */
+  pause(): void;
+  resume(): void;
+  close(): void;
+}
+
+export interface AcceptorEvents {
+  /** Null to accept the member, or why it is refused. */
+  checkHello(hello: Hello): Refusal | null;
+  onOpen(link: AcceptedLink): void;
+  onFrame(link: AcceptedLink, kind: number, body: Buffer): void;
+  onClose(link: AcceptedLink): void;
+  /** A pulse from the holder of `key`. False if it is not accepted. */
+  onPulse(key: string, body: Buffer): boolean;
+  /** A connection was closed because of invalid data; `remote` is its address. */
+  onFault(remote: string, cause: RefusalCause, reason: string): void;
+}
+
+export class Acceptor {
+  readonly #self: () => MemberIdentity;
+  readonly #net: PeerNet;
+  readonly #clock: Clock;
+  readonly #events: AcceptorEvents;
+  readonly #open = new Set<Connection>();
+  readonly #strangers = new Set<Connection>();
+  readonly #links = new Set<AcceptedLink>();
+  #listener: Listener | null = null;
+
+  constructor(self: () => MemberIdentity, net: PeerNet, clock: Clock, events: AcceptorEvents) {
+    this.#self = self;
+    this.#net = net;
+    this.#clock = clock;
+    this.#events = events;
+  }
+
+  /** Rejects with the system's error if the address is not available. Returns the port. */
+  async listen(at: { host: string; port: number }): Promise<number> {
+    const failed = (remote: string, reason: string): void => {
+      this.#events.onFault(remote, 'greeting', `no member connection: ${reason}`);
+    };
+    this.#listener = await this.#net.listen({ ...at, failed }, (connection, proof) => {
+      this.#accept(connection, proof);
+    });
+    return this.#listener.port;
+  }
+
+  /** Closes connections to members that are no longer accepted. */
+  recheck(isAccepted: (hello: Hello) => boolean): void {
+    for (const link of [...this.#links]) if (!isAccepted(link.hello)) link.close();
+  }
+
+  /** Closes older connections of the same sender, so that late frames cannot follow newer ones. */
+  closeReplaced(by: AcceptedLink): void {
+    for (const link of [...this.#links]) if (link !== by && isSameSender(link, by)) link.close();
+  }
+
+  /** Whether this node has a `raft` connection open. */
+  hasLinkFrom(nodeId: string): boolean {
+    return [...this.#links].some(({ hello }) => hello.kind === 'raft' && hello.nodeId === nodeId);
+  }
+
+  /** The node that has a `raft` connection with this key open; null if there is none. */
+  holderOf(key: string): Hello | null {
+    const isHolder = ({ hello }: AcceptedLink): boolean =>
+      hello.kind === 'raft' && hello.key === key;
+    return [...this.#links].find(isHolder)?.hello ?? null;
+  }
+
+  async close(): Promise<void> {
+    for (const connection of this.#open) connection.destroy();
+    await this.#listener?.close();
+  }
+
+  #accept(connection: Connection, proof: LinkProof): void {
+    const [oldest] = this.#strangers;
+    if (this.#strangers.size >= STRANGERS_MAX) oldest!.destroy();
+    this.#strangers.add(connection);
+    this.#open.add(connection);
+    let link: AcceptedLink | null = null;
+    let pongs: PongLimiter | null = null;
+    const limit = this.#clock.after(GREETING_MS_MAX, () => {
+      if (this.#strangers.has(connection)) connection.destroy();
+    });
+    const decoder = new FrameDecoder((kind, body) => {
+      if (link !== null) {
+        this.#events.onFrame(link, kind, body);
+        return;
+      }
+      if (kind === FrameKind.pulse) {
+        if (this.#events.onPulse(proof.key, body)) this.#strangers.delete(connection);
+        else connection.destroy();
+        return;
+      }
+      link = this.#greet(connection, proof, kind, body, () => decoder.stop());
+      if (link === null) {
+        decoder.stop();
+        return;
+      }
+      // Who asks this node to join has proven nothing, and has no more to say.
+      if (link.hello.kind !== 'join') decoder.bytesMax = FRAME_BYTES_MAX;
+      this.#strangers.delete(connection);
+      this.#links.add(link);
+      if (link.hello.kind === 'raft') pongs = new PongLimiter(this.#clock);
+      this.#events.onOpen(link);
+    });
+    const heard = (): void => {
+      if (pongs?.received()) connection.write(PONG);
+    };
+    connection.onData(
+      (chunk) => {
+        heard();
+        const fault = decoder.push(chunk);
+        if (fault === null) return;
+        this.#events.onFault(connection.remote, 'frame', fault);
+        connection.destroy();
+      },
+      (lent) => {
+        heard();
+        return decoder.absorb(lent);
+      },
+    );
+    connection.onClose(() => {
+      limit.cancel();
+      this.#open.delete(connection);
+      this.#strangers.delete(connection);
+      if (link === null) return;
+      this.#links.delete(link);
+      this.#events.onClose(link);
+    });
+  }
+
+  #greet(
+    connection: Connection,
+    proof: LinkProof,
+    kind: number,
+    body: Buffer,
+    stop: () => void,
+  ): AcceptedLink | null {
+    const fields = kind === FrameKind.hello ? decodeHello(body) : NO_HELLO;
+    const hello =
+      'reason' in fields ? fields : { ...fields, ...this.#net.examine(proof, fields, 'dialer') };
+    const refusal = 'reason' in hello ? hello : this.#events.checkHello(hello);
+    if (refusal !== null || 'reason' in hello) {
+      this.#events.onFault(connection.remote, refusal!.cause, refusal!.reason);
+      connection.write(encodeRefusal(refusal!));
+      connection.end();
+      return null;
+    }
+    const welcome = { ...this.#self(), ...this.#net.evidence(proof, 'acceptor') };
+    connection.write(encodeJson(FrameKind.welcome, welcome));
+    // Starts the sender's Pinger.
+    if (hello.kind === 'raft') connection.write(PONG);
+    return linkOver(connection, hello, stop);
+  }
+}
+
+function isSameSender(one: AcceptedLink, other: AcceptedLink): boolean {
+  const [a, b] = [one.hello, other.hello];
+  return a.kind === 'raft' && b.kind === 'raft' && a.nodeId === b.nodeId;
+}
+
+/** `stop` drops frames that have arrived but were not delivered. */
+function linkOver(connection: Connection, hello: Hello, stop: () => void): AcceptedLink {
+  return {
+    hello,
+    send: (frame) => void connection.write(frame),
+    pause: () => connection.pause(),
+    resume: () => connection.resume(),
+    close: () => {
+      stop();
+      connection.destroy();
+    },
+  };
+}

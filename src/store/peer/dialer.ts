@@ -1,0 +1,255 @@
+// The outgoing connection to one member: dials, does the handshake, and reconnects for ever with a
+// limited delay. Frames are lost while it is not connected, which Raft tolerates. keep-alive.ts
+// detects `raft` connections that are dead.
+
+import type { Clock, Timer } from '../../platform/clock.js';
+import type { LinkProof } from '../../platform/member-net.js';
+import type { Connection } from '../../platform/net.js';
+import { FrameDecoder, FrameKind } from './frame.js';
+import {
+  decodeRefusal,
+  decodeWelcome,
+  encodeHello,
+  type GreetedMember,
+  type LinkKind,
+  type MemberIdentity,
+  type Refusal,
+  refusalOf,
+} from './handshake.js';
+import { PING, Pinger } from './keep-alive.js';
+import type { PeerNet } from './peer-net.js';
+
+const RETRY_MS_MIN = 25;
+const RETRY_MS_MAX = 500;
+/** Retry delay after this node was removed from the cluster. It may be added again. */
+const RETRY_REMOVED_MS = 5000;
+/** There is no such name, or no server that knows it answers. */
+const UNKNOWN_HOST: readonly string[] = ['ENOTFOUND', 'EAI_AGAIN'];
+/** Time limit for connecting and the handshake. */
+const GREETING_MS_MAX = 2000;
+/** Frames are dropped while more bytes than this are waiting to be sent. */
+const PENDING_BYTES_MAX = 256 * 2 ** 20;
+
+export interface DialerEvents {
+  onUp(member: GreetedMember): void;
+  onDown(): void;
+  /** The handshake failed. `key`: fingerprint of the key of the node that answered. */
+  onRefused(refusal: Refusal, key: string): void;
+  /** The name in the member's address does not resolve now. */
+  onUnknownHost?(host: string): void;
+  /** The other side sent invalid frames; the connection is closed. */
+  onFault(reason: string): void;
+  /** The other side sent a frame on this connection. */
+  onFrame(kind: number, body: Buffer): void;
+}
+
+export interface Endpoint {
+  readonly host: string;
+  readonly port: number;
+}
+
+export interface DialTarget extends Endpoint {
+  readonly nodeId: string;
+  /** Tried in turn with host and port. */
+  readonly alternative?: Endpoint;
+}
+
+export class Dialer {
+  readonly target: DialTarget;
+  readonly #kind: LinkKind;
+  readonly #self: () => MemberIdentity;
+  readonly #net: PeerNet;
+  readonly #clock: Clock;
+  readonly #events: DialerEvents;
+  readonly #check: (member: GreetedMember) => Refusal | null;
+  #connection: Connection | null = null;
+  #up = false;
+  #retryMs = RETRY_MS_MIN;
+  #retry: Timer | null = null;
+  #closed = false;
+  #dials = 0;
+  /** Of the present connection, once both ends have shown their keys. */
+  #proof: LinkProof | null = null;
+  #endpoint: Endpoint;
+  readonly #pinger: Pinger;
+  /** Bytes sent since the start. */
+  sentBytes = 0;
+  /** When the member last showed that it lives, monotonic ms. */
+  heardAt = Number.NEGATIVE_INFINITY;
+
+  constructor(options: {
+    target: DialTarget;
+    kind: LinkKind;
+    self: () => MemberIdentity;
+    net: PeerNet;
+    clock: Clock;
+    events: DialerEvents;
+    /** Null if the member that answered is the expected one. */
+    check: (member: GreetedMember) => Refusal | null;
+  }) {
+    this.target = options.target;
+    this.#endpoint = options.target;
+    this.#kind = options.kind;
+    this.#self = options.self;
+    this.#net = options.net;
+    this.#clock = options.clock;
+    this.#events = options.events;
+    this.#check = options.check;
+    this.#pinger = new Pinger(
+      options.clock,
+      () => this.#connection?.write(PING),
+      () => this.drop(),
+    );
+    this.#dial();
+  }
+
+  get up(): boolean {
+    return this.#up;
+  }
+
+  /** The current or last address dialed. */
+  get endpoint(): Endpoint {
+    return this.#endpoint;
+  }
+
+  get pendingBytes(): number {
+    return this.#connection?.pendingBytes ?? 0;
+  }
+
+  /** Sends complete frames; false if they were dropped. */
+  send(buffers: readonly Uint8Array[]): boolean {
+    if (!this.#up || this.#connection!.pendingBytes > PENDING_BYTES_MAX) return false;
+    for (const { length } of buffers) this.sentBytes += length;
+    this.#connection!.writev(buffers);
+    return true;
+  }
+
+  /** The member is alive but too busy to answer pings. */
+  pulse(inScript: boolean): void {
+    this.heardAt = this.#clock.monotonic();
+    this.#pinger.pulse(inScript);
+  }
+
+  /** Dials at once instead of after the retry delay. */
+  dialNow(): void {
+    if (this.#retry === null || this.#closed) return;
+    this.#retry.cancel();
+    this.#retryMs = RETRY_MS_MIN;
+    this.#dial();
+  }
+
+  /** Closes the connection and dials again. */
+  drop(): void {
+    this.#connection?.destroy();
+  }
+
+  /** Sends what is queued and closes for good. */
+  finish(): void {
+    if (this.#up) this.#connection?.end();
+    else this.#connection?.destroy();
+    this.#closed = true;
+    this.#up = false;
+    this.#pinger.stop();
+    this.#retry?.cancel();
+  }
+
+  close(): void {
+    this.#closed = true;
+    this.#pinger.stop();
+    this.#retry?.cancel();
+    this.#connection?.destroy();
+  }
+
+  #dial(): void {
+    this.#retry = null;
+    const { nodeId } = this.target;
+    this.#endpoint = this.#next();
+    const decoder = new FrameDecoder((kind, body) => this.#receive(kind, body, decoder));
+    const connection = this.#net.connect(this.#endpoint, (proof) => {
+      this.#proof = proof;
+      const greeting = { ...this.#self(), ...this.#net.evidence(proof, 'dialer') };
+      connection.write(encodeHello(greeting, this.#kind, nodeId));
+    });
+    this.#connection = connection;
+    const limit = this.#clock.after(GREETING_MS_MAX, () => {
+      if (!this.#up) connection.destroy();
+    });
+    connection.onData(
+      (chunk) => {
+        const fault = decoder.push(chunk);
+        if (fault === null) return;
+        this.#events.onFault(fault);
+        connection.destroy();
+      },
+      (lent) => decoder.absorb(lent),
+    );
+    const { host } = this.#endpoint;
+    connection.onClose((error) => {
+      limit.cancel();
+      this.#lost();
+      const { code = '' } = (error ?? {}) as NodeJS.ErrnoException;
+      if (UNKNOWN_HOST.includes(code) && !this.#closed) this.#events.onUnknownHost?.(host);
+    });
+  }
+
+  #next(): Endpoint {
+    const { host, port, alternative } = this.target;
+    const second = this.#dials++ % 2 === 1;
+    return second && alternative !== undefined ? alternative : { host, port };
+  }
+
+  #receive(kind: number, body: Buffer, decoder: FrameDecoder): void {
+    if (this.#closed) return;
+    if (this.#up) {
+      this.heardAt = this.#clock.monotonic();
+      if (kind === FrameKind.pong) this.#pinger.pong();
+      else this.#events.onFrame(kind, body);
+      return;
+    }
+    if (kind === FrameKind.refuse) {
+      this.#refused(decodeRefusal(body));
+      return;
+    }
+    const fields = kind === FrameKind.welcome ? decodeWelcome(body) : 'expected a welcome';
+    const member =
+      typeof fields === 'string'
+        ? refusalOf(fields, '', 'greeting')
+        : { ...fields, ...this.#net.examine(this.#proof!, fields, 'acceptor') };
+    const refusal = 'reason' in member ? member : this.#objection(member);
+    if (refusal !== null || 'reason' in member) {
+      this.#refused(refusal!);
+      return;
+    }
+    decoder.bytesMax = 2 ** 20;
+    this.#up = true;
+    this.heardAt = this.#clock.monotonic();
+    this.#retryMs = RETRY_MS_MIN;
+    this.#events.onUp(member);
+  }
+
+  #objection(member: GreetedMember): Refusal | null {
+    const { nodeId } = this.target;
+    const { host, port } = this.#endpoint;
+    if (member.nodeId !== nodeId) return refusalOf(`${host}:${port} is ${member.nodeId}`);
+    // The code would tell this node something about itself.
+    const objection = this.#check(member);
+    return objection && refusalOf(objection.reason, '', objection.cause);
+  }
+
+  #refused(refusal: Refusal): void {
+    this.#retryMs = refusal.code === 'removed' ? RETRY_REMOVED_MS : RETRY_MS_MAX;
+    this.#events.onRefused(refusal, this.#proof!.key);
+    this.#connection!.destroy();
+  }
+
+  #lost(): void {
+    const wasUp = this.#up;
+    this.#up = false;
+    this.#pinger.stop();
+    this.#connection = null;
+    if (wasUp) this.#events.onDown();
+    if (this.#closed) return;
+    this.#retry = this.#clock.after(this.#retryMs, () => this.#dial());
+    this.#retryMs = Math.min(this.#retryMs * 2, RETRY_MS_MAX);
+  }
+}

@@ -1,0 +1,132 @@
+// Frames of member connections: u32 little-endian length of the rest, u8 kind, body. The decoder
+// checks the length before it allocates memory. A frame within one chunk is not copied.
+
+/** Largest frame after the handshake: enough for a batch with the largest value. */
+export const FRAME_BYTES_MAX = 2 ** 30;
+/** Largest frame during the handshake. */
+export const GREETING_BYTES_MAX = 16 * 1024;
+
+export const FrameKind = {
+  hello: 1,
+  welcome: 2,
+  refuse: 3,
+  raft: 4,
+  propose: 5,
+  proposeNack: 6,
+  snapshotBegin: 7,
+  snapshotChunk: 8,
+  snapshotEnd: 9,
+  digest: 10,
+  snapshotWanted: 11,
+  diskState: 12,
+  snapshotProgress: 13,
+  adminRequest: 14,
+  adminResponse: 15,
+  /** See keep-alive.ts. */
+  ping: 16,
+  pong: 17,
+  /** See liveness-codec.ts. */
+  pulse: 18,
+  subscribers: 19,
+  /** See clock-codec.ts. Only for members that know them: others close the connection. */
+  clockQuestion: 20,
+  clockAnswer: 21,
+} as const;
+
+export type FrameKindCode = (typeof FrameKind)[keyof typeof FrameKind];
+
+const PREFIX_BYTES = 5;
+
+/** The length and kind of a frame, followed by `extra` bytes of space for the start of the body. */
+export function frameHead(kind: FrameKindCode, bodyBytes: number, extra: number): Buffer {
+  const head = Buffer.allocUnsafe(PREFIX_BYTES + extra);
+  head.writeUInt32LE(bodyBytes + 1, 0);
+  head[4] = kind;
+  return head;
+}
+
+/** Offset of the body in a buffer from frameHead(). */
+export const BODY_AT = PREFIX_BYTES;
+
+/** Splits the data received on a connection into frames. */
+export class FrameDecoder {
+  /** Raised after the handshake. */
+  bytesMax = GREETING_BYTES_MAX;
+  readonly #onFrame: (kind: number, body: Buffer) => void;
+  /** An incomplete length prefix. */
+  #prefix = Buffer.alloc(4);
+  #prefixFilled = 0;
+  /** A frame that spans chunks. The system gives memory to it as it is filled. */
+  #partial: Buffer | null = null;
+  #partialFilled = 0;
+  #stopped = false;
+
+  constructor(onFrame: (kind: number, body: Buffer) => void) {
+    this.#onFrame = onFrame;
+  }
+
+  /** Delivers no more frames, even if they have arrived. */
+  stop(): void {
+    this.#stopped = true;
+  }
+
+  /** Copies bytes that belong to the frame that is arriving, and do not complete it. */
+  absorb(lent: Buffer): boolean {
+    if (this.#partial === null || this.#partialFilled + lent.length >= this.#partial.length) {
+      return false;
+    }
+    this.#fillPartial(lent, 0);
+    return true;
+  }
+
+  /** Delivers all complete frames. Returns what is wrong with the data, or null. */
+  push(chunk: Buffer): string | null {
+    let at = 0;
+    while (at < chunk.length && !this.#stopped) {
+      if (this.#partial !== null) {
+        at = this.#fillPartial(chunk, at);
+        continue;
+      }
+      if (this.#prefixFilled === 0 && chunk.length - at >= 4) {
+        const length = chunk.readUInt32LE(at);
+        const fault = this.#check(length);
+        if (fault !== null) return fault;
+        if (chunk.length - at - 4 >= length) {
+          this.#deliver(chunk.subarray(at + 4, at + 4 + length));
+          at += 4 + length;
+          continue;
+        }
+      }
+      this.#prefix[this.#prefixFilled++] = chunk[at++]!;
+      if (this.#prefixFilled < 4) continue;
+      const length = this.#prefix.readUInt32LE(0);
+      const fault = this.#check(length);
+      if (fault !== null) return fault;
+      this.#prefixFilled = 0;
+      this.#partial = Buffer.allocUnsafeSlow(length);
+      this.#partialFilled = 0;
+    }
+    return null;
+  }
+
+  #check(length: number): string | null {
+    if (length >= 1 && length <= this.bytesMax) return null;
+    return `frame of ${length} bytes, expected 1 to ${this.bytesMax}`;
+  }
+
+  #fillPartial(chunk: Buffer, at: number): number {
+    const partial = this.#partial!;
+    const take = Math.min(partial.length - this.#partialFilled, chunk.length - at);
+    chunk.copy(partial, this.#partialFilled, at, at + take);
+    this.#partialFilled += take;
+    if (this.#partialFilled === partial.length) {
+      this.#partial = null;
+      this.#deliver(partial);
+    }
+    return at + take;
+  }
+
+  #deliver(frame: Buffer): void {
+    this.#onFrame(frame[0]!, frame.subarray(1));
+  }
+}

@@ -1,0 +1,421 @@
+// All connections between this node and the other members. The node sends on the `raft` connections
+// that it opens and receives on those that it accepts. Messages to an unreachable member are
+// dropped and reported.
+
+import type { Clock } from '../../platform/clock.js';
+import type { MessageType } from '../raft/messages.js';
+import { type AcceptedLink, Acceptor } from './acceptor.js';
+import {
+  type AdminRequest,
+  type AdminResponse,
+  decodeAdminRequest,
+  decodeAdminResponse,
+} from './admin-codec.js';
+import { type ClockAnswer, decodeClockAnswer, decodeClockQuestion } from './clock-codec.js';
+import { Dialer, type DialTarget, type Endpoint } from './dialer.js';
+import {
+  type DigestNote,
+  decodeDigest,
+  decodeSnapshotWanted,
+  encodeDigest,
+  encodeSnapshotWanted,
+} from './digest-codec.js';
+import { type DiskState, decodeDiskState, encodeDiskState } from './disk-codec.js';
+import { FrameKind } from './frame.js';
+import {
+  type GreetedMember,
+  type Hello,
+  type MemberIdentity,
+  type Refusal,
+  unknownHost,
+} from './handshake.js';
+import { decodePulse } from './liveness-codec.js';
+import { PulseSender } from './liveness-sender.js';
+import type { PeerNet } from './peer-net.js';
+import {
+  decodeNack,
+  decodeProposal,
+  encodeNack,
+  encodeProposal,
+  type Proposal,
+  type ProposeNack,
+} from './proposal-codec.js';
+import { decodeRaft, type EntryDecoder, encodeRaft, type PeerMessage } from './raft-codec.js';
+import { hostOf, PeerRefusals } from './refusals.js';
+import { decodeSubscribers, type SubscriberNote } from './subscribers-codec.js';
+
+export interface MemberAddress extends Endpoint {
+  readonly id: string;
+  /** A second address to try. */
+  readonly alternative?: Endpoint;
+}
+
+export interface LinkEvents {
+  onMessage(message: PeerMessage): void;
+  onProposal(from: string, proposal: Proposal): void;
+  onNack(from: string, nack: ProposeNack): void;
+  onDigest(from: string, note: DigestNote): void;
+  /** A quarantined member needs a snapshot at `index` or later. */
+  onSnapshotWanted(from: string, index: number): void;
+  onDiskState(from: string, state: DiskState): void;
+  onSubscribers(from: string, note: SubscriberNote): void;
+  /** A member asks for this one's clock. */
+  onClockQuestion(from: string, askedAt: number): void;
+  onClockAnswer(from: string, answer: ClockAnswer): void;
+  /** The member is alive and in this term, but too busy to send messages. */
+  onPulse(from: string, term: number): void;
+  onAdminRequest(from: string, request: AdminRequest): void;
+  onAdminResponse(response: AdminResponse): void;
+  /** Messages can now be sent to this member. */
+  onUp(member: GreetedMember): void;
+  /** A connection was lost: `in` is the one this node receives on, `out` the one it sends on. */
+  onDown(nodeId: string, way: 'in' | 'out'): void;
+  onUnreachable(nodeId: string): void;
+  /** Null to accept the connection, or why it is refused. */
+  checkHello(hello: Hello): Refusal | null;
+  /** Null if the member that answered is the expected one, or why it is not. */
+  checkMember(member: GreetedMember): Refusal | null;
+  /** Whether the roster has the sender's id with the sender's UUID. */
+  isKnown(member: GreetedMember): boolean;
+  /**
+   * A node at the member's address, with this key, refused this node's connection. Or there is no
+   * such address; then the key is empty.
+   */
+  onRefused(nodeId: string, refusal: Refusal, key: string): void;
+  /** A frame on a `bulk` connection. */
+  onBulkFrame(link: AcceptedLink, kind: number, body: Buffer): void;
+  onBulkClose(link: AcceptedLink): void;
+  /** A line for the log about a refusal or damaged data; repeated ones at most once a minute. */
+  onNotice(text: string): void;
+}
+
+export interface LinkOptions {
+  readonly nodeId: string;
+  /** How this node identifies itself in a handshake. */
+  readonly self: () => MemberIdentity;
+  readonly net: PeerNet;
+  readonly clock: Clock;
+  /** Ms between two calls of `tick`. */
+  readonly tickMs: number;
+  readonly decodeEntry: EntryDecoder;
+  readonly events: LinkEvents;
+}
+
+/**
+ * Messages accepted from a sender whose UUID is not in the roster. It may be a member by an entry
+ * that this node does not have yet. Votes and acknowledgements count only for the data directory
+ * that the roster names.
+ */
+const ACCEPTED_FROM_UNKNOWN: ReadonlySet<MessageType> = new Set<MessageType>([
+  ...(['append', 'heartbeat', 'vote', 'preVote', 'timeoutNow', 'readIndexResponse'] as const),
+]);
+
+/** Other frames that are accepted from it. */
+const KINDS_FROM_UNKNOWN: ReadonlySet<number> = new Set([
+  ...[FrameKind.proposeNack, FrameKind.adminResponse, FrameKind.subscribers],
+]);
+
+export class PeerLinks {
+  readonly #options: LinkOptions;
+  readonly #acceptor: Acceptor;
+  readonly #dialers = new Map<string, Dialer>();
+  /** The last identity that each member sent. */
+  readonly #identities = new Map<string, GreetedMember>();
+  /** Frames to each member in this turn, written at once by flush(). */
+  readonly #outbox = new Map<string, Buffer[]>();
+  #hasNews = false;
+  readonly #pulse: PulseSender;
+  /** Counts and logs refusals, also those found elsewhere. */
+  readonly refusals: PeerRefusals;
+
+  constructor(options: LinkOptions) {
+    this.#options = options;
+    const { events } = options;
+    this.refusals = new PeerRefusals(options.clock, (text) => events.onNotice(text));
+    this.#pulse = new PulseSender(options);
+    this.#acceptor = new Acceptor(options.self, options.net, options.clock, {
+      checkHello: (hello) => events.checkHello(hello),
+      onOpen: (link) => {
+        const { nodeId: from, kind } = link.hello;
+        // Who asks this node to join need not have proven anything.
+        if (kind === 'join') return;
+        this.#identities.set(from, link.hello);
+        this.#acceptor.closeReplaced(link);
+        if (kind === 'raft') this.#redial(from);
+      },
+      onFrame: (link, kind, body) => this.#receive(link, kind, body),
+      onPulse: (key, body) => this.#receivePulse(key, body),
+      onClose: (link) => {
+        const { nodeId: from, kind } = link.hello;
+        if (kind !== 'raft') events.onBulkClose(link);
+        else if (!this.#acceptor.hasLinkFrom(from)) events.onDown(from, 'in');
+      },
+      onFault: (remote, cause, reason) =>
+        this.refusals.note(cause, hostOf(remote), `connection from ${remote}: ${reason}`),
+    });
+  }
+
+  /** Rejects with the system's error if the address is not available. Returns the port. */
+  listen(at: { host: string; port: number }): Promise<number> {
+    return this.#acceptor.listen(at);
+  }
+
+  /** Connects to new members and disconnects from removed ones. */
+  setMembers(members: readonly MemberAddress[]): void {
+    const wanted = new Map(members.map((member) => [member.id, member]));
+    for (const [id, dialer] of this.#dialers) {
+      const member = wanted.get(id);
+      if (member !== undefined && isSameTarget(member, dialer.target)) continue;
+      // Frames already queued are still sent; they may contain the entry that removes the member.
+      dialer.finish();
+      this.#dialers.delete(id);
+    }
+    for (const member of members) {
+      if (!this.#dialers.has(member.id)) this.#dialers.set(member.id, this.#dial(member));
+    }
+  }
+
+  /** Closes connections to members that are no longer accepted. They are dialed again. */
+  recheck(isAccepted: (member: GreetedMember) => boolean): void {
+    this.#acceptor.recheck(isAccepted);
+    for (const [id, dialer] of this.#dialers) {
+      const identity = this.#identities.get(id);
+      if (dialer.up && identity !== undefined && !isAccepted(identity)) dialer.drop();
+    }
+  }
+
+  /** Connects again, so that the member hears who this node is now. */
+  greetAgain(nodeId: string): void {
+    this.#dialers.get(nodeId)?.drop();
+  }
+
+  isUp(nodeId: string): boolean {
+    return this.#dialers.get(nodeId)?.up ?? false;
+  }
+
+  /** ms since the member last showed that it lives; Infinity if it never did. */
+  silenceOf(nodeId: string): number {
+    const heardAt = this.#dialers.get(nodeId)?.heardAt ?? Number.NEGATIVE_INFINITY;
+    return this.#options.clock.monotonic() - heardAt;
+  }
+
+  /** The system has not taken everything yet that was sent to this member. */
+  isSending(nodeId: string): boolean {
+    return (this.#dialers.get(nodeId)?.pendingBytes ?? 0) > 0;
+  }
+
+  /** The address a member is connected at; null if it is not connected. */
+  endpointOf(nodeId: string): Endpoint | null {
+    const dialer = this.#dialers.get(nodeId);
+    return dialer?.up ? dialer.endpoint : null;
+  }
+
+  identityOf(nodeId: string): GreetedMember | null {
+    return this.#identities.get(nodeId) ?? null;
+  }
+
+  /** Queues a Raft message for this turn. */
+  send(message: PeerMessage): void {
+    const isNotice = message.type === 'heartbeat' && message.readRound === 0;
+    this.#queue(message.to, encodeRaft(message), isNotice);
+  }
+
+  /** More is queued than notices of commits. */
+  get hasNews(): boolean {
+    return this.#hasNews;
+  }
+
+  /** Queues a proposal; false if the member is not connected. */
+  sendProposal(to: string, proposal: Proposal): boolean {
+    if (!this.isUp(to)) return false;
+    this.#queue(to, encodeProposal(proposal));
+    return true;
+  }
+
+  /** Queues a complete frame. */
+  sendFrame(to: string, frame: Buffer): void {
+    this.#queue(to, [frame]);
+  }
+
+  sendNack(to: string, nack: ProposeNack): void {
+    this.#queue(to, [encodeNack(nack)]);
+  }
+
+  sendDigest(to: string, note: DigestNote): void {
+    this.#queue(to, [encodeDigest(note)]);
+  }
+
+  sendSnapshotWanted(to: string, index: number): void {
+    this.#queue(to, [encodeSnapshotWanted(index)]);
+  }
+
+  sendDiskState(to: string, state: DiskState): void {
+    if (this.isUp(to)) this.#queue(to, [encodeDiskState(state)]);
+  }
+
+  /** Writes the queued frames, with one system call for each member. */
+  flush(): void {
+    this.#hasNews = false;
+    if (this.#outbox.size === 0) return;
+    for (const [id, frames] of this.#outbox) {
+      if (frames.length === 0) continue;
+      const sent = this.#dialers.get(id)?.send(frames) ?? false;
+      this.#outbox.set(id, []);
+      if (!sent) this.#options.events.onUnreachable(id);
+    }
+  }
+
+  /**
+   * To be called at each tick and change of the core, which is in `term` and knows this leader.
+   */
+  tick(term: number, leader: string): void {
+    this.#pulse.tick(term, leader, this.#dialers);
+  }
+
+  /** A script starts: the other members wait for this one until the script has ended. */
+  enterScript(): void {
+    this.#pulse.enterScript();
+  }
+
+  /** There are no more ticks. */
+  stopPulse(): Promise<void> {
+    return this.#pulse.stop();
+  }
+
+  async close(): Promise<void> {
+    await this.stopPulse();
+    for (const dialer of this.#dialers.values()) dialer.close();
+    this.#dialers.clear();
+    await this.#acceptor.close();
+  }
+
+  #queue(to: string, frames: Buffer[], isNotice = false): void {
+    if (!isNotice) this.#hasNews = true;
+    const queue = this.#outbox.get(to);
+    if (queue === undefined) this.#outbox.set(to, frames);
+    else for (const frame of frames) queue.push(frame);
+  }
+
+  #dial(member: MemberAddress): Dialer {
+    const { self, net, clock, events } = this.#options;
+    return new Dialer({
+      target: { ...member, nodeId: member.id },
+      kind: 'raft',
+      check: (identity) => events.checkMember(identity),
+      self,
+      net,
+      clock,
+      events: {
+        onUp: (identity) => {
+          this.#identities.set(identity.nodeId, identity);
+          events.onUp(identity);
+        },
+        onDown: () => events.onDown(member.id, 'out'),
+        onRefused: (refusal, key) => {
+          const text = `no connection to ${member.id}: ${refusal.reason}`;
+          this.refusals.note(refusal.cause, member.id, text);
+          events.onRefused(member.id, refusal, key);
+        },
+        onUnknownHost: (host) => events.onRefused(member.id, unknownHost(member.id, host), ''),
+        onFault: (reason) =>
+          this.refusals.note('frame', member.id, `invalid data from ${member.id}: ${reason}`),
+        onFrame: () => {},
+      },
+    });
+  }
+
+  /** The member is running, so do not wait for the next retry. */
+  #redial(nodeId: string): void {
+    this.#dialers.get(nodeId)?.dialNow();
+  }
+
+  /** Pulses only count while the member's `raft` connection is open too. */
+  #receivePulse(key: string, body: Buffer): boolean {
+    const { events } = this.#options;
+    const from = this.#acceptor.holderOf(key);
+    const note = decodePulse(body);
+    if (from === null || typeof note === 'string' || !events.isKnown(from)) return false;
+    this.#dialers.get(from.nodeId)?.pulse(note.inScript);
+    this.#pulse.received();
+    events.onPulse(from.nodeId, note.term);
+    return true;
+  }
+
+  #receive(link: AcceptedLink, kind: number, body: Buffer): void {
+    const from = link.hello.nodeId;
+    const { events } = this.#options;
+    if (link.hello.kind === 'bulk') {
+      events.onBulkFrame(link, kind, body);
+      return;
+    }
+    const fault =
+      link.hello.kind === 'raft'
+        ? this.#receiveRaft(link.hello, kind, body)
+        : `unexpected frame kind ${kind} on a join connection`;
+    if (fault === null) return;
+    this.refusals.note('message', from, `invalid message from ${from}: ${fault}`);
+    link.close();
+  }
+
+  #receiveRaft(hello: Hello, kind: number, body: Buffer): string | null {
+    const { events, decodeEntry, nodeId } = this.#options;
+    const from = hello.nodeId;
+    if (kind === FrameKind.ping) return null;
+    const known = events.isKnown(hello);
+    if (kind === FrameKind.raft) {
+      const message = decodeRaft(body, from, nodeId, decodeEntry);
+      if (typeof message === 'string') return message;
+      if (!known && !ACCEPTED_FROM_UNKNOWN.has(message.type)) return null;
+      events.onMessage(message);
+      return null;
+    }
+    if (!known && !KINDS_FROM_UNKNOWN.has(kind)) return null;
+    if (kind === FrameKind.propose) {
+      const proposal = decodeProposal(body);
+      if (typeof proposal === 'string') return proposal;
+      events.onProposal(from, proposal);
+      return null;
+    }
+    return this.#receiveOther(from, kind, body);
+  }
+
+  #receiveOther(from: string, kind: number, body: Buffer): string | null {
+    const { events } = this.#options;
+    switch (kind) {
+      case FrameKind.proposeNack:
+        return pass(decodeNack(body), (nack) => events.onNack(from, nack));
+      case FrameKind.digest:
+        return pass(decodeDigest(body), (note) => events.onDigest(from, note));
+      case FrameKind.snapshotWanted:
+        return pass(decodeSnapshotWanted(body), (at) => events.onSnapshotWanted(from, at));
+      case FrameKind.diskState:
+        return pass(decodeDiskState(body), (state) => events.onDiskState(from, state));
+      case FrameKind.subscribers:
+        return pass(decodeSubscribers(body), (note) => events.onSubscribers(from, note));
+      case FrameKind.clockQuestion:
+        return pass(decodeClockQuestion(body), (askedAt) => events.onClockQuestion(from, askedAt));
+      case FrameKind.clockAnswer:
+        return pass(decodeClockAnswer(body), (answer) => events.onClockAnswer(from, answer));
+      case FrameKind.adminRequest:
+        return pass(decodeAdminRequest(body), (request) => events.onAdminRequest(from, request));
+      case FrameKind.adminResponse:
+        return pass(decodeAdminResponse(body), (response) => events.onAdminResponse(response));
+      default:
+        return `unexpected frame kind ${kind}`;
+    }
+  }
+}
+
+/** Passes a decoded value on; returns the error text if it could not be decoded. */
+function pass<T extends object | number>(value: T | string, to: (value: T) => void): string | null {
+  if (typeof value === 'string') return value;
+  to(value);
+  return null;
+}
+
+function isSameTarget(a: MemberAddress, b: DialTarget): boolean {
+  const [one, other] = [a.alternative, b.alternative];
+  return (
+    a.host === b.host && a.port === b.port && one?.host === other?.host && one?.port === other?.port
+  );
+}

@@ -1,0 +1,33 @@
+// A pulse: number term, with a CRC. The sender is alive and in this term (platform/liveness.ts). It is
+// the only frame on its connection: the key that the connection has shown says who sends it.
+// From feature level 4 on, a further byte says that the sender is running a script.
+
+import { crcFrame, openCrcFrame } from './crc-frame.js';
+import { FrameKind } from './frame.js';
+
+const PULSE_BYTES = 8;
+
+/** Older members close the connection on a pulse with the script byte. */
+export const SCRIPT_PULSE_LEVEL = 4;
+
+export interface PulseNote {
+  readonly term: number;
+  readonly inScript: boolean;
+}
+
+export function encodePulse(term: number, inScript = false): Buffer {
+  return crcFrame(FrameKind.pulse, PULSE_BYTES + Number(inScript), (writer) => {
+    writer.number(term);
+    if (inScript) writer.u8(1);
+  });
+}
+
+/** Decodes a frame body, or says what is wrong. */
+export function decodePulse(body: Buffer): PulseNote | string {
+  const plain = openCrcFrame('pulse', body, PULSE_BYTES);
+  const inScript = typeof plain === 'string';
+  const reader = inScript ? openCrcFrame('pulse', body, PULSE_BYTES + 1) : plain;
+  if (typeof reader === 'string') return reader;
+  const term = reader.number();
+  return reader.ok && term >= 0 ? { term, inScript } : 'pulse with a term out of range';
+}

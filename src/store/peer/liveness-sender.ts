@@ -1,0 +1,102 @@
+// Tells the second thread (platform/liveness.ts) how the main thread is doing, and what to send while
+// it is busy: pulses of the leader to all members, those of another member to the leader. Starts
+// the thread when there is another member.
+
+import type { PulseThread } from '../../platform/liveness.js';
+import type { Dialer, Endpoint } from './dialer.js';
+import { encodePulse } from './liveness-codec.js';
+import type { PeerNet } from './peer-net.js';
+
+/**
+ * Heartbeats may be late while the links have more bytes than this to send. What the system has
+ * taken of a large value may still be on its way: how much of it is not known, so it counts less
+ * with each tick. Values are large if there are so many bytes in one tick.
+ */
+const BACKLOG_BYTES = 256 * 1024;
+const KEPT_EACH_TICK = 0.99;
+/** So long a pulse is answered: the messages that this member would answer are late. */
+const TICKS_TO_ANSWER = 20;
+/** In place of a thread that the system did not start. */
+const NO_THREAD: PulseThread = { tick() {}, enterScript() {}, order() {}, async stop() {} };
+
+export interface PulseSenderParts {
+  readonly nodeId: string;
+  readonly net: PeerNet;
+  readonly tickMs: number;
+  readonly events: { onNotice(text: string): void };
+}
+
+export class PulseSender {
+  readonly #parts: PulseSenderParts;
+  #thread: PulseThread | null = null;
+  /** What the thread was told last. */
+  #term = 0;
+  #to: readonly Endpoint[] = [];
+  /** Sent, and perhaps on the way. */
+  #bytes = 0;
+  #sentBytes = 0;
+  #leads = false;
+  #ticksToAnswer = 0;
+
+  constructor(parts: PulseSenderParts) {
+    this.#parts = parts;
+  }
+
+  /** `links`: the connections to the other members, by their ids. */
+  tick(term: number, leader: string, links: ReadonlyMap<string, Dialer>): void {
+    if (links.size === 0) return;
+    this.#thread ??= this.#start();
+    const dialers = [...links.values()];
+    this.#leads = leader === this.#parts.nodeId;
+    this.#thread.tick(this.#hasBacklog(dialers) || this.#ticksToAnswer > 0);
+    if (this.#ticksToAnswer > 0) this.#ticksToAnswer--;
+    const to = dialers
+      .filter(({ target }) => this.#leads || target.nodeId === leader)
+      .map(({ endpoint }) => endpoint);
+    const isSame = to.length === this.#to.length && to.every((each, i) => each === this.#to[i]);
+    if (term === this.#term && isSame) return;
+    this.#term = term;
+    this.#to = to;
+    this.#thread.order({ frame: encodePulse(term), scriptFrame: encodePulse(term, true), to });
+  }
+
+  enterScript(): void {
+    this.#thread?.enterScript();
+  }
+
+  /** Another member has sent a pulse. Only the leader's are answered: it counts who is there. */
+  received(): void {
+    if (!this.#leads) this.#ticksToAnswer = TICKS_TO_ANSWER;
+  }
+
+  #hasBacklog(dialers: readonly Dialer[]): boolean {
+    let [sent, pending] = [0, 0];
+    for (const { sentBytes, pendingBytes } of dialers) {
+      sent += sentBytes;
+      pending += pendingBytes;
+    }
+    const added = sent - this.#sentBytes;
+    this.#sentBytes = sent;
+    this.#bytes = this.#bytes * KEPT_EACH_TICK + (added > BACKLOG_BYTES ? added : 0);
+    return Math.max(this.#bytes, pending) > BACKLOG_BYTES;
+  }
+
+  /** There are no more ticks. */
+  async stop(): Promise<void> {
+    await this.#thread?.stop();
+  }
+
+  #start(): PulseThread {
+    const { net, tickMs, events } = this.#parts;
+    const failed = (error: Error): void => {
+      const effect = 'other members may take this one for dead while it executes a long command';
+      events.onNotice(`the second thread does not run, so ${effect}: ${error.message}`);
+    };
+    try {
+      return net.startPulse(tickMs, failed);
+    } catch (error) {
+      failed(error as Error);
+      return NO_THREAD;
+    }
+  }
+}

@@ -1,0 +1,95 @@
+// Counts refused connections and data of other nodes by cause, for metrics, and logs them at most
+// once a minute for each cause and source. The number of sources is limited.
+
+import type { Clock } from '../../platform/clock.js';
+
+/**
+ * Causes:
+ *
+ * - cluster: a node of another cluster.
+ * - identity: a removed UUID, or another UUID than the id has in the roster.
+ * - key: the node does not have the key of the member that it says it is, or not the secret.
+ * - stranger: not a member, or not the expected one.
+ * - version: another protocol version.
+ * - greeting: an invalid handshake.
+ * - frame: an invalid length or kind.
+ * - message: a wrong CRC or invalid fields.
+ * - proposal: malformed writes.
+ * - snapshot: a damaged stream, or one out of order.
+ * - refused: the other node refused this one.
+ */
+export const REFUSAL_CAUSES = [
+  ...(['cluster', 'identity', 'key', 'stranger', 'version', 'greeting'] as const),
+  ...(['frame', 'message', 'proposal', 'snapshot', 'refused'] as const),
+] as const;
+export type RefusalCause = (typeof REFUSAL_CAUSES)[number];
+
+export type RefusalCounts = { readonly [cause in RefusalCause]: number };
+
+/** Least time between two lines for the same cause and source. */
+const QUIET_MS = 60_000;
+const SOURCES_MAX = 64;
+
+interface Source {
+  saidAt: number;
+  /** Refusals that were not logged since the last line. */
+  unsaid: number;
+}
+
+export class PeerRefusals {
+  readonly #clock: Clock;
+  readonly #say: (text: string) => void;
+  readonly #counts = new Map<RefusalCause, number>();
+  readonly #sources = new Map<string, Source>();
+
+  /** `say` writes a line to the log. */
+  constructor(clock: Clock, say: (text: string) => void) {
+    this.#clock = clock;
+    this.#say = say;
+  }
+
+  get counts(): RefusalCounts {
+    const counts = REFUSAL_CAUSES.map((cause) => [cause, this.#counts.get(cause) ?? 0] as const);
+    return Object.fromEntries(counts) as RefusalCounts;
+  }
+
+  /** `source` is a member's id, or the address of an unknown node without its port. */
+  note(cause: RefusalCause, source: string, text: string): void {
+    this.#counts.set(cause, (this.#counts.get(cause) ?? 0) + 1);
+    const now = this.#clock.monotonic();
+    const known = this.#sourceOf(cause, source, now);
+    if (now - known.saidAt < QUIET_MS) {
+      known.unsaid++;
+      return;
+    }
+    const more = known.unsaid === 0 ? '' : ` (${known.unsaid} similar ones since the last line)`;
+    known.saidAt = now;
+    known.unsaid = 0;
+    this.#say(`${text}${more}`);
+  }
+
+  #sourceOf(cause: RefusalCause, source: string, now: number): Source {
+    const own = `${cause} ${source}`;
+    const known = this.#sources.get(own);
+    if (known !== undefined) return known;
+    if (this.#sources.size >= SOURCES_MAX) this.#forgetQuiet(now);
+    const key = this.#sources.size >= SOURCES_MAX ? cause : own;
+    const shared = this.#sources.get(key);
+    if (shared !== undefined) return shared;
+    const fresh = { saidAt: Number.NEGATIVE_INFINITY, unsaid: 0 };
+    this.#sources.set(key, fresh);
+    return fresh;
+  }
+
+  #forgetQuiet(now: number): void {
+    for (const [key, { saidAt }] of this.#sources) {
+      if (now - saidAt >= QUIET_MS) this.#sources.delete(key);
+    }
+  }
+}
+
+/** The host of `host:port`. */
+export function hostOf(remote: string): string {
+  const at = remote.lastIndexOf(':');
+  return at < 0 ? remote : remote.slice(0, at);
+}

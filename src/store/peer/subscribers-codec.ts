@@ -1,0 +1,64 @@
+// The frame that tells how many clients of the sender subscribe to what: u8 fresh (1: what it told
+// before counts no more), u32 number of names, for each u8 kind, u32 subscribers, u32 length, and
+// the name, then a CRC of all that.
+
+import { crc32 } from '../../platform/checksum.js';
+import { FieldReader, FieldWriter } from './fields.js';
+import { BODY_AT, FrameKind, frameHead } from './frame.js';
+
+export const SUBSCRIPTION_KINDS = ['channels', 'patterns', 'shardChannels'] as const;
+export type SubscriptionKind = (typeof SUBSCRIPTION_KINDS)[number];
+
+export interface SubscriberCount {
+  readonly kind: SubscriptionKind;
+  /** Latin1. */
+  readonly name: string;
+  /** 0 when nobody subscribes any more. */
+  readonly count: number;
+}
+
+export interface SubscriberNote {
+  readonly fresh: boolean;
+  readonly counts: readonly SubscriberCount[];
+}
+
+const HEAD_BYTES = 5;
+const COUNT_BYTES = 9;
+const CRC_BYTES = 4;
+
+export function encodeSubscribers({ fresh, counts }: SubscriberNote): Buffer {
+  const bytes = counts.reduce((sum, { name }) => sum + COUNT_BYTES + name.length, HEAD_BYTES);
+  const frame = frameHead(FrameKind.subscribers, bytes + CRC_BYTES, bytes + CRC_BYTES);
+  const writer = new FieldWriter(frame, BODY_AT);
+  writer.u8(fresh ? 1 : 0);
+  writer.u32(counts.length);
+  for (const { kind, name, count } of counts) {
+    writer.u8(SUBSCRIPTION_KINDS.indexOf(kind));
+    writer.u32(count);
+    writer.u32(name.length);
+    writer.latin1(name);
+  }
+  writer.u32(crc32(frame.subarray(BODY_AT, writer.at)));
+  return frame;
+}
+
+/** Decodes a frame body, or says what is wrong. */
+export function decodeSubscribers(body: Buffer): SubscriberNote | string {
+  const reader = new FieldReader(body);
+  const fresh = reader.u8();
+  const names = reader.u32();
+  if (names * COUNT_BYTES > reader.left) return `subscriber counts claim ${names} names`;
+  const counts: SubscriberCount[] = [];
+  for (let i = 0; i < names; i++) {
+    const kind = SUBSCRIPTION_KINDS[reader.u8()];
+    const count = reader.u32();
+    const name = reader.bytes(reader.u32()).latin1Slice();
+    if (kind === undefined) return 'subscriber counts of an unknown kind';
+    counts.push({ kind, name, count });
+  }
+  const own = reader.at;
+  const sum = reader.u32();
+  if (!reader.ok || reader.left > 0 || fresh > 1) return 'malformed subscriber counts';
+  if (sum !== crc32(body.subarray(0, own))) return 'subscriber counts with a wrong CRC';
+  return { fresh: fresh === 1, counts };
+}

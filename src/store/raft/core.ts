@@ -1,0 +1,503 @@
+// One member of a Raft group as a pure state machine: no I/O, no clock, no promises, and randomness
+// only from the given Rng. The driver calls methods, then takes and executes each Ready until there
+// is none. Methods must not be called from the callbacks.
+
+import { assert } from '../../base/assert.js';
+import type { Rng } from '../../base/rng.js';
+import { campaign, candidateDurable, startElection } from './election.js';
+import { accept } from './follower.js';
+import { checkHandlers, dispatch } from './handlers.js';
+import { appendMembership, leaderDurable, leaderTick, propose } from './leader.js';
+import { leaseMsLeft } from './leader-reads.js';
+import { resign, transferLeadership } from './leadership-transfer.js';
+import { isJoint, membershipOf, sameMembership, stepTowards } from './membership.js';
+import type { Message } from './messages.js';
+import { type Ready, Reporter } from './ready.js';
+import { commitNotices } from './replication.js';
+import {
+  becomeFollower,
+  forgetLeader,
+  restartElectionTimer,
+  shortenElectionTimer,
+} from './roles.js';
+import { RaftState } from './state.js';
+import { statusOf } from './status.js';
+import type {
+  Admission,
+  BodyFactory,
+  BootState,
+  BulkProgress,
+  Entry,
+  Membership,
+  MembershipRefusal,
+  ProposalKind,
+  RaftConfig,
+  RaftStatus,
+  Role,
+  Roster,
+  SnapshotMeta,
+} from './types.js';
+
+/**
+ * Upper limit for the wait after the connection to the leader closed, as a part of the election
+ * timeout.
+ */
+const LINK_DOWN_TIMEOUT = 1 / 4;
+
+export class RaftCore<B> {
+  readonly #state: RaftState<B>;
+  readonly #reporter: Reporter<B>;
+
+  constructor(config: RaftConfig, boot: BootState<B>, rng: Rng, bodyOf: BodyFactory<B>) {
+    checkHandlers();
+    assert(config.electionTicks > config.heartbeatTicks, 'election timeout too short');
+    assert(config.heartbeatTicks > 0 && config.inflightMessagesMax > 0, 'limits must be positive');
+    const state = new RaftState(config, boot, rng, bodyOf);
+    assert(state.term >= state.log.lastTerm, 'log has a higher term than the hard state');
+    restartElectionTimer(state);
+    this.#state = state;
+    this.#reporter = new Reporter(state, boot.admission);
+  }
+
+  /** The election timeout from now on; not with leases, which rely on it. */
+  set electionTicks(electionTicks: number) {
+    const { config } = this.#state;
+    assert(electionTicks > config.heartbeatTicks, 'election timeout too short');
+    assert(config.lease === undefined, 'leases rely on the election timeout');
+    this.#state.config = { ...config, electionTicks };
+    restartElectionTimer(this.#state);
+  }
+
+  get id(): string {
+    return this.#state.id;
+  }
+
+  get role(): Role {
+    return this.#state.role;
+  }
+
+  get term(): number {
+    return this.#state.term;
+  }
+
+  /** Empty when unknown. */
+  get leader(): string {
+    return this.#state.leader;
+  }
+
+  get commitIndex(): number {
+    return this.#state.commitIndex;
+  }
+
+  get appliedIndex(): number {
+    return this.#state.appliedIndex;
+  }
+
+  get lastIndex(): number {
+    return this.#state.log.lastIndex;
+  }
+
+  get lastTerm(): number {
+    return this.#state.log.lastTerm;
+  }
+
+  get membership(): Membership {
+    return this.#state.membership;
+  }
+
+  /** The newest membership known to be committed. */
+  get committedMembership(): Membership {
+    const { memberships, commitIndex } = this.#state;
+    return memberships.at(commitIndex);
+  }
+
+  /** Whether the entry with this index and term is committed. */
+  isCommitted(index: number, term: number): boolean {
+    const { log, commitIndex } = this.#state;
+    const known = log.termAt(index);
+    return index <= commitIndex && (known === term || known < 0);
+  }
+
+  /**
+   * This node leads and the membership in force is final: committed, not joint, and followed by a
+   * committed entry of this term, so that no earlier change can still take effect.
+   */
+  get membershipSettled(): boolean {
+    const { role, memberships, commitIndex, termStart } = this.#state;
+    if (role !== 'leader' || commitIndex < termStart) return false;
+    return memberships.currentIndex <= commitIndex && !isJoint(memberships.current);
+  }
+
+  get admission(): Admission {
+    return this.#state.admission;
+  }
+
+  /** Votes in this node's last won election. */
+  get votesGranted(): number {
+    return this.#state.votesGranted;
+  }
+
+  /** See Ready.fault. */
+  get fault(): string {
+    return this.#state.fault;
+  }
+
+  /**
+   * Whether a linearizable read may run without a round of heartbeats. The node leads and no other
+   * node can, because it is the only voter or has a valid lease; it has committed an entry of its
+   * term; and it has applied everything committed.
+   */
+  get canReadNow(): boolean {
+    const state = this.#state;
+    return (
+      state.role === 'leader' &&
+      state.commitIndex >= state.termStart &&
+      state.appliedIndex === state.commitIndex &&
+      (state.soleVoter || leaseMsLeft(state) > 0)
+    );
+  }
+
+  /** This node is the only member. */
+  get isAlone(): boolean {
+    return this.#state.soleVoter && this.#state.membership.learners.length === 0;
+  }
+
+  /** See quarantine(). */
+  get quarantined(): boolean {
+    return this.#state.quarantined;
+  }
+
+  /**
+   * Sets the monotonic time in ms, used for leases only. Must be called after messages arrived and
+   * before they are stepped, before each tick, and between a request to read and its answer.
+   */
+  advance(now: number): void {
+    this.#state.lease.advance(now);
+  }
+
+  /** Handles a message from a peer. Never throws because of its content. */
+  step(message: Message<B>): void {
+    if (this.#state.fault === '') dispatch(this.#state, message);
+  }
+
+  /**
+   * `peer` is alive and in `term`, but too busy to send messages. This only keeps elections away:
+   * it confirms, promises and commits nothing.
+   */
+  pulse(peer: string, term: number): void {
+    const state = this.#state;
+    if (term !== state.term) return;
+    const progress = state.progress.get(peer);
+    if (progress !== undefined) progress.recentlyActive = true;
+    else if (state.leader === peer) state.electionElapsed = 0;
+  }
+
+  /** Leader: messages to be sent at once, before this node is busy for long. */
+  commitNotices(): readonly Message<B>[] {
+    return this.#state.role === 'leader' ? commitNotices(this.#state) : [];
+  }
+
+  tick(): void {
+    const state = this.#state;
+    if (state.fault !== '') return;
+    state.now++;
+    this.#expireForwards();
+    if (state.role === 'leader') {
+      leaderTick(state);
+      return;
+    }
+    state.electionElapsed++;
+    if (state.electionElapsed < state.electionTimeout) return;
+    // The candidate's own vote is not durable yet. A new campaign would need another one.
+    if (state.role === 'candidate' && !state.votes.has(state.id)) return;
+    if (state.promotable) {
+      campaign(state);
+    } else {
+      forgetLeader(state);
+      restartElectionTimer(state);
+    }
+  }
+
+  /**
+   * Leader: appends an entry. Null if this node does not lead, is transferring leadership, or has
+   * too many uncommitted bytes. `bodyOf` is called once, with the entry's index and term.
+   */
+  propose(
+    kind: ProposalKind,
+    size: number,
+    bodyOf: (index: number, term: number) => B,
+  ): Entry<B> | null {
+    return this.#state.fault === '' ? propose(this.#state, kind, size, bodyOf) : null;
+  }
+
+  /**
+   * Leader: changes the voters and learners, through joint consensus if more than one voter
+   * changes; the core ends the joint membership itself. `roster` describes the members, by default
+   * as now. Returns the first entry of the change, or why nothing was appended.
+   */
+  proposeMembership(
+    voters: readonly string[],
+    learners: readonly string[],
+    roster: Roster = this.#state.membership.roster,
+  ): Entry<B> | MembershipRefusal {
+    const state = this.#state;
+    const current = state.membership;
+    const target = membershipOf(voters, learners, roster);
+    if (state.role !== 'leader' || state.fault !== '') return 'not leader';
+    if (state.transferee !== '') return 'leadership is being transferred';
+    if (isJoint(current) || state.memberships.currentIndex > state.commitIndex) {
+      return 'another change is in progress';
+    }
+    if (state.commitIndex < state.termStart) return 'leader has not committed in its term yet';
+    if (target.voters.length === 0) return 'no voters would remain';
+    if (sameMembership(current, target)) return 'nothing to change';
+    return appendMembership(state, stepTowards(current, target));
+  }
+
+  /** The answer is in Ready.reads. */
+  readIndex(id: number): void {
+    const state = this.#state;
+    let taken = false;
+    if (state.fault === '' && !state.quarantined) {
+      if (state.role === 'leader') taken = state.leaderReads.add({ from: state.id, id });
+      else if (state.leader !== '') taken = state.forwardedReads.add(id);
+    }
+    if (!taken) state.answerRead(state.id, id, -1);
+  }
+
+  /** The Ready with this token and all earlier ones are durable. */
+  appended(token: number): void {
+    const state = this.#state;
+    state.durability.complete(token);
+    if (state.fault !== '') return;
+    if (state.role === 'leader') leaderDurable(state);
+    else if (state.role === 'candidate') candidateDurable(state);
+  }
+
+  /** The state machine has applied all entries up to `index`. */
+  applied(index: number): void {
+    const state = this.#state;
+    assert(index <= state.applicableIndex, `applied ${index} beyond ${state.applicableIndex}`);
+    if (index > state.appliedIndex) state.appliedIndex = index;
+  }
+
+  /** Ready.snapshot is durable and loaded. */
+  snapshotInstalled(meta: SnapshotMeta): void {
+    const state = this.#state;
+    assert(state.pendingSnapshot?.index === meta.index, `snapshot ${meta.index} was not requested`);
+    state.pendingSnapshot = null;
+    state.quarantined = false;
+    state.durability.snapshotInstalled(meta.index);
+    state.appliedIndex = meta.index;
+    state.snapshotIndex = meta.index;
+    if (state.role === 'follower' && state.leader !== '') accept(state, meta.index);
+  }
+
+  /**
+   * The state machine's data is wrong. The node stops leading, voting and acknowledging until the
+   * data is replaced; its term, vote and log remain valid.
+   */
+  quarantine(): void {
+    const state = this.#state;
+    if (state.role !== 'follower') becomeFollower(state, state.term, '');
+    state.quarantined = true;
+  }
+
+  /**
+   * Replaces the data of a quarantined node by another member's snapshot. The result says how:
+   *
+   * - kept: the log contains the snapshot's last entry. Load the snapshot, call rebuilt(meta) and
+   *   apply the entries after it again.
+   * - reset: the snapshot also replaces the log and will be in Ready.snapshot.
+   * - tooOld: the entries after the snapshot are no longer in the log. Get a newer snapshot.
+   */
+  rebuildFrom(meta: SnapshotMeta): 'kept' | 'reset' | 'tooOld' {
+    const state = this.#state;
+    assert(state.quarantined, 'rebuild without quarantine');
+    if (state.pendingSnapshot !== null || meta.index < state.snapshotIndex) return 'tooOld';
+    if (state.log.termAt(meta.index) === meta.term) return 'kept';
+    if (meta.index <= state.commitIndex) return 'tooOld';
+    state.beginSnapshot(meta);
+    return 'reset';
+  }
+
+  /** The snapshot is durable and loaded; the quarantine ends. */
+  rebuilt(meta: SnapshotMeta): void {
+    const state = this.#state;
+    assert(
+      state.quarantined && state.log.termAt(meta.index) === meta.term,
+      'snapshot not in the log',
+    );
+    state.quarantined = false;
+    state.commitTo(meta.index);
+    state.appliedIndex = meta.index;
+    state.snapshotIndex = meta.index;
+  }
+
+  /**
+   * A snapshot of this node at meta.index is durable: removes entries before `keepFrom` from
+   * memory, by default all that the snapshot contains. Entries kept save slow followers a snapshot.
+   */
+  compact(meta: SnapshotMeta, keepFrom: number = meta.index + 1): void {
+    const state = this.#state;
+    assert(meta.index <= state.appliedIndex, `snapshot at ${meta.index} not applied`);
+    if (meta.index > state.snapshotIndex) state.snapshotIndex = meta.index;
+    this.trim(Math.min(meta.index + 1, keepFrom));
+  }
+
+  /** Removes the entries before `keepFrom` from memory. They are applied, and remain on disk. */
+  trim(keepFrom: number): void {
+    const { log, memberships, appliedIndex } = this.#state;
+    assert(keepFrom <= appliedIndex + 1, `entry ${keepFrom - 1} not applied`);
+    log.compactTo(keepFrom - 1);
+    memberships.compactTo(keepFrom - 1);
+  }
+
+  /**
+   * Leader: the progress of a peer that needs a snapshot (Ready.sendSnapshotTo), for a driver that
+   * sends it entries from disk instead, up to `base`. Null when this is no longer needed.
+   */
+  bulkProgress(to: string): BulkProgress | null {
+    const { role, progress, log, commitIndex, term } = this.#state;
+    const peer = progress.get(to);
+    if (role !== 'leader' || peer?.state !== 'snapshot') return null;
+    const { match, hint, refusals } = peer;
+    return { term, match, hint: Math.max(match, hint), refusals, base: log.baseIndex, commitIndex };
+  }
+
+  /** Sending a snapshot to `to` has ended. */
+  snapshotSent(to: string, ok: boolean): void {
+    const peer = this.#state.progress.get(to);
+    if (peer === undefined || peer.state !== 'snapshot') return;
+    if (!ok) peer.snapshotIndex = 0;
+    peer.probe();
+    // Wait for a heartbeat response before asking again: the peer may be installing the snapshot,
+    // or be unreachable.
+    peer.paused = true;
+  }
+
+  /** A message to this peer was lost. */
+  unreachable(peer: string): void {
+    const progress = this.#state.progress.get(peer);
+    if (progress?.state === 'replicate') progress.probe();
+  }
+
+  /** The connection to this peer closed. If it was the leader, the next election starts earlier. */
+  linkDown(peer: string): void {
+    const state = this.#state;
+    state.linksDown.add(peer);
+    if (state.role === 'leader') {
+      this.unreachable(peer);
+    } else if (state.role === 'follower' && state.leader === peer) {
+      forgetLeader(state);
+      shortenElectionTimer(state, state.config.electionTicks * LINK_DOWN_TIMEOUT);
+    }
+  }
+
+  /** Leader: `to` null selects the most caught-up voter. False if there is no such voter. */
+  transferLeadership(to: string | null): boolean {
+    const state = this.#state;
+    return state.role === 'leader' && state.fault === '' && transferLeadership(state, to);
+  }
+
+  /**
+   * While the disk does not respond, this node does not campaign. A leader should also resign().
+   */
+  set stalled(stalled: boolean) {
+    this.#state.stalled = stalled;
+  }
+
+  /**
+   * Whether all members of a cluster that has no log yet are known to be empty. Until then a node
+   * without a log does not campaign, and votes for no candidate without one: a member that has data
+   * may be away. True by default; the driver decides.
+   */
+  set mayBootstrap(may: boolean) {
+    const state = this.#state;
+    const waited = may && !state.mayBootstrap && state.log.lastIndex === 0 && state.leader === '';
+    state.mayBootstrap = may;
+    // Nobody can lead yet, so the wait only keeps the members from campaigning together.
+    if (waited) shortenElectionTimer(state, state.config.electionTicks / 2);
+  }
+
+  /**
+   * The other voters are lost for good, and with them what only they had acknowledged: this node
+   * goes on as the only voter, with its log. `roster` describes it and the learners. False if it is
+   * no voter or there is a leader.
+   */
+  recover(learners: readonly string[], roster: Roster): boolean {
+    const state = this.#state;
+    if (state.fault !== '' || state.leader !== '' || !state.promotable) return false;
+    state.recovery = membershipOf([state.id], learners, roster);
+    startElection(state, false);
+    return true;
+  }
+
+  /** Leader: names a successor and steps down at once. False for the only voter. */
+  resign(): boolean {
+    return this.#state.fault === '' && resign(this.#state);
+  }
+
+  /** Starts a campaign as if the election timeout had passed. */
+  campaign(): void {
+    if (this.#state.fault === '') campaign(this.#state);
+  }
+
+  /** The work of this turn for the driver; null when there is none. */
+  takeReady(): Ready<B> | null {
+    return this.#reporter.take();
+  }
+
+  /** Committed entries from `index` on, at most `maxBytes` but at least one if there is any. */
+  entriesFrom(index: number, maxBytes: number): readonly Entry<B>[] {
+    const { log, applicableIndex } = this.#state;
+    if (index > applicableIndex || index <= log.baseIndex) return [];
+    return log.slice(index, log.lastWithin(index, applicableIndex, maxBytes));
+  }
+
+  /** All entries from `index` on, committed or not. */
+  tailFrom(index: number): readonly Entry<B>[] {
+    const { log } = this.#state;
+    return log.slice(Math.max(index, log.baseIndex + 1), log.lastIndex);
+  }
+
+  /** The first entry in memory. */
+  get firstIndex(): number {
+    return this.#state.log.baseIndex + 1;
+  }
+
+  /** Bytes of the applied entries in memory. */
+  get appliedBytes(): number {
+    const { log, appliedIndex } = this.#state;
+    return log.bytesBetween(log.baseIndex, Math.max(log.baseIndex, appliedIndex));
+  }
+
+  /** The last applied entry that no peer lacks, except those that need entries from disk. */
+  get sharedIndex(): number {
+    const { peers, appliedIndex } = this.#state;
+    let index = appliedIndex;
+    for (const peer of peers) if (peer.state === 'replicate') index = Math.min(index, peer.match);
+    return index;
+  }
+
+  /** Describes a snapshot of the state machine at `index`, which is applied and not compacted. */
+  snapshotMeta(index: number): SnapshotMeta {
+    const { log, memberships } = this.#state;
+    const term = log.termAt(index);
+    assert(term >= 0, `no term known for ${index}`);
+    return { index, term, membership: memberships.at(index) };
+  }
+
+  status(): RaftStatus {
+    return statusOf(this.#state);
+  }
+
+  #expireForwards(): void {
+    const state = this.#state;
+    let reads = state.forwardedReads.takeExpired(state.now);
+    while (reads !== null) {
+      for (const id of reads) state.answerRead(state.id, id, -1);
+      reads = state.forwardedReads.takeExpired(state.now);
+    }
+  }
+}

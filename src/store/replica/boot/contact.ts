@@ -1,0 +1,43 @@
+// A new node without peers in its configuration waits for the greeting of a node that lists it as a
+// member, and adopts that list. After the grace period it forms a cluster of one.
+
+import type { Clock, Timer } from '../../../platform/clock.js';
+import type { Hello } from '../../peer/handshake.js';
+import type { MemberAddress } from '../../peer/links.js';
+import { parseMembers } from '../membership/member-addresses.js';
+
+export interface Invitation {
+  readonly members: readonly MemberAddress[];
+  /** Empty if the members do not form a cluster yet. */
+  readonly clusterId: string;
+}
+
+export class Contact {
+  /** `none`: no member came in time. `stopped`: stopWaiting() was called. */
+  readonly result: Promise<Invitation | 'none' | 'stopped'>;
+  readonly #nodeId: string;
+  readonly #timer: Timer | null;
+  #settle: (result: Invitation | 'none' | 'stopped') => void = () => {};
+
+  /** `graceMs` null: it waits as long as it takes. */
+  constructor(nodeId: string, graceMs: number | null, clock: Clock) {
+    this.#nodeId = nodeId;
+    this.result = new Promise((resolve) => {
+      this.#settle = resolve;
+    });
+    this.#timer = graceMs === null ? null : clock.after(graceMs, () => this.#settle('none'));
+  }
+
+  stopWaiting(): void {
+    this.#timer?.cancel();
+    this.#settle('stopped');
+  }
+
+  /** The first greeting that lists this node as a member decides. */
+  offer(hello: Hello): void {
+    const members = parseMembers(hello.members);
+    if (members === null || !members.some(({ id }) => id === this.#nodeId)) return;
+    this.#timer?.cancel();
+    this.#settle({ members, clusterId: hello.clusterId });
+  }
+}

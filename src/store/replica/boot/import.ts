@@ -1,0 +1,68 @@
+// Takes over the data directory of a Redis or Valkey server: its data becomes this node's first
+// snapshot, at index 1 and term 1. Only a node without other members can do this, since they would
+// not have the data. Nothing on disk changes before all files were read without an error.
+
+import { OperationalError } from '../../../base/errors.js';
+import type { Logger } from '../../../observe/logger.js';
+import type { Clock } from '../../../platform/clock.js';
+import type { LuaInterpreter } from '../../lua/lua-vm.js';
+import { Machine } from '../../machine/machine.js';
+import { findForeignData, finishAdoption } from '../../storage/foreign-data.js';
+import type { Directives } from '../../storage/foreign-files.js';
+import type { LogStoreOptions } from '../../storage/log-store.js';
+import type { StableStore } from '../../storage/stable-store.js';
+import { writeFirstSnapshot } from './first-snapshot.js';
+import { loadPlainData } from './plain-data.js';
+
+export interface ImportOptions {
+  readonly nodeId: string;
+  /** There are no other members. */
+  readonly alone: boolean;
+  /** The id of the new cluster of one. */
+  readonly clusterId: string;
+  /** What the operator said of the files of Redis. */
+  readonly given: Directives;
+  readonly store: LogStoreOptions;
+  readonly stable: StableStore;
+  readonly clock: Clock;
+  /** For libraries of functions; null: they are left out. */
+  readonly interpreter: LuaInterpreter | null;
+  readonly logger: Logger;
+}
+
+/** Does nothing if the directory has no such data. Rejects with an OperationalError. */
+export async function importPlainDirectory(options: ImportOptions): Promise<void> {
+  const { clock, interpreter, logger } = options;
+  const { disk, directory } = options.store;
+  await disk.makeDirectory(directory);
+  const lock = await disk.lock(`${directory}/helios.lock`);
+  try {
+    await finishAdoption(disk, directory);
+    const data = await findForeignData(disk, directory, options.store.used ?? false, options.given);
+    if (data === null) return;
+    if (!options.alone) throw severalMembers(directory, data.description);
+    const begun = clock.monotonic();
+    const machine = new Machine({ node: options.nodeId, incarnation: 0 }, interpreter);
+    const { commands, cutBytes, libraries } = await loadPlainData(disk, data, machine, clock.now());
+    await writeFirstSnapshot(machine, { ...options, now: clock.now() });
+    const ms = Math.round(clock.monotonic() - begun);
+    const keys = machine.keyspace.size;
+    const { description: from, why } = data;
+    const facts = { from, why, keys, commands, cutBytes, ms };
+    logger.info('Data of a Redis server taken over', facts);
+    if (libraries.length > 0) {
+      logger.warn('Function libraries were left out', { libraries: libraries.join(', ') });
+    }
+  } finally {
+    await lock.release();
+  }
+}
+
+function severalMembers(directory: string, description: string): OperationalError {
+  return new OperationalError(
+    'E_FOREIGN_DATA',
+    `${directory} holds data of a plain Redis or Valkey server (${description}), which only a ` +
+      'node without other members can take over: start it with -raft=false and no peers, or give ' +
+      'this member an empty directory and copy the data in as a client.',
+  );
+}

@@ -1,0 +1,139 @@
+// When a key, or fields of its hash, went away because their time was over. The log has no command
+// for that, since members see it by themselves. So what the log says about the key is carried out
+// again, at the times it has there, by a machine that knows nothing else.
+
+import type { LogRecord } from '../../../base/log-entry.js';
+import type { EventName, KeyspaceListener } from '../../keyspace/events.js';
+import { NODE } from '../../machine/acl/users.js';
+import type { Machine } from '../../machine/machine.js';
+import { buildPayload } from '../../machine/payload.js';
+import { encodeCommand } from '../../resp/request.js';
+import { NO_RESULTS } from './own-data.js';
+
+export interface KeyEvent {
+  /** The entry, and its time in ms since 1970. */
+  readonly index: number;
+  readonly time: number;
+  readonly db: number;
+  /** Empty for what the nodes do themselves, such as evictions. */
+  readonly user: string;
+  /**
+   * A character for each byte. If no command did it, the keyspace event of Redis: `expired` and the
+   * key, or `hexpired`, the key and a field.
+   */
+  readonly command: readonly string[];
+}
+
+/** What the log says about the key, and what that needs: scripts. */
+export interface Step extends Pick<LogRecord, 'seed' | 'outOfMemory'> {
+  readonly event: KeyEvent;
+  readonly isAboutKey: boolean;
+}
+
+/** When the entries of a log were written, in their order. */
+export class EntryTimes {
+  #first = 0;
+  readonly #times: number[] = [];
+
+  /** An entry replaces those from its place on. Between backups some can be missing. */
+  add({ index, time }: LogRecord): void {
+    if (this.#times.length === 0 || index < this.#first) this.#first = index;
+    const before = index - this.#first;
+    if (before < this.#times.length) this.#times.length = before;
+    while (this.#times.length < before) this.#times.push(this.last);
+    this.#times.push(time);
+  }
+
+  get first(): number {
+    return this.#first;
+  }
+
+  get last(): number {
+    return this.#times.at(-1) ?? 0;
+  }
+
+  /** The first entry that was written at a time or later. */
+  entryAt(time: number): number {
+    let low = 0;
+    let high = this.#times.length - 1;
+    while (low < high) {
+      const middle = (low + high) >> 1;
+      if (this.#times[middle]! < time) low = middle + 1;
+      else high = middle;
+    }
+    return this.#first + low;
+  }
+}
+
+/** These say that the key is there, also if it is older than the log. */
+const KEEPS_VALUE = /^(?:p?expire(?:at)?|getex)$/i;
+
+export class KeyReplay implements KeyspaceListener {
+  readonly #machine: Machine;
+  readonly #key: string;
+  readonly #times: EntryTimes;
+  readonly #events: KeyEvent[] = [];
+  #seq = 0;
+
+  constructor(machine: Machine, key: string, times: EntryTimes) {
+    this.#machine = machine;
+    this.#key = key;
+    this.#times = times;
+    machine.keyspace.addListener(this);
+    machine.keyspace.onFieldExpired = (db, of, field) => this.#note(db, 'hexpired', of, field);
+  }
+
+  /** The events of `steps`, and those that followed from them, in their order. */
+  run(steps: readonly Step[]): readonly KeyEvent[] {
+    const first = steps.find(({ isAboutKey }) => isAboutKey);
+    for (const step of steps) {
+      const { event, isAboutKey } = step;
+      this.#advance(event.time);
+      if (step === first && this.#times.first > 1 && KEEPS_VALUE.test(event.command[0]!)) {
+        this.#apply({ ...step, event: { ...event, command: ['SET', this.#key, ''] } });
+      }
+      if (isAboutKey) this.#events.push(event);
+      this.#apply(step);
+    }
+    this.#advance(this.#times.last);
+    return this.#events;
+  }
+
+  keyChanged(db: number, key: string, event: EventName): void {
+    if (event === 'expired') this.#note(db, event, key);
+  }
+
+  databaseChanged(): void {}
+
+  #note(db: number, ...command: readonly [EventName, key: string, field?: string]): void {
+    if (command[1] !== this.#key) return;
+    const { time } = this.#machine;
+    const words = command.map(String);
+    this.#events.push({ index: this.#times.entryAt(time), time, db, user: '', command: words });
+  }
+
+  /** Lets everything expire that does until then, each at its time. */
+  #advance(time: number): void {
+    const { keyspace } = this.#machine;
+    for (let at = keyspace.nextDeadline(); at <= time; at = keyspace.nextDeadline()) {
+      this.#enter({ kind: 'tick', time: at, seed: 0, outOfMemory: false });
+    }
+  }
+
+  #apply({ event: { time, db, command }, seed, outOfMemory }: Step): void {
+    const chunk = encodeCommand(command);
+    const write = { chunk, start: 0, end: chunk.length, db, endDb: db, watchIndex: 0, user: NODE };
+    const { runs, payload } = buildPayload([write], ++this.#seq);
+    const origin = { node: 'log', incarnation: 1 };
+    const own = runs.map((run) => ({ ...run, ...origin }));
+    this.#enter({ kind: 'batch', time, seed, outOfMemory, runs: own, payload });
+  }
+
+  #enter(
+    record: Omit<LogRecord, 'index' | 'term' | 'runs' | 'payload'> & Partial<LogRecord>,
+  ): void {
+    const { appliedIndex, appliedTerm: term } = this.#machine;
+    const rest = { runs: [], payload: Buffer.alloc(0), ...record };
+    this.#machine.apply({ index: appliedIndex + 1, term, ...rest }, NO_RESULTS);
+  }
+}

@@ -1,0 +1,184 @@
+// What happened to a key, as the log has it: the commands that name the key, those that change all
+// keys, and when it expired. The log of a data directory goes back further than its snapshot.
+
+import { OperationalError } from '../../../base/errors.js';
+import type { LogRecord, OriginRun } from '../../../base/log-entry.js';
+import type { Disk } from '../../../platform/disk.js';
+import type { Platform } from '../../../platform/platform.js';
+import type { Variables } from '../../backup/bucket.js';
+import { catalogueOf, hasBackups } from '../../backup/catalogue.js';
+import { SNAPSHOT } from '../../backup/names.js';
+import { isBucket, openPlace } from '../../backup/open-target.js';
+import { pathIn, readWhole } from '../../backup/target.js';
+import type { Catalogue } from '../../commands/catalogue.js';
+import { keysOf } from '../../commands/key-specifications.js';
+import { NODE, type UsersDump } from '../../machine/acl/users.js';
+import { Machine } from '../../machine/machine.js';
+import { PayloadReader } from '../../machine/payload.js';
+import { AOF_DIRECTORY, baseName, seqOfIncr } from '../../storage/manifest.js';
+import { readAux } from '../../storage/rdb/aux-fields.js';
+import { recordsIn } from '../../storage/read-records.js';
+import { parseAux } from '../snapshots/snapshot-aux.js';
+import { EntryTimes, type KeyEvent, KeyReplay, type Step } from './key-expiry.js';
+import { luaOf } from './own-data.js';
+
+/** Files of a log, the oldest first, and what a snapshot of that time has besides keys. */
+interface LogFiles {
+  readonly files: AsyncIterable<{ readonly name: string; readonly bytes: Buffer }>;
+  readonly aux: ReadonlyMap<string, string>;
+}
+
+export interface KeyHistoryOptions {
+  readonly platform: Platform;
+  readonly env: Variables;
+  readonly commands: Catalogue;
+}
+
+/**
+ * `from`: a place with backups, one of them, or a data directory, which may be in use. `key`: a
+ * character for each byte. Rejects with an OperationalError.
+ */
+export async function keyHistory(
+  { platform, env, commands }: KeyHistoryOptions,
+  from: string,
+  key: string,
+): Promise<readonly KeyEvent[]> {
+  const { disk } = platform;
+  const place = await openPlace(from, disk, env);
+  const isStored = isBucket(from) || (await hasBackups(place));
+  const { files, aux } = isStored ? await storedLog(place) : await ownLog(disk, from);
+  const search = new Search(commands, key, usersIn(aux));
+  const times = new EntryTimes();
+  let steps: Step[] = [];
+  let last = 0;
+  for await (const { name, bytes } of files) {
+    for (const record of recordsIn(name, bytes)) {
+      // An entry replaces those from its place on. Backups have some of them twice.
+      if (record.index <= last) steps = steps.filter(({ event }) => event.index < record.index);
+      last = record.index;
+      times.add(record);
+      steps.push(...search.stepsIn(record));
+    }
+  }
+  const machine = new Machine({ node: '', incarnation: 0 }, luaOf(platform), commands);
+  if (aux.size > 0) machine.loadState({ ...parseAux(aux, machine).state, time: 0 });
+  machine.imports.load(null);
+  machine.beginCluster();
+  return new KeyReplay(machine, key, times).run(steps);
+}
+
+async function storedLog(place: Awaited<ReturnType<typeof openPlace>>): Promise<LogFiles> {
+  const { backups } = await catalogueOf(place);
+  const newest = backups.at(-1);
+  if (newest === undefined) {
+    throw new OperationalError('E_BACKUP', `${place.title} has no complete backup`);
+  }
+  const { cluster } = newest.about;
+  const snapshot = { open: () => place.open(pathIn(newest.folder, SNAPSHOT)) };
+  async function* files(): AsyncGenerator<{ name: string; bytes: Buffer }> {
+    for (const { folder, title, about, pieces } of backups) {
+      if (about.cluster !== cluster) continue;
+      for (const { name } of pieces) {
+        yield { name: `${title}/${name}`, bytes: await readWhole(place, pathIn(folder, name)) };
+      }
+    }
+  }
+  const { aux } = await readAux(snapshot, `${newest.title}/${SNAPSHOT}`);
+  return { files: files(), aux };
+}
+
+async function ownLog(disk: Disk, from: string): Promise<LogFiles> {
+  const inside = `${from}/${AOF_DIRECTORY}`;
+  const directory = (await disk.exists(inside)) ? inside : from;
+  const names = (await disk.exists(directory)) ? await disk.list(directory) : [];
+  const segments = names.filter((name) => seqOfIncr(name) !== null);
+  if (segments.length === 0) {
+    const why = (await disk.exists(from))
+      ? 'has no log of Helios, and no backup'
+      : 'does not exist';
+    throw new OperationalError('E_BACKUP', `${from} ${why}`);
+  }
+  segments.sort((a, b) => seqOfIncr(a)! - seqOfIncr(b)!);
+  async function* files(): AsyncGenerator<{ name: string; bytes: Buffer }> {
+    for (const name of segments) {
+      const path = `${directory}/${name}`;
+      yield { name: path, bytes: await disk.readFile(path) };
+    }
+  }
+  const base = names.find((name) => /\.base\.rdb$/.test(name)) ?? baseName(1);
+  const path = `${directory}/${base}`;
+  const { aux } = names.includes(base) ? await readAux(disk, path) : { aux: new Map() };
+  return { files: files(), aux };
+}
+
+function usersIn(aux: ReadonlyMap<string, string>): ReadonlyMap<number, string> {
+  const { users } = JSON.parse(aux.get('helios-part-users') ?? '{"users":[]}') as UsersDump;
+  return new Map(users.map(({ number, name }) => [number, name]));
+}
+
+/** Change what EVALSHA and FCALL run. */
+const LOADS = /^(?:script|function)\|/;
+
+class Search {
+  readonly #commands: Catalogue;
+  readonly #key: string;
+  readonly #users: ReadonlyMap<number, string>;
+  readonly #reader = new PayloadReader();
+  /** Of EVAL, which keeps them for EVALSHA. */
+  readonly #scripts = new Set<string>();
+
+  constructor(commands: Catalogue, key: string, users: ReadonlyMap<number, string>) {
+    this.#commands = commands;
+    this.#key = key;
+    this.#users = users;
+  }
+
+  stepsIn({ kind, index, time, seed, outOfMemory, runs, payload }: LogRecord): readonly Step[] {
+    if (kind !== 'batch') return [];
+    const steps: Step[] = [];
+    const note = (run: OriginRun, args: readonly string[]): void => {
+      const isAboutKey = this.#concerns(args);
+      const command = isAboutKey ? args : this.#loads(args);
+      if (command === null) return;
+      const event = { index, time, db: this.#reader.db, user: this.#nameOf(run), command };
+      steps.push({ event, isAboutKey, seed, outOfMemory });
+    };
+    this.#reader.reset(payload);
+    for (const run of runs) {
+      for (let i = 0; i < run.count; i++) {
+        const command = this.#reader.nextWrite(run.watchIndex > 0);
+        if (command !== null) {
+          note(run, command);
+          continue;
+        }
+        let inside = this.#reader.nextInTransaction();
+        for (; inside !== null; inside = this.#reader.nextInTransaction()) note(run, inside);
+      }
+    }
+    return steps;
+  }
+
+  /** The command that loads the script or functions that `args` do; null if they load none. */
+  #loads(args: readonly string[]): readonly string[] | null {
+    const name = this.#commands.find(args)?.name ?? '';
+    if (LOADS.test(name)) return args;
+    const [, body = ''] = args;
+    if (name !== 'eval' || this.#scripts.has(body)) return null;
+    this.#scripts.add(body);
+    return ['SCRIPT', 'LOAD', body];
+  }
+
+  #concerns(args: readonly string[]): boolean {
+    const command = this.#commands.find(args);
+    if (command === null) return false;
+    const { keys, categories, flags } = command;
+    const isOfAll =
+      keys.length === 0 && flags.includes('write') && categories.includes('+keyspace');
+    return isOfAll || keysOf(keys, args).some(({ at }) => args[at] === this.#key);
+  }
+
+  #nameOf({ user }: OriginRun): string {
+    if (user === NODE) return '';
+    return this.#users.get(user) ?? (user === 0 ? 'default' : `user ${user}`);
+  }
+}

@@ -1,0 +1,131 @@
+// The key that says which member this node is: a file in the raft directory, made at the first
+// start, or the operator's own key and certificate. The file is kept when data is set aside, so
+// that the member is still known by its key when it comes back with nothing else.
+
+import { OperationalError } from '../../../base/errors.js';
+import type { Logger } from '../../../observe/logger.js';
+import type { Disk } from '../../../platform/disk.js';
+import { certificateIn, type MemberKeys } from '../../../platform/member-keys.js';
+import type { Platform } from '../../../platform/platform.js';
+import { type OperatorTrust, type OwnKey, voucherText } from '../../peer/peer-net.js';
+import type { Config } from '../../settings/load.js';
+
+const FILE = 'member.key';
+/** Read and write for the owner only. */
+const PRIVATE = 0o600;
+
+export interface MemberSecurity {
+  readonly own: OwnKey;
+  readonly trust: OperatorTrust;
+}
+
+/**
+ * Reads the keys and certificates that the configuration names. Rejects with E_MEMBER_KEY if one
+ * cannot be used. `inUse`: the key that this node has shown until now.
+ */
+export async function readSecurity(
+  config: Config,
+  { disk, memberKeys }: Platform,
+  logger: Logger,
+  inUse: OwnKey | null = null,
+): Promise<MemberSecurity> {
+  const { raftDataDir, raftTlsKeyFile, raftTlsCertFile, raftTlsCaFile } = config;
+  const authorities = await readGiven(disk, raftTlsCaFile);
+  if (raftTlsCaFile !== '' && certificateIn(authorities) === null) {
+    throw unusable(`${raftTlsCaFile} has no certificate in PEM form`);
+  }
+  const trust = { secrets: config.clusterSecret, authorities };
+  if (raftTlsKeyFile === '') {
+    return { own: inUse ?? (await ownKey(raftDataDir, disk, memberKeys, logger)), trust };
+  }
+  const files = [raftTlsKeyFile, raftTlsCertFile].map((path) => readGiven(disk, path));
+  const pem = (await Promise.all(files)).join('\n');
+  const fault = memberKeys.faultOf(pem);
+  if (fault !== '') throw unusable(`${raftTlsKeyFile} and ${raftTlsCertFile}: ${fault}`);
+  // The others may know this member by the key that it made before.
+  const before = inUse ?? (await storedKey(raftDataDir, disk));
+  if (before === null || memberKeys.faultOf(before.pem) !== '') {
+    return { own: { pem, endorsement: '' }, trust };
+  }
+  return { own: endorsed(pem, config.raftNodeId, memberKeys, before), trust };
+}
+
+/**
+ * Makes a new key for this member and stores it. The old one endorses it, so that the others accept
+ * it without the operator.
+ */
+export async function replaceKey(
+  { raftNodeId, raftDataDir }: Config,
+  { disk, memberKeys }: Platform,
+  old: OwnKey,
+): Promise<OwnKey> {
+  const next = endorsed(memberKeys.create(), raftNodeId, memberKeys, old);
+  await save(raftDataDir, disk, next);
+  return next;
+}
+
+/** The next start makes a new key. */
+export function forgetKey({ raftDataDir }: Config, disk: Disk): Promise<void> {
+  return disk.remove(`${raftDataDir}/${FILE}`);
+}
+
+/** The key with the statement of the old one that it replaces it. */
+function endorsed(pem: string, nodeId: string, keys: MemberKeys, old: OwnKey): OwnKey {
+  const key = keys.fingerprintOf(pem);
+  // Only the certificate is new.
+  if (key === keys.fingerprintOf(old.pem)) return { ...old, pem };
+  const text = voucherText(nodeId, key);
+  return { pem, endorsement: keys.endorse(old.pem, text) };
+}
+
+async function ownKey(
+  directory: string,
+  disk: Disk,
+  keys: MemberKeys,
+  logger: Logger,
+): Promise<OwnKey> {
+  const path = `${directory}/${FILE}`;
+  if (await disk.exists(path)) {
+    const found = await storedKey(directory, disk);
+    const fault = found === null ? 'not the file that was written' : keys.faultOf(found.pem);
+    if (found !== null && fault === '') return found;
+    const next = 'RAFT.READMIT at another member, if the others refuse it';
+    logger.error('The key of this member is damaged: a new one is made', { path, fault, next });
+  }
+  const made = { pem: keys.create(), endorsement: '' };
+  await save(directory, disk, made);
+  logger.info('New key of this member', { key: keys.fingerprintOf(made.pem) });
+  return made;
+}
+
+async function save(directory: string, disk: Disk, key: OwnKey): Promise<void> {
+  const text = `${JSON.stringify(key)}\n`;
+  await disk.replaceFile(`${directory}/${FILE}`, Buffer.from(text), PRIVATE);
+}
+
+/** Null if there is none, or it is damaged. */
+async function storedKey(directory: string, disk: Disk): Promise<OwnKey | null> {
+  const path = `${directory}/${FILE}`;
+  if (!(await disk.exists(path))) return null;
+  const bytes = await disk.readFile(path);
+  try {
+    const { pem, endorsement } = JSON.parse(bytes.toString('utf8')) as Record<string, unknown>;
+    return typeof pem === 'string' && typeof endorsement === 'string' ? { pem, endorsement } : null;
+  } catch {
+    return null;
+  }
+}
+
+/** A file that the operator named; empty if there is none. */
+async function readGiven(disk: Disk, path: string): Promise<string> {
+  if (path === '') return '';
+  try {
+    return (await disk.readFile(path)).toString('utf8');
+  } catch (error) {
+    throw unusable(`${path} cannot be read: ${(error as Error).message}`);
+  }
+}
+
+function unusable(what: string): OperationalError {
+  return new OperationalError('E_MEMBER_KEY', what);
+}

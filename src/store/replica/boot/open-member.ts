@@ -1,0 +1,400 @@
+// Opens the directories of one member and recovers its state: identity, hard state, snapshot and
+// log. Everything is read and checked before the node listens.
+
+import { OperationalError } from '../../../base/errors.js';
+import type { LoggedRecord } from '../../../base/log-entry.js';
+import type { LogFields, Logger } from '../../../observe/logger.js';
+import type { Disk } from '../../../platform/disk.js';
+import type { Platform } from '../../../platform/platform.js';
+import type { Catalogue } from '../../commands/catalogue.js';
+import { Machine } from '../../machine/machine.js';
+import { originName } from '../../machine/origins.js';
+import type { MemberAddress } from '../../peer/links.js';
+import { allMembers } from '../../raft/membership.js';
+import type {
+  Admission,
+  BootState,
+  Entry,
+  Membership,
+  Roster,
+  SnapshotMeta,
+} from '../../raft/types.js';
+import type { Config } from '../../settings/load.js';
+import { oldestFormatIn } from '../../storage/data-format.js';
+import { discardLog } from '../../storage/discard-log.js';
+import { DiskSpace } from '../../storage/disk-space.js';
+import { openLogStore, type RecoveredLog } from '../../storage/log-recovery.js';
+import type { LogStore, LogStoreOptions } from '../../storage/log-store.js';
+import { AOF_DIRECTORY } from '../../storage/manifest.js';
+import { loadRdb } from '../../storage/rdb/reader.js';
+import { refuseUnfinishedRestore } from '../../storage/restore-mark.js';
+import type { StableState } from '../../storage/stable-state.js';
+import {
+  openStableStore,
+  type StableStore,
+  setStableAside,
+  stableWasSetAside,
+} from '../../storage/stable-store.js';
+import { damagedSnapshot } from '../../storage/storage-errors.js';
+import { addressesOf, parseRoster } from '../membership/member-addresses.js';
+import { parseAux } from '../snapshots/snapshot-aux.js';
+import { entryOf } from '../writes/core-entry.js';
+import { importPlainDirectory } from './import.js';
+import { loggedMembership } from './logged-membership.js';
+import { luaOf } from './own-data.js';
+import { nameNode } from './rename.js';
+import { upgradeData } from './upgrade-data.js';
+
+export interface OpenOptions {
+  readonly config: Config;
+  /** All commands; scripts may call some of them. */
+  readonly commands: Catalogue;
+  /** The highest feature level this program supports. */
+  readonly level: number;
+  readonly platform: Platform;
+  readonly logger: Logger;
+  /** See ReplicationLimits. */
+  readonly logPieceBytes?: number;
+  readonly fatal: (error: unknown) => void;
+}
+
+export interface OpenedMember {
+  readonly stable: StableStore;
+  readonly store: LogStore;
+  readonly space: DiskSpace;
+  readonly machine: Machine;
+  readonly uuid: string;
+  /** Empty if the member was in no cluster yet. */
+  readonly clusterId: string;
+  readonly admission: Admission;
+  /** It has left a cluster, to be taken into another one. */
+  readonly hasLeft: boolean;
+  /** As stored at an earlier start; without members at the first. */
+  readonly roster: Roster;
+  readonly members: readonly MemberAddress[];
+  readonly incarnation: number;
+  readonly hardState: BootState<LoggedRecord>['hardState'];
+  /** Emptied when the core has taken them over, so that their memory can be freed. */
+  entries: readonly Entry<LoggedRecord>[];
+  readonly snapshot: SnapshotMeta | null;
+}
+
+/** Errors that mean that files are damaged or missing. */
+const DAMAGED: ReadonlySet<string> = new Set([
+  'E_LOG_CORRUPT',
+  'E_LOG_MISSING',
+  'E_MANIFEST',
+  'E_RDB',
+  'E_STABLE',
+]);
+
+/**
+ * If data is damaged or missing and there are other members, one copy of it is kept aside, and this
+ * node gets a new UUID. It cannot vote until the leader has added it again. Without other members
+ * the error is thrown, since nobody else has the data.
+ */
+export async function openMember(options: OpenOptions): Promise<OpenedMember> {
+  const { disk } = options.platform;
+  const { dataDir, raftDataDir } = options.config;
+  for (const directory of [dataDir, raftDataDir]) await disk.makeDirectory(directory);
+  await refuseUnfinishedRestore(disk, dataDir);
+  // Refuses an unknown format before opening anything, because that changes files.
+  await oldestFormatIn(disk, `${dataDir}/${AOF_DIRECTORY}`);
+  const space = openSpace(options);
+  const stable = await openStable(options, space);
+  try {
+    return await openOrRejoin(options, space, stable);
+  } catch (error) {
+    await stable.close();
+    throw error;
+  }
+}
+
+async function openOrRejoin(
+  options: OpenOptions,
+  space: DiskSpace,
+  stable: StableStore,
+): Promise<OpenedMember> {
+  const { logger, config } = options;
+  try {
+    const opened = await openDirectories(options, space, stable);
+    if (!opened.lostLog) return opened;
+    logger.error('The log is gone: rejoining as a learner', { directory: config.dataDir });
+    await opened.store.close();
+  } catch (error) {
+    if (!isDamage(error) || isAlone(config, await stable.load())) throw error;
+    logger.error('Data is damaged: set aside, rejoining as a learner', {
+      code: error.code,
+      error: error.message,
+    });
+  }
+  await stable.beginRejoin(options.config.raftNodeId, options.platform.entropy.uuid());
+  return openDirectories(options, space, stable);
+}
+
+function isDamage(error: unknown): error is OperationalError {
+  return error instanceof OperationalError && DAMAGED.has(error.code);
+}
+
+/**
+ * Nobody else has this node's data, as far as is known: what is stored counts before what is said.
+ */
+function isAlone(
+  { raftMembers, raftNodeId }: Config,
+  { membership }: Pick<StableState, 'membership'>,
+) {
+  const stored = parseRoster(membership).members;
+  const members = stored.length === 0 ? raftMembers : stored;
+  return members.every(({ id }) => id === raftNodeId);
+}
+
+/**
+ * Opens term and vote. If both copies are damaged, they are set aside, unless nobody else has the
+ * data: the log says so, whatever peers this node was started with.
+ */
+async function openStable(options: OpenOptions, space: DiskSpace): Promise<StableStore> {
+  const { config, platform, logger } = options;
+  const { disk, clock, openKeyValue, entropy } = platform;
+  let reading: ReturnType<typeof loggedMembership> | null = null;
+  const logged = (): ReturnType<typeof loggedMembership> => {
+    reading ??= loggedMembership(disk, config.dataDir);
+    return reading;
+  };
+  const alone = async (): Promise<boolean> => {
+    const membership = await logged();
+    if (membership === null) return isAlone(config, { membership });
+    return allMembers(membership).every((id) => id === config.raftNodeId);
+  };
+  const stableOptions = {
+    ...{ directory: config.raftDataDir, space, disk, clock, openKeyValue },
+    notice: (event: string, fields: LogFields) => logger.warn(event, fields),
+  };
+  let stable: StableStore | null = null;
+  let found: LogFields = { found: 'at an earlier start' };
+  try {
+    stable = await openStableStore(stableOptions);
+  } catch (error) {
+    if (!isDamage(error)) throw error;
+    if (await alone()) throw damagedAlone(config, error);
+    found = { code: error.code, error: error.message };
+    await setStableAside(stableOptions);
+  }
+  stable ??= await openStableStore(stableOptions);
+  const { identity } = await stable.load();
+  // Also if an earlier start ended here: the log still belongs to what was set aside.
+  if (identity === null && (await stableWasSetAside(stableOptions)) && !(await alone())) {
+    logger.error('Term and vote are damaged: set aside, rejoining as a learner', found);
+    const [nodeId, uuid] = [config.raftNodeId, entropy.uuid()];
+    // A node of no cluster could form a new one with others that are as empty.
+    const clusterId = (await logged())?.roster.clusterId ?? '';
+    await stable.saveIdentity({ clusterId, nodeId, uuid });
+    await stable.beginRejoin(nodeId, uuid);
+  }
+  return stable;
+}
+
+async function openDirectories(
+  options: OpenOptions,
+  space: DiskSpace,
+  stable: StableStore,
+): Promise<OpenedMember & { readonly lostLog: boolean }> {
+  const { config, platform, logger } = options;
+  const { disk, clock } = platform;
+  const nodeId = config.raftNodeId;
+  try {
+    await upgradeData(options);
+    await nameNode({ ...options, stable });
+  } catch (error) {
+    // Its own old log is discarded below.
+    if (!(await stable.load()).rejoining || !isDamage(error)) throw error;
+  }
+  const state = await stable.load();
+  const uuid = state.identity?.uuid ?? platform.entropy.uuid();
+  await stable.saveIdentity({ clusterId: state.identity?.clusterId ?? '', nodeId, uuid });
+  const incarnation = await stable.bumpIncarnation();
+  const storeOptions = {
+    disk,
+    clock,
+    directory: config.dataDir,
+    owner: uuid,
+    used: state.admitted || state.membership !== null,
+    fsync: config.aofFsync,
+    segmentBytesMax: config.logSegmentSize,
+    pieceBytes: options.logPieceBytes,
+    space,
+    historyBytesMax: config.logHistorySize,
+    onFatal: options.fatal,
+  };
+  const roster = parseRoster(state.membership);
+  const alone = isAlone(config, state);
+  const clusterId = platform.entropy.uuid();
+  if (!state.rejoining) {
+    const interpreter = luaOf(platform);
+    const ports = { store: storeOptions, stable, clock, interpreter, logger };
+    await importPlainDirectory({ nodeId, alone, clusterId, given: config.redisFiles, ...ports });
+  }
+  const { hardState } = await stable.load();
+  const recovered = await openLog(storeOptions, state.rejoining, logger).catch((error) => {
+    // Also if an earlier start ended here.
+    const isNew = !state.admitted && state.membership === null;
+    const lostIdentity = isNew && error.code === 'E_FOREIGN_DATA';
+    throw lostIdentity ? withoutIdentity(config) : error;
+  });
+  if (recovered.cut !== null) {
+    logger.warn('Cut the unfinished end of the log', { ...recovered.cut });
+  }
+  const self = { node: originName(nodeId, uuid), incarnation };
+  const machine = new Machine(self, luaOf(platform), options.commands, options.level);
+  const entries = recovered.records.map(entryOf);
+  let snapshot: SnapshotMeta | null;
+  try {
+    checkTerm(hardState.term, recovered, config.raftDataDir);
+    snapshot = await loadSnapshot(machine, recovered.store, disk, logger);
+    if (!config.raftEnabled) refuseOthers(newestMembership(entries, snapshot), config);
+  } catch (error) {
+    await recovered.store.close();
+    throw error;
+  }
+  const lostLog = state.admitted && entries.length === 0 && snapshot === null;
+  if (lostLog && alone) throw lostAlone(config);
+  return {
+    stable,
+    store: recovered.store,
+    space,
+    machine,
+    uuid,
+    clusterId: state.identity?.clusterId ?? '',
+    admission: admissionOf(state),
+    hasLeft: hasLeft(state),
+    roster,
+    members: addressesOf(roster),
+    incarnation,
+    hardState,
+    entries,
+    snapshot,
+    lostLog,
+  };
+}
+
+/**
+ * If this node is rejoining, a log that cannot be opened is its own old one, with its old UUID or
+ * partly removed. It is discarded.
+ */
+async function openLog(
+  options: LogStoreOptions,
+  rejoining: boolean,
+  logger: Logger,
+): Promise<RecoveredLog> {
+  try {
+    return await openLogStore(options);
+  } catch (error) {
+    const foreign = error instanceof OperationalError && error.code === 'E_FOREIGN_DATA';
+    if (!rejoining || !(foreign || isDamage(error))) throw error;
+  }
+  const kept = await discardLog(options.disk, options.directory);
+  logger.warn('The old log is not used any more', { kept });
+  return openLogStore(options);
+}
+
+function hasLeft({ rejoining, identity }: StableState): boolean {
+  return rejoining && identity?.clusterId === '';
+}
+
+/** A node that left its cluster is new: only an empty cluster counts on it, if any. */
+function admissionOf(state: StableState): Admission {
+  if (hasLeft(state)) return 'new';
+  if (state.rejoining) return 'joining';
+  return state.admitted ? 'admitted' : 'new';
+}
+
+/** The newest membership on disk; null if there is none. */
+export function newestMembership(
+  entries: readonly Entry<LoggedRecord>[],
+  snapshot: SnapshotMeta | null,
+): Membership | null {
+  let membership = snapshot?.membership ?? null;
+  for (const entry of entries) membership = entry.membership ?? membership;
+  return membership;
+}
+
+/** Without connections to the other members, this node would never have a majority. */
+function refuseOthers(membership: Membership | null, { dataDir, raftNodeId }: Config): void {
+  const members = membership === null ? [] : allMembers(membership);
+  if (members.every((id) => id === raftNodeId)) return;
+  throw new OperationalError(
+    'E_MEMBERS',
+    `the data in ${dataDir} belongs to a cluster of ${members.join(', ')}, and with -raft=false ` +
+      'this node would never answer. Start it with -raft=true, or begin a new cluster with the ' +
+      `same data: helios-cli restore --from ${dataDir} --data-dir NEW`,
+  );
+}
+
+function withoutIdentity({ dataDir, raftDataDir }: Config): OperationalError {
+  return new OperationalError(
+    'E_FOREIGN_DATA',
+    `${raftDataDir} is new, and ${dataDir} has the log of a node. To begin a new cluster with this ` +
+      `data: helios-cli restore --from ${dataDir} --data-dir NEW, and start with NEW. To let a ` +
+      `cluster that has the data take this node in, remove ${dataDir}/${AOF_DIRECTORY} too.`,
+  );
+}
+
+/** Other members would be told to empty the directories of this one. */
+function damagedAlone({ dataDir, raftDataDir }: Config, cause: OperationalError): OperationalError {
+  return new OperationalError(
+    cause.code,
+    `term and vote in ${raftDataDir} are damaged, and no other member has the data of this node. To ` +
+      `begin a new cluster with it: helios-cli restore --from ${dataDir} --data-dir NEW, and start ` +
+      'with NEW.',
+    { cause },
+  );
+}
+
+function lostAlone({ dataDir, raftDataDir }: Config): OperationalError {
+  return new OperationalError(
+    'E_LOG_LOST',
+    `${raftDataDir} knows of a log, and ${dataDir} has none: the data of this node is gone, and ` +
+      'no other member has it. Put it back, or, to begin with nothing, remove both directories.',
+  );
+}
+
+function openSpace({ config, platform, logger }: OpenOptions): DiskSpace {
+  const { disk, clock } = platform;
+  const { dataDir, raftDataDir } = config;
+  return new DiskSpace({
+    ...{ disk, clock, directory: dataDir, others: [raftDataDir] },
+    reserveBytes: config.diskReserve,
+    freeBytesMin: config.diskFreeMin,
+    notice: (event, fields) => logger.warn(event, fields),
+  });
+}
+
+/** A term is durable before entries of it are written, so a lower term means lost data. */
+function checkTerm(term: number, { records, snapshot }: RecoveredLog, directory: string): void {
+  const logged = records.at(-1)?.record.term ?? snapshot?.term ?? 0;
+  if (term >= logged) return;
+  throw new OperationalError(
+    'E_STABLE',
+    `${directory} is damaged or older than the log: it knows term ${term}, the log has entries ` +
+      `of term ${logged}. Without its term and vote this node must not vote: restore the ` +
+      'directory, or remove the node from the cluster and add it again with empty directories.',
+  );
+}
+
+async function loadSnapshot(
+  machine: Machine,
+  store: LogStore,
+  disk: Disk,
+  logger: Logger,
+): Promise<SnapshotMeta | null> {
+  if (store.snapshot === null) return null;
+  const { path } = store.snapshot;
+  try {
+    const { aux, keys } = await loadRdb(disk, path, machine.keyspace);
+    const { meta, state } = parseAux(aux, machine, path);
+    machine.loadState(state);
+    logger.info('Snapshot loaded', { index: meta.index, term: meta.term, keys });
+    return meta;
+  } catch (error) {
+    throw isDamage(error) ? damagedSnapshot(path, error) : error;
+  }
+}

@@ -1,0 +1,70 @@
+// Loads the data of a Helios node into a machine, as a node does that starts, but without the node.
+
+import type { Logger } from '../../../observe/logger.js';
+import type { Platform } from '../../../platform/platform.js';
+import { beginsLater } from '../../backup/catalogue.js';
+import { type InTime, isWithin, type Moment } from '../../backup/moment.js';
+import { LuaInterpreter } from '../../lua/lua-vm.js';
+import type { Machine } from '../../machine/machine.js';
+import type { EntryMark } from '../../settings/entry-mark.js';
+import type { OwnBackup } from '../../storage/backup.js';
+import { loadRdbFile } from '../../storage/rdb/reader.js';
+import { readLog } from '../../storage/read-log.js';
+import { parseAux } from '../snapshots/snapshot-aux.js';
+import { EntryApplier } from '../writes/entry-applier.js';
+
+export interface OwnDataOptions {
+  readonly platform: Platform;
+  /** Entries to leave out, because applying them fails. */
+  readonly skipEntry: readonly EntryMark[];
+  readonly logger: Pick<Logger, 'warn' | 'error'>;
+}
+
+export const NO_RESULTS = { beforeApply: () => {}, applied: () => {} };
+
+/** How far a log led. */
+export interface Reached {
+  /** The last entry. */
+  readonly last: InTime;
+  /** The log ends before the moment that was asked for: more may have been written until then. */
+  readonly endsEarly: boolean;
+}
+
+export interface OwnDataReport extends Reached {
+  /** Length of the unfinished write at the end of the log. */
+  readonly cutBytes: number;
+}
+
+/** Loads the snapshot and applies the log after it, up to a moment. */
+export async function loadOwnData(
+  { platform: { disk }, skipEntry, logger }: OwnDataOptions,
+  { directory, files }: OwnBackup,
+  machine: Machine,
+  moment: Moment | null = null,
+): Promise<OwnDataReport> {
+  const { snapshot, records, cut } = await readLog(disk, directory, files, null);
+  if (snapshot !== null) {
+    const { path } = snapshot;
+    const { aux } = await loadRdbFile(disk, path, machine.keyspace);
+    machine.loadState(parseAux(aux, machine, path).state);
+  }
+  const begun = { index: machine.appliedIndex, time: machine.time };
+  if (!isWithin(begun, moment)) throw beginsLater(directory, begun);
+  const applier = new EntryApplier(machine, skipEntry, logger);
+  const wanted = records.filter(({ record }) => isWithin(record, moment));
+  for (const entry of wanted) applier.apply(entry, NO_RESULTS);
+  const last = { index: machine.appliedIndex, time: machine.time };
+  const isAll = wanted.length === records.length;
+  return { cutBytes: cut?.bytes ?? 0, last, endsEarly: isAll && endsEarly(last, moment) };
+}
+
+/** For the last entry of a log. */
+export function endsEarly(last: InTime, moment: Moment | null): boolean {
+  if (moment === null) return false;
+  return 'index' in moment ? last.index < moment.index : last.time < moment.time;
+}
+
+export function luaOf({ luaBinary }: Platform): LuaInterpreter | null {
+  const binary = luaBinary();
+  return binary === null ? null : LuaInterpreter.of(binary);
+}

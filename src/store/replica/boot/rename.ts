@@ -1,0 +1,75 @@
+// Gives the only member of a cluster another id, if it is started without one now, or was so far:
+// such a node has the default. Its data becomes the first snapshot of a cluster of one under the
+// new id. Interrupted, it begins anew.
+
+import type { Logger } from '../../../observe/logger.js';
+import type { Platform } from '../../../platform/platform.js';
+import type { Catalogue } from '../../commands/catalogue.js';
+import { Machine } from '../../machine/machine.js';
+import { atlasSettings } from '../../settings/atlas-settings.js';
+import type { Config } from '../../settings/load.js';
+import { findBackup } from '../../storage/backup.js';
+import { finishAdoption } from '../../storage/foreign-data.js';
+import { hasFormerLog, keepTermAndVote } from '../../storage/legacy-data.js';
+import type { StableState } from '../../storage/stable-state.js';
+import type { StableStore } from '../../storage/stable-store.js';
+import { parseRoster } from '../membership/member-addresses.js';
+import { writeFirstSnapshot } from './first-snapshot.js';
+import { loadOwnData, luaOf } from './own-data.js';
+
+export interface RenameOptions {
+  readonly config: Config;
+  readonly commands: Catalogue;
+  readonly platform: Platform;
+  readonly logger: Logger;
+  readonly stable: StableStore;
+  readonly fatal: (error: unknown) => void;
+}
+
+/** Whether nobody chose one of the two ids, and nobody else knows the old one. */
+function getsOther(
+  { raftNodeId, origins }: Config,
+  { identity, membership, rejoining }: StableState,
+): boolean {
+  if (identity === null || identity.nodeId === raftNodeId || rejoining) return false;
+  const { nodeId: former } = identity;
+  const isAlone = parseRoster(membership).members.every(({ id }) => id === former);
+  const wasUnnamed = former === atlasSettings.raftNodeId.fallback;
+  return isAlone && (wasUnnamed || origins.raftNodeId.source === 'default');
+}
+
+/** Does nothing unless the node has another id now, and nobody chose one of the two. */
+export async function nameNode(options: RenameOptions): Promise<void> {
+  const { config, commands, platform, logger, stable, fatal } = options;
+  const { clock, disk, entropy } = platform;
+  const { dataDir, raftNodeId: nodeId, skipEntry } = config;
+  const state = await stable.load();
+  if (!getsOther(config, state)) return;
+  const { uuid: owner, nodeId: former } = state.identity!;
+  const lock = await disk.lock(`${dataDir}/helios.lock`);
+  try {
+    await finishAdoption(disk, dataDir);
+    const data = await findBackup(disk, dataDir);
+    if (!('directory' in data)) return;
+    const machine = new Machine({ node: nodeId, incarnation: 0 }, luaOf(platform), commands);
+    await loadOwnData({ platform, skipEntry, logger }, data, machine);
+    const store = {
+      disk,
+      clock,
+      owner,
+      directory: dataDir,
+      fsync: 'every',
+      onFatal: fatal,
+    } as const;
+    const clusterId = entropy.uuid();
+    // The log as it was is kept for a while. If this start has upgraded it, that was kept already.
+    if (!(await hasFormerLog(disk, dataDir))) {
+      await keepTermAndVote(disk, dataDir, config.raftDataDir);
+    }
+    await writeFirstSnapshot(machine, { nodeId, clusterId, store, stable, now: clock.now() });
+    await stable.rename(nodeId);
+    logger.info('This node has another name now', { former, name: nodeId });
+  } finally {
+    await lock.release();
+  }
+}

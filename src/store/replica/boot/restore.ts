@@ -1,0 +1,167 @@
+// Makes the data directory of a new cluster's first node from a backup (storage/backup.ts). Keys,
+// scripts, cluster settings and users are those of the backup; identity, membership and cluster are
+// new. The backup is read completely before anything is written, and is never changed.
+
+import { OperationalError } from '../../../base/errors.js';
+import type { Disk } from '../../../platform/disk.js';
+import type { Variables } from '../../backup/bucket.js';
+import { backupWith, hasBackups, type StoredBackup } from '../../backup/catalogue.js';
+import type { Moment } from '../../backup/moment.js';
+import { isBucket, openPlace } from '../../backup/open-target.js';
+import type { Catalogue } from '../../commands/catalogue.js';
+import { Machine } from '../../machine/machine.js';
+import { findBackup } from '../../storage/backup.js';
+import type { ForeignData } from '../../storage/foreign-files.js';
+import { endRestore, markRestore, refuseUnfinishedRestore } from '../../storage/restore-mark.js';
+import { openStableStore } from '../../storage/stable-store.js';
+import { writeFirstSnapshot } from './first-snapshot.js';
+import { loadOwnData, luaOf, type OwnDataOptions, type Reached } from './own-data.js';
+import { loadPlainData } from './plain-data.js';
+import { restoreUsers } from './restored-users.js';
+import { type KnownDigest, loadStoredData } from './stored-data.js';
+
+export interface RestoreOptions extends OwnDataOptions {
+  /**
+   * A place with backups or one of them (backup/), a data directory, an append-only directory, an
+   * RDB file or a redis.conf.
+   */
+  readonly from: string;
+  /** For a bucket. */
+  readonly env: Variables;
+  /** What came later is left out; null for nothing. */
+  readonly moment: Moment | null;
+  /** Must be empty or not exist. */
+  readonly dataDir: string;
+  readonly nodeId: string;
+  /** One of several groups becomes a cluster of its own. */
+  readonly alone?: boolean;
+  /** All commands; scripts may call some of them. */
+  readonly commands: Catalogue;
+}
+
+export interface RestoreReport {
+  readonly keys: number;
+  /** The log of the new cluster continues after this index. */
+  readonly index: number;
+  /** Its time, ms since 1970. */
+  readonly time: number;
+  /** It is one of several groups, and has no slots yet. */
+  readonly isGroup: boolean;
+  /** See Reached. */
+  readonly endsEarly: boolean;
+  /** Keys that have expired since. */
+  readonly expired: number;
+  /** Length of an unfinished write at the end of the log, which was left out. */
+  readonly cutBytes: number;
+  /** The function libraries that were left out, each with the reason. */
+  readonly libraries: readonly string[];
+  /** What became of the passwords and users of a Redis server, as lines for the operator. */
+  readonly users: readonly string[];
+  /** The backup that was taken. */
+  readonly from: string;
+  /** Which files of a Redis server were taken, and why; null for a backup of Helios. */
+  readonly plain: Pick<ForeignData, 'description' | 'why'> | null;
+}
+
+/** Made by mkfs in the root of a file system. */
+const LOST_AND_FOUND = 'lost+found';
+
+/** Rejects with an OperationalError; then no node starts on `dataDir`. */
+export async function restoreBackup(options: RestoreOptions): Promise<RestoreReport> {
+  const { dataDir, platform, nodeId, commands } = options;
+  const { disk } = platform;
+  await refuseUsedDirectory(disk, dataDir);
+  const machine = new Machine({ node: nodeId, incarnation: 0 }, luaOf(platform), commands);
+  const { last, ...loaded } = await load(options, machine);
+  const { slots } = machine;
+  if (options.alone === true) slots.standAlone();
+  else slots.disown();
+  const keys = machine.keyspace.size;
+  await writeDirectory(options, machine);
+  const left = machine.keyspace.size;
+  const { appliedIndex: index } = machine;
+  const isGroup = slots.map !== null;
+  return { ...loaded, time: last.time, index, keys: left, expired: keys - left, isGroup };
+}
+
+type Loaded = Reached & Pick<RestoreReport, 'cutBytes' | 'libraries' | 'plain' | 'from' | 'users'>;
+
+async function load(options: RestoreOptions, machine: Machine): Promise<Loaded> {
+  const { from, env, moment, platform } = options;
+  const { disk, clock } = platform;
+  const own = { libraries: [], users: [], plain: null, from };
+  const place = await openPlace(from, disk, env);
+  if (isBucket(from) || (await hasBackups(place))) {
+    const backup = await backupWith(place, moment, (problem) =>
+      options.logger.warn('Skipping a newer backup', { problem }),
+    );
+    const reached = await loadStoredData(options, backup, machine, moment);
+    return { ...own, ...reached, cutBytes: 0, from: backup.title };
+  }
+  const found = await findBackup(disk, from);
+  if ('directory' in found) {
+    return { ...own, ...(await loadOwnData(options, found, machine, moment)) };
+  }
+  if (moment !== null) {
+    const problem = `${from} has data of Redis or Valkey, which knows no moments`;
+    throw new OperationalError('E_BACKUP', problem);
+  }
+  const report = await loadPlainData(disk, found, machine, clock.now());
+  const last = { index: machine.appliedIndex, time: 0 };
+  const users = await restoreUsers(disk, from, machine.users, clock.now());
+  return { ...own, ...report, users, plain: found, last, endsEarly: false };
+}
+
+export interface LoadedBackup extends Reached {
+  readonly keys: number;
+}
+
+/** Loads a whole backup and forgets it again. Rejects with what is wrong with it. */
+export async function loadBackup(
+  options: Pick<RestoreOptions, 'platform' | 'commands' | 'skipEntry' | 'logger'>,
+  backup: StoredBackup,
+  known: readonly KnownDigest[],
+): Promise<LoadedBackup> {
+  const { platform, commands } = options;
+  const machine = new Machine({ node: '', incarnation: 0 }, luaOf(platform), commands);
+  const reached = await loadStoredData(options, backup, machine, null, known);
+  return { ...reached, keys: machine.keyspace.size };
+}
+
+async function refuseUsedDirectory(disk: Disk, directory: string): Promise<void> {
+  if (!(await disk.exists(directory))) return;
+  await refuseUnfinishedRestore(disk, directory);
+  const names = (await disk.list(directory)).filter((name) => name !== LOST_AND_FOUND);
+  if (names.length === 0) return;
+  throw new OperationalError(
+    'E_NOT_EMPTY',
+    `${directory} is not empty (${names.slice(0, 3).join(', ')}). Choose a new directory.`,
+  );
+}
+
+async function writeDirectory(options: RestoreOptions, machine: Machine): Promise<void> {
+  const { dataDir: directory, nodeId, platform, logger } = options;
+  const { disk, clock, entropy, openKeyValue } = platform;
+  await disk.makeDirectory(directory);
+  await markRestore(disk, directory);
+  const lock = await disk.lock(`${directory}/helios.lock`);
+  try {
+    const uuid = entropy.uuid();
+    const stable = await openStableStore({
+      ...{ disk, clock, openKeyValue, directory: `${directory}/raft` },
+      notice: (event, fields) => logger.warn(event, fields),
+    });
+    try {
+      await stable.saveIdentity({ clusterId: '', nodeId, uuid });
+      const onFatal = (): void => {};
+      const store = { disk, clock, directory, owner: uuid, fsync: 'every', onFatal } as const;
+      const clusterId = entropy.uuid();
+      await writeFirstSnapshot(machine, { nodeId, clusterId, store, stable, now: clock.now() });
+    } finally {
+      await stable.close();
+    }
+    await endRestore(disk, directory);
+  } finally {
+    await lock.release();
+  }
+}

@@ -1,0 +1,63 @@
+// A member that a new node knows only by its HTTP address. Somebody else may answer there, or
+// listen. So both ends prove that they know the password of the cluster, and neither sends it.
+
+import { asciiText } from '../../../base/text-encoding.js';
+import { sameText } from '../../../platform/checksum.js';
+import type { Entropy } from '../../../platform/entropy.js';
+import { askHttp, type HttpReply, type Place } from '../../../platform/http-client.js';
+import {
+  type Challenge,
+  type PasswordKeys,
+  proofOfAnswer,
+  proofOfRequest,
+} from '../../../platform/password-proof.js';
+import { readSmallFile } from '../../../platform/small-file.js';
+import type { Config } from '../../settings/load.js';
+
+/** The cluster answers once it has changed its membership. */
+const ANSWER_MS_MAX = 20_000;
+const CA_BYTES_MAX = 1024 * 1024;
+
+type Request = readonly [method: 'GET' | 'POST', path: string, body: string];
+
+export class SeedNode {
+  readonly #place: Place;
+  readonly #config: Config;
+  readonly #entropy: Entropy;
+  readonly #keys: PasswordKeys;
+
+  constructor(place: Place, config: Config, entropy: Entropy, keys: PasswordKeys) {
+    this.#place = place;
+    this.#config = config;
+    this.#entropy = entropy;
+    this.#keys = keys;
+  }
+
+  /** Resolves with the body of the answer. Rejects if that is an error, or is not proven. */
+  async ask(...request: Request): Promise<string> {
+    const { requirepass: password } = this.#config;
+    if (password === '') return (await this.#send(request)).text;
+    const challenge = await this.#send(['GET', '/api/v1/auth/challenge', '']);
+    const { salt, nonce: given } = JSON.parse(challenge.text) as Challenge;
+    const key = await this.#keys.keyOf(password, String(salt));
+    const nonce = `${given}.${this.#entropy.bytes(18).toString('base64url')}`;
+    const [method, path, body] = request;
+    const proof = proofOfRequest(key, { nonce, method, path, body });
+    const { text, proof: found } = await this.#send(request, `Proof ${nonce}:${proof}`);
+    if (sameText(found, proofOfAnswer(key, proof, text))) return text;
+    throw new Error('the node that answers does not know the password');
+  }
+
+  async #send([method, path, body]: Request, authorization = ''): Promise<HttpReply> {
+    const { tlsCertFile, tlsCaCertFile } = this.#config;
+    const file = tlsCaCertFile === '' ? null : readSmallFile(tlsCaCertFile, CA_BYTES_MAX);
+    const ca = file === null ? '' : asciiText(file);
+    const reply = await askHttp({
+      ...{ ...this.#place, method, path, body, timeoutMs: ANSWER_MS_MAX },
+      headers: authorization === '' ? {} : { authorization },
+      tls: tlsCertFile === '' ? null : { ca },
+    });
+    if (reply.status === 200) return reply;
+    throw new Error(`${reply.status} ${reply.text.trim()}`);
+  }
+}

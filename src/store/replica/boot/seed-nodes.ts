@@ -1,0 +1,102 @@
+// A new node that knows some members only by their HTTP addresses asks them to take it in, until it
+// is a member. That one has contacted it (contact.ts) is not enough: the change may fail. With a
+// password it first asks for the keys of the members, since it joins no other cluster than that of
+// the seed nodes.
+
+import { formatEndpoint } from '../../../config/endpoint.js';
+import type { Logger } from '../../../observe/logger.js';
+import type { Clock, Timer } from '../../../platform/clock.js';
+import type { Entropy } from '../../../platform/entropy.js';
+import { type Place, placesOf } from '../../../platform/http-client.js';
+import { PasswordKeys } from '../../../platform/password-proof.js';
+import type { MemberProfile } from '../../peer/handshake.js';
+import type { Config } from '../../settings/load.js';
+import { SeedNode } from './seed-node.js';
+
+const PAUSE_MS = 1000;
+
+export interface SeedNodesParts {
+  readonly config: Config;
+  readonly profile: MemberProfile;
+  readonly clock: Clock;
+  readonly entropy: Entropy;
+  readonly logger: Logger;
+  /** Fingerprint of this node's key. */
+  readonly key: string;
+  /** The members of the cluster have these keys. */
+  readonly invited: (keys: readonly string[]) => void;
+  readonly isMember: () => boolean;
+}
+
+/** Of a member, as the HTTP API shows it. */
+interface MemberKey {
+  readonly key: string;
+}
+
+/** Whether a node that belongs to no cluster looks for one. */
+export function seeksCluster({ raftSeedNodes, raftBootstrap, raftMembers }: Config): boolean {
+  return raftSeedNodes.length > 0 && !raftBootstrap && raftMembers.length === 0;
+}
+
+export class SeedNodes {
+  readonly #parts: SeedNodesParts;
+  readonly #keys = new PasswordKeys();
+  #timer: Timer | null = null;
+  #stopped = false;
+  /** Not to repeat a line in the log. */
+  #told = '';
+
+  constructor(parts: SeedNodesParts) {
+    this.#parts = parts;
+    void this.#ask();
+  }
+
+  stop(): void {
+    this.#stopped = true;
+    this.#timer?.cancel();
+  }
+
+  async #ask(): Promise<void> {
+    if (this.#parts.isMember()) return;
+    const problems: string[] = [];
+    for (const seed of this.#parts.config.raftSeedNodes) {
+      const name = formatEndpoint(seed);
+      try {
+        for (const place of await placesOf(seed.host, seed.port)) {
+          if (this.#stopped) return;
+          const problem = await this.#askAt(place).then(() => '', String);
+          if (problem === '') return;
+          problems.push(`${name}: ${problem}`);
+        }
+      } catch (error) {
+        problems.push(`${name}: ${String(error)}`);
+      }
+    }
+    if (this.#stopped) return;
+    this.#tell(problems.join('; '));
+    this.#timer = this.#parts.clock.after(PAUSE_MS, () => void this.#ask());
+  }
+
+  /** Rejects if the cluster does not take this node in. */
+  async #askAt(place: Place): Promise<void> {
+    const { config, profile, entropy, key, invited } = this.#parts;
+    const seed = new SeedNode(place, config, entropy, this.#keys);
+    if (config.requirepass !== '') {
+      const members = JSON.parse(await seed.ask('GET', '/v1/cluster/members', '')) as MemberKey[];
+      invited(members.map((member) => member.key));
+    }
+    const self = {
+      node_id: config.raftNodeId,
+      addr: profile.httpUrl.replace(/^https?:\/\//, ''),
+      raft_addr: formatEndpoint(config.raftAdvertiseAddr),
+      key,
+    };
+    await seed.ask('POST', '/v1/cluster/join', JSON.stringify(self));
+  }
+
+  #tell(problem: string): void {
+    if (problem === this.#told) return;
+    this.#told = problem;
+    this.#parts.logger.warn('No seed node takes this node in yet', { problem });
+  }
+}

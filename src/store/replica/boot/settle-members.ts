@@ -1,0 +1,90 @@
+// Decides which members a node starts with: those that its log knows, those in the configuration,
+// those of a member that contacts it, or itself. What was decided is stored, and a later start
+// does not decide again. A node that was alone until now can be started with peers: own-cluster.ts
+// decides whether they join it, or it joins them.
+
+import type { Logger } from '../../../observe/logger.js';
+import type { MemberAddress } from '../../peer/links.js';
+import { allMembers } from '../../raft/membership.js';
+import { unseenRoster } from '../../raft/roster.js';
+import type { Config } from '../../settings/load.js';
+import { formatAddress, formatRoster } from '../membership/member-addresses.js';
+import type { Contact, Invitation } from './contact.js';
+import { newestMembership, type OpenedMember } from './open-member.js';
+
+export interface SettledMembers {
+  readonly members: readonly MemberAddress[];
+  /** An existing cluster takes this node in: its log will say who the members are. */
+  readonly joining: boolean;
+  /** This node is a cluster of one, and was started with these others for the first time. */
+  readonly newPeers: readonly MemberAddress[];
+}
+
+const NO_PEERS = { newPeers: [] };
+
+/** Resolves with null if this node stops while it waits for a member to contact it. */
+export async function settleMembers(
+  opened: OpenedMember,
+  config: Config,
+  logger: Logger,
+  awaitContact: () => Contact['result'],
+): Promise<SettledMembers | null> {
+  const { stable, admission, uuid } = opened;
+  const { raftNodeId: id } = config;
+  const { host, port } = config.raftAdvertiseAddr;
+  const joining = admission === 'joining';
+  const configured = configuredMembers(config);
+  // With a list of only itself a node that left its cluster would be alone again at once.
+  const isAlone = configured.every((peer) => peer.id === id);
+  if (configured.length > 0 && !(isAlone && opened.hasLeft)) {
+    const newPeers = compareMembers(configured, opened, id, logger);
+    const members = newPeers.length > 0 ? [{ id, host, port }] : configured;
+    if (opened.members.length === 0) await stable.saveMembership(textOf(members));
+    return { members, joining, newPeers };
+  }
+  if (opened.members.length > 0 || joining) {
+    return { members: opened.members, joining, ...NO_PEERS };
+  }
+  const isNew = opened.entries.length === 0 && opened.snapshot === null;
+  const found = config.raftEnabled && isNew ? await awaitContact() : 'none';
+  if (found === 'stopped') return null;
+  const alone: Invitation = { members: [{ id, host, port }], clusterId: '' };
+  const { members, clusterId } = found === 'none' ? alone : found;
+  if (clusterId !== '') await stable.beginRejoin(id, uuid);
+  await stable.saveMembership(textOf(members));
+  return { members, joining: clusterId !== '', ...NO_PEERS };
+}
+
+export function configuredMembers({ raftMembers }: Config): readonly MemberAddress[] {
+  return raftMembers.map(({ id, address }) => ({ id, ...address }));
+}
+
+function textOf(members: readonly MemberAddress[]): string {
+  const rows = members.map(({ id, host, port }) => ({ id, address: formatAddress(host, port) }));
+  return formatRoster(unseenRoster(rows));
+}
+
+/** The configured peers, if the log is that of a cluster that never had another member. */
+function compareMembers(
+  configured: readonly MemberAddress[],
+  opened: OpenedMember,
+  self: string,
+  logger: Logger,
+): readonly MemberAddress[] {
+  const newest = newestMembership(opened.entries, opened.snapshot);
+  const others = configured.filter(({ id }) => id !== self);
+  if (newest === null || others.length === 0) return [];
+  const logged = allMembers(newest);
+  // If this node's cluster has or had other members, the log decides.
+  const hadOthers = newest.roster.removed.length > 0 || logged.some((id) => id !== self);
+  if (!hadOthers) return others;
+  const named = others.map(({ id }) => id);
+  const differ = named.filter((id) => !logged.includes(id));
+  const missing = logged.filter((id) => id !== self && !named.includes(id));
+  if (differ.length + missing.length === 0) return [];
+  logger.warn('The peers named differ from the members in the log; the log counts', {
+    named: named.join(','),
+    members: logged.join(','),
+  });
+  return [];
+}

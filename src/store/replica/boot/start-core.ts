@@ -1,0 +1,90 @@
+// The Raft core of a node that starts, made of what was found on its disk.
+
+import type { LoggedRecord } from '../../../base/log-entry.js';
+import { Rng } from '../../../base/rng.js';
+import type { Platform } from '../../../platform/platform.js';
+import { RaftCore } from '../../raft/core.js';
+import { membershipOf } from '../../raft/membership.js';
+import type { LeaseConfig } from '../../raft/read-lease.js';
+import type { Membership, Roster } from '../../raft/types.js';
+import { givenClusterSettings } from '../../settings/cluster-settings.js';
+import type { Config } from '../../settings/load.js';
+import { PIECE_BYTES } from '../../storage/log-writer.js';
+import type { EntryMaker } from '../writes/entry-maker.js';
+import type { OpenedMember } from './open-member.js';
+import type { SettledMembers } from './settle-members.js';
+
+/** Bounds of replication. A simulation makes them tiny, so that it reaches them often. */
+export interface ReplicationLimits {
+  readonly appendBytesMax: number;
+  readonly inflightMessagesMax: number;
+  readonly uncommittedBytesMax: number;
+  /** Bytes of a snapshot that are read and sent at a time. */
+  readonly snapshotChunkBytes: number;
+  /** Bytes of the log that are written and synced at a time. */
+  readonly logPieceBytes: number;
+}
+
+export const REPLICATION_LIMITS: ReplicationLimits = {
+  appendBytesMax: 2 ** 20,
+  // Sent in one turn to a member that is behind: encrypting it takes some tens of milliseconds.
+  inflightMessagesMax: 16,
+  uncommittedBytesMax: 2 ** 30,
+  snapshotChunkBytes: 2 ** 21,
+  logPieceBytes: PIECE_BYTES,
+};
+
+const TICKS_PER_HEARTBEAT = 10;
+/** The clock of one member may run this much faster than that of another; see read-lease.ts. */
+const CLOCK_DRIFT_MAX = 0.1;
+
+/** Ms of one tick of the core. */
+export function tickMsOf(config: Config): number {
+  return Math.max(1, config.raftHeartbeatTimeout / TICKS_PER_HEARTBEAT);
+}
+
+export function electionTicksOf(config: Config): number {
+  return Math.ceil(config.raftElectionTimeout / tickMsOf(config));
+}
+
+export interface CoreParts {
+  readonly config: Config;
+  readonly limits: ReplicationLimits;
+  readonly platform: Platform;
+  readonly opened: OpenedMember;
+  readonly settled: SettledMembers;
+  readonly maker: EntryMaker;
+  readonly firstRoster: (membership: Membership) => Roster;
+}
+
+export function startCore(parts: CoreParts): RaftCore<LoggedRecord> {
+  const { config, limits, platform, opened, settled, maker, firstRoster } = parts;
+  const { hardState, entries, uuid } = opened;
+  const admission = settled.joining ? 'joining' : opened.admission;
+  const voters = settled.joining ? [] : settled.members.map(({ id }) => id);
+  const initial = { index: 0, term: 0, membership: membershipOf(voters, []) };
+  return new RaftCore<LoggedRecord>(
+    {
+      id: config.raftNodeId,
+      uuid,
+      electionTicks: electionTicksOf(config),
+      heartbeatTicks: TICKS_PER_HEARTBEAT,
+      ...limits,
+      ...(config.raftLeaseReads ? { lease: leaseOf(config, platform) } : {}),
+    },
+    { hardState, snapshot: opened.snapshot ?? initial, entries, admission, firstRoster },
+    new Rng(platform.entropy.seed48()),
+    (kind, index, term, membership) => {
+      // The first entry of a log also has the settings that the cluster begins with.
+      const settings = index === 1 ? { settings: givenClusterSettings(config).flat() } : {};
+      const json = JSON.stringify({ ...membership, ...settings });
+      const chunks = membership === null ? [] : [Buffer.from(json)];
+      return maker.make({ index, term, kind, outOfMemory: false, runs: [] }, chunks);
+    },
+  );
+}
+
+function leaseOf({ raftElectionTimeout: promiseMs }: Config, { clock }: Platform): LeaseConfig {
+  const durationMs = promiseMs / (1 + CLOCK_DRIFT_MAX);
+  return { durationMs, promiseMs, startedAt: clock.monotonic() };
+}

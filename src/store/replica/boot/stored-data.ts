@@ -1,0 +1,89 @@
+// Loads a stored backup (backup/) into a machine, up to a moment, and compares what it loads with
+// what the members had.
+
+import { OperationalError } from '../../../base/errors.js';
+import type { StoredBackup } from '../../backup/catalogue.js';
+import { type InTime, isWithin, type Moment } from '../../backup/moment.js';
+import { SNAPSHOT } from '../../backup/names.js';
+import { pathIn, readWhole } from '../../backup/target.js';
+import type { Machine } from '../../machine/machine.js';
+import type { SnapshotMeta } from '../../raft/types.js';
+import { loadRdbFile } from '../../storage/rdb/reader.js';
+import { SnapshotWriter } from '../../storage/rdb/snapshot-writer.js';
+import { LogAssembler } from '../../storage/segment.js';
+import { auxOf, parseAux, withState } from '../snapshots/snapshot-aux.js';
+import { EntryApplier } from '../writes/entry-applier.js';
+import { endsEarly, NO_RESULTS, type OwnDataOptions, type Reached } from './own-data.js';
+
+/** The digest of the state at an entry. */
+export interface KnownDigest {
+  readonly index: number;
+  readonly digest: string;
+}
+
+const KEYS_PER_STEP = 1024;
+
+/**
+ * `known`: digests to compare with, by index.
+ * Rejects with an OperationalError.
+ */
+export async function loadStoredData(
+  { skipEntry, logger }: Pick<OwnDataOptions, 'skipEntry' | 'logger'>,
+  { place, folder, title, about, pieces }: StoredBackup,
+  machine: Machine,
+  moment: Moment | null,
+  known: readonly KnownDigest[] = [],
+): Promise<Reached> {
+  const path = `${title}/${SNAPSHOT}`;
+  const files = { open: () => place.open(pathIn(folder, SNAPSHOT)) };
+  const { aux } = await loadRdbFile(files, path, machine.keyspace);
+  const { meta, state } = parseAux(aux, machine, path);
+  machine.loadState(state);
+  if (meta.index !== about.index || meta.term !== about.term) {
+    throw new OperationalError('E_BACKUP', `${path} belongs to another backup`);
+  }
+  const applier = new EntryApplier(machine, skipEntry, logger);
+  const check = (): void => {
+    const { appliedIndex: index, appliedTerm: term } = machine;
+    const expected = known.find((each) => each.index === index);
+    if (expected === undefined) return;
+    const digest = digestOf(machine, { ...meta, index, term });
+    if (digest === expected.digest) return;
+    throw new OperationalError(
+      'E_BACKUP',
+      `${title} differs from the data of the cluster at entry ${index}: its digest is ${digest}, ` +
+        `that of the members was ${expected.digest}`,
+    );
+  };
+  check();
+  let last: InTime = about;
+  for (const piece of pieces) {
+    const log = new LogAssembler(machine.appliedIndex, null);
+    const bytes = await readWhole(place, pathIn(folder, piece.name));
+    log.scan(`${title}/${piece.name}`, bytes, piece.first, false);
+    for (const entry of log.records) {
+      if (!isWithin(entry.record, moment)) return { last, endsEarly: false };
+      applier.apply(entry, NO_RESULTS);
+      last = entry.record;
+      check();
+    }
+    if (last.index === piece.index) continue;
+    throw new OperationalError(
+      'E_BACKUP',
+      `${title}/${piece.name} ends before entry ${piece.index}`,
+    );
+  }
+  return { last, endsEarly: endsEarly(last, moment) };
+}
+
+/** As a member computes it when it takes a snapshot. */
+function digestOf(machine: Machine, meta: SnapshotMeta): string {
+  const aux = auxOf(meta, machine.dumpState());
+  const writer = new SnapshotWriter(machine.keyspace, aux);
+  for (let done = false; !done; ) {
+    done = writer.step(KEYS_PER_STEP);
+    writer.drain();
+    writer.reuse();
+  }
+  return withState(writer.digest, aux);
+}

@@ -1,0 +1,69 @@
+// Turns the log and the snapshot of a released older format into the present one, entry by entry,
+// so that the members of a cluster, which do this each for itself, stay equal. Everything is
+// written beside the old files and then takes their place. Interrupted before that, it begins anew,
+// and the old program still starts; afterwards the old files are kept for a while
+// (storage/legacy-data.ts).
+
+import type { Logger } from '../../../observe/logger.js';
+import type { Platform } from '../../../platform/platform.js';
+import type { Catalogue } from '../../commands/catalogue.js';
+import { Machine } from '../../machine/machine.js';
+import type { Config } from '../../settings/load.js';
+import { DATA_FORMAT, oldestFormatIn } from '../../storage/data-format.js';
+import { Adoption, finishAdoption } from '../../storage/foreign-data.js';
+import { formerDirectory, keepTermAndVote } from '../../storage/legacy-data.js';
+import { AOF_DIRECTORY, MANIFEST_NAME, parseManifest } from '../../storage/manifest.js';
+import { loadRdbFile } from '../../storage/rdb/reader.js';
+import { readLog } from '../../storage/read-log.js';
+import { auxOf, parseAux } from '../snapshots/snapshot-aux.js';
+import { writeSnapshot } from './first-snapshot.js';
+
+export interface UpgradeOptions {
+  readonly config: Config;
+  readonly commands: Catalogue;
+  /** The highest feature level this program supports. */
+  readonly level: number;
+  readonly platform: Platform;
+  readonly logger: Logger;
+  readonly fatal: (error: unknown) => void;
+}
+
+/** Does nothing if the format is the present one. Rejects with an OperationalError. */
+export async function upgradeData(options: UpgradeOptions): Promise<void> {
+  const { config, commands, level, platform, logger } = options;
+  const { disk, clock } = platform;
+  const { dataDir, raftDataDir } = config;
+  const aof = `${dataDir}/${AOF_DIRECTORY}`;
+  if (!(await isOlder())) return;
+  const lock = await disk.lock(`${dataDir}/helios.lock`);
+  try {
+    await finishAdoption(disk, dataDir);
+    if (!(await isOlder())) return;
+    const begun = clock.monotonic();
+    const path = `${aof}/${MANIFEST_NAME}`;
+    const manifest = parseManifest(await disk.readFile(path), path);
+    const { snapshot, records, owner } = await readLog(disk, aof, manifest, null);
+    const adoption = await Adoption.begin({
+      ...{ disk, clock, owner, directory: dataDir, segmentBytesMax: config.logSegmentSize },
+      ...{ fsync: 'every', onFatal: options.fatal },
+    });
+    if (snapshot !== null) {
+      const machine = new Machine({ node: '', incarnation: 0 }, null, commands, level);
+      const { aux } = await loadRdbFile(disk, snapshot.path, machine.keyspace);
+      const { meta, state } = parseAux(aux, machine, snapshot.path);
+      await writeSnapshot(machine.keyspace, auxOf(meta, state), adoption.sink);
+    }
+    await keepTermAndVote(disk, dataDir, raftDataDir);
+    await adoption.commit(snapshot, records);
+    logger.info('Data of an older version taken over', {
+      ...{ entries: records.length, ms: Math.round(clock.monotonic() - begun) },
+      asItWas: formerDirectory(dataDir),
+    });
+  } finally {
+    await lock.release();
+  }
+
+  async function isOlder(): Promise<boolean> {
+    return ((await oldestFormatIn(disk, aof)) ?? DATA_FORMAT) < DATA_FORMAT;
+  }
+}

@@ -1,0 +1,133 @@
+// Decides what a full or hanging disk means for the group. The disk is stalled if a flush makes no
+// progress for an election timeout or a write waits for room: then this node does not campaign, and
+// a leader resigns. All nodes refuse writes that need room if the disk is full here, at the leader,
+// or at so many voters that the others are no majority. Time is counted in ticks: they stop with
+// the process, so a paused process does not find its disk stalled.
+
+import type { LoggedRecord } from '../../base/log-entry.js';
+import type { Logger } from '../../observe/logger.js';
+import type { DiskState } from '../peer/disk-codec.js';
+import type { RaftCore } from '../raft/core.js';
+import { allMembers } from '../raft/membership.js';
+import type { DiskStatus } from './group.js';
+
+export interface DiskMonitorParts {
+  readonly core: RaftCore<LoggedRecord>;
+  /** Room on this node's disk. */
+  readonly space: { readonly full: boolean; readonly blocked: boolean };
+  /** Changes when a flush ends or makes progress; null while none is under way. */
+  readonly flush: () => number | null;
+  /** A flush without progress for more ticks hangs. */
+  readonly stallTicks: number;
+  readonly isUp: (id: string) => boolean;
+  readonly tellPeer: (to: string, state: DiskState) => void;
+  readonly logger: Logger;
+}
+
+export class DiskMonitor {
+  readonly #parts: DiskMonitorParts;
+  /** The last known states of the other members' disks. */
+  readonly #peers = new Map<string, DiskState>();
+  #own: DiskState = { full: false, stalled: false };
+  /** The flush that is under way, and the ticks since it made progress. */
+  #flush: number | null = null;
+  #flushTicks = 0;
+  #groupFull = false;
+  /** How often this disk was stalled since the start. */
+  stalls = 0;
+
+  constructor(parts: DiskMonitorParts) {
+    this.#parts = parts;
+  }
+
+  /** This node refuses writes that need room. */
+  get groupFull(): boolean {
+    return this.#groupFull;
+  }
+
+  status(freeBytes: number): DiskStatus {
+    return { ...this.#own, freeBytes, stalls: this.stalls, refusing: this.groupFull };
+  }
+
+  get own(): DiskState {
+    return this.#own;
+  }
+
+  /** So many ticks have passed. */
+  tick(ticks: number): void {
+    const { space, core } = this.#parts;
+    const stalled = space.blocked || this.#flushHangs(ticks);
+    const { full } = space;
+    if (full !== this.#own.full || stalled !== this.#own.stalled) this.#changed({ full, stalled });
+    if (stalled && core.role === 'leader' && this.#othersCanLead() && core.resign()) {
+      this.#parts.logger.warn('Leadership given up: the disk is stalled');
+    }
+    this.#update();
+  }
+
+  onPeer(from: string, state: DiskState): void {
+    this.#peers.set(from, state);
+    this.#update();
+  }
+
+  onLinkUp(to: string): void {
+    this.#parts.tellPeer(to, this.#own);
+  }
+
+  /** The state of its disk is unknown now. */
+  onLinkDown(from: string): void {
+    this.#peers.delete(from);
+  }
+
+  #flushHangs(ticks: number): boolean {
+    const flush = this.#parts.flush();
+    if (flush === null || flush !== this.#flush) {
+      this.#flush = flush;
+      this.#flushTicks = 0;
+    } else {
+      this.#flushTicks += ticks;
+    }
+    return this.#flushTicks >= this.#parts.stallTicks;
+  }
+
+  /** The other voters that are up and not stalled are a majority. */
+  #othersCanLead(): boolean {
+    const { core, isUp } = this.#parts;
+    const { voters } = core.membership;
+    const isHealthy = (id: string): boolean =>
+      id !== core.id && isUp(id) && this.#peers.get(id)?.stalled !== true;
+    return voters.filter(isHealthy).length * 2 > voters.length;
+  }
+
+  #changed(own: DiskState): void {
+    const { core, logger, tellPeer, space } = this.#parts;
+    if (own.stalled && !this.#own.stalled) {
+      this.stalls++;
+      const why = space.blocked ? 'a write waits for room' : 'a flush hangs';
+      logger.warn('Disk is stalled: this node cannot vote, lead or acknowledge', { why });
+    } else if (this.#own.stalled && !own.stalled) {
+      logger.info('Disk is no longer stalled');
+    }
+    this.#own = own;
+    core.stalled = own.stalled;
+    for (const id of allMembers(core.membership)) if (id !== core.id) tellPeer(id, own);
+  }
+
+  #update(): void {
+    const { core } = this.#parts;
+    if (!this.#own.full && this.#peers.size === 0) {
+      this.#groupFull = false;
+      return;
+    }
+    const { voters } = core.membership;
+    let withRoom = 0;
+    for (const id of voters) if (!this.#isFull(id)) withRoom++;
+    // A node that is joining does not know the voters yet.
+    const noMajority = voters.length > 0 && withRoom * 2 <= voters.length;
+    this.#groupFull = this.#own.full || noMajority || this.#isFull(core.leader);
+  }
+
+  #isFull(id: string): boolean {
+    return id === this.#parts.core.id ? this.#own.full : (this.#peers.get(id)?.full ?? false);
+  }
+}

@@ -1,0 +1,73 @@
+// The errors that clients get from the group. UNKNOWN means that the command may or may not have
+// been executed; all others promise that it was not and never will be. At the end, the errors after
+// which this node cannot go on.
+
+import { OperationalError } from '../../base/errors.js';
+import { ErrorReply } from '../resp/reply.js';
+
+/** The write was not given to any leader. */
+export const CLUSTER_DOWN = new ErrorReply(
+  'CLUSTERDOWN No leader within the time limit; the command was not executed',
+);
+export const READ_TIMEOUT = new ErrorReply(
+  'CLUSTERDOWN No quorum confirmed the read within the time limit; use READONLY for local reads',
+);
+export const REMOVED = new ErrorReply(
+  'CLUSTERDOWN This node was removed from the cluster; the command was not executed. Connect to ' +
+    'another node',
+);
+export const SHUTTING_DOWN = new ErrorReply(
+  'CLUSTERDOWN This node is shutting down; the command was not executed',
+);
+export const BUSY = new ErrorReply(
+  'BUSY Too many writes are waiting on this node; the command was not executed',
+);
+export const BEHIND = new ErrorReply(
+  'CLUSTERDOWN This node is behind the others and is catching up; the command was not executed. ' +
+    'Connect to another node, or use READONLY for old data',
+);
+export const OUTGROWN = new ErrorReply(
+  'CLUSTERDOWN This replica has too little memory for the data and has stopped replicating; ' +
+    'the command was not executed. Connect to another node',
+);
+export const QUARANTINED = new ErrorReply(
+  "LOADING The data of this node differs from the majority's and is being replaced; the command " +
+    'was not executed. Connect to another node',
+);
+/** See own-cluster.ts. */
+export const PEERS_UNKNOWN = new ErrorReply(
+  'LOADING This node was alone and waits until its new peers have said whether they have data; the ' +
+    'command was not executed. Its log names those that are missing',
+);
+/** MISCONF is what Redis replies when it cannot write its append-only file. */
+export const DISK_FULL = new ErrorReply(
+  'MISCONF The disk is full: writes that need room are refused; the command was not executed. ' +
+    'Reads and deletes still work',
+);
+export const DISK_BLOCKED = new ErrorReply(
+  'MISCONF The disk of this node has no room left at all; the command was not executed',
+);
+export const UNKNOWN_OUTCOME = new ErrorReply(
+  'UNKNOWN outcome: the cluster did not answer in time; the write may or may not have been executed',
+);
+/** This node got the state after the write as a snapshot, so it never computed the reply. */
+export const UNKNOWN_RESULT = new ErrorReply(
+  'UNKNOWN outcome: the write was processed, but this node was behind and does not have its reply',
+);
+
+/** The numbers of this node's writes cannot continue those in the majority's data. */
+export function lostWrites(nodeId: string): OperationalError {
+  return new OperationalError(
+    'E_ORIGIN_LOST',
+    `${nodeId} answered writes that the majority does not have: its memory was damaged. Start it ` +
+      'again: it gets new data, and its writes begin a new sequence.',
+  );
+}
+
+/** The core found that entries or votes are lost which this node had acknowledged. */
+export function lostLog(fault: string, nodeId: string): OperationalError {
+  return new OperationalError(
+    'E_LOG_LOST',
+    `${nodeId} cannot vote any more: ${fault}. Its data directory was emptied or replaced`,
+  );
+}

@@ -1,0 +1,369 @@
+// One member of a Raft group, on its own directories and its own port for the other members: opens
+// them, learns who the members are, runs the group, and ends it in order. assemble.ts makes the
+// parts. A process needs nothing else to have another group.
+
+import { OperationalError } from '../../base/errors.js';
+import type { Logger } from '../../observe/logger.js';
+import { isDiskFull } from '../../platform/disk-fault.js';
+import { listenOrExplain } from '../../platform/listen.js';
+import type { Platform } from '../../platform/platform.js';
+import { waitUntil } from '../../platform/wait-until.js';
+import type { Catalogue } from '../commands/catalogue.js';
+import type { MemberIdentity, MemberProfile } from '../peer/handshake.js';
+import { PeerLinks } from '../peer/links.js';
+import { PeerNet } from '../peer/peer-net.js';
+import { allMembers, membershipOf } from '../raft/membership.js';
+import { rosterMember } from '../raft/roster.js';
+import type { Config } from '../settings/load.js';
+import type { LogStore } from '../storage/log-store.js';
+import { assemble, type GroupParts } from './assemble.js';
+import { Contact } from './boot/contact.js';
+import { forgetKey, type MemberSecurity, readSecurity, replaceKey } from './boot/member-key.js';
+import { type OpenedMember, openMember } from './boot/open-member.js';
+import { SeedNodes, seeksCluster } from './boot/seed-nodes.js';
+import { configuredMembers, type SettledMembers, settleMembers } from './boot/settle-members.js';
+import { type ReplicationLimits, tickMsOf } from './boot/start-core.js';
+import type { Group } from './group.js';
+import { formatAddress, formatMembers, formatRoster } from './membership/member-addresses.js';
+import { PeerCheck } from './membership/peer-check.js';
+import { PeerPort } from './peer-port.js';
+import { ServerPort } from './server-port.js';
+import { decodeEntry } from './writes/core-entry.js';
+
+/** Why this node must not go on with what its directories hold, and how it starts again. */
+export interface RestartOrder {
+  /** For the log. */
+  readonly reason: string;
+  /**
+   * `forget`: it belongs to no cluster any more, and waits to be taken into one. `rejoin`: it comes
+   * back into its cluster under a new UUID, as a learner.
+   */
+  readonly kind: 'forget' | 'rejoin';
+}
+
+export interface GroupMemberOptions {
+  readonly config: Config;
+  readonly limits: ReplicationLimits;
+  /** All commands; scripts may call some of them. */
+  readonly commands: Catalogue;
+  /** The highest feature level this program supports. */
+  readonly level: number;
+  readonly platform: Platform;
+  readonly profile: MemberProfile;
+  readonly logger: Logger;
+  /**
+   * Called when the directories are open, before another member hears of this node. Rejects if it
+   * could not serve clients.
+   */
+  readonly checkPorts: () => Promise<void>;
+  /** A turn begins: requests of clients that have arrived are to be handed in. */
+  readonly onTurnStart: () => void;
+  /** The replies to clients of one turn are complete: write them out. */
+  readonly onTurnEnd: () => void;
+  /** See Server.onGap. */
+  readonly onGap: () => void;
+  /** Calls abandon(), then starts another member on the same directories. */
+  readonly restart: (order: RestartOrder) => void;
+  /** Ends the process. */
+  readonly fatal: (error: unknown) => void;
+}
+
+const HAND_OVER_MS_MAX = 1000;
+const DRAIN_MS_MAX = 5000;
+const COMMIT_MS_MAX = 2000;
+const NO_MEMBERS = membershipOf([], []);
+
+/** Whether no cluster has taken this node in yet, and it has not begun to form one. */
+function isOutside({ admission, members, entries, snapshot }: OpenedMember): boolean {
+  const isEmpty = entries.length === 0 && snapshot === null;
+  return isEmpty && (members.length === 0 || admission === 'joining');
+}
+
+export class GroupMember {
+  readonly #options: GroupMemberOptions;
+  readonly #peers: PeerPort;
+  readonly #peerCheck: PeerCheck;
+  #opened: OpenedMember | null = null;
+  #security: MemberSecurity | null = null;
+  #net: PeerNet | null = null;
+  #links: PeerLinks | null = null;
+  #seeds: SeedNodes | null = null;
+  #group: ServerPort | null = null;
+  #stopping = false;
+  #waitsForRoom = true;
+  /** Resolves with false when this node stops and the end of its log finds no room. */
+  readonly #outOfRoom: Promise<boolean>;
+  #giveUpLog: () => void = () => {};
+
+  constructor(options: GroupMemberOptions) {
+    const { config, platform, logger, restart } = options;
+    const { clock } = platform;
+    const demandsTrust = (): boolean => this.#net?.demandsTrust ?? true;
+    const nodeId = config.raftNodeId;
+    this.#options = options;
+    this.#outOfRoom = new Promise((resolve) => {
+      this.#giveUpLog = () => resolve(false);
+    });
+    this.#peerCheck = new PeerCheck({
+      nodeId,
+      membership: () => this.parts?.core.membership ?? NO_MEMBERS,
+      committed: () => this.parts?.core.committedMembership ?? NO_MEMBERS,
+      demandsTrust,
+      now: () => clock.monotonic(),
+    });
+    this.#peers = new PeerPort({
+      nodeId,
+      peerCheck: this.#peerCheck,
+      demandsTrust,
+      logger: logger.child('peer'),
+      leaveCluster: () => {
+        const reason = 'a cluster lists this node as a member, and its own cluster is empty';
+        restart({ reason, kind: 'forget' });
+      },
+    });
+  }
+
+  /** Null until this node takes part in the group. */
+  get parts(): GroupParts | null {
+    return this.#peers.running;
+  }
+
+  /**
+   * Resolves when the group can be used, with null if stop() came first. Rejects with an
+   * OperationalError for what an operator can correct.
+   */
+  async start(): Promise<Group | null> {
+    const { config, logger, limits } = this.#options;
+    const opened = await openMember({
+      ...this.#options,
+      logPieceBytes: limits.logPieceBytes,
+      logger: logger.child('storage'),
+      fatal: (error) => {
+        this.#failed(error);
+        this.#giveUpLog();
+      },
+    });
+    this.#opened = opened;
+    await opened.space.start();
+    await this.#options.checkPorts();
+    const links = await this.#openLinks(opened);
+    if (config.raftEnabled) {
+      await listenOrExplain(config.raftAddr, '-raft-addr', (at) => links.listen(at));
+    }
+    if (seeksCluster(config) && isOutside(opened)) this.#seeds = this.#askSeeds();
+    const settled = await settleMembers(opened, config, logger, () => this.#awaitContact());
+    if (!settled?.joining) this.#seeds?.stop();
+    if (settled === null || this.#stopping) return null;
+    const parts = this.#assemble(opened, settled);
+    opened.entries = [];
+    this.#peers.running = parts;
+    this.#group = new ServerPort(parts);
+    parts.members.updateLinks();
+    parts.replica.start();
+    return this.#group;
+  }
+
+  /** Reads the secrets and certificates of the operator again. Rejects if one cannot be used. */
+  async reload(config: Config): Promise<void> {
+    if (this.#net === null) return;
+    const { platform, logger } = this.#options;
+    const { own } = this.#security!;
+    this.#useSecurity(await readSecurity(config, platform, logger, own));
+  }
+
+  /** To be called before drain(). Resolves when another member leads, if there is one that can. */
+  async handOver(): Promise<void> {
+    this.#stopping = true;
+    this.#peers.contact?.stopWaiting();
+    this.#seeds?.stop();
+    if (this.parts === null) return;
+    const { core, replica, clock, administration } = this.parts;
+    administration.sayStopping();
+    if (core.role !== 'leader' || !core.transferLeadership(null)) return;
+    replica.schedule();
+    const followsOther = (): boolean => core.role !== 'leader' && core.leader !== '';
+    const given = await waitUntil(clock, HAND_OVER_MS_MAX, followsOther);
+    if (given) this.#options.logger.child('raft').info('Leadership transferred');
+  }
+
+  /** Refuses new work and waits for the replies to what was accepted. */
+  async drain(): Promise<void> {
+    await this.#group?.drain(DRAIN_MS_MAX);
+  }
+
+  /** After drain(), with the clients gone: ends the group, with a last snapshot if `save`. */
+  async stop(save: boolean): Promise<void> {
+    this.#stopWaitingForRoom();
+    // The end of the log may never be committed, if there is no majority.
+    const last = save ? this.parts?.own.takeLast(COMMIT_MS_MAX) : undefined;
+    await Promise.race([last?.catch(() => {}), this.#outOfRoom]);
+    this.parts?.replica.stop();
+  }
+
+  /** Ends the group at once. What was accepted is answered: its outcome is unknown. */
+  abandon(): void {
+    this.#stopping = true;
+    this.#seeds?.stop();
+    this.#group?.abandon();
+    this.parts?.replica.stop();
+  }
+
+  /** After abandon(): leaves the directories as `order` says, for the node's next life. */
+  async setAside({ kind }: RestartOrder): Promise<void> {
+    const { config, platform } = this.#options;
+    const { stable } = this.#opened!;
+    const uuid = platform.entropy.uuid();
+    if (kind === 'rejoin') {
+      await stable.beginRejoin(config.raftNodeId, uuid);
+      return;
+    }
+    // Members that are behind may still refuse the old key as that of a removed member.
+    await forgetKey(config, platform.disk);
+    await stable.forget(uuid);
+  }
+
+  /** Resolves when nothing is using the files any more. */
+  async close(): Promise<void> {
+    this.#stopWaitingForRoom();
+    await this.#links?.close();
+    if (this.#opened === null) return;
+    const { store, stable } = this.#opened;
+    const closed = this.#closeStore(store).then(() => true);
+    if (!(await Promise.race([closed, this.#outOfRoom]))) await store.abandon();
+    await stable.close();
+  }
+
+  async #closeStore(store: LogStore): Promise<void> {
+    const { parts } = this;
+    if (parts !== null) {
+      parts.base.closed = true;
+      await parts.transfer.receiver.close();
+      await parts.own.close();
+      await parts.base.idle();
+    }
+    await store.close();
+  }
+
+  /** A write that waits for room on a full disk would keep the node from stopping: it fails now. */
+  #stopWaitingForRoom(): void {
+    this.#opened?.space.stop();
+    this.#waitsForRoom = false;
+  }
+
+  async #awaitContact(): Contact['result'] {
+    const { config, platform } = this.#options;
+    const graceMs = seeksCluster(config) ? null : config.raftBootstrapGrace;
+    const contact = new Contact(config.raftNodeId, graceMs, platform.clock);
+    this.#peers.contact = contact;
+    const result = await contact.result;
+    this.#peers.contact = null;
+    return result;
+  }
+
+  #askSeeds(): SeedNodes {
+    const { config, platform, profile, logger } = this.#options;
+    const { clock, entropy } = platform;
+    const { key } = this.#net!;
+    return new SeedNodes({
+      ...{ config, profile, clock, entropy, logger, key },
+      invited: (keys) => {
+        this.#peerCheck.invitedBy = keys;
+      },
+      isMember: () => {
+        const roster = this.parts?.core.membership.roster;
+        return roster !== undefined && rosterMember(roster, config.raftNodeId) !== null;
+      },
+    });
+  }
+
+  async #openLinks({ clusterId, roster, members }: OpenedMember): Promise<PeerLinks> {
+    const { config, platform, logger } = this.#options;
+    const { memberNet, memberKeys: keys, clock } = platform;
+    this.#peerCheck.clusterId = clusterId;
+    // Before there is a cluster it only has the addresses of the configuration.
+    if (roster.clusterId !== '') this.#peerCheck.storedRoster = roster;
+    const isNew = members.length === 0;
+    if (isNew && seeksCluster(config) && config.requirepass !== '') this.#peerCheck.invitedBy = [];
+    const security = await readSecurity(config, platform, logger);
+    const net = new PeerNet({
+      ...{ nodeId: config.raftNodeId, open: memberNet, keys, known: this.#peerCheck },
+      ...security,
+    });
+    this.#security = security;
+    this.#net = net;
+    this.#links = new PeerLinks({
+      ...{ nodeId: config.raftNodeId, net, clock, decodeEntry, events: this.#peers },
+      tickMs: tickMsOf(config),
+      self: () => this.#identity(),
+    });
+    return this.#links;
+  }
+
+  #useSecurity(security: MemberSecurity): void {
+    this.#net!.use(security.own, security.trust);
+    this.#security = security;
+  }
+
+  async #replaceKey(): Promise<string> {
+    const { config, platform } = this.#options;
+    const { own, trust } = this.#security!;
+    const next = await replaceKey(config, platform, own);
+    this.#useSecurity({ own: next, trust });
+    return this.#net!.key;
+  }
+
+  #assemble(opened: OpenedMember, settled: SettledMembers): GroupParts {
+    const { logger, restart } = this.#options;
+    const { stable, uuid } = opened;
+    const fatal = (error: unknown): void => this.#failed(error);
+    const { config } = this.#options;
+    const nodeId = config.raftNodeId;
+    return assemble({
+      ...this.#options,
+      ...{ opened, settled, links: this.#links!, net: this.#net!, peerCheck: this.#peerCheck },
+      logger: logger.child('raft'),
+      onCommitted: (roster) => {
+        const { clusterId } = roster;
+        this.#peerCheck.clusterId = clusterId;
+        const saved = [
+          stable.saveMembership(formatRoster(roster)),
+          stable.saveIdentity({ clusterId, nodeId, uuid }),
+        ];
+        Promise.all(saved).catch(fatal);
+      },
+      reset: (reason) => restart({ reason, kind: 'forget' }),
+      replaceKey: config.raftTlsKeyFile === '' ? () => this.#replaceKey() : null,
+      fatal,
+    });
+  }
+
+  /** Ends the process, unless a member of several can rejoin, or this node is stopping anyway. */
+  #failed(error: unknown): void {
+    const { fatal, restart, logger } = this.#options;
+    const lost = error instanceof OperationalError && error.code === 'E_LOG_LOST';
+    if (lost && allMembers(this.parts!.core.membership).length > 1) {
+      restart({ reason: error.message, kind: 'rejoin' });
+    } else if (!this.#waitsForRoom && isDiskFull(error)) {
+      logger.warn('The disk is full: stopping without the last writes', { path: error.path });
+    } else {
+      fatal(error);
+    }
+  }
+
+  /** What this node says of itself to other nodes. */
+  #identity(): MemberIdentity {
+    if (this.parts !== null) return this.parts.members.identity();
+    const { config, level, profile } = this.#options;
+    const { raftNodeId: nodeId, advertiseAddr, raftAdvertiseAddr } = config;
+    const { uuid, admission: standing } = this.#opened!;
+    const respAddress = formatAddress(advertiseAddr.host, advertiseAddr.port);
+    const raftAddress = formatAddress(raftAdvertiseAddr.host, raftAdvertiseAddr.port);
+    const { clusterId } = this.#peerCheck;
+    // This answer may be the last that another new node hears, and it compares the lists.
+    const members = formatMembers(configuredMembers(config));
+    return {
+      ...{ nodeId, uuid, clusterId, standing, level, respAddress, raftAddress, members },
+      ...profile,
+    };
+  }
+}

@@ -1,0 +1,298 @@
+// What the server can ask of the replicated group (server-port.ts implements it). Callbacks come in
+// the order of the calls, and never inside a call.
+
+import type { MemoryLimits } from '../../base/log-entry.js';
+import type { DataCopy, LogCopy } from '../backup/copy.js';
+import type { Machine } from '../machine/machine.js';
+import type { WriteBytes } from '../machine/payload.js';
+import type { AdminOutcome } from '../peer/admin-codec.js';
+import type { MemberProfile } from '../peer/handshake.js';
+import type { RefusalCounts } from '../peer/refusals.js';
+import type { SubscriptionKind } from '../peer/subscribers-codec.js';
+import type { LeaseStatus } from '../raft/types.js';
+import type { ErrorReply, Reply } from '../resp/reply.js';
+import type { LatencySummary } from '../storage/latency-window.js';
+
+/** A client's write. */
+export interface PendingWrite extends WriteBytes {
+  /** It has no time limit once it was sent, as long as there is a leader. */
+  readonly patient?: boolean;
+  /** Applying it takes no time to speak of, whatever the data are. */
+  readonly isQuick?: boolean;
+  /** Called right before this write is applied here: reads queued before it can run. */
+  beforeApply(): void;
+  /** Exactly one of the two is called. */
+  onApplied(reply: Reply): void;
+  onFailed(error: ErrorReply): void;
+}
+
+export interface PendingRead {
+  /** There is time to read the present state, which may turn out to be too old. */
+  runEarly?(): void;
+  /**
+   * A read of the machine's present state is linearizable. `earlyCounts`: so is what runEarly has
+   * read.
+   */
+  onReadable(earlyCounts: boolean): void;
+  onFailed(error: ErrorReply): void;
+}
+
+/** The profile is empty for a member that this node has not met. */
+export interface PeerInfo extends MemberProfile {
+  readonly id: string;
+  /** Raft address, `host:port`. */
+  readonly address: string;
+  /** Where clients reach it, `host:port`; empty if this node has not met it. */
+  readonly respAddress: string;
+  readonly connected: boolean;
+  /** ms since this node last heard from it; null for never. */
+  readonly silentMs: number | null;
+  /** How the leader sends to it; `unknown` at the others. */
+  readonly state: string;
+  readonly match: number;
+  /** Entries behind the leader's last one; 0 if unknown. */
+  readonly lag: number;
+}
+
+/** The stages of writes are measured while this node leads. */
+export type Latencies = Readonly<Record<'fsync' | keyof WriteStages, LatencySummary>>;
+
+export interface GroupStatus {
+  readonly enabled: boolean;
+  readonly nodeId: string;
+  readonly role: 'Leader' | 'Follower' | 'Candidate' | 'Learner';
+  readonly leaderId: string;
+  /** Where clients reach the leader, `host:port`; empty if unknown. */
+  readonly leaderAddress: string;
+  readonly term: number;
+  readonly commitIndex: number;
+  readonly appliedIndex: number;
+  readonly lastIndex: number;
+  readonly firstIndex: number;
+  /** This node is catching up and refuses clients (lag-monitor.ts). */
+  readonly behind: boolean;
+  /** It has not found out yet whether it is behind; writes wait. */
+  readonly unsure: boolean;
+  readonly voters: number;
+  readonly peers: readonly PeerInfo[];
+  /** Writes of clients of this node that other members got as leaders. */
+  readonly forwarded: ReadonlyMap<string, number>;
+  readonly elections: number;
+  readonly lease: LeaseStatus;
+  /** Connections and messages that this node refused, by cause. */
+  readonly peerRefusals: RefusalCounts;
+  /** Nodes that ask to join, and that an operator has to add; with their Raft addresses. */
+  readonly applicants: readonly Pick<PeerInfo, 'id' | 'address'>[];
+  /** Members that refuse this node, with their reasons. */
+  readonly refusedBy: ReadonlyMap<string, string>;
+  /** Comparison of the members' data at checkpoints. */
+  readonly integrity: IntegrityStatus;
+  readonly disk: DiskStatus;
+}
+
+/** How long writes are at each stage of their way. */
+export interface WriteStages {
+  /** Until they are in the log of the leader. */
+  readonly queue: LatencySummary;
+  /** Until the entry is on the disks of a majority. */
+  readonly commit: LatencySummary;
+  /** Until the leader has executed it. */
+  readonly apply: LatencySummary;
+}
+
+/**
+ * What is known of the members' digests at a checkpoint. open: too few of them. agreed: a majority
+ * of voters has this member's digest. differs: a majority has another one. split: all voters'
+ * digests are known, and no majority has the same.
+ */
+export type Verdict = 'open' | 'agreed' | 'differs' | 'split';
+
+export interface IntegrityStatus {
+  /** Empty, or why this member is in quarantine. */
+  readonly quarantine: string;
+  /** Newest checkpoint of which this member has a digest; 0 and empty for none. */
+  readonly checkpoint: number;
+  readonly digest: string;
+  readonly verdict: Verdict;
+  /** Checkpoints at which this member differed from the majority, since the start. */
+  readonly mismatches: number;
+  /** Checkpoints at which no majority agreed, since the start. */
+  readonly splits: number;
+}
+
+export interface DiskStatus {
+  /** Less room is free than disk_free_min. */
+  readonly full: boolean;
+  /** This node cannot make anything durable now. */
+  readonly stalled: boolean;
+  /** How often that was so since the start. */
+  readonly stalls: number;
+  /** This node refuses writes that need room. */
+  readonly refusing: boolean;
+  /** Infinity if unknown. */
+  readonly freeBytes: number;
+}
+
+/** One member as an operator sees it. */
+export interface MemberInfo extends PeerInfo {
+  /** Of its data directory; empty if no leader has seen it. */
+  readonly uuid: string;
+  /** Fingerprint of its public key; empty if no leader has seen it. */
+  readonly key: string;
+  /** `leaving`: a voter until the joint membership ends. */
+  readonly role: 'voter' | 'learner' | 'leaving';
+  readonly leader: boolean;
+  /** A learner becomes a voter by itself when it has caught up. */
+  readonly promote: boolean;
+  /** It is not connected since somebody has stopped it, as for maintenance. */
+  readonly stopped: boolean;
+}
+
+export interface MembershipStatus {
+  /** Empty while this node belongs to no cluster. */
+  readonly clusterId: string;
+  /** Of this node's data directory. */
+  readonly uuid: string;
+  /** Whether this node is a full member; see Admission of the core. */
+  readonly standing: 'new' | 'joining' | 'admitted' | 'removed';
+  /** The state of a membership change that is under way. */
+  readonly pending: 'none' | 'joint' | 'uncommitted';
+  /** The node that leadership is being transferred to; empty for none. */
+  readonly transferee: string;
+  /** Number of removed UUIDs, which may not join again. */
+  readonly removed: number;
+  readonly members: readonly MemberInfo[];
+}
+
+/** This node's names of one kind, each with its subscribers. */
+export type OwnSubscribers = (
+  kind: SubscriptionKind,
+) => Iterable<readonly [name: string, subscribers: { readonly size: number }]>;
+
+/** How many clients of the other members subscribe to what; it changes a moment after theirs do. */
+export interface SubscribersElsewhere {
+  /** Set by the server, for members that connect. */
+  own: OwnSubscribers;
+  /** This node has so many subscribers to `name` now. */
+  changed(kind: SubscriptionKind, name: string, count: number): void;
+  countOf(kind: SubscriptionKind, name: string): number;
+  /** Subscriptions to patterns that match the channel. */
+  countMatching(channel: string): number;
+  /** A name may come several times. */
+  names(kind: SubscriptionKind): Iterable<string>;
+}
+
+/** What each member says of itself. */
+export interface Reports {
+  /** Set by the server: what this node says when it is asked for `what`. */
+  own: (what: string) => string;
+  /** By member. Those that cannot be reached, or do not answer soon, are missing. Never rejects. */
+  ask(what?: string): Promise<ReadonlyMap<string, string>>;
+}
+
+export interface Group {
+  readonly machine: Machine;
+  /** The time by which keys expire, ms since 1970 (cluster-time.ts). */
+  now(): number;
+  /**
+   * Keys that have expired by this time stay gone for all clients, although no entry has it yet; 0
+   * if there are other members. `now`: from `now()`, which has just been called.
+   */
+  certainTime(now: number): number;
+  readonly subscribers: SubscribersElsewhere;
+  readonly reports: Reports;
+  readonly appliedIndex: number;
+  /** The error for commands that need room on the disk; null if there is room. */
+  readonly growthRefusal: ErrorReply | null;
+  /**
+   * Memory is exhausted: commands flagged `denyoom` are refused, here and in the entries that this
+   * node makes as the leader. The server sets it.
+   */
+  outOfMemory: boolean;
+  /** Sets the limits for the entries that this node makes as the leader. */
+  limitMemory(limits: MemoryLimits): void;
+  /** Bytes of data that fit on this node, and on every voter (capacity.ts). */
+  readonly capacities: { readonly own: number; readonly hardLimit: number };
+  /**
+   * As the leader this node lets keys expire in time. Without it they expire with the next write,
+   * or with `expireNow`. For tests.
+   */
+  expiresInTime: boolean;
+  expireNow(): void;
+  /** This node is the leader. */
+  readonly leads: boolean;
+  /** This node was removed from its cluster. */
+  readonly removed: boolean;
+  /** Empty if no leader is known. */
+  readonly leaderId: string;
+  /** Called once, before the first linearizable read: this node knows the state of the cluster. */
+  onCurrent: () => void;
+  /** A linearizable read may run at once: this is a group of one, or the lease is valid. */
+  readonly canReadNow: boolean;
+  /** Bytes of this node's writes that are not applied yet. */
+  readonly waitingBytes: number;
+  write(write: PendingWrite): void;
+  read(read: PendingRead): void;
+  /**
+   * The error for every command that uses data, while this node's data is wrong, or another
+   * node may have the data (own-cluster.ts); else null.
+   */
+  readonly quarantine: ErrorReply | null;
+  /** The error for every write; null if writes are accepted. */
+  refusal(): ErrorReply | null;
+  status(): GroupStatus;
+  /** Sorts thousands of samples. */
+  latencies(): Latencies;
+  membership(): MembershipStatus;
+  /** Executes an operator's request (administration.ts). Never rejects. */
+  administer(words: readonly string[]): Promise<AdminOutcome>;
+  /**
+   * Takes a snapshot on this node, at full speed if `hurried`. Rejects if one is running or it
+   * fails.
+   */
+  snapshot(hurried: boolean): Promise<void>;
+  /** A copy of this node's data for a backup. Rejects if that is being replaced. */
+  copy(): Promise<DataCopy>;
+  /** The log after an entry that a backup has already. */
+  copyLog(stored: number): LogCopy;
+
+  /** Null unless a snapshot is being written. */
+  readonly snapshotBacklog: SnapshotBacklog | null;
+  /** Stops the snapshot that is being written; false if there is none. */
+  cancelSnapshot(): boolean;
+  /**
+   * Writes this node's keys to a file, for Redis or for Valkey 9. `begun` is called at the moment
+   * whose state it has. Waits for a snapshot that runs; rejects if it fails.
+   */
+  writeKeys(isForValkey: boolean, begun: () => void): Promise<KeyFile>;
+  persistence(): PersistenceStatus;
+}
+
+/** What writes have piled up since a snapshot began. */
+export interface SnapshotBacklog {
+  /** Old values of changed keys, kept until the snapshot reaches them. */
+  readonly copiedBytes: number;
+  readonly logBytes: number;
+}
+
+/** In RDB format. */
+export interface KeyFile {
+  readonly bytes: number;
+  read(position: number, length: number): Promise<Buffer>;
+  remove(): Promise<void>;
+}
+
+export interface PersistenceStatus {
+  readonly snapshotRunning: boolean;
+  readonly lastSnapshotAt: number;
+  readonly lastSnapshotOk: boolean;
+  readonly lastSnapshotMs: number;
+  /** Snapshots that failed since the start. */
+  readonly snapshotFailures: number;
+  readonly logBytes: number;
+  /** Bytes of log that are kept although the snapshot replaces them. */
+  readonly historyBytes: number;
+  readonly snapshotBytes: number;
+  readonly fsync: 'every' | 'interval' | 'none';
+  readonly pendingFsync: number;
+}

@@ -1,0 +1,360 @@
+// Executes the operator's requests (RAFT.*). The leader executes them; any other node passes them
+// on to the leader (leader-requests.ts), unless they are about itself (own-operations.ts). A
+// membership change is answered when it is committed. One change runs at a time; the core refuses a
+// second one.
+
+import { waitUntil } from '../../../platform/wait-until.js';
+import {
+  type AdminOutcome,
+  type AdminRequest,
+  type AdminResponse,
+  encodeAdminRequest,
+  encodeAdminResponse,
+  faultOfWords,
+} from '../../peer/admin-codec.js';
+import type { GreetedMember, Refusal } from '../../peer/handshake.js';
+import type { MemberAddress } from '../../peer/links.js';
+import { allMembers, isJoint } from '../../raft/membership.js';
+import { rosterMember } from '../../raft/roster.js';
+import type { Membership, MembershipRefusal } from '../../raft/types.js';
+import { type Capacities, reportedCapacity } from '../capacity.js';
+import { askToJoin } from './join-request.js';
+import type { LeaderChanges } from './leader-changes.js';
+import { done, LeaderRequests, refused, unknown } from './leader-requests.js';
+import { formatAddress, parseAddress } from './member-addresses.js';
+import { MemberReports, REPORT } from './member-reports.js';
+import type { Facts } from './membership-plan.js';
+import {
+  faultOf,
+  type Newcomer,
+  type Plan,
+  planAdd,
+  planAddAll,
+  planDemote,
+  planPromote,
+  planReadmit,
+  planRemove,
+  planReplace,
+} from './membership-requests.js';
+import { OwnOperations, type OwnOperationsParts } from './own-operations.js';
+import { untrusted } from './peer-check.js';
+
+export interface AdministrationParts extends OwnOperationsParts {
+  readonly capacities: Capacities;
+  readonly changes: LeaderChanges;
+}
+
+/** How long the leader waits for a change to be committed. */
+const COMMIT_MS = 15_000;
+/** How long a deposed leader waits to learn whether its change committed. */
+const DEPOSED_MS = 1000;
+/** How long a change waits for all members to be alive: a new leader has not heard them all yet. */
+const ALIVE_MS = 1000;
+
+interface Operation {
+  /** Least and most arguments. */
+  readonly args: readonly [number, number];
+  readonly run: (self: Administration, args: readonly string[]) => Promise<AdminOutcome>;
+  /** Whether the membership is as the request wants it; absent where that cannot be told. */
+  readonly isDone?: (membership: Membership, args: readonly string[]) => boolean;
+}
+
+const OPERATIONS: ReadonlyMap<string, Operation> = new Map<string, Operation>([
+  [
+    'addpeer',
+    {
+      args: [2, 3],
+      run: (self, [id, address, key]) => self.add(id!, address!, key),
+      isDone: ({ roster }, [id, address]) => rosterMember(roster, id!)?.address === address,
+    },
+  ],
+  [
+    'removepeer',
+    {
+      args: [1, 1],
+      run: (self, [id]) => self.change((now, facts) => planRemove(now, facts, id!)),
+      isDone: (membership, [id]) => !allMembers(membership).includes(id!),
+    },
+  ],
+  [
+    'promote',
+    {
+      args: [1, 1],
+      run: (self, [id]) => self.change((now, facts) => planPromote(now, facts, id!)),
+      isDone: ({ voters, roster }, [id]) =>
+        voters.includes(id!) || (rosterMember(roster, id!)?.promote ?? false),
+    },
+  ],
+  [
+    'demote',
+    {
+      args: [1, 1],
+      run: (self, [id]) => self.change((now, facts) => planDemote(now, facts, id!)),
+      isDone: ({ learners, roster }, [id]) =>
+        learners.includes(id!) && rosterMember(roster, id!)?.promote === false,
+    },
+  ],
+  [
+    'replace',
+    {
+      args: [3, 3],
+      run: (self, [old, id, address]) => self.replace(old!, id!, address!),
+      isDone: (membership, [old, id, address]) =>
+        !allMembers(membership).includes(old!) &&
+        rosterMember(membership.roster, id!)?.address === address,
+    },
+  ],
+  ['readmit', { args: [1, 2], run: (self, [id, address]) => self.readmit(id!, address) }],
+  ['transfer', { args: [0, 1], run: (self, [id]) => self.transfer(id ?? null) }],
+  ['listpeers', { args: [0, 0], run: async (self) => done(self.list()) }],
+]);
+
+/** What a member says that somebody stops. Nobody answers. */
+const STOPPING = 'stopping';
+
+const NOT_LEADER: AdminOutcome = {
+  outcome: 'refused',
+  text: 'the leader has just changed: ask again',
+  moved: true,
+};
+const DEPOSED: AdminOutcome = {
+  ...unknown('the leader was deposed before the change was committed'),
+  moved: true,
+};
+
+/** What the core's refusals mean to the operator. */
+const CORE_REFUSALS: Readonly<Record<Exclude<MembershipRefusal, 'not leader'>, string>> = {
+  'leadership is being transferred': 'leadership is being transferred: ask again in a moment',
+  'another change is in progress':
+    'another membership change is in progress: ask again when RAFT.LISTPEERS shows that it is over',
+  'leader has not committed in its term yet':
+    'the leader is new and has not committed anything yet: ask again in a moment',
+  'no voters would remain': 'no voters would remain',
+  'nothing to change': 'the membership is already like that',
+};
+
+export class Administration {
+  readonly #parts: AdministrationParts;
+  readonly #requests: LeaderRequests;
+  readonly #own: OwnOperations;
+  readonly #send: (to: string, request: AdminRequest) => void;
+  readonly reports: MemberReports;
+  #lastId = 0;
+
+  constructor(parts: AdministrationParts) {
+    this.#parts = parts;
+    const { nodeId, clock, core, links, schedule } = parts;
+    this.#own = new OwnOperations(parts);
+    this.#send = (to, request) => {
+      links.sendFrame(to, encodeAdminRequest(request));
+      schedule();
+    };
+    const asking = { nodeId, clock, newId: () => ++this.#lastId, send: this.#send };
+    this.#requests = new LeaderRequests({
+      ...asking,
+      leader: () => (core.role === 'leader' || links.isUp(core.leader) ? core.leader : ''),
+      execute: (words, again) => this.#execute(words, again),
+    });
+    this.reports = new MemberReports({
+      ...asking,
+      others: () => allMembers(core.membership).filter((id) => id !== nodeId && links.isUp(id)),
+    });
+  }
+
+  /** A request of a client of this node. Never rejects. */
+  async run(words: readonly string[]): Promise<AdminOutcome> {
+    const [word = '', id = ''] = words;
+    const fault = faultOfWords(words);
+    if (fault !== null) return refused(fault);
+    return this.#own.run(word, id) ?? this.#requests.ask(words);
+  }
+
+  async onRequest(from: string, { id, words, again }: AdminRequest): Promise<void> {
+    const { links, schedule, members } = this.#parts;
+    if (words[0] === STOPPING) {
+      members.stopping.add(from);
+      return;
+    }
+    const isReport = words[0] === REPORT;
+    const outcome = isReport
+      ? done(this.reports.own(words[1] ?? ''))
+      : await this.#execute(words, again ?? false);
+    links.sendFrame(from, encodeAdminResponse({ id, ...outcome }));
+    schedule();
+  }
+
+  /** Tells the others that this node is not about to fail. */
+  sayStopping(): void {
+    for (const { id, connected } of this.#parts.members.list()) {
+      if (connected && id !== this.#parts.nodeId) {
+        this.#send(id, { id: ++this.#lastId, words: [STOPPING] });
+      }
+    }
+    // There may be no further turn.
+    this.#parts.links.flush();
+  }
+
+  onResponse(response: AdminResponse): void {
+    this.#requests.onResponse(response);
+    this.reports.onResponse(response);
+  }
+
+  linkDown(nodeId: string): void {
+    this.#requests.linkDown(nodeId);
+  }
+
+  /** Called often: passes requests on to a new leader. */
+  poll(): void {
+    this.#requests.follow();
+  }
+
+  /** `again`: an earlier leader may have executed the request. */
+  async #execute(words: readonly string[], again: boolean): Promise<AdminOutcome> {
+    const { logger, core } = this.#parts;
+    if (core.role !== 'leader') return NOT_LEADER;
+    const [word = '', ...args] = words;
+    const operation = OPERATIONS.get(word);
+    if (operation === undefined) return refused(`unknown request ${word.slice(0, 64)}`);
+    const [least, most] = operation.args;
+    if (args.length < least || args.length > most) return refused(`wrong arguments for ${word}`);
+    const before = again ? await this.#earlierOutcome(operation, args) : null;
+    const outcome = before ?? (await operation.run(this, args));
+    if (word !== 'listpeers') logger.info('Administration', { words: words.join(' '), ...outcome });
+    return outcome;
+  }
+
+  /** Null if the request is still to be executed. */
+  async #earlierOutcome({ isDone }: Operation, args: readonly string[]) {
+    if (isDone === undefined) return null;
+    const { core, clock } = this.#parts;
+    // A change of the earlier leader may still be committed, or be lost.
+    await waitUntil(clock, COMMIT_MS, () => core.role !== 'leader' || core.membershipSettled);
+    if (!core.membershipSettled) return DEPOSED;
+    return isDone(core.membership, args) ? done('OK') : null;
+  }
+
+  list(): string {
+    return JSON.stringify(this.#parts.members.list());
+  }
+
+  /** `expected`: the fingerprint of the node's key, if it is known. */
+  async add(id: string, address: string, expected?: string): Promise<AdminOutcome> {
+    const newcomer = await this.#ask(id, address);
+    if (typeof newcomer === 'string') return refused(newcomer);
+    const { key } = newcomer;
+    if (key !== (expected ?? key)) return refused(`the node at ${address} has another key, ${key}`);
+    const outcome = await this.change((membership) => planAdd(membership, newcomer));
+    if (outcome.outcome !== 'done') return outcome;
+    return done(
+      `${id} is a learner now and becomes a voter by itself when it has caught up; its key is ${key}`,
+    );
+  }
+
+  /** Adds all of these nodes, or none: each has to say first that it has no data. */
+  async addAll(nodes: readonly MemberAddress[]): Promise<AdminOutcome> {
+    const answers = await Promise.all(
+      nodes.map(({ id, host, port }) => this.#ask(id, formatAddress(host, port))),
+    );
+    const faults = answers.filter((answer) => typeof answer === 'string');
+    if (faults.length > 0) return refused(faults.join('; '));
+    const newcomers = answers.filter((answer) => typeof answer !== 'string');
+    return this.change((membership) => planAddAll(membership, newcomers));
+  }
+
+  /** `address`: where the member is now, if not where it was. */
+  async readmit(id: string, address = this.#parts.members.addressOf(id)): Promise<AdminOutcome> {
+    const { membership: now } = this.#parts.core;
+    if (rosterMember(now.roster, id) === null) {
+      return refused(`${id} is not a member; the members are ${allMembers(now).join(', ')}`);
+    }
+    const to = parseAddress(id, address);
+    if (to === null) return refused(`${id} ${address}: expected an id and host:port`);
+    const answer = await this.#askToJoin(to);
+    if (typeof answer === 'string') return refused(answer);
+    const { uuid, key } = answer;
+    const node = { id, uuid, key, address };
+    const outcome = await this.change((membership, facts) => planReadmit(membership, facts, node));
+    return outcome.outcome === 'done'
+      ? done(`${id} is a member again; its key is ${key}`)
+      : outcome;
+  }
+
+  async replace(old: string, id: string, address: string): Promise<AdminOutcome> {
+    const newcomer = await this.#ask(id, address);
+    if (typeof newcomer === 'string') return refused(newcomer);
+    return this.change((membership, facts) => planReplace(membership, facts, old, newcomer));
+  }
+
+  /** Asks the node at the address who it is, unless it cannot be added anyway. */
+  async #ask(id: string, address: string): Promise<Newcomer | string> {
+    const { core } = this.#parts;
+    const to = parseAddress(id, address);
+    if (to === null) return `${id} ${address}: expected an id and host:port`;
+    const fault = faultOf(core.membership, { id, uuid: '', address });
+    if (fault !== null) return fault;
+    const answer = await this.#askToJoin(to);
+    if (typeof answer === 'string') return answer;
+    // The operator's address counts: the node's own may not be reachable from here.
+    return { id, uuid: answer.uuid, key: answer.key, address };
+  }
+
+  /** The operator vouches for the address, but where there is a secret, the node must know it. */
+  async #askToJoin(to: MemberAddress): Promise<GreetedMember | string> {
+    const { members, net, clock, nodeId, capacities } = this.#parts;
+    const check = (node: GreetedMember): Refusal | null =>
+      node.trusted || !net.demandsTrust ? null : untrusted(node.nodeId, nodeId);
+    const answer = await askToJoin({ to, self: () => members.invitation(to), check, net, clock });
+    if (typeof answer === 'string') return answer;
+    return capacities.refusal(to.id, reportedCapacity(answer)) ?? answer;
+  }
+
+  async change(plan: (membership: Membership, facts: Facts) => Plan): Promise<AdminOutcome> {
+    const { core, changes, schedule, clock } = this.#parts;
+    await waitUntil(clock, ALIVE_MS, () => changes.allAlive());
+    if (core.role !== 'leader') return NOT_LEADER;
+    if (isJoint(core.membership)) return refused(CORE_REFUSALS['another change is in progress']);
+    const planned = plan(core.membership, changes.facts);
+    if (typeof planned === 'string') return refused(planned);
+    const { what, member } = planned;
+    const entry = changes.propose(planned);
+    if (entry === 'not leader') return NOT_LEADER;
+    if (typeof entry === 'string') return refused(CORE_REFUSALS[entry]);
+    this.#parts.logger.info(what, { member, index: entry.index });
+    schedule();
+    return this.#committed(entry.index, entry.term);
+  }
+
+  /** Waits for the end of the change that begins at this entry, with its joint steps. */
+  async #committed(index: number, term: number): Promise<AdminOutcome> {
+    const { core, clock } = this.#parts;
+    const isOver = (): boolean => core.commitIndex >= index && !isJoint(core.committedMembership);
+    const leads = (): boolean => core.role === 'leader' && core.term === term;
+    await waitUntil(clock, COMMIT_MS, () => isOver() || !leads());
+    if (!leads()) await waitUntil(clock, DEPOSED_MS, isOver);
+    if (isOver()) {
+      return core.isCommitted(index, term)
+        ? done('OK')
+        : refused('another leader replaced the change');
+    }
+    return leads() ? unknown('the change was not committed in time') : DEPOSED;
+  }
+
+  async transfer(to: string | null): Promise<AdminOutcome> {
+    const { core, clock, schedule, nodeId, changes } = this.#parts;
+    const fault = changes.transferFault(to);
+    if (fault !== null) return refused(fault);
+    const { term } = core;
+    if (!core.transferLeadership(to)) return refused('no other voter can be reached');
+    const target = core.status().transferee;
+    schedule();
+    await waitUntil(clock, COMMIT_MS, () => {
+      return core.role !== 'leader' || core.status().transferee === '';
+    });
+    if (core.role === 'leader' && core.term === term) {
+      return refused(
+        `${target} did not take over within an election timeout; ${nodeId} is still the leader`,
+      );
+    }
+    return done('OK');
+  }
+}

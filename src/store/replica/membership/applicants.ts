@@ -1,0 +1,105 @@
+// Empty nodes that are no members and name members of this cluster as their peers: all nodes were
+// given the same list, and it has one entry too few. Such a node is taken in by itself if it proves
+// the secret of the cluster, or if all nodes are on this machine and there is no data yet. It is
+// not if anybody was ever removed, since it may be that node. Then the operator has to add it.
+
+import { isLoopback } from '../../../config/endpoint.js';
+import { parseNodeId } from '../../../config/peers.js';
+import { Wrong } from '../../../config/problem.js';
+import { type Hello, type Refusal, refusalOf } from '../../peer/handshake.js';
+import type { MemberAddress } from '../../peer/links.js';
+import { allMembers } from '../../raft/membership.js';
+import type { GroupStatus } from '../group.js';
+import type { GroupContext } from '../group-context.js';
+import type { Administration } from './administration.js';
+import { formatAddress, parseAddress, parseMembers } from './member-addresses.js';
+import type { Members } from './members.js';
+import { hasData } from './own-cluster.js';
+
+export interface ApplicantsParts extends GroupContext {
+  readonly administration: Pick<Administration, 'run'>;
+  readonly members: Members;
+}
+
+/** Refused nodes greet twice a second: one that has been silent for longer is gone. */
+const FRESH_MS = 5000;
+/** Between two attempts to take nodes in. */
+const PAUSE_MS = 1000;
+const APPLICANTS_MAX = 16;
+
+interface Applicant extends MemberAddress {
+  /** Monotonic ms. */
+  readonly at: number;
+}
+
+export class Applicants {
+  readonly #parts: ApplicantsParts;
+  /** Those that the operator has to add, by id. */
+  readonly #waiting = new Map<string, Applicant>();
+  #adding = false;
+  #addAt = 0;
+
+  constructor(parts: ApplicantsParts) {
+    this.#parts = parts;
+  }
+
+  /** The nodes that wait for the operator. */
+  get waiting(): GroupStatus['applicants'] {
+    const { clock, core } = this.#parts;
+    const since = clock.monotonic() - FRESH_MS;
+    const members = allMembers(core.membership);
+    return [...this.#waiting.values()]
+      .filter(({ id, at }) => at > since && !members.includes(id))
+      .map(({ id, host, port }) => ({ id, address: formatAddress(host, port) }));
+  }
+
+  /**
+   * A node was refused, since it is no member. Returns what it is told instead if it is about to
+   * become one; null if not.
+   */
+  refused(hello: Hello): Refusal | null {
+    const { core, nodeId, clock } = this.#parts;
+    const members = allMembers(core.membership);
+    const applicant = applicantOf(hello);
+    if (applicant === null || hello.to !== nodeId || members.includes(applicant.id)) return null;
+    const peers = (parseMembers(hello.members) ?? []).map(({ id }) => id);
+    const isOurs = peers.every((id) => id === applicant.id || members.includes(id));
+    if (!isOurs || members.length === 1 || !this.#mayJoin(hello, applicant)) {
+      this.#waiting.delete(applicant.id);
+      if (this.#waiting.size < APPLICANTS_MAX) {
+        this.#waiting.set(applicant.id, { ...applicant, at: clock.monotonic() });
+      }
+      return null;
+    }
+    // It greets the leader too, if it knows it.
+    if (core.leader === nodeId || !peers.includes(core.leader)) void this.#add(applicant);
+    return refusalOf(`${applicant.id} joins as soon as this cluster has a leader`, 'again');
+  }
+
+  #mayJoin({ trusted }: Hello, { host }: MemberAddress): boolean {
+    const { core, machine, members } = this.#parts;
+    if (core.membership.roster.removed.length > 0) return false;
+    if (trusted) return true;
+    const hosts = allMembers(core.membership).map((id) => members.endpointOf(id)?.host ?? '');
+    return [host, ...hosts].every(isLoopback) && !hasData(core, machine);
+  }
+
+  async #add({ id, host, port }: MemberAddress): Promise<void> {
+    const { core, clock, administration, logger } = this.#parts;
+    if (this.#adding || core.leader === '' || clock.monotonic() < this.#addAt) return;
+    this.#adding = true;
+    const address = formatAddress(host, port);
+    const { outcome, text } = await administration.run(['addpeer', id, address]);
+    this.#adding = false;
+    this.#addAt = clock.monotonic() + PAUSE_MS;
+    if (outcome === 'done') {
+      logger.info('A node that no member names as its peer joins', { node: id, address });
+    } else logger.warn('A node that no member names as its peer cannot join yet', { reason: text });
+  }
+}
+
+/** Null if the node is in a cluster, or has data, or an operator could not add it as it is. */
+function applicantOf({ nodeId, raftAddress, standing, clusterId }: Hello): MemberAddress | null {
+  if (standing !== 'new' || clusterId !== '' || parseNodeId(nodeId) instanceof Wrong) return null;
+  return parseAddress(nodeId, raftAddress);
+}

@@ -1,0 +1,157 @@
+// Holds back the first election of a new cluster until every member that this node was started with
+// has said that it is empty. Two nodes that lost their disks would otherwise be a majority, and
+// form a second cluster beside the one node that has the data.
+
+import type { LoggedRecord } from '../../../base/log-entry.js';
+import type { LogFields, Logger } from '../../../observe/logger.js';
+import type { Clock } from '../../../platform/clock.js';
+import type { MemberAddress } from '../../peer/links.js';
+import type { RaftCore } from '../../raft/core.js';
+import { formatAddress, parseMembers } from './member-addresses.js';
+import type { LastGreeting, PeerCheck } from './peer-check.js';
+
+export interface FormationParts {
+  readonly nodeId: string;
+  readonly core: RaftCore<LoggedRecord>;
+  readonly peerCheck: PeerCheck;
+  readonly clock: Clock;
+  readonly logger: Logger;
+  /** The members this node was started with. */
+  readonly known: readonly MemberAddress[];
+  /** The operator says that these will not come. */
+  readonly without: readonly string[];
+}
+
+/** Between two lines that say the same about whom this node waits for, at first and at most. */
+const SAY_MS = 10_000;
+const SAY_MS_MAX = 300_000;
+/** Members that start together find each other within this time. */
+const QUIET_MS = 2000;
+/** A cluster that asks a node to join has added it within this time, or asks again. */
+const INVITED_MS = 15_000;
+
+export class Formation {
+  readonly #parts: FormationParts;
+  #sayAt: number;
+  /** What the last line said. */
+  #said = '';
+  #allowed = true;
+  /** The cluster that asked this node to join, and until when it waits for it, monotonic ms. */
+  #invitedBy = '';
+  #invitedUntil = 0;
+  /** Between the last reason that was logged and the same again. */
+  #pauseMs = SAY_MS;
+
+  constructor(parts: FormationParts) {
+    this.#parts = parts;
+    this.#sayAt = parts.clock.monotonic() + QUIET_MS;
+    this.poll();
+  }
+
+  /**
+   * A cluster asks this node to join: it forms and joins no other one meanwhile. Returns the
+   * cluster that came before, if there is one.
+   */
+  invite(clusterId: string): string {
+    const now = this.#parts.clock.monotonic();
+    if (now < this.#invitedUntil && clusterId !== this.#invitedBy) return this.#invitedBy;
+    this.#invitedBy = clusterId;
+    this.#invitedUntil = now + INVITED_MS;
+    this.poll();
+    return '';
+  }
+
+  /** Called at each tick. */
+  poll(): void {
+    const { core, clock } = this.#parts;
+    const missing = this.#isOver() ? [] : this.#missing();
+    const isInvited = clock.monotonic() < this.#invitedUntil;
+    const allowed = missing.length === 0 && !isInvited;
+    if (allowed !== this.#allowed) core.mayBootstrap = allowed;
+    this.#allowed = allowed;
+    if (missing.length > 0) this.#say(missing);
+  }
+
+  /** Less and less often, and at once when the reason is another one. */
+  #say(missing: readonly MemberAddress[]): void {
+    const { clock, logger } = this.#parts;
+    const now = clock.monotonic();
+    if (now < this.#sayAt && this.#said === '') return;
+    const [why, fields] = this.#why(missing);
+    const said = JSON.stringify([why, fields]);
+    if (now < this.#sayAt && this.#said === said) return;
+    this.#pauseMs = this.#said === said ? Math.min(2 * this.#pauseMs, SAY_MS_MAX) : SAY_MS;
+    this.#sayAt = now + this.#pauseMs;
+    this.#said = said;
+    logger.warn(why, fields);
+  }
+
+  /** There is a cluster, with or without this node. */
+  #isOver(): boolean {
+    const { core } = this.#parts;
+    return core.admission !== 'new' || core.lastIndex > 0;
+  }
+
+  /** Members that have not said that they are empty and count on the same members. */
+  #missing(): MemberAddress[] {
+    const { known, without, nodeId, peerCheck } = this.#parts;
+    return known.filter(({ id }) => {
+      if (id === nodeId) return false;
+      const greeting = peerCheck.lastGreeting(id);
+      // One that answers is not lost, whatever the operator thought.
+      if (greeting === null) return !without.includes(id);
+      return hasData(greeting) || !this.#hasSameList(greeting);
+    });
+  }
+
+  /** With lists that only overlap, there could be a majority of each. */
+  #hasSameList({ members }: LastGreeting): boolean {
+    const theirs = idsOf(parseMembers(members) ?? []);
+    return theirs === idsOf(this.#parts.known);
+  }
+
+  #why(missing: readonly MemberAddress[]): [why: string, fields: LogFields] {
+    const { peerCheck, known } = this.#parts;
+    const greeted = missing.flatMap(({ id }) => peerCheck.lastGreeting(id) ?? []);
+    if (greeted.some(hasData)) {
+      const withData = missing.filter(({ id }) => {
+        const greeting = peerCheck.lastGreeting(id);
+        return greeting !== null && hasData(greeting);
+      });
+      const next = 'see "Lost or damaged data" in docs/members.md if it does not';
+      return [
+        'Another member has data: this node waits until its cluster takes it in',
+        { members: namesOf(withData), next },
+      ];
+    }
+    const [refusal] = missing.flatMap(({ id }) => peerCheck.refusals.get(id) ?? []);
+    const [other] = greeted.filter(({ members }) => members !== '');
+    if (refusal === undefined && other !== undefined) {
+      const next = 'start all of them with the same list (raft-peers, HELIOS_RAFT_PEERS)';
+      return [
+        'No first election yet: the nodes were started with different peers',
+        { here: namesOf(known), there: other.members, next },
+      ];
+    }
+    const start = 'start them; -raft-form-without=ID goes on without one that will never come';
+    return [
+      'No first election yet: some members have not said that they have no data',
+      { missing: namesOf(missing), next: refusal ?? start },
+    ];
+  }
+}
+
+function hasData({ standing, clusterId }: LastGreeting): boolean {
+  return standing !== 'new' || clusterId !== '';
+}
+
+function idsOf(members: readonly MemberAddress[]): string {
+  return members
+    .map(({ id }) => id)
+    .sort()
+    .join();
+}
+
+function namesOf(members: readonly MemberAddress[]): string {
+  return members.map(({ id, host, port }) => `${id} (${formatAddress(host, port)})`).join(', ');
+}

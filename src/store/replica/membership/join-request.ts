@@ -1,0 +1,70 @@
+// Asks the node at an address who it is and whether it can join this cluster. A node that has to
+// leave its own empty cluster of one first answers `again`, and is asked until it has.
+
+import type { Clock } from '../../../platform/clock.js';
+import { Dialer } from '../../peer/dialer.js';
+import {
+  type GreetedMember,
+  type MemberIdentity,
+  type Refusal,
+  unknownHost,
+} from '../../peer/handshake.js';
+import type { MemberAddress } from '../../peer/links.js';
+import type { PeerNet } from '../../peer/peer-net.js';
+
+/** How long a node has to answer, and to leave its own cluster of one. */
+const ANSWER_MS = 10_000;
+/** How long to wait if nothing at all answers at the address. */
+const SILENCE_MS = 4000;
+
+export interface JoinRequest {
+  readonly to: MemberAddress;
+  /** This node's greeting, with the new node among the members. */
+  readonly self: () => MemberIdentity;
+  /** Null if the node that answers may join. */
+  readonly check: (member: GreetedMember) => Refusal | null;
+  readonly net: PeerNet;
+  readonly clock: Clock;
+}
+
+/** Resolves with the node's identity, or with the reason why there is none. Never rejects. */
+export function askToJoin(request: JoinRequest): Promise<GreetedMember | string> {
+  const { to, self, check, net, clock } = request;
+  return new Promise((resolve) => {
+    let refused = '';
+    const where = `${to.host}:${to.port}`;
+    const end = (answer: GreetedMember | string): void => {
+      silence.cancel();
+      limit.cancel();
+      dialer.close();
+      resolve(answer);
+    };
+    const silence = clock.after(SILENCE_MS, () => {
+      if (refused !== '') return;
+      end(
+        `nothing answers at ${where}. Start ${to.id} there with -raft=true and that ` +
+          '-raft-addr, and without peers',
+      );
+    });
+    const limit = clock.after(ANSWER_MS, () => end(refused));
+    const dialer = new Dialer({
+      target: { nodeId: to.id, host: to.host, port: to.port },
+      kind: 'join',
+      self,
+      check,
+      net,
+      clock,
+      events: {
+        onUp: (member) => end(member),
+        onDown: () => {},
+        onRefused: ({ reason, code }) => {
+          refused = reason;
+          if (code !== 'again') end(reason);
+        },
+        onUnknownHost: (host) => end(unknownHost(to.id, host).reason),
+        onFault: (reason) => end(reason),
+        onFrame: () => {},
+      },
+    });
+  });
+}

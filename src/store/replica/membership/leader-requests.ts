@@ -1,0 +1,155 @@
+// Passes the operator's requests on to the leader. A leader that is lost with a request may have
+// executed it: the next leader is asked again, and told so. If there is no next leader soon, the
+// outcome is unknown. Every request gets exactly one answer.
+
+import type { Clock, Timer } from '../../../platform/clock.js';
+import type { AdminOutcome, AdminRequest, AdminResponse } from '../../peer/admin-codec.js';
+
+export interface LeaderRequestsParts {
+  readonly nodeId: string;
+  /** The leader if it can be reached; otherwise empty. */
+  readonly leader: () => string;
+  readonly execute: (words: readonly string[], again: boolean) => Promise<AdminOutcome>;
+  readonly send: (to: string, request: AdminRequest) => void;
+  /** For a message; new for each. */
+  readonly newId: () => number;
+  readonly clock: Clock;
+}
+
+interface Request {
+  readonly words: readonly string[];
+  readonly resolve: (outcome: AdminOutcome) => void;
+  readonly limit: Timer;
+  /** The node asked last; empty while there is no leader. */
+  to: string;
+  /** Of the last message sent: answers to earlier ones are ignored. */
+  id: number;
+  /** A lost leader may have executed it. */
+  doubtful: boolean;
+  /** The node asked first. */
+  first: string;
+  /** Monotonic ms since when there is no leader. */
+  since: number;
+}
+
+/** Longer than the leader takes for any request. */
+const LIMIT_MS = 30_000;
+/** Without a leader for this long there is probably no majority. */
+const LEADERLESS_MS = 2000;
+const REQUESTS_MAX = 64;
+
+const NO_LEADER = refused(
+  'no leader is known here: ask again when there is one, or at another node',
+);
+
+export class LeaderRequests {
+  readonly #parts: LeaderRequestsParts;
+  readonly #waiting = new Set<Request>();
+
+  constructor(parts: LeaderRequestsParts) {
+    this.#parts = parts;
+  }
+
+  /** Never rejects. */
+  ask(words: readonly string[]): Promise<AdminOutcome> {
+    const { clock, leader } = this.#parts;
+    const to = leader();
+    if (to === '') return Promise.resolve(NO_LEADER);
+    if (this.#waiting.size >= REQUESTS_MAX) {
+      return Promise.resolve(refused('too many requests are waiting'));
+    }
+    return new Promise((resolve) => {
+      const limit = clock.after(LIMIT_MS, () => {
+        this.#end(request, unknown(`${request.to || request.first} did not answer in time`));
+      });
+      const request: Request = {
+        ...{ words, resolve, limit, to, first: to, id: 0, doubtful: false, since: 0 },
+      };
+      this.#waiting.add(request);
+      this.#send(request);
+    });
+  }
+
+  onResponse({ id, ...outcome }: AdminResponse): void {
+    for (const request of this.#waiting) {
+      if (request.id !== id) continue;
+      // This node may not know the new leader yet: follow() asks it.
+      if (outcome.moved === true) this.#lost(request, outcome.outcome === 'unknown');
+      else this.#end(request, outcome);
+    }
+  }
+
+  /** A request or its answer may be lost. */
+  linkDown(nodeId: string): void {
+    for (const request of this.#waiting) if (request.to === nodeId) this.#lost(request, true);
+    this.follow();
+  }
+
+  /** Called often: asks a new leader. */
+  follow(): void {
+    if (this.#waiting.size === 0) return;
+    const { leader, nodeId, clock } = this.#parts;
+    const to = leader();
+    for (const request of this.#waiting) {
+      // This node executes it, and answers when it is deposed.
+      if (request.to === nodeId) continue;
+      if (request.to !== '' && request.to !== to) this.#lost(request, true);
+      if (request.to !== '') continue;
+      if (to !== '') this.#retry(request, to);
+      else if (clock.monotonic() - request.since > LEADERLESS_MS) this.#giveUp(request);
+    }
+  }
+
+  #send(request: Request): void {
+    const { nodeId, execute, send, newId } = this.#parts;
+    const id = newId();
+    const { words, doubtful: again, to } = request;
+    request.id = id;
+    if (to === nodeId) {
+      void execute(words, again).then((outcome) => this.onResponse({ id, ...outcome }));
+    } else {
+      send(to, { id, words, again });
+    }
+  }
+
+  #lost(request: Request, doubtful: boolean): void {
+    request.to = '';
+    request.id = 0;
+    request.doubtful ||= doubtful;
+    request.since = this.#parts.clock.monotonic();
+  }
+
+  #retry(request: Request, to: string): void {
+    const [word, target = to] = request.words;
+    // The requested transfer of leadership has happened.
+    if (word === 'transfer' && request.doubtful && target === to && to !== request.first) {
+      this.#end(request, { outcome: 'done', text: 'OK' });
+      return;
+    }
+    request.to = to;
+    this.#send(request);
+  }
+
+  #giveUp(request: Request): void {
+    const lost = `${request.first} was lost before it answered, and there is no new leader`;
+    this.#end(request, request.doubtful ? unknown(lost) : NO_LEADER);
+  }
+
+  #end(request: Request, outcome: AdminOutcome): void {
+    if (!this.#waiting.delete(request)) return;
+    request.limit.cancel();
+    request.resolve(outcome);
+  }
+}
+
+export function done(text: string): AdminOutcome {
+  return { outcome: 'done', text };
+}
+
+export function refused(text: string): AdminOutcome {
+  return { outcome: 'refused', text };
+}
+
+export function unknown(text: string): AdminOutcome {
+  return { outcome: 'unknown', text: `${text}; RAFT.LISTPEERS shows whether it was done` };
+}

@@ -1,0 +1,83 @@
+// The members as an operator sees them (RAFT.LISTPEERS, INFO, metrics).
+
+import type { LoggedRecord } from '../../../base/log-entry.js';
+import type { MemberProfile } from '../../peer/handshake.js';
+import type { PeerLinks } from '../../peer/links.js';
+import type { RaftCore } from '../../raft/core.js';
+import { allMembers, isJoint, sameMembership } from '../../raft/membership.js';
+import { rosterMember } from '../../raft/roster.js';
+import type { Membership } from '../../raft/types.js';
+import type { MemberInfo, MembershipStatus } from '../group.js';
+
+export interface ListSources {
+  readonly nodeId: string;
+  /** Where clients reach this node, `host:port`. */
+  readonly respAddress: string;
+  readonly profile: MemberProfile;
+  readonly core: RaftCore<LoggedRecord>;
+  readonly links: PeerLinks;
+}
+
+/** What Members knows besides. */
+export interface KnownOfMember {
+  readonly address: string;
+  /** It said that it stops. */
+  readonly saidStopping: boolean;
+}
+
+/** Only the leader knows how far each member is. */
+export function listMembers(
+  { nodeId, respAddress, profile, core, links }: ListSources,
+  known: (id: string) => KnownOfMember,
+): MemberInfo[] {
+  const { membership } = core;
+  const status = core.status();
+  return allMembers(membership).map((id): MemberInfo => {
+    const row = rosterMember(membership.roster, id);
+    const progress = status.peers.find((peer) => peer.id === id);
+    const own = id === nodeId;
+    const { address, saidStopping } = known(id);
+    const connected = own || links.isUp(id);
+    const {
+      httpUrl = '',
+      program = '',
+      tlsPort = '',
+    } = (own ? profile : links.identityOf(id)) ?? {};
+    const match = own ? status.durableIndex : (progress?.match ?? 0);
+    return {
+      id,
+      uuid: row?.uuid ?? '',
+      key: row?.key ?? '',
+      address,
+      respAddress: own ? respAddress : (links.identityOf(id)?.respAddress ?? ''),
+      ...{ httpUrl, program, tlsPort },
+      role: roleOf(membership, id),
+      leader: id === status.leader,
+      promote: row?.promote ?? true,
+      connected,
+      stopped: saidStopping && !connected,
+      silentMs: own ? 0 : silentMs(links, id),
+      state: own ? 'self' : (progress?.state ?? 'unknown'),
+      match,
+      lag: own || progress !== undefined ? Math.max(0, status.lastIndex - match) : 0,
+    };
+  });
+}
+
+function silentMs(links: PeerLinks, id: string): number | null {
+  const silence = links.silenceOf(id);
+  return Number.isFinite(silence) ? Math.round(silence) : null;
+}
+
+function roleOf({ voters, learners }: Membership, id: string): MemberInfo['role'] {
+  if (voters.includes(id)) return 'voter';
+  return learners.includes(id) ? 'learner' : 'leaving';
+}
+
+export function pendingChange(
+  membership: Membership,
+  committed: Membership,
+): MembershipStatus['pending'] {
+  if (isJoint(membership)) return 'joint';
+  return sameMembership(membership, committed) ? 'none' : 'uncommitted';
+}

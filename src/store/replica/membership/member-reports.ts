@@ -1,0 +1,63 @@
+// What each member says of itself, for whoever looks at the cluster through one of them. Nothing is
+// sent unless somebody asks.
+
+import type { Clock } from '../../../platform/clock.js';
+import type { AdminRequest, AdminResponse } from '../../peer/admin-codec.js';
+import type { Reports } from '../group.js';
+
+export interface MemberReportsParts {
+  readonly nodeId: string;
+  /** The other members that can be reached. */
+  readonly others: () => readonly string[];
+  readonly newId: () => number;
+  readonly send: (to: string, request: AdminRequest) => void;
+  readonly clock: Clock;
+}
+
+/**
+ * The request, and what is asked for; `words` of AdminRequest. Every member answers it, not only
+ * the leader.
+ */
+export const REPORT = 'report';
+const ANSWER_MS = 300;
+
+export class MemberReports implements Reports {
+  own: Reports['own'] = () => '';
+  readonly #parts: MemberReportsParts;
+  /** By the id of the question. */
+  readonly #waiting = new Map<number, (response: AdminResponse | null) => void>();
+
+  constructor(parts: MemberReportsParts) {
+    this.#parts = parts;
+  }
+
+  async ask(what = ''): Promise<ReadonlyMap<string, string>> {
+    const { nodeId, others } = this.#parts;
+    const reports = new Map([[nodeId, this.own(what)]]);
+    const ask = async (id: string): Promise<void> => {
+      const response = await this.#ask(id, what);
+      if (response?.outcome === 'done') reports.set(id, response.text);
+    };
+    await Promise.all(others().map(ask));
+    return reports;
+  }
+
+  onResponse(response: AdminResponse): void {
+    this.#waiting.get(response.id)?.(response);
+  }
+
+  /** Null if the member does not answer in time. */
+  #ask(to: string, what: string): Promise<AdminResponse | null> {
+    const { newId, send, clock } = this.#parts;
+    const id = newId();
+    return new Promise((resolve) => {
+      const limit = clock.after(ANSWER_MS, () => this.#waiting.get(id)?.(null));
+      this.#waiting.set(id, (response) => {
+        limit.cancel();
+        this.#waiting.delete(id);
+        resolve(response);
+      });
+      send(to, { id, words: [REPORT, what] });
+    });
+  }
+}

@@ -1,0 +1,91 @@
+// A node that was a cluster of one, and was started with peers. If it is empty, it leaves its own
+// cluster and forms one with them. If it has data, it takes them in, all at once, as soon as all
+// have said that they have none. Until then it refuses clients: another one may have data too.
+
+import type { LoggedRecord } from '../../../base/log-entry.js';
+import type { Machine } from '../../machine/machine.js';
+import type { MemberAddress } from '../../peer/links.js';
+import type { RaftCore } from '../../raft/core.js';
+import type { ErrorReply } from '../../resp/reply.js';
+import { PEERS_UNKNOWN } from '../errors.js';
+import type { GroupContext } from '../group-context.js';
+import type { Administration } from './administration.js';
+
+export interface OwnClusterParts extends GroupContext {
+  readonly settled: { readonly newPeers: readonly MemberAddress[] };
+  readonly administration: Pick<Administration, 'addAll'>;
+  /** This node gives up its cluster of one, and starts again. */
+  readonly reset: (reason: string) => void;
+}
+
+/** Between two questions to all peers. */
+const ASK_MS = 1000;
+/** Between two lines that say for whom this node waits. */
+const SAY_MS = 10_000;
+
+export class OwnCluster {
+  readonly #parts: OwnClusterParts;
+  #state: 'alone' | 'asking' | 'decided';
+  #askAt = 0;
+  #sayAt = 0;
+
+  constructor(parts: OwnClusterParts) {
+    this.#parts = parts;
+    this.#state = parts.settled.newPeers.length === 0 ? 'decided' : 'alone';
+  }
+
+  /** The error for every command that uses data; null once the members are known. */
+  get refusal(): ErrorReply | null {
+    return this.#state === 'decided' ? null : PEERS_UNKNOWN;
+  }
+
+  /** Whether this node is about to take in the node with this id. */
+  awaits(id: string): boolean {
+    return this.#state !== 'decided' && this.#parts.settled.newPeers.some((peer) => peer.id === id);
+  }
+
+  /** Called often. */
+  poll(): void {
+    const { clock, core, machine, reset } = this.#parts;
+    if (this.#state !== 'alone' || clock.monotonic() < this.#askAt) return;
+    if (!core.membershipSettled || machine.appliedIndex < core.commitIndex) return;
+    this.#state = 'asking';
+    if (hasData(core, machine)) void this.#takeIn();
+    else reset('it was started with peers, and its own cluster of one is empty');
+  }
+
+  async #takeIn(): Promise<void> {
+    const { administration, clock, logger } = this.#parts;
+    const { newPeers } = this.#parts.settled;
+    const { outcome, text } = await administration.addAll(newPeers);
+    const now = clock.monotonic();
+    this.#state = outcome === 'done' ? 'decided' : 'alone';
+    this.#askAt = now + ASK_MS;
+    if (outcome === 'done') {
+      logger.info('The peers join this node, which has data', { peers: namesOf(newPeers) });
+    } else if (now >= this.#sayAt) {
+      this.#sayAt = now + SAY_MS;
+      logger.warn('This node has data and refuses clients until all its peers can join it', {
+        peers: namesOf(newPeers),
+        reason: text,
+        next:
+          'start those that are missing, or start this node without peers and it serves alone. If ' +
+          'several have data, keep one and reset the others (helios-cli reset)',
+      });
+    }
+  }
+}
+
+/**
+ * Keys or users, or writes that may become some. What a node writes by itself, such as its
+ * password, is no data.
+ */
+export function hasData(core: RaftCore<LoggedRecord>, machine: Machine): boolean {
+  const { keyspace, users, appliedIndex } = machine;
+  const isBeingWritten = core.tailFrom(appliedIndex + 1).some(({ kind }) => kind === 'batch');
+  return isBeingWritten || keyspace.size > 0 || users.all.length > 1;
+}
+
+function namesOf(peers: readonly MemberAddress[]): string {
+  return peers.map(({ id }) => id).join(', ');
+}

@@ -1,0 +1,120 @@
+// What an operator asks one node to do with itself: begin again without data, go on without the
+// other voters, take a new key. The operator names the node, so that nobody picks a wrong one by
+// mistake.
+
+import { waitUntil } from '../../../platform/wait-until.js';
+import type { AdminOutcome } from '../../peer/admin-codec.js';
+import { allMembers } from '../../raft/membership.js';
+import { rosterMember, withMember } from '../../raft/roster.js';
+import type { Roster } from '../../raft/types.js';
+import type { GroupContext } from '../group-context.js';
+import { done, refused, unknown } from './leader-requests.js';
+import type { Members } from './members.js';
+
+export interface OwnOperationsParts extends GroupContext {
+  readonly members: Members;
+  /** This node deletes its data and starts again. */
+  readonly reset: (reason: string) => void;
+  /** Gives this node another key. Resolves with its fingerprint. Null if the operator made its key. */
+  readonly replaceKey: (() => Promise<string>) | null;
+}
+
+/** Between the reply to RAFT.RESET and the reset. */
+const RESET_DELAY_MS = 50;
+/** How long members that have said that they stop may still be there. */
+const STOP_MS = 5_000;
+/** How long a recovery may take to be committed on this node's disk. */
+const RECOVERY_MS = 15_000;
+
+export class OwnOperations {
+  readonly #parts: OwnOperationsParts;
+
+  constructor(parts: OwnOperationsParts) {
+    this.#parts = parts;
+  }
+
+  /** Null if the word is none of these operations. */
+  run(word: string, id: string): Promise<AdminOutcome> | null {
+    if (word === 'reset') return this.#reset(id);
+    if (word === 'recover') return this.#recover(id);
+    return word === 'rotatekey' ? this.#rotateKey(id) : null;
+  }
+
+  async #reset(id: string): Promise<AdminOutcome> {
+    const { nodeId, clock, logger, reset } = this.#parts;
+    if (id !== nodeId) return refused(`this node is ${nodeId}: to reset it, RAFT.RESET ${nodeId}`);
+    const others = this.#fellowMembers();
+    if (others.length > 0) {
+      return refused(
+        `${nodeId} is a member of a cluster with ${others.join(', ')}: RAFT.REMOVEPEER ${nodeId} first`,
+      );
+    }
+    clock.after(RESET_DELAY_MS, () => {
+      // It may have become a member since, and have voted or acknowledged entries.
+      if (this.#fellowMembers().length === 0) reset('RAFT.RESET');
+      else logger.warn('Reset cancelled: this node has become a member', { node: nodeId });
+    });
+    return done(`${nodeId} deletes its data and waits to be added to a cluster`);
+  }
+
+  /** The other voters are lost for good: this node becomes the only one, with the data it has. */
+  async #recover(id: string): Promise<AdminOutcome> {
+    const { nodeId, core, links, logger, schedule, clock, members } = this.#parts;
+    if (id !== nodeId) return refused(`this node is ${nodeId}: RAFT.RECOVER ${nodeId}`);
+    const { membership } = core;
+    const lost = allMembers(membership).filter((member) => member !== nodeId);
+    const reached = (): string[] => lost.filter((member) => links.isUp(member));
+    // Somebody has just stopped them.
+    const isStopping = (): boolean => reached().some((member) => members.stopping.has(member));
+    await waitUntil(clock, STOP_MS, () => !isStopping());
+    const alive = reached();
+    if (alive.length > 0) {
+      return refused(
+        `${alive.join(', ')} can be reached. Only if a majority is lost: stop all but the node with ` +
+          'the highest raft_last_log_index (INFO), and recover that one',
+      );
+    }
+    if (lost.length === 0 || !core.recover(lost, withoutData(membership.roster, lost))) {
+      return refused(`${nodeId} is no voter that waits for others, or it has a leader`);
+    }
+    logger.warn('Recovering without the other voters', { lost: lost.join(',') });
+    schedule();
+    if (!(await waitUntil(clock, RECOVERY_MS, () => core.membershipSettled))) {
+      return unknown('the recovery was not finished in time');
+    }
+    return done(
+      `${nodeId} goes on alone. What only ${lost.join(', ')} had is lost: never start their old ` +
+        `data again. With new disks they return by the secret of the cluster, or by RAFT.READMIT`,
+    );
+  }
+
+  async #rotateKey(id: string): Promise<AdminOutcome> {
+    const { nodeId, net, core, replaceKey } = this.#parts;
+    if (id !== nodeId) return refused(`this node is ${nodeId}: RAFT.ROTATEKEY ${nodeId}`);
+    if (replaceKey === null) {
+      return refused(
+        'this node uses the key in raft.tls_key_file: replace that file and its certificate, then ' +
+          'send SIGHUP',
+      );
+    }
+    const known = rosterMember(core.committedMembership.roster, nodeId)?.key ?? '';
+    // Only one change at a time: the others accept a key that the one they know endorses.
+    if (known !== net.key) return refused('the present key is not known to all members yet');
+    return done(`key=${await replaceKey()}`);
+  }
+
+  /** The others in a cluster with this node, by its own log, committed or not. */
+  #fellowMembers(): string[] {
+    const { core, members, nodeId } = this.#parts;
+    const { membership } = core;
+    const isIn = core.admission === 'admitted' || rosterMember(membership.roster, nodeId) !== null;
+    if (!isIn || members.removed) return [];
+    return allMembers(membership).filter((member) => member !== nodeId);
+  }
+}
+
+/** Their present data directories can never be members again. */
+function withoutData(roster: Roster, lost: readonly string[]): Roster {
+  const rows = roster.members.filter(({ id }) => lost.includes(id));
+  return rows.reduce((so, row) => withMember(so, { ...row, uuid: '', promote: true }), roster);
+}

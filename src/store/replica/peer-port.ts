@@ -1,0 +1,207 @@
+// Handles what arrives over the links to other members. A node listens before it runs a group, so
+// that a member can contact it (boot/contact.ts) or a cluster can ask it to join.
+
+import type { Logger } from '../../observe/logger.js';
+import type { AcceptedLink } from '../peer/acceptor.js';
+import type { AdminRequest, AdminResponse } from '../peer/admin-codec.js';
+import type { ClockAnswer } from '../peer/clock-codec.js';
+import type { DigestNote } from '../peer/digest-codec.js';
+import type { DiskState } from '../peer/disk-codec.js';
+import { type GreetedMember, type Hello, type Refusal, refusalOf } from '../peer/handshake.js';
+import type { LinkEvents } from '../peer/links.js';
+import type { Proposal, ProposeNack } from '../peer/proposal-codec.js';
+import type { PeerMessage } from '../peer/raft-codec.js';
+import type { SubscriberNote } from '../peer/subscribers-codec.js';
+import { allMembers } from '../raft/membership.js';
+import type { GroupParts } from './assemble.js';
+import type { Contact } from './boot/contact.js';
+import {
+  answerCounted,
+  answerJoin,
+  type JoinAnswer,
+  type OwnStanding,
+} from './membership/join-answer.js';
+import { hasData } from './membership/own-cluster.js';
+import { type PeerCheck, untrusted } from './membership/peer-check.js';
+
+export interface PeerPortParts {
+  readonly nodeId: string;
+  readonly peerCheck: PeerCheck;
+  /** See PeerNet. */
+  readonly demandsTrust: () => boolean;
+  readonly logger: Logger;
+  /** Leaves this node's own empty cluster of one, to join another cluster. */
+  readonly leaveCluster: () => void;
+}
+
+export class PeerPort implements LinkEvents {
+  /** While this node waits for a member to contact it. */
+  contact: Contact | null = null;
+  /** Null until this node runs a group. */
+  running: GroupParts | null = null;
+  readonly #parts: PeerPortParts;
+
+  constructor(parts: PeerPortParts) {
+    this.#parts = parts;
+  }
+
+  onMessage(message: PeerMessage): void {
+    const { running } = this;
+    if (running === null || running.capacities.outgrown) return;
+    const { replica, core } = running;
+    replica.tellTime();
+    core.step(message);
+    const isForReads =
+      message.type === 'readIndex' || (message.type === 'heartbeat' && message.readRound > 0);
+    if (isForReads) replica.answerAtOnce();
+    else replica.schedule();
+  }
+
+  onProposal(from: string, proposal: Proposal): void {
+    this.running?.writes.onProposal(from, proposal);
+    this.running?.replica.schedule();
+  }
+
+  onNack(_from: string, nack: ProposeNack): void {
+    this.running?.writes.onNack(nack);
+    this.running?.replica.schedule();
+  }
+
+  onDigest(from: string, note: DigestNote): void {
+    this.running?.integrity.onDigest(from, note);
+    this.running?.replica.schedule();
+  }
+
+  onSnapshotWanted(from: string, index: number): void {
+    this.running?.served.sendForRebuild(from, index);
+  }
+
+  onDiskState(from: string, state: DiskState): void {
+    this.running?.diskMonitor.onPeer(from, state);
+  }
+
+  onSubscribers(from: string, note: SubscriberNote): void {
+    this.running?.subscribers.onPeer(from, note);
+  }
+
+  onClockQuestion(from: string, askedAt: number): void {
+    this.running?.clocks.onQuestion(from, askedAt);
+    this.running?.replica.schedule();
+  }
+
+  onClockAnswer(from: string, answer: ClockAnswer): void {
+    this.running?.clocks.onAnswer(from, answer);
+    this.running?.replica.schedule();
+  }
+
+  onPulse(from: string, term: number): void {
+    this.running?.core.pulse(from, term);
+  }
+
+  onAdminRequest(from: string, request: AdminRequest): void {
+    void this.running?.administration.onRequest(from, request);
+  }
+
+  onAdminResponse(response: AdminResponse): void {
+    this.running?.administration.onResponse(response);
+  }
+
+  onBulkFrame(link: AcceptedLink, kind: number, body: Buffer): void {
+    if (this.running?.capacities.outgrown) link.close();
+    else this.running?.transfer.receiver.onFrame(link, kind, body);
+  }
+
+  onBulkClose(link: AcceptedLink): void {
+    this.running?.transfer.receiver.onClose(link);
+  }
+
+  onUp({ nodeId }: GreetedMember): void {
+    const { running } = this;
+    this.#parts.peerCheck.refusals.delete(nodeId);
+    if (running === null) return;
+    running.members.stopping.delete(nodeId);
+    running.integrity.onLinkUp(nodeId);
+    running.diskMonitor.onLinkUp(nodeId);
+    running.subscribers.onLinkUp(nodeId);
+    running.clocks.ask(nodeId);
+    if (nodeId === running.core.leader) running.writes.resend(0);
+    running.replica.schedule();
+  }
+
+  onDown(nodeId: string, way: 'in' | 'out'): void {
+    const { running } = this;
+    if (running === null) return;
+    // The member tells these again only when it opens a new link.
+    if (way === 'in') {
+      running.diskMonitor.onLinkDown(nodeId);
+      running.subscribers.onLinkDown(nodeId);
+    }
+    running.core.linkDown(nodeId);
+    running.administration.linkDown(nodeId);
+    running.replica.schedule();
+  }
+
+  onUnreachable(nodeId: string): void {
+    this.running?.core.unreachable(nodeId);
+    this.running?.replica.schedule();
+  }
+
+  onRefused(nodeId: string, { code, reason }: Refusal, key: string): void {
+    this.#parts.peerCheck.refusals.set(nodeId, reason);
+    // Anyone can answer at the address of a member that is down.
+    if (code !== 'removed' || !this.#parts.peerCheck.hasKey(nodeId, key)) return;
+    this.running?.members.noteRemoved();
+  }
+
+  onNotice(text: string): void {
+    this.#parts.logger.warn(text);
+  }
+
+  isKnown(member: GreetedMember): boolean {
+    return this.#parts.peerCheck.isKnown(member);
+  }
+
+  checkMember(member: GreetedMember): Refusal | null {
+    return this.#parts.peerCheck.check(member);
+  }
+
+  checkHello(hello: Hello): Refusal | null {
+    const { running } = this;
+    const mayLeave = hello.trusted || !this.#parts.demandsTrust();
+    if (hello.kind === 'join' && !mayLeave) return untrusted(hello.nodeId, this.#parts.nodeId);
+    if (hello.kind === 'join' && running !== null) {
+      const answer = answerJoin(hello, this.#standing(running));
+      if (answer.refusal !== null) return this.#carryOut(answer);
+      const rival = running.formation.invite(hello.clusterId);
+      return rival === '' ? null : refusalOf(`cluster ${rival} is taking this node in`, 'again');
+    }
+    const refusal = this.#parts.peerCheck.checkHello(hello);
+    if (refusal === null) {
+      this.contact?.offer(hello);
+    } else if (running !== null && mayLeave) {
+      const answer = answerCounted(hello, this.#standing(running));
+      if (answer?.refusal?.code === 'again') return this.#carryOut(answer);
+      const applied = running.applicants.refused(hello);
+      return answer?.refusal ?? applied ?? refusal;
+    }
+    return refusal;
+  }
+
+  #carryOut({ refusal, leave }: JoinAnswer): Refusal | null {
+    if (leave) this.#parts.leaveCluster();
+    return refusal;
+  }
+
+  #standing({ core, machine, ownCluster }: GroupParts): OwnStanding {
+    const { nodeId, peerCheck } = this.#parts;
+    const members = allMembers(core.membership);
+    return {
+      nodeId,
+      clusterId: peerCheck.clusterId || core.membership.roster.clusterId,
+      admission: core.admission,
+      alone: members.length === 1 && members[0] === nodeId,
+      hasData: hasData(core, machine),
+      awaits: (id) => ownCluster.awaits(id),
+    };
+  }
+}

@@ -1,0 +1,173 @@
+// Linearizable reads of this node's clients. The reads that arrive while a ReadIndex request is
+// under way share the next one. They run when the machine has applied the index in the answer. A
+// refused or lost request is repeated until the reads time out. When a request leaves is up to
+// read-pace.ts.
+//
+// Mostly the machine has that index already when the request leaves. So reads may run early, while
+// it is under way; what they have found counts only if the answer says so.
+
+import { RingBuffer } from '../../base/ring-buffer.js';
+import type { ErrorReply } from '../resp/reply.js';
+import { READ_TIMEOUT } from './errors.js';
+import type { PendingRead } from './group.js';
+
+interface ReadBatch {
+  id: number;
+  readonly reads: PendingRead[];
+  /** In the time of `dispatch` and `poll`, ms. */
+  readonly arrivedAt: number;
+  askedAt: number;
+  /** The applied index when its first request had left; -1 before, and after that has failed. */
+  earlyIndex: number;
+}
+
+interface ConfirmedBatch {
+  readonly index: number;
+  readonly arrivedAt: number;
+  readonly reads: readonly PendingRead[];
+}
+
+/** A request is repeated after this time without an answer, ms. */
+const ASK_AGAIN_MS = 200;
+
+export class Reads {
+  #onCurrent: () => void = () => {};
+  #isCurrent = false;
+  readonly #ask: (id: number) => void;
+  #turn: PendingRead[] = [];
+  #nextId = 1;
+  /** Dispatched in this turn. */
+  #fresh: ReadBatch | null = null;
+  /** The last batch could have run early. A member that is behind would do its reads twice. */
+  #wasInTime = false;
+  /** Asked and not answered, by id. */
+  readonly #asked = new Map<number, ReadBatch>();
+  /** Refused: repeated at the next poll. */
+  readonly #refused: ReadBatch[] = [];
+  /** Answered, and waiting for the machine to reach the index; by ascending index. */
+  readonly #confirmed = new RingBuffer<ConfirmedBatch>();
+
+  /** `ask` starts a ReadIndex request; the answer comes through answered(). */
+  constructor(ask: (id: number) => void) {
+    this.#ask = ask;
+  }
+
+  add(read: PendingRead): void {
+    this.#turn.push(read);
+  }
+
+  get isCurrent(): boolean {
+    return this.#isCurrent;
+  }
+
+  /** Reads for which no request was sent yet. */
+  get waiting(): number {
+    return this.#turn.length;
+  }
+
+  get isAsking(): boolean {
+    return this.#asked.size > 0;
+  }
+
+  /**
+   * Sends a request for the waiting reads, unless one is under way: on a busy node many reads then
+   * share the next one.
+   */
+  dispatch(now: number): void {
+    if (this.#turn.length === 0 || this.#asked.size > 0) return;
+    const batch = { id: 0, reads: this.#turn, arrivedAt: now, askedAt: now, earlyIndex: -1 };
+    this.#turn = [];
+    this.#fresh = batch;
+    this.#send(batch, now);
+  }
+
+  /** Called when the request of this turn has left. */
+  runEarly(appliedIndex: number): void {
+    const batch = this.#fresh;
+    this.#fresh = null;
+    if (batch === null || !this.#asked.has(batch.id)) return;
+    batch.earlyIndex = appliedIndex;
+    if (this.#wasInTime) for (const read of batch.reads) read.runEarly?.();
+  }
+
+  /** The answer to a request; `index` is -1 if it is refused. */
+  answered(id: number, index: number, appliedIndex: number): void {
+    const batch = this.#asked.get(id);
+    if (batch === undefined) return;
+    this.#asked.delete(id);
+    this.#wasInTime = index >= 0 && index <= batch.earlyIndex;
+    if (index < 0) {
+      this.#refused.push(batch);
+    } else if (index <= appliedIndex && this.#confirmed.length === 0) {
+      this.#run(batch.reads, this.#wasInTime);
+    } else {
+      this.#confirmed.push({ index, arrivedAt: batch.arrivedAt, reads: batch.reads });
+    }
+  }
+
+  /** The machine has applied up to `index`. */
+  applied(index: number): void {
+    for (let next = this.#confirmed.peek(); next !== undefined; next = this.#confirmed.peek()) {
+      if (next.index > index) return;
+      this.#confirmed.shift();
+      this.#run(next.reads, false);
+    }
+  }
+
+  /** Called often: repeats requests, and fails reads that arrived before `before`. */
+  poll(now: number, before: number): void {
+    for (const [id, batch] of this.#asked) {
+      if (now - batch.askedAt < ASK_AGAIN_MS && batch.arrivedAt >= before) continue;
+      this.#asked.delete(id);
+      this.#refused.push(batch);
+    }
+    for (const batch of this.#refused.splice(0)) {
+      if (batch.arrivedAt >= before) this.#send(batch, now);
+      else fail(batch.reads, READ_TIMEOUT);
+    }
+    while ((this.#confirmed.peek()?.arrivedAt ?? before) < before) {
+      fail(this.#confirmed.shift()!.reads, READ_TIMEOUT);
+    }
+  }
+
+  failAll(error: ErrorReply): void {
+    fail(this.#turn.splice(0), error);
+    for (const { reads } of this.#asked.values()) fail(reads, error);
+    for (const { reads } of this.#refused.splice(0)) fail(reads, error);
+    this.#asked.clear();
+    while (this.#confirmed.length > 0) fail(this.#confirmed.shift()!.reads, error);
+  }
+
+  /**
+   * `run` is called once, when this member first knows the state of the cluster. That can happen
+   * while the server is still starting, so a late listener is called at once.
+   */
+  set onCurrent(run: () => void) {
+    this.#onCurrent = run;
+    if (this.#isCurrent) run();
+  }
+
+  /** This member has a state that reads may see. */
+  becomeCurrent(): void {
+    if (this.#isCurrent) return;
+    this.#isCurrent = true;
+    this.#onCurrent();
+  }
+
+  #run(reads: readonly PendingRead[], earlyCounts: boolean): void {
+    this.becomeCurrent();
+    for (const read of reads) read.onReadable(earlyCounts);
+  }
+
+  #send(batch: ReadBatch, now: number): void {
+    batch.id = this.#nextId++;
+    batch.askedAt = now;
+    batch.earlyIndex = -1;
+    this.#asked.set(batch.id, batch);
+    this.#ask(batch.id);
+  }
+}
+
+function fail(reads: readonly PendingRead[], error: ErrorReply): void {
+  for (const read of reads) read.onFailed(error);
+}

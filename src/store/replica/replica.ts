@@ -1,0 +1,339 @@
+// Runs one Raft group on this node: gives the core what has arrived and does what the core asks
+// for. It works in turns, one at the end of an event-loop turn: new writes go to the leader and
+// into the log, reads are sent off, each Ready of the core is carried out, committed entries are
+// applied, replies are written, the reads that were sent off run early. Nothing in a turn waits.
+// When a disk or network operation ends, it starts the next turn. Only what reads at another member
+// wait for is answered between turns.
+
+import type { LoggedRecord } from '../../base/log-entry.js';
+import type { Clock, Timer } from '../../platform/clock.js';
+import type { Machine } from '../machine/machine.js';
+import type { PeerLinks } from '../peer/links.js';
+import type { RaftCore } from '../raft/core.js';
+import type { Ready } from '../raft/ready.js';
+import type { RoleChange } from '../raft/types.js';
+import type { StableStore } from '../storage/stable-store.js';
+import type { Capacities } from './capacity.js';
+import type { ClusterTime } from './cluster-time.js';
+import type { DiskMonitor } from './disk-monitor.js';
+import { lostLog } from './errors.js';
+import type { GroupContext } from './group-context.js';
+import type { LagMonitor } from './lag-monitor.js';
+import type { Administration } from './membership/administration.js';
+import type { Formation } from './membership/formation.js';
+import type { LeaderChanges } from './membership/leader-changes.js';
+import type { Members } from './membership/members.js';
+import type { OwnCluster } from './membership/own-cluster.js';
+import { ReadPace } from './read-pace.js';
+import type { Reads } from './reads.js';
+import { logRole } from './role-log.js';
+import type { Integrity } from './snapshots/integrity.js';
+import type { OwnSnapshots } from './snapshots/own-snapshots.js';
+import type { ServedSnapshots } from './snapshots/served-snapshots.js';
+import type { StateTransfer } from './snapshots/state-transfer.js';
+import type { SubscriberCounts } from './subscriber-counts.js';
+import type { VoterClocks } from './voter-clocks.js';
+import type { Applier } from './writes/applier.js';
+import type { DurableStream } from './writes/durable-stream.js';
+import type { WritePath } from './writes/write-path.js';
+
+/** What assemble.ts makes the replica of. */
+export interface ReplicaParts extends GroupContext {
+  /** Ms of one tick of the core. */
+  readonly tickMs: number;
+  /** See Replica.requestTimeoutMs. */
+  readonly requestTimeoutMs: number;
+  /** The core was made with leases, so it has to know the time. */
+  readonly leaseReads: boolean;
+  readonly stable: StableStore;
+  readonly members: Members;
+  readonly capacities: Capacities;
+  readonly changes: LeaderChanges;
+  readonly administration: Administration;
+  readonly formation: Formation;
+  readonly ownCluster: OwnCluster;
+  readonly time: ClusterTime;
+  readonly clocks: VoterClocks;
+  readonly writes: WritePath;
+  readonly reads: Reads;
+  readonly durable: DurableStream;
+  readonly applier: Applier;
+  readonly diskMonitor: DiskMonitor;
+  readonly lag: LagMonitor;
+  readonly integrity: Integrity;
+  readonly own: OwnSnapshots;
+  readonly served: ServedSnapshots;
+  readonly transfer: StateTransfer;
+  readonly subscribers: SubscriberCounts;
+  /** Requests of clients that have arrived are to be handed in, so that this turn has them. */
+  readonly onTurnStart: () => void;
+  /** The replies of this turn are complete: write them out. */
+  readonly onTurnEnd: () => void;
+  /** See Server.onGap. */
+  readonly onGap: () => void;
+}
+
+/** Ms between two looks at time limits and at what is due. */
+const POLL_MS = 50;
+/** More ms between them are time in which the event loop stood still. */
+const LATE_POLL_MS = 2 * POLL_MS;
+
+export class Replica {
+  /** Ms a client waits for a write or a linearizable read before it gets an error. */
+  requestTimeoutMs: number;
+  /** Elections this node has started. */
+  elections = 0;
+  readonly #parts: ReplicaParts;
+  readonly #core: RaftCore<LoggedRecord>;
+  readonly #machine: Machine;
+  readonly #clock: Clock;
+  readonly #links: PeerLinks;
+  readonly #members: Members;
+  readonly #writes: WritePath;
+  readonly #reads: Reads;
+  readonly #readPace = new ReadPace();
+  readonly #transfer: StateTransfer;
+  /** Null unless it runs. */
+  #poller: Timer | null = null;
+  #ticker: Timer | null = null;
+  #turnScheduled = false;
+  #inTurn = false;
+  /** Monotonic ms when this node last knew a leader. */
+  #leaderSeenAt: number;
+  #wasLeaderless = false;
+  /**
+   * Ms since the start, without the time in which the event loop stood still, as in a long script.
+   * Time limits of clients are in this time: otherwise they would all be over after it.
+   */
+  #awakeMs = 0;
+  #polledAt: number;
+
+  constructor(parts: ReplicaParts) {
+    this.#parts = parts;
+    this.requestTimeoutMs = parts.requestTimeoutMs;
+    this.#core = parts.core;
+    this.#machine = parts.machine;
+    this.#clock = parts.clock;
+    this.#links = parts.links;
+    this.#members = parts.members;
+    this.#writes = parts.writes;
+    this.#reads = parts.reads;
+    this.#transfer = parts.transfer;
+    this.#leaderSeenAt = parts.clock.monotonic();
+    this.#polledAt = this.#leaderSeenAt;
+  }
+
+  /** Links and storage are ready. */
+  start(): void {
+    this.#keepTicking();
+    this.#poller = this.#clock.every(POLL_MS, () => this.#poll());
+    this.schedule();
+  }
+
+  stop(): void {
+    this.#ticker?.cancel();
+    this.#poller?.cancel();
+    this.#poller = null;
+    void this.#links.stopPulse();
+    this.#writes.stop();
+    this.#turnScheduled = true;
+  }
+
+  /** Runs a turn soon: the core, the links or a queue has something new. */
+  schedule(): void {
+    if (this.#turnScheduled) return;
+    this.#turnScheduled = true;
+    this.#clock.endOfTurn(() => this.#turn());
+  }
+
+  /**
+   * Reads at another member wait for what the core has to say. It leaves now, without a turn,
+   * unless one is about to begin.
+   */
+  answerAtOnce(): void {
+    if (this.#turnScheduled || this.#inTurn || this.#poller === null) {
+      this.schedule();
+      return;
+    }
+    this.#inTurn = true;
+    try {
+      this.#carryOut();
+      this.#links.flush();
+      this.#inTurn = false;
+      if (this.#core.commitIndex > this.#machine.appliedIndex) this.schedule();
+    } catch (error) {
+      this.#parts.fatal(error);
+    }
+  }
+
+  /** No leader has been known for longer than a client waits. */
+  get leaderless(): boolean {
+    if (this.#core.leader !== '') return false;
+    return this.#clock.monotonic() - this.#leaderSeenAt > this.requestTimeoutMs;
+  }
+
+  /** Called before each use of a lease, which is valid or not at that moment. */
+  tellTime(): void {
+    if (this.#parts.leaseReads) this.#core.advance(this.#clock.monotonic());
+  }
+
+  #turn(): void {
+    if (this.#poller === null) return;
+    this.#parts.onTurnStart();
+    this.#turnScheduled = false;
+    this.#inTurn = true;
+    try {
+      const now = this.#clock.monotonic();
+      const { lag } = this.#parts;
+      lag.turn(now);
+      if (!lag.unsure) this.#writes.forward();
+      this.#writes.append(now);
+      this.#carryOut();
+      if (this.#readPace.asksNow(this.#reads.waiting, this.#reads.isAsking, now)) {
+        this.#reads.dispatch(this.#awakeMs);
+        this.#carryOut();
+      }
+      if (this.#readPace.needsTurn) this.schedule();
+      this.#transfer.dropUnwanted();
+      this.#parts.subscribers.flush();
+      if (this.#links.hasNews || !this.#writes.holdsNotices) this.#links.flush();
+      this.#members.updateLinks();
+      this.#apply();
+      this.#inTurn = false;
+      this.#parts.onTurnEnd();
+      if (!this.#isDataReplaced) this.#reads.runEarly(this.#machine.appliedIndex);
+    } catch (error) {
+      this.#parts.fatal(error);
+    }
+  }
+
+  /** Does what the core asks for until it asks for nothing more. */
+  #carryOut(): void {
+    this.tellTime();
+    for (let ready = this.#core.takeReady(); ready !== null; ready = this.#core.takeReady()) {
+      if (ready.fault !== '') throw lostLog(ready.fault, this.#parts.nodeId);
+      if (ready.change !== null) this.#roleChanged(ready.change);
+      for (const message of ready.messages) this.#links.send(message);
+      this.#makeDurable(ready);
+      for (const { id, index } of ready.reads) {
+        if (id < 0) this.#parts.lag.answered(id, index);
+        else this.#reads.answered(id, index, this.#machine.appliedIndex);
+      }
+      for (const peer of ready.sendSnapshotTo) void this.#parts.served.sendTo(peer);
+      if (ready.snapshot !== null) this.#transfer.install(ready.snapshot);
+    }
+  }
+
+  #roleChanged(change: RoleChange): void {
+    const { logger, nodeId } = this.#parts;
+    logRole(logger, change, nodeId, this.#core.votesGranted);
+    if (change.role === 'candidate') this.elections++;
+    if (change.leader !== '') this.#leaderSeenAt = this.#clock.monotonic();
+    // A long command may follow before the next tick.
+    this.#links.tick(change.term, change.leader);
+    this.#parts.clocks.poll();
+    this.#writes.roleChanged();
+    this.schedule();
+  }
+
+  #makeDurable(ready: Ready<LoggedRecord>): void {
+    const { hardState, entries, afterDurable, token, admitted } = ready;
+    const nothing = hardState === null && entries.length === 0 && afterDurable.length === 0;
+    if (nothing && !admitted) return;
+    const { time, durable, stable, fatal } = this.#parts;
+    const records = entries.map(({ index, kind, body }) => {
+      return { index, bytes: body.bytes, endsSegment: kind === 'checkpoint' };
+    });
+    for (const entry of entries) time.note(entry.body.record.time);
+    durable.submit(hardState, records, () => {
+      // A stopped replica says nothing: its directory may belong to another member by now.
+      if (this.#poller === null) return;
+      for (const message of afterDurable) this.#links.send(message);
+      if (token !== 0) this.#core.appended(token);
+      if (admitted) stable.saveAdmitted().catch(fatal);
+      // What follows from this need not wait for the end of the event-loop turn.
+      if (this.#inTurn) this.schedule();
+      else this.#turn();
+    });
+  }
+
+  /** Data in quarantine is replaced too, not continued. */
+  get #isDataReplaced(): boolean {
+    return this.#transfer.installing || this.#core.quarantined;
+  }
+
+  #apply(): void {
+    if (this.#isDataReplaced) return;
+    const { applier, integrity, own } = this.#parts;
+    const before = this.#machine.appliedIndex;
+    this.#writes.committed(this.#core.commitIndex);
+    own.trimMemoryIfAlone();
+    if (!applier.run()) this.schedule();
+    const applied = this.#machine.appliedIndex;
+    if (integrity.applied(applied)) this.#writes.quarantineEnded();
+    if (applied === before) return;
+    this.#writes.applied(applied);
+    this.#reads.applied(applied);
+    own.takeIfDue();
+    this.schedule();
+  }
+
+  /**
+   * A leader without other members makes up its ticks at each poll. Nobody waits for them, and
+   * waking up for each one is most of what an idle process costs.
+   */
+  #keepTicking(): void {
+    const { tickMs } = this.#parts;
+    const { role, isAlone } = this.#core;
+    if (role === 'leader' && isAlone && tickMs < POLL_MS) {
+      this.#ticker?.cancel();
+      this.#ticker = null;
+      this.#tick(Math.round(POLL_MS / tickMs));
+    } else {
+      this.#ticker ??= this.#clock.every(tickMs, () => this.#tick(1));
+    }
+  }
+
+  #tick(ticks: number): void {
+    if (this.#core.leader !== '') this.#leaderSeenAt = this.#clock.monotonic();
+    this.tellTime();
+    // A removed leader still ticks, so that it finds out that it has no majority any more.
+    const rests = this.#members.gone && this.#core.role !== 'leader';
+    this.#parts.formation.poll();
+    for (let tick = 0; tick < ticks && !rests; tick++) this.#core.tick();
+    this.#parts.diskMonitor.tick(ticks);
+    this.#links.tick(this.#core.term, this.#core.leader);
+    this.schedule();
+  }
+
+  #poll(): void {
+    const { own, integrity, changes, administration, clocks } = this.#parts;
+    this.#keepTicking();
+    const now = this.#clock.monotonic();
+    this.#awakeMs += Math.min(now - this.#polledAt, LATE_POLL_MS);
+    this.#polledAt = now;
+    const before = this.#awakeMs - this.requestTimeoutMs;
+    this.#reads.poll(this.#awakeMs, before);
+    this.#writes.poll(this.#awakeMs, before, this.leaderless);
+    own.takeIfDue();
+    own.trimMemory();
+    if (this.#members.poll()) {
+      this.#writes.proposals.failAll();
+      this.#parts.onGap();
+    }
+    this.#followLeaderless();
+    clocks.poll();
+    this.#parts.capacities.poll();
+    changes.poll();
+    integrity.poll();
+    administration.poll();
+    this.#parts.ownCluster.poll();
+    this.schedule();
+  }
+
+  #followLeaderless(): void {
+    const { leaderless } = this;
+    if (leaderless && !this.#wasLeaderless) this.#parts.onGap();
+    this.#wasLeaderless = leaderless;
+  }
+}

@@ -1,0 +1,274 @@
+// What the server asks of the group on this node (group.ts): takes its writes and reads, or says
+// why not, and describes the group.
+
+import type { MemoryLimits } from '../../base/log-entry.js';
+import { waitUntil } from '../../platform/wait-until.js';
+import type { DataCopy, LogCopy } from '../backup/copy.js';
+import type { Machine } from '../machine/machine.js';
+import type { AdminOutcome } from '../peer/admin-codec.js';
+import type { RaftStatus } from '../raft/types.js';
+import type { ErrorReply } from '../resp/reply.js';
+import type { GroupParts } from './assemble.js';
+import {
+  BEHIND,
+  BUSY,
+  CLUSTER_DOWN,
+  DISK_BLOCKED,
+  DISK_FULL,
+  OUTGROWN,
+  QUARANTINED,
+  REMOVED,
+  SHUTTING_DOWN,
+} from './errors.js';
+import type {
+  Group,
+  GroupStatus,
+  KeyFile,
+  Latencies,
+  MembershipStatus,
+  PendingRead,
+  PendingWrite,
+  PersistenceStatus,
+  Reports,
+  SnapshotBacklog,
+  SubscribersElsewhere,
+} from './group.js';
+import type { Members } from './membership/members.js';
+import type { Reads } from './reads.js';
+import type { Replica } from './replica.js';
+import type { WritePath } from './writes/write-path.js';
+
+/** Bytes of clients' writes that may wait on this node; beyond them new writes are refused. */
+const WAITING_BYTES_MAX = 512 * 2 ** 20;
+
+/** While a node stops: without a leader for this long there will be none, ms. */
+const ELECTION_MS_MAX = 500;
+
+export class ServerPort implements Group {
+  readonly machine: Machine;
+  readonly subscribers: SubscribersElsewhere;
+  readonly reports: Reports;
+  readonly capacities: Group['capacities'];
+  readonly #parts: GroupParts;
+  readonly #replica: Replica;
+  readonly #writes: WritePath;
+  readonly #reads: Reads;
+  readonly #members: Members;
+  #stopping = false;
+
+  constructor(parts: GroupParts) {
+    this.machine = parts.machine;
+    this.subscribers = parts.subscribers;
+    this.reports = parts.administration.reports;
+    this.capacities = parts.capacities;
+    this.#parts = parts;
+    this.#replica = parts.replica;
+    this.#writes = parts.writes;
+    this.#reads = parts.reads;
+    this.#members = parts.members;
+  }
+
+  now(): number {
+    return this.#parts.time.now();
+  }
+
+  certainTime(now: number): number {
+    const { core } = this.#parts;
+    const { appliedIndex } = this.machine;
+    if (!core.isAlone) return 0;
+    if (core.lastIndex === appliedIndex) return now;
+    // A write that waits for the disk runs at the time of its entry, and may give a key more time.
+    const next = core.tailFrom(appliedIndex + 1).find(({ kind }) => kind === 'batch');
+    return next?.body.record.time ?? now;
+  }
+
+  get appliedIndex(): number {
+    return this.machine.appliedIndex;
+  }
+
+  get growthRefusal(): ErrorReply | null {
+    return this.#parts.diskMonitor.groupFull ? DISK_FULL : null;
+  }
+
+  get outOfMemory(): boolean {
+    return this.#writes.outOfMemory;
+  }
+
+  set outOfMemory(exhausted: boolean) {
+    this.#writes.outOfMemory = exhausted;
+  }
+
+  limitMemory(limits: MemoryLimits): void {
+    this.#writes.memoryLimits = limits;
+  }
+
+  get expiresInTime(): boolean {
+    return this.#writes.expiresInTime;
+  }
+
+  set expiresInTime(inTime: boolean) {
+    this.#writes.expiresInTime = inTime;
+  }
+
+  expireNow(): void {
+    this.#writes.expireNow();
+  }
+
+  get leads(): boolean {
+    return this.#parts.core.role === 'leader';
+  }
+
+  get removed(): boolean {
+    return this.#members.gone;
+  }
+
+  get leaderId(): string {
+    return this.#parts.core.leader;
+  }
+
+  set onCurrent(run: () => void) {
+    // A read may have finished while the server was still starting.
+    if (this.#reads.isCurrent) run();
+    else this.#reads.onCurrent = run;
+  }
+
+  get canReadNow(): boolean {
+    if (!this.#reads.isCurrent) return false;
+    this.#replica.tellTime();
+    return this.#parts.core.canReadNow;
+  }
+
+  get quarantine(): ErrorReply | null {
+    const { integrity, ownCluster, capacities } = this.#parts;
+    if (capacities.outgrown) return OUTGROWN;
+    return integrity.quarantined ? QUARANTINED : ownCluster.refusal;
+  }
+
+  get waitingBytes(): number {
+    return this.#writes.proposals.bytes;
+  }
+
+  write(write: PendingWrite): void {
+    this.#writes.add(write);
+    this.#replica.schedule();
+  }
+
+  read(read: PendingRead): void {
+    const refusal = this.#members.gone ? REMOVED : this.#parts.lag.behind ? BEHIND : null;
+    if (refusal !== null) {
+      this.#parts.clock.endOfTurn(() => {
+        read.onFailed(refusal);
+        this.#parts.onTurnEnd();
+      });
+      return;
+    }
+    this.#reads.add(read);
+    this.#replica.schedule();
+  }
+
+  refusal(): ErrorReply | null {
+    if (this.#stopping) return SHUTTING_DOWN;
+    if (this.quarantine !== null) return this.quarantine;
+    if (this.#parts.space.blocked) return DISK_BLOCKED;
+    if (this.#members.gone) return REMOVED;
+    if (this.#parts.lag.behind) return BEHIND;
+    if (this.waitingBytes > WAITING_BYTES_MAX) return BUSY;
+    return this.#replica.leaderless ? CLUSTER_DOWN : null;
+  }
+
+  status(): GroupStatus {
+    this.#replica.tellTime();
+    const { core, nodeId, respAddress, links, members } = this.#parts;
+    const { diskMonitor, space, integrity, lag, applicants } = this.#parts;
+    const status = core.status();
+    const { term, leader, commitIndex, appliedIndex, lastIndex, firstIndex, lease } = status;
+    return {
+      enabled: this.#parts.raftEnabled,
+      nodeId,
+      role: roleName(status),
+      leaderId: leader,
+      leaderAddress:
+        leader === nodeId ? respAddress : (links.identityOf(leader)?.respAddress ?? ''),
+      ...{ term, commitIndex, appliedIndex, lastIndex, firstIndex, lease },
+      ...{ behind: lag.behind, unsure: lag.unsure },
+      voters: status.membership.voters.length,
+      peers: members.list().filter(({ id }) => id !== nodeId),
+      forwarded: this.#writes.forwarded,
+      elections: this.#replica.elections,
+      peerRefusals: links.refusals.counts,
+      applicants: applicants.waiting,
+      refusedBy: members.refusedBy,
+      integrity: integrity.status(),
+      disk: diskMonitor.status(space.freeBytes),
+    };
+  }
+
+  latencies(): Latencies {
+    return { fsync: this.#parts.store.fsyncMicros, ...this.#writes.timer.summary() };
+  }
+
+  membership(): MembershipStatus {
+    return this.#members.status();
+  }
+
+  administer(words: readonly string[]): Promise<AdminOutcome> {
+    return this.#parts.administration.run(words);
+  }
+
+  snapshot(hurried: boolean): Promise<void> {
+    return this.#parts.own.take(hurried);
+  }
+
+  copy(): Promise<DataCopy> {
+    return this.#parts.copies.begin();
+  }
+
+  copyLog(stored: number): LogCopy {
+    return this.#parts.copies.follow(stored);
+  }
+
+  get snapshotBacklog(): SnapshotBacklog | null {
+    return this.#parts.own.backlog;
+  }
+
+  cancelSnapshot(): boolean {
+    return this.#parts.own.cancel();
+  }
+
+  writeKeys(isForValkey: boolean, begun: () => void): Promise<KeyFile> {
+    return this.#parts.own.writeKeys(isForValkey, begun);
+  }
+
+  persistence(): PersistenceStatus {
+    return this.#parts.own.status();
+  }
+
+  /**
+   * Refuses new work from now on. Resolves when the writes that were accepted are answered, at the
+   * latest after `limitMs`, or earlier if there is no leader any more.
+   */
+  async drain(limitMs: number): Promise<void> {
+    this.#stopping = true;
+    const { clock, core } = this.#parts;
+    let ledAt = clock.monotonic();
+    await waitUntil(clock, limitMs, () => {
+      const now = clock.monotonic();
+      if (core.leader !== '') ledAt = now;
+      return this.waitingBytes === 0 || now - ledAt > ELECTION_MS_MAX;
+    });
+    this.abandon();
+  }
+
+  /** Refuses new work and answers what was accepted: its outcome is unknown. */
+  abandon(): void {
+    this.#stopping = true;
+    this.#writes.proposals.failAll();
+    this.#parts.onTurnEnd();
+  }
+}
+
+function roleName({ id, role, membership }: RaftStatus): GroupStatus['role'] {
+  if (membership.learners.includes(id)) return 'Learner';
+  if (role === 'leader') return 'Leader';
+  return role === 'follower' ? 'Follower' : 'Candidate';
+}

@@ -1,0 +1,197 @@
+// Sends a member committed entries that are on disk but not in memory any more, if that costs less
+// than a snapshot. They go as ordinary append messages with a limited window. It ends when the
+// member has reached the log in memory, from which the core continues.
+
+import { Pacer } from '../../../platform/pacer.js';
+import type { BulkProgress } from '../../raft/types.js';
+import { HistoryReader } from '../../storage/log-history.js';
+import type { SnapshotPosition } from '../../storage/log-store.js';
+import { entryOf } from '../writes/core-entry.js';
+import type { SnapshotParts } from './snapshot-base.js';
+
+export type FeederParts = Pick<
+  SnapshotParts,
+  'nodeId' | 'core' | 'store' | 'links' | 'disk' | 'clock'
+>;
+
+/** Read and sent at a time; each read takes a turn of the event loop, which is long under load. */
+const APPEND_BYTES = 4 * 2 ** 20;
+/** Bytes sent and not acknowledged, at most. */
+const WINDOW_BYTES = 16 * 2 ** 20;
+/** Log of this size is sent even if the snapshot is smaller. */
+const CHEAP_BYTES = 8 * 2 ** 20;
+/** The attempt ends after this time without an acknowledgement, ms. */
+const STALL_MS_MAX = 5000;
+/** Unacknowledged entries are sent again after this time, ms. */
+const RESEND_MS = 1000;
+/** Between two looks at the acknowledgements, ms. */
+const LOOK_MS = 5;
+/** After this many refusals the logs probably do not match in what is on disk. */
+const REFUSALS_MAX = 16;
+const SLICE_MS = 1;
+
+/**
+ * done: the member has reached the log in memory, or this node does not lead it any more. silent:
+ * it does not answer. cannot: it needs a snapshot, or a snapshot costs less.
+ */
+export type FeedOutcome = 'done' | 'silent' | 'cannot';
+
+/**
+ * `taken`: the snapshot that the member has just taken, if any. Then it gets the log after it at
+ * any cost: another snapshot would take as long, and meanwhile the log would grow as much again.
+ * Never rejects.
+ */
+export async function feedHistory(
+  parts: FeederParts,
+  peer: string,
+  taken: SnapshotPosition | null,
+): Promise<FeedOutcome> {
+  const { core, store, disk, clock, links } = parts;
+  const begun = core.bulkProgress(peer);
+  if (begun === null) return 'done';
+  if (!links.isUp(peer)) return 'silent';
+  const reader = new HistoryReader(disk, () => store.files, new Pacer(clock, SLICE_MS));
+  const bytes = reader.bytesFrom(firstToSend(begun));
+  if (bytes === null) return 'cannot';
+  // The log after the snapshot is needed in any case.
+  const instead = bytes - store.logBytes;
+  const cheap = instead <= Math.max(CHEAP_BYTES, store.snapshot?.bytes ?? 0);
+  if (!cheap && taken === null) return 'cannot';
+  try {
+    return await new Feed(parts, peer, reader, begun, taken).run();
+  } catch {
+    // A file was removed meanwhile or is damaged: the snapshot still works.
+    return 'cannot';
+  } finally {
+    await reader.close();
+  }
+}
+
+/**
+ * The logs may match up to the hint. Even if that is the base, one entry is sent: otherwise it
+ * would not show that they do not match.
+ */
+function firstToSend({ hint, base }: BulkProgress): number {
+  return Math.max(1, Math.min(hint + 1, base));
+}
+
+class Feed {
+  readonly #parts: FeederParts;
+  readonly #peer: string;
+  readonly #reader: HistoryReader;
+  readonly #taken: SnapshotPosition | null;
+  readonly #term: number;
+  /** The next entry to send, and the term of the one before it if known. */
+  #next: number;
+  #prevTerm: number | null = null;
+  #match: number;
+  #refusals: number;
+  #refused = 0;
+  /** Appends that are not acknowledged. */
+  readonly #inFlight: { first: number; last: number; bytes: number }[] = [];
+  /** Monotonic ms of the last answer, and of the last append. */
+  #movedAt: number;
+  #sentAt = 0;
+
+  constructor(
+    parts: FeederParts,
+    peer: string,
+    reader: HistoryReader,
+    begun: BulkProgress,
+    taken: SnapshotPosition | null,
+  ) {
+    this.#parts = parts;
+    this.#peer = peer;
+    this.#reader = reader;
+    this.#taken = taken;
+    this.#term = begun.term;
+    this.#next = firstToSend(begun);
+    this.#match = begun.match;
+    this.#refusals = begun.refusals;
+    this.#movedAt = parts.clock.monotonic();
+  }
+
+  async run(): Promise<FeedOutcome> {
+    const { core, clock, links } = this.#parts;
+    for (;;) {
+      const progress = core.bulkProgress(this.#peer);
+      if (progress === null || progress.term !== this.#term) return 'done';
+      if (this.#refused > REFUSALS_MAX) return 'cannot';
+      const silentMs = this.#update(progress);
+      if (silentMs >= STALL_MS_MAX || !links.isUp(this.#peer)) return 'silent';
+      if (this.#next <= progress.base && this.#inFlightBytes < WINDOW_BYTES) {
+        if (!(await this.#send(progress))) return 'cannot';
+      } else {
+        await new Promise<void>((resolve) => clock.after(LOOK_MS, resolve));
+      }
+    }
+  }
+
+  get #inFlightBytes(): number {
+    return this.#inFlight.reduce((sum, { bytes }) => sum + bytes, 0);
+  }
+
+  /** Returns the time since the peer's last answer, ms. */
+  #update({ match, hint, refusals }: BulkProgress): number {
+    const now = this.#parts.clock.monotonic();
+    if (match > this.#match) {
+      this.#match = match;
+      this.#movedAt = this.#sentAt = now;
+      while (this.#inFlight.length > 0 && this.#inFlight[0]!.last <= match) this.#inFlight.shift();
+    }
+    if (refusals > this.#refusals) {
+      this.#refusals = refusals;
+      this.#refused++;
+      this.#movedAt = now;
+      // Before the entry that did not match, or after the end of the peer's log.
+      const refused = this.#inFlight[0]?.first ?? this.#next;
+      this.#inFlight.length = 0;
+      this.#next = Math.max(match + 1, Math.min(hint + 1, refused - 1));
+      this.#prevTerm = null;
+    }
+    if (this.#inFlight.length > 0 && now - this.#sentAt >= RESEND_MS) {
+      this.#inFlight.length = 0;
+      this.#next = match + 1;
+      this.#prevTerm = null;
+    }
+    return now - this.#movedAt;
+  }
+
+  /** Null if it is not known. The entry of a snapshot may not be on disk any more. */
+  async #termAt(index: number): Promise<number | null> {
+    if (index === 0) return 0;
+    return index === this.#taken?.index ? this.#taken.term : this.#reader.termAt(index);
+  }
+
+  /** Returns false if the next entries are not on disk. */
+  async #send({ base }: BulkProgress): Promise<boolean> {
+    const next = this.#next;
+    const prevIndex = next - 1;
+    const prevTerm = this.#prevTerm ?? (await this.#termAt(prevIndex));
+    const records = await this.#reader.read(next, base, APPEND_BYTES);
+    const last = records.at(-1)?.record;
+    if (prevTerm === null || last === undefined) return false;
+    const { core, links, nodeId } = this.#parts;
+    const progress = core.bulkProgress(this.#peer);
+    // An answer that came while reading is handled first.
+    const moved = progress === null || progress.refusals !== this.#refusals;
+    if (moved || progress.term !== this.#term) return true;
+    links.send({
+      type: 'append',
+      from: nodeId,
+      to: this.#peer,
+      term: this.#term,
+      prevIndex,
+      prevTerm,
+      commitIndex: progress.commitIndex,
+      entries: records.map(entryOf),
+    });
+    links.flush();
+    const bytes = records.reduce((sum, record) => sum + record.bytes.length, 0);
+    this.#sentAt = this.#parts.clock.monotonic();
+    this.#inFlight.push({ first: next, last: last.index, bytes });
+    this.#next = last.index + 1;
+    this.#prevTerm = last.term;
+    return true;
+  }
+}

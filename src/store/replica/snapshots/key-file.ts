@@ -1,0 +1,58 @@
+// An RDB file for servers that are no members: it has keys and functions, no users or settings.
+
+import type { Clock } from '../../../platform/clock.js';
+import { type Disk, readBytes } from '../../../platform/disk.js';
+import { Pacer } from '../../../platform/pacer.js';
+import type { Machine } from '../../machine/machine.js';
+import { FUNCTIONS } from '../../storage/rdb/format.js';
+import { SnapshotWriter } from '../../storage/rdb/snapshot-writer.js';
+import type { SnapshotSink } from '../../storage/snapshot-sink.js';
+import type { KeyFile } from '../group.js';
+import { SLICE_MS, writeInSlices } from './snapshot-walk.js';
+
+interface Ports {
+  readonly machine: Machine;
+  readonly disk: Disk;
+  readonly clock: Clock;
+}
+
+/**
+ * `begun` is called at the moment whose state the file has, and `onSlice` often: it may throw to end
+ * the work. Rejects, with no file, if anything fails.
+ */
+export async function writeKeyFile(
+  { machine, disk, clock }: Ports,
+  sink: SnapshotSink,
+  isForValkey: boolean,
+  begun: () => void,
+  onSlice: () => void,
+): Promise<KeyFile> {
+  const libraries = machine.scripting?.functions.libraries ?? [];
+  const functions = JSON.stringify(libraries.map(({ code }) => code));
+  const aux = [
+    ['redis-ver', '7.2.4'],
+    ['redis-bits', '64'],
+    ['ctime', String(Math.floor(clock.now() / 1000))],
+    ['aof-base', '0'],
+    [FUNCTIONS, functions],
+  ] as const;
+  const writer = new SnapshotWriter(machine.keyspace, aux, isForValkey);
+  begun();
+  try {
+    await writeInSlices(writer, sink, new Pacer(clock, SLICE_MS), onSlice);
+    await sink.finish();
+  } catch (error) {
+    writer.abort();
+    await sink.abort();
+    throw error;
+  }
+  const file = await disk.open(sink.path, { create: false, readOnly: true });
+  return {
+    bytes: sink.bytes,
+    read: (position, length) => readBytes(file, position, length),
+    remove: async () => {
+      await file.close();
+      await disk.remove(sink.path);
+    },
+  };
+}

@@ -1,0 +1,122 @@
+// The log of this member as a backup follows it: committed entries, read from the disk. The files
+// are kept until they are stored, but not for ever if nothing can be stored.
+
+import { OperationalError } from '../../../base/errors.js';
+import type { LoggedRecord } from '../../../base/log-entry.js';
+import type { Clock } from '../../../platform/clock.js';
+import { pause } from '../../../platform/deadline.js';
+import type { Disk } from '../../../platform/disk.js';
+import { Pacer } from '../../../platform/pacer.js';
+import type { LogCopy, LogPiece } from '../../backup/copy.js';
+import type { Position } from '../../backup/moment.js';
+import type { Machine } from '../../machine/machine.js';
+import { HistoryReader } from '../../storage/log-history.js';
+import type { LogStore } from '../../storage/log-store.js';
+import { segmentHeader } from '../../storage/segment.js';
+import { SLICE_MS } from './snapshot-walk.js';
+
+export interface LogCopyParts {
+  readonly store: LogStore;
+  readonly disk: Disk;
+  readonly clock: Clock;
+  readonly machine: Pick<Machine, 'appliedIndex'>;
+  /** Of this member's data directory. */
+  readonly uuid: () => string;
+}
+
+/** Read at a time. */
+const PIECE_BYTES = 4 * 2 ** 20;
+/** How long files are kept without progress, ms. */
+const KEPT_MS_MAX = 15 * 60_000;
+/** How long an applied entry may take to be on this disk, ms. */
+const WRITTEN_MS_MAX = 10_000;
+const LOOK_MS = 5;
+
+export class MemberLog implements LogCopy {
+  readonly #parts: LogCopyParts;
+  readonly #reader: HistoryReader;
+  /** The last entry that is stored, and when there was progress. */
+  #stored: number;
+  #movedAt = 0;
+  readonly #hold: { readonly from: number };
+
+  constructor(parts: LogCopyParts, stored: number) {
+    const { store, disk, clock } = parts;
+    this.#parts = parts;
+    this.#reader = new HistoryReader(disk, () => store.files, new Pacer(clock, SLICE_MS));
+    this.#stored = stored;
+    const neededFrom = (): number => this.#neededFrom();
+    this.#hold = {
+      get from() {
+        return neededFrom();
+      },
+    };
+    store.copies.add(this.#hold);
+    this.moved();
+  }
+
+  get end(): number {
+    const { appliedIndex } = this.#parts.machine;
+    if (appliedIndex === this.#stored) this.moved();
+    return appliedIndex;
+  }
+
+  /** There is progress. */
+  moved(): void {
+    this.#movedAt = this.#parts.clock.monotonic();
+  }
+
+  async log(after: Position): Promise<LogPiece> {
+    if (after.index > this.#stored) {
+      this.#stored = after.index;
+      this.moved();
+    }
+    const first = after.index + 1;
+    const known = await this.#reader.termAt(after.index);
+    const records = await this.#read(first);
+    // After a recovery without a majority the log has other entries there.
+    const isOther = known !== null && known !== after.term;
+    if (isOther || records[0]!.record.term < after.term) throw gap(first);
+    const { index, term, time } = records.at(-1)!.record;
+    const header = segmentHeader(first, this.#parts.uuid());
+    const bytes = Buffer.concat([header, ...records.map((record) => record.bytes)]);
+    return { first, index, term, time, bytes };
+  }
+
+  close(): void {
+    this.#parts.store.copies.delete(this.#hold);
+    void this.#reader.close();
+  }
+
+  #neededFrom(): number {
+    const isUsed = this.#parts.clock.monotonic() - this.#movedAt < KEPT_MS_MAX;
+    return isUsed ? this.#stored : Number.POSITIVE_INFINITY;
+  }
+
+  /** At least one record. Rejects with E_LOG_GAP. */
+  async #read(first: number): Promise<readonly LoggedRecord[]> {
+    const { machine, clock } = this.#parts;
+    const records: LoggedRecord[] = [];
+    let bytes = 0;
+    const more = async (): Promise<boolean> => {
+      const next = first + records.length;
+      const found = await this.#reader.read(next, machine.appliedIndex, PIECE_BYTES - bytes);
+      for (const record of found) bytes += record.bytes.length;
+      records.push(...found);
+      return found.length > 0;
+    };
+    const until = clock.monotonic() + WRITTEN_MS_MAX;
+    while (!(await more())) {
+      const isLate = clock.monotonic() > until;
+      if (isLate || this.#reader.bytesFrom(first) === null) throw gap(first);
+      await pause(clock, LOOK_MS);
+    }
+    while (bytes < PIECE_BYTES && (await more()));
+    return records;
+  }
+}
+
+function gap(index: number): OperationalError {
+  const what = `the log of this member does not have entry ${index} after the one before it`;
+  return new OperationalError('E_LOG_GAP', what);
+}

@@ -1,0 +1,370 @@
+// This member's own snapshots: at checkpoints, where all members take one, and on demand. One is
+// taken at a time. It replaces the log behind it only after it was read back without a difference,
+// and the other members did not have other data at that checkpoint.
+
+import { dirname } from 'node:path';
+import { waitUntil } from '../../../platform/wait-until.js';
+import type { SnapshotMeta } from '../../raft/types.js';
+import type { DiskSpace } from '../../storage/disk-space.js';
+import { nameDump } from '../../storage/dump-file.js';
+import type { KeyFile, PersistenceStatus, SnapshotBacklog } from '../group.js';
+import type { LagMonitor } from '../lag-monitor.js';
+import type { Applier } from '../writes/applier.js';
+import { compactionHelps, type DiskUse, isDiskLow } from './disk-pressure.js';
+import { EntryMemory } from './entry-memory.js';
+import { writeKeyFile } from './key-file.js';
+import type { SnapshotParts } from './snapshot-base.js';
+import type { SnapshotSchedule } from './snapshot-schedule.js';
+import { SnapshotWalk } from './snapshot-walk.js';
+
+export interface OwnSnapshotParts extends SnapshotParts {
+  readonly space: DiskSpace;
+  readonly applier: Applier;
+  readonly lag: Pick<LagMonitor, 'behind'>;
+  readonly due: SnapshotSchedule;
+  /** Applied entries kept in memory, for members that are a little late. */
+  readonly entriesKept: number;
+  /** Leader: appends a checkpoint. Returns its index, or 0 if it cannot. */
+  readonly appendCheckpoint: () => number;
+}
+
+/** The data is replaced by that of another member, so its snapshot is of no use. */
+class Superseded extends Error {
+  constructor(why = "another member's snapshot takes its place") {
+    super(why);
+  }
+}
+
+const NOTHING = 'this node has no data: it is not a member of a cluster yet, or not any more';
+
+/** The node stops, and its log has entries that no majority has. They stay in the log. */
+class UncommittedEnd extends Error {}
+
+export class OwnSnapshots {
+  readonly #parts: OwnSnapshotParts;
+  readonly #memory: EntryMemory;
+  /** Somebody has stopped the snapshot that runs. */
+  #cancelled = false;
+  #running = false;
+  /** The present or the last attempt, and its walk once that has begun. */
+  #attempt: Promise<unknown> = Promise.resolve();
+  #walk: SnapshotWalk | null = null;
+  /** The last snapshot of this life is being taken: no other may begin. */
+  #ending = false;
+  #lastOk = true;
+  /** Of the last snapshot that this member has taken. */
+  #written = { index: 0, digest: '' };
+  #lastMs = 0;
+  #failures = 0;
+  /** By how much the last snapshot was larger than the keyspace, for example because of scripts. */
+  #extraBytes = 0;
+  /** The running snapshot was started for lack of disk space. */
+  #compacting = false;
+  /** The last checkpoint that this node appended as the leader. */
+  #proposed = { index: 0, term: 0 };
+
+  constructor(parts: OwnSnapshotParts) {
+    this.#parts = parts;
+    this.#memory = new EntryMemory(parts.core, parts.applier, parts.entriesKept);
+    parts.applier.onCheckpoint = (index) => this.#checkpoint(index);
+  }
+
+  get running(): boolean {
+    return this.#running;
+  }
+
+  get backlog(): SnapshotBacklog | null {
+    return this.#walk?.backlog ?? null;
+  }
+
+  status(): PersistenceStatus {
+    const { store, due } = this.#parts;
+    return {
+      snapshotRunning: this.#running,
+      lastSnapshotAt: due.lastAt,
+      lastSnapshotOk: this.#lastOk,
+      lastSnapshotMs: this.#lastMs,
+      snapshotFailures: this.#failures,
+      logBytes: store.logBytes,
+      historyBytes: store.historyBytes,
+      snapshotBytes: store.snapshot?.bytes ?? 0,
+      fsync: store.fsync,
+      pendingFsync: store.pendingBytes > 0 ? 1 : 0,
+    };
+  }
+
+  /** The digest of the state in the snapshot at `index`; empty if this life has not taken it. */
+  digestAt(index: number): string {
+    return this.#written.index === index ? this.#written.digest : '';
+  }
+
+  /** Waits for the snapshot that is being taken, or takes one. */
+  async renew(): Promise<void> {
+    if (this.#running) await this.#attempt.catch(() => {});
+    else await this.take(false);
+  }
+
+  /**
+   * Called often. Leader: appends a checkpoint when one is due, so that every member takes a
+   * snapshot. Every member takes one by itself when its last one failed, its log is too long, or
+   * its disk space is low.
+   */
+  takeIfDue(): void {
+    const { store, space, core, base, due, integrity } = this.#parts;
+    this.#walk?.keepUp();
+    const use = this.#diskUse();
+    const isLow = space.full || isDiskLow(use);
+    if (isLow) this.#removeHistory();
+    if (this.#running || base.adopting || this.#ending || integrity.quarantined) return;
+    if (isLow && !space.blocked && (this.#lastOk || due.retryDue) && compactionHelps(use)) {
+      this.#compact(use);
+      return;
+    }
+    if (!space.hasRoomFor(store.snapshot?.bytes ?? store.logBytes)) return;
+    if (due.retryDue || due.overdue) this.take(false).catch(() => {});
+    else if (core.role === 'leader' && due.due) this.proposeCheckpoint();
+  }
+
+  /** Called in each turn. */
+  trimMemoryIfAlone(): void {
+    if (this.#parts.core.isAlone) this.trimMemory();
+  }
+
+  /** Called often. While a snapshot is compared, the state may have to be replaced by an older one. */
+  trimMemory(): void {
+    const { base, integrity } = this.#parts;
+    if (!base.adopting && !integrity.quarantined) this.#memory.trim(this.#running);
+  }
+
+  /** Leader: appends a checkpoint, unless the last one is not applied yet. */
+  proposeCheckpoint(): void {
+    const { core, machine, appendCheckpoint } = this.#parts;
+    const { index, term } = this.#proposed;
+    if (term === core.term && index > machine.appliedIndex) return;
+    this.#proposed = { index: appendCheckpoint(), term: core.term };
+  }
+
+  /**
+   * Takes a snapshot on this member only, at full speed if somebody waits for it (`hurried`).
+   * Rejects if one is running, if it fails, or if the end of the log is not committed in `limitMs`.
+   */
+  take(hurried: boolean, limitMs = Number.POSITIVE_INFINITY): Promise<void> {
+    const { core, store, base, machine, clock } = this.#parts;
+    if (this.#running) return Promise.reject(new Error('Background save already in progress'));
+    if (base.adopting) return Promise.reject(new Superseded());
+    if (base.closed || core.lastIndex === 0) return Promise.reject(new Error(NOTHING));
+    const { generation } = base;
+    const ending = this.#ending;
+    const isVoid = (): boolean => generation !== base.generation || base.closed;
+    return this.#begin(async () => {
+      // The snapshot can replace the log up to here.
+      const index = await store.rotate();
+      const isApplied = (): boolean => machine.appliedIndex >= index;
+      await waitUntil(clock, limitMs, () => isApplied() || isVoid() || ending !== this.#ending);
+      if (isVoid()) throw new Superseded();
+      if (!isApplied()) throw new UncommittedEnd(`entry ${index} of the log is not committed yet`);
+      return this.#write(this.#beginWalk(hurried), false);
+    });
+  }
+
+  /** Stops the snapshot that is being written; false if there is none. The log is kept. */
+  cancel(): boolean {
+    if (this.#walk === null || this.#ending) return false;
+    this.#cancelled = true;
+    this.#walk.cancel();
+    return true;
+  }
+
+  /** See Group.writeKeys. */
+  async writeKeys(isForValkey: boolean, begun: () => void): Promise<KeyFile> {
+    const { base, clock, store, space } = this.#parts;
+    const isOver = (): boolean => base.closed || this.#ending;
+    const isFree = (): boolean => !this.#running && !base.adopting;
+    await waitUntil(clock, Number.POSITIVE_INFINITY, () => isFree() || isOver());
+    const goOn = (): void => {
+      if (isOver()) throw new Error('this node stops');
+    };
+    goOn();
+    if (!space.hasRoomFor(store.snapshot?.bytes ?? 0)) throw new Error('the disk is full');
+    this.#running = true;
+    const attempt = store.createSnapshot().then((sink) => {
+      return writeKeyFile(this.#parts, sink, isForValkey, begun, goOn);
+    });
+    this.#attempt = attempt;
+    try {
+      return await attempt;
+    } finally {
+      this.#running = false;
+    }
+  }
+
+  /**
+   * Takes the last snapshot of this life, if anything was applied since the base. One that runs is
+   * finished first, at full speed and without waiting for other members. Rejects as take() does.
+   */
+  async takeLast(limitMs: number): Promise<void> {
+    const { machine, store } = this.#parts;
+    this.#ending = true;
+    this.#walk?.hurry();
+    this.#parts.integrity.stopWaiting();
+    await this.#attempt.catch(() => {});
+    if (machine.appliedIndex > (store.snapshot?.index ?? 0)) await this.take(true, limitMs);
+  }
+
+  /** Ends the snapshot that runs. Resolves when the files are not in use any more. */
+  async close(): Promise<void> {
+    this.#walk?.cancel();
+    this.#parts.integrity.stopWaiting();
+    await this.#attempt.catch(() => {});
+  }
+
+  #diskUse(): DiskUse {
+    const { space, store, machine } = this.#parts;
+    return {
+      free: space.freeBytes,
+      spare: space.spareBytes,
+      log: store.logBytes,
+      history: store.historyBytes,
+      snapshot: store.snapshot?.bytes ?? 0,
+      nextSnapshot: machine.keyspace.bytes + this.#extraBytes,
+    };
+  }
+
+  #compact({ free, log }: DiskUse): void {
+    const { space, logger } = this.#parts;
+    logger.info('Disk space is low; compacting the log', { freeBytes: free, logBytes: log });
+    this.#compacting = true;
+    const done = (): void => {
+      this.#compacting = false;
+      space.refresh();
+    };
+    this.take(space.full).then(done, done);
+  }
+
+  #removeHistory(): void {
+    const { store, space, logger } = this.#parts;
+    const bytes = store.historyBytes;
+    if (bytes === 0) return;
+    // The store reports a failure by itself, which ends the process.
+    store.dropHistory().then(
+      () => space.refresh(),
+      () => {},
+    );
+    if (space.full) logger.warn('Removed the history of the log: the disk is full', { bytes });
+    else logger.info('Disk space is low; removed the log history', { bytes });
+  }
+
+  /** The machine has just applied a checkpoint: the snapshot is taken at exactly this index. */
+  #checkpoint(index: number): void {
+    const { base, lag, logger } = this.#parts;
+    if (this.#ending || base.closed) return;
+    if (this.#running || lag.behind) {
+      const reason = this.#running ? 'a snapshot is being written' : 'this member is catching up';
+      logger.info('Checkpoint left out', { index, reason });
+      return;
+    }
+    this.#begin(() => this.#write(this.#beginWalk(false), true)).catch(() => {});
+  }
+
+  #begin(work: () => Promise<SnapshotMeta>): Promise<void> {
+    this.#running = true;
+    const attempt = this.#carryOut(work);
+    this.#attempt = attempt;
+    return attempt;
+  }
+
+  async #carryOut(work: () => Promise<SnapshotMeta>): Promise<void> {
+    const { clock, store, logger, machine, base, due } = this.#parts;
+    const begun = clock.monotonic();
+    const applied = { writes: machine.writes, work: machine.work };
+    try {
+      const { index, term } = await work();
+      // A compaction is local, and must not postpone the checkpoint that the others wait for.
+      if (!this.#compacting || !this.#lastOk) due.succeeded(applied);
+      this.#lastOk = true;
+      this.#lastMs = clock.monotonic() - begun;
+      const bytes = store.snapshot?.bytes ?? 0;
+      logger.info('Snapshot written', { index, term, bytes, ms: Math.round(this.#lastMs) });
+    } catch (error) {
+      if (base.closed) throw error;
+      if (this.#cancelled) {
+        logger.info('Snapshot cancelled; the log is kept');
+        throw error;
+      }
+      if (error instanceof UncommittedEnd) {
+        logger.info('No last snapshot: there is no majority', { reason: error.message });
+        throw error;
+      }
+      if (error instanceof Superseded) {
+        logger.info('Snapshot left out', { reason: error.message });
+        throw error;
+      }
+      this.#lastOk = false;
+      this.#failures++;
+      due.failed();
+      logger.error('Snapshot failed; the log is kept', { error: String(error) });
+      throw error;
+    } finally {
+      this.#running = false;
+      this.#cancelled = false;
+      this.#walk = null;
+    }
+  }
+
+  async #nameDump(path: string): Promise<void> {
+    const { disk, logger } = this.#parts;
+    const directory = dirname(dirname(path));
+    await nameDump(disk, directory, path).catch((error: unknown) => {
+      logger.warn('dump.rdb is not the newest snapshot', { error });
+    });
+  }
+
+  #beginWalk(hurried: boolean): SnapshotWalk {
+    const { core, machine, disk, clock, store, due } = this.#parts;
+    const meta = core.snapshotMeta(machine.appliedIndex);
+    const ports = {
+      machine,
+      disk,
+      clock,
+      logBytes: () => store.logBytes,
+      logBytesMax: due.logBytesMax,
+    };
+    this.#walk = new SnapshotWalk(ports, meta, hurried);
+    return this.#walk;
+  }
+
+  /** `compared`: at a checkpoint, where the other members have a digest too. */
+  async #write(walk: SnapshotWalk, compared: boolean): Promise<SnapshotMeta> {
+    const { core, store, clock, base, integrity, schedule } = this.#parts;
+    const { meta } = walk;
+    const { generation } = base;
+    const isVoid = (): boolean => generation !== base.generation || base.closed;
+    const begun = clock.monotonic();
+    const dataBytes = this.#parts.machine.keyspace.bytes;
+    const sink = await walk.write(() => store.createSnapshot());
+    if (compared && !this.#ending && !isVoid()) {
+      const walkMs = clock.monotonic() - begun;
+      const verdict = await integrity.compare(meta.index, walk.digest, walkMs);
+      if (verdict === 'differs') {
+        await sink.abort();
+        throw new Superseded('this data is in quarantine');
+      }
+    }
+    await base.change(async () => {
+      if (isVoid()) {
+        await sink.abort();
+        throw new Superseded();
+      }
+      await store.replaceBase(meta, sink);
+      await this.#nameDump(store.snapshot!.path);
+      base.meta = meta;
+      this.#extraBytes = Math.max(0, store.snapshot!.bytes - dataBytes);
+      this.#written = { index: meta.index, digest: walk.digest };
+      core.compact(meta, this.#memory.keepFrom(meta.index));
+      // A new member gets the snapshot, so it need not know which entry was skipped.
+      if (this.#parts.applier.lastSkipped > 0) await store.dropHistory();
+    });
+    clock.endOfTurn(schedule);
+    return meta;
+  }
+}

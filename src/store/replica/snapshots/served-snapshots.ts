@@ -1,0 +1,167 @@
+// Brings members forward that need entries which are not in memory any more: with the log on disk
+// where that costs less, otherwise with this member's newest snapshot, or a new one if that or the
+// log after it is damaged. At most one stream goes to each member.
+
+import { Pacer } from '../../../platform/pacer.js';
+import { waitUntil } from '../../../platform/wait-until.js';
+import type { GreetedMember, MemberIdentity, Refusal } from '../../peer/handshake.js';
+import type { MemberAddress } from '../../peer/links.js';
+import type { SnapshotFile, SnapshotPosition } from '../../storage/log-store.js';
+import { verifyRdb } from '../../storage/rdb/reader.js';
+import { feedHistory } from './history-feeder.js';
+import type { OwnSnapshots } from './own-snapshots.js';
+import type { SnapshotParts } from './snapshot-base.js';
+import { sendSnapshot } from './snapshot-sender.js';
+import { REST_MS, SLICE_MS } from './snapshot-walk.js';
+
+/** For this time a member that took a snapshot gets the log after it, and no other one, ms. */
+const CATCH_UP_MS = 60_000;
+/** How long a member may take to install a snapshot that it has loaded, ms. */
+const INSTALL_MS_MAX = 10_000;
+/** Least time between two snapshots in place of a log that cannot be read, ms. */
+const RENEW_MS = 10_000;
+
+export interface ServedSnapshotParts extends SnapshotParts {
+  readonly own: OwnSnapshots;
+  /** Bytes of a snapshot that are read and sent at a time. */
+  readonly chunkBytes: number;
+  readonly self: () => MemberIdentity;
+  readonly addressOf: (id: string) => MemberAddress | null;
+  /** Null if the node that answers is the member it says it is. */
+  readonly checkMember: (member: GreetedMember) => Refusal | null;
+}
+
+export class ServedSnapshots {
+  readonly #parts: ServedSnapshotParts;
+  /** Members in quarantine that are being sent a snapshot. */
+  readonly #rebuilding = new Set<string>();
+  /**
+   * Streams begun to each member. A new one ends the one before it: the member takes only one at a
+   * time, and each would displace the other for ever.
+   */
+  readonly #streams = new Map<string, number>();
+  /** The last snapshot that each member took, and when, monotonic ms. */
+  readonly #taken = new Map<string, SnapshotPosition & { readonly at: number }>();
+  /** The base that was last read again because a member did not take it. */
+  #examined: SnapshotFile | null = null;
+  /** Monotonic ms. */
+  #renewsFrom = Number.NEGATIVE_INFINITY;
+
+  constructor(parts: ServedSnapshotParts) {
+    this.#parts = parts;
+    parts.store.neededFrom = () => this.#neededFrom();
+  }
+
+  /** Leader: sends `peer` what it misses, and tells the core whether that worked. */
+  async sendTo(peer: string): Promise<void> {
+    const { core, base, logger, schedule } = this.#parts;
+    const taken = this.#takenBy(peer);
+    const fed = await feedHistory(this.#parts, peer, taken);
+    if (fed === 'done') {
+      if (core.role === 'leader') logger.info('Member caught up from the log on disk', { peer });
+      return;
+    }
+    // The member has this snapshot, or there is none: the log after it cannot be read.
+    const isUseless = fed === 'cannot' && taken?.index === base.meta?.index;
+    if (isUseless) this.#renew(peer);
+    const needsIt = fed === 'cannot' && !isUseless;
+    const sent = needsIt && (await this.#stream(peer, () => core.role === 'leader'));
+    if (sent) await this.#installed(peer);
+    core.snapshotSent(peer, sent);
+    schedule();
+  }
+
+  /** `peer` is in quarantine and needs a snapshot at `index` or later. */
+  sendForRebuild(peer: string, index: number): void {
+    const { core, base, integrity, own } = this.#parts;
+    if (this.#rebuilding.has(peer) || integrity.quarantined) return;
+    if ((base.meta?.index ?? 0) < index) {
+      if (core.role === 'leader' && !own.running) own.proposeCheckpoint();
+      return;
+    }
+    this.#rebuilding.add(peer);
+    void this.#stream(peer, () => true).then(() => this.#rebuilding.delete(peer));
+  }
+
+  /** Streams the base to `peer` while `wanted`. Resolves with true if the member has taken it. */
+  async #stream(peer: string, wanted: () => boolean): Promise<boolean> {
+    const { core, store, disk, net, clock, logger, self, chunkBytes, base } = this.#parts;
+    const { checkMember: check } = this.#parts;
+    const to = this.#parts.addressOf(peer);
+    const file = store.snapshot;
+    const { meta } = base;
+    if (to === null || file === null || meta === null) return false;
+    // The base is being replaced: `meta` is still that of the old file.
+    if (file.index !== meta.index) return false;
+    const begin = { term: core.term, meta, bytes: file.bytes };
+    const stream = (this.#streams.get(peer) ?? 0) + 1;
+    this.#streams.set(peer, stream);
+    const fault = await sendSnapshot({
+      ...{ to, self, check, begin, path: file.path, chunkBytes, disk, net, clock },
+      wanted: () => !base.closed && wanted() && this.#streams.get(peer) === stream,
+    });
+    if (fault === '') {
+      this.#taken.set(peer, { index: meta.index, term: meta.term, at: clock.monotonic() });
+      logger.info('Snapshot sent', { peer, index: meta.index });
+      return true;
+    }
+    logger.warn('Snapshot not sent', { peer, reason: fault });
+    void this.#examine(file);
+    return false;
+  }
+
+  /** The next checkpoint may be a long time away. */
+  #renew(peer: string): void {
+    const { clock, logger, own } = this.#parts;
+    if (own.running || clock.monotonic() < this.#renewsFrom) return;
+    this.#renewsFrom = clock.monotonic() + RENEW_MS;
+    logger.warn('The log on disk does not serve a member: a snapshot is taken for it', { peer });
+    own.take(false).catch(() => {});
+  }
+
+  /** The snapshot of this node from which the member is catching up; null if there is none. */
+  #takenBy(peer: string): SnapshotPosition | null {
+    const { core, clock } = this.#parts;
+    const taken = this.#taken.get(peer);
+    if (taken === undefined || clock.monotonic() - taken.at > CATCH_UP_MS) return null;
+    return (core.bulkProgress(peer)?.match ?? 0) >= taken.index ? taken : null;
+  }
+
+  /**
+   * Waits until the member has made the snapshot that it took its own, which it does when earlier
+   * writes are durable: it would be sent another one before that.
+   */
+  async #installed(peer: string): Promise<void> {
+    const { core, clock } = this.#parts;
+    const { index } = this.#taken.get(peer)!;
+    const isInstalled = (): boolean => (core.bulkProgress(peer)?.match ?? index) >= index;
+    await waitUntil(clock, INSTALL_MS_MAX, isInstalled);
+  }
+
+  /** The first entry that a connected member does not have; Infinity if this is no leader. */
+  #neededFrom(): number {
+    const { core, links } = this.#parts;
+    const connected = core.status().peers.filter(({ id, alive }) => alive && links.isUp(id));
+    return Math.min(...connected.map(({ match }) => match + 1));
+  }
+
+  /**
+   * Reads a snapshot that a member did not take again, once. If it is damaged, another is taken at
+   * once: the next checkpoint may be a long time away.
+   */
+  async #examine(file: SnapshotFile): Promise<void> {
+    const { store, disk, clock, logger, base, own } = this.#parts;
+    if (this.#examined === file || base.closed) return;
+    this.#examined = file;
+    try {
+      await verifyRdb(disk, file.path, new Pacer(clock, SLICE_MS, REST_MS));
+    } catch (error) {
+      // A newer one has taken its place, and the file is gone.
+      if (store.snapshot !== file || base.closed) return;
+      const fields = { path: file.path, error: String(error) };
+      logger.error('Snapshot on disk is damaged: a new one is taken', fields);
+      // Rejects if one is running already, which then takes its place.
+      own.take(false).catch(() => {});
+    }
+  }
+}

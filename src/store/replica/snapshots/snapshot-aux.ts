@@ -1,0 +1,124 @@
+// What a snapshot carries in AUX fields besides the keys: its place in the log, the membership as
+// of then, and the parts of the machine's state, each as JSON. Redis skips fields it does not know.
+
+import { OperationalError } from '../../../base/errors.js';
+import type { Digest } from '../../keyspace/digest.js';
+import type { Machine, MachineState } from '../../machine/machine.js';
+import { isPartField, mustBeKnown } from '../../machine/parts.js';
+import { membershipFrom } from '../../raft/membership-json.js';
+import type { SnapshotMeta } from '../../raft/types.js';
+import { DATA_FORMAT, FIRST_FORMAT, unknownFormat } from '../../storage/data-format.js';
+import { auxToFormat4 } from '../../storage/format-1.js';
+import type { LoadReport } from '../../storage/rdb/reader.js';
+
+/** The part that says which others there are. */
+const LEVEL = 'helios-part-level';
+
+export function auxOf(meta: SnapshotMeta, state: MachineState): ReadonlyMap<string, string> {
+  const aux = new Map([
+    ['redis-ver', '7.2.4'],
+    ['redis-bits', '64'],
+    ['ctime', String(Math.floor(state.time / 1000))],
+    ['aof-base', '1'],
+    ['helios-format', String(DATA_FORMAT)],
+    ['helios-index', String(meta.index)],
+    ['helios-term', String(meta.term)],
+    ['helios-time', String(state.time)],
+    ['helios-membership', JSON.stringify(meta.membership)],
+  ]);
+  for (const [field, part] of Object.entries(state.parts)) aux.set(field, JSON.stringify(part));
+  return aux;
+}
+
+/**
+ * Throws E_FORMAT_VERSION for a snapshot of an unknown format, or one that has other parts than
+ * `machine` has at its level; E_RDB when a field is missing or malformed. `what`: the file, for the
+ * message.
+ */
+export function parseAux(
+  found: ReadonlyMap<string, string>,
+  machine: Pick<Machine, 'fieldsAt'>,
+  what = 'the snapshot',
+): { meta: SnapshotMeta; state: MachineState } {
+  const aux = inPresentFormat(found);
+  const meta = parseMeta(aux, what);
+  const time = numberField(aux, 'helios-time');
+  const fields = machine.fieldsAt(aux.has(LEVEL) ? Number(jsonField(aux, LEVEL)) : 1);
+  const unknown = [...aux.keys()].find((field) => mustBeKnown(field) && !fields.includes(field));
+  if (unknown !== undefined) throw otherParts(what, unknown, 'a part that this program lacks');
+  const missing = fields.find((field) => !aux.has(field));
+  if (missing !== undefined) throw otherParts(what, missing, 'missing');
+  const parts = fields.map((field) => [field, jsonField(aux, field)]);
+  const { index, term } = meta;
+  return { meta, state: { index, term, time, parts: Object.fromEntries(parts) } };
+}
+
+/** Throws as parseAux does. */
+export function membershipOfSnapshot(
+  found: ReadonlyMap<string, string>,
+  what: string,
+): SnapshotMeta['membership'] {
+  return parseMeta(inPresentFormat(found), what).membership;
+}
+
+function inPresentFormat(found: ReadonlyMap<string, string>): ReadonlyMap<string, string> {
+  return found.get('helios-format') === String(FIRST_FORMAT) ? auxToFormat4(found) : found;
+}
+
+function parseMeta(aux: ReadonlyMap<string, string>, what: string): SnapshotMeta {
+  const format = numberField(aux, 'helios-format');
+  if (format !== DATA_FORMAT) throw unknownFormat(what, format);
+  const index = numberField(aux, 'helios-index');
+  const term = numberField(aux, 'helios-term');
+  const membership = membershipFrom(jsonField(aux, 'helios-membership'));
+  if (membership !== null) return { index, term, membership };
+  throw new OperationalError('E_RDB', 'snapshot field helios-membership is not a membership');
+}
+
+/** Another version of the program wrote it: damage would have changed the checksum. */
+function otherParts(what: string, field: string, problem: string): OperationalError {
+  return new OperationalError(
+    'E_FORMAT_VERSION',
+    `${what} is of another version of the program: ${field} is ${problem}. Start that version.`,
+  );
+}
+
+/** Fields besides the parts that are equal on all members at one index. */
+const POSITION: readonly string[] = ['helios-index', 'helios-term', 'helios-time'];
+
+/** The digest of the whole state: keys, and what the machine keeps besides. Ends `keys`. */
+export function withState(keys: Digest, aux: ReadonlyMap<string, string>): string {
+  for (const [name, text] of aux) {
+    if (POSITION.includes(name) || isPartField(name)) keys.addText(name, text);
+  }
+  return keys.toString();
+}
+
+/**
+ * Whether the file that was read back is the one that was meant: throws E_RDB, naming what differs.
+ */
+export function checkWritten(report: LoadReport, meta: SnapshotMeta, digest: Digest): void {
+  const found = parseMeta(report.aux, 'the written snapshot');
+  const differs = (what: string, is: unknown, meant: unknown): void => {
+    if (String(is) === String(meant)) return;
+    throw new OperationalError('E_RDB', `the written snapshot has ${what} ${is}, not ${meant}`);
+  };
+  differs('index', found.index, meta.index);
+  differs('term', found.term, meta.term);
+  differs('the number of keys', report.keys, digest.keys);
+  differs('the digest', report.digest, digest);
+}
+
+function numberField(aux: ReadonlyMap<string, string>, name: string): number {
+  const value = Number(aux.get(name) ?? Number.NaN);
+  if (Number.isSafeInteger(value) && value >= 0) return value;
+  throw new OperationalError('E_RDB', `snapshot field ${name} is missing or not a number`);
+}
+
+function jsonField(aux: ReadonlyMap<string, string>, name: string): unknown {
+  try {
+    return JSON.parse(aux.get(name) ?? '');
+  } catch {
+    throw new OperationalError('E_RDB', `snapshot field ${name} is missing or not JSON`);
+  }
+}

@@ -1,0 +1,279 @@
+// Receives a snapshot from another member into a temporary file, and hands it over when it is
+// complete and synced.
+//
+// One snapshot is received at a time. A new stream of the same sender replaces the old one. That of
+// another sender replaces it only if its term is newer or the old one has stopped: otherwise two
+// senders would displace each other for ever.
+//
+// The part that a broken stream leaves is kept for a while, and the same sender can continue it.
+// Each chunk is answered with the number of bytes in the file, which limits how much the sender has
+// in flight. While the snapshot is loaded the answer is repeated, then the sender gets the outcome.
+
+import type { Clock, Timer } from '../../../platform/clock.js';
+import type { AcceptedLink } from '../../peer/acceptor.js';
+import { FrameKind } from '../../peer/frame.js';
+import {
+  decodeBegin,
+  decodeChunk,
+  encodeProgress,
+  encodeVerdict,
+  isSameSnapshot,
+  type SnapshotBegin,
+} from '../../peer/snapshot-codec.js';
+import type { SnapshotSink } from '../../storage/snapshot-sink.js';
+
+export interface ReceivedSnapshot {
+  readonly from: string;
+  readonly begin: SnapshotBegin;
+  readonly sink: SnapshotSink;
+}
+
+/** An incomplete snapshot on disk. */
+interface Part {
+  readonly from: string;
+  readonly begin: SnapshotBegin;
+  readonly sink: SnapshotSink;
+  /** Bytes in the file. */
+  received: number;
+}
+
+interface Incoming {
+  readonly link: AcceptedLink;
+  readonly part: Part;
+  /** Monotonic ms of its last frame. */
+  movedAt: number;
+  /** Writes frames to disk one after another. */
+  work: Promise<void>;
+}
+
+export interface ReceiverPort {
+  readonly clock: Clock;
+  /** This node's term. Streams of an older term are refused. */
+  term(): number;
+  createSink(): Promise<SnapshotSink>;
+  /**
+   * Takes over a complete, durable snapshot with its sink. Resolves with what is wrong with it, or
+   * empty; never rejects.
+   */
+  onReceived(snapshot: ReceivedSnapshot): Promise<string>;
+  /** The stream broke. */
+  onFailed(from: string, reason: string): void;
+  /** A frame is out of order, damaged or unwanted: the connection is closed. */
+  onRefused(from: string, reason: string): void;
+}
+
+/** A complete snapshot that is being loaded, and the links that wait for the outcome. */
+interface Loading {
+  readonly from: string;
+  readonly begin: SnapshotBegin;
+  readonly links: Set<AcceptedLink>;
+}
+
+/** While a snapshot is loaded its sender gets an answer this often, ms. */
+const ALIVE_MS = 1000;
+/** A stream without frames for this long may be replaced by another sender's, ms. */
+const STANDSTILL_MS = 10_000;
+/** The part that a broken stream left is removed after this time, ms. */
+const KEPT_MS_MAX = 120_000;
+
+export class SnapshotReceiver {
+  readonly #port: ReceiverPort;
+  #incoming: Incoming | null = null;
+  #opening: AcceptedLink | null = null;
+  #loading: Loading | null = null;
+  /** Left by a broken stream. */
+  #left: Part | null = null;
+  #leftLimit: Timer | null = null;
+
+  constructor(port: ReceiverPort) {
+    this.#port = port;
+  }
+
+  onFrame(link: AcceptedLink, kind: number, body: Buffer): void {
+    if (kind === FrameKind.snapshotBegin) {
+      void this.#begin(link, body);
+      return;
+    }
+    // The snapshot is complete already.
+    if (this.#loading?.links.has(link)) return;
+    const incoming = this.#incoming;
+    if (incoming === null || incoming.link !== link) {
+      this.#refuse(link, 'snapshot frame without a beginning');
+      return;
+    }
+    incoming.movedAt = this.#port.clock.monotonic();
+    link.pause();
+    const step = async (): Promise<void> => {
+      await this.#take(incoming, kind, body);
+      link.resume();
+    };
+    incoming.work = incoming.work.then(step).catch((error) => this.#fail(incoming, String(error)));
+  }
+
+  onClose(link: AcceptedLink): void {
+    if (this.#opening === link) this.#opening = null;
+    this.#loading?.links.delete(link);
+    const incoming = this.#incoming;
+    if (incoming?.link !== link) return;
+    incoming.movedAt = Number.NEGATIVE_INFINITY;
+    incoming.work = incoming.work.then(() => this.#keep(incoming));
+  }
+
+  async #begin(link: AcceptedLink, body: Buffer): Promise<void> {
+    const begin = decodeBegin(body);
+    const fault = typeof begin === 'string' ? begin : this.#judge(begin);
+    if (fault !== null || typeof begin === 'string') {
+      this.#refuse(link, fault ?? 'refused');
+      return;
+    }
+    const loading = this.#loading;
+    if (loading?.from === link.hello.nodeId && isSameSnapshot(loading.begin, begin)) {
+      loading.links.add(link);
+      link.send(encodeProgress(begin.bytes));
+      return;
+    }
+    const rival = this.#rivalOf(link, begin);
+    if (rival !== null) {
+      this.#refuse(link, `a snapshot of ${rival} is on its way`);
+      return;
+    }
+    link.pause();
+    const before = this.#incoming;
+    this.#opening = link;
+    if (before !== null) {
+      before.link.close();
+      await before.work.then(() => this.#keep(before));
+    }
+    const part = await this.#partFor(link.hello.nodeId, begin);
+    if (this.#opening !== link) {
+      this.#leave(part);
+      return;
+    }
+    this.#opening = null;
+    const movedAt = this.#port.clock.monotonic();
+    this.#incoming = { link, part, movedAt, work: Promise.resolve() };
+    link.send(encodeProgress(part.received));
+    link.resume();
+  }
+
+  #judge(begin: SnapshotBegin): string | null {
+    const term = this.#port.term();
+    return begin.term < term ? `snapshot of term ${begin.term}, this node is in ${term}` : null;
+  }
+
+  /** The other member whose stream may not be replaced by the one that begins; null for none. */
+  #rivalOf({ hello }: AcceptedLink, { term }: SnapshotBegin): string | null {
+    const present = this.#incoming;
+    if (present === null) return null;
+    const { from, begin } = present.part;
+    if (from === hello.nodeId || term > begin.term) return null;
+    const silentMs = this.#port.clock.monotonic() - present.movedAt;
+    return silentMs < STANDSTILL_MS ? from : null;
+  }
+
+  /** The part that the sender can continue, or a new one. */
+  async #partFor(from: string, begin: SnapshotBegin): Promise<Part> {
+    const left = this.#takeLeft();
+    if (left !== null && left.from === from && isSameSnapshot(left.begin, begin)) {
+      return { ...left, begin };
+    }
+    if (left !== null) await left.sink.abort();
+    return { from, begin, sink: await this.#port.createSink(), received: 0 };
+  }
+
+  async #take(incoming: Incoming, kind: number, body: Buffer): Promise<void> {
+    if (this.#incoming !== incoming) return;
+    if (kind === FrameKind.snapshotEnd) {
+      await this.#end(incoming);
+      return;
+    }
+    const chunk = kind === FrameKind.snapshotChunk ? decodeChunk(body) : 'unexpected frame';
+    if (typeof chunk === 'string') {
+      this.#fail(incoming, chunk);
+      return;
+    }
+    const { offset, bytes } = chunk;
+    const { part, link } = incoming;
+    if (offset !== part.received || offset + bytes.length > part.begin.bytes) {
+      this.#fail(incoming, `chunk at ${offset}, expected ${part.received}`);
+      return;
+    }
+    await part.sink.write([bytes]);
+    part.received += bytes.length;
+    link.send(encodeProgress(part.received));
+  }
+
+  async #end(incoming: Incoming): Promise<void> {
+    const { link, part } = incoming;
+    const { from, begin, sink, received } = part;
+    if (received !== begin.bytes) {
+      this.#fail(incoming, `ended at ${received} of ${begin.bytes} bytes`);
+      return;
+    }
+    await sink.finish();
+    this.#incoming = null;
+    void this.#handOver({ from, begin, links: new Set([link]) }, sink);
+  }
+
+  async #handOver(loading: Loading, sink: SnapshotSink): Promise<void> {
+    const { from, begin, links } = loading;
+    this.#loading = loading;
+    const alive = this.#port.clock.every(ALIVE_MS, () => {
+      for (const link of links) link.send(encodeProgress(begin.bytes));
+    });
+    const reason = await this.#port.onReceived({ from, begin, sink });
+    alive.cancel();
+    if (this.#loading === loading) this.#loading = null;
+    for (const link of links) link.send(encodeVerdict(reason));
+  }
+
+  /** The stream broke. The sender can continue with what was received. */
+  #keep(incoming: Incoming): void {
+    if (this.#incoming !== incoming) return;
+    this.#incoming = null;
+    const { part, link } = incoming;
+    const reason = `connection lost after ${part.received} of ${part.begin.bytes} bytes`;
+    this.#port.onFailed(link.hello.nodeId, reason);
+    this.#leave(part);
+  }
+
+  #leave(part: Part): void {
+    void this.#takeLeft()?.sink.abort();
+    this.#left = part;
+    this.#leftLimit = this.#port.clock.after(KEPT_MS_MAX, () => {
+      void this.#takeLeft()?.sink.abort();
+    });
+  }
+
+  #takeLeft(): Part | null {
+    const left = this.#left;
+    this.#left = null;
+    this.#leftLimit?.cancel();
+    this.#leftLimit = null;
+    return left;
+  }
+
+  /** The sender or the disk made an error: removes what was received. */
+  #fail(incoming: Incoming, reason: string): void {
+    if (this.#incoming !== incoming) return;
+    this.#incoming = null;
+    // A chunk may still be being written to the file.
+    incoming.work = incoming.work.then(() => incoming.part.sink.abort());
+    this.#refuse(incoming.link, reason);
+  }
+
+  /**
+   * After the links are closed: removes what was received. Later the file's name may be in use
+   * again, by the node's next life.
+   */
+  async close(): Promise<void> {
+    await this.#incoming?.work;
+    await this.#takeLeft()?.sink.abort();
+  }
+
+  #refuse(link: AcceptedLink, reason: string): void {
+    this.#port.onRefused(link.hello.nodeId, reason);
+    link.send(encodeVerdict(reason));
+    link.close();
+  }
+}

@@ -1,0 +1,192 @@
+// Sends a snapshot file to a member over a connection of its own, so that it does not delay
+// heartbeats. After a broken connection it continues where the member's copy ends; the open file
+// stays readable even if the snapshot is replaced. A limited window is in flight. Without progress
+// the attempt fails, and the core asks for another one if the member still needs it.
+
+import type { Clock, Timer } from '../../../platform/clock.js';
+import { type Disk, type DiskFile, readBytes } from '../../../platform/disk.js';
+import { Dialer } from '../../peer/dialer.js';
+import { FrameKind } from '../../peer/frame.js';
+import type { GreetedMember, MemberIdentity, Refusal } from '../../peer/handshake.js';
+import type { MemberAddress } from '../../peer/links.js';
+import type { PeerNet } from '../../peer/peer-net.js';
+import {
+  decodeProgress,
+  decodeVerdict,
+  encodeBegin,
+  encodeChunk,
+  encodeEnd,
+  type SnapshotBegin,
+} from '../../peer/snapshot-codec.js';
+
+/** Chunks sent that the member has not written yet, at most. */
+const WINDOW_CHUNKS = 8;
+/** The attempt fails after this time without progress, ms. */
+const STALL_MS_MAX = 10_000;
+const CHECKSUM_BYTES = 8;
+/** On a new connection, until the member says how much it has: nothing may be sent. */
+const UNKNOWN = Number.POSITIVE_INFINITY;
+
+export interface SendOptions {
+  readonly to: MemberAddress;
+  readonly self: () => MemberIdentity;
+  readonly begin: Omit<SnapshotBegin, 'checksum'>;
+  readonly path: string;
+  /** Bytes read and sent at a time. */
+  readonly chunkBytes: number;
+  readonly disk: Disk;
+  readonly net: PeerNet;
+  /** Null if the node that answers is this member. */
+  readonly check: (member: GreetedMember) => Refusal | null;
+  readonly clock: Clock;
+  /** Asked about once a second: false ends the attempt. */
+  readonly wanted: () => boolean;
+}
+
+/** Resolves with what went wrong, or empty if the member has the snapshot. Never rejects. */
+export async function sendSnapshot(options: SendOptions): Promise<string> {
+  let file: DiskFile;
+  try {
+    file = await options.disk.open(options.path, { create: false });
+  } catch (error) {
+    return `snapshot file: ${String(error)}`;
+  }
+  try {
+    const { bytes } = options.begin;
+    const tail = await readBytes(file, Math.max(0, bytes - CHECKSUM_BYTES), CHECKSUM_BYTES);
+    const begin = { ...options.begin, checksum: tail.toString('hex') };
+    return await new Sender(options, begin, file).outcome;
+  } catch (error) {
+    return `snapshot file: ${String(error)}`;
+  } finally {
+    await file.close();
+  }
+}
+
+class Sender {
+  readonly outcome: Promise<string>;
+  readonly #clock: Clock;
+  readonly #begin: SnapshotBegin;
+  readonly #file: DiskFile;
+  readonly #dialer: Dialer;
+  readonly #watch: Timer;
+  readonly #wanted: () => boolean;
+  readonly #chunkBytes: number;
+  #finish: (outcome: string) => void = () => {};
+  #finished = false;
+  /** Number of the connection in use; 0 if there is none. */
+  #connection = 0;
+  #connections = 0;
+  #refused = 'no connection';
+  /** Bytes that the member has, and that were sent to it. */
+  #acknowledged = 0;
+  #sent = 0;
+  #reading = false;
+  #ended = false;
+  #movedAt: number;
+
+  constructor(options: SendOptions, begin: SnapshotBegin, file: DiskFile) {
+    const { to, self, net, check, clock, wanted } = options;
+    this.#chunkBytes = options.chunkBytes;
+    this.#wanted = wanted;
+    this.#clock = clock;
+    this.#begin = begin;
+    this.#file = file;
+    this.#movedAt = clock.monotonic();
+    this.outcome = new Promise((resolve) => {
+      this.#finish = resolve;
+    });
+    this.#dialer = new Dialer({
+      target: { nodeId: to.id, host: to.host, port: to.port },
+      kind: 'bulk',
+      self,
+      check,
+      net,
+      clock,
+      events: {
+        onUp: () => this.#greeted(),
+        onDown: () => {
+          this.#connection = 0;
+          this.#sent = UNKNOWN;
+          this.#refused = 'connection lost';
+        },
+        onRefused: ({ reason }) => this.#end(reason),
+        onFault: (reason) => this.#end(reason),
+        onFrame: (kind, body) => this.#receive(kind, body),
+      },
+    });
+    this.#watch = clock.every(STALL_MS_MAX / 10, () => this.#checkProgress());
+  }
+
+  #greeted(): void {
+    this.#connection = ++this.#connections;
+    this.#ended = false;
+    this.#refused = 'the member does not read';
+    this.#sent = UNKNOWN;
+    this.#dialer.send([encodeBegin(this.#begin)]);
+  }
+
+  #receive(kind: number, body: Buffer): void {
+    if (kind === FrameKind.snapshotEnd) {
+      this.#end(decodeVerdict(body));
+      return;
+    }
+    if (kind !== FrameKind.snapshotProgress) return;
+    const offset = decodeProgress(body);
+    const first = this.#sent === UNKNOWN;
+    if (
+      typeof offset === 'string' ||
+      offset > this.#begin.bytes ||
+      (!first && offset > this.#sent)
+    ) {
+      this.#end(typeof offset === 'string' ? offset : `progress to ${offset} is impossible`);
+      return;
+    }
+    if (first) this.#sent = offset;
+    this.#acknowledged = offset;
+    this.#movedAt = this.#clock.monotonic();
+    void this.#stream();
+  }
+
+  /** Sends until the window is full. */
+  async #stream(): Promise<void> {
+    if (this.#reading) return;
+    this.#reading = true;
+    const { bytes } = this.#begin;
+    const size = this.#chunkBytes;
+    const window = (): number => Math.min(bytes, this.#acknowledged + size * WINDOW_CHUNKS);
+    try {
+      while (!this.#finished && this.#sent < window()) {
+        const connection = this.#connection;
+        const offset = this.#sent;
+        const chunk = await readBytes(this.#file, offset, Math.min(size, bytes - offset));
+        if (chunk.length === 0) throw new Error(`the file ends at ${offset} of ${bytes} bytes`);
+        // On a new connection the member says where to continue.
+        if (connection !== this.#connection || this.#sent !== offset) continue;
+        this.#dialer.send(encodeChunk(offset, chunk));
+        this.#sent = offset + chunk.length;
+      }
+      if (this.#sent === bytes && !this.#ended && !this.#finished) {
+        this.#ended = true;
+        this.#dialer.send([encodeEnd()]);
+      }
+    } catch (error) {
+      this.#end(`reading the snapshot: ${String(error)}`);
+    } finally {
+      this.#reading = false;
+    }
+  }
+
+  #checkProgress(): void {
+    if (!this.#wanted()) this.#end('it is not needed any more');
+    if (this.#clock.monotonic() - this.#movedAt >= STALL_MS_MAX) this.#end(this.#refused);
+  }
+
+  #end(outcome: string): void {
+    if (this.#finished) return;
+    this.#finished = true;
+    this.#watch.cancel();
+    this.#dialer.close();
+    this.#finish(outcome);
+  }
+}

@@ -1,0 +1,147 @@
+// Writes one snapshot of the machine's state to a file while the machine goes on working, and reads
+// the file back to verify it.
+
+import type { Clock } from '../../../platform/clock.js';
+import type { Disk } from '../../../platform/disk.js';
+import { Pacer } from '../../../platform/pacer.js';
+import type { Machine } from '../../machine/machine.js';
+import type { SnapshotMeta } from '../../raft/types.js';
+import { verifyRdb } from '../../storage/rdb/reader.js';
+import { SnapshotWriter } from '../../storage/rdb/snapshot-writer.js';
+import type { SnapshotSink } from '../../storage/snapshot-sink.js';
+import type { SnapshotBacklog } from '../group.js';
+import { auxOf, checkWritten, withState } from './snapshot-aux.js';
+
+/** Keys written between two looks at the clock: some tens of microseconds. */
+const KEYS_PER_STEP = 16;
+/** How long a snapshot works without a pause, ms. A command may have to wait this long. */
+export const SLICE_MS = 0.3;
+/**
+ * The pause between two slices if no client waits for the snapshot, ms: it takes a twentieth of a
+ * core. Measured with three members on two cores, it makes the p99 of requests one and a half times
+ * as long; without pauses it was four to six times.
+ */
+export const REST_MS = 6;
+/** Bytes of a file written in one call. */
+const WRITE_BYTES = 128 * 1024;
+/** A slice also ends at this size, so that it copies only one large value at a time. */
+const SLICE_BYTES_MAX = 2 * 2 ** 20;
+/**
+ * The pauses end when old values of changed keys take this many bytes, or when the log has grown by
+ * this share of its limit.
+ */
+const SAVED_BYTES_MAX = 12 * 2 ** 20;
+const LOG_SHARE_MAX = 1 / 4;
+/** The slice from then on, in ms. Shorter slices would fall behind a busy event loop. */
+const LATE_SLICE_MS = 4;
+
+export interface WalkPorts {
+  readonly machine: Machine;
+  readonly disk: Disk;
+  readonly clock: Clock;
+  /** The present size of the log. */
+  readonly logBytes: () => number;
+  /** The size of the log at which a snapshot is due. */
+  readonly logBytesMax: number;
+}
+
+/** The snapshot has the machine's state at the moment of construction. */
+export class SnapshotWalk {
+  readonly meta: SnapshotMeta;
+  readonly #ports: WalkPorts;
+  readonly #aux: ReadonlyMap<string, string>;
+  readonly #writer: SnapshotWriter;
+  readonly #pacer: Pacer;
+  readonly #logBytesAtStart: number;
+  #digest = '';
+
+  /** `meta` describes the machine's present state. `hurried`: without pauses. */
+  constructor(ports: WalkPorts, meta: SnapshotMeta, hurried: boolean) {
+    const { machine } = ports;
+    this.meta = meta;
+    this.#ports = ports;
+    this.#logBytesAtStart = ports.logBytes();
+    this.#pacer = new Pacer(ports.clock, SLICE_MS, hurried ? 0 : REST_MS);
+    this.#aux = auxOf(meta, machine.dumpState());
+    this.#writer = new SnapshotWriter(machine.keyspace, this.#aux);
+    machine.keyspace.dirty = 0;
+  }
+
+  /** Of the whole state: sixteen hexadecimal digits, empty before write() has ended. */
+  get digest(): string {
+    return this.#digest;
+  }
+
+  /** Null once the file is written and verified. */
+  get backlog(): SnapshotBacklog | null {
+    if (this.#digest !== '') return null;
+    const logBytes = this.#ports.logBytes() - this.#logBytesAtStart;
+    return { copiedBytes: this.#writer.savedBytes, logBytes };
+  }
+
+  hurry(): void {
+    this.#pacer.restMs = 0;
+  }
+
+  /** write() rejects at the next slice. */
+  cancel(): void {
+    this.#pacer.cancel();
+  }
+
+  /** Resolves with the verified file. Rejects, with the file removed, if anything fails. */
+  async write(makeSink: () => Promise<SnapshotSink>): Promise<SnapshotSink> {
+    let sink: SnapshotSink | null = null;
+    try {
+      sink = await makeSink();
+      await writeInSlices(this.#writer, sink, this.#pacer, () => this.keepUp());
+      await sink.finish();
+      const report = await verifyRdb(this.#ports.disk, sink.path, this.#pacer);
+      checkWritten(report, this.meta, this.#writer.digest);
+      this.#digest = withState(this.#writer.digest, this.#aux);
+      return sink;
+    } catch (error) {
+      this.#writer.abort();
+      await sink?.abort();
+      throw error;
+    }
+  }
+
+  /** Speeds up if writes are outrunning the snapshot. Called often, also during verification. */
+  keepUp(): void {
+    const { copiedBytes = 0, logBytes = 0 } = this.backlog ?? {};
+    const logBytesMax = LOG_SHARE_MAX * this.#ports.logBytesMax;
+    if (copiedBytes <= SAVED_BYTES_MAX && logBytes <= logBytesMax) return;
+    this.hurry();
+    this.#pacer.sliceMs = LATE_SLICE_MS;
+  }
+}
+
+/** `onSlice` is called after each slice. */
+export async function writeInSlices(
+  writer: SnapshotWriter,
+  sink: SnapshotSink,
+  pacer: Pacer,
+  onSlice: () => void,
+): Promise<void> {
+  // The construction of the writer has taken time in this turn already.
+  await pacer.rest();
+  let chunks: Buffer[] = [];
+  let bytes = 0;
+  for (let done = false; !done; ) {
+    const sliceEnd = writer.bytes + SLICE_BYTES_MAX;
+    do done = writer.step(KEYS_PER_STEP);
+    while (!done && !pacer.due && writer.bytes < sliceEnd);
+    for (const chunk of writer.drain()) {
+      chunks.push(chunk);
+      bytes += chunk.length;
+    }
+    if (done || bytes >= WRITE_BYTES) {
+      await sink.write(chunks);
+      writer.reuse();
+      chunks = [];
+      bytes = 0;
+    }
+    onSlice();
+    await pacer.rest();
+  }
+}

@@ -1,0 +1,176 @@
+// Replaces this member's state with another member's snapshot: when the leader's log no longer
+// reaches back to where this member is, and when this member's data is wrong (integrity.ts). A
+// received snapshot is loaded and checked completely before the core hears of it; it is installed
+// after everything that this member promised before is durable.
+
+import { Pacer } from '../../../platform/pacer.js';
+import { Keyspace } from '../../keyspace/keyspace.js';
+import type { MachineState } from '../../machine/machine.js';
+import type { SnapshotMeta } from '../../raft/types.js';
+import { loadRdb } from '../../storage/rdb/reader.js';
+import type { SnapshotSink } from '../../storage/snapshot-sink.js';
+import type { Applier } from '../writes/applier.js';
+import type { DurableStream } from '../writes/durable-stream.js';
+import { parseAux } from './snapshot-aux.js';
+import type { SnapshotParts } from './snapshot-base.js';
+import { type ReceivedSnapshot, SnapshotReceiver } from './snapshot-receiver.js';
+import type { SnapshotSchedule } from './snapshot-schedule.js';
+import { SLICE_MS } from './snapshot-walk.js';
+
+export interface TransferParts extends SnapshotParts {
+  readonly applier: Applier;
+  readonly durable: DurableStream;
+  readonly due: SnapshotSchedule;
+  /** The machine has jumped to a later index. */
+  readonly onInstalled: () => void;
+}
+
+const STOPPING = 'this node is stopping';
+
+/** A received snapshot, loaded beside the running state. */
+interface Staged {
+  readonly meta: SnapshotMeta;
+  readonly sink: SnapshotSink;
+  readonly keyspace: Keyspace;
+  readonly state: MachineState;
+}
+
+export class StateTransfer {
+  readonly receiver: SnapshotReceiver;
+  readonly #parts: TransferParts;
+  #staged: Staged | null = null;
+  #installing = false;
+
+  constructor(parts: TransferParts) {
+    const { clock, core, store, logger, links } = parts;
+    this.#parts = parts;
+    this.receiver = new SnapshotReceiver({
+      clock,
+      term: () => core.term,
+      createSink: () => store.createSnapshot(),
+      onReceived: (snapshot) => this.#stage(snapshot),
+      onFailed: (from, reason) => logger.warn('Snapshot not received', { from, reason }),
+      onRefused: (from, reason) =>
+        links.refusals.note('snapshot', from, `snapshot from ${from} refused: ${reason}`),
+    });
+  }
+
+  /** The state is being replaced: nothing may be applied. */
+  get installing(): boolean {
+    return this.#installing;
+  }
+
+  /** After the core has judged the staged snapshot: drops it if the core did not want it. */
+  dropUnwanted(): void {
+    const staged = this.#staged;
+    if (staged === null || this.#installing) return;
+    this.#staged = null;
+    void staged.sink.abort();
+  }
+
+  /** The core wants the staged snapshot in place of state and log. */
+  install(meta: SnapshotMeta): void {
+    const { core, integrity, onInstalled, store } = this.#parts;
+    this.#replaceState(
+      meta,
+      (sink) => store.reset(meta, sink),
+      () => {
+        core.snapshotInstalled(meta);
+        onInstalled();
+        if (integrity.quarantined) integrity.rebuilt(meta.index);
+      },
+    );
+  }
+
+  /** In quarantine: replaces the data; the log stays, and its later entries are applied again. */
+  #rebuild(meta: SnapshotMeta): void {
+    const { core, machine, applier, integrity, store } = this.#parts;
+    const before = machine.appliedIndex;
+    this.#replaceState(
+      meta,
+      (sink) => store.replaceBase(meta, sink),
+      () => {
+        core.rebuilt(meta);
+        applier.repeatTo(before);
+        integrity.rebuilt(Math.max(before, meta.index));
+      },
+    );
+  }
+
+  #replaceState(
+    meta: SnapshotMeta,
+    makeBase: (sink: SnapshotSink) => Promise<void>,
+    done: () => void,
+  ): void {
+    const { durable, base, schedule, fatal } = this.#parts;
+    this.#installing = true;
+    durable.submit(null, [], () => {
+      if (base.closed) return;
+      this.#adopt(meta, makeBase).then(() => {
+        this.#installing = false;
+        done();
+        schedule();
+      }, fatal);
+    });
+  }
+
+  /** Makes the staged snapshot the durable base, then the machine's state. */
+  async #adopt(meta: SnapshotMeta, makeBase: (sink: SnapshotSink) => Promise<void>): Promise<void> {
+    const { machine, logger, base, due } = this.#parts;
+    const staged = this.#staged;
+    if (staged?.meta.index !== meta.index) {
+      throw new Error(`snapshot ${meta.index} to install is not here`);
+    }
+    this.#staged = null;
+    await base.adopt(async () => {
+      await makeBase(staged.sink);
+      machine.keyspace.adopt(staged.keyspace);
+      machine.loadState(staged.state);
+      base.meta = meta;
+    });
+    due.succeeded(machine);
+    logger.info('Snapshot installed', { index: meta.index, term: meta.term });
+  }
+
+  /** Loads and checks a received snapshot. Resolves with what is wrong with it, or empty. */
+  async #stage({ from, begin, sink }: ReceivedSnapshot): Promise<string> {
+    const { disk, clock, logger, base, machine } = this.#parts;
+    const keyspace = new Keyspace(machine.keyspace.limits);
+    try {
+      const pacer = new Pacer(clock, SLICE_MS);
+      const { aux } = await loadRdb(disk, sink.path, keyspace, pacer);
+      const { meta, state } = parseAux(aux, machine);
+      if (meta.index !== begin.meta.index || meta.term !== begin.meta.term) {
+        throw new Error(
+          `it stands for ${meta.index}/${meta.term}, announced was ${begin.meta.index}`,
+        );
+      }
+      if (base.closed) return STOPPING;
+      if (this.#staged !== null) {
+        // The staged one waits until earlier writes are durable, which takes long on a slow disk.
+        await sink.abort();
+        return 'another snapshot is being installed';
+      }
+      this.#staged = { meta, sink, keyspace, state };
+      this.#offer(from, begin.term, meta);
+      return '';
+    } catch (error) {
+      // The files belong to the node's next life.
+      if (base.closed) return STOPPING;
+      logger.error('Received snapshot is not usable', { from, error: String(error) });
+      await sink.abort();
+      return String(error);
+    }
+  }
+
+  /** Asks the core whether it wants the staged snapshot. */
+  #offer(from: string, term: number, meta: SnapshotMeta): void {
+    const { core, nodeId, schedule } = this.#parts;
+    if (!core.quarantined) {
+      core.step({ type: 'snapshot', from, to: nodeId, term, meta });
+    } else if (!this.#installing && core.rebuildFrom(meta) === 'kept') {
+      this.#rebuild(meta);
+    }
+    schedule();
+  }
+}

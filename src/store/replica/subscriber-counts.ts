@@ -1,0 +1,141 @@
+// How many clients subscribe to what at the other members, for the reply of PUBLISH and for PUBSUB.
+// Each member tells all others its counts: all of them on a new link, and then those that change.
+// Messages themselves come out of the log.
+
+import { GlobIndex } from '../../base/glob-index.js';
+import type { LoggedRecord } from '../../base/log-entry.js';
+import type { PeerLinks } from '../peer/links.js';
+import {
+  encodeSubscribers,
+  SUBSCRIPTION_KINDS,
+  type SubscriberCount,
+  type SubscriberNote,
+  type SubscriptionKind,
+} from '../peer/subscribers-codec.js';
+import type { RaftCore } from '../raft/core.js';
+import { allMembers } from '../raft/membership.js';
+import type { OwnSubscribers, SubscribersElsewhere } from './group.js';
+
+export interface SubscriberCountsParts {
+  readonly core: Pick<RaftCore<LoggedRecord>, 'id' | 'membership'>;
+  readonly links: Pick<PeerLinks, 'isUp' | 'isSending' | 'sendFrame'>;
+  /** Asks for a call of `flush`. */
+  readonly schedule: () => void;
+}
+
+/** Names in one frame. */
+const FRAME_NAMES = 4096;
+
+/** What one member has told. */
+class MemberCounts {
+  readonly channels = new Map<string, number>();
+  readonly patterns = new GlobIndex<number>();
+  readonly shardChannels = new Map<string, number>();
+
+  note({ kind, name, count }: SubscriberCount): void {
+    if (count === 0) this[kind].delete(name);
+    else this[kind].set(name, count);
+  }
+}
+
+export class SubscriberCounts implements SubscribersElsewhere {
+  own: OwnSubscribers = () => [];
+  readonly #parts: SubscriberCountsParts;
+  readonly #members = new Map<string, MemberCounts>();
+  #changes: SubscriberCount[] = [];
+  /** Members that do not have all counts of this node yet, and those that are still to be sent. */
+  readonly #greetings = new Map<string, Iterator<SubscriberCount>>();
+
+  constructor(parts: SubscriberCountsParts) {
+    this.#parts = parts;
+  }
+
+  changed(kind: SubscriptionKind, name: string, count: number): void {
+    if (this.#changes.length === 0) this.#parts.schedule();
+    this.#changes.push({ kind, name, count });
+  }
+
+  countOf(kind: SubscriptionKind, name: string): number {
+    let sum = 0;
+    for (const member of this.#members.values()) sum += member[kind].get(name) ?? 0;
+    return sum;
+  }
+
+  countMatching(channel: string): number {
+    let sum = 0;
+    for (const { patterns } of this.#members.values()) {
+      if (patterns.size === 0) continue;
+      patterns.forEachMatch(channel, (count) => {
+        sum += count;
+      });
+    }
+    return sum;
+  }
+
+  *names(kind: SubscriptionKind): IterableIterator<string> {
+    for (const member of this.#members.values()) {
+      for (const [name] of member[kind].entries()) yield name;
+    }
+  }
+
+  onPeer(from: string, { fresh, counts }: SubscriberNote): void {
+    let member = this.#members.get(from);
+    if (member === undefined || fresh) this.#members.set(from, (member = new MemberCounts()));
+    for (const count of counts) member.note(count);
+  }
+
+  onLinkUp(to: string): void {
+    this.#parts.links.sendFrame(to, encodeSubscribers({ fresh: true, counts: [] }));
+    this.#greetings.set(to, this.#all());
+    this.#parts.schedule();
+  }
+
+  /** Its clients do not count while it cannot be reached. */
+  onLinkDown(from: string): void {
+    this.#members.delete(from);
+  }
+
+  /** To be called in each turn: sends what is new. */
+  flush(): void {
+    if (this.#changes.length > 0) this.#tellChanges();
+    if (this.#greetings.size > 0) this.#goOnGreeting();
+  }
+
+  #tellChanges(): void {
+    const changes = this.#changes;
+    this.#changes = [];
+    const { core, links } = this.#parts;
+    const members = allMembers(core.membership).filter((id) => id !== core.id && links.isUp(id));
+    if (members.length === 0) return;
+    for (let at = 0; at < changes.length; at += FRAME_NAMES) {
+      const counts = changes.slice(at, at + FRAME_NAMES);
+      const frame = encodeSubscribers({ fresh: false, counts });
+      for (const id of members) links.sendFrame(id, frame);
+    }
+  }
+
+  /** One frame for each member at a time: there may be a million names. */
+  #goOnGreeting(): void {
+    const { links, schedule } = this.#parts;
+    for (const [id, left] of this.#greetings) {
+      if (links.isSending(id)) continue;
+      const counts: SubscriberCount[] = [];
+      let next = left.next();
+      while (next.done !== true) {
+        counts.push(next.value);
+        if (counts.length === FRAME_NAMES) break;
+        next = left.next();
+      }
+      if (next.done === true) this.#greetings.delete(id);
+      if (counts.length > 0) links.sendFrame(id, encodeSubscribers({ fresh: false, counts }));
+      schedule();
+    }
+  }
+
+  /** This node's counts. Those that change meanwhile are told in any case. */
+  *#all(): IterableIterator<SubscriberCount> {
+    for (const kind of SUBSCRIPTION_KINDS) {
+      for (const [name, { size }] of this.own(kind)) yield { kind, name, count: size };
+    }
+  }
+}

@@ -1,0 +1,69 @@
+// Applies committed entries to the machine, for a limited time each turn, so that a long backlog
+// does not delay heartbeats.
+
+import type { LoggedRecord } from '../../../base/log-entry.js';
+import type { Clock } from '../../../platform/clock.js';
+import type { Machine, ResultSink } from '../../machine/machine.js';
+import type { RaftCore } from '../../raft/core.js';
+import type { EntryApplier } from './entry-applier.js';
+
+/** Bytes of entries taken from the core at a time. */
+const FETCH_BYTES = 4 * 2 ** 20;
+const SLICE_MS = 8;
+const NO_RESULTS: ResultSink = { beforeApply: () => {}, applied: () => {} };
+
+export class Applier {
+  readonly #core: RaftCore<LoggedRecord>;
+  readonly #machine: Machine;
+  readonly #entries: EntryApplier;
+  readonly #sink: ResultSink;
+  readonly #clock: Clock;
+  /** Entries up to here are applied for the second time: no client waits for their results. */
+  #repeatedTo = 0;
+  /** Called after a checkpoint is applied and before the next entry is. */
+  onCheckpoint: (index: number) => void = () => {};
+
+  constructor(
+    core: RaftCore<LoggedRecord>,
+    machine: Machine,
+    entries: EntryApplier,
+    sink: ResultSink,
+    clock: Clock,
+  ) {
+    this.#core = core;
+    this.#machine = machine;
+    this.#entries = entries;
+    this.#sink = sink;
+    this.#clock = clock;
+  }
+
+  /** Index of the last entry that the operator had skipped; 0 for none. */
+  get lastSkipped(): number {
+    return this.#entries.lastSkipped;
+  }
+
+  /** The machine has an older state: entries up to `index` are applied again. */
+  repeatTo(index: number): void {
+    this.#repeatedTo = index;
+  }
+
+  /** Returns false if the time is over and there are more entries. */
+  run(): boolean {
+    const machine = this.#machine;
+    if (machine.appliedIndex >= this.#core.commitIndex) return true;
+    const deadline = this.#clock.monotonic() + SLICE_MS;
+    while (machine.appliedIndex < this.#core.commitIndex) {
+      const entries = this.#core.entriesFrom(machine.appliedIndex + 1, FETCH_BYTES);
+      // Committed, but not durable here yet: the completed write starts the next turn.
+      if (entries.length === 0) return true;
+      for (const entry of entries) {
+        this.#entries.apply(entry.body, entry.index > this.#repeatedTo ? this.#sink : NO_RESULTS);
+        if (entry.kind === 'checkpoint') this.onCheckpoint(entry.index);
+        if (this.#clock.monotonic() > deadline) break;
+      }
+      this.#core.applied(machine.appliedIndex);
+      if (this.#clock.monotonic() > deadline) break;
+    }
+    return machine.appliedIndex >= this.#core.commitIndex;
+  }
+}

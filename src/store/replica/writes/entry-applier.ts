@@ -1,0 +1,90 @@
+// Applies one entry after another to the machine, except those that the operator has named with
+// -skip-entry because every member fails at them. If applying fails, the error names the entry.
+
+import { OperationalError } from '../../../base/errors.js';
+import type { LoggedRecord, LogRecord } from '../../../base/log-entry.js';
+import type { Logger } from '../../../observe/logger.js';
+import type { Machine, ResultSink } from '../../machine/machine.js';
+import type { EntryMark } from '../../settings/entry-mark.js';
+import { crcOf } from '../../storage/record.js';
+
+const SHOWN_MAX = 60;
+
+export class EntryApplier {
+  /** Index of the last entry that was skipped; 0 for none. */
+  lastSkipped = 0;
+  readonly #machine: Machine;
+  readonly #logger: Pick<Logger, 'warn' | 'error'>;
+  /** CRCs of the entries to skip, by index. */
+  readonly #skips = new Map<number, string>();
+
+  /** The machine has the state of the snapshot on disk, or none. */
+  constructor(
+    machine: Machine,
+    skips: readonly EntryMark[],
+    logger: Pick<Logger, 'warn' | 'error'>,
+  ) {
+    this.#machine = machine;
+    this.#logger = logger;
+    for (const { index, crc } of skips) {
+      if (index > machine.appliedIndex) this.#skips.set(index, crc);
+      else logger.warn('-skip-entry has no effect: the entry is in the snapshot', { index, crc });
+    }
+  }
+
+  apply(logged: LoggedRecord, sink: ResultSink): void {
+    const { record } = logged;
+    if (this.#skips.size > 0 && this.#isSkipped(logged)) {
+      this.#machine.skip(record, sink);
+      return;
+    }
+    try {
+      this.#machine.apply(record, sink);
+    } catch (error) {
+      if (error instanceof OperationalError) throw error;
+      throw this.#failure(logged, error);
+    }
+  }
+
+  #isSkipped({ record, bytes }: LoggedRecord): boolean {
+    const { index } = record;
+    const given = this.#skips.get(index);
+    if (given === undefined) return false;
+    const crc = crcOf(bytes);
+    if (given !== crc) {
+      const event = '-skip-entry has no effect: the entry has another CRC';
+      this.#logger.warn(event, { index, crc, given });
+      return false;
+    }
+    this.lastSkipped = index;
+    this.#logger.warn('Entry skipped', { index, crc, writes: writesIn(record) });
+    return true;
+  }
+
+  #failure({ record, bytes }: LoggedRecord, error: unknown): OperationalError {
+    const { index } = record;
+    const stack = error instanceof Error ? error.stack : undefined;
+    this.#logger.error('Bug: an entry cannot be applied', { index, error: String(error), stack });
+    const command = this.#machine.lastCommand(record);
+    const at = command === null ? record.kind : shownCommand(command);
+    const mark = `${index}:${crcOf(bytes)}`;
+    return new OperationalError(
+      'E_ENTRY',
+      `entry ${mark} of the log cannot be applied (${at}): ${String(error)}. If every member ends ` +
+        `here, start all of them with -skip-entry=${mark}, which leaves out the ` +
+        `${writesIn(record)} writes of the entry. If only this member does, start it with empty ` +
+        'directories: it gets its data from the others.',
+      { cause: error },
+    );
+  }
+}
+
+function writesIn({ runs }: LogRecord): number {
+  return runs.reduce((sum, { count }) => sum + count, 0);
+}
+
+/** The name and the first argument, which is the key of most commands. */
+function shownCommand([name = '', first = '']: readonly string[]): string {
+  const text = `${name} ${first}`.trim().replace(/[^\x20-\x7e]/g, '?');
+  return text.length > SHOWN_MAX ? `${text.slice(0, SHOWN_MAX)}...` : text;
+}

@@ -1,0 +1,49 @@
+// What the leader decides for an entry, so that it is the same on every member: the time, the seed,
+// and the memory limits. The entry's bytes are made once.
+
+import type { LoggedRecord, LogRecord } from '../../../base/log-entry.js';
+import type { Entropy } from '../../../platform/entropy.js';
+import { encodeRecord } from '../../storage/record.js';
+import type { ClusterTime } from '../cluster-time.js';
+
+const EMPTY = Buffer.alloc(0);
+
+export type EntryHead = Omit<LogRecord, 'time' | 'seed' | 'payload'>;
+
+export class EntryMaker {
+  readonly #time: ClusterTime;
+  readonly #entropy: Entropy;
+
+  constructor(time: ClusterTime, entropy: Entropy) {
+    this.#time = time;
+    this.#entropy = entropy;
+  }
+
+  make(head: EntryHead, chunks: readonly Uint8Array[]): LoggedRecord {
+    const { index, term, kind, outOfMemory, memoryLimits, runs } = head;
+    const time = this.#time.forEntry();
+    const seed = this.#entropy.seed48();
+    const withoutPayload: LogRecord = {
+      index,
+      term,
+      kind,
+      time,
+      seed,
+      outOfMemory,
+      memoryLimits,
+      runs,
+      payload: EMPTY,
+    };
+    const bytes = encodeRecord(withoutPayload, chunks);
+    let payload = chunks[0] ?? EMPTY;
+    if (kind === 'batch') {
+      let length = 0;
+      for (const chunk of chunks) length += chunk.length;
+      payload = bytes.subarray(bytes.length - length);
+    }
+    return {
+      record: { index, term, kind, time, seed, outOfMemory, memoryLimits, runs, payload },
+      bytes,
+    };
+  }
+}

@@ -1,0 +1,276 @@
+// The way of writes into the log. This node's own writes are numbered and go in batches to the
+// leader, again if need be, until this node has applied them; here on the leader, the batches of
+// all members become entries. A write without a known leader waits.
+
+import type { LoggedRecord, MemoryLimits } from '../../../base/log-entry.js';
+import { MEMORY_LIMITS_LEVEL } from '../../commands/memory-budget.js';
+import type { Machine } from '../../machine/machine.js';
+import { originName } from '../../machine/origins.js';
+import { checkPayload } from '../../machine/payload.js';
+import { NackReason, type Proposal, type ProposeNack } from '../../peer/proposal-codec.js';
+import type { RaftCore } from '../../raft/core.js';
+import type { ClusterTime } from '../cluster-time.js';
+import { lostWrites } from '../errors.js';
+import type { PendingWrite } from '../group.js';
+import type { GroupContext } from '../group-context.js';
+import type { VoterClocks } from '../voter-clocks.js';
+import { CommitTimer } from './commit-timer.js';
+import type { EntryMaker } from './entry-maker.js';
+import { EntryPace } from './entry-pace.js';
+import { ExpiryTicker } from './expiry-ticker.js';
+import { Forwarded } from './forwarded.js';
+import { type ProposalBatch, Proposals } from './proposals.js';
+import { Sequencer } from './sequencer.js';
+
+export interface WritePathParts extends GroupContext {
+  /** This node's name among the origins of writes. */
+  readonly origin: string;
+  readonly incarnation: number;
+  readonly maker: EntryMaker;
+  readonly time: ClusterTime;
+  readonly clocks: VoterClocks;
+}
+
+/** Unapplied batches are sent again after this time, ms. They may have been lost. */
+const RESEND_MS = 1000;
+
+export class WritePath {
+  readonly proposals = new Proposals();
+  readonly timer: CommitTimer;
+  /** Entries made here say that memory is exhausted. */
+  outOfMemory = false;
+  /** The limits for entries made here. */
+  memoryLimits: MemoryLimits | undefined;
+  /** In this turn followers need not be told of a commit: the next entry is about to follow. */
+  holdsNotices = false;
+  readonly #parts: WritePathParts;
+  readonly #core: RaftCore<LoggedRecord>;
+  readonly #machine: Machine;
+  readonly #sequencer = new Sequencer();
+  readonly #ticker: ExpiryTicker;
+  readonly #forwarded: Forwarded;
+  readonly #pace = new EntryPace();
+  #expiresInTime = true;
+  /** The last tick of `expireNow`. */
+  #tickIndex = 0;
+  /** The time of the last poll: precise enough for time limits. */
+  #now = 0;
+  #resentAt = 0;
+
+  constructor(parts: WritePathParts) {
+    this.#parts = parts;
+    this.#core = parts.core;
+    this.#machine = parts.machine;
+    this.timer = new CommitTimer(parts.clock);
+    this.#forwarded = new Forwarded(parts.nodeId);
+    this.#ticker = new ExpiryTicker(parts.clock, parts.time, () => this.proposeEmpty('tick'));
+  }
+
+  /** A client's write. The caller schedules a turn. */
+  add(write: PendingWrite): void {
+    this.timer.queued();
+    if (write.isQuick !== true) this.#pace.urge();
+    this.proposals.add(write, this.#now);
+  }
+
+  /** Gives this node's new writes to the leader. */
+  forward(): void {
+    if (this.proposals.queued === 0) return;
+    if (this.#core.role === 'leader') {
+      if (this.#pipelineFull()) return;
+    } else if (!this.#leaderIsUp()) {
+      return;
+    }
+    for (;;) {
+      const batch = this.proposals.nextBatch();
+      if (batch === null) return;
+      this.#hand(batch);
+    }
+  }
+
+  /** How many writes each leader has got from here. */
+  get forwarded(): ReadonlyMap<string, number> {
+    this.#forwarded.follow(this.#core.leader, this.proposals.numbered);
+    return this.#forwarded.counts;
+  }
+
+  /** Leader: makes entries of the waiting batches. `now`: monotonic ms. */
+  append(now: number): void {
+    const gathers = this.#gathers(now);
+    this.holdsNotices = gathers && this.#pace.commitsMayWait;
+    if (gathers || this.#parts.clocks.awaited) return;
+    while (this.#core.role === 'leader' && !this.#pipelineFull()) {
+      const content = this.#sequencer.peek();
+      if (content === null) return;
+      const { outOfMemory } = this;
+      const { level } = this.#core.membership.roster;
+      const memoryLimits = level >= MEMORY_LIMITS_LEVEL ? this.memoryLimits : undefined;
+      const entry = this.#core.propose('batch', content.bytes, (index, term) =>
+        this.#parts.maker.make(
+          { index, term, kind: 'batch', outOfMemory, memoryLimits, runs: content.runs },
+          content.chunks,
+        ),
+      );
+      if (entry === null) return;
+      this.#sequencer.drop();
+      const writes = content.runs.reduce((sum, { count }) => sum + count, 0);
+      this.#pace.made(writes, content.bytes);
+      this.timer.appended(entry.index);
+    }
+  }
+
+  /** Leader: appends an entry without writes. Returns its index, or 0 if it cannot be appended. */
+  proposeEmpty(kind: 'tick' | 'checkpoint'): number {
+    if (this.#core.role !== 'leader') return 0;
+    const entry = this.#core.propose(kind, 1, (index, term) =>
+      this.#parts.maker.make({ index, term, kind, outOfMemory: false, runs: [] }, []),
+    );
+    this.#parts.schedule();
+    return entry?.index ?? 0;
+  }
+
+  /** Another member's writes. */
+  onProposal(from: string, proposal: Proposal): void {
+    const { links } = this.#parts;
+    const fault = checkPayload(proposal.payload, proposal.runs);
+    if (fault !== null) {
+      links.refusals.note('proposal', from, `proposal of ${from} refused: ${fault}`);
+      return;
+    }
+    if (this.#core.role !== 'leader') {
+      links.sendNack(from, { reason: NackReason.notLeader, expectedSeq: 0 });
+      return;
+    }
+    this.timer.queued();
+    this.#pace.urge();
+    const { incarnation, runs, payload } = proposal;
+    const node = originName(from, links.identityOf(from)?.uuid ?? '');
+    const result = this.#sequencer.offer({ node, incarnation, runs, payload });
+    if (result.taken) return;
+    links.sendNack(from, { reason: NackReason.gap, expectedSeq: result.expectedSeq });
+  }
+
+  onNack({ reason, expectedSeq }: ProposeNack): void {
+    if (reason === NackReason.gap) this.resend(expectedSeq);
+  }
+
+  /** Sends the unapplied writes from number `fromSeq` on again, in order. */
+  resend(fromSeq: number): void {
+    this.#resentAt = this.#now;
+    if (this.#core.role !== 'leader' && !this.#leaderIsUp()) return;
+    for (const batch of this.proposals.unapplied(fromSeq)) this.#hand(batch);
+  }
+
+  /** This node's role, the leader or the term has changed. */
+  roleChanged(): void {
+    this.#forwarded.follow(this.#core.leader, this.proposals.numbered);
+    this.timer.forget();
+    if (this.#core.role === 'leader') {
+      const tail = this.#core.tailFrom(this.#machine.appliedIndex + 1);
+      this.#sequencer.begin(
+        (node, incarnation) => this.#machine.lastSeq(node, incarnation),
+        tail.map((entry) => entry.body.record),
+      );
+      this.#expectTick();
+    } else {
+      this.#ticker.stop();
+    }
+    this.resend(0);
+  }
+
+  /** Entries up to `index` can be applied now. */
+  committed(index: number): void {
+    this.timer.committed(index);
+  }
+
+  /** The machine has applied entries up to `index`. */
+  applied(index: number): void {
+    this.timer.applied(index);
+    this.#expectTick();
+  }
+
+  #expectTick(): void {
+    if (this.#core.role !== 'leader' || !this.#expiresInTime) return;
+    this.#ticker.expect(this.#machine.keyspace.nextDeadline());
+  }
+
+  get expiresInTime(): boolean {
+    return this.#expiresInTime;
+  }
+
+  set expiresInTime(inTime: boolean) {
+    this.#expiresInTime = inTime;
+    if (inTime) this.#expectTick();
+    else this.#ticker.stop();
+  }
+
+  /** Leader: appends a tick if a key has to expire, unless there is one already. */
+  expireNow(): void {
+    if (this.#tickIndex > this.#machine.appliedIndex) return;
+    if (this.#parts.time.msUntil(this.#machine.keyspace.nextDeadline()) > 0) return;
+    this.#tickIndex = this.proposeEmpty('tick');
+  }
+
+  /** Fails the writes that arrived before `before` and sends late ones again. */
+  poll(now: number, before: number, leaderless: boolean): void {
+    this.#now = now;
+    this.proposals.expire(before, leaderless);
+    const sentAt = Math.max(this.proposals.oldestSent, this.#resentAt);
+    if (now - sentAt > RESEND_MS && !this.#parts.links.isSending(this.#core.leader)) this.resend(0);
+  }
+
+  /** The machine has another member's data: this node's writes in it are answered. */
+  stateReplaced(): void {
+    this.proposals.skipTo(this.#lastApplied());
+  }
+
+  /** The quarantine is over. Throws if the data lacks writes that this node answered. */
+  quarantineEnded(): void {
+    if (this.#lastApplied() + 1 < this.proposals.firstUnapplied) {
+      throw lostWrites(this.#parts.nodeId);
+    }
+    this.stateReplaced();
+    this.resend(0);
+  }
+
+  stop(): void {
+    this.#ticker.stop();
+  }
+
+  /** Number of this node's last write in the machine's state. */
+  #lastApplied(): number {
+    return this.#machine.lastSeq(this.#parts.origin, this.#parts.incarnation);
+  }
+
+  #leaderIsUp(): boolean {
+    const { leader } = this.#core;
+    return leader !== '' && this.#parts.links.isUp(leader);
+  }
+
+  #hand({ runs, payload }: ProposalBatch): void {
+    const { origin, incarnation, links } = this.#parts;
+    if (this.#core.role === 'leader') {
+      this.#sequencer.offer({ node: origin, incarnation, runs, payload });
+    } else {
+      links.sendProposal(this.#core.leader, { incarnation, runs, payload });
+    }
+  }
+
+  /**
+   * Whether to wait for more writes: the clients that are answered in this turn are about to send
+   * them, and a shared entry saves each member a sync. A group of one has no other member to save.
+   */
+  #gathers(now: number): boolean {
+    const { membership, commitIndex, lastIndex } = this.#core;
+    if (membership.voters.length <= 1) return false;
+    if (this.#machine.appliedIndex < commitIndex) return true;
+    if (commitIndex < lastIndex || !this.#pace.awaitsMore(this.#sequencer.bytes, now)) return false;
+    this.#parts.schedule();
+    return true;
+  }
+
+  #pipelineFull(): boolean {
+    const inFlight = this.#core.lastIndex - this.#core.commitIndex;
+    return !this.#pace.allows(inFlight, this.proposals.queuedBytes + this.#sequencer.bytes);
+  }
+}

@@ -1,0 +1,511 @@
+// Finds commands in the bytes of one untrusted connection: RESP arrays of bulk strings, and inline
+// commands. The result is offsets: arguments become strings only on request, and the raw bytes go
+// to the log as they are.
+//
+// Each byte is read a bounded number of times, however the input is divided. Bytes of a command
+// that was returned never change. The memory for an incomplete command grows with the bytes that
+// arrive, whatever length is announced. Nothing is decoded after an error. Input never makes it
+// throw.
+
+import { latin1 } from '../../base/latin1.js';
+import { splitQuoted } from '../../base/quoted-words.js';
+import { DEFAULT_LIMITS, type RequestLimits } from './limits.js';
+import { encodeCommand } from './request.js';
+import { WaitingInput } from './waiting-input.js';
+
+/** What `next` found. */
+export const NEED_MORE = 0;
+export const COMMAND = 1;
+export const FAULT = 2;
+export type Decoded = typeof NEED_MORE | typeof COMMAND | typeof FAULT;
+
+const EMPTY = Buffer.alloc(0);
+const STAR = 42;
+const DOLLAR = 36;
+const CR = 13;
+const LF = 10;
+const ZERO = 48;
+
+/** Bytes of an incomplete command that are copied at a time while its length is unknown. */
+const STEP = 1024;
+/** Bytes reserved for what follows an argument that is not the last. */
+const SLACK = 1024;
+/** An announced argument gets this many times the memory that has arrived of the command. */
+const GROWTH = 4;
+/** A larger array of offsets is not kept between commands. */
+const OFFSETS_KEPT = 2048;
+/** A length with more digits is refused. */
+const DIGITS_MAX = 10;
+
+/** What `#length` returns instead of a length: the line has not ended, or `fault` is set. */
+const UNFINISHED = -1;
+const REFUSED = -2;
+const NEGATIVE = -3;
+
+export class RequestDecoder {
+  /** After COMMAND: the command is `chunk[start, end)`, normalised to an array of bulk strings. */
+  chunk: Buffer = EMPTY;
+  start = 0;
+  end = 0;
+  /** Number of arguments including the name, at least 1. */
+  count = 0;
+  /** After FAULT: the error for the client, to be sent before closing. */
+  fault = '';
+  /** While false, the limits for connections that have not authenticated apply. */
+  authenticated = true;
+
+  readonly #limits: RequestLimits;
+  /** Start and end of each argument, relative to the start of the command. */
+  #offsets: Int32Array = new Int32Array(16);
+
+  /** Bytes received; those before #at are decoded. */
+  #input: Buffer = EMPTY;
+  #at = 0;
+  /** What arrived behind #input; null for nothing. */
+  #waiting: WaitingInput | null = null;
+  /** A buffer of its own for an incomplete command, of which #filled bytes have arrived. */
+  #assembly: Buffer | null = null;
+  #filled = 0;
+
+  // How far the incomplete command has been parsed. Positions are relative to its start.
+  #position = 0;
+  /** Announced number of arguments; 0 before the header has been read. */
+  #expected = 0;
+  /** Arguments complete so far. */
+  #done = 0;
+  /** Length of the argument whose body is next; -1 when its header is. */
+  #bulk = -1;
+  /** No line end before here. */
+  #scanned = 0;
+  /** Where a length line ended. */
+  #lineEnd = 0;
+
+  constructor(limits: RequestLimits = DEFAULT_LIMITS) {
+    this.#limits = limits;
+  }
+
+  /** Bytes received and not yet decoded. */
+  get buffered(): number {
+    return this.#input.length - this.#at + this.#filled + this.waiting;
+  }
+
+  /** Bytes of them that arrived while others were not decoded yet. */
+  get waiting(): number {
+    return this.#waiting === null ? 0 : this.#waiting.bytes;
+  }
+
+  /** Bytes of memory reserved for an incomplete command, and for what waits. */
+  get reserved(): number {
+    return (this.#assembly === null ? 0 : this.#assembly.length) + this.waiting;
+  }
+
+  /** Adds the next bytes of the connection. The buffer must not change afterwards. */
+  feed(chunk: Buffer): void {
+    if (this.#isUsedUp) {
+      this.#input = chunk;
+      this.#at = 0;
+    } else {
+      this.#addWaiting(chunk);
+    }
+  }
+
+  /**
+   * Copies bytes that wait for others, or that belong to the argument that is arriving and do not
+   * complete it. False if they must be given to `feed`.
+   */
+  absorb(lent: Buffer): boolean {
+    if (!this.#isUsedUp) {
+      this.#addWaiting(lent);
+      return true;
+    }
+    const filled = this.#filled + lent.length;
+    const isInside = this.#assembly !== null && this.#bulk >= 0 && filled < this.#wanted();
+    if (!isInside) return false;
+    this.#reserve(filled);
+    lent.copy(this.#assembly!, this.#filled);
+    this.#filled = filled;
+    return true;
+  }
+
+  /**
+   * Finds the next command. `chunk`, `start`, `end`, `count` and `argument` are valid until the
+   * next call.
+   */
+  next(): Decoded {
+    for (;;) {
+      const found = this.#nextOfInput();
+      if (found !== NEED_MORE || this.#waiting === null) return found;
+      this.#input = this.#waiting.take();
+      this.#at = 0;
+      if (this.#waiting.bytes === 0) this.#waiting = null;
+    }
+  }
+
+  #nextOfInput(): Decoded {
+    if (this.fault !== '') return FAULT;
+    if (this.#assembly !== null) {
+      const found = this.#resume();
+      if (found !== COMMAND || this.count > 0) return found;
+    }
+    const input = this.#input;
+    const limit = input.length;
+    while (this.#at < limit) {
+      const begin = this.#at;
+      const found = this.#parse(input, begin, limit);
+      if (found === COMMAND) {
+        this.#at = begin + this.#position;
+        this.#finish(input, begin);
+        if (this.count > 0) return COMMAND;
+      } else {
+        if (found === NEED_MORE) this.#moveToAssembly(begin);
+        this.#release();
+        return found;
+      }
+    }
+    this.#release();
+    return NEED_MORE;
+  }
+
+  /** Takes out what was not decoded yet; `found`: with the command that was found last. */
+  takeRest(found: boolean): Buffer {
+    const parts = [
+      found ? this.chunk.subarray(this.start, this.end) : EMPTY,
+      this.#assembly?.subarray(0, this.#filled) ?? EMPTY,
+      this.#input.subarray(this.#at),
+    ];
+    while (this.#waiting !== null && this.#waiting.bytes > 0) parts.push(this.#waiting.take());
+    this.#assembly = null;
+    this.#filled = 0;
+    this.#waiting = null;
+    this.#at = this.#input.length;
+    return Buffer.concat(parts);
+  }
+
+  /** Argument `i` as latin1. */
+  argument(i: number): string {
+    const offsets = this.#offsets;
+    return latin1(this.chunk, this.start + offsets[2 * i]!, this.start + offsets[2 * i + 1]!);
+  }
+
+  /** All arguments as latin1. */
+  arguments(): string[] {
+    const count = this.count;
+    const list: string[] = new Array(count);
+    for (let i = 0; i < count; i++) list[i] = this.argument(i);
+    return list;
+  }
+
+  /** Where argument `i` begins and ends in `chunk`. */
+  argumentStart(i: number): number {
+    return this.start + this.#offsets[2 * i]!;
+  }
+
+  argumentEnd(i: number): number {
+    return this.start + this.#offsets[2 * i + 1]!;
+  }
+
+  get #isUsedUp(): boolean {
+    return this.#at >= this.#input.length && this.#waiting === null;
+  }
+
+  #addWaiting(bytes: Buffer): void {
+    if (this.fault !== '') return;
+    this.#waiting ??= new WaitingInput();
+    this.#waiting.add(bytes);
+  }
+
+  /** Sets the fields for the command just parsed. `count` 0: there is nothing to execute. */
+  #finish(bytes: Buffer, begin: number): void {
+    if (bytes[begin] === STAR) {
+      this.chunk = bytes;
+      this.start = begin;
+      this.end = begin + this.#position;
+      this.count = this.#done;
+    }
+    this.#position = 0;
+    this.#expected = 0;
+    this.#done = 0;
+    this.#bulk = -1;
+    this.#scanned = 0;
+  }
+
+  /** Frees memory between commands, so that an idle connection holds none. */
+  #release(): void {
+    this.chunk = EMPTY;
+    if (this.#at >= this.#input.length) {
+      this.#input = EMPTY;
+      this.#at = 0;
+    }
+    if (this.#offsets.length > OFFSETS_KEPT && this.#done === 0) this.#offsets = new Int32Array(16);
+  }
+
+  /** Copies the incomplete command at the end of the input to a buffer of its own. */
+  #moveToAssembly(begin: number): void {
+    const held = this.#input.length - begin;
+    this.#assembly = EMPTY;
+    this.#filled = 0;
+    this.#reserve(held);
+    this.#input.copy(this.#assembly, 0, begin);
+    this.#filled = held;
+    this.#at = this.#input.length;
+  }
+
+  /** Continues the incomplete command; copies no more bytes than it may need. */
+  #resume(): Decoded {
+    for (;;) {
+      const available = this.#input.length - this.#at;
+      if (available === 0) {
+        this.#release();
+        return NEED_MORE;
+      }
+      const take = Math.min(available, Math.max(1, this.#wanted() - this.#filled));
+      this.#reserve(this.#filled + take);
+      const assembly = this.#assembly!;
+      this.#input.copy(assembly, this.#filled, this.#at, this.#at + take);
+      this.#at += take;
+      this.#filled += take;
+      const found = this.#parse(assembly, 0, this.#filled);
+      if (found === FAULT) return FAULT;
+      if (found === COMMAND) {
+        this.#at -= this.#filled - this.#position;
+        this.#assembly = null;
+        this.#filled = 0;
+        this.#finish(assembly, 0);
+        return COMMAND;
+      }
+    }
+  }
+
+  /** How many bytes of the incomplete command to have before it is parsed again. */
+  #wanted(): number {
+    if (this.#bulk >= 0) return this.#position + this.#bulk + 2;
+    return this.#filled + STEP;
+  }
+
+  /**
+   * Makes room for `size` bytes. The buffer grows by half at least, but the last argument gets no
+   * more than it needs.
+   */
+  #reserve(size: number): void {
+    const old = this.#assembly!;
+    if (size <= old.length) return;
+    let capacity = Math.max(size, old.length + (old.length >> 1));
+    if (this.#bulk >= 0) {
+      const isLast = this.#done === this.#expected - 1;
+      const announced = Math.min(this.#wanted() + (isLast ? 0 : SLACK), size * GROWTH);
+      capacity = Math.max(isLast ? size : capacity, announced);
+    }
+    this.#assembly = Buffer.allocUnsafeSlow(capacity);
+    old.copy(this.#assembly, 0, 0, this.#filled);
+  }
+
+  #parse(bytes: Buffer, begin: number, limit: number): Decoded {
+    if (bytes[begin] !== STAR) return this.#parseInline(bytes, begin, limit);
+    if (this.#expected === 0) {
+      const found = this.#parseCount(bytes, begin, limit);
+      if (found !== COMMAND || this.#expected === 0) return found;
+    }
+    return this.#parseArguments(bytes, begin, limit);
+  }
+
+  /** `*n`. COMMAND with #expected 0 when there is nothing to execute (`*0`, `*-1`). */
+  #parseCount(bytes: Buffer, begin: number, limit: number): Decoded {
+    const count = this.#length(bytes, begin, begin, limit, 'multibulk length', 'mbulk');
+    if (count === UNFINISHED) return NEED_MORE;
+    if (count === REFUSED) return FAULT;
+    if (count > this.#limits.argumentsMax) return this.#fail('invalid multibulk length');
+    if (!this.authenticated && count > this.#limits.unauthenticatedArgumentsMax) {
+      return this.#fail('unauthenticated multibulk length');
+    }
+    this.#position = this.#lineEnd - begin;
+    this.#expected = count === NEGATIVE ? 0 : count;
+    return COMMAND;
+  }
+
+  #parseArguments(bytes: Buffer, begin: number, limit: number): Decoded {
+    const expected = this.#expected;
+    let at = begin + this.#position;
+    let done = this.#done;
+    for (; done < expected; done++) {
+      let length = this.#bulk;
+      if (length < 0) {
+        length = this.#bulkLength(bytes, begin, at, limit);
+        if (length < 0) {
+          this.#position = at - begin;
+          this.#done = done;
+          return length === UNFINISHED ? NEED_MORE : FAULT;
+        }
+        at = this.#lineEnd;
+      }
+      const end = at + length;
+      if (end + 2 > limit) {
+        this.#position = at - begin;
+        this.#done = done;
+        this.#bulk = length;
+        return end + 2 - begin > this.#limits.commandMax ? this.#failAsTooLong() : NEED_MORE;
+      }
+      if (bytes[end] !== CR || bytes[end + 1] !== LF) return this.#fail('bulk without line end');
+      this.#bulk = -1;
+      if (2 * done >= this.#offsets.length) this.#growOffsets();
+      this.#offsets[2 * done] = at - begin;
+      this.#offsets[2 * done + 1] = end - begin;
+      at = end + 2;
+    }
+    this.#position = at - begin;
+    this.#done = done;
+    return COMMAND;
+  }
+
+  /** `$n`, or UNFINISHED or REFUSED. */
+  #bulkLength(bytes: Buffer, begin: number, at: number, limit: number): number {
+    if (at >= limit) return UNFINISHED;
+    const mark = bytes[at]!;
+    if (mark !== DOLLAR) {
+      this.#fail(`expected '$', got '${printable(mark)}'`);
+      return REFUSED;
+    }
+    // Nearly every length has one or two digits.
+    if (at + 4 < limit) {
+      const first = bytes[at + 1]! - ZERO;
+      if (bytes[at + 2] === CR && first >= 0 && first <= 9 && bytes[at + 3] === LF) {
+        this.#lineEnd = at + 4;
+        return first;
+      }
+      const second = bytes[at + 2]! - ZERO;
+      if (
+        bytes[at + 3] === CR &&
+        bytes[at + 4] === LF &&
+        first > 0 &&
+        first <= 9 &&
+        second >= 0 &&
+        second <= 9
+      ) {
+        this.#lineEnd = at + 5;
+        return first * 10 + second;
+      }
+    }
+    const length = this.#length(bytes, begin, at, limit, 'bulk length', 'bulk');
+    if (length === UNFINISHED || length === REFUSED) return length;
+    if (!this.authenticated && length > this.#limits.unauthenticatedBulkMax) {
+      this.#fail('unauthenticated bulk length');
+      return REFUSED;
+    }
+    const { bulkMax } = this.#limits;
+    if (length === NEGATIVE || length > bulkMax) {
+      const limit = length > bulkMax ? `: proto-max-bulk-len is ${bulkMax} bytes` : '';
+      this.#fail(`invalid bulk length${limit}`);
+      return REFUSED;
+    }
+    return length;
+  }
+
+  /** The number of the length line at `at`: canonical decimal, CR LF. Sets #lineEnd. */
+  #length(
+    bytes: Buffer,
+    begin: number,
+    at: number,
+    limit: number,
+    what: string,
+    counted: string,
+  ): number {
+    let p = at + 1;
+    const negative = p < limit && bytes[p] === 45;
+    if (negative) p++;
+    const digits = p;
+    let value = 0;
+    while (p < limit && p - digits <= DIGITS_MAX) {
+      const digit = bytes[p]! - ZERO;
+      if (digit < 0 || digit > 9) break;
+      value = value * 10 + digit;
+      p++;
+    }
+    const size = p - digits;
+    if (size <= DIGITS_MAX && p >= limit) return UNFINISHED;
+    const canonical = size > 0 && (bytes[digits] !== ZERO || (size === 1 && !negative));
+    if (!canonical || size > DIGITS_MAX || bytes[p] !== CR) {
+      return this.#refuseLine(bytes, begin, at, limit, what, counted);
+    }
+    if (p + 1 >= limit) return UNFINISHED;
+    if (bytes[p + 1] !== LF) {
+      this.#fail(`invalid ${what}`);
+      return REFUSED;
+    }
+    this.#lineEnd = p + 2;
+    return negative ? NEGATIVE : value;
+  }
+
+  /** A length line without a valid length: as in Redis, refused when it ends or gets too long. */
+  #refuseLine(
+    bytes: Buffer,
+    begin: number,
+    at: number,
+    limit: number,
+    what: string,
+    counted: string,
+  ): number {
+    let p = Math.max(at, begin + this.#scanned);
+    while (p < limit && bytes[p] !== CR) p++;
+    this.#scanned = p - begin;
+    if (p < limit) this.#fail(`invalid ${what}`);
+    else if (p - at > this.#limits.lineMax) this.#fail(`too big ${counted} count string`);
+    else return UNFINISHED;
+    return REFUSED;
+  }
+
+  #parseInline(bytes: Buffer, begin: number, limit: number): Decoded {
+    let p = begin + this.#scanned;
+    while (p < limit && bytes[p] !== LF) p++;
+    this.#scanned = p - begin;
+    if (p - begin > this.#limits.lineMax) return this.#fail('too big inline request');
+    if (p >= limit) return NEED_MORE;
+    this.#position = p + 1 - begin;
+    const end = p > begin && bytes[p - 1] === CR ? p - 1 : p;
+    const words = splitQuoted(bytes.latin1Slice(begin, end));
+    if (words === null) return this.#fail('unbalanced quotes in request');
+    this.#publishWords(words);
+    return COMMAND;
+  }
+
+  /** Encodes an inline command as an array of bulk strings. */
+  #publishWords(words: readonly string[]): void {
+    this.count = words.length;
+    if (words.length === 0) return;
+    this.chunk = encodeCommand(words);
+    this.start = 0;
+    this.end = this.chunk.length;
+    let at = 3 + String(words.length).length;
+    for (let i = 0; i < words.length; i++) {
+      if (2 * i >= this.#offsets.length) this.#growOffsets();
+      const size = words[i]!.length;
+      at += 3 + String(size).length;
+      this.#offsets[2 * i] = at;
+      this.#offsets[2 * i + 1] = at + size;
+      at += size + 2;
+    }
+  }
+
+  #growOffsets(): void {
+    const grown = new Int32Array(this.#offsets.length * 2);
+    grown.set(this.#offsets);
+    this.#offsets = grown;
+  }
+
+  #failAsTooLong(): typeof FAULT {
+    const settings = 'client-query-buffer-limit and maxmemory-clients';
+    return this.#fail(`too big request: ${settings} allow ${this.#limits.commandMax} bytes`);
+  }
+
+  #fail(reason: string): typeof FAULT {
+    this.fault = `ERR Protocol error: ${reason}`;
+    this.#assembly = null;
+    this.#filled = 0;
+    this.#input = EMPTY;
+    this.#at = 0;
+    this.#waiting = null;
+    return FAULT;
+  }
+}
+
+function printable(byte: number): string {
+  return byte === CR || byte === LF ? ' ' : String.fromCharCode(byte);
+}

@@ -1,0 +1,195 @@
+// The reply of a command, whatever the protocol version of the client; encoder.ts writes it as
+// RESP2 or RESP3.
+//
+//   string            bulk string, one latin1 character per byte
+//   number | bigint   integer (a number must be a safe integer; bigint covers the rest of int64)
+//   null              null bulk string (RESP3: null)
+//   boolean           RESP3 boolean; RESP2 integer 0 or 1
+//   array             array
+//   and the classes below
+//
+// A reply never changes: many are shared constants.
+
+import { copyBytes, putInteger } from '../../base/latin1.js';
+
+export type Reply = string | number | bigint | null | boolean | readonly Reply[] | SpecialReply;
+
+export type SpecialReply =
+  | SimpleString
+  | ErrorReply
+  | NullArray
+  | DoubleReply
+  | MapReply
+  | EntriesReply
+  | SetReply
+  | PairsReply
+  | VerbatimReply
+  | PushReply
+  | BigNumberReply
+  | AttributedReply
+  | SeveralReplies
+  | EncodedList;
+
+/** `+text`, without CR or LF. */
+export class SimpleString {
+  readonly text: string;
+  constructor(text: string) {
+    this.text = text;
+  }
+}
+
+/**
+ * `-text`, which begins with a code (`ERR`, `WRONGTYPE`, ...). It is no Error, since it needs no
+ * stack. A command that fails returns or throws one before it has changed anything.
+ */
+export class ErrorReply {
+  readonly text: string;
+  constructor(text: string) {
+    this.text = text;
+  }
+  /** The first word; INFO errorstats counts by it. */
+  get code(): string {
+    const space = this.text.indexOf(' ');
+    return space < 0 ? this.text : this.text.slice(0, space);
+  }
+}
+
+/** RESP2 `*-1`, RESP3 `_`. */
+export class NullArray {}
+
+/** RESP3 `,`; RESP2 a bulk string with the same digits. */
+export class DoubleReply {
+  readonly value: number;
+  /** How it is written if not in the usual way. */
+  readonly text: string | null;
+  constructor(value: number, text: string | null = null) {
+    this.value = value;
+    this.text = text;
+  }
+}
+
+export class ItemsReply {
+  readonly items: readonly Reply[];
+  constructor(items: readonly Reply[]) {
+    this.items = items;
+  }
+}
+
+/** `items` alternates key, value. RESP3 `%`; RESP2 a flat array. */
+export class MapReply extends ItemsReply {}
+
+/** `items` are arrays of a key and its value. RESP3 `%`; RESP2 an array of them (XREAD). */
+export class EntriesReply extends ItemsReply {
+  /** As in a MapReply. */
+  get flat(): readonly Reply[] {
+    return this.items.flat() as Reply[];
+  }
+}
+
+/** RESP3 `~`; RESP2 an array. */
+export class SetReply extends ItemsReply {}
+
+/**
+ * `items` alternates a, b. RESP3 an array of two-element arrays; RESP2 one flat array (ZRANGE
+ * WITHSCORES).
+ */
+export class PairsReply extends ItemsReply {}
+
+/** RESP3 `=`; RESP2 a bulk string. `format` is three characters (`txt`, `mkd`). */
+export class VerbatimReply {
+  readonly format: string;
+  readonly text: string;
+  constructor(format: string, text: string) {
+    this.format = format;
+    this.text = text;
+  }
+}
+
+/** RESP3 `>`; RESP2 an array. It is not the reply to a command. */
+export class PushReply extends ItemsReply {}
+
+/** RESP3 `(`; RESP2 a bulk string. */
+export class BigNumberReply {
+  readonly digits: string;
+  constructor(digits: string) {
+    this.digits = digits;
+  }
+}
+
+/** RESP3 `|` with `attributes` (alternating key, value), then the reply; RESP2 the reply alone. */
+export class AttributedReply {
+  readonly attributes: readonly Reply[];
+  readonly reply: Reply;
+  constructor(attributes: readonly Reply[], reply: Reply) {
+    this.attributes = attributes;
+    this.reply = reply;
+  }
+}
+
+/**
+ * Replies one after the other: SUBSCRIBE answers once for each channel, even if the client has
+ * turned replies off.
+ */
+export class SeveralReplies {
+  readonly replies: readonly Reply[];
+  constructor(replies: readonly Reply[]) {
+    this.replies = replies;
+  }
+}
+
+/** Bytes around a text: `$`, the length and two line ends. */
+const TEXT_FRAME_MAX = 16;
+const CHUNK_MIN = 512;
+const CHUNK_MAX = 256 * 1024;
+
+/** An array whose elements are encoded already, which both versions of the protocol do alike. */
+export abstract class EncodedList {
+  /** Number of elements. */
+  count = 0;
+  /** The elements as they are sent. */
+  abstract get encoded(): readonly Buffer[];
+}
+
+/**
+ * Bulk strings that are copied from other bytes. As JavaScript strings a million of them would take
+ * several times as long.
+ */
+export class TextsReply extends EncodedList {
+  readonly #full: Buffer[] = [];
+  #chunk = Buffer.allocUnsafeSlow(CHUNK_MIN);
+  #end = 0;
+
+  /** Adds the bytes [start, end). */
+  add(bytes: Buffer, start: number, end: number): void {
+    const needed = end - start + TEXT_FRAME_MAX;
+    if (this.#end + needed > this.#chunk.length) this.#extend(needed);
+    const chunk = this.#chunk;
+    let at = this.#end;
+    chunk[at] = 36;
+    at = putInteger(chunk, at + 1, end - start);
+    chunk[at++] = 13;
+    chunk[at++] = 10;
+    copyBytes(bytes, start, end, chunk, at);
+    at += end - start;
+    chunk[at++] = 13;
+    chunk[at++] = 10;
+    this.#end = at;
+    this.count++;
+  }
+
+  get encoded(): readonly Buffer[] {
+    return [...this.#full, this.#chunk.subarray(0, this.#end)];
+  }
+
+  #extend(needed: number): void {
+    this.#full.push(this.#chunk.subarray(0, this.#end));
+    const length = Math.min(CHUNK_MAX, 2 * this.#chunk.length);
+    this.#chunk = Buffer.allocUnsafeSlow(Math.max(length, needed));
+    this.#end = 0;
+  }
+}
+
+export const OK = new SimpleString('OK');
+export const QUEUED = new SimpleString('QUEUED');
+export const PONG = new SimpleString('PONG');
+export const NULL_ARRAY = new NullArray();

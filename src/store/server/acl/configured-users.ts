@@ -1,0 +1,212 @@
+// Brings the users of a redis.conf or an ACL file into the replicated state.
+//
+// The node records the definitions that it has seen, and afterwards writes only the edits. So a
+// restart neither reverts ACL SETUSER nor revives a deleted user, while editing the file works as
+// it does in Redis. A node without a record may be joining with an outdated file: unless it is the
+// only member, it writes its users only to a cluster that never had any.
+
+import { ConfigError } from '../../../config/problem.js';
+import type { Logger } from '../../../observe/logger.js';
+import { sha256 } from '../../../platform/checksum.js';
+import type { Clock } from '../../../platform/clock.js';
+import type { Disk } from '../../../platform/disk.js';
+import type { Connection } from '../../../platform/net.js';
+import type { Catalogue } from '../../commands/catalogue.js';
+import { FEATURE_LEVEL } from '../../commands/spec.js';
+import { NODE, Users } from '../../machine/acl/users.js';
+import { ErrorReply } from '../../resp/reply.js';
+import { type ConfiguredUser, describeRefusal } from '../../settings/redis-users.js';
+import { ownTransaction } from '../internal-write.js';
+import type { Server } from '../server.js';
+import { deleteUsersCommand, setUserCommand } from './user-writes.js';
+
+type Definitions = readonly ConfiguredUser[] | null;
+/** The hash of each user's rules, by name. */
+type Fingerprints = ReadonlyMap<string, string>;
+
+interface UsersOptions {
+  readonly disk: Disk;
+  readonly clock: Clock;
+  /** Where the record is kept. */
+  readonly directory: string;
+  readonly logger: Logger;
+}
+
+/** How long after the start connections wait for new users. Without a quorum they never arrive. */
+const HOLD_MS_MAX = 10_000;
+
+/** Throws a ConfigError that lists every invalid definition. */
+export function buildUsers(definitions: Definitions, commands: Catalogue): Users {
+  const users = new Users(commands);
+  users.level = FEATURE_LEVEL;
+  const problems = (definitions ?? []).flatMap((user) => {
+    const reply = users.set(user.name, user.rules, 1);
+    return reply instanceof ErrorReply ? [describeRefusal(user, reply.text)] : [];
+  });
+  if (problems.length > 0) throw new ConfigError(problems);
+  return users;
+}
+
+function fingerprintsOf(definitions: Definitions): Fingerprints {
+  return new Map(definitions?.map(({ name, rules }) => [name, sha256(JSON.stringify(rules))]));
+}
+
+export class ConfiguredUsers {
+  readonly #options: UsersOptions;
+  readonly #path: string;
+  #definitions: Definitions;
+  #record: { readonly cluster: string; readonly users: Fingerprints } | null = null;
+  #isDue: boolean;
+  #isRunning = false;
+  #lastError = '';
+  /** Admits each waiting connection; null once connections no longer wait. */
+  #waiting: Map<Connection, () => void> | null = null;
+
+  constructor(definitions: Definitions, options: UsersOptions) {
+    this.#definitions = definitions;
+    this.#options = options;
+    this.#path = `${options.directory}/configured-users`;
+    this.#isDue = definitions !== null;
+  }
+
+  /** To be called before clients can connect. */
+  async open(): Promise<void> {
+    if (this.#definitions === null) return;
+    const { disk, clock, logger } = this.#options;
+    if (await disk.exists(this.#path)) {
+      try {
+        const { cluster, users } = JSON.parse((await disk.readFile(this.#path)).toString());
+        this.#record = { cluster, users: new Map(users) };
+      } catch (error) {
+        logger.warn('Record of configured users is unreadable; ignoring it', { error });
+      }
+    }
+    if (String([...fingerprintsOf(this.#definitions)]) === String([...(this.#record?.users ?? [])]))
+      return;
+    this.#waiting = new Map();
+    clock.after(HOLD_MS_MAX, () => this.#stopHolding());
+  }
+
+  /**
+   * Keeps the built-in default user, which is open to all, from standing in for a configured one.
+   */
+  guard({ access, commands }: Server): void {
+    if (!this.#definitions?.some(({ name }) => name === 'default')) return;
+    access.pendingDefault = buildUsers(this.#definitions, commands).default;
+  }
+
+  /** Delays `accept` until the users exist, because few clients retry after WRONGPASS. */
+  admit(connection: Connection, accept: () => void): void {
+    if (this.#waiting === null) {
+      accept();
+      return;
+    }
+    this.#waiting.set(connection, accept);
+    const drop = (): void => {
+      if (this.#waiting?.delete(connection)) connection.destroy();
+    };
+    connection.onEnd?.(drop);
+    connection.onClose(drop);
+  }
+
+  /** Drops the connections that still wait. */
+  close(): void {
+    for (const connection of this.#waiting?.keys() ?? []) connection.destroy();
+    this.#waiting = null;
+  }
+
+  #stopHolding(): void {
+    const waiting = this.#waiting?.values() ?? [];
+    this.#waiting = null;
+    for (const accept of waiting) accept();
+  }
+
+  reload(definitions: Definitions): void {
+    this.#definitions = definitions;
+    this.#isDue = definitions !== null;
+  }
+
+  /** To be called periodically. Retries until the cluster has the changes. */
+  poll(server: Server): void {
+    if (!this.#isDue || this.#isRunning) return;
+    this.#isDue = false;
+    this.#isRunning = true;
+    const end = (succeeded: boolean): void => {
+      this.#isRunning = false;
+      this.#isDue ||= !succeeded;
+    };
+    server.group.read({
+      onReadable: () => void this.#synchronize(server).then(end),
+      onFailed: () => end(false),
+    });
+  }
+
+  async #synchronize(server: Server): Promise<boolean> {
+    const { group, access } = server;
+    const { disk, logger } = this.#options;
+    const definitions = this.#definitions ?? [];
+    const commands = this.#changes(server, definitions);
+    const error = await new Promise<ErrorReply | null>((resolve) => {
+      if (commands.length === 0) resolve(null);
+      else group.write(ownTransaction(commands, NODE, resolve));
+    });
+    if (error !== null) {
+      if (error.text !== this.#lastError)
+        logger.warn('Configured users not applied; retrying', { error: error.text });
+      this.#lastError = error.text;
+      return false;
+    }
+    const cluster = group.membership().clusterId;
+    const users = fingerprintsOf(definitions);
+    this.#record = { cluster, users };
+    await disk
+      .replaceFile(this.#path, Buffer.from(JSON.stringify({ cluster, users: [...users] })), 0o600)
+      .catch((error: unknown) => logger.warn('Record of configured users not saved', { error }));
+    access.pendingDefault = null;
+    this.#stopHolding();
+    if (commands.length > 0) logger.info('Configured users applied', { changes: commands.length });
+    for (const { name: user, label } of this.#differing(server, definitions)) {
+      logger.warn("A configured user differs from the cluster's; keeping the cluster's", {
+        user,
+        definedAt: label,
+      });
+    }
+    return true;
+  }
+
+  #differing(
+    { group, commands }: Server,
+    definitions: readonly ConfiguredUser[],
+  ): ConfiguredUser[] {
+    const wanted = buildUsers(definitions, commands);
+    const rulesOf = (users: Users, name: string): string => String(users.find(name)?.rules);
+    return definitions.filter(
+      ({ name }) => rulesOf(wanted, name) !== rulesOf(group.machine.users, name),
+    );
+  }
+
+  #changes(server: Server, definitions: readonly ConfiguredUser[]): (readonly string[])[] {
+    const { users, slots } = server.group.machine;
+    // Users belong to the shard that owns slot 0.
+    if (slots.commonElsewhere !== '') return [];
+    const { clusterId, members } = server.group.membership();
+    const before = this.#record?.cluster === clusterId ? this.#record.users : null;
+    const now = fingerprintsOf(definitions);
+    const neverHadUsers = users.dump().next === new Users(server.commands).dump().next;
+    const isToWrite = ({ name }: ConfiguredUser): boolean => {
+      if (before !== null) return before.get(name) !== now.get(name);
+      return (
+        members.length === 1 ||
+        (name === 'default' ? users.default.passwordSince === 0 : neverHadUsers)
+      );
+    };
+    const written = this.#differing(server, definitions).filter(isToWrite);
+    const removed = [...(before?.keys() ?? [])].filter(
+      (name) => name !== 'default' && !now.has(name) && users.find(name) !== undefined,
+    );
+    return [
+      ...written.map(({ name, rules }) => setUserCommand(name, rules)),
+      ...removed.map((name) => deleteUsersCommand([name])),
+    ];
+  }
+}

@@ -1,0 +1,334 @@
+// Clients that wait until a key has something for them (BLPOP, XREAD with BLOCK). They wait at the
+// node they are connected to, and nothing of it is in the log. When a key changes, as many of them
+// as it can serve try again. Those that find nothing keep their places.
+//
+// A client that pushes gets its reply before the attempts that follow. Its next reads wait for
+// them, so that it finds what it would find in Redis, where they are part of the push.
+//
+// An attempt to pop is a write. It has no time limit: it would pop later, and the element would be
+// lost. So a timeout or CLIENT UNBLOCK waits for its result.
+
+import type { Rng } from '../../../base/rng.js';
+import type { KeyWait } from '../../commands/key-wait.js';
+import type { Command } from '../../commands/spec.js';
+import { Undecided } from '../../machine/sharding/slots.js';
+import { ErrorReply, NULL_ARRAY, type Reply } from '../../resp/reply.js';
+import { noteDenial } from '../acl/denials.js';
+import type { Client } from '../client.js';
+import { OwnWrite } from '../internal-write.js';
+import { LongWork } from '../long-work.js';
+import type { Server } from '../server.js';
+import { FairTurns } from './fairness.js';
+import { type Place, ReadHold, Waiter, type WaitQueue, WaitQueues } from './wait-queues.js';
+
+/** Keys that have changed: so many are looked at in a turn. */
+const SERVED_EACH_TURN = 1000;
+
+const UNBLOCKED = new ErrorReply('UNBLOCKED client unblocked via CLIENT UNBLOCK');
+
+export class BlockedClients {
+  readonly #server: Server;
+  readonly #queues: WaitQueues;
+  readonly #waiters = new Map<Client, Waiter>();
+  readonly #turns: FairTurns;
+  readonly #work: LongWork;
+  /** `serve` will be called at the end of the turn. */
+  #servesSoon = false;
+
+  constructor(server: Server, rng: Rng) {
+    this.#server = server;
+    this.#turns = new FairTurns(rng);
+    this.#work = LongWork.of(server);
+    this.#queues = new WaitQueues(server.group.machine.keyspace, () => this.#cause);
+    server.waits = this.#queues;
+    server.onWait = (client, command, args) => this.#begin(client, command, args);
+    server.group.machine.onRival = () => this.#turns.met();
+    // Not while an entry is applied.
+    server.group.machine.slots.onChange(() => server.clock.endOfTurn(() => this.#slotsChanged()));
+    server.onClientClosed((client) => {
+      const waiter = this.#waiters.get(client);
+      if (waiter !== undefined) this.#remove(waiter);
+    });
+  }
+
+  /** Whose write is applied, or which hold an attempt belongs to. */
+  get #cause(): WaitQueue['cause'] {
+    const { writer } = this.#server;
+    const waiter = writer && this.#waiters.get(writer);
+    return waiter?.hold ?? writer;
+  }
+
+  /** To be called after entries were applied: serves those whose keys have changed. */
+  serve(): void {
+    if (!this.#queues.hasChanged || !this.#mayTry) return;
+    for (let served = 0; served < SERVED_EACH_TURN; served++) {
+      const queue = this.#queues.takeChanged();
+      if (queue === null) return;
+      this.#serve(queue);
+    }
+    this.#serveSoon();
+  }
+
+  /**
+   * Slots that have gone to another group take their clients along. While it was undecided nobody
+   * could pop, so the others try again.
+   */
+  #slotsChanged(): void {
+    const { slots } = this.#server.group.machine;
+    if (slots.isUndecided || this.#waiters.size === 0) return;
+    for (const waiter of [...this.#waiters.values()]) {
+      const elsewhere = slots.refusal(waiter.command, waiter.args, false);
+      if (elsewhere !== null) this.#end(waiter, elsewhere);
+      else for (const { queue } of waiter.places) this.#queues.touch(queue);
+    }
+    this.serve();
+  }
+
+  #serveSoon(): void {
+    if (this.#servesSoon) return;
+    this.#servesSoon = true;
+    this.#server.clock.endOfTurn(() => {
+      this.#servesSoon = false;
+      this.serve();
+    });
+  }
+
+  /** To be called about twice a second: sends clients away if this node cannot serve them. */
+  tick(): void {
+    const { group } = this.#server;
+    const refusal = this.#waiters.size === 0 ? null : group.refusal();
+    if (refusal === null || refusal.code === 'BUSY') return;
+    const error = new ErrorReply(`UNBLOCKED ${refusal.text.slice(refusal.code.length + 1)}`);
+    for (const waiter of [...this.#waiters.values()]) {
+      waiter.hold?.release();
+      this.#end(waiter, error);
+    }
+  }
+
+  /** Not while this node stops or has no leader, or in CLIENT PAUSE. */
+  get #mayTry(): boolean {
+    const { group, gate, clock } = this.#server;
+    if (group.refusal() !== null) return false;
+    return gate === null || clock.monotonic() >= gate.until || !gate.holds('', true);
+  }
+
+  /** Lets as many try as the key can serve, the first ones first. */
+  #serve(queue: WaitQueue): void {
+    const { first } = queue;
+    if (first === null || queue.turn === 'later') return;
+    const supply = this.#supply(queue, first.waiter);
+    let free = typeof supply === 'number' ? supply - queue.attempts : 0;
+    if (queue.turn === 'now') queue.turn = 'open';
+    else if (free > 0 && !first.waiter.reads && this.#yields(queue)) return;
+    let hold: ReadHold | null = null;
+    for (let place: Place | null = first; place !== null && free > 0; place = place.after) {
+      const { waiter } = place;
+      if (waiter.ended) continue;
+      if (waiter.busy) {
+        waiter.missed.add(queue);
+        continue;
+      }
+      free--;
+      if (!waiter.reads) hold ??= holdFor(queue);
+      waiter.hold = hold;
+      if (hold !== null) hold.attempts += 1;
+      this.#attempt(waiter, queue, waiter.wait.retry(queue.key));
+    }
+  }
+
+  /** Whether other nodes may go first. */
+  #yields(queue: WaitQueue): boolean {
+    const ms = this.#turns.delay();
+    if (ms === 0) return false;
+    queue.turn = 'later';
+    this.#server.clock.after(ms, () => {
+      queue.turn = 'now';
+      this.#queues.touch(queue);
+      this.serve();
+    });
+    return true;
+  }
+
+  #supply({ key }: WaitQueue, { wait, db }: Waiter): number | ErrorReply | null {
+    const { keyspace, time } = this.#server.group.machine;
+    return wait.supply(key, keyspace.database(db), time);
+  }
+
+  // One waiter, from its first attempt to its answer.
+
+  #begin(client: Client, command: Command, args: readonly string[]): void {
+    const waiter = new Waiter(client, command, args, this.#waitOf(client, command, args));
+    this.#waiters.set(client, waiter);
+    client.onUnblock = (how) => this.#end(waiter, how === 'error' ? UNBLOCKED : NULL_ARRAY);
+    this.#work.do(this.#queues.add(waiter), () => this.#lookFirst(waiter));
+  }
+
+  #waitOf({ db }: Client, command: Command, args: readonly string[]): KeyWait {
+    const { keyspace, time } = this.#server.group.machine;
+    return command.waits!(args, keyspace.database(db), time)!;
+  }
+
+  #lookFirst(waiter: Waiter): void {
+    const { client, reads } = waiter;
+    const { group } = this.#server;
+    const nothing = (): void => this.#foundNothing(waiter);
+    const lookAgain = (): void => {
+      const onReadable = (): void => {
+        if (waiter.ended) return;
+        waiter.wait = this.#waitOf(client, waiter.command, waiter.args);
+        this.#tryFirst(waiter, nothing);
+      };
+      group.read({ onReadable, onFailed: (error) => this.#answer(waiter, error) });
+    };
+    if (group.canReadNow || (reads && client.readOnlyMode)) this.#tryFirst(waiter, nothing);
+    else if (reads) lookAgain();
+    else this.#tryFirst(waiter, lookAgain);
+  }
+
+  /** The first attempt, if a key has something or the wrong type; `otherwise` if none has. */
+  #tryFirst(waiter: Waiter, otherwise: () => void): void {
+    this.#work.do(this.#findSupply(waiter), (queue) => {
+      if (waiter.ended) return;
+      if (queue === null) otherwise();
+      else this.#attempt(waiter, queue, waiter.args);
+    });
+  }
+
+  *#findSupply(waiter: Waiter): Generator<void, WaitQueue | null> {
+    for (const { queue } of waiter.places) {
+      if (waiter.ended) return null;
+      const supply = this.#supply(queue, waiter);
+      if (typeof supply !== 'number' || supply >= queue.size) return queue;
+      // Those who came before it are served first.
+      if (supply > 0) waiter.missed.add(queue);
+      yield;
+    }
+    return null;
+  }
+
+  #attempt(waiter: Waiter, queue: WaitQueue, args: readonly string[]): void {
+    const { client, command, db } = waiter;
+    const { group } = this.#server;
+    if (waiter.reads) {
+      const reply = group.machine.read(command, args, db, group.now(), 0, client.user.permissions);
+      if (isNothing(reply)) this.#foundNothing(waiter);
+      else this.#answer(waiter, reply);
+      return;
+    }
+    waiter.busy = true;
+    queue.attempts++;
+    const onEnd = (reply: Reply, applied: boolean): void => {
+      queue.attempts--;
+      // What it leaves may be for the next one.
+      this.#queues.touch(queue);
+      this.#endHold(waiter);
+      if (waiter.ended) return;
+      if (applied) client.lastWriteIndex = group.appliedIndex;
+      if (!this.#goesOn(waiter, queue, reply, applied)) {
+        this.#answer(waiter, reply);
+        return;
+      }
+      this.#foundNothing(waiter);
+    };
+    group.write(new Attempt(this.#server, waiter, args, onEnd));
+  }
+
+  /** When those have begun that this attempt leads to. */
+  #endHold(waiter: Waiter): void {
+    const { hold } = waiter;
+    waiter.hold = null;
+    if (hold !== null) this.#server.clock.soon(() => hold.end());
+  }
+
+  /** Whether the result of a write leaves its waiter waiting. */
+  #goesOn(waiter: Waiter, queue: WaitQueue, reply: Reply, applied: boolean): boolean {
+    if (isNothing(reply) || reply instanceof Undecided) return true;
+    if (!waiter.begun || !(reply instanceof ErrorReply)) return false;
+    if (!applied) return reply.code !== 'UNKNOWN';
+    return this.#supply(queue, waiter) instanceof ErrorReply;
+  }
+
+  #foundNothing(waiter: Waiter): void {
+    waiter.busy = false;
+    if (waiter.missed.size > 0) {
+      for (const queue of waiter.missed) this.#queues.touch(queue);
+      waiter.missed.clear();
+      this.#serveSoon();
+    }
+    if (waiter.last !== undefined) this.#answer(waiter, waiter.last);
+    else if (!waiter.begun) this.#startWaiting(waiter);
+  }
+
+  #startWaiting(waiter: Waiter): void {
+    waiter.begun = true;
+    const { timeout } = waiter.wait;
+    if (timeout === 0) return;
+    waiter.timer = this.#server.clock.after(timeout, () => this.#end(waiter, NULL_ARRAY));
+  }
+
+  /** Answers now, or when the attempt under way has found nothing. */
+  #end(waiter: Waiter, reply: Reply): void {
+    if (waiter.busy) waiter.last = reply;
+    else this.#answer(waiter, reply);
+  }
+
+  #answer(waiter: Waiter, reply: Reply): void {
+    if (waiter.ended) return;
+    this.#remove(waiter);
+    if (reply instanceof ErrorReply && reply.code === 'NOPERM') this.#noteDenial(waiter);
+    waiter.client.resolve(reply);
+  }
+
+  /** The machine does not know for which connection an attempt was made. */
+  #noteDenial({ client, command, args }: Waiter): void {
+    const { permissions } = client.user;
+    const denial = permissions?.denial(command, args, client.db) ?? null;
+    if (denial === null) return;
+    noteDenial(this.#server, client, permissions!, command, args, denial, 'toplevel');
+  }
+
+  #remove(waiter: Waiter): void {
+    waiter.ended = true;
+    waiter.timer?.cancel();
+    this.#work.do(this.#queues.remove(waiter), () => {});
+    this.#waiters.delete(waiter.client);
+  }
+}
+
+/** An attempt to pop. Its client is told after the reply of what it has changed. */
+class Attempt extends OwnWrite {
+  readonly #server: Server;
+  readonly #waiter: Waiter;
+
+  constructor(
+    server: Server,
+    waiter: Waiter,
+    args: readonly string[],
+    onEnd: (reply: Reply, applied: boolean) => void,
+  ) {
+    super(args, waiter.db, waiter.client.user.number, onEnd, true);
+    this.#server = server;
+    this.#waiter = waiter;
+  }
+
+  override beforeApply(): void {
+    if (!this.#waiter.ended) this.#server.writer = this.#waiter.client;
+  }
+
+  override onApplied(reply: Reply): void {
+    this.#server.writer = null;
+    super.onApplied(reply);
+  }
+}
+
+/** For the attempts of a queue that has changed; null if nobody needs it. */
+function holdFor(queue: WaitQueue): ReadHold | null {
+  const { cause } = queue;
+  queue.cause = null;
+  if (!(cause instanceof ReadHold)) return cause && new ReadHold(cause);
+  return cause.goesOn() ? cause : null;
+}
+
+function isNothing(reply: Reply): boolean {
+  return reply === null || reply === NULL_ARRAY;
+}

@@ -1,0 +1,67 @@
+// TLS for clients: the port of `tls-port` and that of the HTTP API, with the certificate that the
+// settings name. CONFIG SET and SIGHUP read the files again. If they cannot be used, the old
+// certificate stays.
+
+import type { Setting } from '../../config/setting.js';
+import type { Logger } from '../../observe/logger.js';
+import type { Connection, ListenAt, Listener, Socket } from '../../platform/net.js';
+import { openTls, TlsPort } from '../../platform/tls-port.js';
+import { type AtlasValues, atlasSettings } from '../settings/atlas-settings.js';
+import { tlsFilesOf } from '../settings/client-ports.js';
+import type { Server } from './server.js';
+
+const FILES: readonly Setting[] = [
+  atlasSettings.tlsCertFile,
+  atlasSettings.tlsKeyFile,
+  atlasSettings.tlsCaCertFile,
+  atlasSettings.tlsAuthClients,
+];
+
+export class ClientTls {
+  #server: Server;
+  readonly #logger: Logger;
+  readonly #port = new TlsPort();
+
+  /** Throws E_TLS when the files cannot be used. */
+  constructor(server: Server, logger: Logger) {
+    this.#server = server;
+    this.#logger = logger;
+    this.#use(server.settings.values);
+  }
+
+  /** Another server has the connections, and the settings, from now on. */
+  follow(server: Server): void {
+    this.#server = server;
+    server.instruments.certificateExpiresAt = this.#port.expiresAt;
+    const concerns = (rows: readonly Setting[]): boolean => rows.some((row) => FILES.includes(row));
+    server.settings.onCheck((next, rows) => {
+      if (concerns(rows)) openTls(tlsFilesOf(next));
+    });
+    server.settings.onChange((_values, rows) => {
+      if (concerns(rows)) this.reload();
+    });
+  }
+
+  listen(at: ListenAt, accept: (connection: Connection) => void): Promise<Listener> {
+    return this.#port.listen(at, accept);
+  }
+
+  /** As that of TlsPort, for a port that another server opens. */
+  begin(socket: Socket, accept: (secured: Socket) => void): void {
+    this.#port.begin(socket, accept);
+  }
+
+  reload(): void {
+    try {
+      this.#use(this.#server.settings.values);
+      this.#logger.info('Certificate for clients read again');
+    } catch (error) {
+      this.#logger.error('Certificate for clients not read again', { error });
+    }
+  }
+
+  #use(values: AtlasValues): void {
+    this.#port.use(tlsFilesOf(values));
+    this.#server.instruments.certificateExpiresAt = this.#port.expiresAt;
+  }
+}

@@ -1,0 +1,213 @@
+// ACL: the users and their rules. All members share them (machine/acl/users.ts), so a change goes
+// through the log, with hashes instead of passwords.
+
+import { systemEntropy } from '../../../platform/entropy.js';
+import { integer } from '../../commands/arguments.js';
+import { arityMatches } from '../../commands/catalogue.js';
+import { NOT_FROM_SCRIPTS, NOT_INTEGER, wrongArity } from '../../commands/errors.js';
+import { describeDenial } from '../../commands/permissions.js';
+import { CATEGORIES } from '../../commands/spec.js';
+import type { Selector } from '../../machine/acl/selector.js';
+import { DoubleReply, ErrorReply, OK, type Reply, SetReply } from '../../resp/reply.js';
+import { deleteUsersCommand, setUserCommand, withHash } from '../acl/user-writes.js';
+import type { Client } from '../client.js';
+import { LATER, type ServerCommand, type ServerResult } from '../command.js';
+import type { AclLogEntry } from '../instruments/acl-log.js';
+import { OwnWrite } from '../internal-write.js';
+import type { Server } from '../server.js';
+import { operatorRefusal } from '../settings/access.js';
+import { ADMIN, mapOf, NO_SCRIPT, refusal, rowsOf } from './row.js';
+
+const row = rowsOf('server');
+
+/** A rule that is no password. Words that are not rules may be one, whose `>` was forgotten. */
+const RIGHT =
+  /^([-+~&%(].*|on|off|nopass|(all|reset)(keys|channels)|(all|no)commands|reset(pass)?)$/is;
+
+function list(_client: Client, _args: readonly string[], { access }: Server): Reply {
+  return access.users.all.map(({ name, rules }) => `user ${name} ${rules}`);
+}
+
+function selectorFields({ commandsText, keysText, channelsText, databasesText }: Selector) {
+  const databases = databasesText === '' ? {} : { databases: databasesText };
+  return { commands: commandsText, keys: keysText, channels: channelsText, ...databases };
+}
+
+function getUser(_client: Client, args: readonly string[], { access }: Server): Reply {
+  const user = access.users.find(args[2]!);
+  if (user === undefined) return null;
+  const { flags, passwords, selectors } = user.rules;
+  return mapOf({
+    flags: new SetReply(flags),
+    passwords,
+    ...selectorFields(selectors[0]!),
+    selectors: selectors.slice(1).map((each) => mapOf(selectorFields(each))),
+  });
+}
+
+function cat(_client: Client, args: readonly string[], { commands }: Server): Reply {
+  if (args.length > 3) return wrongArity('acl|cat');
+  if (args[2] === undefined) return CATEGORIES;
+  const category = CATEGORIES.find((one) => one === args[2]!.toLowerCase());
+  if (category === undefined) return refusal(`Unknown category '${args[2]}'`);
+  return commands.inCategory(category).map(({ name }) => name);
+}
+
+const PASSWORD_BITS = 256;
+const PASSWORD_BITS_MAX = 4096;
+
+function genPass(_client: Client, args: readonly string[]): Reply {
+  if (args.length > 3) return wrongArity('acl|genpass');
+  const bits = args[2] === undefined ? PASSWORD_BITS : integer(args[2], NOT_INTEGER);
+  if (bits < 1 || bits > PASSWORD_BITS_MAX) {
+    return refusal(
+      'ACL GENPASS argument must be the number of bits for the output password, a positive ' +
+        `number up to ${PASSWORD_BITS_MAX}`,
+    );
+  }
+  const digits = Math.ceil(bits / 4);
+  return systemEntropy
+    .bytes(Math.ceil(digits / 2))
+    .toString('hex')
+    .slice(0, digits);
+}
+
+function dryRun(client: Client, args: readonly string[], server: Server): Reply {
+  const user = server.access.users.find(args[2]!);
+  if (user === undefined) return refusal(`User '${args[2]}' not found`);
+  const full = args.slice(3);
+  const command = server.commands.find(full);
+  if (command === null) return refusal(`Command '${args[3]}' not found`);
+  if (!arityMatches(command, full.length)) return wrongArity(command.name);
+  const { permissions } = user;
+  const denial = permissions?.denial(command, full, client.db) ?? null;
+  return denial === null ? OK : describeDenial(permissions!, command, full, denial);
+}
+
+const LOG_COUNT = 10;
+
+function log(_client: Client, args: readonly string[], { clock, instruments }: Server): Reply {
+  if (args.length > 3) return wrongArity('acl|log');
+  if (args[2]?.toLowerCase() === 'reset') {
+    instruments.aclLog.reset();
+    return OK;
+  }
+  const count = args[2] === undefined ? LOG_COUNT : integer(args[2], NOT_INTEGER);
+  const now = clock.now();
+  return instruments.aclLog.latest(count).map((entry) => logReply(entry, now));
+}
+
+function logReply(entry: AclLogEntry, now: number): Reply {
+  return mapOf({
+    count: entry.count,
+    reason: entry.reason,
+    context: entry.context,
+    object: entry.object,
+    username: entry.userName,
+    'age-seconds': new DoubleReply((now - entry.updatedAt) / 1000),
+    'client-info': entry.client,
+    'entry-id': entry.id,
+    'timestamp-created': entry.createdAt,
+    'timestamp-last-updated': entry.updatedAt,
+  });
+}
+
+// Changes.
+
+/** Sends a change through the log; `present` puts an error as the client expects it. */
+function change(
+  client: Client,
+  { group }: Server,
+  command: readonly string[],
+  present = (error: ErrorReply): ErrorReply => error,
+): ServerResult {
+  if (client.inMulti) return refusal('users cannot be changed in MULTI');
+  const refused = operatorRefusal(client) ?? group.refusal();
+  if (refused !== null) return refused;
+  const onEnd = (reply: Reply): void =>
+    client.resolve(reply instanceof ErrorReply ? present(reply) : reply);
+  group.write(new OwnWrite(command, 0, client.user.number, onEnd));
+  return LATER;
+}
+
+function setUser(client: Client, args: readonly string[], server: Server): ServerResult {
+  // An empty rule says nothing, and has a meaning in the log.
+  const rules = args.slice(3).filter((rule) => rule !== '');
+  const command = setUserCommand(args[2]!, rules.map(withHash));
+  // An error names the rule as the client wrote it.
+  const restore = (text: string, rule: string): string => text.replace(withHash(rule), () => rule);
+  return change(client, server, command, ({ text }) => new ErrorReply(rules.reduce(restore, text)));
+}
+
+function delUser(client: Client, args: readonly string[], server: Server): ServerResult {
+  // No user has a name with a space, and it has a meaning in the log.
+  const names = args.slice(2).filter((name) => !name.includes(' '));
+  return change(client, server, deleteUsersCommand(names));
+}
+
+const FILE_IS_INPUT = refusal(
+  'Users are saved in the replicated log, and the ACL file is never written. SIGHUP reloads it',
+);
+
+function refuseFileCommand(_client: Client, _args: readonly string[], server: Server): Reply {
+  return server.settings.values.aclFile === '' ? NO_FILE : FILE_IS_INPUT;
+}
+
+const NO_FILE = new ErrorReply(
+  'ERR This Redis instance is not configured to use an ACL file. You may want to specify users ' +
+    'via the ACL SETUSER command and then issue a CONFIG REWRITE (assuming you have a Redis ' +
+    'configuration file set) in order to store users in the Redis configuration.',
+);
+
+export const aclCommands: readonly ServerCommand[] = [
+  row('acl|whoami', 2, NO_SCRIPT, (client) => client.user.name, {
+    docs: ['6.0.0', 'O(1)', 'Returns the user of this connection.'],
+  }),
+  row('acl|users', 2, ADMIN, (_c, _a, { access }) => access.users.all.map(({ name }) => name), {
+    docs: ['6.0.0', 'O(N) for N users', 'Lists the names of the users.'],
+  }),
+  row('acl|list', 2, ADMIN, list, {
+    docs: ['6.0.0', 'O(N) for N users', 'Lists the users with their rules.'],
+  }),
+  row('acl|getuser', 3, ADMIN, getUser, {
+    docs: ['6.0.0', 'O(N) for N rules', 'Returns the rules of a user.'],
+  }),
+  row('acl|cat', -2, NO_SCRIPT, cat, {
+    docs: ['6.0.0', 'O(1)', 'Lists the categories, or the commands of one.'],
+  }),
+  row('acl|genpass', -2, NO_SCRIPT, genPass, {
+    docs: ['6.0.0', 'O(1)', 'Returns a random password.'],
+  }),
+  row('acl|dryrun', -4, ADMIN, dryRun, {
+    docs: ['7.0.0', 'O(1)', 'Returns whether a user may run a command.'],
+  }),
+  row('acl|log', -2, ADMIN, log, {
+    docs: ['6.0.0', 'O(N) for N entries', 'Lists what this node refused because of rules.'],
+  }),
+  row('acl|setuser', -3, ADMIN, setUser, {
+    audited: true,
+    throughLog: true,
+    changesCommon: true,
+    tips: ['request_policy:all_nodes', 'response_policy:all_succeeded'],
+    run: ({ users, now }, args) => users?.set(args[2]!, args.slice(3), now) ?? NOT_FROM_SCRIPTS,
+    hides: (at) => at >= 2,
+    // Whoever reads the audit log wants to know what the user may do now.
+    auditHides: (at, args) => at >= 3 && !RIGHT.test(args[at]!),
+    docs: ['6.0.0', 'O(N) for N rules', 'Makes a user, or changes one.'],
+  }),
+  row('acl|deluser', -3, ADMIN, delUser, {
+    audited: true,
+    throughLog: true,
+    changesCommon: true,
+    tips: ['request_policy:all_nodes', 'response_policy:all_succeeded'],
+    run: ({ users, now }, args) => users?.delete(args.slice(2), now) ?? NOT_FROM_SCRIPTS,
+    docs: ['6.0.0', 'O(N) for N users', 'Deletes users; the default user cannot be deleted.'],
+  }),
+  row('acl|load', 2, ADMIN, refuseFileCommand, {
+    docs: ['6.0.0', 'O(1)', 'Always fails: SIGHUP reloads the ACL file.'],
+  }),
+  row('acl|save', 2, ADMIN, refuseFileCommand, {
+    tips: ['request_policy:all_nodes', 'response_policy:all_succeeded'],
+    docs: ['6.0.0', 'O(1)', 'Always fails: users are saved in the log.'],
+  }),
+];

@@ -1,0 +1,126 @@
+// BACKUP: gives a client the data of this node, as helios-cli stores it. The client asks for one
+// piece after another, so it decides how fast. The copy ends with its connection.
+
+import { reasonOf } from '../../../base/errors.js';
+import type { DataCopy } from '../../backup/copy.js';
+import { NOT_IN_MULTI } from '../../commands/errors.js';
+import { ErrorReply, type Reply } from '../../resp/reply.js';
+import type { Client } from '../client.js';
+import { LATER, type ServerCommand, type ServerResult } from '../command.js';
+import type { Server } from '../server.js';
+import { operatorRefusal } from '../settings/access.js';
+import { ADMIN, mapOf, refusal, rowsOf } from './row.js';
+
+const row = rowsOf('server');
+
+/** The client asks again if a snapshot takes longer than this, ms. */
+const BEGIN_MS_MAX = 5_000;
+
+const NOT_EVERYTHING = new ErrorReply('NOPERM A backup needs a user who may do everything');
+const NOT_BEGUN = refusal('BACKUP BEGIN comes first');
+
+interface OpenCopy {
+  readonly copy: DataCopy;
+  /** A linearizable read was possible: the copy has all that was acknowledged before. */
+  readonly isCurrent: boolean;
+  readonly chunks: AsyncIterator<Uint8Array>;
+}
+
+/** By client. */
+const copies = new WeakMap<Server, Map<Client, Promise<OpenCopy>>>();
+
+function copiesOf(server: Server): Map<Client, Promise<OpenCopy>> {
+  const known = copies.get(server);
+  if (known !== undefined) return known;
+  const open = new Map<Client, Promise<OpenCopy>>();
+  copies.set(server, open);
+  server.onClientClosed((client) => end(open, client));
+  return open;
+}
+
+function end(open: Map<Client, Promise<OpenCopy>>, client: Client): void {
+  const copy = open.get(client);
+  open.delete(client);
+  copy?.then(
+    (each) => each.copy.close(),
+    () => {},
+  );
+}
+
+function begin(client: Client, _args: readonly string[], server: Server): ServerResult {
+  if (client.inMulti) return NOT_IN_MULTI;
+  const refused = operatorRefusal(client);
+  if (refused !== null) return refused;
+  if (client.user.permissions !== null) return NOT_EVERYTHING;
+  const open = copiesOf(server);
+  const begun = open.get(client) ?? openCopy(server);
+  open.set(client, begun);
+  let isAnswered = false;
+  const answer = (reply: Reply): void => {
+    if (!isAnswered) client.resolve(reply);
+    isAnswered = true;
+    timer.cancel();
+  };
+  const timer = server.clock.after(BEGIN_MS_MAX, () => answer(null));
+  begun.then(
+    ({ copy, isCurrent }) => answer(mapOf({ ...copy.facts, current: isCurrent ? 1 : 0 })),
+    (error: unknown) => {
+      open.delete(client);
+      answer(refusal(reasonOf(error).replace(/[\r\n]+/g, ' ')));
+    },
+  );
+  return LATER;
+}
+
+async function openCopy({ group }: Server): Promise<OpenCopy> {
+  const isCurrent = await new Promise<boolean>((resolve) => {
+    group.read({ onReadable: () => resolve(true), onFailed: () => resolve(false) });
+  });
+  const copy = await group.copy();
+  return { copy, isCurrent, chunks: copy.snapshot()[Symbol.asyncIterator]() };
+}
+
+/** A command that answers with a part of the client's copy. */
+function part(next: (open: OpenCopy, args: readonly string[]) => Promise<Reply>) {
+  return (client: Client, args: readonly string[], server: Server): ServerResult => {
+    if (client.inMulti) return NOT_IN_MULTI;
+    const open = copiesOf(server).get(client);
+    if (open === undefined) return NOT_BEGUN;
+    open
+      .then((copy) => next(copy, args))
+      .then(
+        (reply) => client.resolve(reply),
+        (error: unknown) => client.resolve(refusal(reasonOf(error).replace(/[\r\n]+/g, ' '))),
+      );
+    return LATER;
+  };
+}
+
+async function snapshot({ chunks }: OpenCopy): Promise<Reply> {
+  const { done, value } = await chunks.next();
+  return done ? null : latin1(value);
+}
+
+async function log({ copy }: OpenCopy, [, , index, term]: readonly string[]): Promise<Reply> {
+  const after = { index: Number(index), term: Number(term) };
+  if (!(after.index < copy.end)) return refusal('There is nothing after this entry yet');
+  const piece = await copy.log(after);
+  return [piece.first, piece.index, piece.term, piece.time, latin1(piece.bytes)];
+}
+
+function latin1({ buffer, byteOffset, length }: Uint8Array): string {
+  return Buffer.from(buffer, byteOffset, length).latin1Slice();
+}
+
+export const backupCommands: readonly ServerCommand[] = [
+  row('backup|begin', 2, ADMIN, begin, {
+    audited: true,
+    docs: ['7.2.0', 'O(1)', 'Begins a copy of the data of this node; nil: ask again.'],
+  }),
+  row('backup|snapshot', 2, ADMIN, part(snapshot), {
+    docs: ['7.2.0', 'O(1)', 'Returns the next bytes of the snapshot; nil at the end.'],
+  }),
+  row('backup|log', 4, ADMIN, part(log), {
+    docs: ['7.2.0', 'O(N) for N entries', 'Returns the next entries after this one.'],
+  }),
+];

@@ -1,0 +1,315 @@
+// CLUSTER, for clients in Cluster mode (`cluster-enabled`): each group is a shard, whose master is
+// the leader, and the other members are its replicas. A group that is alone owns all slots.
+
+import { keySlot, rangesOf, SLOTS } from '../../../base/key-slot.js';
+import { sha1Hex } from '../../../base/sha1.js';
+import { integer } from '../../commands/arguments.js';
+import type { CommandFlag, Facts } from '../../commands/spec.js';
+import { MapReply, OK, type Reply, SimpleString, VerbatimReply } from '../../resp/reply.js';
+import type { Client } from '../client.js';
+import type { Serve, ServerCommand } from '../command.js';
+import { reachedBy } from '../instruments/client-port.js';
+import type { TopologyMember } from '../instruments/topology.js';
+import type { Server } from '../server.js';
+import { ALWAYS, mapOf, refusal, rowsOf } from './row.js';
+
+const row = rowsOf('cluster');
+
+const DISABLED = refusal('This instance has cluster support disabled');
+const FIXED = refusal(
+  'The leader owns all slots of its group: GROUPS MOVE moves them, and RAFT commands change members',
+);
+const BAD_SLOT = refusal('Invalid slot');
+const BAD_COUNT = refusal('Invalid slot or number of keys');
+
+/** A group, its members with the leader first, and its slots from the first to the last of each range. */
+interface Shard {
+  readonly members: readonly ShardMember[];
+  readonly ranges: readonly (readonly [number, number])[];
+}
+
+interface ShardMember
+  extends Pick<TopologyMember, 'host' | 'port' | 'peerPort' | 'match' | 'connected' | 'isSelf'> {
+  /** As CLUSTER names it. */
+  readonly name: string;
+}
+
+/** Members of different groups may have the same id. */
+function nameOf(group: string, id: string): string {
+  return sha1Hex(group === '' ? id : `${group} ${id}`);
+}
+
+function ownMembers({ topology, group }: Server, client: Client): readonly ShardMember[] {
+  const { leader, members } = topology.seenBy(client);
+  const { map, self } = group.machine.slots;
+  const all = [leader, ...members.filter(({ id }) => id !== leader.id)];
+  return all.map((member) => ({ ...member, name: nameOf(map === null ? '' : self, member.id) }));
+}
+
+/** The own group first. */
+function shardsSeen(server: Server, client: Client): readonly Shard[] {
+  const { map, self } = server.group.machine.slots;
+  const members = ownMembers(server, client);
+  if (map === null) return [{ members, ranges: [[0, SLOTS - 1]] }];
+  const others = [...map.groups.values()].map((group): Shard => {
+    return {
+      ranges: rangesOf(map.slotsOf(group.id)),
+      members: group.members.map((member) => ({
+        ...reachedBy(client, server.settings, member),
+        ...{ name: nameOf(group.id, member.id), match: 0, connected: true, isSelf: false },
+      })),
+    };
+  });
+  return [{ members, ranges: self === '' ? [] : rangesOf(map.slotsOf(self)) }, ...others];
+}
+
+function slots(server: Server, client: Client): Reply {
+  return shardsSeen(server, client).flatMap(({ members, ranges }) => {
+    const nodes = members.map(
+      ({ host, port, name }): Reply => [host, port, name, new MapReply([])],
+    );
+    return ranges.map(([first, last]): Reply => [first, last, ...nodes]);
+  });
+}
+
+function shards(server: Server, client: Client): Reply {
+  return shardsSeen(server, client).map(({ members, ranges }) => {
+    const nodes = members.map(({ name, host, port, match, connected }, i) =>
+      mapOf({
+        ...{ id: name, port, ip: host, endpoint: host, role: i === 0 ? 'master' : 'replica' },
+        ...{ 'replication-offset': match, health: connected ? 'online' : 'fail' },
+      }),
+    );
+    return mapOf({ slots: ranges.flat(), nodes });
+  });
+}
+
+/** One line for each member of a group, in the format of Redis' nodes.conf. */
+function linesOf({ members, ranges }: Shard, epoch: number): string[] {
+  const [leader] = members;
+  return members.map((member) => {
+    const { name, host, port, peerPort, isSelf, connected } = member;
+    const leads = member === leader;
+    const flags = [isSelf ? 'myself' : '', leads ? 'master' : 'slave', connected ? '' : 'fail'];
+    const owned = leads
+      ? ranges.map(([from, to]) => (from === to ? `${from}` : `${from}-${to}`))
+      : [];
+    return [
+      ...[name, `${host}:${port}@${peerPort}`, flags.filter((flag) => flag).join(',')],
+      ...[leads ? '-' : leader!.name, 0, 0, epoch, connected ? 'connected' : 'disconnected'],
+      ...owned,
+    ].join(' ');
+  });
+}
+
+function nodeLines(server: Server, client: Client): string[] {
+  const { term } = server.group.status();
+  return shardsSeen(server, client).flatMap((shard) => linesOf(shard, term));
+}
+
+function info(server: Server): Reply {
+  const { term } = server.group.status();
+  const { map } = server.group.machine.slots;
+  const others = [...(map?.groups.values() ?? [])];
+  const assigned = map === null ? SLOTS : SLOTS - map.slotsOf('').length;
+  const isWhole = assigned === SLOTS && server.group.refusal() === null;
+  const fields = {
+    cluster_state: isWhole ? 'ok' : 'fail',
+    cluster_slots_assigned: assigned,
+    cluster_slots_ok: assigned,
+    cluster_slots_pfail: 0,
+    cluster_slots_fail: 0,
+    cluster_known_nodes: others.reduce(
+      (sum, { members }) => sum + members.length,
+      server.topology.members.length,
+    ),
+    cluster_size: map === null ? 1 : map.shares().size,
+    cluster_current_epoch: term,
+    cluster_my_epoch: term,
+  };
+  return text(Object.entries(fields).map(([name, value]) => `${name}:${value}\r\n`));
+}
+
+function text(lines: readonly string[]): Reply {
+  return new VerbatimReply('txt', lines.join(''));
+}
+
+function keysInSlot(server: Server, slotText: string): string[] {
+  const slot = integer(slotText, BAD_SLOT);
+  if (slot < 0 || slot >= SLOTS) throw BAD_SLOT;
+  const [database] = server.group.machine.keyspace.databases;
+  const keys = [...database!.unorderedKeys(server.group.now())];
+  return keys.filter((key) => keySlot(key) === slot);
+}
+
+function getKeysInSlot(server: Server, _client: Client, args: readonly string[]): Reply {
+  const [, , slot, countText] = args;
+  const count = integer(countText!, BAD_COUNT);
+  if (count < 0) throw BAD_COUNT;
+  return keysInSlot(server, slot!).slice(0, count);
+}
+
+function replicas(server: Server, client: Client, [, , id]: readonly string[]): Reply {
+  const wanted = id!.toLowerCase();
+  const all = shardsSeen(server, client);
+  const shard = all.find(({ members }) => members.some(({ name }) => name === wanted));
+  if (shard === undefined) return refusal(`Unknown node ${id}`);
+  if (shard.members[0]!.name !== wanted) return refusal('The specified node is not a master');
+  return linesOf(shard, server.group.status().term).slice(1);
+}
+
+/** The connections that this node has opened to other members. */
+function links(server: Server): Reply {
+  return server.topology.members
+    .filter(({ isSelf, connected }) => connected && !isSelf)
+    .map(({ id }) => mapOf({ direction: 'to', node: sha1Hex(id) }));
+}
+
+/** Only this node reports: the members do not tell each other whom they miss. */
+function countFailureReports(server: Server, _client: Client, args: readonly string[]): Reply {
+  const wanted = args[2]!.toLowerCase();
+  const member = server.topology.members.find(({ id }) => sha1Hex(id) === wanted);
+  if (member === undefined) return refusal(`Unknown node ${args[2]}`);
+  return member.connected ? 0 : 1;
+}
+
+type Answer = (server: Server, client: Client, args: readonly string[]) => Reply;
+
+const ASKS: readonly CommandFlag[] = ['stale'];
+const ADMIN_ASKS: readonly CommandFlag[] = ['admin', 'stale'];
+const CHANGES: readonly CommandFlag[] = ['admin', 'stale', 'no_async_loading'];
+const VARIES: Partial<Facts> = { tips: ['nondeterministic_output'] };
+
+function enabled(answer: Answer): Serve {
+  return (client, args, server) =>
+    server.settings.values.clusterEnabled || server.group.machine.slots.map !== null
+      ? answer(server, client, args)
+      : DISABLED;
+}
+
+const answers: readonly ServerCommand[] = [
+  row('cluster|info', 2, ASKS, enabled(info), {
+    ...VARIES,
+    docs: ['3.0.0', 'O(1)', 'Returns the state of the cluster.'],
+  }),
+  row(
+    'cluster|nodes',
+    2,
+    ASKS,
+    enabled((server, client) => text(nodeLines(server, client).map((line) => `${line}\n`))),
+    {
+      ...VARIES,
+      docs: ['3.0.0', 'O(N), N members', 'Lists the members in the format of nodes.conf.'],
+    },
+  ),
+  row('cluster|slots', 2, ALWAYS, enabled(slots), {
+    ...VARIES,
+    docs: ['3.0.0', 'O(N), N members', 'Returns who owns the slots: the leader, then the others.'],
+  }),
+  row('cluster|shards', 2, ALWAYS, enabled(shards), {
+    ...VARIES,
+    docs: ['7.0.0', 'O(N), N members', 'Describes the shards and their members.'],
+  }),
+  row(
+    'cluster|myid',
+    2,
+    ASKS,
+    enabled((server, client) => ownMembers(server, client).find(({ isSelf }) => isSelf)!.name),
+    {
+      docs: ['3.0.0', 'O(1)', 'Returns the id of this node.'],
+    },
+  ),
+  row(
+    'cluster|myshardid',
+    2,
+    ASKS,
+    enabled(({ group }) => sha1Hex(group.membership().clusterId)),
+    {
+      ...VARIES,
+      docs: ['7.2.0', 'O(1)', 'Returns the id of the shard of this node.'],
+    },
+  ),
+  row(
+    'cluster|keyslot',
+    3,
+    ASKS,
+    enabled((_server, _client, args) => keySlot(args[2]!)),
+    {
+      docs: ['3.0.0', 'O(N), N bytes', 'Returns the slot of a key.'],
+    },
+  ),
+  row(
+    'cluster|countkeysinslot',
+    3,
+    ASKS,
+    enabled((server, _client, args) => keysInSlot(server, args[2]!).length),
+    {
+      docs: ['3.0.0', 'O(N), N keys in the database', 'Counts the keys of a slot.'],
+    },
+  ),
+  row('cluster|getkeysinslot', 4, ASKS, enabled(getKeysInSlot), {
+    ...VARIES,
+    docs: ['3.0.0', 'O(N), N keys in the database', 'Returns keys of a slot.'],
+  }),
+  row('cluster|links', 2, ASKS, enabled(links), {
+    ...VARIES,
+    docs: ['7.0.0', 'O(N), N members', 'Lists the members that this node is connected to.'],
+  }),
+  row('cluster|count-failure-reports', 3, ADMIN_ASKS, enabled(countFailureReports), {
+    ...VARIES,
+    docs: ['3.0.0', 'O(N), N members', 'Returns 1 if this node is not connected to a member.'],
+  }),
+  row(
+    'cluster|bumpepoch',
+    2,
+    CHANGES,
+    enabled(({ group }) => new SimpleString(`STILL ${group.status().term}`)),
+    {
+      ...VARIES,
+      docs: ['3.0.0', 'O(1)', 'Returns the epoch, the term; only an election raises it.'],
+    },
+  ),
+  ...['replicas', 'slaves'].map((name) =>
+    row(`cluster|${name}`, 3, ADMIN_ASKS, enabled(replicas), {
+      ...VARIES,
+      docs: [name === 'slaves' ? '3.0.0' : '5.0.0', 'O(N), N members', 'Lists the replicas.'],
+    }),
+  ),
+];
+
+type Refused = readonly [name: string, arity: number, flags: readonly CommandFlag[], since: string];
+
+const REFUSED: readonly Refused[] = [
+  ['reset', -2, ['admin', 'noscript', 'stale'], '3.0.0'],
+  ['addslots', -3, CHANGES, '3.0.0'],
+  ['addslotsrange', -4, CHANGES, '7.0.0'],
+  ['delslots', -3, CHANGES, '3.0.0'],
+  ['delslotsrange', -4, CHANGES, '7.0.0'],
+  ['flushslots', 2, CHANGES, '3.0.0'],
+  ['setslot', -4, CHANGES, '3.0.0'],
+  ['meet', -4, CHANGES, '3.0.0'],
+  ['forget', 3, CHANGES, '3.0.0'],
+  ['replicate', 3, CHANGES, '3.0.0'],
+  ['failover', -2, CHANGES, '3.0.0'],
+  ['saveconfig', 2, CHANGES, '3.0.0'],
+  ['set-config-epoch', 3, CHANGES, '3.0.0'],
+];
+
+export const clusterCommands: readonly ServerCommand[] = [
+  ...answers,
+  ...REFUSED.map(([name, arity, flags, since]) =>
+    row(
+      `cluster|${name}`,
+      arity,
+      flags,
+      enabled(() => FIXED),
+      {
+        docs: [since, 'O(1)', 'Always fails: GROUPS moves slots, and RAFT changes members.'],
+      },
+    ),
+  ),
+  row('asking', 1, ['fast'], () => OK, {
+    categories: ['+connection'],
+    docs: ['3.0.0', 'O(1)', 'Has no effect: slots move at once, with all their keys.'],
+  }),
+];

@@ -1,0 +1,140 @@
+// COMMAND and its subcommands: the rows of all commands, for clients and proxies.
+
+import { globMatches } from '../../../base/glob.js';
+import { arityMatches, categoriesOf } from '../../commands/catalogue.js';
+import { SYNTAX } from '../../commands/errors.js';
+import { keysOf } from '../../commands/key-specifications.js';
+import type { Command, CommandFlag, CommandLookup, Facts } from '../../commands/spec.js';
+import { MapReply, type Reply } from '../../resp/reply.js';
+import type { ServerCommand } from '../command.js';
+import { docsItems, infoReply, words } from './command-reply.js';
+import { ALWAYS, inScripts, refusal, rowsOf } from './row.js';
+
+function all(_args: readonly string[], commands: CommandLookup): Reply {
+  return commands.firstWords.map((command) => infoReply(command, commands));
+}
+
+function info(args: readonly string[], commands: CommandLookup): Reply {
+  if (args.length === 2) return all(args, commands);
+  return args.slice(2).map((name) => {
+    const command = commands.get(name);
+    return command === undefined ? null : infoReply(command, commands);
+  });
+}
+
+function docs(args: readonly string[], commands: CommandLookup): Reply {
+  const asked = args.slice(2).map((name) => commands.get(name));
+  const found = args.length === 2 ? commands.firstWords : asked.filter((one) => one !== undefined);
+  return new MapReply(found.flatMap((command) => docsItems(command, commands)));
+}
+
+type Test = (command: Command) => boolean;
+
+/** COMMAND LIST FILTERBY; there are no modules. */
+const FILTERS: Readonly<Record<string, (value: string) => Test>> = {
+  module: () => () => false,
+  aclcat(value) {
+    const category: string = value.toLowerCase();
+    return (command) => categoriesOf(command).some((one) => one === category);
+  },
+  pattern: (value) => (command) => globMatches(value, command.name, true),
+};
+
+function list(args: readonly string[], commands: CommandLookup): Reply {
+  if (args.length === 2) return commands.rows.map((command) => command.name);
+  const kind = args[3]?.toLowerCase() ?? '';
+  if (args.length !== 5 || args[2]!.toLowerCase() !== 'filterby' || !Object.hasOwn(FILTERS, kind)) {
+    return SYNTAX;
+  }
+  return commands.rows.filter(FILTERS[kind]!(args[4]!)).map((command) => command.name);
+}
+
+const INVALID_COMMAND = refusal('Invalid command specified');
+const INVALID_COUNT = refusal('Invalid number of arguments specified for command');
+const INVALID_ARGUMENTS = refusal('Invalid arguments specified for command');
+const KEYLESS = refusal('The command has no key arguments');
+
+/** `describe` makes the reply for one key of the command behind GETKEYS. */
+function keysReply(
+  args: readonly string[],
+  commands: CommandLookup,
+  describe: (key: string, use: string) => Reply,
+): Reply {
+  const full = args.slice(2);
+  const command = commands.find(full);
+  if (command === null) return INVALID_COMMAND;
+  if (command.keys.length === 0) return KEYLESS;
+  if (!arityMatches(command, full.length)) return INVALID_COUNT;
+  const keys = keysOf(command.keys, full);
+  if (keys.length === 0 && !command.flags.includes('no_mandatory_keys')) return INVALID_ARGUMENTS;
+  return keys.map(({ at, use }) => describe(full[at]!, use));
+}
+
+function getKeys(args: readonly string[], commands: CommandLookup): Reply {
+  return keysReply(args, commands, (key) => key);
+}
+
+function getKeysAndFlags(args: readonly string[], commands: CommandLookup): Reply {
+  return keysReply(args, commands, (key, use) => [key, words(use.split(' '))]);
+}
+
+type Describe = (args: readonly string[], commands: CommandLookup) => Reply;
+
+/** Scripts see the commands that all members know. */
+function row(
+  name: string,
+  arity: number,
+  flags: readonly CommandFlag[],
+  reply: Describe,
+  facts: Facts,
+): ServerCommand {
+  return rowsOf('server')(
+    name,
+    arity,
+    flags,
+    (_client, args, server) => reply(args, server.commands),
+    {
+      run: inScripts(({ scripting, level }, args) => reply(args, scripting!.commands.upTo(level))),
+      ...facts,
+    },
+  );
+}
+
+export const commandCommands: readonly ServerCommand[] = [
+  row('command', -1, ALWAYS, all, {
+    categories: ['+connection'],
+    tips: ['nondeterministic_output_order'],
+    docs: ['2.8.13', 'O(N) for N commands', 'Describes all commands.'],
+  }),
+  row('command|count', 2, ALWAYS, (_args, commands) => commands.firstWords.length, {
+    categories: ['+connection'],
+    docs: ['2.8.13', 'O(1)', 'Counts the commands.'],
+  }),
+  row('command|info', -2, ALWAYS, info, {
+    categories: ['+connection'],
+    tips: ['nondeterministic_output_order'],
+    docs: ['2.8.13', 'O(N) for N commands', 'Describes commands.'],
+  }),
+  row('command|docs', -2, ALWAYS, docs, {
+    categories: ['+connection'],
+    tips: ['nondeterministic_output_order'],
+    docs: ['7.0.0', 'O(N) for N commands', 'Returns the documentation of commands.'],
+  }),
+  row('command|list', -2, ALWAYS, list, {
+    categories: ['+connection'],
+    tips: ['nondeterministic_output_order'],
+    docs: ['7.0.0', 'O(N) for N commands', 'Lists the names of commands.'],
+  }),
+  row('command|getkeys', -3, ALWAYS, getKeys, {
+    categories: ['+connection'],
+    docs: ['2.8.13', 'O(N) for N arguments', 'Returns the keys of a full command.'],
+  }),
+  row('command|getkeysandflags', -3, ALWAYS, getKeysAndFlags, {
+    categories: ['+connection'],
+    docs: [
+      '7.0.0',
+      'O(N) for N arguments',
+      'Returns the keys of a full command and what it does to them.',
+    ],
+  }),
+];

@@ -1,0 +1,118 @@
+// CONFIG. The parameters are rows of settings/atlas-settings.ts and settings/redis-settings.ts.
+
+import { REDACTED } from '../../../config/kinds.js';
+import { namesOf } from '../../../config/setting.js';
+import { NOT_FROM_SCRIPTS, SYNTAX } from '../../commands/errors.js';
+import { noPermission } from '../../commands/permissions.js';
+import { ErrorReply, MapReply, OK, type Reply } from '../../resp/reply.js';
+import { atlasSettings } from '../../settings/atlas-settings.js';
+import { isClusterSetting } from '../../settings/cluster-settings.js';
+import { passwordRules, setUserCommand } from '../acl/user-writes.js';
+import type { Client } from '../client.js';
+import { LATER, type ServerCommand, type ServerResult } from '../command.js';
+import { ownTransaction } from '../internal-write.js';
+import type { Server } from '../server.js';
+import { hashOf, operatorRefusal } from '../settings/access.js';
+import type { Change } from '../settings/settings.js';
+import { ADMIN, refusal, rowsOf } from './row.js';
+
+const row = rowsOf('server');
+
+function configGet(_client: Client, args: readonly string[], server: Server): Reply {
+  const found = new Map<string, string>();
+  for (let i = 2; i < args.length; i++) {
+    for (const [name, text] of server.settings.matching(args[i]!)) found.set(name, text);
+  }
+  // The settings have that of this node, and the log has that of the cluster.
+  if (found.has('requirepass')) {
+    found.set('requirepass', server.access.hasPassword ? REDACTED : '');
+  }
+  return new MapReply([...found].flat());
+}
+
+/** What changes the settings that all members share, as commands for the log. */
+function sharedChanges(changes: readonly Change[]): (readonly string[])[] {
+  const pairs = changes
+    .filter(({ row }) => isClusterSetting(row))
+    .flatMap(({ row, value }) => [namesOf(row)[0]!, row.kind.formatRedis(value)]);
+  const password = changes.find(({ row }) => row === atlasSettings.requirepass)?.value as string;
+  return [
+    ...(pairs.length > 0 ? [['CONFIG', 'SET', ...pairs]] : []),
+    ...(password === undefined ? [] : [setUserCommand('default', passwordRules(hashOf(password)))]),
+  ];
+}
+
+/** Whoever sets the password of the default user can do all that this user can. */
+function passwordRefusal(client: Client, { commands }: Server): ErrorReply | null {
+  const { permissions } = client.user;
+  const setUser = commands.get('acl|setuser')!;
+  const denial = permissions?.denial(setUser, ['acl', 'setuser', 'default']) ?? null;
+  return denial === null ? operatorRefusal(client) : noPermission(permissions!, setUser, denial);
+}
+
+/**
+ * Settings that all members share change through the log. Those of this node change once that is
+ * done, so that a SET changes all its parameters or none.
+ */
+function configSet(client: Client, args: readonly string[], server: Server): ServerResult {
+  if (args.length % 2 !== 0) return SYNTAX;
+  const { settings, group } = server;
+  const changes = settings.check(args.slice(2));
+  if (typeof changes === 'string') return new ErrorReply(changes);
+  const shared = sharedChanges(changes);
+  const setOwn = (): Reply => {
+    settings.apply(changes.filter(({ row }) => row.scope !== 'cluster'));
+    server.instruments.slowlog.trim();
+    server.instruments.aclLog.trim();
+    return OK;
+  };
+  if (shared.length === 0) return setOwn();
+  if (client.inMulti) return refusal('CONFIG SET of a cluster setting is not allowed in MULTI');
+  const changesPassword = changes.some(({ row }) => row === atlasSettings.requirepass);
+  const refused = (changesPassword ? passwordRefusal(client, server) : null) ?? group.refusal();
+  if (refused !== null) return refused;
+  const onEnd = (error: ErrorReply | null): void => client.resolve(error ?? setOwn());
+  group.write(ownTransaction(shared, client.user.number, onEnd));
+  return LATER;
+}
+
+function configResetStat(_client: Client, _args: readonly string[], server: Server): Reply {
+  server.stats.reset();
+  const { stats, bytes } = server.group.machine.keyspace;
+  stats.hits = 0;
+  stats.misses = 0;
+  stats.expired = 0;
+  stats.evicted = 0;
+  server.instruments.memoryPeak = server.instruments.process.memory().used;
+  server.instruments.dataPeak = bytes;
+  return OK;
+}
+
+function configRewrite(_client: Client, _args: readonly string[], server: Server): Reply {
+  const { configFile } = server.instruments.identity;
+  if (configFile === '') return refusal('The server is running without a config file');
+  return refusal('Rewriting config file: it is kept by hand (YAML); CONFIG SET does not change it');
+}
+
+export const configCommands: readonly ServerCommand[] = [
+  row('config|get', -3, ADMIN, configGet, {
+    docs: ['2.0.0', 'O(N) for N parameters', 'Returns the parameters that match patterns.'],
+  }),
+  row('config|set', -4, ADMIN, configSet, {
+    audited: true,
+    throughLog: true,
+    changesCommon: true,
+    run: ({ settings }, args) => settings?.set(args.slice(2)) ?? NOT_FROM_SCRIPTS,
+    hides: (at, args, isSecret) => at % 2 === 1 && isSecret(args[at - 1]!),
+    tips: ['request_policy:all_nodes', 'response_policy:all_succeeded'],
+    docs: ['2.0.0', 'O(N) for N parameters', 'Changes parameters, all or none.'],
+  }),
+  row('config|resetstat', 2, ADMIN, configResetStat, {
+    tips: ['request_policy:all_nodes', 'response_policy:all_succeeded'],
+    docs: ['2.0.0', 'O(1)', 'Resets the statistics of INFO.'],
+  }),
+  row('config|rewrite', 2, ADMIN, configRewrite, {
+    tips: ['request_policy:all_nodes', 'response_policy:all_succeeded'],
+    docs: ['2.8.0', 'O(1)', 'Writes the current parameters to the configuration file.'],
+  }),
+];

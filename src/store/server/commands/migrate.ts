@@ -1,0 +1,215 @@
+// MIGRATE: moves keys to another server, by DUMP here and RESTORE there. Clients name the address,
+// so only those that the operator allows are connected to (migrate_to).
+
+import { integer } from '../../commands/arguments.js';
+import { SYNTAX } from '../../commands/errors.js';
+import type { KeySpecification } from '../../commands/key-specifications.js';
+import { dumpValue } from '../../commands/keys/dump.js';
+import { NODE } from '../../machine/acl/users.js';
+import { encodeTransaction } from '../../machine/payload.js';
+import { ErrorReply, NULL_ARRAY, OK, type Reply, SimpleString } from '../../resp/reply.js';
+import { encodeCommand } from '../../resp/request.js';
+import type { Client } from '../client.js';
+import { LATER, type ServerCommand, type ServerResult } from '../command.js';
+import { OwnWrite } from '../internal-write.js';
+import type { Server } from '../server.js';
+import { type GroupLink, Refused, sentence } from '../sharding/link.js';
+import { Groups } from '../sharding/shards.js';
+import { refusal, rowsOf } from './row.js';
+
+const NO_KEY = new SimpleString('NOKEY');
+const KEY_TWICE = refusal(
+  'When using MIGRATE KEYS option, the key argument must be set to the empty string',
+);
+const CHANGED = refusal('a key was changed while it was sent, and stays: repeat it with REPLACE');
+const USUAL_TIMEOUT_MS = 1000;
+const TIMEOUT_MS_MAX = 3_600_000;
+/** The first argument that may be an option. */
+const OPTIONS = 6;
+
+interface Options {
+  readonly copy: boolean;
+  readonly replace: boolean;
+  /** The arguments of AUTH. */
+  readonly login: readonly string[];
+  /** Where the keys begin if KEYS names them, else -1. */
+  readonly keysAt: number;
+  /** Arguments that are secret. */
+  readonly secrets: ReadonlySet<number>;
+}
+
+/** Null for a syntax error. */
+function optionsIn(args: readonly string[]): Options | null {
+  let [copy, replace] = [false, false];
+  let login: readonly string[] = [];
+  const secrets = new Set<number>();
+  for (let at = OPTIONS; at < args.length; at++) {
+    const word = args[at]!.toLowerCase();
+    const count = word === 'auth' ? 1 : word === 'auth2' ? 2 : 0;
+    if (word === 'keys') return { copy, replace, login, secrets, keysAt: at + 1 };
+    if (word === 'copy') copy = true;
+    else if (word === 'replace') replace = true;
+    else if (count === 0 || at + count >= args.length) return null;
+    else login = args.slice(at + 1, at + 1 + count);
+    for (let i = 0; i < count; i++) secrets.add(++at);
+  }
+  return { copy, replace, login, secrets, keysAt: -1 };
+}
+
+/** A move of some keys that is under way. */
+class Migration {
+  readonly #server: Server;
+  readonly #client: Client;
+  readonly #options: Options;
+  readonly #link: GroupLink;
+  readonly #db: number;
+
+  constructor(server: Server, client: Client, options: Options, link: GroupLink) {
+    this.#server = server;
+    this.#client = client;
+    this.#options = options;
+    this.#link = link;
+    this.#db = client.db;
+  }
+
+  /** Keys that the other server refuses stay, and the others move. */
+  async run(keys: readonly string[], targetDb: string): Promise<Reply> {
+    const { login } = this.#options;
+    if (login.length > 0) await this.#link.ask('AUTH', ...login);
+    await this.#link.ask('SELECT', targetDb);
+    let failure: ErrorReply | null = null;
+    for (const key of keys) {
+      if (!this.#server.clients.has(this.#client.id)) break;
+      try {
+        failure = (await this.#move(key)) ?? failure;
+      } catch (error) {
+        if (!(error instanceof Refused)) throw error;
+        failure ??= refusedThere(error);
+      }
+    }
+    return failure ?? OK;
+  }
+
+  async #move(key: string): Promise<ErrorReply | null> {
+    const { group } = this.#server;
+    const { keyspace } = group.machine;
+    const db = keyspace.database(this.#db);
+    const index = Math.max(1, group.appliedIndex);
+    const now = group.now();
+    const value = db.peek(key, now);
+    if (value === undefined) return null;
+    const payload = dumpValue(value);
+    if (payload === null) return refusal('a value is longer than 512 MB and cannot be sent');
+    const expireAt = db.expireAt(key);
+    const ttl = expireAt === 0 ? 0 : Math.max(1, expireAt - now);
+    const replace = this.#options.replace ? ['REPLACE'] : [];
+    await this.#link.ask('RESTORE', key, String(Math.ceil(ttl)), payload, ...replace);
+    return this.#options.copy ? null : this.#delete(key, index);
+  }
+
+  /** Deletes the key unless it has changed after `index`: the other server lacks the change. */
+  #delete(key: string, index: number): Promise<ErrorReply | null> {
+    const bytes = encodeTransaction([key], null, [encodeCommand(['DEL', key])]);
+    return new Promise((resolve) => {
+      const onEnd = (reply: Reply): void => {
+        const failure = reply === NULL_ARRAY ? CHANGED : reply;
+        resolve(failure instanceof ErrorReply ? failure : null);
+      };
+      this.#server.group.write(new OwnWrite(bytes, this.#db, NODE, onEnd, false, index));
+    });
+  }
+}
+
+function refusedThere(error: Refused): ErrorReply {
+  return refusal(`Target instance replied with error: ${sentence(error)}`);
+}
+
+function migrate(client: Client, args: readonly string[], server: Server): ServerResult {
+  const options = optionsIn(args);
+  if (options === null) return SYNTAX;
+  const [, host, port, key, db, timeout] = args as [string, string, string, string, string, string];
+  const { keysAt } = options;
+  if (keysAt >= 0 && key !== '') return KEY_TWICE;
+  const wait = integer(timeout);
+  const target = { host, port: integer(port) };
+  const targetDb = String(integer(db));
+  const refused = server.group.refusal();
+  if (refused !== null) return refused;
+  const answerMs = wait <= 0 ? USUAL_TIMEOUT_MS : Math.min(wait, TIMEOUT_MS_MAX);
+  const onReadable = (): void => {
+    const database = server.group.machine.keyspace.database(client.db);
+    const now = server.group.now();
+    const named = keysAt < 0 ? [key] : args.slice(keysAt);
+    const keys = named.filter((each) => database.has(each, now));
+    if (keys.length === 0) {
+      client.resolve(NO_KEY);
+      return;
+    }
+    const link = connect(server, target, answerMs);
+    if (link instanceof ErrorReply) {
+      client.resolve(link);
+      return;
+    }
+    new Migration(server, client, options, link)
+      .run(keys, targetDb)
+      .catch((error: unknown) =>
+        error instanceof Refused
+          ? refusedThere(error)
+          : new ErrorReply(`IOERR error or timeout with the target instance: ${sentence(error)}`),
+      )
+      .then((reply) => {
+        link.close();
+        client.resolve(reply);
+      });
+  };
+  server.group.read({ onReadable, onFailed: (error) => client.resolve(error) });
+  return LATER;
+}
+
+function connect(
+  server: Server,
+  target: { readonly host: string; readonly port: number },
+  answerMs: number,
+): GroupLink | ErrorReply {
+  const isAllowed = server.settings.values.migrateTo.some(
+    ({ host, port }) => host.toLowerCase() === target.host.toLowerCase() && port === target.port,
+  );
+  const groups = isAllowed ? Groups.of(server) : null;
+  return (
+    groups?.connect(target, answerMs) ??
+    refusal('keys may not be sent to this address: the setting migrate_to does not have it')
+  );
+}
+
+/** The keys are argument 3, or those behind KEYS. */
+const keys: readonly KeySpecification[] = [
+  {
+    place: { type: 'range', begin: 3, lastKey: 0, step: 1 },
+    use: 'RW access delete',
+    useIn: () => 'RW access delete',
+    find: (args) => ((optionsIn(args)?.keysAt ?? -1) < 0 ? [3] : []),
+  },
+  {
+    place: { type: 'keyword', begin: -2, word: 'KEYS', which: 'all' },
+    use: 'RW access delete',
+    useIn: () => 'RW access delete',
+    find: (args) => {
+      const at = optionsIn(args)?.keysAt ?? -1;
+      return at < 0 ? [] : args.slice(at).map((_, i) => at + i);
+    },
+  },
+];
+
+const row = rowsOf('generic');
+
+export const migrateCommands: readonly ServerCommand[] = [
+  row('migrate', -6, ['write', 'noscript', 'no_multi'], migrate, {
+    keys,
+    throughLog: true,
+    categories: ['+dangerous'],
+    tips: ['nondeterministic_output'],
+    hides: (at, args) => optionsIn(args)?.secrets.has(at) ?? at >= OPTIONS,
+    differs: 'It connects only to the addresses in `migrate_to`, by TLS if there is a `tls_port`.',
+    docs: ['2.6.0', 'O(N) for N bytes', 'Moves keys to another server.'],
+  }),
+];

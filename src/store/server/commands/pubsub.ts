@@ -1,0 +1,149 @@
+// SUBSCRIBE and its relatives, and PUBSUB. PUBLISH is a data command (commands/pubsub.ts).
+
+import { globMatches } from '../../../base/glob.js';
+import { shardChannels } from '../../commands/key-specifications.js';
+import type { CommandFlag } from '../../commands/spec.js';
+import { type Reply, SeveralReplies } from '../../resp/reply.js';
+import type { Client } from '../client.js';
+import { LATER, type Serve, type ServerCommand, type ServerResult } from '../command.js';
+import { LongWork } from '../long-work.js';
+import { PubSub, type SubscriptionKind } from '../pubsub/pubsub.js';
+import type { Server } from '../server.js';
+import { refusal, rowsOf } from './row.js';
+
+/** Of a command with many names. */
+const REPLIES_AT_ONCE = 1000;
+
+function subscribe(kind: SubscriptionKind): Serve {
+  return (client, args, server) => {
+    const run = (): ServerResult =>
+      answerEach(client, server, PubSub.of(server).subscribe(client, kind, args.slice(1)));
+    // A connection that is subscribed already has been at a node that was up to date.
+    if (client.subscribed || client.inExec || server.group.canReadNow) return run();
+    whenUpToDate(client, server, () => {
+      const result = run();
+      if (result !== LATER) client.resolve(result);
+    });
+    return LATER;
+  };
+}
+
+/** There may be a million replies: they are made and sent in several turns. */
+function answerEach(client: Client, server: Server, replies: Iterable<Reply>): ServerResult {
+  if (client.inExec) return new SeveralReplies([...replies]);
+  function* steps(): Generator<void, Reply> {
+    let made: Reply[] = [];
+    for (const reply of replies) {
+      made.push(reply);
+      if (made.length === REPLIES_AT_ONCE) {
+        client.push(new SeveralReplies(made));
+        made = [];
+      }
+      yield;
+      // Nobody would end the subscriptions of a client that has gone.
+      if (!server.clients.has(client.id)) break;
+    }
+    return new SeveralReplies(made);
+  }
+  return LongWork.of(server).answer(client, steps());
+}
+
+/**
+ * A node that has just started may still have to apply entries with old messages. If it does not
+ * find out in time, it closes the connection: clients subscribe again by themselves after a
+ * reconnect, and some of them (ioredis) end their process when that is answered with an error.
+ */
+function whenUpToDate(client: Client, { group, clients }: Server, run: () => void): void {
+  group.read({
+    onReadable: () => {
+      if (!clients.has(client.id)) return;
+      if (group.quarantine === null) run();
+      else client.close('now');
+    },
+    onFailed: () => client.close('now'),
+  });
+}
+
+function unsubscribe(kind: SubscriptionKind): Serve {
+  return (client, args, server) => {
+    const names = args.length === 1 ? null : args.slice(1);
+    return answerEach(client, server, PubSub.of(server).unsubscribe(client, kind, names));
+  };
+}
+
+/** Names with subscribers that match the pattern in args[2]. */
+function listNames(kind: SubscriptionKind): Serve {
+  return (_client, args, server) => {
+    const [, , pattern, extra] = args;
+    if (extra !== undefined) {
+      const [parent, name] = [args[0]!.toUpperCase(), args[1]!];
+      return refusal(
+        `unknown subcommand or wrong number of arguments for '${name}'. Try ${parent} HELP.`,
+      );
+    }
+    const names = [...PubSub.of(server).namesOf(kind)];
+    return pattern === undefined ? names : names.filter((name) => globMatches(pattern, name));
+  };
+}
+
+function countEach(kind: SubscriptionKind): Serve {
+  return (_client, args, server) =>
+    args.slice(2).flatMap((name) => [name, PubSub.of(server).countOf(kind, name)]);
+}
+
+const row = rowsOf('pubsub');
+const FLAGS: readonly CommandFlag[] = ['pubsub', 'noscript', 'loading', 'stale'];
+const ASKS: readonly CommandFlag[] = ['pubsub', 'loading', 'stale'];
+const WHILE_SUBSCRIBED = { whileSubscribed: true } as const;
+const ON_SHARDS = { ...WHILE_SUBSCRIBED, keys: [shardChannels(1, -1)] };
+
+export const pubsubCommands: readonly ServerCommand[] = [
+  row('subscribe', -2, FLAGS, subscribe('channels'), {
+    channels: { which: 'all', arePatterns: false },
+    ...WHILE_SUBSCRIBED,
+    docs: ['2.0.0', 'O(N), N channels', 'Receives the messages of channels.'],
+  }),
+  row('psubscribe', -2, FLAGS, subscribe('patterns'), {
+    channels: { which: 'all', arePatterns: true },
+    ...WHILE_SUBSCRIBED,
+    docs: ['2.0.0', 'O(N), N patterns', 'Receives the messages of channels that match patterns.'],
+  }),
+  row('ssubscribe', -2, FLAGS, subscribe('shardChannels'), {
+    channels: { which: 'all', arePatterns: false },
+    ...ON_SHARDS,
+    docs: ['7.0.0', 'O(N), N channels', 'Receives the messages of shard channels.'],
+  }),
+  row('unsubscribe', -1, FLAGS, unsubscribe('channels'), {
+    ...WHILE_SUBSCRIBED,
+    docs: ['2.0.0', 'O(N), N channels', 'Ends subscriptions to some or all channels.'],
+  }),
+  row('punsubscribe', -1, FLAGS, unsubscribe('patterns'), {
+    ...WHILE_SUBSCRIBED,
+    docs: ['2.0.0', 'O(N), N patterns', 'Ends subscriptions to some or all patterns.'],
+  }),
+  row('sunsubscribe', -1, FLAGS, unsubscribe('shardChannels'), {
+    ...ON_SHARDS,
+    docs: ['7.0.0', 'O(N), N channels', 'Ends subscriptions to some or all shard channels.'],
+  }),
+  row('pubsub|channels', -2, ASKS, listNames('channels'), {
+    docs: ['2.8.0', 'O(N), N channels', 'Lists the channels with subscribers at any member.'],
+  }),
+  row(
+    'pubsub|numpat',
+    2,
+    ASKS,
+    (_client, _args, server) => PubSub.of(server).namesOf('patterns').size,
+    {
+      docs: ['2.8.0', 'O(N), N patterns', 'Counts the patterns with subscribers at any member.'],
+    },
+  ),
+  row('pubsub|numsub', -2, ASKS, countEach('channels'), {
+    docs: ['2.8.0', 'O(N), N channels', 'Counts the subscribers of channels at all members.'],
+  }),
+  row('pubsub|shardchannels', -2, ASKS, listNames('shardChannels'), {
+    docs: ['7.0.0', 'O(N), N channels', 'Lists the shard channels with subscribers.'],
+  }),
+  row('pubsub|shardnumsub', -2, ASKS, countEach('shardChannels'), {
+    docs: ['7.0.0', 'O(N), N channels', 'Counts the subscribers of shard channels.'],
+  }),
+];

@@ -1,0 +1,125 @@
+// RAFT.*: the members of the group as an operator sees and changes them, at any node. The leader
+// makes the changes; they are committed before the reply. A refusal means that nothing has changed.
+
+import { formatEndpoint, parseEndpoint } from '../../../config/endpoint.js';
+import { Wrong } from '../../../config/problem.js';
+import { NOT_IN_MULTI } from '../../commands/errors.js';
+import { ErrorReply, OK, type Reply } from '../../resp/reply.js';
+import type { Client } from '../client.js';
+import { LATER, type ServerCommand, type ServerResult } from '../command.js';
+import { raftFields } from '../info/group.js';
+import { reachedBy } from '../instruments/client-port.js';
+import type { Server } from '../server.js';
+import { operatorRefusal } from '../settings/access.js';
+import { helpReply } from './help.js';
+import { ADMIN, ALWAYS, refusal, rowsOf } from './row.js';
+
+type Outcome = Awaited<ReturnType<Server['group']['administer']>>;
+type Member = ReturnType<Server['group']['membership']>['members'][number];
+
+/** Texts may quote what the client sent; an error reply is one line. */
+const TEXT_LENGTH_MAX = 1000;
+
+function replyTo({ outcome, text }: Outcome): Reply {
+  const line = text.replace(/[^\x20-\x7e]/g, '?').slice(0, TEXT_LENGTH_MAX);
+  if (outcome === 'done') return line === 'OK' ? OK : line;
+  return outcome === 'refused' ? refusal(line) : new ErrorReply(`UNKNOWN outcome: ${line}`);
+}
+
+/** Passes the command on to the group, without the prefix. */
+function administer(client: Client, args: readonly string[], server: Server): ServerResult {
+  const word = args[0]!.toLowerCase().replace(/^raft\./, '');
+  return ask(client, [word, ...args.slice(1)], server);
+}
+
+/** Sends the group a request such as `transfer node-2`. */
+export function ask(client: Client, request: readonly string[], server: Server): ServerResult {
+  if (client.inMulti) return NOT_IN_MULTI;
+  const refused = operatorRefusal(client);
+  if (refused !== null) return refused;
+  void server.group.administer(request).then((outcome) => client.resolve(replyTo(outcome)));
+  return LATER;
+}
+
+function listPeers(client: Client, _args: readonly string[], server: Server): ServerResult {
+  if (client.inMulti) return NOT_IN_MULTI;
+  void server.members
+    .list()
+    .then((all) => client.resolve(all.map((each) => lineOf(each, client, server))));
+  return LATER;
+}
+
+function lineOf(member: Member, client: Client, server: Server): Reply {
+  const { id, address, role, leader, promote, connected } = member;
+  const { state, match, lag, uuid, key, stopped } = member;
+  const shown = leader ? 'leader' : role;
+  const stays = role === 'learner' && !promote ? ' stays=learner' : '';
+  return (
+    `id=${id} role=${shown}${stays} addr=${address} resp=${placeOf(member, client, server)} ` +
+    `connected=${connected ? 'yes' : 'no'}${stopped ? ' stopped=yes' : ''} state=${state} match=${match} lag=${lag} uuid=${uuid} ` +
+    `key=${key}`
+  );
+}
+
+/** Where the client reaches it; empty if this node has not met it. */
+function placeOf({ respAddress, tlsPort }: Member, client: Client, { settings }: Server): string {
+  const at = parseEndpoint(respAddress, false);
+  if (at instanceof Wrong) return '';
+  return formatEndpoint(reachedBy(client, settings, { ...at, tlsPort: Number(tlsPort) }));
+}
+
+function status(_client: Client, _args: readonly string[], server: Server): Reply {
+  return raftFields(server)
+    .map(([name, value]) => `${name}:${value}\r\n`)
+    .join('');
+}
+
+function ready(client: Client, _args: readonly string[], { readiness }: Server): ServerResult {
+  void readiness.check().then((problem) => client.resolve(problem ?? OK));
+  return LATER;
+}
+
+function help(_client: Client, _args: readonly string[], { commands }: Server): Reply {
+  const rows = commands.firstWords.filter(({ name }) => name.startsWith('raft.'));
+  return helpReply('RAFT.<word> [<arg> ...], at any node. Words are:', 'raft.', rows);
+}
+
+type Change = readonly [name: string, arity: number, summary: string];
+
+const CHANGES: readonly Change[] = [
+  ['addpeer', -3, 'Adds a learner, which becomes a voter when it caught up.'],
+  ['removepeer', 2, 'Removes a member, which may be the leader, and keeps its data.'],
+  ['promote', 2, 'Makes a learner a voter.'],
+  ['demote', 2, 'Makes a voter a learner that stays one.'],
+  ['replace', 4, 'Replaces a member by another in one step.'],
+  ['readmit', -2, 'Takes a member with a new disk in again.'],
+  ['transfer', -1, 'Transfers leadership to a voter, by default the most up to date.'],
+  ['listpeers', 1, 'Lists the members.'],
+  ['reset', 2, 'Deletes the data of this node, unless a member still counts on it.'],
+  ['recover', 2, 'Goes on with the data of this node; the other voters are lost.'],
+  ['rotatekey', 2, 'Gives this node a new key.'],
+];
+/** These exist without the prefix too. */
+const SHORT: ReadonlySet<string> = new Set(['addpeer', 'removepeer', 'listpeers']);
+
+const row = rowsOf('cluster');
+
+export const raftCommands: readonly ServerCommand[] = [
+  ...CHANGES.flatMap(([word, arity, summary]) => {
+    const names = SHORT.has(word) ? [`raft.${word}`, word] : [`raft.${word}`];
+    const docs = ['7.2.0', 'O(N) for N members', summary] as const;
+    const audited = word !== 'listpeers';
+    const serve = audited ? administer : listPeers;
+    return names.map((name) => row(name, arity, ADMIN, serve, { docs, audited }));
+  }),
+  row('raft.status', 1, ALWAYS, status, {
+    docs: ['7.2.0', 'O(1)', 'Returns the state of the Raft group as this node sees it.'],
+  }),
+  row('raft.ready', 1, ['noscript', 'loading', 'stale', 'no_auth', 'no_multi'], ready, {
+    withoutGroup: true,
+    docs: ['7.2.0', 'O(1)', 'Returns OK if this node serves clients. Needs no password.'],
+  }),
+  row('raft.help', 1, ALWAYS, help, {
+    docs: ['7.2.0', 'O(1)', 'Lists the RAFT commands.'],
+  }),
+];

@@ -1,0 +1,240 @@
+// SENTINEL: every member answers it, so clients that look for the master through Sentinels need
+// none. There is one master, the leader, and it has whatever name a client asks for: a client with
+// another name in its configuration would otherwise not connect.
+
+import { globMatches } from '../../../base/glob.js';
+import { sha1Hex } from '../../../base/sha1.js';
+import { formatEndpoint } from '../../../config/endpoint.js';
+import {
+  ErrorReply,
+  type MapReply,
+  NULL_ARRAY,
+  OK,
+  type Reply,
+  SimpleString,
+} from '../../resp/reply.js';
+import type { Client } from '../client.js';
+import type { Serve, ServerCommand } from '../command.js';
+import { cameThrough } from '../instruments/client-port.js';
+import type { TopologyMember } from '../instruments/topology.js';
+import type { Server } from '../server.js';
+import { ask } from './raft.js';
+import { ADMIN, ALWAYS, mapOf, refusal, rowsOf } from './row.js';
+
+/** The fields that all instances have; values are texts, as in Redis. */
+function instance(
+  server: Server,
+  { id, host, port, connected }: TopologyMember,
+  name: string,
+  role: 'master' | 'slave' | 'sentinel',
+): Record<string, Reply> {
+  return {
+    name,
+    ip: host,
+    port: String(port),
+    runid: sha1Hex(id),
+    flags: connected ? role : `${role},s_down,disconnected`,
+    'link-pending-commands': '0',
+    'link-refcount': '1',
+    'last-ping-sent': '0',
+    'last-ok-ping-reply': '0',
+    'last-ping-reply': '0',
+    'down-after-milliseconds': String(server.settings.values.raftElectionTimeout),
+  };
+}
+
+function reportedRole(role: 'master' | 'slave'): Record<string, Reply> {
+  return { 'info-refresh': '0', 'role-reported': role, 'role-reported-time': '0' };
+}
+
+function masterMap(client: Client, server: Server, name: string): MapReply {
+  const { term, voters } = server.group.status();
+  const { leader, members } = server.topology.seenBy(client);
+  const others = String(members.length - 1);
+  return mapOf({
+    ...instance(server, leader, name, 'master'),
+    ...reportedRole('master'),
+    'config-epoch': String(term),
+    'num-slaves': others,
+    'num-other-sentinels': others,
+    quorum: String(majorityOf(voters)),
+    'failover-timeout': String(server.settings.values.writeTimeout),
+    'parallel-syncs': '1',
+  });
+}
+
+function majorityOf(voters: number): number {
+  return Math.floor(voters / 2) + 1;
+}
+
+function replicas(client: Client, _args: readonly string[], server: Server): Reply {
+  const { leader, members } = server.topology.seenBy(client);
+  const up = server.group.status().leaderId !== '';
+  return members
+    .filter(({ id }) => id !== leader.id)
+    .map((member) =>
+      mapOf({
+        ...instance(server, member, formatEndpoint(member), 'slave'),
+        ...reportedRole('slave'),
+        'master-link-down-time': '0',
+        'master-link-status': up ? 'ok' : 'err',
+        'master-host': leader.host,
+        'master-port': String(leader.port),
+        'slave-priority': '100',
+        'slave-repl-offset': String(member.match),
+        'replica-announced': '1',
+      }),
+    );
+}
+
+/** The other members, at the port at which this one is asked. */
+function sentinels(client: Client, _args: readonly string[], server: Server): Reply {
+  const { sentinelPort } = server.settings.values;
+  const { term } = server.group.status();
+  const { leader, members } = server.topology.seenBy(client);
+  return members
+    .filter(({ isSelf }) => !isSelf)
+    .map((member) => {
+      const port = cameThrough(client, sentinelPort) ? sentinelPort : member.port;
+      return mapOf({
+        ...instance(server, { ...member, port }, sha1Hex(member.id), 'sentinel'),
+        'last-hello-message': '0',
+        'voted-leader': sha1Hex(leader.id),
+        'voted-leader-epoch': String(term),
+      });
+    });
+}
+
+function checkQuorum(_client: Client, _args: readonly string[], server: Server): Reply {
+  const { voters } = server.group.status();
+  const members = server.group.membership().members.filter(({ role }) => role !== 'learner');
+  const usable = members.filter(({ connected }) => connected).length;
+  if (usable < majorityOf(voters)) {
+    return new ErrorReply(
+      `NOQUORUM ${usable} usable Sentinels. Not enough available Sentinels to ` +
+        'reach the majority and authorize a failover',
+    );
+  }
+  return new SimpleString(
+    `OK ${usable} usable Sentinels. Quorum and failover authorization can be reached`,
+  );
+}
+
+/** What tools read of it: where this node is. Nothing of it can be set. */
+function configuration(client: Client, args: readonly string[], server: Server): Reply {
+  const self = server.topology.seenBy(client).members.find(({ isSelf }) => isSelf);
+  const values: Record<string, string> = {
+    'announce-hostnames': 'yes',
+    'announce-ip': self?.host ?? '',
+    'announce-port': String(server.settings.values.sentinelPort),
+    'resolve-hostnames': 'yes',
+  };
+  if (args[2]!.toLowerCase() !== 'get' || args.length !== 4) return CANNOT_SET;
+  const wanted = Object.entries(values).filter(([name]) => globMatches(args[3]!, name, true));
+  return mapOf(Object.fromEntries(wanted));
+}
+
+/** Whether the asked member counts as down: no, as long as this one is connected to it. */
+function isDown(client: Client, args: readonly string[], server: Server): Reply {
+  const { members } = server.topology.seenBy(client);
+  const asked = members.find(({ host, port }) => host === args[2] && String(port) === args[3]);
+  return [asked !== undefined && !asked.connected ? 1 : 0, '*', 0];
+}
+
+function reset(_client: Client, args: readonly string[], server: Server): Reply {
+  return globMatches(args[2]!, server.settings.values.sentinelMaster) ? 1 : 0;
+}
+
+const CANNOT_SET = refusal(
+  'This node is no Sentinel of its own: it answers SENTINEL for the group that it is a member of. ' +
+    'RAFT.HELP lists the commands that change the group, and CONFIG SET changes settings',
+);
+
+const WRONG_PORT = refusal(
+  "unknown command 'sentinel' on this port, because sentinel_port_only is set",
+);
+
+/** Tools such as RedisInsight take any server that answers SENTINEL for a Sentinel. */
+function confined(serve: Serve): Serve {
+  return (client, args, server) => {
+    const { sentinelPort, sentinelPortOnly } = server.settings.values;
+    if (sentinelPortOnly && !cameThrough(client, sentinelPort)) return WRONG_PORT;
+    return serve(client, args, server);
+  };
+}
+
+const serverRow = rowsOf('server');
+const row: typeof serverRow = (name, arity, flags, serve, facts) =>
+  serverRow(name, arity, flags, confined(serve), facts);
+
+/** A node that was removed does not know who leads now: clients ask the next one. */
+const masterAddress: Serve = (client, _args, { topology, group }) => {
+  if (group.removed) return NULL_ARRAY;
+  const { host, port } = topology.seenBy(client).leader;
+  return [host, String(port)];
+};
+
+const masters: Serve = (client, _args, server) => [
+  masterMap(client, server, server.settings.values.sentinelMaster),
+];
+const master: Serve = (client, args, server) => masterMap(client, server, args[2]!);
+
+const sinceOf = (name: string): string => (name.startsWith('master') ? '2.8.4' : '9.0.0');
+
+export const sentinelCommands: readonly ServerCommand[] = [
+  // Valkey 9 has a second name for each of the first three.
+  ...(['master', 'primary'] as const).map((word) =>
+    row(`sentinel|get-${word}-addr-by-name`, 3, ALWAYS, masterAddress, {
+      docs: [sinceOf(word), 'O(1)', 'Returns where clients reach the leader.'],
+    }),
+  ),
+  ...(['masters', 'primaries'] as const).map((name) =>
+    row(`sentinel|${name}`, 2, ALWAYS, masters, {
+      docs: [sinceOf(name), 'O(1)', 'Describes the leader, in a list of one.'],
+    }),
+  ),
+  ...(['master', 'primary'] as const).map((name) =>
+    row(`sentinel|${name}`, 3, ALWAYS, master, {
+      docs: [sinceOf(name), 'O(1)', 'Describes the leader.'],
+    }),
+  ),
+  row('sentinel|failover', 3, ADMIN, (client, _args, server) => ask(client, ['transfer'], server), {
+    audited: true,
+    docs: ['2.8.4', 'O(1)', 'Transfers leadership to another member.'],
+  }),
+  row('sentinel|config', -3, ALWAYS, configuration, {
+    docs: ['6.2.0', 'O(1)', 'Returns the parameters of a Sentinel that match a pattern.'],
+  }),
+  row('sentinel|is-master-down-by-addr', 6, ALWAYS, isDown, {
+    docs: ['2.8.4', 'O(N), N members', 'Says whether this node is disconnected from a member.'],
+  }),
+  row('sentinel|pending-scripts', 2, ALWAYS, () => [], {
+    docs: ['2.8.4', 'O(1)', 'Lists the scripts that a Sentinel has to run: none.'],
+  }),
+  row('sentinel|reset', 3, ALWAYS, reset, {
+    docs: ['2.8.4', 'O(1)', 'Counts the masters that match; nothing is remembered of them.'],
+  }),
+  row('sentinel|flushconfig', 2, ALWAYS, () => OK, {
+    docs: ['2.8.4', 'O(1)', 'Has no effect: nothing is kept in a file.'],
+  }),
+  ...(['monitor', 'remove', 'set'] as const).map((name) =>
+    row(`sentinel|${name}`, -3, ALWAYS, () => CANNOT_SET, {
+      docs: ['2.8.4', 'O(1)', 'Always fails: the members are those of the group.'],
+    }),
+  ),
+  row('sentinel|replicas', 3, ALWAYS, replicas, {
+    docs: ['5.0.0', 'O(N), N members', 'Describes the members that do not lead.'],
+  }),
+  row('sentinel|slaves', 3, ALWAYS, replicas, {
+    docs: ['2.8.0', 'O(N), N members', 'Describes the members that do not lead.'],
+  }),
+  row('sentinel|sentinels', 3, ALWAYS, sentinels, {
+    docs: ['2.8.4', 'O(N), N members', 'Describes the other members, which all answer SENTINEL.'],
+  }),
+  row('sentinel|ckquorum', 3, ALWAYS, checkQuorum, {
+    docs: ['2.8.4', 'O(N), N members', 'Says whether a majority of the voters is connected.'],
+  }),
+  row('sentinel|myid', 2, ALWAYS, (_client, _args, { group }) => sha1Hex(group.status().nodeId), {
+    docs: ['6.2.0', 'O(1)', 'Returns the id of this node.'],
+  }),
+];

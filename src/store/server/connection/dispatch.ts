@@ -1,0 +1,485 @@
+// What happens to a request once it is decoded: the checks of Redis 7.2 in its order, then the way
+// of its route. Every request gets exactly one answer, is queued by MULTI, or is postponed and
+// dispatched again.
+
+import { arityMatches } from '../../commands/catalogue.js';
+import { withEarlierTimes } from '../../commands/client-times.js';
+import { NOT_IN_MULTI, OUT_OF_MEMORY, wrongArity } from '../../commands/errors.js';
+import { importRefusal } from '../../commands/import.js';
+import { noPermission } from '../../commands/permissions.js';
+import { wouldWrite } from '../../commands/scripting/script-run.js';
+import type { RequestDecoder } from '../../resp/decoder.js';
+import { ErrorReply, QUEUED, type Reply } from '../../resp/reply.js';
+import { encodeCommand } from '../../resp/request.js';
+import { noteDenial } from '../acl/denials.js';
+import { LATER, NOTHING } from '../command.js';
+import type { CommandEntry, Route } from './command-table.js';
+import { abortExec, dispatchDiscard, dispatchExec, dispatchMulti, dispatchWatch } from './exec.js';
+import { HOLD } from './hold.js';
+import { waitsForData } from './loading.js';
+import { Proposal } from './proposal.js';
+import { redirectionOf } from './redirection.js';
+import type { Session, SessionServer } from './session.js';
+import { noteCrossing, placeOf } from './slot-routing.js';
+import { LEFT, LONG_MICROS } from './time-slices.js';
+import type { Transaction } from './transaction.js';
+import { refusalDuringUpgrade, UNGUARDED_LEVEL } from './upgrade-guards.js';
+
+const NO_AUTH = new ErrorReply('NOAUTH Authentication required.');
+/** Memory to find a command that waits by one of its keys. */
+const WAITING_BYTES = 500;
+const TOO_LARGE = new ErrorReply('ERR transaction too large: see client-query-buffer-limit');
+
+type Handler = (
+  server: SessionServer,
+  session: Session,
+  entry: CommandEntry,
+  request: RequestDecoder,
+) => void;
+
+const HANDLERS: Readonly<Record<Route, Handler>> = {
+  read: dispatchRead,
+  write: dispatchWrite,
+  server: dispatchServer,
+  select: dispatchServer,
+  leave: dispatchServer,
+  multi: dispatchMulti,
+  exec: dispatchExec,
+  discard: dispatchDiscard,
+  watch: dispatchWatch,
+};
+
+/** These act at once inside MULTI; all others are queued. */
+const UNQUEUED: ReadonlySet<Route> = new Set(['exec', 'discard', 'multi', 'watch', 'leave']);
+
+export function dispatch(server: SessionServer, session: Session): void {
+  const request = session.decoder;
+  const entry = server.table.find(request);
+  if (entry === null && isHttp(request)) {
+    refuseHttp(server, session);
+    return;
+  }
+  if (server.readiness.loading && entry !== null && isLoggedIn(server, session)) {
+    const outcome = waitsForData(server, session, entry);
+    if (outcome === 'waits') session.postpone(HOLD.GATE);
+    else if (outcome !== null) reject(server, session, entry, outcome);
+    if (outcome !== null) return;
+  }
+  const refusal = refusalOf(server, session, entry, request);
+  if (refusal !== null) {
+    reject(server, session, entry, refusal);
+    return;
+  }
+  if (server.group.machine.slots.map !== null) {
+    const place = placeOf(session, entry!);
+    if (place === 'waits') session.postpone(HOLD.GATE);
+    else if (place !== null) refuseElsewhere(server, session, entry!, place);
+    if (place !== null) return;
+  } else if (entry!.mayCrossSlots) {
+    noteCrossing(session, entry!);
+  }
+  if (server.gate !== null && mustWait(server, session, entry!, request)) {
+    session.postpone(HOLD.GATE);
+    return;
+  }
+  accept(server, session, entry!, request);
+}
+
+function accept(
+  server: SessionServer,
+  session: Session,
+  entry: CommandEntry,
+  request: RequestDecoder,
+): void {
+  const { route } = entry;
+  if (session.transaction !== null && !UNQUEUED.has(route)) {
+    queue(server, session, entry, request, session.transaction);
+    return;
+  }
+  const waiting = entry.waits === null ? null : waitingArguments(server, session, entry, request);
+  if (session.replies.length > 0 && (waiting !== null || needsReplies(entry))) {
+    session.postpone(HOLD.ORDER);
+    return;
+  }
+  const isLong = session.meanMicros > LONG_MICROS;
+  if ((isLong || server.slices.over) && !hasTime(server, session, entry)) return;
+  session.lastCommand = entry.name;
+  session.commandsProcessed++;
+  const { tracking } = session;
+  session.observer = tracking === null ? null : tracking.observerFor(entry.name);
+  const { onCommand } = server;
+  // A script comes before the commands that it runs.
+  const isShown = onCommand !== null && entry.isShown;
+  if (isShown && entry.runsScript) onCommand(session, request.arguments());
+  if (waiting !== null) dispatchWait(server, session, entry, request, waiting);
+  else if (route === 'write') dispatchWrite(server, session, entry, request);
+  else if (route === 'read') dispatchRead(server, session, entry, request);
+  else HANDLERS[route](server, session, entry, request);
+  if (isShown && !entry.runsScript) onCommand(session, request.arguments());
+  // Long reads that are ahead of a write would all run when it is applied.
+  if (isLong && session.replies.length > 0) session.hold(HOLD.ORDER);
+}
+
+/**
+ * Whether a command may begin now, in view of what others need. If not, it is postponed, or refused
+ * to a client that may be gone. Reads that the group has to admit first wait in the reply queue.
+ */
+function hasTime(server: SessionServer, session: Session, entry: CommandEntry): boolean {
+  const { slices } = server;
+  const { route } = entry;
+  const writes = session.writes(entry);
+  const reads = route === 'read' || route === 'exec';
+  // Of a client that may be gone only reads are refused: its writes depend on SELECT.
+  const runsHere = reads ? session.canReadNow : entry.server !== null && !session.readsRefused;
+  if (writes && slices.admitsWrite(session)) return true;
+  if (!writes && (!runsHere || slices.admits(session, entry.fast))) return true;
+  if (session.readsRefused && !writes) {
+    reject(server, session, entry, LEFT);
+  } else {
+    session.waitForSlice(entry);
+    session.postpone(HOLD.SLICE);
+  }
+  return false;
+}
+
+/** Whether a command waits for the replies of those before it. */
+function needsReplies({ server, immediate, route }: CommandEntry): boolean {
+  return server !== null && !immediate && (route === 'server' || route === 'leave');
+}
+
+/** The arguments if the command is one that waits until a key has something for it, or null. */
+function waitingArguments(
+  server: SessionServer,
+  session: Session,
+  entry: CommandEntry,
+  request: RequestDecoder,
+): string[] | null {
+  if (server.onWait === null) return null;
+  const { keyspace, time } = server.group.machine;
+  const args = request.arguments();
+  try {
+    return entry.waits!(args, keyspace.database(session.db), time) === null ? null : args;
+  } catch (error) {
+    if (error instanceof ErrorReply) return null;
+    throw error;
+  }
+}
+
+/** The error that keeps a request from being executed or queued, or null. */
+function refusalOf(
+  server: SessionServer,
+  session: Session,
+  entry: CommandEntry | null,
+  request: RequestDecoder,
+): ErrorReply | null {
+  if (entry === null) return unknownCommand(server, request);
+  if (!arityMatches(entry, request.count)) return wrongArity(entry.name);
+  if (!session.authenticated && !entry.noAuth && needsPassword(server, session)) return NO_AUTH;
+  if (session.transaction !== null && entry.noMulti) return NOT_IN_MULTI;
+  if (session.user.permissions !== null) {
+    const denied = denialOf(server, session, entry, request);
+    if (denied !== null) return denied;
+  }
+  if (session.redirected) {
+    const redirection = redirectionOf(session, entry, request.arguments());
+    if (redirection !== null) return redirection;
+  }
+  const { group } = server;
+  const { machine, quarantine, outOfMemory, growthRefusal } = group;
+  // Without a leader this node may not know the level yet.
+  if (entry.level > machine.level) return group.refusal() ?? levelTooLow(entry, machine.level);
+  if (machine.level < UNGUARDED_LEVEL) {
+    const unsafe = refusalDuringUpgrade(machine, session, entry, request);
+    if (unsafe !== null) return unsafe;
+  }
+  if (quarantine !== null && usesData(entry)) return quarantine;
+  if (outOfMemory && deniedWithoutMemory(session, entry)) return OUT_OF_MEMORY;
+  if (growthRefusal !== null && deniedWithoutRoom(session, entry)) return growthRefusal;
+  if (!entry.whileSubscribed && session.protocol === 2 && session.subscribed) {
+    return notWhileSubscribed(entry.name);
+  }
+  return null;
+}
+
+function isLoggedIn(server: SessionServer, session: Session): boolean {
+  return session.authenticated || !needsPassword(server, session);
+}
+
+/** A connection that was asked for a password may go on when the password is removed. */
+function needsPassword(server: SessionServer, session: Session): boolean {
+  session.authenticated = server.access.isOpen;
+  return !session.authenticated;
+}
+
+/** The error for a command that the user of the connection may not run, or null. */
+function denialOf(
+  server: SessionServer,
+  session: Session,
+  { row }: CommandEntry,
+  request: RequestDecoder,
+): ErrorReply | null {
+  const permissions = session.user.permissions!;
+  const args = request.arguments();
+  const denial = permissions.denial(row, args, session.db);
+  if (denial === null) return importRefusal(permissions, row, args, server.commands);
+  const context = session.transaction === null ? 'toplevel' : 'multi';
+  noteDenial(server, session, permissions, row, args, denial, context);
+  return noPermission(permissions, row, denial);
+}
+
+function levelTooLow({ name, level }: CommandEntry, present: number): ErrorReply {
+  return new ErrorReply(
+    `ERR '${name}' needs feature level ${level}, and the cluster has ${present}: ` +
+      'it can be used once all members are upgraded',
+  );
+}
+
+function usesData(entry: CommandEntry): boolean {
+  return entry.data !== null || entry.route === 'exec' || entry.route === 'watch';
+}
+
+function deniedWithoutMemory(session: Session, entry: CommandEntry): boolean {
+  const { transaction } = session;
+  if (transaction === null) return entry.denyOom;
+  if (entry.route === 'exec') return transaction.denyOom;
+  return entry.route !== 'discard' && entry.route !== 'leave';
+}
+
+/** Deletes and expiry, and transactions of nothing else, go through. */
+function deniedWithoutRoom(session: Session, entry: CommandEntry): boolean {
+  const { transaction } = session;
+  if (transaction !== null && entry.route === 'exec') return transaction.needsRoom;
+  return entry.needsRoom;
+}
+
+const ALLOWED_WHILE_SUBSCRIBED = '(P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET';
+
+function notWhileSubscribed(name: string): ErrorReply {
+  return new ErrorReply(
+    `ERR Can't execute '${name}': only ${ALLOWED_WHILE_SUBSCRIBED} are allowed in this context`,
+  );
+}
+
+const QUOTED_MAX = 128;
+
+function unknownCommand(server: SessionServer, request: RequestDecoder): ErrorReply {
+  const word = request.argument(0);
+  if (server.commands.get(word) !== undefined && !word.includes('|')) {
+    const sub = untilNul(request.argument(1)).slice(0, QUOTED_MAX);
+    return new ErrorReply(`ERR unknown subcommand '${sub}'. Try ${word.toUpperCase()} HELP.`);
+  }
+  let args = '';
+  for (let i = 1; i < request.count && args.length < QUOTED_MAX; i++) {
+    args += `'${untilNul(request.argument(i)).slice(0, QUOTED_MAX - args.length)}' `;
+  }
+  const name = untilNul(word).slice(0, QUOTED_MAX);
+  return new ErrorReply(`ERR unknown command '${name}', with args beginning with: ${args}`);
+}
+
+/** Redis prints arguments as C strings. */
+function untilNul(text: string): string {
+  const nul = text.indexOf('\0');
+  return nul < 0 ? text : text.slice(0, nul);
+}
+
+/** Answers an error to a request that was not executed; a transaction being queued fails. */
+function reject(
+  server: SessionServer,
+  session: Session,
+  entry: CommandEntry | null,
+  error: ErrorReply,
+): void {
+  if (entry !== null) server.executor.reject(entry);
+  if (entry?.route === 'exec') {
+    abortExec(session, error);
+    return;
+  }
+  if (session.transaction !== null) session.transaction.failed = true;
+  session.replies.add(error);
+}
+
+/** Another group may answer the request. EXEC gets the error as it is, which clients follow. */
+function refuseElsewhere(
+  server: SessionServer,
+  session: Session,
+  entry: CommandEntry,
+  error: ErrorReply,
+): void {
+  if (entry.route !== 'exec') {
+    reject(server, session, entry, error);
+    return;
+  }
+  server.executor.reject(entry);
+  session.discard();
+  session.replies.add(error);
+}
+
+function mustWait(
+  server: SessionServer,
+  session: Session,
+  entry: CommandEntry,
+  request: RequestDecoder,
+): boolean {
+  const { gate, clock, group } = server;
+  const { scripting } = group.machine;
+  const writes = (args: readonly string[]): boolean => scripting?.isReadOnly(args) !== true;
+  const mayWrite =
+    entry.route === 'exec'
+      ? session.transaction?.someMayWrite(writes) === true
+      : entry.mayWrite && (!entry.runsScript || writes(request.arguments()));
+  return gate?.holds(entry.name, mayWrite) === true && clock.monotonic() < gate.until;
+}
+
+function queue(
+  server: SessionServer,
+  session: Session,
+  entry: CommandEntry,
+  request: RequestDecoder,
+  transaction: Transaction,
+): void {
+  session.lastCommand = entry.name;
+  const moved = timesMoved(server, entry, request);
+  const { chunk, start, end } = moved ?? request;
+  if (transaction.failed || transaction.queue(entry, chunk, start, end)) {
+    session.replies.add(QUEUED);
+  } else {
+    reject(server, session, entry, TOO_LARGE);
+  }
+}
+
+// Routes.
+
+function dispatchRead(
+  server: SessionServer,
+  session: Session,
+  entry: CommandEntry,
+  request: RequestDecoder,
+): void {
+  const args = request.arguments();
+  const task = session.observer === null ? null : observedRead(server, session, entry, args);
+  const { db, readOnlyMode } = session;
+  if (session.canReadNow) {
+    session.send(task === null ? server.executor.read(session, entry, args, db, true) : task());
+  } else {
+    session.replies.addRead(entry, args, db, readOnlyMode, request.end - request.start, task);
+  }
+}
+
+/** Apart, since a function that contains another one takes memory whenever it is called. */
+function observedRead(
+  { executor }: SessionServer,
+  session: Session,
+  entry: CommandEntry,
+  args: readonly string[],
+): () => Reply {
+  const { db, observer } = session;
+  return executor.observed(observer!, () => executor.read(session, entry, args, db));
+}
+
+function dispatchWrite(
+  server: SessionServer,
+  session: Session,
+  entry: CommandEntry,
+  request: RequestDecoder,
+): void {
+  const refusal = writeRefusal(server, entry);
+  if (refusal !== null) {
+    if (entry.runsScript && refusal === server.tooFewReplicas) {
+      runWithoutWrites(server, session, entry, request);
+      return;
+    }
+    server.executor.reject(entry);
+    session.replies.add(refusal);
+    return;
+  }
+  const { db } = session;
+  const { chunk, start, end } = timesMoved(server, entry, request) ?? request;
+  server.group.write(new Proposal(session, entry, chunk, start, end, db, db, 0, null));
+}
+
+/** The error for a write; null if it may enter the log. */
+function writeRefusal(
+  { group, tooFewReplicas }: SessionServer,
+  { writes }: CommandEntry,
+): ErrorReply | null {
+  const refusal = group.refusal();
+  if (refusal !== null || tooFewReplicas === null) return refusal;
+  return writes ? tooFewReplicas : null;
+}
+
+/** A script that may write runs as a read while writes are refused. */
+function runWithoutWrites(
+  server: SessionServer,
+  session: Session,
+  { name }: CommandEntry,
+  request: RequestDecoder,
+): void {
+  const { db, readOnlyMode } = session;
+  const entry = server.table.named(`${name}_ro`);
+  const args = request.arguments();
+  const run = (): Reply => {
+    const reply = server.executor.read(session, entry, args, db);
+    return wouldWrite(reply) ? server.tooFewReplicas! : reply;
+  };
+  if (session.canReadNow) session.send(run());
+  else session.replies.addRead(entry, args, db, readOnlyMode, request.end - request.start, run);
+}
+
+/** The request with its Unix times by the time of the log; null if it can stay as it is. */
+function timesMoved(
+  { group }: SessionServer,
+  { times }: CommandEntry,
+  request: RequestDecoder,
+): Pick<RequestDecoder, 'chunk' | 'start' | 'end'> | null {
+  const { clocksAhead } = group.machine;
+  if (times === null || clocksAhead === 0) return null;
+  const args = withEarlierTimes(request.arguments(), times, clocksAhead);
+  if (args === null) return null;
+  const chunk = encodeCommand(args);
+  return { chunk, start: 0, end: chunk.length };
+}
+
+function dispatchWait(
+  server: SessionServer,
+  session: Session,
+  entry: CommandEntry,
+  request: RequestDecoder,
+  args: readonly string[],
+): void {
+  // It is taken to have left, and an element would be lost.
+  if (session.inputEnded) {
+    session.close('soon');
+    return;
+  }
+  if (entry.route === 'write' && writeRefusal(server, entry) !== null) {
+    dispatchWrite(server, session, entry, request);
+    return;
+  }
+  server.executor.record(session, entry, 0, false, null);
+  session.answerLater(entry, args, request.end - request.start + args.length * WAITING_BYTES);
+  server.onWait!(session, entry.data!, args);
+}
+
+function dispatchServer(
+  server: SessionServer,
+  session: Session,
+  entry: CommandEntry,
+  request: RequestDecoder,
+): void {
+  const args = request.arguments();
+  session.runningBytes = request.end - request.start;
+  const result = server.executor.runServerCommand(session, entry, args);
+  session.runningBytes = 0;
+  if (result === LATER) session.answerLater(entry, args, request.end - request.start);
+  else if (result !== NOTHING) session.replies.add(result);
+}
+
+/** Words of an HTTP request: a web page may make a browser send commands to this port. */
+function isHttp(request: RequestDecoder): boolean {
+  return /^(?:post|host:)$/i.test(request.argument(0));
+}
+
+function refuseHttp(server: SessionServer, session: Session): void {
+  server.warn(`closing ${session.remote}: it speaks HTTP, and this is the port for Redis clients`);
+  session.close('now');
+}

@@ -1,0 +1,162 @@
+// MULTI, EXEC, DISCARD and WATCH. EXEC goes through the log when one of the queued commands may
+// write, and reads on this node otherwise.
+
+import { execAbort } from '../../commands/errors.js';
+import type { RequestDecoder } from '../../resp/decoder.js';
+import { ErrorReply, NULL_ARRAY, OK, type Reply } from '../../resp/reply.js';
+import type { CommandEntry } from './command-table.js';
+import { HOLD } from './hold.js';
+import { Proposal } from './proposal.js';
+import type { Session, SessionServer } from './session.js';
+import { redirectionOf } from './slot-routing.js';
+import { Transaction } from './transaction.js';
+
+const NESTED_MULTI = new ErrorReply('ERR MULTI calls can not be nested');
+const EXEC_WITHOUT_MULTI = new ErrorReply('ERR EXEC without MULTI');
+const DISCARD_WITHOUT_MULTI = new ErrorReply('ERR DISCARD without MULTI');
+const WATCH_IN_MULTI = new ErrorReply('ERR WATCH inside MULTI is not allowed');
+const WATCH_SEVERAL = new ErrorReply(
+  'ERR WATCH on keys of more than one database is not supported',
+);
+const ABORTED = new ErrorReply('EXECABORT Transaction discarded because of previous errors.');
+
+/** Replies with the result of a task that reads, now or when its turn comes. */
+function read(session: Session, entry: CommandEntry, held: number, task: () => Reply): void {
+  const { db, observer, readOnlyMode, server } = session;
+  const run = observer === null ? task : server.executor.observed(observer, task);
+  if (session.canReadNow) session.send(run());
+  else session.replies.addRead(entry, [], db, readOnlyMode, held, run);
+}
+
+/** Counts a command and answers it; one that answers an error has failed. */
+function answer(server: SessionServer, session: Session, entry: CommandEntry, reply: Reply): void {
+  server.executor.record(session, entry, 0, reply instanceof ErrorReply, null);
+  session.replies.add(reply);
+}
+
+export function dispatchMulti(
+  server: SessionServer,
+  session: Session,
+  entry: CommandEntry,
+  request: RequestDecoder,
+): void {
+  if (session.transaction !== null) {
+    answer(server, session, entry, NESTED_MULTI);
+    return;
+  }
+  const { chunk, start, end } = request;
+  const { commandMax } = server.requestLimits;
+  session.transaction = new Transaction(session.db, chunk, start, end, commandMax);
+  answer(server, session, entry, OK);
+}
+
+export function dispatchDiscard(
+  server: SessionServer,
+  session: Session,
+  entry: CommandEntry,
+): void {
+  const reply = session.transaction === null ? DISCARD_WITHOUT_MULTI : OK;
+  if (reply === OK) session.discard();
+  answer(server, session, entry, reply);
+}
+
+export function dispatchWatch(
+  server: SessionServer,
+  session: Session,
+  entry: CommandEntry,
+  request: RequestDecoder,
+): void {
+  if (session.transaction !== null) {
+    answer(server, session, entry, WATCH_IN_MULTI);
+    return;
+  }
+  const { db } = session;
+  const args = request.arguments();
+  read(session, entry, request.end - request.start, () => {
+    const failed = session.watch !== null && session.watch.db !== db;
+    server.executor.record(session, entry, 0, failed, args);
+    const elsewhere = server.group.machine.slots.refusal(entry.row, args, false);
+    if (elsewhere !== null) return elsewhere;
+    if (failed) return WATCH_SEVERAL;
+    session.watchKeys(db, args.slice(1));
+    return OK;
+  });
+  if (session.replies.length > 0) session.hold(HOLD.ORDER);
+}
+
+export function dispatchExec(
+  server: SessionServer,
+  session: Session,
+  entry: CommandEntry,
+  request: RequestDecoder,
+): void {
+  const { transaction, watch } = session;
+  if (transaction === null) {
+    answer(server, session, entry, EXEC_WITHOUT_MULTI);
+  } else if (transaction.failed) {
+    session.discard();
+    answer(server, session, entry, ABORTED);
+  } else if (watch !== null && server.watches.isTouched(watch, server.executor.now)) {
+    session.discard();
+    answer(server, session, entry, NULL_ARRAY);
+  } else {
+    const { onCommand } = server;
+    if (onCommand !== null) transaction.forEachShown((args) => onCommand(session, args));
+    if (transaction.mayWrite) execThroughLog(server, session, entry, request, transaction);
+    else execHere(server, session, entry, transaction);
+    if (transaction.selects && session.replies.length > 0) session.hold(HOLD.ORDER);
+  }
+}
+
+/** Ends a transaction whose EXEC was refused. */
+export function abortExec(session: Session, error: ErrorReply): void {
+  session.discard();
+  session.replies.add(execAbort(error));
+}
+
+function execThroughLog(
+  server: SessionServer,
+  session: Session,
+  entry: CommandEntry,
+  request: RequestDecoder,
+  transaction: Transaction,
+): void {
+  const refusal = server.group.refusal() ?? (transaction.writes ? server.tooFewReplicas : null);
+  if (refusal !== null) {
+    server.executor.reject(entry);
+    abortExec(session, refusal);
+    return;
+  }
+  const bytes = transaction.bytes(session.watch, request.chunk, request.start, request.end);
+  const { chunk, start, end, db, endDb } = bytes;
+  // From here on the machine guards the keys: nothing up to the applied index has touched them.
+  const watchIndex = session.watch === null ? 0 : Math.max(1, server.group.appliedIndex);
+  session.discard();
+  server.group.write(
+    new Proposal(session, entry, chunk, start, end, db, endDb, watchIndex, transaction),
+  );
+}
+
+function execHere(
+  server: SessionServer,
+  session: Session,
+  entry: CommandEntry,
+  transaction: Transaction,
+): void {
+  const { executor, watches } = server;
+  session.transaction = null;
+  const isWatched = session.watch !== null;
+  read(session, entry, transaction.heldBytes, () => {
+    const watch = session.takeWatch();
+    const touched = watch !== null && watches.isTouched(watch, executor.now);
+    if (watch !== null) watches.remove(watch);
+    executor.record(session, entry, 0, false, null);
+    if (touched) return NULL_ARRAY;
+    const redirection = redirectionOf(transaction, server.group.machine.slots);
+    return (
+      redirection ?? server.group.machine.readTogether(() => transaction.runHere(session, executor))
+    );
+  });
+  // Until it has run, the watch belongs to the connection, which removes it when it ends.
+  if (isWatched && session.replies.length > 0) session.hold(HOLD.ORDER);
+}

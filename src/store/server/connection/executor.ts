@@ -1,0 +1,236 @@
+// Runs reads and server commands on this node, and counts every command: INFO commandstats, SLOWLOG
+// and LATENCY. Writes run in the machine and are only counted here.
+
+import { Rng } from '../../../base/rng.js';
+import type { Clock } from '../../../platform/clock.js';
+import { noPermissionInExec } from '../../commands/permissions.js';
+import type { Command } from '../../commands/spec.js';
+import type { ReadObserver } from '../../machine/machine.js';
+import type { Group } from '../../replica/group.js';
+import { ErrorReply, OK, type Reply } from '../../resp/reply.js';
+import { noteDenial } from '../acl/denials.js';
+import type { Client } from '../client.js';
+import { LATER, NOTHING, type ServerResult } from '../command.js';
+import { redact } from '../instruments/slowlog.js';
+import { CommandStats, type ServerStats } from '../instruments/stats.js';
+import type { Server } from '../server.js';
+import type { Settings } from '../settings/settings.js';
+import type { CommandEntry } from './command-table.js';
+import type { QueuedRead } from './reply-queue.js';
+import { SMALL_MICROS, type TimeSlices } from './time-slices.js';
+
+export class Executor {
+  readonly stats: ServerStats;
+  /** The time of the cluster as of this turn, ms since 1970. */
+  now: number;
+  readonly #server: Server;
+  readonly #clock: Clock;
+  readonly #group: Group;
+  readonly #settings: Settings;
+  readonly #slices: TimeSlices;
+  readonly #rng: Rng;
+  /** See Group.certainTime; as of this turn. */
+  #certain = 0;
+  /** For whom a read runs, if that user may not do everything. */
+  reader: Client | null = null;
+  /** Monotonic ms at which the last read of this turn ended; 0 when none did. */
+  #lastReadEnd = 0;
+
+  /** `seed` is for reads that choose at random (RANDOMKEY); any safe integer. */
+  constructor(server: Server, slices: TimeSlices, seed: number) {
+    this.stats = server.stats;
+    this.#server = server;
+    this.#clock = server.clock;
+    this.#group = server.group;
+    this.now = server.group.now();
+    this.#settings = server.settings;
+    this.#slices = slices;
+    this.#rng = new Rng(seed);
+  }
+
+  /** Call it before commands run in a new turn; returns the time. */
+  beginTurn(): number {
+    this.now = this.#group.now();
+    this.#certain = this.#group.certainTime(this.now);
+    this.#lastReadEnd = 0;
+    return this.now;
+  }
+
+  /**
+   * Runs a read of the keyspace. `follows`: nothing long has run since the last read of this turn.
+   * Then it begins where that one ended, which saves reading the clock.
+   */
+  read(
+    client: Client,
+    entry: CommandEntry,
+    args: readonly string[],
+    db: number,
+    follows = false,
+  ): Reply {
+    const command = entry.data!;
+    const goesOn = follows && this.#lastReadEnd !== 0;
+    const started = goesOn ? this.#lastReadEnd : this.#clock.monotonic();
+    const reply = client.noTouch
+      ? this.#readUntouched(client, command, args, db)
+      : this.#readFor(client, command, args, db);
+    this.#lastReadEnd = this.#clock.monotonic();
+    const micros = (this.#lastReadEnd - started) * 1000;
+    this.record(client, entry, micros, reply instanceof ErrorReply, args);
+    return reply;
+  }
+
+  readQueued(client: Client, read: QueuedRead, follows: boolean): Reply {
+    // The data may have turned out to be wrong since the group admitted the read.
+    const { quarantine } = this.#group;
+    if (quarantine !== null) return quarantine;
+    if (read.task !== null) return read.task();
+    if (read.hasRun) return this.#readAgain(client, read);
+    return this.read(client, read.entry, read.args, read.db, follows);
+  }
+
+  /**
+   * Only for a client that is known for small commands, and gets no pushes: the reply would follow
+   * those about later changes.
+   */
+  mayReadEarly({ meanMicros, tracking, subscribed }: Client): boolean {
+    if (this.#slices.over || meanMicros >= SMALL_MICROS) return false;
+    return tracking === null && !subscribed && this.#group.machine.keyspace.onMiss === null;
+  }
+
+  /** Counts nothing but its time. */
+  #readAgain(client: Client, { entry, args, db }: QueuedRead): Reply {
+    const { stats } = this.#group.machine.keyspace;
+    const { hits, misses } = stats;
+    const started = this.#clock.monotonic();
+    const reply = this.#readUntouched(client, entry.data!, args, db);
+    this.#lastReadEnd = this.#clock.monotonic();
+    this.#slices.charge(client, (this.#lastReadEnd - started) * 1000);
+    stats.hits = hits;
+    stats.misses = misses;
+    return reply;
+  }
+
+  /** The task, but `observer` is told what it reads. */
+  observed(observer: ReadObserver, task: () => Reply): () => Reply {
+    const { machine } = this.#group;
+    return () => {
+      machine.onRead = observer;
+      const reply = task();
+      machine.onRead = null;
+      return reply;
+    };
+  }
+
+  #readFor(client: Client, command: Command, args: readonly string[], db: number): Reply {
+    const { machine } = this.#group;
+    const { permissions } = client.user;
+    // A larger number would be an object.
+    const seed = this.#rng.uint32() >>> 2;
+    const { expiresOnRead } = this.#server;
+    const { now } = this;
+    const goneBy = client.readOnlyMode || expiresOnRead ? now : this.#certain;
+    if (expiresOnRead) this.#group.expireNow();
+    if (permissions === null) return machine.read(command, args, db, now, seed, null, goneBy);
+    this.reader = client;
+    const reply = machine.read(command, args, db, now, seed, permissions, goneBy);
+    this.reader = null;
+    return reply;
+  }
+
+  /** CLIENT NO-TOUCH: the access stamps of keys stay as they are. */
+  #readUntouched(client: Client, command: Command, args: readonly string[], db: number): Reply {
+    const { keyspace } = this.#group.machine;
+    const { markAccess } = keyspace;
+    keyspace.markAccess = (stamp) => stamp;
+    const reply = this.#readFor(client, command, args, db);
+    keyspace.markAccess = markAccess;
+    return reply;
+  }
+
+  /** The error for a command queued by MULTI that the user may no longer run, or null. */
+  denialInExec(client: Client, { row }: CommandEntry, args: readonly string[]): ErrorReply | null {
+    const { permissions } = client.user;
+    const denial = permissions?.denial(row, args, client.db) ?? null;
+    if (denial === null) return null;
+    noteDenial(this.#server, client, permissions!, row, args, denial, 'multi');
+    return noPermissionInExec(denial);
+  }
+
+  runServerCommand(client: Client, entry: CommandEntry, args: readonly string[]): ServerResult {
+    this.#lastReadEnd = 0;
+    const started = this.#clock.monotonic();
+    let result: ServerResult;
+    try {
+      result = entry.server!.serve(client, args, this.#server);
+    } catch (error) {
+      if (!(error instanceof ErrorReply)) throw error;
+      result = error;
+    }
+    const micros = (this.#clock.monotonic() - started) * 1000;
+    // A command that answers later is noted when it does.
+    const noted = result === LATER ? null : args;
+    this.record(client, entry, micros, result instanceof ErrorReply, noted);
+    this.noteAction(client, entry, args, result);
+    return result;
+  }
+
+  /** For Server.onAction. A command that answers later is noted when it does. */
+  noteAction(
+    client: Client,
+    { server: command }: CommandEntry,
+    args: readonly string[],
+    result: ServerResult,
+  ): void {
+    const { onAction } = this.#server;
+    if (command?.audited !== true || onAction === null || result === LATER) return;
+    const hides = command.auditHides ?? command.hides;
+    onAction(client, redact({ hides }, args), result === NOTHING ? OK : result);
+  }
+
+  /** Counts a command that ran for `micros`; `args` null keeps it out of the slowlog. */
+  record(
+    client: Client,
+    entry: CommandEntry,
+    micros: number,
+    failed: boolean,
+    args: readonly string[] | null,
+  ): void {
+    const stats = entry.stats ?? this.#statsOf(entry);
+    stats.calls++;
+    stats.micros += micros;
+    if (failed) stats.failed++;
+    this.stats.commandsProcessed++;
+    this.#slices.charge(client, micros);
+    if (this.#settings.values.latencyTracking) stats.latency.record(micros);
+    if (args !== null) this.noteRunTime(client, entry, micros, args);
+  }
+
+  /** Counts a command that was refused. */
+  reject(entry: CommandEntry): void {
+    (entry.stats ?? this.#statsOf(entry)).rejected++;
+  }
+
+  /** For SLOWLOG and LATENCY. */
+  noteRunTime(client: Client, entry: CommandEntry, micros: number, args: readonly string[]): void {
+    if (!this.isSlow(micros)) return;
+    const { slowlog, latency } = this.#server.instruments;
+    if (!entry.skipSlowlog) {
+      const shown = redact(entry.server ?? entry.data, args);
+      slowlog.note(shown, micros, client, this.now);
+    }
+    latency.note(entry.fast ? 'fast-command' : 'command', micros / 1000, this.now);
+  }
+
+  /** Whether SLOWLOG or LATENCY want to know of a command that ran so long. */
+  isSlow(micros: number): boolean {
+    const { slowlogLogSlowerThan, latencyMonitorThreshold } = this.#settings.values;
+    if (slowlogLogSlowerThan >= 0 && micros >= slowlogLogSlowerThan) return true;
+    return latencyMonitorThreshold > 0 && micros >= latencyMonitorThreshold * 1000;
+  }
+
+  #statsOf(entry: CommandEntry): CommandStats {
+    entry.stats = new CommandStats(entry.route);
+    this.stats.commands.set(entry.name, entry.stats);
+    return entry.stats;
+  }
+}

@@ -1,0 +1,65 @@
+// When a connection reads from its socket. It stops while its commands wait for other clients, the
+// log or time. Most clients send everything before they read anything, though. So while commands
+// wait for the client itself, to take its output or to end a blocking command, what it sends is
+// received and waits in memory, up to the connection's share (client-memory.ts). A client that has
+// filled its share and still takes no output would wait for ever, and is disconnected.
+
+import type { Connection } from '../../../platform/net.js';
+import { HOLD, type Hold } from './hold.js';
+
+/** ms that a client may take no output once its share is full. */
+const STUCK_MS = 60_000;
+
+/** The connection, as its intake sees it. */
+export interface IntakeOwner {
+  readonly runs: boolean;
+  /** A command waits for its answer. */
+  readonly answersLater: boolean;
+  /** More input may wait in memory. */
+  readonly hasRoom: boolean;
+  isHeld(why: Hold): boolean;
+}
+
+export class Intake {
+  readonly #owner: IntakeOwner;
+  readonly #connection: Connection;
+  #paused = false;
+  /** Bytes that the client had not taken at the last check, and ms since 1970 of the last change. */
+  #unsent = 0;
+  #movedAt = 0;
+
+  constructor(owner: IntakeOwner, connection: Connection) {
+    this.#owner = owner;
+    this.#connection = connection;
+  }
+
+  get paused(): boolean {
+    return this.#paused;
+  }
+
+  /** To be called when input has arrived that cannot be used yet, and when that may have changed. */
+  steer(): void {
+    const reads = this.#owner.runs || this.#readsAhead;
+    if (reads !== this.#paused) return;
+    this.#paused = !reads;
+    if (reads) this.#connection.resume();
+    else this.#connection.pause();
+  }
+
+  get #readsAhead(): boolean {
+    const owner = this.#owner;
+    if (owner.isHeld(HOLD.SLICE)) return false;
+    return (owner.isHeld(HOLD.OUTPUT) || owner.answersLater) && owner.hasRoom;
+  }
+
+  /** To be called once a second. Returns whether the client is stuck. `now`: ms since 1970. */
+  check(now: number): boolean {
+    if (this.#paused) this.steer();
+    const owner = this.#owner;
+    const unsent = this.#connection.unsentBytes ?? this.#connection.pendingBytes;
+    const isFull = this.#paused && owner.isHeld(HOLD.OUTPUT);
+    if (!isFull || unsent !== this.#unsent) this.#movedAt = now;
+    this.#unsent = unsent;
+    return now - this.#movedAt >= STUCK_MS;
+  }
+}

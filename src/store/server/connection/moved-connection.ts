@@ -1,0 +1,83 @@
+// A connection that one server of this node has accepted and another one goes on with: what the
+// second one registers takes the place of what the first one did.
+
+import type { Connection } from '../../../platform/net.js';
+
+export class MovedConnection implements Connection {
+  readonly remote: string;
+  readonly local: string;
+  readonly #inner: Connection;
+  #onData: (chunk: Buffer) => void = () => {};
+  #onClose: (error: Error | null) => void = () => {};
+  #onDrain: () => void = () => {};
+  #onEnd: () => void = () => {};
+  #ended = false;
+
+  constructor(inner: Connection) {
+    this.remote = inner.remote;
+    this.local = inner.local;
+    this.#inner = inner;
+    inner.onData((chunk) => this.#onData(chunk));
+    inner.onClose((error) => this.#onClose(error));
+    inner.onDrain(() => this.#onDrain());
+    inner.onEnd?.(() => {
+      this.#ended = true;
+      this.#onEnd();
+    });
+  }
+
+  get pendingBytes(): number {
+    return this.#inner.pendingBytes;
+  }
+
+  get unsentBytes(): number {
+    return this.#inner.unsentBytes ?? this.#inner.pendingBytes;
+  }
+
+  write(data: string | Uint8Array): boolean {
+    return this.#inner.write(data);
+  }
+
+  writev(buffers: readonly Uint8Array[]): boolean {
+    return this.#inner.writev(buffers);
+  }
+
+  onData(run: (chunk: Buffer) => void): void {
+    this.#onData = run;
+  }
+
+  onClose(run: (error: Error | null) => void): void {
+    this.#onClose = run;
+  }
+
+  onDrain(run: () => void): void {
+    this.#onDrain = run;
+  }
+
+  onEnd(run: () => void): void {
+    this.#onEnd = run;
+  }
+
+  /** Gives these bytes to who listens now, as if they had arrived. */
+  deliver(bytes: Buffer): void {
+    this.resume();
+    if (bytes.length > 0) this.#onData(bytes);
+    if (this.#ended) this.#onEnd();
+  }
+
+  pause(): void {
+    this.#inner.pause();
+  }
+
+  resume(): void {
+    this.#inner.resume();
+  }
+
+  end(): void {
+    this.#inner.end();
+  }
+
+  destroy(): void {
+    this.#inner.destroy();
+  }
+}

@@ -1,0 +1,167 @@
+// The replies of one connection on their way out: joined into one string and written once a turn.
+// While the kernel has not taken OUTPUT_HIGH bytes, the connection runs no more commands. Beyond
+// the limits of client-output-buffer-limit the connection ends; where those say "no limit",
+// OUTPUT_LIMIT holds.
+
+import type { Connection } from '../../../platform/net.js';
+import { encodeLongList, encodeReply } from '../../resp/encoder.js';
+import { OK, type Reply } from '../../resp/reply.js';
+import { SharedPush } from '../../resp/shared-push.js';
+import type { OutputLimit } from '../../settings/redis-kinds.js';
+import type { Server } from '../server.js';
+
+/** Characters at which replies go to the socket before the end of the turn. */
+const FLUSH_AT = 256 * 1024;
+/** Bytes of replies from which on sending them takes noticeable time. */
+const LONG_OUTPUT = 64 * 1024;
+/** Bytes the kernel has not taken beyond which no more commands run. */
+const OUTPUT_HIGH = 1024 * 1024;
+/** Bytes; holds where Redis has no limit by default. */
+const OUTPUT_LIMIT = 256 * 1024 * 1024;
+
+/** The connection, as its output sees it. */
+export interface OutputOwner {
+  readonly server: Server;
+  readonly protocol: 2 | 3;
+  readonly closed: boolean;
+  readonly subscribed: boolean;
+  readonly isReplica: boolean;
+  /** Asks for a call of `flush` at the end of the turn. */
+  needsFlush(): void;
+  /** Sending so many bytes takes noticeable time. */
+  chargeOutput(bytes: number): void;
+  /** No more commands may run until the connection has drained. */
+  holdOutput(): void;
+  /** Ends the connection at once. `why`: for the operator's log. */
+  disconnect(why: string): void;
+}
+
+const OVER_LIMIT = 'does not take its output: see client-output-buffer-limit';
+
+export class Output {
+  readonly #owner: OutputOwner;
+  readonly #connection: Connection;
+  #text = '';
+  /** Pushes that wait for the reply to the write that has caused them. */
+  readonly #held: (Reply | SharedPush)[] = [];
+  /** Given to the connection so far. */
+  sentBytes = 0;
+  /** ms since 1970 at which the soft limit was first seen exceeded; 0 while it is not. */
+  #softLimitSince = 0;
+
+  constructor(owner: OutputOwner, connection: Connection) {
+    this.#owner = owner;
+    this.#connection = connection;
+  }
+
+  /** Of replies that the kernel has not taken. */
+  get bytes(): number {
+    return this.#text.length + this.#connection.pendingBytes;
+  }
+
+  append(reply: Reply): void {
+    try {
+      const mayBeLong = typeof reply === 'object' && reply !== OK;
+      const long = mayBeLong ? encodeLongList(reply, this.#owner.protocol) : null;
+      if (long === null) this.#appendText(encodeReply(reply, this.#owner.protocol));
+      else this.#appendList(long);
+    } catch (error) {
+      this.#tooLong(error);
+    }
+  }
+
+  appendShared(push: SharedPush): void {
+    try {
+      const encoded = push.encoded(this.#owner.protocol);
+      if (typeof encoded === 'string') this.#appendText(encoded);
+      else this.#appendList([encoded]);
+    } catch (error) {
+      this.#tooLong(error);
+    }
+  }
+
+  hold(push: Reply | SharedPush): void {
+    this.#held.push(push);
+  }
+
+  appendHeld(): void {
+    if (this.#held.length === 0) return;
+    for (const push of this.#held.splice(0)) {
+      if (this.#owner.closed) return;
+      if (push instanceof SharedPush) this.appendShared(push);
+      else this.append(push);
+    }
+  }
+
+  /** Longer than any string can be, so far beyond every limit. */
+  #tooLong(error: unknown): void {
+    if (!(error instanceof RangeError)) throw error;
+    this.#owner.disconnect('has asked for a reply of more than 512 MB');
+  }
+
+  #appendText(added: string): void {
+    const text = this.#text;
+    this.#text = text + added;
+    if (text === '') this.#owner.needsFlush();
+    if (this.#text.length >= FLUSH_AT) this.flush();
+  }
+
+  /** Bytes as they are. */
+  appendBytes(parts: readonly Buffer[]): void {
+    if (parts.length > 0) this.#appendList(parts);
+  }
+
+  #appendList(parts: readonly Buffer[]): void {
+    this.flush();
+    const size = parts.reduce((sum, { length }) => sum + length, 0);
+    this.#write(parts, size);
+  }
+
+  /** Hands the replies to the socket. */
+  flush(): void {
+    const text = this.#text;
+    if (text === '') return;
+    this.#text = '';
+    this.#write(text, text.length);
+  }
+
+  #write(data: string | readonly Buffer[], size: number): void {
+    const { hard } = this.#limit();
+    // As in Redis, a client beyond the configured limit gets none of this.
+    if (hard > 0 && size + this.#connection.pendingBytes > hard) {
+      this.#owner.disconnect(OVER_LIMIT);
+      return;
+    }
+    this.#owner.server.stats.bytesOut += size;
+    this.sentBytes += size;
+    if (typeof data === 'string') this.#connection.write(data);
+    else this.#connection.writev(data);
+    if (size > LONG_OUTPUT) this.#owner.chargeOutput(size);
+    const pending = this.#connection.pendingBytes;
+    if (pending <= OUTPUT_HIGH) return;
+    this.#owner.holdOutput();
+    // Without a limit a single reply may have any size; further output behind it ends the
+    // connection.
+    if (pending > OUTPUT_LIMIT && pending > size) this.#owner.disconnect(OVER_LIMIT);
+  }
+
+  /** To be called once a second. `now`: ms since 1970. */
+  check(now: number): void {
+    const pending = this.#connection.pendingBytes;
+    const { soft, softSeconds } = this.#limit();
+    if (soft === 0 || pending <= soft) this.#softLimitSince = 0;
+    else if (this.#softLimitSince === 0) this.#softLimitSince = now;
+    else if (now - this.#softLimitSince >= softSeconds * 1000) this.#owner.disconnect(OVER_LIMIT);
+  }
+
+  clear(): void {
+    this.#text = '';
+  }
+
+  #limit(): OutputLimit {
+    const { server, subscribed, isReplica } = this.#owner;
+    const { normal, slave, pubsub } = server.settings.values.clientOutputBufferLimit;
+    if (isReplica) return slave;
+    return subscribed ? pubsub : normal;
+  }
+}

@@ -1,0 +1,112 @@
+// One write of a client on its way through the log: a command, or a transaction. It refers to its
+// slot in the queue of replies by number, and fills it when it ends.
+
+import type { ReadObserver } from '../../machine/machine.js';
+import { Undecided } from '../../machine/sharding/slots.js';
+import type { PendingWrite } from '../../replica/group.js';
+import { ErrorReply, type Reply } from '../../resp/reply.js';
+import { nextCommand } from '../../resp/request.js';
+import type { CommandEntry } from './command-table.js';
+import type { Session } from './session.js';
+import type { Transaction } from './transaction.js';
+
+/** Made for each write, so without #fields: V8 takes longer to initialise them. */
+export class Proposal implements PendingWrite {
+  readonly chunk: Buffer;
+  readonly start: number;
+  readonly end: number;
+  readonly db: number;
+  readonly endDb: number;
+  readonly watchIndex: number;
+  readonly user: number;
+  readonly session: Session;
+  readonly entry: CommandEntry;
+  /** Null for a single command. */
+  readonly transaction: Transaction | null;
+  readonly observer: ReadObserver | null;
+  readonly pass: number;
+  /** Bytes of memory it holds until it ends. */
+  readonly held: number;
+  readonly slot: number;
+  /** See TimeSlices.beginWrite. */
+  readonly expectedMicros: number;
+  /** Monotonic ms at which this node began to execute it. */
+  startedAt = 0;
+
+  /** Takes the next slot of its session. */
+  constructor(
+    session: Session,
+    entry: CommandEntry,
+    chunk: Buffer,
+    start: number,
+    end: number,
+    db: number,
+    endDb: number,
+    watchIndex: number,
+    transaction: Transaction | null,
+  ) {
+    const { replies } = session;
+    this.chunk = chunk;
+    this.start = start;
+    this.end = end;
+    this.db = db;
+    this.endDb = endDb;
+    this.watchIndex = watchIndex;
+    this.user = session.user.number;
+    this.session = session;
+    this.entry = entry;
+    this.transaction = transaction;
+    this.observer = session.observer;
+    this.pass = replies.pass;
+    this.held = replies.heldBy(chunk);
+    this.slot = replies.reserve(this.held);
+    this.expectedMicros = session.server.slices.beginWrite(session);
+  }
+
+  get isQuick(): boolean {
+    return this.entry.isQuick;
+  }
+
+  beforeApply(): void {
+    const session = this.session;
+    if (session.closed) return;
+    session.replies.runAhead(this.slot, this.pass);
+    session.server.writer = session;
+    session.server.group.machine.onRead = this.observer;
+    this.startedAt = session.server.clock.monotonic();
+  }
+
+  onApplied(reply: Reply): void {
+    const session = this.session;
+    const { clock, executor, group, slices } = session.server;
+    session.server.writer = null;
+    group.machine.onRead = null;
+    slices.endWrite(this.expectedMicros);
+    const micros = this.startedAt === 0 ? 0 : (clock.monotonic() - this.startedAt) * 1000;
+    const args = executor.isSlow(micros) ? nextCommand(this.chunk, this.start).args : null;
+    const failed = reply instanceof ErrorReply;
+    executor.record(session, this.entry, micros, failed, args);
+    if (session.closed) return;
+    session.lastWriteIndex = group.machine.appliedIndex;
+    const transaction = this.transaction;
+    if (failed && reply instanceof Undecided) {
+      session.server.undecided.answerLater(reply, (error) => this.#fill(error));
+      return;
+    }
+    const whole =
+      transaction === null ? reply : transaction.complete(reply, micros, session, executor);
+    session.replies.fill(this.slot, whole, this.held);
+  }
+
+  #fill(error: ErrorReply): void {
+    if (!this.session.closed) this.session.replies.fill(this.slot, error, this.held);
+  }
+
+  onFailed(error: ErrorReply): void {
+    const session = this.session;
+    session.server.slices.endWrite(this.expectedMicros);
+    if (session.closed) return;
+    session.server.executor.reject(this.entry);
+    session.replies.fill(this.slot, error, this.held);
+  }
+}

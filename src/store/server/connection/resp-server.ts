@@ -1,0 +1,328 @@
+// All client connections of this node and what they share. In each turn of the event loop input is
+// read, commands run, and then all replies go out, in one write for each connection.
+
+import type { Clock, Timer } from '../../../platform/clock.js';
+import type { Connection } from '../../../platform/net.js';
+import type { Catalogue } from '../../commands/catalogue.js';
+import type { Group } from '../../replica/group.js';
+import { encodeReply } from '../../resp/encoder.js';
+import { DEFAULT_LIMITS, LONGEST_BULK, type RequestLimits } from '../../resp/limits.js';
+import { ErrorReply } from '../../resp/reply.js';
+import { noteDenial } from '../acl/denials.js';
+import type { Client, Login, SubscriptionCounts } from '../client.js';
+import { LastHour } from '../info/last-hour.js';
+import { memberReport } from '../info/report.js';
+import { type Instruments, SAMPLE_INTERVAL_MS } from '../instruments/instruments.js';
+import { Members } from '../instruments/members.js';
+import { Readiness } from '../instruments/readiness.js';
+import { ReleasedMemory } from '../instruments/released-memory.js';
+import { ServerStats } from '../instruments/stats.js';
+import { Topology } from '../instruments/topology.js';
+import type { BackupStatus, Gate, Server, TrackingCounts } from '../server.js';
+import { Access } from '../settings/access.js';
+import type { Settings } from '../settings/settings.js';
+import { Arrivals } from './arrivals.js';
+import { ClientMemory, clientMemoryLimit } from './client-memory.js';
+import { CommandTable } from './command-table.js';
+import { dispatch } from './dispatch.js';
+import { Executor } from './executor.js';
+import { HOLD } from './hold.js';
+import { releaseLate } from './loading.js';
+import type { MovedConnection } from './moved-connection.js';
+import { Session, type SessionServer } from './session.js';
+import { TimeSlices } from './time-slices.js';
+import { UndecidedSlots } from './undecided-slots.js';
+import { WatchTable } from './watches.js';
+
+export interface RespServerOptions {
+  readonly clock: Clock;
+  readonly group: Group;
+  readonly settings: Settings;
+  readonly instruments: Instruments;
+  readonly commands: Catalogue;
+  /** For reads that choose at random (RANDOMKEY); any safe integer. */
+  readonly seed: number;
+  readonly shutdown: (options: { save: boolean }) => void;
+  /** For the operator's log. */
+  readonly warn: (message: string) => void;
+}
+
+/** Samples between checks of idle connections: a second. */
+const CHECK_EVERY = Math.ceil(1000 / SAMPLE_INTERVAL_MS);
+/** ms a refused connection has to take its error and leave. */
+const REFUSAL_LINGER_MS = 1000;
+const TOO_MANY = new ErrorReply('ERR max number of clients reached');
+
+export class RespServer implements SessionServer {
+  readonly clock: Clock;
+  readonly group: Group;
+  readonly settings: Settings;
+  readonly access: Access;
+  readonly instruments: Instruments;
+  readonly readiness: Readiness;
+  readonly members: Members;
+  readonly topology: Topology;
+  readonly clients = new Map<number, Session>();
+  readonly stats: ServerStats;
+  readonly commands: Catalogue;
+  readonly table: CommandTable;
+  readonly slices: TimeSlices;
+  readonly executor: Executor;
+  readonly arrivals = new Arrivals(
+    () => this.executor.beginTurn(),
+    () => this.#scheduleTurn(),
+  );
+  readonly watches: WatchTable;
+  readonly undecided: UndecidedSlots;
+  subscriptions: SubscriptionCounts = { channels: 0, patterns: 0, shardChannels: 0 };
+  tracking: TrackingCounts = { clients: 0, keys: 0, items: 0, prefixes: 0 };
+  backups: BackupStatus | null = null;
+  replication: Server['replication'] = null;
+  waits: Server['waits'] = { keys: 0, groupKeys: 0 };
+  gate: Gate | null = null;
+  expiresOnRead = false;
+  tooFewReplicas: ErrorReply | null = null;
+  redirects = false;
+  writer: Session | null = null;
+  onCommand: Server['onCommand'] = null;
+  onAction: Server['onAction'] = null;
+  onWait: Server['onWait'] = null;
+  readonly shutdown: (options: { save: boolean }) => void;
+  readonly warn: (message: string) => void;
+
+  readonly #memory = new ClientMemory(this);
+  readonly #released: ReleasedMemory;
+  readonly #closeListeners: ((client: Client) => void)[] = [];
+  readonly #gapListeners: (() => void)[] = [];
+  readonly #sampler: Timer;
+  readonly #hour: LastHour;
+  #samples = 0;
+  #nextId = 1;
+  #limits: RequestLimits = DEFAULT_LIMITS;
+  #unflushed: Session[] = [];
+  #woken: Session[] = [];
+  #turnScheduled = false;
+  readonly #endTurn = (): void => {
+    this.#turnScheduled = false;
+    this.flushOutputs();
+  };
+
+  constructor(options: RespServerOptions) {
+    this.clock = options.clock;
+    this.group = options.group;
+    this.settings = options.settings;
+    this.access = new Access(options.group.machine.users, options.settings);
+    this.instruments = options.instruments;
+    this.#released = new ReleasedMemory(options.instruments.process);
+    this.readiness = new Readiness(options.group, options.clock);
+    this.readiness.onLoaded = () => this.setGate(this.gate);
+    this.members = new Members(options.group, options.clock);
+    this.topology = new Topology(options.group, options.clock, options.settings);
+    this.shutdown = options.shutdown;
+    this.warn = options.warn;
+    this.stats = new ServerStats(options.clock.monotonic());
+    this.slices = new TimeSlices(options.clock, () => {
+      this.flushOutputs();
+      this.executor.beginTurn();
+    });
+    this.executor = new Executor(this, this.slices, options.seed);
+    this.commands = options.commands;
+    this.table = new CommandTable(options.commands);
+    this.watches = new WatchTable(options.group.machine);
+    this.undecided = new UndecidedSlots(this);
+    options.group.machine.onDenied = (...denied) => {
+      const client = this.writer ?? this.executor.reader;
+      if (client !== null) noteDenial(this, client, ...denied);
+    };
+    this.#hour = new LastHour(this.clock, options.group, this.stats);
+    options.group.reports.own = (what) =>
+      JSON.stringify(what === 'hour' ? this.#hour.report() : memberReport(this));
+    this.#sampler = this.clock.every(SAMPLE_INTERVAL_MS, () => this.#sample());
+  }
+
+  // Connections.
+
+  /**
+   * Takes over a connection just accepted. `login`: who has authenticated already; null: nobody.
+   */
+  accept(connection: Connection, login: Login | null = null): void {
+    this.stats.connectionsReceived++;
+    this.slices.noteConnection();
+    const { maxclients } = this.settings.values;
+    if (maxclients > 0 && this.clients.size >= maxclients && !this.#makeRoom()) {
+      this.#refuse(connection, TOO_MANY);
+      return;
+    }
+    const denied = this.access.refusal(connection.remote);
+    if (denied !== null) {
+      this.#refuse(connection, denied);
+      return;
+    }
+    const session = new Session(this, connection, this.#nextId++, this.group.now());
+    if (login !== null) {
+      session.user = login.user;
+      session.givenHash = login.givenHash;
+      session.authenticated = true;
+    }
+    this.clients.set(session.id, session);
+  }
+
+  /** Goes on with the connections that `before` has accepted while there was no group. */
+  takeOver(before: RespServer): void {
+    for (const old of [...before.clients.values()]) {
+      if (old.answersLater) {
+        old.close('now');
+        continue;
+      }
+      const rest = old.handOver();
+      const connection = old.connection as MovedConnection;
+      const user = this.access.users.find(old.user.name);
+      if (user === undefined) {
+        connection.destroy();
+        continue;
+      }
+      const { givenHash, authenticated } = old;
+      this.#nextId = old.id;
+      this.accept(connection, authenticated && givenHash !== '' ? { user, givenHash } : null);
+      const next = [...this.clients.values()].at(-1);
+      if (next?.connection === connection) next.goOnAs(old);
+      connection.deliver(rest);
+    }
+    before.close();
+  }
+
+  /**
+   * Closes the oldest connection without the password that it needs: such connections must not keep
+   * out others. False if there is none.
+   */
+  #makeRoom(): boolean {
+    for (const session of this.clients.values()) {
+      if (session.authenticated) continue;
+      session.close('now');
+      return true;
+    }
+    return false;
+  }
+
+  #refuse(connection: Connection, error: ErrorReply): void {
+    this.stats.connectionsRejected++;
+    connection.write(encodeReply(error, 2));
+    connection.end();
+    const linger = this.clock.after(REFUSAL_LINGER_MS, () => connection.destroy());
+    connection.onClose(() => linger.cancel());
+  }
+
+  hasRoomFor(session: Session): boolean {
+    return this.#memory.hasRoomFor(session);
+  }
+
+  /** The same object as long as the settings do not change. */
+  get requestLimits(): RequestLimits {
+    const bulkMax = Math.min(this.settings.values.protoMaxBulkLen, LONGEST_BULK);
+    const { clientQueryBufferLimit } = this.settings.values;
+    const commandMax = Math.min(clientQueryBufferLimit, clientMemoryLimit(this.settings.values));
+    if (this.#limits.bulkMax !== bulkMax || this.#limits.commandMax !== commandMax) {
+      this.#limits = { ...DEFAULT_LIMITS, bulkMax, commandMax };
+    }
+    return this.#limits;
+  }
+
+  onClientClosed(run: (client: Client) => void): void {
+    this.#closeListeners.push(run);
+  }
+
+  onGap(run: () => void): void {
+    this.#gapListeners.push(run);
+  }
+
+  noteGap(): void {
+    for (const listener of this.#gapListeners) listener();
+    // Clients look for the master again when their connections end.
+    if (this.group.removed) for (const session of this.clients.values()) session.leave();
+  }
+
+  sessionClosed(session: Session): void {
+    this.clients.delete(session.id);
+    for (const listener of this.#closeListeners) listener(session);
+  }
+
+  /** Ends all connections after what they were answered; the listener is closed by its owner. */
+  close(): void {
+    this.#sampler.cancel();
+    this.topology.stop();
+    this.undecided.stop();
+    this.flushOutputs();
+    for (const session of [...this.clients.values()]) session.close('soon');
+  }
+
+  // The turn.
+
+  dispatch(session: Session): void {
+    dispatch(this, session);
+  }
+
+  needsFlush(session: Session): void {
+    this.#unflushed.push(session);
+    this.#scheduleTurn();
+  }
+
+  wake(session: Session): void {
+    this.#woken.push(session);
+    this.#scheduleTurn();
+  }
+
+  /** Happens at the end of each turn in any case. */
+  flushOutputs(): void {
+    this.arrivals.endTurn();
+    if (this.#woken.length > 0) {
+      const woken = this.#woken;
+      this.#woken = [];
+      this.executor.beginTurn();
+      for (const session of woken) session.wakeUp();
+    }
+    if (this.#unflushed.length > 0) {
+      const sessions = this.#unflushed;
+      this.#unflushed = [];
+      for (const session of sessions) session.flush();
+    }
+    this.slices.endTurn();
+    this.#memory.endTurn();
+  }
+
+  #scheduleTurn(): void {
+    if (this.#turnScheduled) return;
+    this.#turnScheduled = true;
+    this.clock.endOfTurn(this.#endTurn);
+  }
+
+  setGate(gate: Gate | null): void {
+    this.gate = gate;
+    this.#stopExpiry(gate?.stopsExpiry === true);
+    const waiting = [...this.clients.values()].filter((session) => session.isHeld(HOLD.GATE));
+    // The first ones may close the gate again, so who has not written for longest goes first.
+    waiting.sort((a, b) => a.lastWriteIndex - b.lastWriteIndex);
+    for (const session of waiting) session.release(HOLD.GATE);
+  }
+
+  /** Only without other members: they would read keys that have expired. */
+  #stopExpiry(stops: boolean): void {
+    const { group, expiresOnRead } = this;
+    const inTime = !expiresOnRead && !(stops && group.membership().members.length === 1);
+    if (group.expiresInTime === inTime) return;
+    group.expiresInTime = inTime;
+    if (inTime) group.expireNow();
+  }
+
+  #sample(): void {
+    const now = this.executor.beginTurn();
+    if (this.readiness.loading) releaseLate(this, this.clients.values());
+    const { bytes } = this.group.machine.keyspace;
+    this.instruments.sample(this.stats, this.clock.monotonic(), bytes);
+    if (this.gate !== null && this.gate.until <= this.clock.monotonic()) this.setGate(null);
+    if (this.#samples++ % CHECK_EVERY !== 0) return;
+    this.#hour.sample();
+    for (const session of [...this.clients.values()]) session.check(now);
+    this.#memory.check();
+    this.#released.check(bytes);
+  }
+}

@@ -1,0 +1,124 @@
+// Several groups share the keys: is a request for this one? What is true when a request comes may
+// have changed when it runs, so the machine checks each command again. While there is one group,
+// only `noteCrossing` runs.
+
+import { keySlot, SlotsInBytes } from '../../../base/key-slot.js';
+import { keyPositions } from '../../commands/key-specifications.js';
+import type { Command } from '../../commands/spec.js';
+import { changesAll, type Slots, Undecided } from '../../machine/sharding/slots.js';
+import type { RequestDecoder } from '../../resp/decoder.js';
+import { ErrorReply } from '../../resp/reply.js';
+import { nextCommand } from '../../resp/request.js';
+import type { CommandEntry } from './command-table.js';
+import type { Session } from './session.js';
+import type { Transaction } from './transaction.js';
+
+const CROSS_SLOT = new ErrorReply("CROSSSLOT Keys in request don't hash to the same slot");
+
+/** What a request, or all commands of a transaction, use. */
+class Use {
+  /** -1 for none. */
+  slot = -1;
+  #key = '';
+  /** Two keys of different slots. */
+  crossing: readonly [string, string] | null = null;
+  changesAll = false;
+
+  add(row: Command, args: readonly string[]): void {
+    this.changesAll ||= changesAll(row);
+    for (const at of keyPositions(row.keys, args)) {
+      const key = args[at]!;
+      const slot = keySlot(key);
+      if (this.slot >= 0 && this.slot !== slot) this.crossing ??= [this.#key, key];
+      this.slot = slot;
+      this.#key = key;
+    }
+  }
+
+  addAll(transaction: Transaction): void {
+    transaction.visitAll(({ row }, chunk, start) => this.add(row, nextCommand(chunk, start).args));
+  }
+
+  /** The only command. Its keys and values stay bytes: decoding takes longer than all else here. */
+  set(row: Command, request: RequestDecoder): void {
+    this.changesAll = changesAll(row);
+    const slots = new SlotsInBytes(request.chunk);
+    let before = 0;
+    for (const at of keyPositions(row.keys, placingWords(row, request))) {
+      const slot = slots.slotOf(request.argumentStart(at), request.argumentEnd(at));
+      if (this.slot >= 0 && this.slot !== slot) {
+        this.crossing ??= [request.argument(before), request.argument(at)];
+      }
+      this.slot = slot;
+      before = at;
+    }
+  }
+}
+
+/** The arguments that say where the keys are. The others may be missing. */
+function placingWords({ keys }: Command, request: RequestDecoder): readonly string[] {
+  const words = new Array<string>(request.count);
+  for (const { place } of keys) {
+    if (place.type === 'keynum') words[place.begin] = request.argument(place.begin);
+    else if (place.type !== 'range') return request.arguments();
+  }
+  return words;
+}
+
+function useOf({ transaction, decoder }: Session, entry: CommandEntry): Use {
+  const use = new Use();
+  if (entry.route !== 'exec') use.set(entry.row, decoder);
+  else if (transaction !== null) use.addAll(transaction);
+  return use;
+}
+
+/** Of one command all requests are looked at until there were so many, and then one of EACH. */
+const ALL = 1000;
+const EACH = 13;
+const SCRIPT_LENGTH = 60;
+
+/** For an entry with `mayCrossSlots`, while there is one group. */
+export function noteCrossing(session: Session, entry: CommandEntry): void {
+  const isFrequent = ++entry.severalKeys > ALL;
+  if (isFrequent && entry.severalKeys % EACH !== 0) return;
+  const { crossing } = useOf(session, entry);
+  if (crossing === null) return;
+  const script = entry.runsScript
+    ? ` ${session.decoder.argument(1).slice(0, SCRIPT_LENGTH).replace(/\s+/g, ' ')}`
+    : '';
+  const { slotCrossings } = session.server.instruments;
+  slotCrossings.note(entry.name + script, crossing, isFrequent ? EACH : 1);
+}
+
+/**
+ * Null if a request may go on. `waits`: it is to be dispatched again when it is known whose the
+ * slot is. It has no number yet, so no other write waits for it.
+ */
+export function placeOf(session: Session, entry: CommandEntry): ErrorReply | 'waits' | null {
+  const { transaction, server } = session;
+  const { slots } = server.group.machine;
+  const use = useOf(session, entry);
+  if (use.crossing !== null) return CROSS_SLOT;
+  const isQueued = transaction !== null && entry.route !== 'exec';
+  const writes = !isQueued && (entry.mayWrite || transaction?.mayWrite === true);
+  const isUndecided = !isQueued && waits(slots, use, writes);
+  if (isUndecided && server.undecided.mayWait) return 'waits';
+  if (use.slot >= 0) return slots.refusalOf(use.slot, writes);
+  return isUndecided ? new Undecided(-1) : null;
+}
+
+/**
+ * The reply to a read-only transaction whose slot migrated while EXEC waited for its read index.
+ * Clients follow MOVED only if it is the whole reply.
+ */
+export function redirectionOf(transaction: Transaction, slots: Slots): ErrorReply | null {
+  if (slots.map === null) return null;
+  const use = new Use();
+  use.addAll(transaction);
+  return use.slot < 0 ? null : slots.refusalOf(use.slot, false);
+}
+
+function waits(slots: Slots, { slot, changesAll }: Use, writes: boolean): boolean {
+  if (slot < 0) return changesAll && slots.isUndecided;
+  return slots.owns(slot) ? writes && slots.isFrozen(slot) : slots.isArriving(slot);
+}

@@ -1,0 +1,154 @@
+// Applies maxmemory and the hard limit. When the data exceeds the lower of the two, the leader
+// evicts keys through the log, so that all members drop the same keys. If nothing may be evicted,
+// commands that need memory are refused. The limits apply to Keyspace.bytes, which is equal on all
+// members, and not to the memory of the process.
+
+import type { MemoryLimits } from '../../../base/log-entry.js';
+import type { Rng } from '../../../base/rng.js';
+import { EVICT } from '../../commands/eviction.js';
+import { RESERVE_BYTES } from '../../commands/memory-budget.js';
+import type { Database } from '../../keyspace/database.js';
+import { KEY_BYTES } from '../../keyspace/memory.js';
+import { NODE } from '../../machine/acl/users.js';
+import type { Group } from '../../replica/group.js';
+import { effectiveMaxmemory, processMemoryLimit } from '../info/memory-limit.js';
+import { GarbageLimit } from '../instruments/garbage-limit.js';
+import { OwnWrite } from '../internal-write.js';
+import type { Server } from '../server.js';
+import type { Settings } from '../settings/settings.js';
+import { AccessStamps } from './access-stamps.js';
+import { type Victim, VictimChoice } from './victims.js';
+import { WritePace } from './write-backpressure.js';
+
+/** Eviction follows the write that needs it, so the data may exceed its limit by this share. */
+const OVERSHOOT = 1 / 16;
+
+export class MemoryPolicy {
+  readonly #server: Server;
+  readonly #group: Group;
+  readonly #settings: Settings;
+  readonly #stamps: AccessStamps;
+  readonly #choice: VictimChoice;
+  readonly #pace: WritePace;
+  readonly #garbage: GarbageLimit;
+  /** Bytes of the keys whose eviction is in the log and not applied yet. */
+  #leaving = 0;
+  #limits: MemoryLimits = { refuseAbove: 0, hard: 0 };
+  /** The last hard limit under which this node has served data that fitted. */
+  #fittedUnder = 0;
+
+  constructor(server: Server, rng: Rng) {
+    this.#server = server;
+    this.#group = server.group;
+    this.#settings = server.settings;
+    this.#stamps = new AccessStamps(rng);
+    this.#choice = new VictimChoice(rng);
+    this.#pace = new WritePace(server);
+    const { instruments, clock } = server;
+    this.#garbage = new GarbageLimit(instruments.process, clock, processMemoryLimit(server));
+    const { keyspace } = server.group.machine;
+    keyspace.markAccess = this.#stamps.mark;
+    keyspace.readAccess = this.#stamps.read;
+    keyspace.placeAccess = this.#stamps.place;
+    this.reload();
+    this.tick();
+  }
+
+  /** Reads the settings again; the new limit applies to the next command. */
+  reload(): void {
+    const { maxmemoryPolicy, maxmemorySamples, lfuLogFactor, lfuDecayTime } = this.#settings.values;
+    this.#stamps.rules = {
+      lfu: maxmemoryPolicy.endsWith('-lfu'),
+      logFactor: lfuLogFactor,
+      decayMinutes: lfuDecayTime,
+    };
+    const isRandom = maxmemoryPolicy.endsWith('-random');
+    this.#choice.rules = {
+      samples: isRandom ? 1 : maxmemorySamples,
+      volatile: this.#isVolatile,
+      score: (table, slot) => {
+        if (isRandom) return 0;
+        if (maxmemoryPolicy === 'volatile-ttl') return -table.expireAt(slot);
+        return this.#stamps.evictionScore(table.accessAt(slot));
+      },
+    };
+    this.#pace.restart();
+    this.check();
+  }
+
+  /** Updates the clock of the stamps; to be called at least once a second. */
+  tick(): void {
+    this.#stamps.seconds = Math.floor(this.#group.now() / 1000);
+  }
+
+  /** To be called after entries were applied. */
+  check(): void {
+    const { keyspace } = this.#group.machine;
+    const { hardLimit } = this.#group.capacities;
+    const limit = effectiveMaxmemory(this.#server);
+    const { bytes } = keyspace;
+    if (bytes <= hardLimit && !this.#server.readiness.loading) this.#fittedUnder = hardLimit;
+    // The store is full when it has no room for another key.
+    const excess = bytes + KEY_BYTES - limit;
+    const mayEvict = this.#mayEvict(bytes);
+    const databases = mayEvict && excess > 0 ? this.#evictable() : [];
+    this.#group.outOfMemory = (excess > 0 && databases.length === 0) || keyspace.isFull;
+    const withOvershoot = limit + Math.max(RESERVE_BYTES, Math.floor(limit * OVERSHOOT));
+    this.#setLimits(mayEvict ? Math.max(hardLimit, withOvershoot) : limit, hardLimit);
+    // Evictions enter the log ahead of the writes that backpressure releases.
+    if (databases.length > 0) this.#makeRoom(databases, excess - this.#leaving);
+    this.#pace.update(excess, limit, databases.length > 0);
+    this.#garbage.check(bytes, limit);
+  }
+
+  /** A hard limit that has dropped below the data, as on a smaller machine, evicts nothing. */
+  #mayEvict(bytes: number): boolean {
+    const { maxmemory, maxmemoryPolicy } = this.#settings.values;
+    if (maxmemory === 0 || maxmemoryPolicy === 'noeviction') return false;
+    const { hardLimit } = this.#group.capacities;
+    if (maxmemory <= hardLimit || bytes <= hardLimit * (1 + OVERSHOOT)) return true;
+    return hardLimit === this.#fittedUnder || hardLimit === this.#group.machine.lastHardLimit;
+  }
+
+  #setLimits(refuseAbove: number, hard: number): void {
+    if (refuseAbove === this.#limits.refuseAbove && hard === this.#limits.hard) return;
+    this.#limits = { refuseAbove, hard };
+    this.#group.limitMemory(this.#limits);
+    this.#group.machine.limitReads(this.#limits);
+  }
+
+  #makeRoom(databases: readonly Database[], missing: number): void {
+    if (missing <= 0 || !this.#group.leads || this.#group.refusal() !== null) return;
+    const victims = this.#choice.choose(databases, missing);
+    for (const database of databases) {
+      const here = victims.filter((victim) => victim.database === database);
+      if (here.length > 0) this.#evict(database, here);
+    }
+  }
+
+  get #isVolatile(): boolean {
+    return this.#settings.values.maxmemoryPolicy.startsWith('volatile-');
+  }
+
+  /** The databases with keys that may be evicted. */
+  #evictable(): readonly Database[] {
+    const { databases, isElsewhere } = this.#group.machine.keyspace;
+    this.#choice.isElsewhere = isElsewhere;
+    const candidates = databases.filter(
+      ({ takesImport, volatileSize, size }) =>
+        !takesImport && (this.#isVolatile ? volatileSize : size) > 0,
+    );
+    return this.#choice.evictable(candidates);
+  }
+
+  #evict({ index }: Database, victims: readonly Victim[]): void {
+    const keys = victims.map(({ key }) => key);
+    const bytes = victims.reduce((sum, victim) => sum + victim.bytes, 0);
+    this.#leaving += bytes;
+    const onEnd = (): void => {
+      this.#leaving -= bytes;
+      this.#choice.release(victims);
+    };
+    this.#group.write(new OwnWrite([EVICT, ...keys], index, NODE, onEnd));
+  }
+}

@@ -1,0 +1,60 @@
+// Logs a warning when maxmemory cannot be honoured, and when the data nears or reaches its limit.
+
+import type { Logger } from '../../../observe/logger.js';
+import { effectiveMaxmemory } from '../info/memory-limit.js';
+import type { Server } from '../server.js';
+
+const NEARLY_FULL = 0.8;
+/** Warnings repeat only after the data has dropped below this share of the limit. */
+const RECOVERED = 0.7;
+
+export class MemoryWarnings {
+  readonly #server: Server;
+  readonly #logger: Pick<Logger, 'info' | 'warn'>;
+  #reported: 'nothing' | 'nearly full' | 'full' = 'nothing';
+  #checkedMaxmemory = 0;
+
+  constructor(server: Server, logger: Pick<Logger, 'info' | 'warn'>) {
+    this.#server = server;
+    this.#logger = logger;
+  }
+
+  /** Called periodically. */
+  tick(): void {
+    this.#checkSetting();
+    if (!this.#server.readiness.loading) this.#checkData();
+  }
+
+  #checkSetting(): void {
+    const { maxmemory } = this.#server.settings.values;
+    const capacity = this.#server.group.capacities.own;
+    if (maxmemory !== this.#checkedMaxmemory && maxmemory > capacity) {
+      this.#logger.warn('maxmemory exceeds the capacity of this node; the lower limit applies', {
+        maxmemory,
+        capacity,
+      });
+    }
+    this.#checkedMaxmemory = maxmemory;
+  }
+
+  #checkData(): void {
+    const { group, settings } = this.#server;
+    const { maxmemory, maxmemoryPolicy } = settings.values;
+    const { bytes } = group.machine.keyspace;
+    const limit = effectiveMaxmemory(this.#server);
+    const evicts = maxmemory > 0 && maxmemoryPolicy !== 'noeviction';
+    const remedy = limit === maxmemory ? 'raise maxmemory' : 'give the smallest voter more memory';
+    const fields = { bytes, limit, next: `delete keys, or ${remedy}` };
+    if (group.outOfMemory) {
+      if (this.#reported === 'full') return;
+      this.#logger.warn('Memory is full; writes that add data are refused', fields);
+      this.#reported = 'full';
+    } else if (this.#reported === 'nothing' && !evicts && bytes > NEARLY_FULL * limit) {
+      this.#logger.warn('Memory is nearly full', fields);
+      this.#reported = 'nearly full';
+    } else if (this.#reported !== 'nothing' && bytes < RECOVERED * limit) {
+      this.#logger.info('Memory use is back to normal', { bytes, limit });
+      this.#reported = 'nothing';
+    }
+  }
+}

@@ -1,0 +1,205 @@
+// Chooses the keys that are evicted. Like Redis it does not order all keys, but looks at some and
+// takes the best of them: at sixteen random places it looks at maxmemory-samples keys, takes the
+// sixteen with the highest scores, and goes on until they free enough.
+//
+// Protected keys are never chosen. A long queue can hide the few other keys from random sampling,
+// so a sweep through each database finds those keys, or establishes that there are none.
+
+import type { Rng } from '../../../base/rng.js';
+import type { Database } from '../../keyspace/database.js';
+import type { KeyTable } from '../../keyspace/key-table.js';
+import { DATABASE_COUNT } from '../../keyspace/keyspace.js';
+import { ProtectedKeys } from './protected-keys.js';
+
+/** Places looked at together, and keys taken of those found there. */
+const ROUND = 16;
+/** Random slots tried for a place that has a key which may be evicted. */
+const TRIES_MAX = 16;
+/** Slots passed over at one place in search of such keys. */
+const WALK_MAX = 10_000;
+/** Slots looked at in one call, which takes milliseconds. */
+const LOOKS_MAX = 200_000;
+/** Recognizing a protected key takes as long as passing over this many slots. */
+const PROTECTED_COST = 20;
+/** Looks per call for a sweep that has no result yet, and for one that has found nothing. */
+const SWEEP_LOOKS = 100_000;
+const RECHECK_LOOKS = 2_000;
+/** Keys that are chosen and not evicted yet. All may be in one entry: it takes milliseconds. */
+const CHOSEN_MAX = 10_000;
+/** Characters of the keys chosen at a time, which become one command. */
+const CHARACTERS_MAX = 4 * 2 ** 20;
+
+export interface VictimRules {
+  /** maxmemory-samples. */
+  readonly samples: number;
+  /** Only keys with an expiry may be evicted. */
+  readonly volatile: boolean;
+  /** The key with the highest score is evicted first. */
+  readonly score: (table: KeyTable, slot: number) => number;
+}
+
+export interface Victim {
+  readonly database: Database;
+  readonly key: string;
+  /** Accounted bytes of the key and its value. */
+  readonly bytes: number;
+  readonly id: number;
+}
+
+interface Candidate {
+  readonly database: Database;
+  readonly slot: number;
+  /** Of the slot, among those of all databases. */
+  readonly id: number;
+  readonly score: number;
+}
+
+interface Sweep {
+  /** The slot of the evictable key that was found last, or the next slot to examine. */
+  slot: number;
+  /** Slots examined since an evictable key was found; infinite after a full pass. */
+  misses: number;
+}
+
+type SlotTest = (slot: number) => boolean;
+
+export class VictimChoice {
+  rules: VictimRules = { samples: 5, volatile: false, score: () => 0 };
+  /** Whether a key is that of another group, which is not evicted; null: none is. */
+  isElsewhere: ((key: string) => boolean) | null = null;
+  readonly #rng: Rng;
+  /** Slots whose keys were chosen and not released yet. */
+  readonly #chosen = new Set<number>();
+  /** Slots that may still be looked at in this call. */
+  #looks = 0;
+  readonly #sweeps = new WeakMap<KeyTable, Sweep>();
+
+  constructor(rng: Rng) {
+    this.#rng = rng;
+  }
+
+  /**
+   * The databases that may have an evictable key. Each call does a bounded amount of work, so it
+   * takes several calls to rule out a large database.
+   */
+  evictable(databases: readonly Database[]): readonly Database[] {
+    return databases.filter(({ table }) => this.#sweep(table));
+  }
+
+  /**
+   * Keys that free `bytes`, or fewer if that takes too many or there are too few. They are not
+   * chosen again before they are released.
+   */
+  choose(databases: readonly Database[], bytes: number): readonly Victim[] {
+    const victims: Victim[] = [];
+    let missing = bytes;
+    let characters = 0;
+    this.#looks = LOOKS_MAX;
+    while (missing > 0 && this.#chosen.size < CHOSEN_MAX && characters < CHARACTERS_MAX) {
+      if (this.#looks <= 0) break;
+      const best = this.#best(databases);
+      if (best.length === 0) break;
+      for (const { database, slot, id } of best) {
+        if (missing <= 0) break;
+        const key = database.table.keyAt(slot)!;
+        const victim = { database, key, bytes: database.table.bytesAt(slot), id };
+        victims.push(victim);
+        this.#chosen.add(id);
+        missing -= victim.bytes;
+        characters += key.length;
+      }
+    }
+    return victims;
+  }
+
+  release(victims: readonly Victim[]): void {
+    for (const { id } of victims) this.#chosen.delete(id);
+  }
+
+  /** The best keys of some random places, the very best first. */
+  #best(databases: readonly Database[]): readonly Candidate[] {
+    const best: Candidate[] = [];
+    for (let i = 0; i < ROUND; i++) {
+      this.#look(databases[this.#rng.below(databases.length)]!, best);
+    }
+    if (best.length > 0) return best;
+    for (const database of databases) {
+      const sweep = this.#sweeps.get(database.table);
+      if (sweep?.misses === 0) this.#look(database, best, sweep.slot);
+    }
+    return best;
+  }
+
+  /** Samples the keys from a slot on, by default from a random one. */
+  #look(database: Database, best: Candidate[], from?: number): void {
+    const { samples, score } = this.rules;
+    const { table } = database;
+    const { slotCount } = table;
+    const mayGo = this.#testFor(table);
+    const end = this.#looks - WALK_MAX;
+    let slot = (from ?? this.#randomSlot(table, mayGo)) % slotCount;
+    let found = 0;
+    for (let i = slotCount; i > 0 && found < samples && this.#looks > end; i--) {
+      this.#looks--;
+      if (mayGo(slot)) {
+        found++;
+        this.#offer(best, database, slot, score(table, slot));
+      }
+      if (++slot === slotCount) slot = 0;
+    }
+  }
+
+  /** Prefers a slot with an evictable key. */
+  #randomSlot({ slotCount }: KeyTable, mayGo: SlotTest): number {
+    let slot = this.#rng.below(slotCount);
+    for (let i = 1; i < TRIES_MAX && !mayGo(slot); i++) slot = this.#rng.below(slotCount);
+    return slot;
+  }
+
+  /** Advances to the next evictable key. False if a full pass has found none. */
+  #sweep(table: KeyTable): boolean {
+    const { slotCount } = table;
+    if (table.size === 0) return false;
+    const sweep = this.#sweeps.get(table) ?? { slot: 0, misses: 0 };
+    this.#sweeps.set(table, sweep);
+    const mayGo = this.#testFor(table);
+    const probe = this.#randomSlot(table, mayGo);
+    if (mayGo(probe)) sweep.slot = probe;
+    this.#looks = Number.isFinite(sweep.misses) ? SWEEP_LOOKS : RECHECK_LOOKS;
+    for (let i = slotCount; i > 0 && this.#looks > 0; i--) {
+      this.#looks--;
+      if (sweep.slot >= slotCount) sweep.slot = 0;
+      if (mayGo(sweep.slot)) {
+        sweep.misses = 0;
+        return true;
+      }
+      sweep.slot++;
+      sweep.misses++;
+    }
+    if (sweep.misses >= slotCount) sweep.misses = Number.POSITIVE_INFINITY;
+    return Number.isFinite(sweep.misses);
+  }
+
+  /** Tells whether the key in a slot may be evicted. Valid until the next write. */
+  #testFor(table: KeyTable): SlotTest {
+    const protectedKeys = new ProtectedKeys(table, this.isElsewhere);
+    return (slot) => {
+      if (this.rules.volatile ? table.expireAt(slot) === 0 : !table.isUsed(slot)) return false;
+      const key = table.keyAt(slot)!;
+      if (!this.isElsewhere?.(key) && !protectedKeys.has(key)) return true;
+      this.#looks -= PROTECTED_COST;
+      return false;
+    };
+  }
+
+  /** Adds a key at its place among the best, unless it is not one of them or already chosen. */
+  #offer(best: Candidate[], database: Database, slot: number, score: number): void {
+    if (best.length === ROUND && score <= best[ROUND - 1]!.score) return;
+    const id = slot * DATABASE_COUNT + database.index;
+    if (this.#chosen.has(id) || best.some((other) => other.id === id)) return;
+    let at = best.length;
+    while (at > 0 && best[at - 1]!.score < score) at--;
+    best.splice(at, 0, { database, slot, id, score });
+    if (best.length > ROUND) best.pop();
+  }
+}

@@ -1,0 +1,208 @@
+// The sections of INFO about this process: server, clients, memory, cpu. Fields of Redis that have
+// no meaning in Helios are left out; the test lists them.
+
+import { isWildcard } from '../../../config/endpoint.js';
+import { hasPlainPort } from '../../settings/client-ports.js';
+import { type Connected, modeFor } from '../instruments/client-port.js';
+import { REDIS_VERSION } from '../instruments/instruments.js';
+import type { Server } from '../server.js';
+import { humanBytes, type InfoField, percentOf, ratioOf } from './format.js';
+import { effectiveMaxmemory, processMemoryLimit } from './memory-limit.js';
+
+const DAY_SECONDS = 86_400;
+
+/** Until the certificate for clients expires; NaN without one. */
+export function daysLeft({ clock, instruments }: Server): number {
+  const { certificateExpiresAt: end } = instruments;
+  return end === 0 ? Number.NaN : Math.floor((end - clock.now()) / (1000 * DAY_SECONDS));
+}
+
+export function serverFields(server: Server, client: Connected): InfoField[] {
+  const { identity, process } = server.instruments;
+  const now = server.clock.now();
+  const uptime = Math.floor((server.clock.monotonic() - server.stats.startedAt) / 1000);
+  const { settings } = server;
+  const { listen, tlsPort } = settings.values;
+  const bind = isWildcard(listen.host) ? '*' : listen.host;
+  const plain = hasPlainPort(settings.values) ? [`name=tcp,bind=${bind},port=${listen.port}`] : [];
+  const tls = tlsPort === 0 ? [] : [`name=tls,bind=${bind},port=${tlsPort}`];
+  return [
+    ['redis_version', REDIS_VERSION],
+    ['server_name', 'helios'],
+    ['helios_version', identity.version],
+    ['redis_git_sha1', '00000000'],
+    ['redis_git_dirty', 0],
+    ['redis_build_id', identity.version],
+    ['redis_mode', modeFor(client, settings, server.group.machine.slots.map !== null)],
+    ['os', process.os],
+    ['arch_bits', process.archBits],
+    ['monotonic_clock', 'POSIX clock_gettime'],
+    ['multiplexing_api', 'libuv'],
+    ['runtime', process.runtime],
+    ['process_id', process.pid],
+    ['process_supervised', 'no'],
+    ['run_id', identity.runId],
+    ['tcp_port', listen.port || tlsPort],
+    ['server_time_usec', now * 1000],
+    ['uptime_in_seconds', uptime],
+    ['uptime_in_days', Math.floor(uptime / DAY_SECONDS)],
+    ['hz', settings.text('hz')],
+    ['configured_hz', settings.text('hz')],
+    ['lru_clock', Math.floor(now / 1000) % 2 ** 24],
+    ['executable', process.executable],
+    ['config_file', identity.configFile],
+    ['io_threads_active', 0],
+    ...[...plain, ...tls].map((text, at): InfoField => [`listener${at}`, text]),
+    ...(tlsPort === 0 ? [] : [['tls_certificate_days_left', daysLeft(server)] as const]),
+  ];
+}
+
+export function clientFields(server: Server): InfoField[] {
+  let input = 0;
+  let output = 0;
+  let blocked = 0;
+  let subscribed = 0;
+  let watching = 0;
+  for (const client of server.clients.values()) {
+    input = Math.max(input, client.inputBytes);
+    output = Math.max(output, client.outputBytes);
+    if (client.blocked) blocked++;
+    if (client.watchedKeys > 0) watching++;
+    if (client.subscribed) subscribed++;
+  }
+  return [
+    ['connected_clients', server.clients.size],
+    ['cluster_connections', 0],
+    ['maxclients', server.settings.values.maxclients],
+    ['client_recent_max_input_buffer', input],
+    ['client_recent_max_output_buffer', output],
+    ['blocked_clients', blocked],
+    ['tracking_clients', server.tracking.clients],
+    ['pubsub_clients', subscribed],
+    ['watching_clients', watching],
+    ['clients_in_timeout_table', blocked],
+    ['total_blocking_keys', server.waits.keys],
+    ['total_blocking_keys_on_nokey', server.waits.groupKeys],
+  ];
+}
+
+/** In bytes, for INFO memory and MEMORY STATS. */
+export interface MemoryReport {
+  /** Heap and buffers in use, as V8 counts them. */
+  readonly used: number;
+  readonly rss: number;
+  readonly peak: number;
+  readonly atStart: number;
+  /** Keys and values, as Helios counts them: what maxmemory limits. */
+  readonly dataset: number;
+  readonly overhead: number;
+  readonly clients: number;
+  /** Reserved for the heap, and in use outside of it. */
+  readonly active: number;
+}
+
+export function memoryReport(server: Server): MemoryReport {
+  const { process, memoryAtStart, memoryPeak } = server.instruments;
+  const { rss, used, heapTotal, external } = process.memory();
+  const dataset = server.group.machine.keyspace.bytes;
+  let clients = 0;
+  for (const client of server.clients.values()) clients += client.memory;
+  return {
+    used,
+    rss,
+    peak: Math.max(memoryPeak, used),
+    atStart: memoryAtStart,
+    dataset,
+    overhead: Math.max(0, used - dataset),
+    clients,
+    active: heapTotal + external,
+  };
+}
+
+/**
+ * `used_memory` is what maxmemory limits, so that their ratio is 1 when the memory is full, as in
+ * Redis. Keys and values have no part that was used before them. What V8 uses is in
+ * `allocator_...`.
+ */
+export function memoryFields(server: Server): InfoField[] {
+  const report = memoryReport(server);
+  const { used: allocated, rss, dataset: used, active } = report;
+  const { settings, instruments, group } = server;
+  const peak = Math.max(instruments.dataPeak, used);
+  const { maxmemory, maxmemoryPolicy } = settings.values;
+  const total = processMemoryLimit(server);
+  return [
+    ['used_memory', used],
+    ['used_memory_human', humanBytes(used)],
+    ['used_memory_rss', rss],
+    ['used_memory_rss_human', humanBytes(rss)],
+    ['used_memory_peak', peak],
+    ['used_memory_peak_human', humanBytes(peak)],
+    ['used_memory_peak_perc', percentOf(used, peak)],
+    ['used_memory_overhead', 0],
+    ['used_memory_startup', 0],
+    ['used_memory_dataset', used],
+    ['used_memory_dataset_perc', percentOf(used, used)],
+    ['allocator_allocated', allocated],
+    ['allocator_active', active],
+    ['allocator_resident', rss],
+    ['total_system_memory', total],
+    ['total_system_memory_human', humanBytes(total)],
+    ['maxmemory', maxmemory],
+    ['maxmemory_human', humanBytes(maxmemory)],
+    ['maxmemory_policy', maxmemoryPolicy],
+    ['effective_maxmemory', effectiveMaxmemory(server)],
+    ['memory_capacity', group.capacities.own],
+    ['memory_hard_limit', group.capacities.hardLimit],
+    ['memory_full', group.outOfMemory ? 1 : 0],
+    ['allocator_frag_ratio', ratioOf(active, allocated)],
+    ['allocator_frag_bytes', Math.max(0, active - allocated)],
+    ['allocator_rss_ratio', ratioOf(rss, active)],
+    ['allocator_rss_bytes', rss - active],
+    ['mem_fragmentation_ratio', ratioOf(rss, allocated)],
+    ['mem_fragmentation_bytes', rss - allocated],
+    ['mem_not_counted_for_evict', 0],
+    ['mem_clients_normal', report.clients],
+    ['mem_clients_slaves', 0],
+    ['mem_replication_backlog', 0],
+    ['mem_cluster_links', 0],
+    ['mem_allocator', 'v8'],
+    ['active_defrag_running', 0],
+    ['lazyfree_pending_objects', 0],
+    ['lazyfreed_objects', 0],
+    ...scriptFields(server),
+  ];
+}
+
+function scriptFields({ group }: Server): InfoField[] {
+  const { scripting } = group.machine;
+  const functions = scripting?.functions;
+  const engines = [scripting?.engineBytes ?? 0, functions?.engineBytes ?? 0] as const;
+  const code = [scripting?.codeBytes ?? 0, functions?.codeBytes ?? 0] as const;
+  const [engineTotal, codeTotal] = [engines[0] + engines[1], code[0] + code[1]];
+  return [
+    ['used_memory_lua', engines[0]],
+    ['used_memory_lua_human', humanBytes(engines[0])],
+    ['used_memory_vm_eval', engines[0]],
+    ['used_memory_vm_functions', engines[1]],
+    ['used_memory_vm_total', engineTotal],
+    ['used_memory_vm_total_human', humanBytes(engineTotal)],
+    ['used_memory_scripts_eval', code[0]],
+    ['used_memory_functions', code[1]],
+    ['used_memory_scripts', codeTotal],
+    ['used_memory_scripts_human', humanBytes(codeTotal)],
+    ['number_of_cached_scripts', scripting?.count ?? 0],
+    ['number_of_functions', functions?.functionCount ?? 0],
+    ['number_of_libraries', functions?.libraries.length ?? 0],
+  ];
+}
+
+export function cpuFields(server: Server): InfoField[] {
+  const { user, system } = server.instruments.process.cpu();
+  return [
+    ['used_cpu_sys', system.toFixed(6)],
+    ['used_cpu_user', user.toFixed(6)],
+    ['used_cpu_sys_children', '0.000000'],
+    ['used_cpu_user_children', '0.000000'],
+  ];
+}

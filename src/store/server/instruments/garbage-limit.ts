@@ -1,0 +1,60 @@
+// Keeps garbage from filling the memory. Left alone, V8 lets its heap grow to four times the live
+// data, and frees dead buffers late.
+
+import type { Clock } from '../../../platform/clock.js';
+import type { ProcessFacts } from '../../../platform/process.js';
+
+const MB = 2 ** 20;
+/** Reading the memory use costs a system call, so it is rare while memory is plentiful. */
+const CHECK_MS = 100;
+const TIGHT_CHECK_MS = 10;
+/** The process aims at twice the data limit, but at no less than this. */
+const TARGET_MIN = 512 * MB;
+/** Above this share of the target, V8 starts its incremental collections earlier. */
+const TIGHT_SHARE = 0.3;
+/** This close to the target, garbage is collected at once. */
+const HEADROOM = 160 * MB;
+/** Less garbage is not worth a pause. */
+const GARBAGE_MIN = 40 * MB;
+/** A larger heap would pause for too long. Incremental collection is enough there. */
+const HEAP_MAX = 512 * MB;
+/** The time between two forced collections is at least this multiple of their duration. */
+const REST_FACTOR = 2;
+
+type Runtime = Pick<ProcessFacts, 'memory' | 'collectOnce' | 'limitHeapGrowth'>;
+
+export class GarbageLimit {
+  readonly #process: Runtime;
+  readonly #clock: Pick<Clock, 'monotonic'>;
+  readonly #processLimit: number;
+  #nextCheck = 0;
+  #isTight = false;
+  /** The lowest memory use beyond the data since the last forced collection. */
+  #overhead = 0;
+
+  /** `processLimit`: the memory that the process may use, in bytes. */
+  constructor(process: Runtime, clock: Pick<Clock, 'monotonic'>, processLimit: number) {
+    this.#process = process;
+    this.#clock = clock;
+    this.#processLimit = processLimit;
+  }
+
+  /** Called in each turn, with the size of the data and its limit. */
+  check(dataBytes: number, dataLimit: number): void {
+    const now = this.#clock.monotonic();
+    if (now < this.#nextCheck) return;
+    this.#nextCheck = now + (this.#isTight ? TIGHT_CHECK_MS : CHECK_MS);
+    const target = Math.min(this.#processLimit, Math.max(TARGET_MIN, 2 * dataLimit));
+    const { rss, used, heapUsed } = this.#process.memory();
+    const isTight = rss > TIGHT_SHARE * target;
+    if (isTight !== this.#isTight) this.#process.limitHeapGrowth?.(isTight);
+    this.#isTight = isTight;
+    this.#overhead = Math.min(this.#overhead, used - dataBytes);
+    const garbage = used - dataBytes - this.#overhead;
+    if (rss < target - HEADROOM || garbage < GARBAGE_MIN || heapUsed > HEAP_MAX) return;
+    this.#process.collectOnce?.();
+    this.#overhead = this.#process.memory().used - dataBytes;
+    const end = this.#clock.monotonic();
+    this.#nextCheck = end + REST_FACTOR * (end - now);
+  }
+}

@@ -1,0 +1,74 @@
+// Whether this node serves its clients: what RAFT.READY and /readyz answer. The health check of the
+// container and helios-cluster use them.
+
+import type { Clock } from '../../../platform/clock.js';
+import type { Group } from '../../replica/group.js';
+import { ErrorReply } from '../../resp/reply.js';
+
+/** Shorter than the time limits of most health checks. */
+const ANSWER_MS_MAX = 1000;
+
+const NOT_READABLE = new ErrorReply(
+  'CLUSTERDOWN This node cannot answer reads: it has no leader, or not all entries yet',
+);
+
+const LOADING = new ErrorReply('LOADING This node loads its data, or catches up with the others');
+
+export class Readiness {
+  /** The node has started and has not answered yet; see connection/loading.ts. */
+  loading = false;
+  /** There is no group yet. */
+  opening = false;
+  onLoaded: () => void = () => {};
+  readonly #group: Group;
+  readonly #clock: Clock;
+  /** All who ask at the same time share one read. */
+  #running: Promise<ErrorReply | null> | null = null;
+
+  constructor(group: Group, clock: Clock) {
+    this.#group = group;
+    this.#clock = clock;
+  }
+
+  /**
+   * Whether commands wait for data. They do not if they are refused for another reason, such as no
+   * leader, or no room on the disk.
+   */
+  get isLoading(): boolean {
+    if (!this.loading) return false;
+    return this.#group.refusal() === null || this.#group.status().behind;
+  }
+
+  /** Null if it accepts writes and answers linearizable reads; otherwise the reason. */
+  check(): Promise<ErrorReply | null> {
+    return this.loading ? Promise.resolve(this.#group.refusal() ?? LOADING) : this.#ask();
+  }
+
+  /** Tries to answer as check() does. From the first success on clients are served. */
+  async tryLoaded(): Promise<boolean> {
+    if ((await this.#ask()) !== null) return false;
+    this.loading = false;
+    this.onLoaded();
+    return true;
+  }
+
+  #ask(): Promise<ErrorReply | null> {
+    const refusal = this.#group.refusal();
+    if (refusal !== null) return Promise.resolve(refusal);
+    this.#running ??= this.#read().finally(() => {
+      this.#running = null;
+    });
+    return this.#running;
+  }
+
+  #read(): Promise<ErrorReply | null> {
+    return new Promise((resolve) => {
+      const timer = this.#clock.after(ANSWER_MS_MAX, () => resolve(NOT_READABLE));
+      const end = (problem: ErrorReply | null): void => {
+        timer.cancel();
+        resolve(problem);
+      };
+      this.#group.read({ onReadable: () => end(null), onFailed: end });
+    });
+  }
+}

@@ -1,0 +1,32 @@
+// CLIENT PAUSE: for some time all commands wait, or only those that may write.
+
+import type { Gate, Server } from './server.js';
+
+/** What Redis does not count as a write, although it is one here. */
+const NO_WRITES: readonly string[] = ['script|load'];
+
+class Pause implements Gate {
+  readonly stopsExpiry = true;
+  readonly until: number;
+  readonly mode: 'all' | 'write';
+
+  constructor(until: number, mode: 'all' | 'write') {
+    this.until = until;
+    this.mode = mode;
+  }
+
+  holds(name: string, mayWrite: boolean): boolean {
+    if (name === 'client|unpause') return false;
+    if (this.mode === 'all') return true;
+    // The other way round: it may write in Redis.
+    return name === 'pfcount' || (mayWrite && !NO_WRITES.includes(name));
+  }
+}
+
+/** Never shortens or weakens a pause that is under way. */
+export function pauseClients(server: Server, ms: number, mode: 'all' | 'write'): void {
+  const now = server.clock.monotonic();
+  const current = server.gate instanceof Pause && server.gate.until > now ? server.gate : null;
+  const until = Math.max(current?.until ?? 0, now + ms);
+  server.setGate(new Pause(until, current?.mode === 'all' ? 'all' : mode));
+}

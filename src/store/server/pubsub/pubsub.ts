@@ -1,0 +1,175 @@
+// Channels and their subscribers. A message comes out of the log: each member sends it to its own
+// subscribers while it applies the entry, so all of them get all messages in one order, across
+// changes of the leader. Where a member may miss some, it closes the connections that subscribe.
+
+import { GlobIndex } from '../../../base/glob-index.js';
+import type { SubscribersElsewhere } from '../../replica/group.js';
+import { PushReply, type Reply } from '../../resp/reply.js';
+import { SharedPush } from '../../resp/shared-push.js';
+import type { Client, SubscriptionCounts } from '../client.js';
+import { LongWork } from '../long-work.js';
+import type { Server } from '../server.js';
+import { Subscriptions } from './subscriptions.js';
+
+export type SubscriptionKind = keyof SubscriptionCounts;
+
+/** How replies and messages are called. */
+const WORDS = {
+  channels: { subscribe: 'subscribe', unsubscribe: 'unsubscribe' },
+  patterns: { subscribe: 'psubscribe', unsubscribe: 'punsubscribe' },
+  shardChannels: { subscribe: 'ssubscribe', unsubscribe: 'sunsubscribe' },
+} as const;
+
+const byServer = new WeakMap<Server, PubSub>();
+
+export class PubSub implements SubscriptionCounts {
+  readonly #kinds = {
+    channels: new Subscriptions(new Map<string, Set<Client>>()),
+    patterns: new Subscriptions(new GlobIndex<Set<Client>>()),
+    shardChannels: new Subscriptions(new Map<string, Set<Client>>()),
+  } as const;
+  readonly #elsewhere: SubscribersElsewhere;
+
+  static of(server: Server): PubSub {
+    return byServer.get(server)!;
+  }
+
+  constructor(server: Server) {
+    byServer.set(server, this);
+    const { machine, subscribers } = server.group;
+    this.#elsewhere = subscribers;
+    subscribers.own = (kind) => this.#kinds[kind].byName.entries();
+    server.subscriptions = this;
+    server.onClientClosed((client) => {
+      if (client.subscribed) LongWork.of(server).do(this.leave(client), () => {});
+    });
+    server.onGap(() => this.#closeAll(server));
+    machine.onPublish = (channel, message, toShard) => {
+      if (toShard) return this.#publishToShard(channel, message);
+      return this.publish(channel, message) + this.#receiversElsewhere(channel);
+    };
+  }
+
+  // Names with subscribers on this node.
+
+  get channels(): number {
+    return this.#kinds.channels.byName.size;
+  }
+
+  get patterns(): number {
+    return this.#kinds.patterns.byName.size;
+  }
+
+  get shardChannels(): number {
+    return this.#kinds.shardChannels.byName.size;
+  }
+
+  // Subscribing.
+
+  /** A reply for each name. */
+  *subscribe(client: Client, kind: SubscriptionKind, names: readonly string[]): Generator<Reply> {
+    const subscriptions = this.#kinds[kind];
+    for (const name of names) {
+      if (subscriptions.add(client, name)) this.#changed(client, kind, name);
+      yield new PushReply([WORDS[kind].subscribe, name, shownCount(client, kind)]);
+    }
+  }
+
+  /** A reply for each name, or one if there is none. `names` null: all of the kind. */
+  *unsubscribe(
+    client: Client,
+    kind: SubscriptionKind,
+    names: readonly string[] | null,
+  ): Generator<Reply> {
+    const { unsubscribe } = WORDS[kind];
+    let isAny = false;
+    for (const name of names ?? this.#kinds[kind].eachOf(client)) {
+      isAny = true;
+      this.#remove(client, kind, name);
+      yield new PushReply([unsubscribe, name, shownCount(client, kind)]);
+    }
+    if (!isAny) yield new PushReply([unsubscribe, null, shownCount(client, kind)]);
+  }
+
+  /** Whether `test` holds for all names to which a client subscribes. */
+  every(client: Client, test: (name: string, isPattern: boolean) => boolean): boolean {
+    return (Object.keys(this.#kinds) as SubscriptionKind[]).every((kind) =>
+      [...this.#kinds[kind].eachOf(client)].every((name) => test(name, kind === 'patterns')),
+    );
+  }
+
+  /** Ends all subscriptions without a reply, in steps. PUBLISH counts those that are left. */
+  *leave(client: Client): Generator<void, void> {
+    for (const kind of Object.keys(this.#kinds) as SubscriptionKind[]) {
+      for (const name of this.#kinds[kind].eachOf(client)) {
+        this.#remove(client, kind, name);
+        yield;
+      }
+    }
+  }
+
+  #remove(client: Client, kind: SubscriptionKind, name: string): void {
+    if (this.#kinds[kind].remove(client, name)) this.#changed(client, kind, name);
+  }
+
+  #changed(client: Client, kind: SubscriptionKind, name: string): void {
+    const subscriptions = this.#kinds[kind];
+    client.subscriptions[kind] = subscriptions.countOf(client);
+    this.#elsewhere.changed(kind, name, subscriptions.byName.get(name)?.size ?? 0);
+  }
+
+  #closeAll(server: Server): void {
+    for (const client of [...server.clients.values()]) if (client.subscribed) client.close('soon');
+  }
+
+  // Messages.
+
+  /** Sends a message to the subscribers on this node; returns how many times it was sent. */
+  publish(channel: string, message: string): number {
+    const { channels, patterns } = this.#kinds;
+    let receivers = send(channels.byName.get(channel), 'message', channel, message);
+    if (patterns.byName.size === 0) return receivers;
+    patterns.byName.forEachMatch(channel, (clients, pattern) => {
+      receivers += send(clients, 'pmessage', pattern, channel, message);
+    });
+    return receivers;
+  }
+
+  #publishToShard(channel: string, message: string): number {
+    const { byName } = this.#kinds.shardChannels;
+    const receivers = send(byName.get(channel), 'smessage', channel, message);
+    return receivers + this.#elsewhere.countOf('shardChannels', channel);
+  }
+
+  #receiversElsewhere(channel: string): number {
+    return this.#elsewhere.countOf('channels', channel) + this.#elsewhere.countMatching(channel);
+  }
+
+  // What PUBSUB shows: all members.
+
+  namesOf(kind: SubscriptionKind): ReadonlySet<string> {
+    const names = new Set(this.#elsewhere.names(kind));
+    for (const [name] of this.#kinds[kind].byName.entries()) names.add(name);
+    return names;
+  }
+
+  countOf(kind: SubscriptionKind, name: string): number {
+    const here = this.#kinds[kind].byName.get(name)?.size ?? 0;
+    return here + this.#elsewhere.countOf(kind, name);
+  }
+}
+
+function send(clients: ReadonlySet<Client> | undefined, ...items: readonly string[]): number {
+  if (clients === undefined) return 0;
+  const push = new SharedPush(new PushReply(items));
+  // One that is closed meanwhile leaves the set.
+  const { size } = clients;
+  for (const client of clients) client.pushShared(push);
+  return size;
+}
+
+/** Channels and patterns are counted together. */
+function shownCount({ subscriptions }: Client, kind: SubscriptionKind): number {
+  const { channels, patterns, shardChannels } = subscriptions;
+  return kind === 'shardChannels' ? shardChannels : channels + patterns;
+}

@@ -1,0 +1,53 @@
+// Which clients of this node subscribe to which names of one kind: channels, patterns or shard
+// channels.
+
+import type { GlobIndex } from '../../../base/glob-index.js';
+import type { Client } from '../client.js';
+
+/** Subscribers by name: a Map, or an index of patterns. */
+type Names<T> = Pick<GlobIndex<T>, 'size' | 'get' | 'set' | 'delete' | 'entries'>;
+
+/** What a subscription takes besides its name: its places in two sets and a map. */
+const BYTES_EACH = 300;
+
+export class Subscriptions<N extends Names<Set<Client>> = Names<Set<Client>>> {
+  readonly byName: N;
+  readonly #byClient = new Map<Client, Set<string>>();
+
+  constructor(byName: N) {
+    this.byName = byName;
+  }
+
+  /** False if the client had subscribed to it before. */
+  add(client: Client, name: string): boolean {
+    let names = this.#byClient.get(client);
+    if (names === undefined) this.#byClient.set(client, (names = new Set()));
+    if (names.has(name)) return false;
+    names.add(name);
+    const subscribers = this.byName.get(name);
+    if (subscribers === undefined) this.byName.set(name, new Set([client]));
+    else subscribers.add(client);
+    client.featureBytes += name.length + BYTES_EACH;
+    return true;
+  }
+
+  remove(client: Client, name: string): boolean {
+    const names = this.#byClient.get(client);
+    if (names?.delete(name) !== true) return false;
+    if (names.size === 0) this.#byClient.delete(client);
+    const subscribers = this.byName.get(name)!;
+    subscribers.delete(client);
+    if (subscribers.size === 0) this.byName.delete(name);
+    client.featureBytes -= name.length + BYTES_EACH;
+    return true;
+  }
+
+  /** In the order in which the client subscribed. They may be removed meanwhile. */
+  eachOf(client: Client): Iterable<string> {
+    return this.#byClient.get(client) ?? [];
+  }
+
+  countOf(client: Client): number {
+    return this.#byClient.get(client)?.size ?? 0;
+  }
+}

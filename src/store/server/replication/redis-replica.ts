@@ -1,0 +1,150 @@
+// A server that follows this node: Redis, Valkey, or a program that speaks like their replicas. It
+// gets an RDB file first, then the stream. What comes meanwhile is held for it.
+
+import type { Clock } from '../../../platform/clock.js';
+import { waitUntil } from '../../../platform/wait-until.js';
+import type { KeyFile } from '../../replica/group.js';
+import { ErrorReply, SimpleString } from '../../resp/reply.js';
+import type { Client } from '../client.js';
+import type { ReplicaStatus } from '../server.js';
+
+/** Bytes of the file sent at a time, and how many the kernel may not have taken. */
+const CHUNK_BYTES = 256 * 1024;
+const UNSENT_MAX = 1024 * 1024;
+
+export interface ReplicaOptions {
+  /** REPLCONF listening-port and ip-address. */
+  port: number;
+  address: string;
+  /** It understands the id in CONTINUE. */
+  knowsIds: boolean;
+  /** Valkey 9 or newer. */
+  isValkey: boolean;
+  /** It leaves when it has the RDB file. */
+  wantsFileOnly: boolean;
+  /** What the RDB file contains (REPLCONF rdb-filter-only). */
+  contents: 'all' | 'functions' | 'nothing';
+}
+
+export class RedisReplica implements ReplicaStatus {
+  readonly client: Client;
+  readonly options: Readonly<ReplicaOptions>;
+  readonly #clock: Clock;
+  state: ReplicaStatus['state'] = 'wait_bgsave';
+  /** Of the stream, as it has told. */
+  offset = 0;
+  /** Its connection has ended, or is about to. */
+  gone = false;
+  /** Monotonic time of its last acknowledgement or keepalive, ms. */
+  heardAt: number;
+  /** `client.receivedBytes` at the last liveness check. */
+  #receivedBytes = 0;
+  readonly #tellsPlace: boolean;
+  /** What it gets after the file; null before the file has a state. */
+  #held: Buffer[] | null = null;
+  #heldBytes = 0;
+
+  /** `tellsPlace`: it wants to know where in the stream its copy begins (PSYNC). */
+  constructor(client: Client, options: ReplicaOptions, clock: Clock, tellsPlace: boolean) {
+    this.client = client;
+    this.options = options;
+    this.#clock = clock;
+    this.#tellsPlace = tellsPlace;
+    this.heardAt = clock.monotonic();
+  }
+
+  get host(): string {
+    const { address } = this.options;
+    return address || this.client.remote.replace(/:\d+$/, '').replace(/^\[|\]$/g, '');
+  }
+
+  get port(): number {
+    return this.options.port;
+  }
+
+  get lagSeconds(): number {
+    return Math.floor((this.#clock.monotonic() - this.heardAt) / 1000);
+  }
+
+  /**
+   * Any input counts as a keepalive: a replica sends only newlines while it loads the RDB file.
+   * Clients of the older SYNC command never acknowledge, so they never time out.
+   */
+  hasTimedOut(now: number, timeoutMs: number): boolean {
+    if (this.client.receivedBytes > this.#receivedBytes) this.heardAt = now;
+    this.#receivedBytes = this.client.receivedBytes;
+    return this.state === 'online' && this.#tellsPlace && now - this.heardAt > timeoutMs;
+  }
+
+  /** Its file has the state at this offset of a stream. */
+  begin(id: string, offset: number): void {
+    this.offset = offset;
+    this.#held = [];
+    if (this.#tellsPlace) this.client.push(new SimpleString(`FULLRESYNC ${id} ${offset}`));
+  }
+
+  /** It has everything up to this offset but the bytes that it gets now. */
+  goOn(id: string, offset: number, missing: readonly Buffer[]): void {
+    const { client, options } = this;
+    this.offset = offset;
+    this.state = 'online';
+    client.push(new SimpleString(options.knowsIds ? `CONTINUE ${id}` : 'CONTINUE'));
+    client.sendBytes(missing);
+  }
+
+  /** The next bytes of the stream. `heldMax`: how many may wait for it; 0 for no limit. */
+  send(parts: readonly Buffer[], heldMax: number): void {
+    if (this.state === 'online') {
+      this.client.sendBytes(parts);
+      return;
+    }
+    if (this.#held === null) return;
+    this.#held.push(...parts);
+    this.#hold(parts.reduce((sum, { length }) => sum + length, 0));
+    if (heldMax === 0 || this.#heldBytes <= heldMax) return;
+    this.client.disconnect(
+      'is a replica, and more was written during its full copy than client-output-buffer-limit allows',
+    );
+  }
+
+  /** Sends the file, then what was held. `silentMax`: ms in which it has to take something. */
+  async copy(file: KeyFile, silentMax: number): Promise<void> {
+    const { client } = this;
+    this.state = 'send_bulk';
+    client.sendBytes([Buffer.from(`$${file.bytes}\r\n`)]);
+    for (let at = 0; at < file.bytes && !this.gone; ) {
+      const chunk = await file.read(at, CHUNK_BYTES);
+      at += chunk.length;
+      client.sendBytes([chunk]);
+      let unsent = client.outputBytes;
+      while (unsent > UNSENT_MAX && !this.gone) {
+        const before = unsent;
+        await waitUntil(this.#clock, silentMax, () => this.gone || client.outputBytes < before);
+        unsent = client.outputBytes;
+        if (unsent === before) client.disconnect('is a replica that does not take its RDB file');
+      }
+    }
+    if (this.gone) return;
+    if (this.options.wantsFileOnly) {
+      client.close('soon');
+      return;
+    }
+    this.state = 'online';
+    this.heardAt = this.#clock.monotonic();
+    client.sendBytes(this.#held!);
+    this.#held = null;
+    this.#hold(-this.#heldBytes);
+  }
+
+  #hold(bytes: number): void {
+    this.#heldBytes += bytes;
+    this.client.featureBytes += bytes;
+  }
+
+  /** It has been promised a file and gets none. Replicas write the reason to their logs. */
+  fail(why: string): void {
+    this.gone = true;
+    this.client.push(new ErrorReply(`ERR no copy of the data: ${why}`));
+    this.client.close('soon');
+  }
+}

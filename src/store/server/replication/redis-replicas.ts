@@ -1,0 +1,229 @@
+// The servers that follow this node by SYNC and PSYNC. Any member can have some. Without them, and
+// some time after the last one has left, nothing is recorded.
+
+import { sha1Hex } from '../../../base/sha1.js';
+import type { Timer } from '../../../platform/clock.js';
+import { functionsRdb } from '../../commands/keys/dump.js';
+import type { Client } from '../client.js';
+import type { Replication, Server } from '../server.js';
+import { RedisReplica, type ReplicaOptions } from './redis-replica.js';
+import { ReplicationStream } from './replication-stream.js';
+
+const byServer = new WeakMap<Server, RedisReplicas>();
+
+const CHECK_MS = 1000;
+/** Replicas that wait for their file are sent these, which they pass over. */
+const SIGN_OF_LIFE = [Buffer.from('\n')];
+
+export class RedisReplicas implements Replication {
+  readonly #server: Server;
+  readonly #replicas = new Map<Client, RedisReplica>();
+  /** Before their SYNC. */
+  readonly #options = new WeakMap<Client, ReplicaOptions>();
+  #stream: ReplicationStream;
+  /** Streams so far. */
+  #count = 0;
+  #timer: Timer | null = null;
+  /** Monotonic ms. */
+  #pingedAt = 0;
+  #neededAt = 0;
+  #copying = false;
+
+  static of(server: Server): RedisReplicas {
+    let found = byServer.get(server);
+    if (found === undefined) {
+      found = new RedisReplicas(server);
+      byServer.set(server, found);
+    }
+    return found;
+  }
+
+  private constructor(server: Server) {
+    this.#server = server;
+    this.#stream = this.#newStream();
+    server.onClientClosed((client) => {
+      const replica = this.#replicas.get(client);
+      if (replica !== undefined) replica.gone = true;
+      this.#replicas.delete(client);
+    });
+    server.onGap(() => this.#lost('this node may have missed writes'));
+  }
+
+  // For INFO and ROLE.
+
+  get id(): string {
+    return this.#stream.id;
+  }
+
+  get offset(): number {
+    return this.#stream.offset;
+  }
+
+  get keptBytes(): number {
+    return this.#stream.keptBytes;
+  }
+
+  get replicas(): readonly RedisReplica[] {
+    return [...this.#replicas.values()].filter(({ options }) => !options.wantsFileOnly);
+  }
+
+  // Commands.
+
+  optionsOf(client: Client): ReplicaOptions {
+    const known = this.#options.get(client);
+    if (known !== undefined) return known;
+    const options: ReplicaOptions = {
+      port: 0,
+      address: '',
+      knowsIds: false,
+      isValkey: false,
+      wantsFileOnly: false,
+      contents: 'all',
+    };
+    this.#options.set(client, options);
+    return options;
+  }
+
+  /** REPLCONF ACK. */
+  acknowledged(client: Client, offset: number): void {
+    const replica = this.#replicas.get(client);
+    if (replica === undefined) return;
+    replica.offset = offset;
+    replica.heardAt = this.#server.clock.monotonic();
+  }
+
+  /**
+   * The client is a replica from now on. `from`: what it has of a stream; null if it needs a copy.
+   * `tellsPlace`: see RedisReplica.
+   */
+  add(client: Client, from: { id: string; offset: number } | null, tellsPlace: boolean): void {
+    const options = this.optionsOf(client);
+    const replica = new RedisReplica(client, options, this.#server.clock, tellsPlace);
+    if (options.contents !== 'all') {
+      this.#sendWithoutKeys(replica);
+      return;
+    }
+    this.#record();
+    this.#flush();
+    Object.assign(client, { isReplica: true, replyMode: 'off', noEvict: true });
+    this.#replicas.set(client, replica);
+    const missing = from?.id === this.id ? this.#stream.after(from.offset) : null;
+    if (missing === null) void this.#copyAll();
+    else replica.goOn(this.id, from!.offset, missing);
+  }
+
+  /** Serves `redis-cli --functions-rdb`. The file is small enough to build in memory. */
+  #sendWithoutKeys(replica: RedisReplica): void {
+    const { client, options } = replica;
+    const libraries = this.#server.group.machine.scripting?.functions.libraries ?? [];
+    const wanted = options.contents === 'functions' ? libraries : [];
+    const file = functionsRdb(wanted.map(({ code }) => code));
+    Object.assign(client, { isReplica: true, replyMode: 'off' });
+    replica.begin(this.id, this.offset);
+    client.sendBytes([Buffer.from(`$${file.length}\r\n`), file]);
+    client.close('soon');
+  }
+
+  /** One file for all replicas of a kind that wait for one. */
+  async #copyAll(): Promise<void> {
+    if (this.#copying) return;
+    this.#copying = true;
+    for (let waiting = this.#waiting; waiting.length > 0; waiting = this.#waiting) {
+      try {
+        const { isValkey } = waiting[0]!.options;
+        const file = await this.#server.group.writeKeys(isValkey, () => {
+          waiting = this.#waiting.filter(({ options }) => options.isValkey === isValkey);
+          this.#flush();
+          this.#stream.beginAnew();
+          for (const replica of waiting) replica.begin(this.id, this.offset);
+        });
+        const copies = waiting.map((each) => each.copy(file, this.#milliseconds('repl-timeout')));
+        void Promise.allSettled(copies).then(() => file.remove());
+      } catch (error) {
+        const why = error instanceof Error ? error.message : String(error);
+        for (const replica of waiting) replica.fail(why);
+      }
+    }
+    this.#copying = false;
+  }
+
+  get #waiting(): readonly RedisReplica[] {
+    return [...this.#replicas.values()].filter(
+      ({ state, gone }) => state === 'wait_bgsave' && !gone,
+    );
+  }
+
+  // The stream.
+
+  #record(): void {
+    const { clock, group } = this.#server;
+    this.#neededAt = clock.monotonic();
+    if (this.#server.replication !== null) return;
+    group.machine.tellEffects(this.#stream);
+    this.#server.replication = this;
+    this.#timer = clock.every(CHECK_MS, () => this.#check());
+  }
+
+  /** A replica that comes back afterwards needs a new copy. */
+  #stop(): void {
+    this.#server.group.machine.tellEffects(null);
+    this.#server.replication = null;
+    this.#timer?.cancel();
+    this.#stream = this.#newStream();
+  }
+
+  #lost(why: string): void {
+    if (this.#server.replication === null) return;
+    for (const { client } of this.#replicas.values()) {
+      client.disconnect(`is a replica and needs a new copy: ${why}`);
+    }
+    this.#stop();
+  }
+
+  #newStream(): ReplicationStream {
+    const { clock, instruments, settings } = this.#server;
+    const id = sha1Hex(`${instruments.identity.runId} ${++this.#count}`);
+    const stream = new ReplicationStream(id, (cause) =>
+      settings.text(`lazyfree-lazy-${cause}`) === 'yes' ? 'UNLINK' : 'DEL',
+    );
+    stream.onFirst = () => clock.endOfTurn(() => this.#flush());
+    // Not while an entry is applied.
+    stream.onLost = (why) =>
+      clock.endOfTurn(() => {
+        if (stream === this.#stream) this.#lost(why);
+      });
+    return stream;
+  }
+
+  #flush(): void {
+    const { settings } = this.#server;
+    const parts = this.#stream.take(Number(settings.text('repl-backlog-size')));
+    if (parts.length === 0) return;
+    const { hard } = settings.values.clientOutputBufferLimit.slave;
+    for (const replica of this.#replicas.values()) replica.send(parts, hard);
+  }
+
+  #check(): void {
+    const now = this.#server.clock.monotonic();
+    const silentMax = this.#milliseconds('repl-timeout');
+    for (const replica of this.#replicas.values()) {
+      const { client, state } = replica;
+      if (state === 'wait_bgsave') client.sendBytes(SIGN_OF_LIFE);
+      if (replica.hasTimedOut(now, silentMax)) {
+        client.disconnect('is a replica that has not answered for repl-timeout');
+      }
+    }
+    if (this.#replicas.size > 0) {
+      this.#neededAt = now;
+      if (now - this.#pingedAt < this.#milliseconds('repl-ping-replica-period')) return;
+      this.#pingedAt = now;
+      this.#stream.ping();
+    } else if (now - this.#neededAt > this.#milliseconds('repl-backlog-ttl')) {
+      this.#stop();
+    }
+  }
+
+  #milliseconds(parameter: string): number {
+    return 1000 * Number(this.#server.settings.text(parameter));
+  }
+}

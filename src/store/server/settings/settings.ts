@@ -1,0 +1,160 @@
+// The present value of every parameter of CONFIG, and changing them: all pairs of one SET or none.
+
+import { OperationalError } from '../../../base/errors.js';
+import { globMatches } from '../../../base/glob.js';
+import { isWildcard } from '../../../config/endpoint.js';
+import { REDACTED } from '../../../config/kinds.js';
+import { ConfigError, Wrong } from '../../../config/problem.js';
+import { namesOf, type Setting } from '../../../config/setting.js';
+import { ATLASD, type AtlasValues, atlasSettings } from '../../settings/atlas-settings.js';
+import type { Config } from '../../settings/load.js';
+
+/** Also by alias, in the order in which CONFIG GET lists them. */
+const BY_NAME: ReadonlyMap<string, Setting> = new Map(
+  [...Object.values<Setting>(atlasSettings), ...ATLASD.redisRows]
+    .filter((row) => row.set !== undefined)
+    .flatMap((row) => namesOf(row).map((name) => [name, row] as const)),
+);
+const KEYS: ReadonlyMap<Setting, string> = new Map(
+  Object.entries<Setting>(atlasSettings).map(([key, row]) => [row, key]),
+);
+
+const OTHERS = ATLASD.redisRows.map((row) => [row, row.kind.parse(row.fallback)] as const);
+
+/** The parameter with this name or alias, in any case. */
+export function parameter(name: string): Setting | undefined {
+  return BY_NAME.get(name.toLowerCase());
+}
+
+export interface Change {
+  readonly row: Setting;
+  readonly value: unknown;
+}
+
+/** `changed`: the rows of the values that change or have changed. */
+type Listener = (values: AtlasValues, changed: readonly Setting[]) => void;
+
+export class Settings {
+  /** Replaced as a whole by each change. */
+  values: AtlasValues;
+  /** Of parameters that have no row in atlasSettings. */
+  readonly #others = new Map(OTHERS);
+  readonly #checks: Listener[] = [];
+  readonly #listeners: Listener[] = [];
+
+  constructor(values: AtlasValues & Pick<Config, 'parameters' | 'bind'>) {
+    this.values = values;
+    for (const [row, value] of values.parameters) this.#others.set(row, value);
+    const { host, port } = values.listen;
+    this.#others.set(parameter('port')!, port);
+    const all = values.bind.map((each) => (each.isOptional ? `-${each.host}` : each.host));
+    const only = isWildcard(host) ? '*' : host;
+    this.#others.set(parameter('bind')!, all.length > 1 ? all.join(' ') : only);
+  }
+
+  /** CONFIG GET: names and texts that a glob pattern matches, aliases too. */
+  matching(pattern: string): [name: string, text: string][] {
+    const lower = pattern.toLowerCase();
+    return [...BY_NAME]
+      .filter(([name, row]) => name === lower || (row.hidden !== true && globMatches(lower, name)))
+      .map(([name, row]) => [name, this.#textOf(row)]);
+  }
+
+  /** What CONFIG GET says of the parameter `name`. */
+  text(name: string): string {
+    return this.#textOf(parameter(name)!);
+  }
+
+  /** `run` gets the values before CONFIG SET, and may throw an OperationalError to refuse them. */
+  onCheck(run: Listener): void {
+    this.#checks.push(run);
+  }
+
+  /** `run` is called after each change, before CONFIG SET answers. */
+  onChange(run: Listener): void {
+    this.#listeners.push(run);
+  }
+
+  /**
+   * What CONFIG SET asks for, or the error it answers, letter for letter as Redis puts it. `pairs`
+   * alternates name and text.
+   */
+  check(pairs: readonly string[]): readonly Change[] | string {
+    const names = pairs.filter((_, at) => at % 2 === 0);
+    const unknown = names.find((name) => parameter(name) === undefined);
+    if (unknown !== undefined) {
+      return `ERR Unknown option or number of arguments for CONFIG SET - '${unknown}'`;
+    }
+    const changes: Change[] = [];
+    for (const [at, name] of names.entries()) {
+      const row = parameter(name)!;
+      const value = this.#read(row, pairs[at * 2 + 1]!, changes);
+      if (value instanceof Wrong) {
+        return `ERR CONFIG SET failed (possibly related to argument '${name}') - ${value.redis}`;
+      }
+      changes.push({ row, value });
+    }
+    return this.#refusal(changes) ?? changes;
+  }
+
+  apply(changes: readonly Change[]): void {
+    for (const { row, value } of changes) {
+      if (!KEYS.has(row)) this.#others.set(row, value);
+    }
+    this.values = this.#valuesAfter(changes);
+    const rows = changes.map(({ row }) => row);
+    for (const run of this.#listeners) run(this.values, rows);
+  }
+
+  #valuesAfter(changes: readonly Change[]): AtlasValues {
+    const own = changes.filter(({ row }) => KEYS.has(row));
+    const changed = Object.fromEntries(own.map(({ row, value }) => [KEYS.get(row), value]));
+    return { ...this.values, ...changed };
+  }
+
+  #refusal(changes: readonly Change[]): string | null {
+    const rows = changes.map(({ row }) => row);
+    try {
+      for (const run of this.#checks) run(this.#valuesAfter(changes), rows);
+      return null;
+    } catch (error) {
+      if (error instanceof OperationalError) return `ERR CONFIG SET failed - ${error.message}`;
+      throw error;
+    }
+  }
+
+  /**
+   * Takes over these rows, and all secrets, of a configuration that was read again. Throws a
+   * ConfigError if a value is refused; then nothing has changed.
+   */
+  reload(values: AtlasValues, rows: readonly Setting[]): void {
+    const changes = [...KEYS]
+      .filter(([row]) => row.secret === true || rows.includes(row))
+      .map(([row, key]) => ({ row, value: values[key as keyof AtlasValues] as unknown }));
+    const refusal = this.#refusal(changes);
+    if (refusal !== null) throw new ConfigError([refusal.replace(/^ERR CONFIG SET failed - /, '')]);
+    this.apply(changes);
+  }
+
+  #textOf(row: Setting): string {
+    const text = row.kind.formatRedis(this.#valueOf(row));
+    return row.secret === true && text !== '' ? REDACTED : text;
+  }
+
+  #read(row: Setting, text: string, changes: readonly Change[]): unknown {
+    const isSame = row.secret !== true && text === this.#textOf(row);
+    if (isSame && (row.set === 'start' || row.set === 'protected')) return this.#valueOf(row);
+    if (row.set === 'start') return new Wrong("can't set immutable config");
+    if (row.set === 'protected') return new Wrong("can't set protected config");
+    if (changes.some((other) => other.row === row)) return new Wrong('duplicate parameter');
+    const before = this.#valueOf(row);
+    const value = row.kind.parseRedis(text, before);
+    const isFixed = row.fixed !== undefined && !(value instanceof Wrong);
+    return isFixed && value !== before ? new Wrong(row.fixed) : value;
+  }
+
+  #valueOf(row: Setting): unknown {
+    const key = KEYS.get(row);
+    return key === undefined ? this.#others.get(row) : this.values[key as keyof AtlasValues];
+  }
+}

@@ -1,0 +1,127 @@
+// Gives this group slots that nobody serves: those of the backup that it was restored from, or
+// those of a group that has ended for good. All groups that answer first say what they know.
+
+import { formatSlots, SLOTS } from '../../../base/key-slot.js';
+import { type Endpoint, formatEndpoint } from '../../../config/endpoint.js';
+import { SlotMap } from '../../machine/sharding/slot-map.js';
+import type { GroupsHost, News } from './host.js';
+import { Refused } from './link.js';
+
+/** More changes of owners than the others may have missed before a group ended. */
+const MISSED_MAX = 1000;
+
+export interface Claim {
+  /** Null: all that the group had from whose backup this one comes. */
+  readonly slots: readonly number[] | null;
+  /** Groups that do not answer have ended for good. */
+  readonly force: boolean;
+  /** A node of a group that this one may not know, as another one that was restored. */
+  readonly with: Endpoint | null;
+}
+
+/** Resolves with the slots. Rejects with a sentence for the operator. */
+export async function claimSlots(groups: GroupsHost, claim: Claim): Promise<string> {
+  if (claim.with !== null) await groups.meet(claim.with);
+  const refusals = new Map<string, Refused>();
+  const answers = await askAll(groups, refusals);
+  const { slots, place } = groups;
+  const addressOf = (id: string): string => formatEndpoint(slots.map!.groups.get(id)!.members[0]!);
+  const silent = [...answers].find(([id, news]) => news === null && id !== slots.former);
+  if (silent !== undefined && !claim.force) {
+    const refusal = refusals.get(silent[0]);
+    const [state, remedy] =
+      refusal === undefined
+        ? ['does not answer', 'start it']
+        : [`runs but answers ${refusal.code}`, 'try again'];
+    throw new Refused(
+      `ERR the group at ${addressOf(silent[0])} ${state}, and may serve these slots: ` +
+        `${remedy}, or add FORCE (helios-cli: --force) if it has ended for good`,
+    );
+  }
+  const missing = claim.with === null ? undefined : missingBackup(slots.former, answers);
+  if (missing !== undefined && claim.slots === null) {
+    throw new Refused(
+      `ERR the backup of the shard at ${addressOf(missing)} may have newer keys of these slots: ` +
+        'restore it and repeat the claim WITH its new address (helios-cli: --with). If it has no ' +
+        'backup, repeat the claim without WITH',
+    );
+  }
+  const latest = latestOf(slots.map!, answers.values());
+  const isFormer = (slot: number): boolean => ['', slots.former].includes(latest.ownerOf(slot));
+  const wanted = claim.slots ?? Array.from({ length: SLOTS }, (_, slot) => slot).filter(isFormer);
+  if (wanted.length === 0) throw new Refused('ERR all slots have an owner: see GROUPS LIST');
+  const served = wanted.find((slot) => answers.get(latest.ownerOf(slot)));
+  if (served !== undefined) {
+    throw new Refused(
+      `ERR the group at ${addressOf(latest.ownerOf(served))} serves some of these slots: end it ` +
+        'first, or let it keep them',
+    );
+  }
+  const text = formatSlots(wanted);
+  await groups.write('claim', place.id, String(latest.lastEpoch + MISSED_MAX), text);
+  groups.logger.info('Slots claimed', { slots: wanted.length });
+  const living = [...answers.keys()].filter((id) => answers.get(id));
+  await Promise.allSettled(living.map((id) => groups.exchangeNews(id)));
+  return text;
+}
+
+/** Also the groups that only others know. Null for those that refuse, or do not answer. */
+async function askAll(
+  groups: GroupsHost,
+  refusals: Map<string, Refused>,
+): Promise<ReadonlyMap<string, News | null>> {
+  const ask = (id: string): Promise<News | null> =>
+    groups.exchangeNews(id).catch((error: Error) => {
+      const reason = error.cause ?? error;
+      if (reason instanceof Refused) refusals.set(id, reason);
+      return null;
+    });
+  const answers = new Map<string, News | null>();
+  const known = groups.slots.map!.groups;
+  for (let left = [...known.keys()]; left.length > 0; ) {
+    const asked = await Promise.all(left.map(ask));
+    for (const [at, id] of left.entries()) answers.set(id, asked[at]!);
+    for (const place of asked.flatMap((news) => news?.others ?? [])) {
+      const isNew = place.id !== groups.place.id && !known.has(place.id);
+      if (isNew) await groups.write('group', JSON.stringify(place));
+    }
+    left = [...known.keys()].filter((id) => !answers.has(id));
+  }
+  return answers;
+}
+
+/**
+ * When only restored shards answer, none of them knows of the migrations since its backup. Returns
+ * a lost shard that none of them was restored from.
+ */
+function missingBackup(
+  former: string,
+  answers: ReadonlyMap<string, News | null>,
+): string | undefined {
+  const restored = [
+    former,
+    ...[...answers.values()].flatMap((news) => (news ? [news.former] : [])),
+  ];
+  if (!restored.every(Boolean)) return undefined;
+  return [...answers.keys()].find((id) => answers.get(id) === null && !restored.includes(id));
+}
+
+/**
+ * The latest known owner of each slot. A restored shard counts as the owner of the slots in its
+ * backup even before it claims them, so the newer copy of a slot wins in any order of claims.
+ */
+function latestOf(own: SlotMap, answers: Iterable<News | null>): SlotMap {
+  const latest = new SlotMap(own.dump());
+  for (const news of answers) {
+    if (news === null) continue;
+    for (const [from, to, group, epoch] of news.map) {
+      for (let slot = from; slot <= to; slot++) {
+        const isLater = epoch > latest.epochOf(slot);
+        const isNamed = epoch === latest.epochOf(slot) && latest.ownerOf(slot) === '';
+        if (isLater) latest.set(slot, group || news.place.id, epoch);
+        else if (isNamed) latest.set(slot, group, epoch);
+      }
+    }
+  }
+  return latest;
+}

@@ -1,0 +1,139 @@
+// Propagates users, settings and functions (machine/sharding/common-state.ts) to the other shards. The owner
+// of slot 0 sends each change at once. Any other shard steps in if a shard stays behind it, because
+// the owner may be unreachable or lost.
+
+import { sha256 } from '../../../platform/checksum.js';
+import {
+  COMMON_SECTIONS_LEVEL,
+  SECTIONS,
+  type Section,
+} from '../../machine/sharding/common-state.js';
+import { COMMON_SLOT } from '../../machine/sharding/slots.js';
+import type { GroupsHost, News } from './host.js';
+import type { ShardTasks } from './tasks.js';
+
+/** Well below the smallest proto-max-bulk-len and client-query-buffer-limit. */
+const CHUNK_BYTES = 256 * 1024;
+/** The head start of the owner of slot 0. */
+const RELAY_AFTER_MS = 1000;
+/** A shard that has not been level with the owner for this long asks the owner why. */
+const CHECK_AFTER_MS = 3000;
+
+export function versionIn({ sections, common }: News, section: Section): number {
+  return sections?.versions[section] ?? common[0];
+}
+
+export class CommonSync {
+  readonly #host: GroupsHost;
+  readonly #tasks: ShardTasks;
+  readonly #heard: ReadonlyMap<string, News>;
+  /** By shard: since when it has been behind this one, in monotonic ms. */
+  readonly #behindSince = new Map<string, number>();
+  /** The owner's version that this shard has to reach next, and when it was announced. */
+  #goal: { readonly news: News | undefined; readonly at: number } | null = null;
+
+  /** `heard`: the latest news of each shard. */
+  constructor(host: GroupsHost, tasks: ShardTasks, heard: ReadonlyMap<string, News>) {
+    this.#host = host;
+    this.#tasks = tasks;
+    this.#heard = heard;
+  }
+
+  /** The leader calls it regularly. */
+  tick(now: number): void {
+    const { slots } = this.#host;
+    const owner = slots.commonElsewhere;
+    for (const shard of slots.map!.groups.keys()) {
+      if (shard === owner) this.#watchOwner(owner, now);
+      else this.#update(shard, now);
+    }
+  }
+
+  /** Resolves when the shard has the present state. */
+  async sendAll(shard: string): Promise<void> {
+    for (const section of SECTIONS) await this.#send(shard, section);
+  }
+
+  /** True if this shard has everything that the sender of `news` had. */
+  hasReached(news: News): boolean {
+    const { versions } = this.#host.slots.common;
+    return SECTIONS.every((section) => versions[section] >= versionIn(news, section));
+  }
+
+  #update(shard: string, now: number): void {
+    const { slots } = this.#host;
+    const isOwner = slots.owns(COMMON_SLOT);
+    const news = this.#heard.get(shard);
+    if (isOwner && news?.sections !== undefined && !this.hasReached(news)) this.#overtake(news);
+    // A shard of 0.3.0 gets everything in one message, and fetches it itself if the owner is lost.
+    const legacy: readonly Section[] = isOwner ? ['users'] : [];
+    const outdated = (news?.sections === undefined ? legacy : SECTIONS).filter(
+      (section) => news === undefined || versionIn(news, section) < slots.common.versions[section],
+    );
+    if (outdated.length === 0) {
+      this.#behindSince.delete(shard);
+      return;
+    }
+    const since = this.#behindSince.get(shard) ?? now;
+    this.#behindSince.set(shard, since);
+    if (!isOwner && now - since < RELAY_AFTER_MS) return;
+    for (const section of outdated) {
+      this.#tasks.attempt(section, shard, () => this.#send(shard, section));
+    }
+  }
+
+  async #send(shard: string, section: Section): Promise<void> {
+    const host = this.#host;
+    const { common } = host.slots;
+    const news = await host.exchangeNews(shard);
+    if (versionIn(news, section) >= common.versions[section]) return;
+    const version = String(common.versions[section]);
+    if (news.sections === undefined) {
+      await host.tell(shard, 'adopt', String(common.version), common.dump());
+    } else if (
+      section === 'functions' &&
+      news.sections.functionsDigest === common.functionsDigest
+    ) {
+      await host.tell(shard, 'common', 'same-functions', version, common.functionsDigest);
+    } else {
+      const text = common.dump(section);
+      const head = [section, version, sha256(text)];
+      for (let at = 0; at < text.length; at += CHUNK_BYTES) {
+        const chunk = text.slice(at, at + CHUNK_BYTES);
+        await host.tell(shard, 'common', ...head, String(at), String(text.length), chunk);
+      }
+    }
+  }
+
+  /**
+   * After a restore, another shard can have a higher version than the new owner of slot 0. It would
+   * ignore the owner's changes, so the owner continues above that version.
+   */
+  #overtake(news: News): void {
+    const host = this.#host;
+    const isRecognised = news.map.some(
+      ([from, , id]) => from === COMMON_SLOT && id === host.slots.self,
+    );
+    if (!isRecognised || host.server.group.machine.level < COMMON_SECTIONS_LEVEL) return;
+    const version = Math.max(...SECTIONS.map((section) => versionIn(news, section)));
+    this.#tasks.attempt('users', news.place.id, async () => {
+      await host.write('common', 'overtake', String(version));
+      host.logger.warn('Replacing newer users and functions of another shard after a restore', {
+        shard: news.place.id,
+      });
+    });
+  }
+
+  #watchOwner(owner: string, now: number): void {
+    const news = this.#heard.get(owner);
+    this.#goal ??= { news, at: now };
+    const goal = this.#goal.news;
+    const isMet = news !== undefined && (this.hasReached(goal ?? news) || this.hasReached(news));
+    if (isMet && news !== goal) this.#goal = { news, at: now };
+    if (now - this.#goal.at < CHECK_AFTER_MS) return;
+    this.#tasks.attempt('receive', owner, async () => {
+      if (this.hasReached(await this.#host.exchangeNews(owner))) return;
+      throw new Error('its latest changes have not arrived');
+    });
+  }
+}

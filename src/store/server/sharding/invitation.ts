@@ -1,0 +1,56 @@
+// Hands the shard secrets to a shard that is being added (GROUPS ADD, GROUPS JOIN).
+
+import { isHex256 } from '../../machine/sharding/shard-secrets.js';
+import type { ShardSecret } from './keyring.js';
+import { Refused } from './link.js';
+import type { Groups } from './shards.js';
+
+/** Sent along with GROUPS JOIN. It must never enter a log. */
+export interface InvitationSecrets {
+  readonly acceptsFounding: boolean;
+  readonly valid: readonly ShardSecret[];
+}
+
+/**
+ * `canSeal`: the new shard has the feature level. Undefined if the founding secret is all it needs.
+ */
+export async function secretsForInvitation(
+  groups: Groups,
+  canSeal: boolean,
+): Promise<InvitationSecrets | undefined> {
+  const { keyring } = groups;
+  const { secrets, map } = groups.slots;
+  if (canSeal && keyring.isSupported && map!.groups.size === 0 && keyring.newest === null) {
+    await groups.write('secret', 'retire-founding');
+    await keyring.create();
+  }
+  if (secrets.acceptsFounding && secrets.valid.length === 0) return undefined;
+  if (!canSeal) throw new Refused('ERR the new shard runs an older version: upgrade it first');
+  if (keyring.newest === null) {
+    throw new Refused('ERR this node does not have the shard secret: see helios-cli doctor');
+  }
+  return { acceptsFounding: secrets.acceptsFounding, valid: keyring.held };
+}
+
+export function isShardSecret(value: unknown): value is ShardSecret {
+  const { generation, text } = (value ?? {}) as Record<string, unknown>;
+  const isCount = Number.isSafeInteger(generation) && Number(generation) > 0;
+  return isCount && typeof text === 'string' && isHex256(text);
+}
+
+function areSecrets(value: unknown): value is InvitationSecrets {
+  const { acceptsFounding, valid } = (value ?? {}) as Record<string, unknown>;
+  return typeof acceptsFounding === 'boolean' && Array.isArray(valid) && valid.every(isShardSecret);
+}
+
+/** Makes this empty shard part of the cluster that has sent `invitation`, a JSON object. */
+export async function acceptInvitation(groups: Groups, invitation: string): Promise<void> {
+  const { secrets, ...facts } = JSON.parse(invitation) as Record<string, unknown>;
+  if (secrets !== undefined && !(areSecrets(secrets) && groups.keyring.isSupported)) {
+    throw new Refused('ERR this shard cannot use the secrets of the invitation');
+  }
+  await groups.write('join', JSON.stringify({ ...facts, self: groups.place.id }));
+  if (secrets === undefined) return;
+  if (!secrets.acceptsFounding) await groups.write('secret', 'retire-founding');
+  for (const secret of secrets.valid) await groups.keyring.store(secret);
+}

@@ -1,0 +1,186 @@
+// A connection to a member of another group, by the port for clients: one question after another.
+// Both sides prove that they know the secret of the groups, and neither sends it.
+
+import { reasonOf } from '../../../base/errors.js';
+import { hmac, sameText } from '../../../platform/checksum.js';
+import type { Clock, Timer } from '../../../platform/clock.js';
+import type { Connection, Net } from '../../../platform/net.js';
+import { encodeCommand } from '../../resp/request.js';
+
+export type Connector = Pick<Net, 'connect'>;
+
+/** Without an answer for so long the connection ends. */
+export const ANSWER_MS_MAX = 3000;
+
+/** The other side has refused what it was asked. Its text is that of the error reply. */
+export class Refused extends Error {
+  /** The first word. */
+  get code(): string {
+    return this.message.split(' ', 1)[0]!;
+  }
+}
+
+export interface LinkSecrets {
+  /** Identifies the cluster. It grants access only if it is also in `accepted`. */
+  readonly founding: string;
+  /** Newest first. */
+  readonly accepted: readonly string[];
+}
+
+/** The other side belongs to this cluster, but no secret is valid on both sides. */
+export class NoSharedSecret extends Error {
+  readonly shard: string;
+  /** The generation of its newest secret. */
+  readonly generation: number;
+
+  constructor(shard: string, generation: number) {
+    super('it shares no secret with this shard');
+    this.shard = shard;
+    this.generation = generation;
+  }
+}
+
+interface Question {
+  readonly resolve: (text: string) => void;
+  readonly reject: (error: Error) => void;
+  readonly timer: Timer;
+}
+
+export class GroupLink {
+  closed = false;
+  #onEnd: () => void = () => {};
+  #take = (chunk: Buffer): void => {
+    this.#received = Buffer.concat([this.#received, chunk]);
+    this.#read();
+  };
+  readonly #clock: Clock;
+  readonly #answerMs: number;
+  readonly #connection: Connection;
+  readonly #questions: Question[] = [];
+  #received = Buffer.alloc(0);
+  /** Until the connection is open. */
+  #unsent: Buffer[] | null = [];
+
+  constructor(
+    net: Connector,
+    clock: Clock,
+    to: { host: string; port: number },
+    answerMs = ANSWER_MS_MAX,
+  ) {
+    this.#clock = clock;
+    this.#answerMs = answerMs;
+    this.#connection = net.connect(to, () => {
+      for (const bytes of this.#unsent ?? []) this.#connection.write(bytes);
+      this.#unsent = null;
+    });
+    this.#connection.onData((chunk) => this.#take(chunk));
+    this.#connection.onClose((error) => this.#end(error ?? new Error('the connection ended')));
+  }
+
+  /** Resolves with the text of the reply. Rejects with Refused, or if the connection ends. */
+  ask(...words: readonly string[]): Promise<string> {
+    return new Promise((resolve, reject) => {
+      if (this.closed) {
+        reject(new Error('the connection has ended'));
+        return;
+      }
+      const timer = this.#clock.after(this.#answerMs, () => {
+        this.#end(new Error(`no answer for ${this.#answerMs / 1000} s`));
+      });
+      this.#questions.push({ resolve, reject, timer });
+      const bytes = encodeCommand(words);
+      if (this.#unsent === null) this.#connection.write(bytes);
+      else this.#unsent.push(bytes);
+    });
+  }
+
+  /** From now on `take` gets what the other side sends, and write() replaces ask(). */
+  pass(take: (chunk: Buffer) => void): void {
+    this.#take = take;
+  }
+
+  write(bytes: Buffer): void {
+    this.#connection.write(bytes);
+  }
+
+  /** `self` and `other`: the ids of the groups; null for any. `nonce`: random. */
+  async prove(
+    self: string,
+    other: string | null,
+    secrets: LinkSecrets,
+    nonce: string,
+  ): Promise<void> {
+    const hello = await this.ask('GROUPS', 'HELLO', self, nonce);
+    const [theirs = '', proof = '', id = '', generation, ...proofs] = hello.split(' ');
+    const answerFor = (secret: string): string => proofOf(secret, 'answer', id, nonce, theirs);
+    if (!sameText(proof, answerFor(secrets.founding))) {
+      throw new Error('it does not know the secret of these groups');
+    }
+    if (other !== null && id !== other) throw new Error('it is a node of another group');
+    // A node of 0.3.0 knows the founding secret only.
+    const offered = generation === undefined ? [proof] : proofs;
+    const secret = secrets.accepted.find((each) => {
+      const expected = answerFor(each);
+      return offered.some((answer) => sameText(answer, expected));
+    });
+    if (secret === undefined) throw new NoSharedSecret(id, Number(generation ?? 0));
+    await this.ask('GROUPS', 'PROVE', proofOf(secret, 'question', self, theirs, nonce));
+  }
+
+  /** `run` is called when the connection ends, or now if it has. */
+  onEnd(run: () => void): void {
+    this.#onEnd = run;
+    if (this.closed) run();
+  }
+
+  /** Closes the link once the requests that are under way have been answered. */
+  drain(): void {
+    const close = (): void => this.close();
+    this.ask('PING').then(close, close);
+  }
+
+  close(): void {
+    this.#end(new Error('the connection was closed'));
+  }
+
+  #end(error: Error): void {
+    if (this.closed) return;
+    this.closed = true;
+    this.#connection.destroy();
+    for (const { reject, timer } of this.#questions.splice(0)) {
+      timer.cancel();
+      reject(error);
+    }
+    this.#onEnd();
+  }
+
+  /** Replies are a line, or a text with its length before it. */
+  #read(): void {
+    for (;;) {
+      const bytes = this.#received;
+      const end = bytes.indexOf('\r\n');
+      if (end < 0) return;
+      const line = bytes.latin1Slice(0, end);
+      const length = line.startsWith('$') ? Number(line.slice(1)) : -1;
+      const next = end + 2 + (length < 0 ? 0 : length + 2);
+      if (bytes.length < next) return;
+      this.#received = bytes.subarray(next);
+      const question = this.#questions.shift();
+      question?.timer.cancel();
+      const text = length < 0 ? line.slice(1) : bytes.latin1Slice(end + 2, next - 2);
+      if (line.startsWith('-')) question?.reject(new Refused(text));
+      else question?.resolve(text);
+    }
+  }
+}
+
+export function proofOf(secret: string, ...parts: readonly string[]): string {
+  return hmac(secret, JSON.stringify(parts));
+}
+
+/** For a line of the log, or an error reply. */
+export function sentence(error: unknown): string {
+  return reasonOf(error)
+    .replace(/[^\x20-\x7e]/g, '?')
+    .slice(0, 500);
+}

@@ -1,0 +1,125 @@
+// Reconnects a shard that shares no secret with the others: it was restored from a backup, or all
+// of its members lost their keys. No command reveals a secret. Instead this shard logs in to the
+// others with the operator's credentials and gives them a new one.
+
+import { type Endpoint, formatEndpoint } from '../../../config/endpoint.js';
+import { waitUntil } from '../../../platform/wait-until.js';
+import type { GroupPlace } from '../../machine/sharding/slot-map.js';
+import { COMMON_SLOT } from '../../machine/sharding/slots.js';
+import type { News } from './host.js';
+import { type GroupLink, NoSharedSecret, Refused, sentence } from './link.js';
+import type { Groups } from './shards.js';
+
+const CATCH_UP_MS = 30_000;
+
+/** The arguments of AUTH; empty if the other shards need no password. */
+type Login = readonly string[];
+
+/**
+ * Exchanges news with every shard that answers, including those that only other shards know.
+ * Rejects if a shard refuses the login: a claim must not mistake that shard for a lost one.
+ */
+export async function reconnectShards(
+  groups: Groups,
+  login: Login,
+  seed: Endpoint | null,
+): Promise<readonly News[]> {
+  const first = seed === null ? null : await visit(groups, seed, null, login);
+  const answers = first === null ? [] : [first];
+  const visited = new Set([groups.place.id, first?.place.id]);
+  for (;;) {
+    const known = [
+      ...groups.slots.map!.groups.values(),
+      ...answers.flatMap(({ others }) => others),
+    ];
+    const round = known.filter(({ id }) => !visited.has(id));
+    if (round.length === 0) return answers;
+    for (const { id } of round) visited.add(id);
+    // Lost shards are waited for in parallel. Logins take turns, since each may create a secret.
+    const found = await Promise.all(round.map((place) => findMember(groups, place)));
+    for (const [index, at] of found.entries()) {
+      const news = at === null ? null : await visit(groups, at, round[index]!.id, login);
+      if (news !== null) answers.push(news);
+    }
+  }
+}
+
+/** A restored shard must not serve, or hand out, the outdated users of its backup. */
+export async function awaitCommonState(groups: Groups, answers: readonly News[]): Promise<void> {
+  const isCurrent = (): boolean =>
+    groups.slots.owns(COMMON_SLOT) || answers.every((news) => groups.commonSync.hasReached(news));
+  if (await waitUntil(groups.server.clock, CATCH_UP_MS, isCurrent)) return;
+  throw new Refused(
+    'ERR the latest users and functions have not arrived yet: check that the other shards can ' +
+      'reach this one, and try again',
+  );
+}
+
+/** The address of a member that answers, preferably one that needs no login. */
+async function findMember(groups: Groups, { id, members }: GroupPlace): Promise<Endpoint | null> {
+  let needsLogin: Endpoint | null = null;
+  for (const at of members.map((member) => groups.endpointOf(member))) {
+    const link = groups.connect(at);
+    try {
+      await groups.prove(link, id);
+      return at;
+    } catch (error) {
+      if (error instanceof NoSharedSecret) needsLogin ??= at;
+    } finally {
+      link.close();
+    }
+  }
+  return needsLogin;
+}
+
+/** Null if no shard of this cluster answers there. */
+async function visit(
+  groups: Groups,
+  at: Endpoint,
+  shard: string | null,
+  login: Login,
+): Promise<News | null> {
+  const link = groups.connect(at);
+  try {
+    try {
+      await groups.prove(link, shard);
+    } catch (error) {
+      if (!(error instanceof NoSharedSecret) || error.shard === groups.place.id) return null;
+      await shareSecret(groups, link, error, login);
+    }
+    return await groups.exchangeOn(link).catch(() => null);
+  } catch (error) {
+    const isDenied = error instanceof Refused && /^(?:NOAUTH|WRONGPASS|NOPERM)$/.test(error.code);
+    const reason = isDenied
+      ? `needs the credentials of an administrator (${error.code}): add AUTH [username] password ` +
+        '(helios-cli: --shard-user, HELIOS_SHARD_PASSWORD)'
+      : `did not accept a new shard secret: ${sentence(error)}`;
+    throw new Refused(`ERR the shard at ${formatEndpoint(at)} ${reason}`);
+  } finally {
+    link.close();
+  }
+}
+
+async function shareSecret(
+  groups: Groups,
+  link: GroupLink,
+  peer: NoSharedSecret,
+  login: Login,
+): Promise<void> {
+  const { keyring, slots } = groups;
+  if (!keyring.isSupported) throw new Error('upgrade all members of this shard first');
+  if (login.length > 0) await logIn(link, login);
+  // Fails without a valid login, before anything changes here.
+  await link.ask('GROUPS', 'STATUS');
+  const { newest } = keyring;
+  const isUsable = newest !== null && newest.generation > peer.generation;
+  const { generation, text } = isUsable ? newest : await keyring.create(peer.generation);
+  if (slots.secrets.acceptsFounding) await groups.write('secret', 'retire-founding');
+  await link.ask('GROUPS', 'SECRET', String(generation), text);
+  await groups.prove(link, peer.shard);
+}
+
+async function logIn(link: GroupLink, login: Login): Promise<void> {
+  // With a user name, AUTH also succeeds at a shard that has no password.
+  await link.ask('AUTH', ...(login.length === 1 ? ['default', ...login] : login));
+}

@@ -1,0 +1,56 @@
+// Completes a rotation of the shard secret. Every shard that has more than one valid secret offers
+// the newest to all others, and retires the rest once each has confirmed. Any two shards therefore
+// share a secret at all times, and a rotation needs no coordinator.
+
+import { sha256 } from '../../../platform/checksum.js';
+import { COMMON_SLOT } from '../../machine/sharding/slots.js';
+import type { GroupsHost, News } from './host.js';
+import type { Keyring } from './keyring.js';
+import type { ShardTasks } from './tasks.js';
+
+export class SecretRotation {
+  readonly #host: GroupsHost;
+  readonly #keyring: Keyring;
+  readonly #tasks: ShardTasks;
+  /** By shard: the last secret that it has confirmed. */
+  readonly #confirmed = new Map<string, string>();
+
+  constructor(host: GroupsHost, keyring: Keyring, tasks: ShardTasks) {
+    this.#host = host;
+    this.#keyring = keyring;
+    this.#tasks = tasks;
+  }
+
+  /** The leader calls it regularly. `heard`: the latest news of each shard. */
+  tick(heard: ReadonlyMap<string, News>): void {
+    const { slots } = this.#host;
+    const shards = [...slots.map!.groups.keys()];
+    if (slots.secrets.isRotating) {
+      this.#advance(shards);
+    } else if (slots.secrets.acceptsFounding && slots.owns(COMMON_SLOT) && shards.length > 0) {
+      // The founding secret is in every backup, so it is replaced as soon as all are upgraded.
+      const areUpgraded = shards.every((shard) => heard.get(shard)?.sections !== undefined);
+      if (areUpgraded) this.#tasks.attempt('rotation', slots.self, () => this.#keyring.create());
+    }
+  }
+
+  #advance(shards: readonly string[]): void {
+    const host = this.#host;
+    const secret = this.#keyring.newest;
+    if (secret === null) return;
+    const { generation, text } = secret;
+    const pending = shards.filter((shard) => this.#confirmed.get(shard) !== text);
+    for (const shard of pending) {
+      this.#tasks.attempt('rotation', shard, async () => {
+        await host.ask(shard, 'SECRET', String(generation), text);
+        this.#confirmed.set(shard, text);
+      });
+    }
+    if (pending.length > 0) return;
+    this.#tasks.attempt('rotation', host.place.id, async () => {
+      if (!(await this.#keyring.store(secret))) throw new Error('too few members have a copy');
+      await host.write('secret', 'retire-before', sha256(text));
+      host.logger.info('Shard secret rotated', { generation });
+    });
+  }
+}

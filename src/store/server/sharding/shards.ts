@@ -1,0 +1,390 @@
+// The other groups that share the keys. The leader of each group tells the others where its
+// members are and which slots it owns, moves slots to them, and deletes what is left of slots that
+// are gone. While there is only one group nothing of this runs.
+
+import { formatSlots } from '../../../base/key-slot.js';
+import { type Endpoint, formatEndpoint } from '../../../config/endpoint.js';
+import type { Logger } from '../../../observe/logger.js';
+import type { Timer } from '../../../platform/clock.js';
+import { pause } from '../../../platform/deadline.js';
+import type { Entropy } from '../../../platform/entropy.js';
+import type { SealingKey } from '../../../platform/sealed-box.js';
+import { NODE } from '../../machine/acl/users.js';
+import { COMMON_SECTIONS_LEVEL } from '../../machine/sharding/common-state.js';
+import type { GroupPlace, MemberPlace } from '../../machine/sharding/slot-map.js';
+import { COMMON_SLOT, SLOTS_COMMAND, type Slots } from '../../machine/sharding/slots.js';
+import { ErrorReply, type Reply } from '../../resp/reply.js';
+import { OwnWrite } from '../internal-write.js';
+import type { Server } from '../server.js';
+import { CommonSync } from './common-sync.js';
+import { type GroupsHost, type News, ownedBy } from './host.js';
+import { InboundLinks } from './inbound-links.js';
+import { Keyring } from './keyring.js';
+import { type Connector, GroupLink, Refused, sentence } from './link.js';
+import { deleteOldKeys } from './old-keys.js';
+import { SecretRotation } from './secret-rotation.js';
+import { SlotMove } from './slot-migration.js';
+import { roomForMigration } from './target-memory.js';
+import { ShardTasks } from './tasks.js';
+
+export interface GroupsParts {
+  readonly server: Server;
+  /** To the ports for clients of other groups. */
+  readonly net: Connector;
+  /** Those ports are the ones for TLS. */
+  readonly tls: boolean;
+  readonly entropy: Entropy;
+  /** Loads or creates the key that opens this node's copy of the shard secret. */
+  readonly loadKey: () => Promise<SealingKey>;
+  readonly logger: Logger;
+}
+
+const TICK_MS = 50;
+/** Between two exchanges of news with the same group. */
+const NEWS_MS = 1000;
+/** Further messages are lost for the other groups until these have arrived. */
+const RELAYED_MAX = 10_000;
+
+const byServer = new WeakMap<Server, Groups>();
+
+export class Groups implements GroupsHost {
+  readonly logger: Logger;
+  readonly server: Server;
+  readonly slots: Slots;
+  readonly keyring: Keyring;
+  readonly inbound: InboundLinks;
+  readonly tasks: ShardTasks;
+  readonly commonSync: CommonSync;
+  problem = '';
+  cancelled: GroupsHost['cancelled'] = null;
+  readonly #rotation: SecretRotation;
+  readonly #parts: GroupsParts;
+  /** By group. */
+  readonly #links = new Map<string, Promise<GroupLink>>();
+  readonly #toldAt = new Map<string, number>();
+  /** Names of the work that is under way. */
+  readonly #running = new Set<string>();
+  /** By shard: its latest news. */
+  readonly #heard = new Map<string, News>();
+  /** ShardSecrets.oldestId when the links were opened. */
+  #oldestSecret = '';
+  /** When the keyring is checked next, in monotonic ms. */
+  #keyringDueAt = 0;
+  /** Messages on their way to other groups. */
+  #relayed = 0;
+  #timer: Timer | null = null;
+  #stopped = false;
+
+  /** Null where there is no network: in tests of single commands. */
+  static of(server: Server): Groups | null {
+    return byServer.get(server) ?? null;
+  }
+
+  constructor(parts: GroupsParts) {
+    this.#parts = parts;
+    this.logger = parts.logger;
+    this.server = parts.server;
+    this.slots = parts.server.group.machine.slots;
+    this.keyring = new Keyring(this, parts.entropy, parts.loadKey);
+    this.inbound = new InboundLinks(this.server, this.keyring);
+    this.tasks = new ShardTasks(this.server.clock, this.logger);
+    this.commonSync = new CommonSync(this, this.tasks, this.#heard);
+    this.#rotation = new SecretRotation(this, this.keyring, this.tasks);
+    byServer.set(parts.server, this);
+    this.#relayMessages();
+    this.slots.onChange(() => this.#follow());
+    this.#follow();
+  }
+
+  stop(): void {
+    this.#stopped = true;
+    this.#follow();
+  }
+
+  #follow(): void {
+    // The others hear of a change at the next tick.
+    this.#toldAt.clear();
+    if (!this.#stopped) this.#followSecrets();
+    const runs = this.slots.map !== null && !this.#stopped;
+    if (runs && this.#timer === null) {
+      this.#timer = this.server.clock.every(TICK_MS, () => this.#tick());
+    } else if (!runs && this.#timer !== null) {
+      this.#timer.cancel();
+      this.#timer = null;
+      for (const link of this.#links.values()) void link.then((open) => open.close()).catch(ignore);
+      this.#links.clear();
+    }
+  }
+
+  #followSecrets(): void {
+    const { oldestId, valid } = this.slots.secrets;
+    this.#keyringDueAt = 0;
+    if (valid.length > 0) this.keyring.unlock().catch(ignore);
+    this.inbound.closeRetired();
+    if (oldestId === this.#oldestSecret) return;
+    this.#oldestSecret = oldestId;
+    // The other side is about to close links that were authenticated with a retired secret.
+    for (const link of this.#links.values()) void link.then((open) => open.drain()).catch(ignore);
+    this.#links.clear();
+  }
+
+  get leads(): boolean {
+    return this.#timer !== null && this.server.group.leads;
+  }
+
+  #tick(): void {
+    const now = this.server.clock.monotonic();
+    if (this.keyring.isSupported && now >= this.#keyringDueAt) this.#maintainKeyring(now);
+    if (this.leads && this.server.group.refusal() === null) this.#lead(now);
+    this.tasks.dropObsolete();
+  }
+
+  #maintainKeyring(now: number): void {
+    this.tasks.attempt('keyring', this.slots.self, async () => {
+      this.#keyringDueAt = now + NEWS_MS;
+      try {
+        await this.keyring.maintain();
+      } catch (error) {
+        this.#keyringDueAt = 0;
+        throw error;
+      }
+    });
+  }
+
+  #lead(now: number): void {
+    const { slots } = this;
+    for (const id of slots.map!.groups.keys()) {
+      if (now - (this.#toldAt.get(id) ?? Number.NEGATIVE_INFINITY) < NEWS_MS) continue;
+      this.#do(`news for ${id}`, async () => {
+        this.#toldAt.set(id, now);
+        await this.exchangeNews(id);
+      });
+    }
+    this.commonSync.tick(now);
+    if (this.keyring.isSupported) this.#rotation.tick(this.#heard);
+    this.tellDecisions();
+    if (slots.arriving !== null) this.#askForDecision(slots.arriving);
+    if (slots.leaving !== null) this.#do('move', () => new SlotMove(this).run());
+    if (slots.old.size > 0) this.#do('old keys', () => deleteOldKeys(this));
+  }
+
+  tellCommon(group: string): Promise<void> {
+    return this.commonSync.sendAll(group);
+  }
+
+  /** The leader sends what clients publish here to the other groups: at most once. */
+  #relayMessages(): void {
+    const { machine } = this.server.group;
+    const { onPublish } = machine;
+    machine.onPublish = (channel, message, toShard) => {
+      if (this.leads && !toShard && !this.slots.relays) this.#relay(channel, message);
+      return onPublish(channel, message, toShard);
+    };
+  }
+
+  #relay(channel: string, message: string): void {
+    for (const group of this.slots.map!.groups.keys()) {
+      if (this.#relayed >= RELAYED_MAX) return;
+      this.#relayed += 1;
+      const ended = (): void => void (this.#relayed -= 1);
+      this.tell(group, 'publish', channel, message).then(ended, ended);
+    }
+  }
+
+  tellDecisions(): void {
+    const { given, self } = this.slots;
+    for (const { number, group, epoch, slots } of given) {
+      this.#do(`decision ${number}`, async () => {
+        await this.tell(group, 'take', String(number), self, String(epoch), formatSlots(slots));
+        await this.write('told', String(number));
+      });
+    }
+  }
+
+  /** The source tells it by itself, unless something has failed. Any of its members knows it. */
+  #askForDecision({ number, group, slots }: NonNullable<Slots['arriving']>): void {
+    this.#do(`fate of ${group} ${number}`, async () => {
+      await pause(this.server.clock, NEWS_MS);
+      if (this.slots.arriving?.number !== number) return;
+      const [fate, epoch] = (await this.ask(group, 'FATE', String(number))).split(' ');
+      if (fate === 'void') await this.write('drop', String(number), group);
+      const decision = [String(number), group, epoch!, formatSlots(slots)];
+      if (fate === 'given') await this.write('take', ...decision);
+    });
+  }
+
+  /** Runs `work` unless the last one of that name still does. */
+  #do(name: string, work: () => Promise<void>): void {
+    if (this.#running.has(name)) return;
+    this.#running.add(name);
+    work()
+      .catch((error: unknown) => {
+        this.logger.debug('Other group not served', { name, error: sentence(error) });
+      })
+      .finally(() => this.#running.delete(name));
+  }
+
+  // This group.
+
+  get place(): GroupPlace {
+    const { group, topology } = this.server;
+    const { leader, members } = topology;
+    const others = members.filter(({ id }) => id !== leader.id);
+    others.sort((a, b) => (a.id < b.id ? -1 : 1));
+    const id = this.slots.self || group.membership().clusterId;
+    return { id, members: [leader, ...others].map(placeOf) };
+  }
+
+  /** `asked`: the news that it answers. */
+  news(asked?: News): News {
+    const { map, common } = this.slots;
+    const { place, server } = this;
+    const { versions, functionsDigest, completeVersion: version } = common;
+    const hasSections = server.group.machine.level >= COMMON_SECTIONS_LEVEL;
+    // A restored shard of 0.3.0 relies on this answer to catch up before it claims slot 0.
+    const isLegacy = asked !== undefined && asked.sections === undefined;
+    const isLacking = isLegacy && asked.common[0] < version && version === common.version;
+    return {
+      place,
+      isSure: server.group.leads,
+      former: this.slots.former,
+      room: roomForMigration(server),
+      map: map?.dump() ?? [],
+      others: [...(map?.groups.values() ?? [])],
+      common: isLacking ? [version, common.dump()] : [version],
+      ...(hasSections ? { sections: { versions, functionsDigest } } : {}),
+      secretGeneration: this.slots.secrets.generation,
+      now: server.group.now(),
+    };
+  }
+
+  write(change: string, ...args: readonly string[]): Promise<Reply> {
+    return this.writeToLog([SLOTS_COMMAND, change, ...args]);
+  }
+
+  writeToLog(command: readonly string[]): Promise<Reply> {
+    return new Promise((resolve, reject) => {
+      const onEnd = (reply: Reply): void => {
+        if (reply instanceof ErrorReply) reject(new Refused(reply.text));
+        else resolve(reply);
+      };
+      const [name, change = '', ...args] = command;
+      const refused = name === SLOTS_COMMAND ? this.slots.refusalToPropose(change, args) : null;
+      if (refused !== null) onEnd(refused);
+      else this.server.group.write(new OwnWrite(command, 0, NODE, onEnd));
+    });
+  }
+
+  // Other groups.
+
+  async ask(group: string, ...words: readonly string[]): Promise<string> {
+    const link = await this.#linkTo(group);
+    return link.ask('GROUPS', ...words);
+  }
+
+  tell(group: string, change: string, ...args: readonly string[]): Promise<string> {
+    return this.ask(group, 'TELL', change, ...args);
+  }
+
+  async exchangeNews(group: string): Promise<News> {
+    return this.exchangeOn(await this.#linkTo(group));
+  }
+
+  async meet(at: Endpoint): Promise<void> {
+    const link = this.connect(at);
+    try {
+      await this.prove(link, null);
+      await this.exchangeOn(link);
+    } catch (error) {
+      throw new Error(`${formatEndpoint(at)}: ${sentence(error).replace(/^ERR /, '')}`);
+    } finally {
+      link.close();
+    }
+  }
+
+  async exchangeOn(link: GroupLink): Promise<News> {
+    const news = JSON.parse(await link.ask('GROUPS', 'NEWS', JSON.stringify(this.news()))) as News;
+    await this.learn(news);
+    return news;
+  }
+
+  /** Records what another group says of itself, if that is new. */
+  async learn(news: News): Promise<void> {
+    const { place, isSure } = news;
+    if (place.id === this.place.id) throw new Error('it is a node of this group itself');
+    const { sections } = news;
+    if (sections !== undefined && !sections?.versions) throw new Error('its news is malformed');
+    const owned = ownedBy(news);
+    const map = this.slots.map!;
+    const known = map.groups.get(place.id);
+    const isNews = JSON.stringify(known) !== JSON.stringify(place);
+    if (isNews && (isSure || known === undefined)) {
+      await this.write('group', JSON.stringify(place));
+    }
+    const isNew = owned.some(([from, to, , epoch]) => {
+      for (let slot = from; slot <= to; slot++) {
+        if (map.epochOf(slot) < epoch) return true;
+      }
+      return false;
+    });
+    if (isNew) await this.write('learn', JSON.stringify(owned));
+    const [version, dump] = news.common;
+    this.#heard.set(place.id, { ...news, common: [version] });
+    if (dump === undefined || this.slots.owns(COMMON_SLOT)) return;
+    await this.write('adopt', String(version), dump);
+  }
+
+  #linkTo(group: string): Promise<GroupLink> {
+    const known = this.#links.get(group);
+    if (known !== undefined) return known;
+    const link = this.openLink(group);
+    this.#links.set(group, link);
+    const forget = (): void => {
+      if (this.#links.get(group) === link) this.#links.delete(group);
+    };
+    link.then((open) => open.onEnd(forget), forget);
+    return link;
+  }
+
+  /** The first member that answers. */
+  async openLink(group: string): Promise<GroupLink> {
+    const { map } = this.slots;
+    let failure = new Error('no member of the group is known');
+    for (const member of map?.groups.get(group)?.members ?? []) {
+      const link = this.connect(this.endpointOf(member));
+      try {
+        await this.prove(link, group);
+        return link;
+      } catch (error) {
+        link.close();
+        failure = new Error(`${member.host}:${member.port}: ${sentence(error)}`, { cause: error });
+      }
+    }
+    throw failure;
+  }
+
+  /** Authenticates both ends of a link. `shard`: the expected id, or null for any. */
+  async prove(link: GroupLink, shard: string | null): Promise<void> {
+    if (this.slots.secrets.valid.length > 0) await this.keyring.unlock();
+    await link.prove(this.place.id, shard, this.keyring.forLinks, this.randomText());
+  }
+
+  endpointOf({ host, port, tlsPort }: MemberPlace): Endpoint {
+    return { host, port: this.#parts.tls ? tlsPort : port };
+  }
+
+  /** `answerMs`: how long an answer may take. */
+  connect(to: { host: string; port: number }, answerMs?: number): GroupLink {
+    return new GroupLink(this.#parts.net, this.server.clock, to, answerMs);
+  }
+
+  randomText(): string {
+    return this.#parts.entropy.bytes(32).toString('hex');
+  }
+}
+
+function placeOf({ id, host, port, tlsPort, peerPort }: MemberPlace): MemberPlace {
+  return { id, host, port, tlsPort, peerPort };
+}
+
+function ignore(): void {}

@@ -1,0 +1,356 @@
+// Migrates slots to another shard while clients use them. The leader of the source sends all keys,
+// then the dirty ones, until few are left. Then it freezes the slots, sends the rest, and decides
+// (machine/sharding/slots.ts). After a failure or a failover before the decision, the migration restarts
+// under a new number, which lifts the freeze.
+
+import { assert } from '../../../base/assert.js';
+import { formatSlots, keySlot } from '../../../base/key-slot.js';
+import { STRING_BYTES_MAX } from '../../../base/latin1.js';
+import { pause, within } from '../../../platform/deadline.js';
+import type { Database } from '../../keyspace/database.js';
+import type { KeyspaceListener } from '../../keyspace/events.js';
+import { MORE } from '../../machine/sharding/slot-arguments.js';
+import { COMMON_SLOT } from '../../machine/sharding/slots.js';
+import { movedParts } from '../../storage/rdb/migrated-value.js';
+import { ClockOffset, type ClockSample } from './clock-offset.js';
+import type { GroupsHost } from './host.js';
+import { Refused, sentence } from './link.js';
+import { checkRoom } from './target-memory.js';
+
+/** Keys, and bytes of them and their values, that the target takes over at a time. */
+const PIECE_KEYS = 200;
+const PIECE_BYTES = 128 * 1024;
+/** Longer strings go in several pieces: each is an entry of the target's log. */
+const VALUE_BYTES = 2 ** 20;
+/** Work, and then the time of others. */
+const SLICE_MS = 2;
+const REST_MS = 1;
+/**
+ * Slots are frozen when so few keys have changed in the last round, or no fewer than in the one
+ * before.
+ */
+const FEW_KEYS = 500;
+/** How long the target may be without an answer: while clients write, and while they wait. */
+const PATIENCE_MS = 20_000;
+const FROZEN_PATIENCE_MS = 1000;
+const RETRY_MS = 50;
+/** Before the next attempt. */
+const FAILED_MS = 500;
+
+/** What the target may answer for a while. */
+const PASSING: ReadonlySet<string> = new Set([
+  'BUSY',
+  'CLUSTERDOWN',
+  'LOADING',
+  'UNKNOWN',
+  'TRYAGAIN',
+  'MISCONF',
+]);
+
+interface ChangedKey {
+  readonly db: Database;
+  readonly key: string;
+}
+
+export class SlotMove {
+  readonly #groups: GroupsHost;
+  readonly #slots: ReadonlySet<number>;
+  readonly #target: string;
+  #number: number;
+  readonly #offset: ClockOffset;
+  /** Number of the next piece. */
+  #next = 0;
+  #piece: string[] = [];
+  #pieceBytes = 0;
+  #sliceEnd = 0;
+  /** By database and name: what has to be sent again. */
+  #changed = new Map<string, ChangedKey>();
+  /** Keys may have changed that are not in `changed`. */
+  #lost = false;
+  #patience = PATIENCE_MS;
+
+  constructor(groups: GroupsHost) {
+    const { number, slots, group } = groups.slots.leaving!;
+    this.#groups = groups;
+    this.#number = number;
+    this.#slots = slots;
+    this.#target = group;
+    this.#offset = new ClockOffset(() => groups.server.clock.monotonic());
+  }
+
+  async run(): Promise<void> {
+    const { server, slots, logger } = this.#groups;
+    // An attempt of the leader before has ended in the middle.
+    if (slots.leaving?.frozen === true) await this.#renew();
+    const stopTracking = this.#trackDirtyKeys();
+    try {
+      await this.#attempt();
+    } catch (error) {
+      if (slots.leaving?.number !== this.#number) {
+        // Otherwise the target asks what has become of it.
+        if (slots.fateOf(this.#number) === 'void') await this.#drop();
+        return;
+      }
+      if (error instanceof Refused && error.code === 'OOM') return await this.#cancel(error);
+      this.#groups.problem = sentence(error);
+      const facts = { number: this.#number, to: this.#target, reason: sentence(error) };
+      logger.warn('A move of slots begins anew', facts);
+      await this.#renew();
+      await pause(server.clock, FAILED_MS);
+    } finally {
+      stopTracking();
+    }
+  }
+
+  /** Returns the function that stops the tracking. */
+  #trackDirtyKeys(): () => void {
+    const { keyspace } = this.#groups.server.group.machine;
+    const listener: KeyspaceListener = {
+      keyChanged: () => {},
+      databaseChanged: () => {
+        this.#lost = true;
+      },
+    };
+    const markDirty = (index: number, key: string): void => {
+      if (!this.#slots.has(keySlot(key))) return;
+      this.#changed.set(`${index} ${key}`, { db: keyspace.database(index), key });
+    };
+    assert(keyspace.onDirty === null, 'a shard sends one migration at a time');
+    keyspace.onDirty = markDirty;
+    keyspace.addListener(listener);
+    return () => {
+      keyspace.onDirty = null;
+      keyspace.removeListener(listener);
+    };
+  }
+
+  /** The target forgets what it has of a move that was cancelled. */
+  async #drop(): Promise<void> {
+    const { self } = this.#groups.slots;
+    await this.#groups.tell(this.#target, 'drop', String(this.#number), self);
+  }
+
+  /** Retrying would keep the target full. */
+  async #cancel(error: Refused): Promise<void> {
+    const groups = this.#groups;
+    const number = this.#number;
+    const reason = `not enough memory at the target (${sentence(error)})`;
+    groups.problem = '';
+    groups.cancelled = { number, reason };
+    await groups.write('cancel', String(number));
+    groups.logger.warn('Slot migration cancelled', { number, to: this.#target, reason });
+    await this.#drop();
+  }
+
+  async #renew(): Promise<void> {
+    this.#number = Number(await this.#groups.write('renew', String(this.#number)));
+  }
+
+  async #attempt(): Promise<void> {
+    const groups = this.#groups;
+    const number = String(this.#number);
+    await this.#deliverDecisions();
+    await this.#compareClocks();
+    await this.#tell('begin', formatSlots(this.#slots));
+    await this.#checkRoom();
+    await this.#sendAll();
+    for (let before = Number.POSITIVE_INFINITY; this.#changed.size > FEW_KEYS; ) {
+      if (this.#changed.size >= before) break;
+      before = this.#changed.size;
+      await this.#sendChanged();
+    }
+    await this.#compareClocks();
+    this.#patience = FROZEN_PATIENCE_MS;
+    await groups.write('freeze', number);
+    // What expires or is evicted still changes.
+    while (this.#changed.size > 0) await this.#sendChanged();
+    if (this.#slots.has(COMMON_SLOT)) await this.#insist(() => groups.tellCommon(this.#target));
+    await this.#tell('complete', String(this.#next));
+    this.#check();
+    await groups.write('give', number);
+    groups.tellDecisions();
+    groups.logger.info('Slots moved', { number, to: this.#target, slots: this.#slots.size });
+  }
+
+  /**
+   * A target of 0.3.0 discards the keys of the previous migration when the next one begins, unless
+   * it knows the decision by then.
+   */
+  async #deliverDecisions(): Promise<void> {
+    const { given, self } = this.#groups.slots;
+    for (const { number, group, epoch, slots } of given) {
+      if (group !== this.#target) continue;
+      const decision = [String(number), self, String(epoch), formatSlots(slots)];
+      try {
+        await this.#insist(() => this.#groups.tell(group, 'take', ...decision));
+      } catch (error) {
+        // GONE: the target has no keys of that migration to lose. `doctor` reports the slots.
+        if (!(error instanceof Refused && error.code === 'GONE')) throw error;
+      }
+    }
+  }
+
+  #compareClocks(): Promise<void> {
+    const { group } = this.#groups.server;
+    const sample = async (): Promise<ClockSample> => {
+      const sentAt = group.now();
+      const { now: remote } = await this.#groups.exchangeNews(this.#target);
+      return { sentAt, receivedAt: group.now(), remote };
+    };
+    return this.#offset.measure(() => this.#insist(sample));
+  }
+
+  /** Ends the attempt if it cannot succeed any more. */
+  #check(): void {
+    const { slots, leads } = this.#groups;
+    if (!leads) throw new Error('this node does not lead any more');
+    if (slots.leaving?.number !== this.#number) throw new Error('the move was cancelled');
+    if (this.#lost) throw new Error('whole databases have changed');
+  }
+
+  /** Runs after `begin`, when the target has deleted the keys of earlier attempts. */
+  async #checkRoom(): Promise<void> {
+    const { room } = await this.#insist(() => this.#groups.exchangeNews(this.#target));
+    if (room === undefined || room >= this.#groups.server.group.machine.keyspace.bytes) return;
+    let needed = 0;
+    await this.#visitKeys((_key, bytes) => {
+      needed += bytes;
+      return null;
+    });
+    checkRoom(needed, room);
+  }
+
+  async #sendAll(): Promise<void> {
+    await this.#visitKeys((key) => this.#send(key));
+    await this.#flush();
+  }
+
+  async #visitKeys(visit: (key: ChangedKey, bytes: number) => Promise<void> | null): Promise<void> {
+    for (const db of this.#groups.server.group.machine.keyspace.databases) {
+      const { table } = db;
+      // A key keeps its position in the table, and keys that are added meanwhile are dirty.
+      for (let at = 0; at < table.slotCount; at++) {
+        if (this.#isOver) await this.#rest();
+        const key = table.keyAt(at);
+        if (key === undefined || !this.#slots.has(keySlot(key))) continue;
+        const visited = visit({ db, key }, table.bytesAt(at));
+        if (visited !== null) await visited;
+      }
+    }
+  }
+
+  async #sendChanged(): Promise<void> {
+    const changed = this.#changed;
+    this.#changed = new Map();
+    for (const each of changed.values()) {
+      if (this.#isOver) await this.#rest();
+      const sent = this.#send(each);
+      if (sent !== null) await sent;
+    }
+    await this.#flush();
+  }
+
+  get #isOver(): boolean {
+    return this.#groups.server.clock.monotonic() > this.#sliceEnd;
+  }
+
+  async #rest(): Promise<void> {
+    const { clock } = this.#groups.server;
+    await pause(clock, REST_MS);
+    this.#sliceEnd = clock.monotonic() + SLICE_MS;
+    this.#check();
+  }
+
+  /** Adds the key as it is now to the piece. Null if there is nothing to wait for. */
+  #send({ db, key }: ChangedKey): Promise<void> | null {
+    const head = [String(db.index), key];
+    const value = db.peek(key, this.#groups.server.group.machine.time);
+    if (value === undefined) return this.#add(head, '0', '');
+    const expireAt = db.expireAt(key);
+    const deadline = expireAt === 0 ? 0 : Math.max(1, expireAt + this.#offset.ms);
+    const parts = movedParts(value, this.#offset.ms);
+    const first = parts.next();
+    if (first.done !== true) return this.#sendLong(head, String(deadline), parts, first);
+    const text = first.value;
+    if (text.length <= VALUE_BYTES) return this.#add(head, String(deadline), text);
+    const pieces = partsOf(text);
+    return this.#sendLong(head, String(deadline), pieces, pieces.next());
+  }
+
+  #add(head: readonly string[], deadline: string, part: string): Promise<void> | null {
+    this.#piece.push(...head, deadline, part);
+    this.#pieceBytes += head[1]!.length + part.length;
+    const hasRoom = this.#pieceBytes < PIECE_BYTES && this.#piece.length < 4 * PIECE_KEYS;
+    return hasRoom && deadline !== MORE ? null : this.#flush();
+  }
+
+  async #sendLong(
+    head: readonly string[],
+    deadline: string,
+    parts: Iterator<string | null, string>,
+    first: IteratorResult<string | null, string>,
+  ): Promise<void> {
+    let bytes = 0;
+    for (let step = first; ; step = parts.next()) {
+      bytes += step.value?.length ?? 0;
+      if (bytes > STRING_BYTES_MAX) throw new Error('a value is longer than 512 MB');
+      if (step.done === true) {
+        await this.#add(head, deadline, step.value);
+        return;
+      }
+      if (step.value !== null) await this.#add(head, MORE, step.value);
+      if (this.#isOver) await this.#rest();
+    }
+  }
+
+  async #flush(): Promise<void> {
+    const keys = this.#piece;
+    this.#piece = [];
+    this.#pieceBytes = 0;
+    this.#check();
+    if (keys.length === 0) return;
+    const { self } = this.#groups.slots;
+    const head = [String(this.#number), self, String(this.#next++)];
+    await this.#insist(() => this.#groups.ask(this.#target, 'PIECE', ...head, ...keys));
+    // Writes wait during the freeze, and the clocks were compared just before it.
+    if (this.#offset.isDue && this.#groups.slots.leaving?.frozen !== true)
+      await this.#compareClocks();
+  }
+
+  #tell(change: string, ...args: readonly string[]): Promise<string> {
+    const { self } = this.#groups.slots;
+    return this.#insist(() => {
+      return this.#groups.tell(this.#target, change, String(this.#number), self, ...args);
+    });
+  }
+
+  /** Repeats a question while another member, or the next leader, may answer it. */
+  async #insist<T>(ask: () => Promise<T>): Promise<T> {
+    const { clock } = this.#groups.server;
+    const until = clock.monotonic() + this.#patience;
+    /** The last answer says more than that time is over. */
+    let refusal: unknown;
+    for (;;) {
+      try {
+        const answer = await within(clock, ask(), until - clock.monotonic());
+        this.#groups.problem = '';
+        return answer;
+      } catch (error) {
+        this.#groups.problem = sentence(error);
+        if (error instanceof Refused) refusal = error;
+        const isFinal = error instanceof Refused && !PASSING.has(error.code);
+        if (isFinal || clock.monotonic() > until) throw refusal ?? error;
+      }
+      await pause(clock, RETRY_MS);
+      this.#check();
+    }
+  }
+}
+
+function* partsOf(text: string): Generator<string, string> {
+  let from = 0;
+  for (; from + VALUE_BYTES < text.length; from += VALUE_BYTES) {
+    yield text.slice(from, from + VALUE_BYTES);
+  }
+  return text.slice(from);
+}

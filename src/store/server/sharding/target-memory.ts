@@ -1,0 +1,24 @@
+// Keeps a migration from filling its target, whose own clients would then get OOM.
+
+import { effectiveMaxmemory } from '../info/memory-limit.js';
+import type { Server } from '../server.js';
+import { Refused } from './link.js';
+
+/** A migration leaves this share of the target's memory limit to the target's clients. */
+const HEADROOM = 0.05;
+
+/** The bytes that this shard can receive. A cache makes room by evicting keys. */
+export function roomForMigration(server: Server): number {
+  const { maxmemory, maxmemoryPolicy } = server.settings.values;
+  const isCache = maxmemory > 0 && maxmemoryPolicy.startsWith('allkeys-');
+  if (isCache) return Number.MAX_SAFE_INTEGER;
+  const limit = Math.min(effectiveMaxmemory(server), Number.MAX_SAFE_INTEGER);
+  return Math.max(0, Math.floor(limit * (1 - HEADROOM) - server.group.machine.keyspace.bytes));
+}
+
+/** Throws if the keys do not fit. */
+export function checkRoom(needed: number, room: number): void {
+  if (needed <= room) return;
+  const mb = (bytes: number): string => `${(bytes / 2 ** 20).toFixed(1)} MB`;
+  throw new Refused(`OOM the keys need ${mb(needed)}, and the target has room for ${mb(room)}`);
+}

@@ -1,0 +1,152 @@
+// Keeps what all members share as the log has it, settings and password, and compares it once with
+// what this node was started with.
+//
+// If the settings differ, a member of several only says so. The only member of a cluster writes its
+// own values to the log: the operator expects its file to count, and there is no other member that
+// could disagree. So does a member of a cluster in which nothing was ever set, as after an upgrade
+// from the first release, where each node had its own. The password of a configuration is written
+// if the cluster never had one, and counts for nothing afterwards: a restart must not bring back a
+// password that was replaced.
+
+import type { Logger } from '../../observe/logger.js';
+import { NODE, UNLESS_PASSWORD_SET } from '../machine/acl/users.js';
+import {
+  clusterSettings,
+  givenClusterSettings,
+  type NamedText,
+  readClusterSetting,
+} from '../settings/cluster-settings.js';
+import type { Config } from '../settings/load.js';
+import type { Reload } from '../settings/reload.js';
+import { passwordRules, setUserCommand } from './acl/user-writes.js';
+import { ownTransaction } from './internal-write.js';
+import type { Server } from './server.js';
+import { configuredHash } from './settings/access.js';
+
+export class SharedSettings {
+  readonly #server: Server;
+  readonly #logger: Logger;
+  #config: Config;
+  #comparison: 'due' | 'running' | 'done' = 'due';
+  readonly #onCurrent: () => void;
+
+  /** `onCurrent` is called when this node first knows the present state of the cluster. */
+  constructor(server: Server, config: Config, logger: Logger, onCurrent = (): void => {}) {
+    this.#server = server;
+    this.#config = config;
+    this.#logger = logger;
+    this.#onCurrent = onCurrent;
+    const { group } = server;
+    group.machine.settings.onChange = () => this.#follow();
+    group.onCurrent = () => this.#becomeCurrent();
+    // Before its first entry a cluster has no settings.
+    if (group.appliedIndex > 0) this.#follow();
+  }
+
+  /**
+   * Whether clients may connect: a lone node would otherwise replace what they have set by what it
+   * was started with.
+   */
+  get ready(): boolean {
+    return this.#comparison === 'done' || !this.isAlone;
+  }
+
+  /** It is compared anew. Throws a ConfigError if a value is refused. */
+  reload({ config, changed }: Reload): void {
+    this.#server.settings.reload(config, changed);
+    this.#config = config;
+    this.#comparison = 'due';
+  }
+
+  /** To be called about twice a second: compares as soon as the state of this node is current. */
+  poll(): void {
+    if (this.#comparison !== 'due') return;
+    this.#comparison = 'running';
+    this.#server.group.read({
+      onReadable: () => this.#compare(),
+      onFailed: () => {
+        this.#comparison = 'due';
+      },
+    });
+  }
+
+  get isAlone(): boolean {
+    return this.#server.group.membership().members.length === 1;
+  }
+
+  #follow(): void {
+    const { group, settings } = this.#server;
+    const changes = [...clusterSettings].map(([name, row]) => {
+      return { row, value: readClusterSetting(name, group.machine.settings.text(name)) };
+    });
+    settings.apply(changes);
+  }
+
+  #compare(): void {
+    const { group } = this.#server;
+    if (group.machine.slots.commonElsewhere !== '') {
+      this.#comparison = 'done';
+      return;
+    }
+    const counts = this.isAlone || group.machine.settings.areInitial;
+    const pairs = counts ? this.#differing().flat() : [];
+    const own = configuredHash(this.#config.requirepass);
+    const user = group.machine.users.default;
+    const rules = [UNLESS_PASSWORD_SET, ...passwordRules(own)];
+    const commands = [
+      ...(pairs.length > 0 ? [['CONFIG', 'SET', ...pairs]] : []),
+      ...(own !== '' && user.passwordSince === 0 ? [setUserCommand(user.name, rules)] : []),
+    ];
+    if (commands.length === 0) {
+      this.#finish();
+      return;
+    }
+    const write = ownTransaction(commands, NODE, (error) => {
+      if (error === null) this.#finish();
+      else this.#comparison = 'due';
+    });
+    group.write(write);
+  }
+
+  /**
+   * Closes connections that began after the password of their user was set and did not give it:
+   * this node asked them for an older one, or for none. Earlier connections stay, as after any
+   * other change.
+   */
+  #becomeCurrent(): void {
+    const { access, clients } = this.#server;
+    this.#onCurrent();
+    for (const client of [...clients.values()]) {
+      const user = access.users.find(client.user.name);
+      const isLate = client.authenticated && client.connectedAt > (user?.passwordSince ?? 0);
+      const mayStay = !isLate || (user !== undefined && access.accepts(user, client.givenHash));
+      if (user?.number === client.user.number && mayStay) client.user = user;
+      else client.close('now');
+    }
+  }
+
+  #finish(): void {
+    const { machine } = this.#server.group;
+    for (const [setting, here] of this.#differing()) {
+      const toChange = `CONFIG SET ${setting} ${here}`;
+      const fields = { setting, here, cluster: machine.settings.text(setting), toChange };
+      this.#logger.warn('A setting of this node differs from that of the cluster', fields);
+    }
+    const own = configuredHash(this.#config.requirepass);
+    if (own !== '' && !machine.users.default.rules.passwords.includes(own)) {
+      this.#logger.warn("This node's requirepass is not the password of the cluster", {
+        counts: 'the password of the cluster',
+        toChange: 'CONFIG SET requirepass PASSWORD, at any member',
+      });
+    }
+    this.#comparison = 'done';
+  }
+
+  /** The settings that this node was given with another value than the cluster has. */
+  #differing(): NamedText[] {
+    const { settings } = this.#server.group.machine;
+    return givenClusterSettings(this.#config).filter(
+      ([name, text]) => settings.text(name) !== text,
+    );
+  }
+}

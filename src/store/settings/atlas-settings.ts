@@ -1,0 +1,554 @@
+// Every setting of helios-atlasd that has an effect. A new one is one row here; setting.ts says
+// what follows from it.
+
+import {
+  ANY,
+  boolean,
+  choice,
+  duration,
+  integer,
+  list,
+  listenAddress,
+  nodeId,
+  optional,
+  password,
+  peer,
+  reachableAddress,
+  size,
+  text,
+} from '../../config/kinds.js';
+import { programOf, type Setting, setting, type Values } from '../../config/setting.js';
+import { backupSettings } from './backup-settings.js';
+import { clientSettings } from './client-settings.js';
+import { entryMark } from './entry-mark.js';
+import { packingSettings } from './packing-settings.js';
+import { eventClasses, outputLimits, percentiles, sizeOrPercent } from './redis-kinds.js';
+import { redisSettings } from './redis-settings.js';
+
+const path = text('path', 'a directory or file name');
+const file = text('path', 'a file name, or nothing', /^/);
+
+const evictionPolicy = choice([
+  'volatile-lru',
+  'volatile-lfu',
+  'volatile-random',
+  'volatile-ttl',
+  'allkeys-lru',
+  'allkeys-lfu',
+  'allkeys-random',
+  'noeviction',
+]);
+
+const OUTPUT_LIMITS = 'normal 0 0 0 slave 256mb 64mb 60 pubsub 32mb 8mb 60';
+
+export const atlasSettings = {
+  dataDir: setting(
+    'atlas.data_dir',
+    path,
+    './data',
+    'directory of snapshots and log (appendonlydir/ inside it)',
+    { set: 'protected', redis: 'dir', rivetq: 'storage.data_dir' },
+  ),
+  listen: setting('atlas.listen', listenAddress(), ':6379', 'where Redis clients connect'),
+  advertiseAddr: setting(
+    'atlas.advertise_addr',
+    reachableAddress(),
+    '<host of listen, else of raft-advertise-addr; port of listen>',
+    'address told to clients (CLUSTER SLOTS, SENTINEL, INFO)',
+  ),
+  aofFsync: setting(
+    'atlas.aof_fsync',
+    choice(['every', 'interval', 'none'], { everysec: 'interval', always: 'every', no: 'none' }),
+    'every',
+    'when the log is forced to disk: before each acknowledgement, each second, or never',
+    { set: 'live', redis: 'appendfsync' },
+  ),
+  logSegmentSize: setting(
+    'atlas.log_segment_size',
+    size('1mb', '4gb'),
+    '64mb',
+    'size at which a log segment is closed and the next one begun',
+  ),
+  diskFreeMin: setting(
+    'atlas.disk_free_min',
+    size(),
+    '64mb',
+    'with less free on disk, writes that need room are refused; 0: only when it is full',
+  ),
+  diskReserve: setting(
+    'atlas.disk_reserve',
+    size(),
+    '8mb',
+    'bytes set aside in data_dir, released for deletes when the disk is full; 0: none',
+  ),
+  logHistorySize: setting(
+    'atlas.log_history_size',
+    size(),
+    '256mb',
+    'log kept on disk behind a snapshot, for members that are behind; 0: none',
+  ),
+  snapshotIntervalCmds: setting(
+    'atlas.snapshot_interval_cmds',
+    integer(0),
+    '10000',
+    'write commands after which a snapshot is taken; 0: no limit',
+  ),
+  snapshotIntervalTime: setting(
+    'atlas.snapshot_interval_time',
+    duration('1s', '2400h', 'never because of time'),
+    '5m',
+    'time after which a snapshot is taken if something was written; 0: no limit',
+  ),
+  snapshotMinInterval: setting(
+    'atlas.snapshot_min_interval',
+    duration('1ms', '24h', 'no minimum'),
+    '10s',
+    'least time between two snapshots',
+  ),
+  ...backupSettings,
+  skipEntry: setting(
+    'atlas.skip_entry',
+    list(entryMark()),
+    '',
+    'log entries that no member can apply, as the error names them; give it to all members',
+  ),
+  readLevel: setting(
+    'atlas.read_level',
+    choice(['linearizable', 'local'], {}, { 'read-your-writes': 'local' }),
+    'linearizable',
+    'what a read sees: every acknowledged write, or what this node has (own writes always)',
+    { set: 'live', redis: 'helios-default-read-level' },
+  ),
+  writeTimeout: setting(
+    'atlas.write_timeout',
+    duration('10ms', '1h'),
+    '10s',
+    'a write not applied by then is answered -UNKNOWN (it may still happen)',
+    { set: 'live', redis: 'helios-write-timeout-ms' },
+  ),
+  maxclients: setting(
+    'atlas.maxclients',
+    integer(1, 2 ** 32 - 1),
+    '10000',
+    'client connections at the same time',
+    { set: 'live' },
+  ),
+  timeout: setting(
+    'atlas.timeout',
+    integer(0),
+    '0',
+    'seconds after which an idle client is disconnected; 0: never',
+    { set: 'live' },
+  ),
+  tcpKeepalive: setting(
+    'atlas.tcp_keepalive',
+    integer(0),
+    '300',
+    'seconds of silence after which TCP checks whether a client is still there; 0: never',
+    { set: 'live' },
+  ),
+  requirepass: setting(
+    'atlas.requirepass',
+    password(),
+    '',
+    'password of the default user; empty: none',
+    { set: 'live', secret: true, scope: 'cluster' },
+  ),
+  protectedMode: setting(
+    'atlas.protected_mode',
+    boolean(),
+    'true',
+    'without a password, accept connections only from this machine',
+    { set: 'live' },
+  ),
+  migrateTo: setting(
+    'atlas.migrate_to',
+    list(reachableAddress()),
+    '',
+    'servers to which MIGRATE may send keys; empty: none',
+  ),
+  tlsPort: setting(
+    'atlas.tls_port',
+    integer(0, 65_535),
+    '0',
+    'port for clients with TLS; 0: none. With it, port 0 in listen means no port without TLS',
+    { set: 'start' },
+  ),
+  tlsCertFile: setting('atlas.tls_cert_file', file, '', 'certificate for tls_port, PEM', {
+    set: 'live',
+  }),
+  tlsKeyFile: setting('atlas.tls_key_file', file, '', 'its private key, PEM', { set: 'live' }),
+  tlsCaCertFile: setting(
+    'atlas.tls_ca_cert_file',
+    file,
+    '',
+    'authority that signs the certificates of clients, PEM',
+    { set: 'live' },
+  ),
+  tlsAuthClients: setting(
+    'atlas.tls_auth_clients',
+    choice(['yes', 'no', 'optional']),
+    'yes',
+    'whether clients on tls_port need a certificate',
+    { set: 'live' },
+  ),
+  clusterEnabled: setting(
+    'atlas.cluster_enabled',
+    boolean(),
+    'false',
+    'answer clients in Cluster mode; the leader owns all slots, and every node takes all commands',
+    { set: 'start' },
+  ),
+  sentinelPort: setting(
+    'atlas.sentinel_port',
+    integer(0, 65_535),
+    '0',
+    'a second port for clients that speak Sentinel, the same at all members; 0: none',
+    { set: 'start' },
+  ),
+  sentinelMaster: setting(
+    'atlas.sentinel_master',
+    text('name', 'a name without spaces', /^[!-~]+$/),
+    'mymaster',
+    'the name that SENTINEL MASTERS lists; clients may ask for any',
+    { set: 'live' },
+  ),
+  ...clientSettings,
+  clusterSecret: setting(
+    'atlas.cluster_secret',
+    list(password()),
+    '',
+    'lets members that are new, or lost their disk, join; several while it is changed',
+    { secret: true, hasAnyBytes: true },
+  ),
+  maxmemory: setting(
+    'atlas.maxmemory',
+    size(),
+    '0',
+    'memory for keys and values; 0: as much as fits',
+    {
+      set: 'live',
+      scope: 'cluster',
+    },
+  ),
+  memoryLimit: setting(
+    'atlas.memory_limit',
+    size(),
+    '0',
+    'memory that this process may use; 0: the cgroup limit or the physical memory',
+  ),
+  memoryCapacity: setting(
+    'atlas.memory_capacity',
+    size(),
+    '0',
+    'keys and values that fit on this node; 0: estimated from memory_limit',
+  ),
+  maxmemoryPolicy: setting(
+    'atlas.maxmemory_policy',
+    evictionPolicy,
+    'noeviction',
+    'which keys are evicted above maxmemory; noeviction: none, writes are refused',
+    { set: 'live', scope: 'cluster' },
+  ),
+  maxmemorySamples: setting(
+    'atlas.maxmemory_samples',
+    integer(1),
+    '5',
+    'keys that are compared to evict one',
+    { set: 'live', scope: 'cluster' },
+  ),
+  lfuLogFactor: setting(
+    'atlas.lfu_log_factor',
+    integer(0),
+    '10',
+    'how slowly the access counter of the lfu policies grows',
+    { set: 'live', scope: 'cluster' },
+  ),
+  lfuDecayTime: setting(
+    'atlas.lfu_decay_time',
+    integer(0),
+    '1',
+    'minutes after which that counter goes down by one; 0: never',
+    { set: 'live', scope: 'cluster' },
+  ),
+  luaTimeLimit: setting(
+    'atlas.lua_time_limit',
+    integer(1, 25_000),
+    '5000',
+    'work after which a script that does not write is stopped, as the ms it takes on one core; at least 1000 count',
+    { set: 'live', scope: 'cluster', redis: 'busy-reply-threshold', alias: 'lua-time-limit' },
+  ),
+  ...packingSettings,
+  notifyKeyspaceEvents: setting(
+    'atlas.notify_keyspace_events',
+    eventClasses(),
+    '',
+    'classes of key changes that subscribers are told of, and K or E or both, as in KEA',
+    { set: 'live', scope: 'cluster' },
+  ),
+  protoMaxBulkLen: setting(
+    'atlas.proto_max_bulk_len',
+    size('1mb', '512mb'),
+    '32mb',
+    'longest argument of a command; all clients wait while a long one is written',
+    { set: 'live' },
+  ),
+  clientQueryBufferLimit: setting(
+    'atlas.client_query_buffer_limit',
+    size('1mb'),
+    '40mb',
+    'longest command, all arguments together, and longest transaction',
+    { set: 'live' },
+  ),
+  clientOutputBufferLimit: setting(
+    'atlas.client_output_buffer_limit',
+    outputLimits(OUTPUT_LIMITS),
+    OUTPUT_LIMITS,
+    'unread replies at which a client is disconnected: class, hard, soft, seconds over soft',
+    { set: 'live' },
+  ),
+  maxmemoryClients: setting(
+    'atlas.maxmemory_clients',
+    sizeOrPercent(),
+    '512mb',
+    'buffers of all clients, or a share of maxmemory as 5%; above it the client with the largest is ' +
+      'disconnected. The default has room for one longest argument; 0: no limit',
+    { set: 'live' },
+  ),
+  trackingTableMaxKeys: setting(
+    'atlas.tracking_table_max_keys',
+    integer(0, ANY),
+    '1000000',
+    'keys in the caches of clients (CLIENT TRACKING) that a node remembers; 0: no limit',
+    { set: 'live' },
+  ),
+  slowlogLogSlowerThan: setting(
+    'atlas.slowlog_log_slower_than',
+    integer(-1, ANY),
+    '10000',
+    'microseconds above which SLOWLOG keeps a command; -1: none, 0: all',
+    { set: 'live' },
+  ),
+  slowlogMaxLen: setting(
+    'atlas.slowlog_max_len',
+    integer(0, 1_000_000),
+    '128',
+    'commands kept by SLOWLOG',
+    { set: 'live' },
+  ),
+  acllogMaxLen: setting(
+    'atlas.acllog_max_len',
+    integer(0, 100_000),
+    '128',
+    'refusals kept by ACL LOG',
+    { set: 'live' },
+  ),
+  latencyMonitorThreshold: setting(
+    'atlas.latency_monitor_threshold',
+    integer(0, ANY),
+    '0',
+    'ms above which LATENCY keeps an event; 0: none',
+    { set: 'live' },
+  ),
+  latencyTracking: setting(
+    'atlas.latency_tracking',
+    boolean(),
+    'true',
+    'keep the distribution of latencies for each command',
+    { set: 'live' },
+  ),
+  latencyPercentiles: setting(
+    'atlas.latency_tracking_info_percentiles',
+    percentiles(),
+    '50 99 99.9',
+    'percentiles of them in INFO latencystats',
+    { set: 'live' },
+  ),
+  raftEnabled: setting(
+    'atlas.raft.enabled',
+    boolean(),
+    'false',
+    'be a member of a cluster; false: one member and no peer listener',
+    { flag: 'raft', rivetq: 'cluster.enabled' },
+  ),
+  raftNodeId: setting(
+    'atlas.raft.node_id',
+    nodeId(),
+    'node-1',
+    "this member's name, which never changes; required when raft is on",
+    { rivetq: 'cluster.node_id' },
+  ),
+  raftAddr: setting(
+    'atlas.raft.bind_addr',
+    listenAddress(),
+    '127.0.0.1:7000',
+    'where the other members connect',
+    { flag: 'raft-addr', rivetq: 'cluster.raft_addr' },
+  ),
+  raftAdvertiseAddr: setting(
+    'atlas.raft.advertise_addr',
+    reachableAddress(),
+    '<own address in peers, else bind_addr>',
+    'address told to the other members',
+  ),
+  raftDataDir: setting(
+    'atlas.raft.data_dir',
+    path,
+    '<data_dir/raft>',
+    'term, vote and identity of this member',
+  ),
+  raftHeartbeatTimeout: setting(
+    'atlas.raft.heartbeat_timeout',
+    duration('1ms', '1m'),
+    '100ms',
+    'longest time between two messages of the leader',
+  ),
+  raftElectionTimeout: setting(
+    'atlas.raft.election_timeout',
+    duration('10ms', '10m'),
+    '500ms',
+    'a member that hears from no leader for one to two of these stands for election',
+    { set: 'live' },
+  ),
+  raftLeaseReads: setting(
+    'atlas.raft.lease_reads',
+    boolean(),
+    'false',
+    'the leader reads without asking a majority while its lease holds; see Lease reads',
+  ),
+  raftSnapshotThreshold: setting(
+    'atlas.raft.snapshot_threshold',
+    integer(0),
+    '10000',
+    'log entries kept behind a snapshot for members that are behind',
+  ),
+  raftPeers: setting(
+    'atlas.raft.peers',
+    list(peer()),
+    '',
+    'the members the cluster starts with, with or without this one',
+  ),
+  raftFormWithout: setting(
+    'atlas.raft.form_without',
+    list(nodeId()),
+    '',
+    'ids of peers that a new cluster does not wait for; see docs/members.md first',
+  ),
+  raftTlsKeyFile: setting(
+    'atlas.raft.tls_key_file',
+    file,
+    '',
+    "private key of this member, PEM; empty: the node's own, in raft.data_dir",
+  ),
+  raftTlsCertFile: setting('atlas.raft.tls_cert_file', file, '', 'certificate for it, PEM'),
+  raftTlsCaFile: setting(
+    'atlas.raft.tls_ca_file',
+    file,
+    '',
+    'members with a certificate of this authority are trusted like those with the secret, PEM',
+  ),
+  raftBootstrap: setting(
+    'atlas.raft.bootstrap',
+    boolean(),
+    'false',
+    'a new node without peers begins a cluster; the others find it as a seed node',
+    { rivetq: 'cluster.bootstrap' },
+  ),
+  raftSeedNodes: setting(
+    'atlas.raft.seed_nodes',
+    list(reachableAddress()),
+    '',
+    'where members have their HTTP API: a new node asks them to take it in',
+    { rivetq: 'cluster.seed_nodes' },
+  ),
+  raftBootstrapGrace: setting(
+    'atlas.raft.bootstrap_grace',
+    duration('1ms', '1h', 'at once'),
+    '3s',
+    'without peers: how long to wait for a cluster before becoming a cluster of one',
+  ),
+  gatewayListen: setting(
+    'gateway.listen',
+    optional(listenAddress(), 'off'),
+    'off',
+    'where the HTTP API answers; with `tls_cert_file` it is HTTPS',
+    { rivetq: 'server.http_addr', alias: 'http-addr' },
+  ),
+  gatewayWorkersMax: setting(
+    'gateway.workers_max',
+    integer(0),
+    '10000',
+    'connections of the HTTP API that may wait for jobs; they keep no others out',
+    { set: 'live' },
+  ),
+  logLevel: setting(
+    'observability.log_level',
+    choice(['debug', 'info', 'warn', 'error', 'silent'], {
+      debug: 'debug',
+      verbose: 'debug',
+      notice: 'info',
+      warning: 'warn',
+      nothing: 'silent',
+    }),
+    'info',
+    'the least important line that is logged',
+    { set: 'live', redis: 'loglevel' },
+  ),
+  logFormat: setting(
+    'observability.log_format',
+    choice(['text', 'json']),
+    'text',
+    'form of a log line',
+  ),
+  logFile: setting(
+    'observability.log_file',
+    file,
+    '',
+    'log file, opened again on SIGHUP; empty: standard output',
+    { set: 'start', redis: 'logfile' },
+  ),
+  metricsEnabled: setting(
+    'observability.metrics_enabled',
+    boolean(),
+    '<true when metrics_port is set>',
+    'serve Prometheus metrics',
+  ),
+  metricsPort: setting(
+    'observability.metrics_port',
+    listenAddress(),
+    ':9090',
+    'where /metrics answers: 9090, :9090 or host:port',
+  ),
+};
+
+export type AtlasSettings = typeof atlasSettings;
+export type AtlasValues = Values<AtlasSettings>;
+
+/** A setting of RivetQ that has no effect. */
+const RIVETQ_SETTINGS: readonly Setting[] = [
+  setting('', integer(1), '3', '', {
+    ...{ rivetq: 'cluster.replication', noEffect: 'every member has all data' },
+  }),
+];
+
+const grpcAddr = setting('', text('text', 'a line of text', /^/), '', '', {
+  ...{ rivetq: 'server.grpc_addr', flag: 'grpc-addr', isFormer: true },
+  noEffect: 'there is no gRPC; the HTTP API has the same calls',
+});
+
+/** It never had an effect: 16 are part of the format of the data. */
+const databases = setting('atlas.databases', integer(1, 16_384), '16', '', {
+  isFormer: true,
+  noEffect: 'there are always 16 databases',
+});
+
+export const ATLASD = programOf({
+  name: 'helios-atlasd',
+  summary: 'Redis-protocol server whose every write goes through a Raft log.',
+  rows: atlasSettings,
+  redisRows: redisSettings,
+  fileRows: RIVETQ_SETTINGS,
+  former: [databases, grpcAddr],
+  prefix: 'HELIOS_',
+  fileVariable: 'HELIOS_CONFIG',
+});

@@ -1,0 +1,149 @@
+// The ports for clients, with and without TLS: which there are, and what must hold between their
+// settings. The HTTP API uses TLS if there is a certificate.
+
+import { OperationalError } from '../../base/errors.js';
+import { type Endpoint, formatEndpoint, isLoopback, isWildcard } from '../../config/endpoint.js';
+import type { Loaded, Rule } from '../../config/sources.js';
+import { openTls, type TlsFiles } from '../../platform/tls-port.js';
+import type { AtlasSettings, AtlasValues } from './atlas-settings.js';
+
+type Atlas = Loaded<AtlasSettings>;
+
+type Others = Pick<AtlasValues, 'raftPeers' | 'raftSeedNodes'>;
+
+function othersIn({ raftPeers, raftSeedNodes }: Others): readonly Endpoint[] {
+  return [...raftPeers.map(({ address }) => address), ...raftSeedNodes];
+}
+
+/** Whether there are other members, all of them on this machine. */
+export function areHere(values: Others): boolean {
+  const others = othersIn(values);
+  return others.length > 0 && others.every(({ host }) => isLoopback(host));
+}
+
+/** The usual ports of a first member, and how many others on its machine count up from them. */
+const MEMBER_PORT = 7000;
+const CLIENT_PORT = 6379;
+const OTHERS_MAX = 100;
+
+/**
+ * Where clients connect if nobody says so. Members on one machine cannot share a port: it follows
+ * the one for members there. `isRivetq`: the command line is that of a node of RivetQ, which has no
+ * such port, so that this one is free to follow also while the node knows no others.
+ */
+export function usualListen(
+  values: Others & Pick<AtlasValues, 'raftEnabled' | 'raftAddr'>,
+  isRivetq: boolean,
+): string {
+  const { raftEnabled, raftAddr: own } = values;
+  const isHere = isWildcard(own.host) || isLoopback(own.host);
+  const distance = own.port - MEMBER_PORT;
+  const isOther = raftEnabled && isHere && distance > 0 && distance < OTHERS_MAX;
+  const follows = isOther && (areHere(values) || (isRivetq && othersIn(values).length === 0));
+  return `:${CLIENT_PORT + (follows ? distance : 0)}`;
+}
+
+/** Whether clients can connect over TCP without TLS. */
+export function hasPlainPort({
+  listen,
+  tlsPort,
+  unixSocket,
+}: Pick<AtlasValues, 'listen' | 'tlsPort' | 'unixSocket'>): boolean {
+  return listen.port !== 0 || (tlsPort === 0 && unixSocket === '');
+}
+
+/** Whether any port for clients uses TLS. */
+export function usesTls({
+  tlsPort,
+  tlsCertFile,
+  gatewayListen,
+}: Pick<AtlasValues, 'tlsPort' | 'tlsCertFile' | 'gatewayListen'>): boolean {
+  return tlsPort !== 0 || (gatewayListen !== null && tlsCertFile !== '');
+}
+
+/** Where others reach the HTTP API; empty if there is none, or its port is not known before. */
+export function httpUrlOf({
+  gatewayListen: at,
+  advertiseAddr,
+  tlsCertFile,
+}: Pick<AtlasValues, 'gatewayListen' | 'advertiseAddr' | 'tlsCertFile'>): string {
+  if (at === null || at.port === 0) return '';
+  const host = isWildcard(at.host) ? advertiseAddr.host : at.host;
+  return `${tlsCertFile === '' ? 'http' : 'https'}://${formatEndpoint({ host, port: at.port })}`;
+}
+
+export function tlsFilesOf(values: AtlasValues): TlsFiles {
+  const { tlsCertFile: cert, tlsKeyFile: key, tlsCaCertFile: ca, tlsAuthClients } = values;
+  return { cert, key, ca, clientCertificates: tlsAuthClients };
+}
+
+/** The limit of Linux. Node.js would silently truncate a longer path. */
+const SOCKET_PATH_BYTES_MAX = 107;
+
+export const UNIX_SOCKET_RULE: Rule<AtlasSettings> = {
+  about: ['unixSocket', 'unixSocketPerm'],
+  check({ values, origins, problems }) {
+    if (values.unixSocket === '') return;
+    if (Buffer.byteLength(values.unixSocket) > SOCKET_PATH_BYTES_MAX) {
+      problems.add(
+        origins.unixSocket.label,
+        `is too long; expected at most ${SOCKET_PATH_BYTES_MAX} bytes`,
+      );
+    }
+    if (!/^[0-7]{1,3}$/.test(String(values.unixSocketPerm))) {
+      problems.add(
+        origins.unixSocketPerm.label,
+        'is not a file mode; expected octal digits, such as 770',
+      );
+    }
+  },
+};
+
+export const TLS_RULES: readonly Rule<AtlasSettings>[] = [
+  {
+    about: [
+      ...(['tlsPort', 'gatewayListen', 'tlsCertFile', 'tlsKeyFile'] as const),
+      ...(['tlsCaCertFile', 'tlsAuthClients'] as const),
+    ],
+    check: (atlas) => {
+      if (!usesTls(atlas.values)) return;
+      hasAuthority(atlas);
+      if (hasCertificate(atlas)) filesWork(atlas);
+    },
+  },
+];
+
+/** What made TLS necessary. */
+function causeOf({ values, origins }: Atlas): string {
+  return (values.tlsPort === 0 ? origins.gatewayListen : origins.tlsPort).label;
+}
+
+function hasCertificate(atlas: Atlas): boolean {
+  const { values, problems } = atlas;
+  if (values.tlsCertFile !== '' && values.tlsKeyFile !== '') return true;
+  problems.add(
+    causeOf(atlas),
+    'TLS needs a certificate; expected atlas.tls_cert_file and atlas.tls_key_file as well',
+  );
+  return false;
+}
+
+function hasAuthority(atlas: Atlas): void {
+  const { values, problems } = atlas;
+  const { tlsAuthClients, tlsCaCertFile } = values;
+  if (tlsAuthClients === 'no' || tlsCaCertFile !== '') return;
+  problems.add(
+    causeOf(atlas),
+    `tls_auth_clients is ${tlsAuthClients}, so clients need a certificate; expected the authority ` +
+      'that signs them in atlas.tls_ca_cert_file, or -tls-auth-clients=no',
+  );
+}
+
+function filesWork({ values, origins, problems }: Atlas): void {
+  try {
+    openTls(tlsFilesOf(values));
+  } catch (error) {
+    if (!(error instanceof OperationalError)) throw error;
+    problems.add(origins.tlsCertFile.label, error.message);
+  }
+}

@@ -1,0 +1,138 @@
+// The configuration of one helios-atlasd process, from its command line, variables and YAML file.
+
+import { assert } from '../../base/assert.js';
+import { type Endpoint, formatEndpoint, isWildcard } from '../../config/endpoint.js';
+import type { Peer } from '../../config/peers.js';
+import type { Setting } from '../../config/setting.js';
+import {
+  type Command,
+  type Derived,
+  type Invocation,
+  type Loaded,
+  readCommand,
+  type Sources,
+} from '../../config/sources.js';
+import { outsideAddress } from '../../platform/process.js';
+import { ATLASD, type AtlasSettings, type AtlasValues } from './atlas-settings.js';
+import { RULES } from './check.js';
+import { areHere, hasPlainPort, UNIX_SOCKET_RULE, usualListen } from './client-ports.js';
+import { type RedisCommandLine, readRedisCommandLine } from './redis-command-line.js';
+import { type RedisOptions, takeRedisOptions } from './redis-options.js';
+
+/** Durations are milliseconds (with fractions), sizes bytes, an empty host means all interfaces. */
+export interface Config extends AtlasValues, Omit<RedisOptions, 'announced'> {
+  /** The other members named by the operator. */
+  readonly raftPeers: readonly Peer[];
+  /**
+   * All initial members with this one, sorted by id, when peers were named (it may be only this
+   * one); empty when not: then the node waits `raftBootstrapGrace` to be contacted.
+   */
+  readonly raftMembers: readonly Peer[];
+  /** Empty when there is none. */
+  readonly configFile: string;
+  readonly origins: Loaded<AtlasSettings>['origins'];
+  /** What was accepted and has no effect, or another than its name says; for the log. */
+  readonly notes: readonly string[];
+  /**
+   * Values of parameters without a row in atlasSettings that have an effect, if they were given.
+   */
+  readonly parameters: ReadonlyMap<Setting, unknown>;
+  /** Words of the command line that contain passwords, besides the values of secret settings. */
+  readonly secretArguments: readonly string[];
+  /** The same sources with their present contents. Throws ConfigError. */
+  readonly readAgain: () => Config;
+}
+
+/** Throws ConfigError with all problems. */
+export function loadConfig(invocation: Invocation): Command<Config> {
+  const readAgain = (): Config => {
+    const command = loadConfig(invocation);
+    assert(command.do === 'run', 'the command line has not changed');
+    return command.config;
+  };
+  const commandLine = readRedisCommandLine(invocation);
+  const told = { ...invocation, argv: commandLine.options };
+  return readCommand(ATLASD, told, (...given) => ({ ...finish(commandLine, ...given), readAgain }));
+}
+
+function finish(
+  commandLine: RedisCommandLine,
+  sources: Sources<AtlasSettings>,
+  options: Map<string, string>,
+  yamlFile: string,
+): Omit<Config, 'readAgain'> {
+  const { announced, ...redis } = takeRedisOptions(commandLine, options, sources);
+  const { values, origins } = sources.finish([...RULES, UNIX_SOCKET_RULE], {
+    ...DERIVED,
+    advertiseAddr: (loaded) => formatEndpoint({ ...ownAddress(loaded.values), ...announced }),
+  });
+  const raftPeers = values.raftPeers.filter((peer) => peer.id !== values.raftNodeId);
+  const self = { id: values.raftNodeId, address: values.raftAdvertiseAddr };
+  const hasMembers = values.raftEnabled && values.raftPeers.length > 0;
+  const raftMembers = hasMembers ? [...raftPeers, self].sort((a, b) => (a.id < b.id ? -1 : 1)) : [];
+  const { notes } = sources;
+  const isTold = origins.raftAdvertiseAddr.source !== 'default' || areHere(values);
+  const isListed = values.raftPeers.length > raftPeers.length;
+  if (values.raftEnabled && isWildcard(values.raftAddr.host) && !isTold && !isListed) {
+    const told = formatEndpoint(values.raftAdvertiseAddr);
+    notes.push(
+      `${origins.raftAddr.label}: is all interfaces; other members connect to ${told} unless ` +
+        '-raft-advertise-addr says otherwise',
+    );
+  }
+  const definesDefault = redis.users?.some(({ name }) => name === 'default') === true;
+  if (definesDefault && values.requirepass !== '') {
+    notes.push(
+      `${origins.requirepass.label}: applies only if the definition of the default user says nopass`,
+    );
+  }
+  return {
+    ...values,
+    ...redis,
+    requirepass: definesDefault ? '' : values.requirepass,
+    raftPeers,
+    raftMembers,
+    configFile: yamlFile || commandLine.file,
+    origins,
+    notes,
+    parameters: parametersIn(sources),
+    secretArguments: commandLine.secrets,
+  };
+}
+
+function parametersIn(sources: Sources<AtlasSettings>): ReadonlyMap<Setting, unknown> {
+  const rows = ATLASD.redisRows.filter(
+    (row) => row.noEffect === undefined && row.fixed === undefined && sources.givenTo(row),
+  );
+  return new Map(rows.map((row) => [row, row.kind.parse(sources.textOf(row))]));
+}
+
+const LOCAL = '127.0.0.1';
+
+const DERIVED: Derived<AtlasSettings> = {
+  listen: ({ values, origins }) =>
+    usualListen(values, origins.gatewayListen.label === '--http-addr'),
+  raftDataDir: ({ values }) => `${values.dataDir.replace(/\/+$/, '')}/raft`,
+  // Other nodes look for it there.
+  gatewayListen: ({ values, origins }) =>
+    values.raftBootstrap && origins.raftBootstrap.isRivetq === true ? ':8080' : 'off',
+  metricsEnabled: ({ origins }) => String(origins.metricsPort.source !== 'default'),
+  raftAdvertiseAddr: ({ values }) => {
+    const own = values.raftPeers.find((peer) => peer.id === values.raftNodeId);
+    const host = areHere(values) ? LOCAL : outsideAddress(LOCAL);
+    return formatEndpoint(own?.address ?? reachable(values.raftAddr, host));
+  },
+};
+
+/** Where clients reach this node if no address translation is in between. */
+function ownAddress(values: AtlasValues): Endpoint {
+  const { listen, tlsPort, raftEnabled, raftAdvertiseAddr } = values;
+  const port = hasPlainPort(values) ? listen.port : tlsPort;
+  return reachable({ host: listen.host, port }, raftEnabled ? raftAdvertiseAddr.host : '');
+}
+
+/** `at`, with `host` in place of all interfaces. */
+function reachable(at: Endpoint, host: string): Endpoint {
+  const named = isWildcard(host) ? LOCAL : host;
+  return isWildcard(at.host) ? { host: named, port: at.port } : at;
+}

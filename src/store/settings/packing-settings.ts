@@ -1,0 +1,84 @@
+// When values have their small form. All members share these settings (keyspace/packing-limits.ts).
+
+import { ANY, integer, size } from '../../config/kinds.js';
+import { setting } from '../../config/setting.js';
+
+export const packingSettings = {
+  hashMaxListpackEntries: setting(
+    'atlas.hash_max_listpack_entries',
+    integer(0, ANY),
+    '512',
+    'fields of a hash up to which it is packed',
+    { set: 'live', scope: 'cluster', alias: 'hash-max-ziplist-entries' },
+  ),
+  hashMaxListpackValue: setting(
+    'atlas.hash_max_listpack_value',
+    size(),
+    '64',
+    'longest field or value of a packed hash',
+    { set: 'live', scope: 'cluster', alias: 'hash-max-ziplist-value' },
+  ),
+  listMaxListpackSize: setting(
+    'atlas.list_max_listpack_size',
+    integer(-(2 ** 31)),
+    '-2',
+    'elements of a packed list; -1 to -5: 4, 8, 16, 32 or 64 KB',
+    { set: 'live', scope: 'cluster', alias: 'list-max-ziplist-size' },
+  ),
+  setMaxIntsetEntries: setting(
+    'atlas.set_max_intset_entries',
+    integer(0, ANY),
+    '512',
+    'integers of a set up to which it is packed',
+    { set: 'live', scope: 'cluster' },
+  ),
+  setMaxListpackEntries: setting(
+    'atlas.set_max_listpack_entries',
+    integer(0, ANY),
+    '128',
+    'members of any kind up to which a set is packed',
+    { set: 'live', scope: 'cluster' },
+  ),
+  setMaxListpackValue: setting(
+    'atlas.set_max_listpack_value',
+    integer(0, ANY),
+    '64',
+    'longest member of a packed set',
+    { set: 'live', scope: 'cluster' },
+  ),
+  streamNodeMaxBytes: setting(
+    'atlas.stream_node_max_bytes',
+    size(),
+    '4096',
+    'size of a part of a stream, which XTRIM with ~ removes as a whole; 0 for 1 MB, the most',
+    { set: 'live', scope: 'cluster' },
+  ),
+  streamNodeMaxEntries: setting(
+    'atlas.stream_node_max_entries',
+    integer(0, ANY),
+    '100',
+    'entries of a part of a stream; 0 for no limit',
+    { set: 'live', scope: 'cluster' },
+  ),
+  zsetMaxListpackEntries: setting(
+    'atlas.zset_max_listpack_entries',
+    integer(0, ANY),
+    '128',
+    'members of a sorted set up to which it is packed',
+    { set: 'live', scope: 'cluster', alias: 'zset-max-ziplist-entries' },
+  ),
+  zsetMaxListpackValue: setting(
+    'atlas.zset_max_listpack_value',
+    size(),
+    '64',
+    'longest member of a packed sorted set',
+    { set: 'live', scope: 'cluster', alias: 'zset-max-ziplist-value' },
+  ),
+  hllSparseMaxBytes: setting(
+    'atlas.hll_sparse_max_bytes',
+    size(),
+    '3000',
+    'length of a HyperLogLog up to which it has the short form',
+    { set: 'live', scope: 'cluster' },
+  ),
+};

@@ -1,0 +1,79 @@
+// The directives of Redis that set the addresses of a node: `bind` and the `announce` family.
+
+import { type Endpoint, isLoopback, isWildcard, parseHost } from '../../config/endpoint.js';
+import { type Problems, shown, Wrong } from '../../config/problem.js';
+import { type Directive, textOfBytes } from '../../platform/redis-conf-file.js';
+
+export interface BindAddress {
+  /** Empty for all interfaces. */
+  readonly host: string;
+  /** Written with a leading `-`: skipped if this machine does not have the address. */
+  readonly isOptional: boolean;
+}
+
+/** The first address of the result is the best one to advertise to clients. */
+export function parseBind(text: string): readonly BindAddress[] | Wrong {
+  const byHost = new Map<string, BindAddress>();
+  for (const word of text.trim().split(/\s+/)) {
+    const host = parseHost(
+      word
+        .replace(/^-|[[\]]/g, '')
+        .replace(/^\*$/, '0.0.0.0')
+        .replace(/^::\*$/, '::'),
+    );
+    if (host instanceof Wrong) return host;
+    byHost.set(host, { host, isOptional: word.startsWith('-') });
+  }
+  // A socket for all IPv6 interfaces accepts IPv4 too.
+  if (byHost.has('0.0.0.0') && byHost.has('::')) return [{ host: '', isOptional: false }];
+  const rank = ({ host, isOptional }: BindAddress): number =>
+    2 * Number(isOptional) + Number(isLoopback(host));
+  return [...byHost.values()].sort((a, b) => rank(a) - rank(b));
+}
+
+/** Each list is in order of precedence. */
+const HOSTS = [
+  'cluster-announce-client-ipv4',
+  'cluster-announce-client-ipv6',
+  'cluster-announce-ip',
+  'replica-announce-ip',
+  'slave-announce-ip',
+];
+const PORTS = [
+  'cluster-announce-client-port',
+  'cluster-announce-port',
+  'replica-announce-port',
+  'slave-announce-port',
+];
+const HOSTNAME = 'cluster-announce-hostname';
+const PREFERENCE = 'cluster-preferred-endpoint-type';
+
+export const ANNOUNCE_DIRECTIVES: readonly string[] = [...HOSTS, ...PORTS, HOSTNAME, PREFERENCE];
+
+/** The parts of the advertised address that the directives set. */
+export function announcedIn(
+  directives: readonly Directive[],
+  problems: Problems,
+): Partial<Endpoint> {
+  const last = new Map(
+    directives.map(({ name, args, label }) => [name, { label, text: textOfBytes(args.join(' ')) }]),
+  );
+  const firstOf = (names: readonly string[]) =>
+    names
+      .map((name) => last.get(name))
+      .find((given) => given && given.text !== '0' && !isWildcard(given.text));
+  const prefersName = last.get(PREFERENCE)?.text.toLowerCase() === 'hostname';
+  const host = firstOf(prefersName ? [HOSTNAME, ...HOSTS] : HOSTS);
+  const port = firstOf(PORTS);
+  const announced: { host?: string; port?: number } = {};
+  if (host !== undefined) {
+    const parsed = parseHost(host.text);
+    if (parsed instanceof Wrong) problems.add(host.label, parsed.what);
+    else announced.host = parsed;
+  }
+  if (port !== undefined) {
+    if (/^\d+$/.test(port.text) && Number(port.text) <= 65_535) announced.port = Number(port.text);
+    else problems.add(port.label, `${shown(port.text)} is not a port`);
+  }
+  return announced;
+}

@@ -1,0 +1,238 @@
+// Applies a redis.conf and the options of redis-server to the settings. As in Redis, the file
+// counts as the beginning of the command line: options override it, and it overrides everything
+// else.
+
+import { basename, resolve } from 'node:path';
+import { didYouMean } from '../../base/suggest.js';
+import { type Endpoint, isWildcard, parseEndpoint } from '../../config/endpoint.js';
+import { parseBoolean } from '../../config/kinds.js';
+import { Wrong } from '../../config/problem.js';
+import type { Setting } from '../../config/setting.js';
+import type { Given, Sources } from '../../config/sources.js';
+import {
+  bytesOfText,
+  type Directive,
+  RedisConfReader,
+  textOfBytes,
+} from '../../platform/redis-conf-file.js';
+import { ATLASD, type AtlasSettings, atlasSettings } from './atlas-settings.js';
+import { announcedIn, type BindAddress, parseBind } from './redis-addresses.js';
+import { type RedisCommandLine, STRUCTURAL } from './redis-command-line.js';
+import { HARMLESS_AT_START, OTHER_DIRECTIVES, RENAMED } from './redis-directives.js';
+import { type ConfiguredUser, usersIn } from './redis-users.js';
+
+/** What the configuration says about the files of a Redis server, for a first start on them. */
+export interface RedisFiles {
+  /** Where `appendonly` was given. */
+  readonly by: string;
+  readonly appendonly?: string;
+  readonly dbfilename?: string;
+  readonly appendfilename?: string;
+  readonly appenddirname?: string;
+}
+
+export interface RedisOptions {
+  readonly redisFiles: RedisFiles;
+  /** The addresses of `bind`; empty if the host of `listen` applies. */
+  readonly bind: readonly BindAddress[];
+  /** The default of `advertiseAddr` takes these parts. */
+  readonly announced: Partial<Endpoint>;
+  /** Null if there is no redis.conf, ACL file or `--user`. */
+  readonly users: readonly ConfiguredUser[] | null;
+}
+
+type Atlas = Sources<AtlasSettings>;
+/** Values by the names of their options. */
+type Named = Map<string, Given>;
+
+const FILE_NAMES = /^(?:appendonly|dbfilename|appendfilename|appenddirname)$/;
+const PATHS = /^(?:logfile|unixsocket|tls-.*-file)$/;
+
+/** Gives `sources` the directives of the file, and then all `options` of the command line. */
+export function takeRedisOptions(
+  commandLine: RedisCommandLine,
+  options: Map<string, string>,
+  sources: Atlas,
+): RedisOptions {
+  const { file } = commandLine;
+  const { problems } = sources;
+  const report = (label: string, problem: string): void => problems.add(label, problem);
+  const reader = new RedisConfReader(report, commandLine.workingDirectory);
+  const directives = [
+    ...(file === '' ? [] : reader.read(file, 'configuration file')),
+    ...reader.expand(commandLine.directives),
+  ];
+  const named = settingsIn(directives, sources);
+  if (file !== '') {
+    reader.workingDirectory = resolve(options.get('dir') ?? reader.workingDirectory);
+    resolvePaths(named, reader.workingDirectory, file, sources);
+  }
+  takeOverrides(named, options);
+  const redisFiles = redisFilesIn(named, file);
+  takeAppendOnly(named, options, sources);
+  const bind = takeListenParts(named, options, sources);
+  for (const [name, given] of named) give(ATLASD.byOption.get(name)!, given, sources);
+  sources.takeOptions(options);
+
+  const aclFile = sources.givenTo(atlasSettings.aclFile);
+  const fromAclFile = aclFile?.text ? reader.readAclFile(aclFile.text, aclFile.label) : [];
+  const password = bytesOfText(sources.textOf(atlasSettings.requirepass));
+  const users = usersIn([...directives, ...fromAclFile], password, report);
+  const definesUsers = file !== '' || Boolean(aclFile?.text) || users.length > 0;
+  const announced = announcedIn(directives, problems);
+  return { redisFiles, bind, announced, users: definesUsers ? users : null };
+}
+
+/** Returns the last value of each setting, and reports the directives that are not settings. */
+function settingsIn(directives: readonly Directive[], sources: Atlas): Named {
+  const named: Named = new Map();
+  for (const { name: typed, args, label } of directives) {
+    const name = RENAMED.get(typed) ?? typed.replaceAll('_', '-');
+    let text = textOfBytes(args.join(' '));
+    if (name === 'acl-pubsub-default' && text.toLowerCase() !== 'resetchannels') {
+      sources.notes.push(`${label}: applies to the users of the configuration, not to ACL SETUSER`);
+    }
+    if (STRUCTURAL.has(name)) continue;
+    const row = ATLASD.byOption.get(name);
+    if (row === undefined) {
+      judge(name, text, label, sources);
+    } else if (args.length === 0 || (args.length > 1 && !row.kind.isList)) {
+      sources.problems.add(
+        label,
+        'expected one value; quote a value with spaces, and put comments on their own lines',
+      );
+    } else if (bytesOfText(text) !== args.join(' ')) {
+      sources.problems.add(label, 'has bytes that are not UTF-8; save the file as UTF-8');
+    } else {
+      // Each line sets the limits of one class of clients.
+      if (name === 'client-output-buffer-limit')
+        text = `${named.get(name)?.text ?? ''} ${text}`.trim();
+      named.delete(name);
+      named.set(name, { source: 'file', label, text });
+    }
+  }
+  return named;
+}
+
+function judge(name: string, text: string, label: string, { problems, notes }: Atlas): void {
+  const verdict = OTHER_DIRECTIVES.get(name);
+  if (verdict === undefined) {
+    const known = [...ATLASD.byOption.keys(), ...STRUCTURAL, ...OTHER_DIRECTIVES.keys()];
+    problems.add(label, `unknown directive${didYouMean(name, known)}`);
+  } else if (verdict.action === 'ignore') {
+    notes.push(`${label}: has no effect: ${verdict.why}`);
+  } else if (!verdict.usual?.test(text)) {
+    problems.add(label, `not supported: ${verdict.why}`);
+  }
+}
+
+/** Redis keeps its data in its working directory, and relative paths begin there. */
+function resolvePaths(named: Named, directory: string, file: string, sources: Atlas): void {
+  for (const [name, given] of named) {
+    if (PATHS.test(name) && given.text !== '')
+      named.set(name, { ...given, text: resolve(directory, given.text) });
+  }
+  const isElsewhere = named.has('data-dir') || sources.givenTo(atlasSettings.dataDir) !== undefined;
+  if (named.has('dir') || !isElsewhere) {
+    named.set('dir', { source: 'file', label: named.get('dir')?.label ?? file, text: directory });
+  }
+}
+
+/**
+ * Drops the directives that options override, and moves options that need translating to `named`.
+ */
+function takeOverrides(named: Named, options: Map<string, string>): void {
+  for (const [name, text] of options) {
+    const row = ATLASD.byOption.get(name);
+    if (row !== undefined) named.delete(row.redis ?? name);
+    if (
+      /^(?:port|bind)$/.test(name) ||
+      FILE_NAMES.test(name) ||
+      HARMLESS_AT_START.has(row?.redis ?? '')
+    ) {
+      named.set(name, { source: 'flag', label: `--${name}`, text });
+      options.delete(name);
+    }
+  }
+}
+
+function give(row: Setting, given: Given, sources: Atlas): void {
+  const { label, text } = given;
+  const name = row.redis ?? '';
+  // `--daemonize yes` stays an error: a script that passes it would wait for this process forever.
+  const isHarmless = HARMLESS_AT_START.has(name) || name === 'daemonize';
+  const value = row.kind.parse(text);
+  if (isHarmless && !(value instanceof Wrong)) {
+    if (value !== row.kind.parse(row.fallback))
+      sources.notes.push(`${label}: has no effect: ${row.fixed}`);
+  } else if (row === atlasSettings.logFormat && /^(?:legacy|logfmt)$/i.test(text)) {
+    sources.notes.push(`${label}: has no effect: the log formats are text and json`);
+  } else if (name !== 'replicaof' || text.toLowerCase() !== 'no one') {
+    sources.give(row, given);
+  }
+}
+
+function redisFilesIn(named: Named, file: string): RedisFiles {
+  const given = [...named].filter(([name]) => FILE_NAMES.test(name));
+  const by =
+    file !== '' && named.get('appendonly')?.source === 'file' ? basename(file) : 'the command line';
+  return { ...Object.fromEntries(given.map(([name, { text }]) => [name, text])), by };
+}
+
+/** `appendonly no`: Redis keeps its last RDB file; a log without fsync keeps at least that. */
+function takeAppendOnly(named: Named, options: Map<string, string>, sources: Atlas): void {
+  const given = named.get('appendonly');
+  if (given === undefined || parseBoolean(given.text) !== false) return;
+  named.delete('appendonly');
+  if (given.source === 'flag') {
+    options.set('appendfsync', 'none');
+  } else {
+    // Most shipped files say this. It does not override a durability that was chosen for Helios.
+    named.delete('appendfsync');
+    const isChosen =
+      options.has('aof-fsync') || options.has('appendfsync') || named.has('aof-fsync');
+    if (isChosen || sources.givenTo(atlasSettings.aofFsync) !== undefined) return;
+    named.set('appendfsync', { ...given, text: 'none' });
+  }
+  sources.notes.push(
+    `${given.label}: taken as -aof-fsync=none: the log is still written, but not forced to disk, ` +
+      'so a crash of this process loses nothing and a power cut may',
+  );
+}
+
+/** `port` and `bind` are the two parts of `-listen`. One alone leaves the other as it is. */
+function takeListenParts(
+  named: Named,
+  options: ReadonlyMap<string, string>,
+  sources: Atlas,
+): readonly BindAddress[] {
+  const port = named.get('port');
+  const bind = named.get('bind');
+  named.delete('port');
+  named.delete('bind');
+  const origin = [port, bind].find((given) => given?.source === 'flag') ?? port ?? bind;
+  if (origin === undefined) return [];
+  if (options.has('listen') && origin.source === 'file') return [];
+  if (options.has('listen') || named.has('listen')) {
+    sources.problems.add(origin.label, 'says the same as -listen; expected only one of them');
+    return [];
+  }
+  const addresses = bind === undefined ? [] : addressesOf(bind, sources);
+  const before = parseEndpoint(sources.textOf(atlasSettings.listen), true);
+  const listen = before instanceof Wrong ? { host: '', port: 6379 } : before;
+  const host = addresses[0]?.host ?? listen.host;
+  const text = `${host.includes(':') ? `[${host}]` : host}:${port?.text ?? listen.port}`;
+  sources.give(atlasSettings.listen, { ...origin, text });
+  return addresses;
+}
+
+function addressesOf({ source, label, text }: Given, { problems }: Atlas): readonly BindAddress[] {
+  const addresses = parseBind(source === 'flag' && text === '' ? '*' : text);
+  if (addresses instanceof Wrong) {
+    problems.add(label, `${addresses.what}; expected addresses, or * for all interfaces`);
+    return [];
+  }
+  // As an option, any wildcard has always meant both IPv4 and IPv6.
+  const isAll = source === 'flag' && addresses.every(({ host }) => isWildcard(host));
+  return isAll ? [{ host: '', isOptional: false }] : addresses;
+}

@@ -1,0 +1,199 @@
+// Parameters of Redis 7.2 that clients, tools and test suites read or set, and that Helios knows by
+// name only. Where nobody could tell the difference any value is accepted, and has no effect. Where
+// another value would promise what Helios does not do, only the default is accepted.
+
+import { ANY, boolean, choice, integer, type Kind, kind, size } from '../../config/kinds.js';
+import { type Extra, type Setting, setting } from '../../config/setting.js';
+import { savePoints } from './redis-kinds.js';
+
+type Known = readonly [kind: Kind<unknown>, fallback: string];
+/** `fixed`: why no other value is accepted. */
+type KnownOrFixed = Known | readonly [...Known, fixed: string];
+
+/** By name, or by name and older name. */
+function known(common: Extra, rows: Readonly<Record<string, KnownOrFixed>>, help = ''): Setting[] {
+  return Object.entries(rows).map(([names, [of, fallback, fixed]]) => {
+    const [redis, alias] = names.split(' ') as [string, string?];
+    const more = { ...(alias === undefined ? {} : { alias }), ...(fixed ? { fixed } : {}) };
+    return setting('', of, fallback, help, { set: 'live', ...common, redis, ...more });
+  });
+}
+
+const anyText = kind('text', 'text', (value) => value, { isList: true });
+const NO: Known = [boolean(), 'no'];
+const YES: Known = [boolean(), 'yes'];
+const NONE: Known = [anyText, ''];
+const count = integer(0, ANY);
+const guard = choice(['no', 'yes', 'local']);
+
+const RUNTIME = known(
+  { noEffect: 'memory, threads and periodic tasks are those of the JavaScript runtime' },
+  {
+    hz: [integer(0), '10'],
+    'dynamic-hz': YES,
+    activerehashing: YES,
+    'active-expire-effort': [integer(1, 10), '1'],
+    'list-compress-depth': [integer(0), '0'],
+    'lazyfree-lazy-user-del': NO,
+    'lazyfree-lazy-user-flush': NO,
+    'replica-lazy-flush slave-lazy-flush': NO,
+    'maxmemory-eviction-tenacity': [integer(0, 100), '10'],
+    'active-defrag-cycle-min': [integer(1, 99), '1'],
+    'active-defrag-cycle-max': [integer(1, 99), '25'],
+    'active-defrag-threshold-lower': [integer(0, 1000), '10'],
+    'active-defrag-threshold-upper': [integer(0, 1000), '100'],
+    'active-defrag-ignore-bytes': [size('1'), '100mb'],
+    'active-defrag-max-scan-fields': [integer(1, ANY), '1000'],
+    'jemalloc-bg-thread': YES,
+    'crash-log-enabled': YES,
+    'crash-memcheck-enabled': YES,
+  },
+);
+
+const SNAPSHOTS = known(
+  { noEffect: 'snapshots follow -snapshot-interval-cmds and -snapshot-interval-time' },
+  {
+    save: [savePoints(), ''],
+    'auto-aof-rewrite-percentage': [integer(0), '100'],
+    'auto-aof-rewrite-min-size': [size(), '64mb'],
+    'no-appendfsync-on-rewrite': NO,
+    'aof-rewrite-incremental-fsync': YES,
+    'rdb-save-incremental-fsync': YES,
+    'stop-writes-on-bgsave-error': YES,
+    rdbcompression: YES,
+    'rdb-del-sync-files': NO,
+    'aof-timestamp-enabled': NO,
+  },
+);
+
+const REPLICATION = known(
+  { noEffect: 'members replicate by the Raft log, and each holds all keys' },
+  {
+    'min-replicas-max-lag min-slaves-max-lag': [integer(0), '10'],
+    'replica-ignore-maxmemory slave-ignore-maxmemory': YES,
+    'repl-diskless-sync': YES,
+    'repl-diskless-sync-delay': [integer(0), '5'],
+    'repl-diskless-sync-max-replicas': [integer(0), '0'],
+    'repl-diskless-load': [choice(['disabled', 'on-empty-db', 'swapdb']), 'disabled'],
+    'repl-disable-tcp-nodelay': NO,
+    'shutdown-timeout': [integer(0), '10'],
+    'cluster-node-timeout': [count, '15000'],
+    'cluster-require-full-coverage': YES,
+    'cluster-allow-reads-when-down': NO,
+    'tls-replication': NO,
+    'tls-cluster': NO,
+  },
+);
+
+/** For servers that follow a node by PSYNC. */
+const REPLICAS = known(
+  {},
+  {
+    'repl-ping-replica-period repl-ping-slave-period': [integer(1), '10'],
+    'repl-timeout': [integer(1), '60'],
+    'repl-backlog-size': [size('1'), '1mb'],
+    'repl-backlog-ttl': [count, '3600'],
+    'lazyfree-lazy-eviction': NO,
+    'lazyfree-lazy-expire': NO,
+    'lazyfree-lazy-server-del': NO,
+  },
+  'as in Redis, for servers that follow a node as replicas (`lazyfree-...`: they are told UNLINK instead of DEL)',
+);
+
+const COPIES = known(
+  {},
+  { 'min-replicas-to-write min-slaves-to-write': [count, '0'] },
+  'writes are refused while fewer other members and replicas are connected; a majority is always needed',
+);
+
+const FILE_NAMES =
+  'the names of files are fixed, except of those that a first start takes over from Redis';
+
+const OTHERS = [
+  known(
+    { noEffect: 'members prove themselves on the peer port', secret: true },
+    { masterauth: NONE, masteruser: NONE },
+  ),
+  known(
+    { noEffect: 'it slows Redis down for its own tests', hidden: true },
+    { 'rdb-key-save-delay': [integer(-1e9), '0'], 'key-load-delay': [integer(-1e9), '0'] },
+  ),
+  known({ noEffect: 'the base of the log is always an RDB file' }, { 'aof-use-rdb-preamble': YES }),
+  known(
+    { noEffect: 'RESTORE always checks' },
+    { 'sanitize-dump-payload': [choice(['no', 'yes', 'clients']), 'no'] },
+  ),
+  known({ noEffect: FILE_NAMES, set: 'protected' }, { dbfilename: [anyText, 'dump.rdb'] }),
+  known(
+    { noEffect: FILE_NAMES, set: 'start' },
+    { appenddirname: [anyText, 'appendonlydir'], appendfilename: [anyText, 'appendonly.aof'] },
+  ),
+].flat();
+
+const AT_START = known(
+  { noEffect: 'fixed, or left to the operating system and the service manager', set: 'start' },
+  {
+    'cluster-config-file': [anyText, 'nodes.conf'],
+    rdbchecksum: YES,
+    'io-threads': [integer(1, 128), '1'],
+    'io-threads-do-reads': NO,
+    'tcp-backlog': [integer(0), '511'],
+    supervised: [choice(['upstart', 'systemd', 'auto', 'no']), 'no'],
+    pidfile: NONE,
+    'syslog-enabled': NO,
+    'syslog-ident': [anyText, 'redis'],
+    'syslog-facility': [anyText, 'local0'],
+    'set-proc-title': YES,
+    'always-show-logo': NO,
+    'disable-thp': YES,
+  },
+);
+
+const DEFAULT_ONLY = [
+  known(
+    {},
+    {
+      port: [integer(0, 65_535), '6379', 'Unable to listen on this port: it is chosen at start'],
+      bind: [anyText, '*', 'Unable to bind another address: it is chosen at start'],
+      appendonly: [...YES, 'members replicate by the log (appendfsync no makes it cheap)'],
+      'aof-load-truncated': [...YES, 'a torn end of the log is always cut off'],
+      activedefrag: [...NO, 'Active defragmentation cannot be enabled: it needs jemalloc'],
+      'replica-read-only slave-read-only': [...NO, 'every member takes writes'],
+      'replica-serve-stale-data slave-serve-stale-data': [...YES, 'the read level decides that'],
+      'replica-priority slave-priority': [integer(0), '100', 'every voter can become leader'],
+      'replica-announced': [...YES, 'every member is announced'],
+      'acl-pubsub-default': [
+        choice(['allchannels', 'resetchannels']),
+        'resetchannels',
+        'a new user may use no channel until a rule allows it',
+      ],
+      'oom-score-adj': [
+        choice(['no', 'yes', 'relative', 'absolute']),
+        'no',
+        'left to the service manager',
+      ],
+    },
+  ),
+  known(
+    { set: 'start' },
+    {
+      databases: [integer(1), '16', 'there are always 16 databases'],
+      daemonize: [...NO, 'run it under systemd, Docker or a shell with &'],
+      'replicaof slaveof': [...NONE, 'use -raft=true with -raft-peers'],
+      'enable-debug-command': [guard, 'yes', 'deny DEBUG with the ACL rule -debug instead'],
+      'enable-protected-configs': [guard, 'no', 'they cannot change while the server runs'],
+      'enable-module-command': [guard, 'no', 'modules are not supported'],
+    },
+  ),
+  known(
+    { set: 'start', hidden: true },
+    {
+      sentinel: [...NONE, 'members elect a leader by themselves'],
+      loadmodule: [...NONE, 'modules are not supported'],
+    },
+  ),
+].flat();
+
+export const redisSettings: readonly Setting[] = [
+  ...[RUNTIME, SNAPSHOTS, REPLICATION, REPLICAS, COPIES, OTHERS, AT_START, DEFAULT_ONLY].flat(),
+];

@@ -1,0 +1,110 @@
+// Finds out what a backup holds: files of a Helios node, which may have been copied while it was
+// running, or files of a Redis or Valkey server. Only reads.
+
+import { basename, dirname, resolve } from 'node:path';
+import { OperationalError } from '../../base/errors.js';
+import { type Disk, readStart } from '../../platform/disk.js';
+import { DiskFault } from '../../platform/disk-fault.js';
+import {
+  type ForeignData,
+  foreignLog,
+  isOwnBase,
+  manifestAmong,
+  plainFiles,
+} from './foreign-files.js';
+import {
+  AOF_DIRECTORY,
+  MANIFEST_NAME,
+  type Manifest,
+  manifestFrom,
+  parseManifest,
+} from './manifest.js';
+import { isRdb } from './rdb/aux-fields.js';
+import { readRedisConf } from './redis-conf.js';
+
+/** The log of a Helios node, or only its base file. */
+export interface OwnBackup {
+  readonly directory: string;
+  readonly files: Pick<Manifest, 'base' | 'incr'>;
+}
+
+const EXPECTED =
+  'Expected a data directory, the appendonlydir in it, or an RDB file, of Helios, Redis or Valkey, ' +
+  'or a redis.conf';
+
+/** Rejects with E_BACKUP if there is no backup at `path`. */
+export async function findBackup(disk: Disk, path: string): Promise<OwnBackup | ForeignData> {
+  const names = await namesIn(disk, path);
+  if (names === null) return fileBackup(disk, path);
+  const nested = names.includes(AOF_DIRECTORY);
+  const directory = nested ? `${path}/${AOF_DIRECTORY}` : path;
+  const inside = nested ? await disk.list(directory) : names;
+  const manifest = manifestAmong(inside);
+  const log = manifest === null ? null : await foreignLog(disk, directory, manifest);
+  if (log !== null && !nested) return { ...log, why: '' };
+  const isOwn = manifest !== null && log === null;
+  const foreign = isOwn ? null : await plainFiles(disk, path);
+  if (foreign !== null) return foreign;
+  const files = await filesOf(disk, directory, inside, isOwn);
+  if (files === null) throw noBackup(path, 'has no such data');
+  return { directory, files };
+}
+
+/** Null if `path` is a file. */
+async function namesIn(disk: Disk, path: string): Promise<string[] | null> {
+  try {
+    return await disk.list(path);
+  } catch (error) {
+    const errno = error instanceof DiskFault ? error.errno : '';
+    if (errno === 'ENOENT') throw noBackup(path, 'does not exist');
+    if (errno === 'ENOTDIR') return null;
+    throw error;
+  }
+}
+
+/**
+ * If a snapshot replaced files while they were copied, the copy may lack some that its manifest
+ * lists. The newest base and all segments are then a complete state, or readLog finds a gap.
+ */
+async function filesOf(
+  disk: Disk,
+  directory: string,
+  names: readonly string[],
+  listed: boolean,
+): Promise<OwnBackup['files'] | null> {
+  if (!listed) return manifestFrom(names);
+  const path = `${directory}/${MANIFEST_NAME}`;
+  const manifest = parseManifest(await disk.readFile(path), path);
+  const wanted = [...(manifest.base === null ? [] : [manifest.base]), ...manifest.incr];
+  return wanted.every(({ name }) => names.includes(name)) ? manifest : manifestFrom(names);
+}
+
+async function fileBackup(disk: Disk, path: string): Promise<OwnBackup | ForeignData> {
+  const start = await readStart(disk, path, 9);
+  const mark = start.latin1Slice(0, 5);
+  if (mark === '#HELI') throw noBackup(path, 'is only a part of a log');
+  if (path.endsWith('.conf')) return dataOf(disk, path);
+  if (!isRdb(start) && !mark.startsWith('*')) {
+    throw noBackup(path, 'is no RDB file, which begins with REDIS or VALKEY');
+  }
+  if (!(await isOwnBase(disk, path)))
+    return { description: basename(path), files: [path], why: '' };
+  const base = { name: basename(path), seq: 1 };
+  return { directory: dirname(path), files: { base, incr: [] } };
+}
+
+/** The data that belongs to a redis.conf: beside it, as in a copy, or else where it says. */
+async function dataOf(disk: Disk, conf: string): Promise<ForeignData> {
+  const directives = { ...(await readRedisConf(disk, conf)), by: basename(conf) };
+  const beside = dirname(conf);
+  const place = directives.dir === undefined ? beside : resolve(beside, directives.dir);
+  for (const directory of [beside, place]) {
+    const found = await plainFiles(disk, directory, directives);
+    if (found !== null) return found;
+  }
+  throw noBackup(conf, `names files that are neither beside it nor in ${place}`);
+}
+
+function noBackup(path: string, why: string): OperationalError {
+  return new OperationalError('E_BACKUP', `${path} ${why}. ${EXPECTED}.`);
+}

@@ -1,0 +1,226 @@
+// Watches the free disk space, keeps a reserve file, and retries writes that failed because the
+// disk was full. Below `freeBytesMin` the disk counts as full: writes that need space are refused
+// while some is left, so that deletes, expiry and snapshots, which free space, still work. The
+// reserve (data_dir/helios.reserve) is deleted when another program has filled the disk completely.
+// Invariants: only a write that is known to have failed is retried (isDiskFull), never a sync; the
+// reserve is created again as soon as there is space for it.
+
+import type { Clock, Timer } from '../../platform/clock.js';
+import { appendTo, type Disk } from '../../platform/disk.js';
+import { isDiskFull } from '../../platform/disk-fault.js';
+
+/** Retries writes that failed because the disk was full. */
+export interface Space {
+  /**
+   * Runs `step`, and again each time it fails because the disk is full. `step` must leave nothing
+   * behind when it fails.
+   */
+  retry<T>(step: () => Promise<T>): Promise<T>;
+  /** Subtracts bytes that are about to be written from the free space known so far. */
+  spend(bytes: number): void;
+}
+
+/** Does not retry: a full disk is an error like any other. */
+export const FAIL_AT_ONCE: Space = { retry: (step) => step(), spend: () => {} };
+
+export interface DiskSpaceOptions {
+  readonly disk: Disk;
+  readonly clock: Clock;
+  /** data_dir, which contains the reserve. */
+  readonly directory: string;
+  /** More directories to watch. They may be on other file systems. */
+  readonly others: readonly string[];
+  /** Size of the reserve; 0 for none. */
+  readonly reserveBytes: number;
+  /** The disk counts as full when less is free. With 0, only when a write has failed. */
+  readonly freeBytesMin: number;
+  readonly notice: (event: string, fields: Readonly<Record<string, unknown>>) => void;
+}
+
+const RESERVE_NAME = 'helios.reserve';
+const CHUNK = Buffer.alloc(1024 * 1024);
+const CHECK_MS = 500;
+const RETRY_MS = 200;
+/**
+ * How long the disk counts as full after a write failed for lack of space. A failed write is more
+ * reliable than statfs.
+ */
+const FULL_MS = 2000;
+/**
+ * The free space must exceed the limit by this factor before writes are accepted again; otherwise
+ * the state could change every moment.
+ */
+const RECOVERED = 1.1;
+
+export class DiskSpace implements Space {
+  readonly #options: DiskSpaceOptions;
+  readonly #path: string;
+  #timer: Timer | null = null;
+  #checking = false;
+  #freeBytes = Number.POSITIVE_INFINITY;
+  #full = false;
+  #reserved = false;
+  #waits = false;
+  /** Number of writes waiting for space. */
+  #waiting = 0;
+  /** Monotonic time of the last write that failed for lack of space. */
+  #refusedAt = Number.NEGATIVE_INFINITY;
+
+  constructor(options: DiskSpaceOptions) {
+    this.#options = options;
+    this.#path = `${options.directory}/${RESERVE_NAME}`;
+  }
+
+  /** Writes that need more space must be refused. */
+  get full(): boolean {
+    return this.#full;
+  }
+
+  /** A write is waiting for space, so nothing can be made durable. */
+  get blocked(): boolean {
+    return this.#waiting > 0;
+  }
+
+  /** Whether a new file of this size may be started. The last free space is kept for deletes. */
+  hasRoomFor(bytes: number): boolean {
+    return !this.#full || (!this.blocked && this.#freeBytes > 2 * bytes);
+  }
+
+  /**
+   * Free space of the fullest file system: the last measurement minus what was written since.
+   * Infinity before the first measurement.
+   */
+  get freeBytes(): number {
+    return this.#freeBytes;
+  }
+
+  /** What can be written before the disk counts as full; negative if it already does. */
+  get spareBytes(): number {
+    return this.#freeBytes - this.#options.freeBytesMin;
+  }
+
+  /** Measures the free space now, after files were deleted. */
+  refresh(): void {
+    if (this.#timer !== null) void this.#check();
+  }
+
+  /**
+   * Starts to watch the disk and creates the reserve. Before this call, a write that finds the disk
+   * full may use the reserve but does not wait.
+   */
+  async start(): Promise<void> {
+    this.#freeBytes = await this.#measure();
+    this.#update();
+    void this.#check();
+    this.#waits = true;
+    this.#timer = this.#options.clock.every(CHECK_MS, () => void this.#check());
+  }
+
+  /** Writes that are waiting fail, and later ones do not wait. */
+  stop(): void {
+    this.#waits = false;
+    this.#timer?.cancel();
+    this.#timer = null;
+  }
+
+  /**
+   * Called for each write, because a burst between two measurements could use up the space kept for
+   * deletes.
+   */
+  spend(bytes: number): void {
+    this.#freeBytes -= bytes;
+    const freeBytes = this.#freeBytes;
+    if (freeBytes < this.#options.freeBytesMin) this.#setFull(true, { freeBytes });
+  }
+
+  async retry<T>(step: () => Promise<T>): Promise<T> {
+    let waiting = false;
+    try {
+      for (;;) {
+        try {
+          return await step();
+        } catch (error) {
+          if (!isDiskFull(error)) throw error;
+          this.#noteRefused(error.path);
+          if (await this.#releaseReserve()) continue;
+          if (!this.#waits) throw error;
+          if (!waiting) this.#waiting++;
+          waiting = true;
+          await new Promise<void>((resolve) => this.#options.clock.after(RETRY_MS, resolve));
+        }
+      }
+    } finally {
+      if (waiting) this.#waiting--;
+    }
+  }
+
+  #noteRefused(path: string): void {
+    this.#refusedAt = this.#options.clock.monotonic();
+    this.#setFull(true, { path });
+  }
+
+  #setFull(full: boolean, fields: Readonly<Record<string, unknown>>): void {
+    if (full === this.#full) return;
+    this.#full = full;
+    const { notice, freeBytesMin } = this.#options;
+    if (full)
+      notice('Disk is full: writes that need more space are refused', { ...fields, freeBytesMin });
+    else notice('Disk has free space again: writes are accepted', fields);
+  }
+
+  async #check(): Promise<void> {
+    if (this.#checking) return;
+    this.#checking = true;
+    try {
+      this.#freeBytes = await this.#measure();
+      this.#update();
+      await this.#restoreReserve();
+    } catch (error) {
+      this.#options.notice('Cannot measure the free disk space', { error: String(error) });
+    } finally {
+      this.#checking = false;
+    }
+  }
+
+  async #measure(): Promise<number> {
+    const { disk, directory, others } = this.#options;
+    let least = Number.POSITIVE_INFINITY;
+    for (const path of [directory, ...others]) {
+      least = Math.min(least, await disk.freeBytes(path));
+    }
+    return least;
+  }
+
+  #update(): void {
+    const { clock, freeBytesMin } = this.#options;
+    const freeBytes = this.#freeBytes;
+    const refused = this.blocked || clock.monotonic() - this.#refusedAt < FULL_MS;
+    const limit = this.#full ? freeBytesMin * RECOVERED : freeBytesMin;
+    this.#setFull(refused || freeBytes < limit, { freeBytes });
+  }
+
+  /** Returns true when there was a reserve; its space is free now. */
+  async #releaseReserve(): Promise<boolean> {
+    if (!this.#reserved && !(await this.#options.disk.exists(this.#path))) return false;
+    this.#reserved = false;
+    await this.#options.disk.remove(this.#path);
+    this.#options.notice('Disk space reserve released', { path: this.#path });
+    return true;
+  }
+
+  async #restoreReserve(): Promise<void> {
+    const { disk, reserveBytes, freeBytesMin } = this.#options;
+    if (this.#reserved || this.#full || reserveBytes === 0) return;
+    if (this.#freeBytes < freeBytesMin * RECOVERED + reserveBytes) return;
+    const file = await disk.open(this.#path, { create: true });
+    try {
+      while (file.size < reserveBytes) {
+        await appendTo(file, [CHUNK.subarray(0, reserveBytes - file.size)]);
+      }
+      this.#reserved = true;
+    } finally {
+      await file.close();
+      if (!this.#reserved) await disk.remove(this.#path);
+    }
+  }
+}

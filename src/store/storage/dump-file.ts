@@ -1,0 +1,24 @@
+// dump.rdb in the data directory, where backup scripts for Redis look for it. It is another name of
+// the newest snapshot, so it takes neither time nor room.
+
+import type { Disk } from '../../platform/disk.js';
+import { isOwnBase } from './foreign-files.js';
+
+export const DUMP_NAME = 'dump.rdb';
+
+export async function isOwnDump(disk: Disk, directory: string): Promise<boolean> {
+  const path = `${directory}/${DUMP_NAME}`;
+  return (await disk.exists(path)) && (await isOwnBase(disk, path).catch(() => false));
+}
+
+/** The file of a Redis server that was taken over keeps its data under another name. */
+export async function nameDump(disk: Disk, directory: string, snapshot: string): Promise<void> {
+  if (disk.link === undefined) return;
+  const path = `${directory}/${DUMP_NAME}`;
+  const isForeign = (await disk.exists(path)) && !(await isOwnDump(disk, directory));
+  if (isForeign) await disk.rename(path, `${path}.imported`);
+  const temporary = `${directory}/temp-dump.rdb`;
+  await disk.remove(temporary);
+  await disk.link(snapshot, temporary);
+  await disk.rename(temporary, path);
+}

@@ -1,0 +1,141 @@
+// Finds the files that hold the data of a Redis or Valkey server: those that it would load itself,
+// as far as its configuration or the files tell. Where it would begin empty although there is data,
+// the data is taken. Only reads.
+
+import { basename } from 'node:path';
+import { OperationalError } from '../../base/errors.js';
+import { type Disk, readStart } from '../../platform/disk.js';
+import { formatOfSegment } from './data-format.js';
+import { AOF_DIRECTORY, MANIFEST_NAME, parseManifest } from './manifest.js';
+import { isRdb, readAux } from './rdb/aux-fields.js';
+import { CONF_NAMES, type FileDirectives, readRedisConf } from './redis-conf.js';
+import { missingFile } from './storage-errors.js';
+
+export interface ForeignData {
+  /** Names the files in log messages. */
+  readonly description: string;
+  readonly files: readonly string[];
+  /** Why these: "redis.conf says appendonly no". */
+  readonly why: string;
+}
+
+/** What was said about the files, and by whom: `the command line` or `redis.conf`. */
+export interface Directives extends FileDirectives {
+  readonly by: string;
+}
+
+/**
+ * The files of a Redis or Valkey server in the directory; null when there are none. `given` wins
+ * over a configuration that lies there. Rejects with an OperationalError, which is E_FOREIGN_DATA
+ * if there are several RDB files and none has the usual name.
+ */
+export async function plainFiles(
+  disk: Disk,
+  directory: string,
+  given: Directives = { by: '' },
+): Promise<ForeignData | null> {
+  const names = await disk.list(directory);
+  const conf = CONF_NAMES.find((name) => names.includes(name));
+  const found = conf === undefined ? {} : await readRedisConf(disk, `${directory}/${conf}`);
+  const directives = { ...found, ...given };
+  const log = await logFiles(disk, directory, directives);
+  const name = directives.dbfilename ?? 'dump.rdb';
+  const rdb = names.includes(name) ? inDirectory(directory, name) : null;
+  if (log === null || rdb === null) {
+    const isNamed = directives.dbfilename !== undefined;
+    const only = log ?? rdb ?? (isNamed ? null : otherRdbFile(directory, names));
+    return only === null ? null : { ...only, why: 'there is no other data' };
+  }
+  if (directives.appendonly !== undefined) {
+    const isLog = /^(?:yes|true)$/i.test(directives.appendonly);
+    const by = given.appendonly === undefined ? conf : given.by;
+    return { ...(isLog ? log : rdb), why: `${by} says appendonly ${isLog ? 'yes' : 'no'}` };
+  }
+  const changed = Math.max(...(await Promise.all(log.files.map((path) => disk.modifiedAt(path)))));
+  const saved = await savedAt(disk, rdb.files[0]!);
+  const why =
+    saved > changed
+      ? `it was saved after the last change of ${log.description}`
+      : `it was changed after ${name} was saved`;
+  return { ...(saved > changed ? rdb : log), why };
+}
+
+type Found = Omit<ForeignData, 'why'>;
+
+/** What the configuration does not name has the name that Redis uses by default. */
+async function logFiles(
+  disk: Disk,
+  directory: string,
+  { appenddirname = AOF_DIRECTORY, appendfilename }: FileDirectives,
+): Promise<Found | null> {
+  const log = `${directory}/${appenddirname}`;
+  const manifest = await findManifest(disk, log, appendfilename);
+  if (manifest !== null) return foreignLog(disk, log, manifest);
+  const found = inDirectory(directory, appendfilename ?? 'appendonly.aof');
+  return (await disk.exists(found.files[0]!)) ? found : null;
+}
+
+async function findManifest(disk: Disk, log: string, file?: string): Promise<string | null> {
+  return (await disk.exists(log)) ? manifestAmong(await disk.list(log), file) : null;
+}
+
+/** The manifest of the append-only file `file`, or of any. A crash may leave a temporary one. */
+export function manifestAmong(names: readonly string[], file?: string): string | null {
+  const isManifest = (name: string): boolean =>
+    file === undefined ? /^(?!temp-).*\.manifest$/.test(name) : name === `${file}.manifest`;
+  return names.find(isManifest) ?? null;
+}
+
+function inDirectory(directory: string, name: string): Found {
+  return { description: name, files: [`${directory}/${name}`] };
+}
+
+/** A server may have been told another name than dump.rdb. */
+function otherRdbFile(directory: string, names: readonly string[]): Found | null {
+  const others = names.filter((name) => /^(?!temp-).*(?<!\.base)\.rdb$/.test(name));
+  if (others.length < 2) return others.map((name) => inDirectory(directory, name))[0] ?? null;
+  throw new OperationalError(
+    'E_FOREIGN_DATA',
+    `${directory} has several RDB files (${others.slice(0, 3).join(', ')}), and none is dump.rdb. ` +
+      'Give the right one that name, or put the redis.conf with its dbfilename there.',
+  );
+}
+
+/** Redis writes the time into the file, where it survives copying. */
+async function savedAt(disk: Disk, path: string): Promise<number> {
+  const start = await readAux(disk, path).catch(() => null);
+  return 1000 * Number(start?.aux.get('ctime') ?? 0) || disk.modifiedAt(path);
+}
+
+/** What the manifest in an append-only directory lists; null if it is a log of Helios. */
+export async function foreignLog(
+  disk: Disk,
+  aof: string,
+  manifest = MANIFEST_NAME,
+): Promise<Found | null> {
+  const path = `${aof}/${manifest}`;
+  const { base, incr, own } = parseManifest(await disk.readFile(path), path);
+  if (own) return null;
+  const files: string[] = [];
+  for (const { name } of base === null ? incr : [base, ...incr]) {
+    const file = `${aof}/${name}`;
+    if (!(await disk.exists(file))) throw missingFile(file, path);
+    files.push(file);
+  }
+  if (base !== null && (await isOwnBase(disk, `${aof}/${base.name}`))) return null;
+  for (const { name } of incr) if (await isOwnLog(disk, `${aof}/${name}`)) return null;
+  return { description: `${basename(aof)}, ${files.length} files`, files };
+}
+
+export async function isOwnBase(disk: Disk, path: string): Promise<boolean> {
+  if (!(await startsWithRdb(disk, path))) return false;
+  return (await readAux(disk, path)).aux.has('helios-index');
+}
+
+async function isOwnLog(disk: Disk, path: string): Promise<boolean> {
+  return formatOfSegment(await readStart(disk, path, 32)) !== null;
+}
+
+export async function startsWithRdb(disk: Disk, path: string): Promise<boolean> {
+  return isRdb(await readStart(disk, path, 9));
+}

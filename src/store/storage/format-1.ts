@@ -1,0 +1,64 @@
+// What the first release, 718ad9e, stored in another way than format 4, and functions that turn it
+// into format 4. Members had no keys, and there were no users, shared settings or feature levels.
+//
+//   record     #HELIOS/1 ..., without oom= and without users in the runs (record.ts reads both)
+//   config     a roster without removedKeys, level and vouchers, of members without a key
+//   snapshot   AUX fields helios-origins, helios-touches and helios-scripts
+//   stable     HELIOS-STABLE/2, whose membership is a list `id=host:port,...` (stable-state.ts)
+
+import type { LoggedRecord, LogRecord } from '../../base/log-entry.js';
+import { encodeRecord } from './record.js';
+
+interface Fields {
+  readonly [name: string]: unknown;
+}
+
+/** The parts of the machine that a snapshot of format 1 lacks, as they are in a new cluster. */
+const NEW_PARTS: Fields = {
+  level: 1,
+  settings: [],
+  users: {
+    next: 2,
+    users: [
+      {
+        ...{ number: 0, name: 'default', passwordSince: 0 },
+        rules: {
+          ...{ enabled: true, noPassword: true, sanitizes: true, passwords: [] },
+          selectors: [{ allCommands: true, commands: [], keys: null, channels: null }],
+        },
+      },
+    ],
+  },
+};
+
+export function recordToFormat4(record: LogRecord): LoggedRecord {
+  const isConfig = record.kind === 'config';
+  const payload = isConfig ? membershipToFormat4(record.payload) : record.payload;
+  const converted = { ...record, payload };
+  return { record: converted, bytes: encodeRecord(converted, [payload]) };
+}
+
+function membershipToFormat4(json: Uint8Array | string): Buffer {
+  const { roster, ...lists } = JSON.parse(json.toString()) as Fields & { readonly roster: Fields };
+  const members = (roster.members as Fields[]).map((member) => ({ ...member, key: '' }));
+  const added = { removedKeys: [], level: 1, vouchers: [] };
+  return Buffer.from(JSON.stringify({ ...lists, roster: { ...roster, members, ...added } }));
+}
+
+/** The AUX fields of a snapshot. */
+export function auxToFormat4(aux: ReadonlyMap<string, string>): ReadonlyMap<string, string> {
+  const converted = new Map(aux);
+  converted.set('helios-format', '4');
+  const membership = aux.get('helios-membership');
+  if (membership !== undefined) {
+    converted.set('helios-membership', membershipToFormat4(membership).toString());
+  }
+  for (const name of ['origins', 'touches', 'scripts']) {
+    converted.delete(`helios-${name}`);
+    converted.set(`helios-part-${name}`, aux.get(`helios-${name}`) ?? '[]');
+  }
+  for (const [name, part] of Object.entries(NEW_PARTS)) {
+    converted.set(`helios-part-${name}`, JSON.stringify(part));
+  }
+  return converted;
+}

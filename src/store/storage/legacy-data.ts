@@ -1,0 +1,50 @@
+// The files of an older format as they were before an upgrade: a complete data directory for the
+// program that wrote them. It is kept until this node has the present state of its cluster.
+
+import type { Disk } from '../../platform/disk.js';
+import { DATA_FORMAT } from './data-format.js';
+import { AOF_DIRECTORY } from './manifest.js';
+
+const FORMER_DIRECTORY = 'before-upgrade';
+const SEAL = 'stable.seal';
+
+export function formerDirectory(dataDirectory: string): string {
+  return `${dataDirectory}/${FORMER_DIRECTORY}`;
+}
+
+/** Moves the log of `format` away, which is about to be replaced. */
+export async function keepFormerLog(
+  disk: Disk,
+  dataDirectory: string,
+  format: number,
+): Promise<void> {
+  const log = `${dataDirectory}/${AOF_DIRECTORY}`;
+  // An earlier step of the same upgrade wrote this one.
+  if (format === DATA_FORMAT && (await hasFormerLog(disk, dataDirectory))) {
+    await disk.removeDirectory(log);
+    return;
+  }
+  const former = `${formerDirectory(dataDirectory)}/${AOF_DIRECTORY}`;
+  await disk.removeDirectory(former);
+  await disk.rename(log, former);
+}
+
+export function hasFormerLog(disk: Disk, dataDirectory: string): Promise<boolean> {
+  return disk.exists(`${formerDirectory(dataDirectory)}/${AOF_DIRECTORY}`);
+}
+
+/** Keeps term and vote, from which the old program makes the rest of its raft directory. */
+export async function keepTermAndVote(
+  disk: Disk,
+  dataDirectory: string,
+  raftDirectory: string,
+): Promise<void> {
+  const directory = `${formerDirectory(dataDirectory)}/raft`;
+  await disk.makeDirectory(directory);
+  if (!(await disk.exists(`${raftDirectory}/${SEAL}`))) return;
+  await disk.replaceFile(`${directory}/${SEAL}`, await disk.readFile(`${raftDirectory}/${SEAL}`));
+}
+
+export async function removeFormerData(disk: Disk, dataDirectory: string): Promise<void> {
+  await disk.removeDirectory(formerDirectory(dataDirectory));
+}

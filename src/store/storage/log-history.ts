@@ -1,0 +1,197 @@
+// Reads committed records back from segments on disk, for a member that needs entries older than
+// those kept in memory. Works on one file at a time: scans it once for the positions of its
+// records, skipping truncated ones, then reads what is asked for. Never changes a file. After an
+// error about a missing or damaged file the reader cannot be used again.
+
+import { OperationalError } from '../../base/errors.js';
+import type { LoggedRecord } from '../../base/log-entry.js';
+import { type Disk, type DiskFile, readBytes } from '../../platform/disk.js';
+import type { Pacer } from '../../platform/pacer.js';
+import { decodeRecord } from './record.js';
+
+/** A closed segment, or the written part of the current one. */
+export interface HistoryFile {
+  readonly path: string;
+  /** Lowest and highest index written in it; 0 for none. */
+  readonly minIndex: number;
+  readonly maxIndex: number;
+  readonly bytes: number;
+}
+
+/** Read at a time. Each read takes a turn of the event loop, which is long under load. */
+const WINDOW_BYTES = 4 * 2 ** 20;
+const LINE_FEED = 10;
+
+/** Positions of the records in a file, without those truncated by later records. */
+interface Scan {
+  readonly file: DiskFile;
+  readonly path: string;
+  readonly first: number;
+  readonly starts: readonly number[];
+  readonly ends: readonly number[];
+}
+
+export class HistoryReader {
+  readonly #disk: Disk;
+  readonly #list: () => readonly HistoryFile[];
+  /** Oldest first. Listed again when an index is not found. */
+  #files: readonly HistoryFile[];
+  readonly #pacer: Pacer;
+  #scan: Scan | null = null;
+
+  constructor(disk: Disk, list: () => readonly HistoryFile[], pacer: Pacer) {
+    this.#disk = disk;
+    this.#list = list;
+    this.#files = list();
+    this.#pacer = pacer;
+  }
+
+  /**
+   * Size of the files that contain `index` and later records; null when no file contains `index`.
+   */
+  bytesFrom(index: number): number | null {
+    const at = this.#fileWith(index);
+    if (at < 0) return null;
+    return this.#files.slice(at).reduce((sum, { bytes }) => sum + bytes, 0);
+  }
+
+  /** The term of the record at `index`; null when it is not on disk. */
+  async termAt(index: number): Promise<number | null> {
+    const [record] = await this.read(index, index, 0);
+    return record?.record.term ?? null;
+  }
+
+  /**
+   * Reads records [from, through] of one file, at least one and about `maxBytes`. Returns none when
+   * `from` is not on disk. Rejects with E_LOG_HISTORY or DiskFault.
+   */
+  async read(from: number, through: number, maxBytes: number): Promise<LoggedRecord[]> {
+    if (from > through) return [];
+    const records = await this.#read(from, through, maxBytes);
+    if (records.length > 0) return records;
+    // The log may have grown since the files were listed.
+    await this.close();
+    this.#files = this.#list();
+    return this.#read(from, through, maxBytes);
+  }
+
+  async #read(from: number, through: number, maxBytes: number): Promise<LoggedRecord[]> {
+    const fileAt = this.#fileWith(from);
+    if (fileAt < 0) return [];
+    const scan = await this.#scanOf(this.#files[fileAt]!);
+    const { first, starts, ends, path } = scan;
+    const begin = starts[from - first];
+    if (begin === undefined) return [];
+    let last = from;
+    const isNext = (index: number): boolean =>
+      index <= through && this.#fileWith(index) === fileAt && starts[index - first] !== undefined;
+    while (ends[last - first]! - begin < maxBytes && isNext(last + 1)) last++;
+    // Replaced records may lie between those that are wanted.
+    const raw = await readBytes(scan.file, begin, ends[last - first]! - begin);
+    const records: LoggedRecord[] = [];
+    for (let index = from; index <= last; index++) {
+      const start = starts[index - first]!;
+      const found = decodeRecord(raw, start - begin);
+      if (found === 'incomplete' || !('record' in found) || found.record.index !== index) {
+        throw damaged(path, start);
+      }
+      records.push({ record: found.record, bytes: raw.subarray(start - begin, found.end) });
+      if (this.#pacer.due) await this.#pacer.rest();
+    }
+    return records;
+  }
+
+  async close(): Promise<void> {
+    const scan = this.#scan;
+    this.#scan = null;
+    await scan?.file.close();
+  }
+
+  /**
+   * The newest file written at `index` holds the valid record: later records replace earlier ones.
+   */
+  #fileWith(index: number): number {
+    for (let at = this.#files.length - 1; at >= 0; at--) {
+      const { minIndex, maxIndex } = this.#files[at]!;
+      if (minIndex > 0 && minIndex <= index) return index <= maxIndex ? at : -1;
+    }
+    return -1;
+  }
+
+  async #scanOf(wanted: HistoryFile): Promise<Scan> {
+    if (this.#scan?.path === wanted.path) return this.#scan;
+    await this.close();
+    const file = await this.#disk.open(wanted.path, { create: false });
+    this.#scan = { file, path: wanted.path, first: wanted.minIndex, starts: [], ends: [] };
+    const starts: number[] = [];
+    const ends: number[] = [];
+    const window = new Window(file, this.#pacer);
+    let offset = await window.lineEnd();
+    for (;;) {
+      const found = await window.record(offset);
+      if (found === 'incomplete') break;
+      if (!('record' in found)) throw damaged(wanted.path, offset);
+      const at = found.record.index - wanted.minIndex;
+      // What comes before the lowest record is truncated by it.
+      if (starts.length === 0 && at > 0) {
+        offset += found.end;
+        continue;
+      }
+      if (at < 0 || at > starts.length) throw damaged(wanted.path, offset);
+      starts.length = at;
+      ends.length = at;
+      starts.push(offset);
+      offset += found.end;
+      ends.push(offset);
+    }
+    this.#scan = { file, path: wanted.path, first: wanted.minIndex, starts, ends };
+    return this.#scan;
+  }
+}
+
+/** A part of a file in memory. It moves forward, and grows when a record does not fit. */
+class Window {
+  readonly #file: DiskFile;
+  readonly #pacer: Pacer;
+  #bytes: Buffer = Buffer.alloc(0);
+  #origin = 0;
+
+  constructor(file: DiskFile, pacer: Pacer) {
+    this.#file = file;
+    this.#pacer = pacer;
+  }
+
+  /** Offset after the first line. */
+  async lineEnd(): Promise<number> {
+    await this.#load(0, WINDOW_BYTES);
+    return this.#bytes.indexOf(LINE_FEED) + 1;
+  }
+
+  /** The record at `offset`, with `end` relative to it; 'incomplete' at the end of the file. */
+  async record(offset: number): Promise<ReturnType<typeof decodeRecord>> {
+    if (this.#pacer.due) await this.#pacer.rest();
+    for (let wanted = WINDOW_BYTES; ; wanted *= 2) {
+      const at = offset - this.#origin;
+      const found = decodeRecord(this.#bytes, at);
+      if (found !== 'incomplete') {
+        return 'record' in found ? { record: found.record, end: found.end - at } : found;
+      }
+      if (this.#origin + this.#bytes.length >= this.#file.size) return 'incomplete';
+      await this.#load(offset, Math.max(wanted, 2 * (this.#bytes.length - at)));
+    }
+  }
+
+  async #load(offset: number, length: number): Promise<void> {
+    const left = this.#file.size - offset;
+    this.#bytes = await readBytes(this.#file, offset, Math.min(length, left));
+    this.#origin = offset;
+    this.#pacer.begin();
+  }
+}
+
+function damaged(path: string, offset: number): OperationalError {
+  return new OperationalError(
+    'E_LOG_HISTORY',
+    `${path} cannot be read back at offset ${offset}; members that need it are sent a snapshot`,
+  );
+}

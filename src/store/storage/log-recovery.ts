@@ -1,0 +1,226 @@
+// Opens a data directory and recovers the log: lock, manifest, snapshot position, records. Nothing
+// is changed on disk until everything has been read and found valid. Then, in this order:
+// directories are synced, a torn write at the end is truncated, the log is synced, and files left
+// by an interrupted step are deleted. A directory of another program is refused unchanged.
+
+import { OperationalError } from '../../base/errors.js';
+import { type Disk, type DiskFile, syncFile } from '../../platform/disk.js';
+import { findForeignData, finishAdoption } from './foreign-data.js';
+import {
+  createSegmentFile,
+  type LogState,
+  LogStore,
+  type LogStoreOptions,
+  type SegmentState,
+  type SnapshotFile,
+  writeManifest,
+} from './log-store.js';
+import {
+  AOF_DIRECTORY,
+  incrName,
+  isOwnName,
+  isTemporary,
+  MANIFEST_NAME,
+  type Manifest,
+  parseManifest,
+  seqOfIncr,
+} from './manifest.js';
+import { type CutReport, isWithoutRecords, readLog } from './read-log.js';
+import { type RecoveredRecord, segmentHeader } from './segment.js';
+import { missingFile, unlistedSegment } from './storage-errors.js';
+
+export interface RecoveredLog {
+  readonly store: LogStore;
+  readonly snapshot: SnapshotFile | null;
+  /** All records after the snapshot, without gaps; all durable. */
+  readonly records: readonly RecoveredRecord[];
+  /** The torn write that was truncated; it was never acknowledged. */
+  readonly cut: CutReport | null;
+}
+
+/**
+ * Opens the store, or creates it. Rejects with LogCorruptError (E_LOG_CORRUPT) for a damaged log;
+ * E_LOCKED, E_MANIFEST, E_LOG_MISSING, E_FORMAT_VERSION; E_FOREIGN_DATA for data of another node or
+ * of a Redis server (see foreign-data.ts); E_RDB for a damaged snapshot header; DiskFault for
+ * anything else.
+ */
+export async function openLogStore(options: LogStoreOptions): Promise<RecoveredLog> {
+  const { disk, directory } = options;
+  await disk.makeDirectory(directory);
+  const lock = await disk.lock(`${directory}/helios.lock`);
+  try {
+    await finishAdoption(disk, directory);
+    const foreign = await findForeignData(disk, directory, options.used ?? false);
+    if (foreign !== null) {
+      throw new OperationalError(
+        'E_FOREIGN_DATA',
+        `${directory} holds data of a plain Redis or Valkey server (${foreign.description}); ` +
+          'it must be imported before the log can be opened.',
+      );
+    }
+    const aof = `${directory}/${AOF_DIRECTORY}`;
+    await disk.makeDirectory(aof);
+    const fresh = !(await disk.exists(`${aof}/${MANIFEST_NAME}`));
+    return await (fresh ? create(options, aof, lock) : recover(options, aof, lock));
+  } catch (error) {
+    await lock.release();
+    throw error;
+  }
+}
+
+async function create(
+  options: LogStoreOptions,
+  aof: string,
+  lock: LogState['lock'],
+): Promise<RecoveredLog> {
+  const { disk, directory } = options;
+  await refuseOrphans(options, aof);
+  const file = await createSegmentFile(options, aof, 1);
+  await disk.syncDirectory(directory);
+  const segments: SegmentState[] = [{ seq: 1, minIndex: 0, maxIndex: 0, bytes: file.size }];
+  await writeManifest(disk, aof, 0, segments);
+  await disk.syncDirectory(directory);
+  const state = {
+    aofDirectory: aof,
+    snapshot: null,
+    baseSeq: 0,
+    segments,
+    history: [],
+    file,
+    lastIndex: 0,
+    lock,
+  };
+  const store = new LogStore(options, state);
+  return { store, snapshot: null, records: [], cut: null };
+}
+
+/**
+ * Without a manifest, only a first segment without records may exist: a crash interrupted the first
+ * start.
+ */
+async function refuseOrphans(options: LogStoreOptions, aof: string): Promise<void> {
+  const { disk, owner } = options;
+  for (const name of await disk.list(aof)) {
+    if (!isOwnName(name) || isTemporary(name)) continue;
+    const path = `${aof}/${name}`;
+    const bytes = name === incrName(1) ? (await disk.readFile(path)).length : Infinity;
+    if (bytes > segmentHeader(1, owner).length) {
+      throw missingFile(`${aof}/${MANIFEST_NAME}`, `the file ${name} next to it`);
+    }
+  }
+}
+
+async function recover(
+  options: LogStoreOptions,
+  aof: string,
+  lock: LogState['lock'],
+): Promise<RecoveredLog> {
+  const { disk } = options;
+  const manifestPath = `${aof}/${MANIFEST_NAME}`;
+  const manifest = parseManifest(await disk.readFile(manifestPath), manifestPath);
+  for (const { name } of [...(manifest.base === null ? [] : [manifest.base]), ...manifest.incr]) {
+    if (!(await disk.exists(`${aof}/${name}`))) throw missingFile(`${aof}/${name}`, manifestPath);
+  }
+  const { snapshot, segments, records, lastIndex, cut } = await readLog(
+    disk,
+    aof,
+    manifest,
+    options.owner,
+  );
+  await refuseUnlisted(options, aof, manifest);
+  // After a killed process, names and records may exist only in the page cache. This process
+  // answers for what it has read, so sync them first.
+  await disk.syncDirectory(options.directory);
+  await disk.syncDirectory(aof);
+  const history = await historyIn(options, aof, manifest);
+  const file = await openLast(options, aof, segments, history, manifest, cut);
+  await removeLeftovers(options, aof, manifest);
+  const baseSeq = manifest.base?.seq ?? 0;
+  const state = { aofDirectory: aof, snapshot, baseSeq, segments, history, file, lastIndex, lock };
+  return { store: new LogStore(options, state), snapshot, records, cut };
+}
+
+/**
+ * The newest history files that exist and have an index range. Their content is checked only when
+ * it is read, because recovery does not need it.
+ */
+async function historyIn(
+  { disk }: LogStoreOptions,
+  aof: string,
+  manifest: Manifest,
+): Promise<SegmentState[]> {
+  const kept: SegmentState[] = [];
+  for (const { name, seq, first, last } of [...manifest.history].reverse()) {
+    const path = `${aof}/${name}`;
+    if (name !== incrName(seq) || first === 0 || !(await disk.exists(path))) break;
+    const file = await disk.open(path, { create: false });
+    kept.unshift({ seq, minIndex: first, maxIndex: last, bytes: file.size });
+    await file.close();
+  }
+  return kept;
+}
+
+async function openLast(
+  options: LogStoreOptions,
+  aof: string,
+  segments: SegmentState[],
+  history: readonly SegmentState[],
+  manifest: Manifest,
+  cut: CutReport | null,
+): Promise<DiskFile> {
+  const { disk } = options;
+  const last = manifest.incr.at(-1);
+  if (last === undefined) {
+    const file = await createSegmentFile(options, aof, 1);
+    segments.push({ seq: 1, minIndex: 0, maxIndex: 0, bytes: file.size });
+    await writeManifest(disk, aof, manifest.base?.seq ?? 0, segments, history);
+    return file;
+  }
+  // The one written last may be followed by one that was made before it was needed.
+  const written = segments.findLastIndex(({ maxIndex }) => maxIndex > 0);
+  for (const { name } of manifest.incr.slice(Math.max(written, 0), -1)) {
+    await (await openSynced(disk, `${aof}/${name}`, cut)).close();
+  }
+  return openSynced(disk, `${aof}/${last.name}`, cut);
+}
+
+async function openSynced(disk: Disk, path: string, cut: CutReport | null): Promise<DiskFile> {
+  const file = await disk.open(path, { create: false });
+  if (cut?.file === path) await file.truncate(cut.offset);
+  await syncFile(file);
+  return file;
+}
+
+/**
+ * A segment newer than all those in the manifest is left by a crash before the manifest was
+ * written, and has no records. If it has records, the manifest lost lines: the segment may contain
+ * acknowledged writes and must not be deleted.
+ */
+async function refuseUnlisted(
+  options: LogStoreOptions,
+  aof: string,
+  manifest: Manifest,
+): Promise<void> {
+  const newest = manifest.incr.at(-1)?.seq ?? 0;
+  for (const name of await options.disk.list(aof)) {
+    const seq = seqOfIncr(name);
+    if (seq === null || seq <= newest) continue;
+    if (await isWithoutRecords(options.disk, `${aof}/${name}`)) continue;
+    throw unlistedSegment(`${aof}/${name}`, `${aof}/${MANIFEST_NAME}`);
+  }
+}
+
+/** Deletes files that have our names but are not in the manifest: an interrupted step left them. */
+async function removeLeftovers(
+  options: LogStoreOptions,
+  aof: string,
+  manifest: Manifest,
+): Promise<void> {
+  const { base, history, incr } = manifest;
+  const named = new Set([...history, ...incr].map(({ name }) => name));
+  if (base !== null) named.add(base.name);
+  for (const name of await options.disk.list(aof)) {
+    const leftover = isOwnName(name) && !named.has(name);
+    if (leftover || isTemporary(name)) await options.disk.remove(`${aof}/${name}`);
+  }
+}

@@ -1,0 +1,501 @@
+// Stores the log and the newest snapshot of one group in data_dir/appendonlydir, which has the
+// layout of a Redis 7 append-only directory: a base RDB (the snapshot), incr segments (the log) and
+// a manifest. Records are never changed: a record with an index already used truncates the log
+// there. The newest segments before the snapshot are kept as history, up to a size limit, for
+// members that are behind. Recovery does not need them, so on a full disk they are deleted first,
+// while the manifest may still list them.
+// Invariants: a file and its name are synced before the manifest lists it, and it is deleted only
+// after the manifest no longer does (except history). So a crash always leaves a complete state,
+// and the log is compacted only once the snapshot that replaces it is durable.
+
+import { assert } from '../../base/assert.js';
+import type { Clock } from '../../platform/clock.js';
+import { appendTo, type Disk, type DiskFile, syncFile } from '../../platform/disk.js';
+import { isDiskFull } from '../../platform/disk-fault.js';
+import { FAIL_AT_ONCE, type Space } from './disk-space.js';
+import type { LatencySummary } from './latency-window.js';
+import type { HistoryFile } from './log-history.js';
+import { type Done, type FsyncPolicy, LogWriter } from './log-writer.js';
+import { baseName, formatManifest, incrName, MANIFEST_NAME, type Manifest } from './manifest.js';
+import { segmentHeader } from './segment.js';
+import { SnapshotSink } from './snapshot-sink.js';
+
+export const SEGMENT_BYTES_MAX = 64 * 2 ** 20;
+
+export interface LogStoreOptions {
+  readonly disk: Disk;
+  readonly clock: Clock;
+  /** data_dir; created when absent. */
+  readonly directory: string;
+  /** UUID of the node. The directory of another node is refused (E_FOREIGN_DATA). */
+  readonly owner: string;
+  /** This node already had data here; default false. */
+  readonly used?: boolean;
+  readonly fsync: FsyncPolicy;
+  /** A new segment begins when the current one exceeds this size. Default SEGMENT_BYTES_MAX. */
+  readonly segmentBytesMax?: number;
+  /** Bytes written and synced at a time. Default PIECE_BYTES. */
+  readonly pieceBytes?: number | undefined;
+  /** Retries writes when the disk is full. Without it, a full disk is fatal. */
+  readonly space?: Space;
+  /** Size limit of the history; default 0, no history. */
+  readonly historyBytesMax?: number;
+  /**
+   * Called once, with a DiskFault, after a write or sync has failed. The process must end; no other
+   * callback runs afterwards.
+   */
+  readonly onFatal: (error: Error) => void;
+}
+
+/** The last log entry that a snapshot includes. */
+export interface SnapshotPosition {
+  readonly index: number;
+  readonly term: number;
+}
+
+export interface SnapshotFile extends SnapshotPosition {
+  /**
+   * A complete RDB file. A DiskFile already open stays readable after a newer snapshot replaces it.
+   */
+  readonly path: string;
+  readonly bytes: number;
+}
+
+export interface AppendItem {
+  readonly index: number;
+  readonly bytes: Uint8Array;
+  /** A new segment begins after the append that contains this record. */
+  readonly endsSegment?: boolean;
+}
+
+export interface SegmentState {
+  readonly seq: number;
+  /** Of its first record, which a later one may have truncated. Absent in the history. */
+  firstIndex?: number;
+  /** Lowest and highest index written in it; 0 when empty. */
+  minIndex: number;
+  maxIndex: number;
+  bytes: number;
+}
+
+/** The state recovered by log-recovery.ts. */
+export interface LogState {
+  readonly aofDirectory: string;
+  readonly snapshot: SnapshotFile | null;
+  readonly baseSeq: number;
+  readonly segments: readonly SegmentState[];
+  /** Segments before the snapshot, oldest first. */
+  readonly history: readonly SegmentState[];
+  readonly file: DiskFile;
+  readonly lastIndex: number;
+  readonly lock: { release(): Promise<void> };
+}
+
+export class LogStore {
+  /** The first entry that other members need. The history has it even if that exceeds its limit. */
+  neededFrom: () => number = () => Number.POSITIVE_INFINITY;
+  /** The same for copies of the data that are being made. */
+  readonly copies = new Set<{ readonly from: number }>();
+  readonly #options: LogStoreOptions;
+  readonly #directory: string;
+  readonly #lock: { release(): Promise<void> };
+  readonly #space: Space;
+  readonly #writer: LogWriter;
+  readonly #segmentBytesMax: number;
+  /** Oldest first; the last one is the newest. */
+  #segments: SegmentState[];
+  /** Segments before the snapshot, oldest first, without a gap up to #segments. */
+  #history: SegmentState[];
+  #file: DiskFile;
+  #snapshot: SnapshotFile | null;
+  #baseSeq: number;
+  #lastIndex: number;
+  /** The segment being written. Later ones in the list wait for their barrier. */
+  #currentSeq: number;
+  #temporary = 0;
+  #steps = 0;
+  /** The next segment. It is made and in the manifest early, so that no write waits for that. */
+  #spare: Promise<DiskFile | null> = Promise.resolve(null);
+  /** The last segment that has a file, and the last one in the manifest. */
+  #madeSeq: number;
+  #listedSeq: number;
+  /** The last write of the manifest. */
+  #manifest: Promise<unknown> = Promise.resolve();
+
+  /** Use openLogStore. */
+  constructor(options: LogStoreOptions, state: LogState) {
+    this.#options = options;
+    this.#directory = state.aofDirectory;
+    this.#lock = state.lock;
+    this.#segments = [...state.segments];
+    this.#history = [...state.history];
+    this.#file = state.file;
+    this.#snapshot = state.snapshot;
+    this.#baseSeq = state.baseSeq;
+    this.#lastIndex = state.lastIndex;
+    this.#currentSeq = state.segments.at(-1)!.seq;
+    this.#madeSeq = this.#currentSeq;
+    this.#listedSeq = this.#currentSeq;
+    this.#segmentBytesMax = options.segmentBytesMax ?? SEGMENT_BYTES_MAX;
+    this.#space = options.space ?? FAIL_AT_ONCE;
+    const { fsync, clock, onFatal, pieceBytes } = options;
+    this.#writer = new LogWriter(state.file, fsync, clock, onFatal, this.#space, pieceBytes);
+  }
+
+  /** The newest durable snapshot. */
+  get snapshot(): SnapshotFile | null {
+    return this.#snapshot;
+  }
+
+  /** Index of the last record appended (durable or not); the snapshot's when the log is empty. */
+  get lastIndex(): number {
+    return this.#lastIndex;
+  }
+
+  /** Size of all segments except the history. */
+  get logBytes(): number {
+    return bytesOf(this.#segments);
+  }
+
+  get historyBytes(): number {
+    return bytesOf(this.#history);
+  }
+
+  /** Every segment on disk, history first. */
+  get files(): HistoryFile[] {
+    const started = this.#segments.filter(({ seq }) => seq <= this.#currentSeq);
+    return [...this.#history, ...started].map(({ seq, minIndex, maxIndex, bytes }) => {
+      return { path: `${this.#directory}/${incrName(seq)}`, minIndex, maxIndex, bytes };
+    });
+  }
+
+  get pendingBytes(): number {
+    return this.#writer.pendingBytes;
+  }
+
+  /** Grows with each step of what takes several: a large record, a new segment. */
+  get steps(): number {
+    return this.#steps + this.#writer.pieces;
+  }
+
+  get fsyncMicros(): LatencySummary {
+    return this.#writer.fsyncMicros;
+  }
+
+  get fsync(): FsyncPolicy {
+    return this.#writer.policy;
+  }
+
+  set fsync(policy: FsyncPolicy) {
+    this.#writer.policy = policy;
+  }
+
+  /**
+   * Queues records in index order. `done` runs once they are as durable as the fsync policy
+   * requires, and after the `done` of every earlier append. A first index at or below lastIndex
+   * truncates the log from there. With no items, `done` only waits for earlier appends. The bytes
+   * must not change after the call.
+   */
+  append(items: readonly AppendItem[], done: Done): void {
+    const segment = this.#segments[this.#segments.length - 1]!;
+    const buffers: Uint8Array[] = new Array(items.length);
+    const before = segment.bytes;
+    let ends = false;
+    for (let i = 0; i < items.length; i++) {
+      const { index, bytes, endsSegment } = items[i]!;
+      if (endsSegment === true) ends = true;
+      const floor = this.#snapshot === null ? 0 : this.#snapshot.index;
+      const follows = index <= this.#lastIndex + 1 && index > floor;
+      assert(i === 0 ? follows : index === this.#lastIndex + 1, 'records are appended in order');
+      this.#lastIndex = index;
+      segment.firstIndex ||= index;
+      if (index > segment.maxIndex) segment.maxIndex = index;
+      if (segment.minIndex === 0 || index < segment.minIndex) segment.minIndex = index;
+      segment.bytes += bytes.length;
+      buffers[i] = bytes;
+    }
+    this.#space.spend(segment.bytes - before);
+    this.#writer.append(buffers, done);
+    if (ends || segment.bytes >= this.#segmentBytesMax) this.rotate().catch(this.#onFailed);
+  }
+
+  /**
+   * Starts a new segment after the records appended so far, so that a snapshot at the returned
+   * index or later can replace the older segments. Resolves when the new segment is in use.
+   */
+  async rotate(): Promise<number> {
+    const through = this.#lastIndex;
+    const seq = this.#segments[this.#segments.length - 1]!.seq + 1;
+    const next = emptySegment(seq);
+    this.#segments.push(next);
+    await this.#barrier(() => this.#startSegment(next));
+    return through;
+  }
+
+  /** A temporary file for a snapshot, made by this node or received from another member. */
+  async createSnapshot(): Promise<SnapshotSink> {
+    this.#temporary++;
+    const path = `${this.#directory}/temp-snapshot-${this.#temporary}.rdb`;
+    return new SnapshotSink(this.#options.disk, path);
+  }
+
+  /**
+   * Makes a finished snapshot the base. Segments it covers completely become history or are
+   * deleted; records after `position` stay. `position` must not be before the current base. One
+   * call at a time.
+   */
+  async replaceBase(position: SnapshotPosition, sink: SnapshotSink): Promise<void> {
+    assert(
+      position.index >= (this.#snapshot?.index ?? 0),
+      'a new base is not older than the current one',
+    );
+    const { maxIndex } = this.#segments.at(-1)!;
+    const covered = maxIndex > 0 && maxIndex <= position.index;
+    await Promise.all([
+      covered ? this.rotate() : 0,
+      this.#fatalOnError(() => this.#nameBase(sink)),
+    ]);
+    await this.#commitBase(position, sink, true);
+  }
+
+  /**
+   * Makes a received snapshot the base and discards the whole log, which starts again after
+   * `position`. Records appended before the call are discarded too; append nothing until it
+   * resolves.
+   */
+  async reset(position: SnapshotPosition, sink: SnapshotSink): Promise<void> {
+    await Promise.all([this.rotate(), this.#fatalOnError(() => this.#nameBase(sink))]);
+    this.#lastIndex = position.index;
+    await this.#commitBase(position, sink, false);
+  }
+
+  /**
+   * Deletes the history to free disk space. Members that needed it get the snapshot instead. The
+   * manifest still lists the files until it is next written, because writing it needs space.
+   */
+  async dropHistory(): Promise<void> {
+    const history = this.#history;
+    this.#history = [];
+    await this.#fatalOnError(async () => {
+      for (const { seq } of history) {
+        await this.#options.disk.remove(`${this.#directory}/${incrName(seq)}`);
+      }
+    });
+  }
+
+  /** Makes everything durable and releases the directory. */
+  async close(): Promise<void> {
+    await this.#writer.close();
+    await this.#file.close();
+    await (await this.#spare)?.close();
+    await this.#lock.release();
+  }
+
+  /** Releases the directory after a fatal error, without writing. */
+  async abandon(): Promise<void> {
+    await this.#lock.release();
+  }
+
+  readonly #onFailed = (error: unknown): void => {
+    this.#writer.fail(error instanceof Error ? error : new Error(String(error)));
+  };
+
+  async #fatalOnError(step: () => Promise<void>): Promise<void> {
+    try {
+      await step();
+    } catch (error) {
+      this.#onFailed(error);
+      throw error;
+    }
+  }
+
+  #barrier(step: () => Promise<void>): Promise<void> {
+    return this.#writer.barrier(() => this.#fatalOnError(step));
+  }
+
+  /** Directs writes to the file of a segment that is already in the list. */
+  async #startSegment(segment: SegmentState): Promise<void> {
+    const { seq } = segment;
+    const file = (await this.#spare) ?? (await this.#space.retry(() => this.#makeSegment(seq)));
+    this.#steps++;
+    if (this.#listedSeq < seq) await this.#writeManifest(this.#space);
+    this.#steps++;
+    segment.bytes += file.size;
+    this.#currentSeq = seq;
+    const old = this.#file;
+    this.#file = file;
+    this.#writer.switchTo(file);
+    await old.close();
+    this.#spare = this.#makeSpare(seq + 1);
+  }
+
+  async #makeSegment(seq: number): Promise<DiskFile> {
+    const file = await createSegmentFile(this.#options, this.#directory, seq);
+    this.#madeSeq = seq;
+    return file;
+  }
+
+  /** Null if the disk is full: then it is made when it is needed. */
+  async #makeSpare(seq: number): Promise<DiskFile | null> {
+    let file: DiskFile | null = null;
+    try {
+      file = await this.#makeSegment(seq);
+      await this.#writeManifest(FAIL_AT_ONCE);
+    } catch (error) {
+      if (!isDiskFull(error)) this.#onFailed(error);
+    }
+    return file;
+  }
+
+  /** Renames a finished snapshot to its final name, which no manifest lists yet. */
+  async #nameBase(sink: SnapshotSink): Promise<void> {
+    assert(sink.finished, 'a snapshot is complete and synced before it becomes the base');
+    const { disk } = this.#options;
+    const path = `${this.#directory}/${baseName(this.#baseSeq + 1)}`;
+    await this.#space.retry(() => disk.rename(sink.path, path));
+    await disk.syncDirectory(this.#directory);
+  }
+
+  /**
+   * Writes a manifest with the new base, the segments still needed and the history, then deletes
+   * the other files. `continues`: the existing log remains valid after the snapshot.
+   */
+  async #commitBase(
+    position: SnapshotPosition,
+    sink: SnapshotSink,
+    continues: boolean,
+  ): Promise<void> {
+    const oldBase = this.#snapshot;
+    const obsolete: string[] = [];
+    await this.#barrier(async () => {
+      const needed = continues ? this.#neededAfter(position.index) : Number.POSITIVE_INFINITY;
+      const isKept = (s: SegmentState): boolean => s.seq >= this.#currentSeq || s.seq >= needed;
+      const past = [...this.#history, ...this.#segments.filter((s) => !isKept(s))];
+      const bytesMax = this.#options.historyBytesMax ?? 0;
+      const from = Math.min(this.neededFrom(), ...[...this.copies].map((copy) => copy.from));
+      this.#history = continues ? newest(past, bytesMax, from) : [];
+      for (const segment of past) {
+        if (this.#history.includes(segment)) continue;
+        obsolete.push(`${this.#directory}/${incrName(segment.seq)}`);
+      }
+      this.#segments = this.#segments.filter(isKept);
+      this.#baseSeq++;
+      this.#lastIndex = Math.max(this.#lastIndex, position.index);
+    });
+    const path = `${this.#directory}/${baseName(this.#baseSeq)}`;
+    // Until the manifest is written, the old base and all segments are on disk.
+    await this.#fatalOnError(async () => {
+      await this.#writeManifest(this.#space);
+      this.#snapshot = { index: position.index, term: position.term, path, bytes: sink.bytes };
+      for (const path of obsolete) await this.#options.disk.remove(path);
+      if (oldBase !== null) await this.#options.disk.remove(oldBase.path);
+    });
+  }
+
+  /**
+   * The first segment with a record after `index` that no later segment has truncated. A segment
+   * with only truncated records is not kept: without the later segment that truncated them, they
+   * would become valid again. It is kept if the next one begins behind `index` + 1, which recovery
+   * would take for a gap.
+   */
+  #neededAfter(index: number): number {
+    let needed = Number.POSITIVE_INFINITY;
+    let truncatedFrom = Number.POSITIVE_INFINITY;
+    let hasGap = false;
+    for (let at = this.#segments.length - 1; at >= 0; at--) {
+      const { seq, firstIndex = 0, minIndex, maxIndex } = this.#segments[at]!;
+      if (minIndex === 0) continue;
+      if (hasGap || seq >= this.#currentSeq || Math.min(maxIndex, truncatedFrom - 1) > index) {
+        needed = seq;
+        hasGap = firstIndex > index + 1;
+      }
+      truncatedFrom = Math.min(truncatedFrom, minIndex);
+    }
+    return needed;
+  }
+
+  /** One at a time, each with the state as it is then. */
+  #writeManifest(space: Space): Promise<void> {
+    const write = async (): Promise<void> => {
+      const seq = this.#madeSeq;
+      const listed = this.#segments.filter((segment) => segment.seq <= this.#currentSeq);
+      if (seq > this.#currentSeq) listed.push(emptySegment(seq));
+      const { disk } = this.#options;
+      await writeManifest(disk, this.#directory, this.#baseSeq, listed, this.#history);
+      this.#listedSeq = seq;
+    };
+    const written = this.#manifest.then(() => space.retry(write));
+    this.#manifest = written.catch(() => {});
+    return written;
+  }
+}
+
+function emptySegment(seq: number): SegmentState {
+  return { seq, minIndex: 0, maxIndex: 0, bytes: 0 };
+}
+
+function bytesOf(segments: readonly SegmentState[]): number {
+  let bytes = 0;
+  for (const segment of segments) bytes += segment.bytes;
+  return bytes;
+}
+
+/**
+ * The newest segments that fit in `bytesMax` together, and those with the entry `neededFrom` or
+ * later ones, without empty ones.
+ */
+function newest(
+  segments: readonly SegmentState[],
+  bytesMax: number,
+  neededFrom: number,
+): SegmentState[] {
+  const kept: SegmentState[] = [];
+  let bytes = 0;
+  for (let at = segments.length - 1; at >= 0; at--) {
+    const segment = segments[at]!;
+    bytes += segment.bytes;
+    if (bytes > bytesMax && segment.maxIndex < neededFrom) break;
+    if (segment.maxIndex > 0) kept.unshift(segment);
+  }
+  return kept;
+}
+
+export function writeManifest(
+  disk: Disk,
+  directory: string,
+  baseSeq: number,
+  segments: readonly SegmentState[],
+  history: readonly SegmentState[] = [],
+): Promise<void> {
+  const manifest: Manifest = {
+    base: baseSeq === 0 ? null : { name: baseName(baseSeq), seq: baseSeq },
+    history: history.map(({ seq, minIndex, maxIndex }) => {
+      return { name: incrName(seq), seq, first: minIndex, last: maxIndex };
+    }),
+    incr: segments.map(({ seq }) => ({ name: incrName(seq), seq })),
+  };
+  return disk.replaceFile(`${directory}/${MANIFEST_NAME}`, formatManifest(manifest));
+}
+
+/**
+ * Creates a segment with its first line and syncs both the file and its name. The manifest does not
+ * list it yet.
+ */
+export async function createSegmentFile(
+  options: LogStoreOptions,
+  directory: string,
+  seq: number,
+): Promise<DiskFile> {
+  const path = `${directory}/${incrName(seq)}`;
+  const file = await options.disk.open(path, { create: true });
+  try {
+    if (file.size > 0) await file.truncate(0);
+    await appendTo(file, [segmentHeader(seq, options.owner)]);
+    await syncFile(file);
+    await options.disk.syncDirectory(directory);
+    return file;
+  } catch (error) {
+    await file.close();
+    throw error;
+  }
+}

@@ -1,0 +1,156 @@
+// The format of DUMP and FUNCTION DUMP: what an RDB file has for a value or for all libraries, the
+// RDB version (u16), and the CRC-64 of all of these.
+
+import { STRING_BYTES_MAX } from '../../../base/latin1.js';
+import { finish } from '../../../base/steps.js';
+import { DEFAULT_LIMITS, type PackingLimits } from '../../keyspace/packing-limits.js';
+import type { Value } from '../../keyspace/value.js';
+import { Crc64 } from './crc64.js';
+import {
+  OPCODE,
+  RDB_VERSION,
+  RDB_VERSION_EXPIRING,
+  RDB_VERSION_SHARED,
+  RdbError,
+  TYPE,
+  typeOf,
+} from './format.js';
+import { RdbInput } from './input.js';
+import { RdbOutput } from './output.js';
+import { readValue } from './value-reader.js';
+import { rdbType, writeLibrary, writeValue } from './value-writer.js';
+
+export { UnsupportedValue } from './unsupported.js';
+
+const FOOTER_BYTES = 10;
+
+/** Up to here a value leaves its output as small as it was. */
+const SHORT_BYTES = 64 * 1024;
+/** The next value is written to its memory: most are much shorter than that. */
+let spare: RdbOutput | null = null;
+
+/**
+ * Returns the serialised value as a latin1 string, which Redis 7.0 or newer can restore, or 7.4 if
+ * fields of a hash expire. Null if it is too long for a string.
+ */
+export function dumpValue(value: Value): string | null {
+  const out = spare ?? new RdbOutput();
+  spare = null;
+  const before = out.bytes;
+  const type = rdbType(value);
+  out.byte(type);
+  writeValue(out, value);
+  const length = out.bytes - before;
+  if (length + FOOTER_BYTES > STRING_BYTES_MAX) return null;
+  const body = Buffer.concat(out.drain());
+  if (length < SHORT_BYTES) {
+    out.reuse();
+    spare = out;
+  }
+  const version = type === TYPE.hashExpiring ? RDB_VERSION_EXPIRING : RDB_VERSION;
+  return body.latin1Slice() + footerOf(body, version);
+}
+
+export interface RestoreOptions {
+  readonly limits: Readonly<PackingLimits>;
+  /** Ms since 1970. Fields of a hash that have expired by then are left out. */
+  readonly now: number;
+  /** Accept only the versions that Redis and Valkey have in common. */
+  readonly onlyShared: boolean;
+}
+
+const ANY_VERSION: RestoreOptions = {
+  limits: DEFAULT_LIMITS,
+  now: 0,
+  onlyShared: false,
+};
+
+/**
+ * Decodes a DUMP payload. Returns null when it is damaged or too new, and undefined when all its
+ * fields have expired. Throws UnsupportedValue.
+ */
+export function restoreValue(
+  payload: string,
+  { limits, now, onlyShared } = ANY_VERSION,
+): Value | null | undefined {
+  if (payload.length < FOOTER_BYTES + 1) return null;
+  const bytes = Buffer.from(payload, 'latin1');
+  const body = bytes.length - FOOTER_BYTES;
+  const version = versionOf(bytes);
+  if (version === null || (onlyShared && version > RDB_VERSION_SHARED)) return null;
+  try {
+    const input = new RdbInput(body, bytes.subarray(0, body));
+    const type = typeOf(input.byte(), version);
+    const value = finish(readValue(input, type, { hint: '', isOwn: false, limits, now }));
+    if (input.remaining > 0) return null;
+    return value ?? (type > TYPE.stream3 ? undefined : null);
+  } catch (error) {
+    if (error instanceof RdbError) return null;
+    throw error;
+  }
+}
+
+// Libraries of functions: as in an RDB file.
+
+/** `codes` and the result are latin1. */
+export function dumpLibraries(codes: readonly string[]): string {
+  const out = new RdbOutput();
+  for (const code of codes) writeLibrary(out, code);
+  const body = Buffer.concat(out.drain());
+  return body.latin1Slice() + footerOf(body, RDB_VERSION);
+}
+
+/** A complete RDB file that contains these libraries and no keys. */
+export function functionsRdb(codes: readonly string[]): Buffer {
+  const out = new RdbOutput();
+  out.raw(`REDIS00${RDB_VERSION}`);
+  for (const code of codes) writeLibrary(out, code);
+  out.byte(OPCODE.eof);
+  const body = Buffer.concat(out.drain());
+  const crc = new Crc64();
+  crc.update(body);
+  return Buffer.concat([body, crc.digest()]);
+}
+
+/** Returns the code of each library, or what is wrong with the payload. */
+export function restoreLibraries(payload: string): readonly string[] | string {
+  const bytes = Buffer.from(payload, 'latin1');
+  if (versionOf(bytes) === null) return 'DUMP payload version or checksum are wrong';
+  const length = bytes.length - FOOTER_BYTES;
+  const input = new RdbInput(length, bytes.subarray(0, length));
+  const codes: string[] = [];
+  try {
+    while (input.remaining > 0) {
+      const type = input.byte();
+      if (type === OPCODE.functionPre) return 'Pre-GA function format not supported';
+      if (type !== OPCODE.function2) return 'given type is not a function';
+      codes.push(input.string());
+    }
+  } catch (error) {
+    if (error instanceof RdbError) return 'Failed loading library payload';
+    throw error;
+  }
+  return codes;
+}
+
+// The end of both.
+
+/** Version and checksum, latin1. */
+function footerOf(body: Uint8Array, version: number): string {
+  const word = Buffer.from([version, 0]);
+  const crc = new Crc64();
+  crc.update(body);
+  crc.update(word);
+  return word.latin1Slice() + crc.digest().latin1Slice();
+}
+
+/** The version of a payload; null if it is damaged. All zeros mean that there is no checksum. */
+function versionOf(payload: Buffer): number | null {
+  const end = payload.length - FOOTER_BYTES;
+  if (end < 0) return null;
+  const stored = payload.subarray(end + 2);
+  const crc = new Crc64();
+  crc.update(payload.subarray(0, end + 2));
+  const isUnset = stored.every((byte) => byte === 0);
+  return isUnset || stored.equals(crc.digest()) ? payload.readUInt16LE(end) : null;
+}

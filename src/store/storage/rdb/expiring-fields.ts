@@ -1,0 +1,102 @@
+// Hashes whose fields can expire, in the formats of Redis, which is also ours, and of Valkey. From
+// a file of another program, fields that have expired are left out.
+
+import type { Steps } from '../../../base/steps.js';
+import { HashValue } from '../../keyspace/hash.js';
+import { countEdits } from '../../keyspace/work.js';
+import type { ValueOrigin } from './format.js';
+import { once, type RdbInput, type Reading, repeat } from './input.js';
+import { type RdbOutput, writeEach } from './output.js';
+import { packed, readListpack } from './packed-input.js';
+
+/** -1 as the time of a field in Valkey. */
+const NEVER = '\xff'.repeat(8);
+
+class Fields {
+  readonly #hash: HashValue;
+  readonly #now: number;
+
+  constructor({ limits, now, isOwn }: ValueOrigin) {
+    this.#hash = new HashValue(limits);
+    this.#hash.convertToHashtable();
+    this.#now = isOwn ? 0 : now;
+  }
+
+  /** `expireAt`: ms since 1970, or 0 or less for never. */
+  add(field: string, value: string, expireAt: number): void {
+    if (expireAt > 0 && expireAt <= this.#now) return;
+    this.#hash.set(field, value);
+    if (expireAt > 0) this.#hash.setExpireAt(field, expireAt);
+  }
+
+  /** Null if nothing is left. */
+  finish(): HashValue | null {
+    countEdits(this.#hash.size);
+    return this.#hash.size === 0 ? null : this.#hash;
+  }
+}
+
+/** Redis: the first time at which a field expires, then each field behind its distance to that. */
+export function* readExpiringFields(
+  input: RdbInput,
+  origin: ValueOrigin,
+): Reading<HashValue | null> {
+  const fields = new Fields(origin);
+  const { first, count } = yield* once(input, () => ({
+    first: time(input),
+    count: input.count(3),
+  }));
+  yield* repeat(input, count, () => {
+    const distance = Number(input.wideLength());
+    const expireAt = distance === 0 ? 0 : first + distance - 1;
+    fields.add(input.string(), input.string(), expireAt);
+  });
+  return fields.finish();
+}
+
+/** Writes what readExpiringFields reads, or readValkeyFields. */
+export function writeExpiringFields(out: RdbOutput, hash: HashValue): Steps {
+  if (out.isForValkey) return writeValkeyFields(out, hash);
+  const first = hash.nextExpiry;
+  out.time(first);
+  out.length(hash.size);
+  return writeEach(out, hash.withExpiries(), ([field, value, expireAt]) => {
+    out.length(expireAt === 0 ? 0 : expireAt - first + 1);
+    out.string(field);
+    out.string(value);
+  });
+}
+
+function writeValkeyFields(out: RdbOutput, hash: HashValue): Steps {
+  out.length(hash.size);
+  return writeEach(out, hash.withExpiries(), ([field, value, expireAt]) => {
+    out.string(field);
+    out.string(value);
+    if (expireAt === 0) out.raw(NEVER);
+    else out.uint64(expireAt);
+  });
+}
+
+/** Redis: that time, and a listpack of fields, values and times. */
+export function readExpiringListpack(input: RdbInput, origin: ValueOrigin): HashValue | null {
+  time(input);
+  const items = packed(input, readListpack);
+  if (items.length % 3 !== 0) throw input.fail('a field has no value or no time');
+  const fields = new Fields(origin);
+  for (let i = 0; i < items.length; i += 3) {
+    fields.add(items[i]!, items[i + 1]!, Number(items[i + 2]));
+  }
+  return fields.finish();
+}
+
+/** Valkey: each field and value is followed by its time. */
+export function* readValkeyFields(input: RdbInput, origin: ValueOrigin): Reading<HashValue | null> {
+  const fields = new Fields(origin);
+  const count = yield* once(input, () => input.count(10));
+  yield* repeat(input, count, () => fields.add(input.string(), input.string(), time(input)));
+  return fields.finish();
+}
+
+function time(input: RdbInput): number {
+  return Number(input.bytes(8).readBigInt64LE(0));
+}

@@ -1,0 +1,278 @@
+// Decodes the basic elements of RDB data from a window over the source. A read past the window
+// throws NEED_MORE if the source has more; the caller then returns to the mark, extends the window
+// and tries again. A read past the end of the source throws RdbError. A length greater than the
+// rest of the source is refused before anything is allocated.
+
+import { type Span, STRING_BYTES_MAX } from '../../../base/latin1.js';
+import { narrow } from '../../../base/numbers.js';
+import { Crc32 } from './crc32.js';
+import { Crc64 } from './crc64.js';
+import { RdbError } from './format.js';
+import { expandLzf, PackedError } from './packed.js';
+
+/** Thrown when the window ends but the source does not. */
+export const NEED_MORE: unique symbol = Symbol('need more');
+
+/** LZF expands three bytes to at most 264. */
+const LZF_RATIO_MAX = 88;
+
+/** Bytes of a value read in a step. */
+const STEP_BYTES = 2048;
+
+/** Steps of reading a value. It yields NEED_MORE if it cannot go on without more input. */
+export type Reading<T> = Generator<typeof NEED_MORE | undefined, T>;
+
+/**
+ * Calls `read`, which reads a part of a value, `count` times. The call for which the window was too
+ * short is repeated with more input, so it changes nothing until it has read everything it needs.
+ */
+export function* repeat(input: RdbInput, count: number, read: () => void): Reading<void> {
+  for (let left = count; left > 0; ) {
+    const end = input.offset + STEP_BYTES;
+    let isShort = false;
+    try {
+      for (; left > 0 && input.offset < end; left--) {
+        input.mark();
+        read();
+      }
+    } catch (error) {
+      if (error !== NEED_MORE) throw error;
+      isShort = true;
+    }
+    if (isShort) yield NEED_MORE;
+    else if (left > 0) yield;
+  }
+  input.mark();
+}
+
+/** Reads a part of a value in the same way, and returns what `read` does. */
+export function* once<T>(input: RdbInput, read: () => T): Reading<T> {
+  let result: T | undefined;
+  yield* repeat(input, 1, () => {
+    result = read();
+  });
+  return result as T;
+}
+
+export class RdbInput {
+  #window: Buffer;
+  #at = 0;
+  /** See `mark`. */
+  #marked = 0;
+  /** Offset of the window in the source. */
+  #origin = 0;
+  readonly #total: number;
+  readonly #crc32 = new Crc32();
+  /** Null if nobody needs it: it takes ten times as long. */
+  #crc64: Crc64 | null = new Crc64();
+
+  /** `total`: size of the source; `window`: its first bytes. */
+  constructor(total: number, window: Buffer) {
+    this.#total = total;
+    this.#window = window;
+  }
+
+  get offset(): number {
+    return this.#origin + this.#at;
+  }
+
+  /** Bytes from the cursor to the end of the source. */
+  get remaining(): number {
+    return this.#total - this.offset;
+  }
+
+  /** Offset at which to read more. */
+  get windowEnd(): number {
+    return this.#origin + this.#window.length;
+  }
+
+  /** Bytes in the window after the cursor. */
+  get buffered(): number {
+    return this.#window.length - this.#at;
+  }
+
+  seek(offset: number): void {
+    this.#at = offset - this.#origin;
+  }
+
+  /** What is before the cursor has been used, and need not be read again. */
+  mark(): void {
+    this.#marked = this.offset;
+  }
+
+  /** Returns to the mark. */
+  rewind(): void {
+    this.seek(this.#marked);
+  }
+
+  /**
+   * Discards the bytes before the cursor and moves the rest to the start of `room`, which may be
+   * the memory of the window. Returns the length of the rest. Call `extend` next.
+   */
+  release(room: Buffer): number {
+    this.#discard();
+    const kept = this.#window.copy(room, 0, this.#at);
+    this.#window = room.subarray(0, kept);
+    this.#at = 0;
+    return kept;
+  }
+
+  /** Sets the extended window, which starts with the bytes kept by `release`. */
+  extend(window: Buffer): void {
+    this.#window = window;
+  }
+
+  /** Computes no CRC-64. */
+  omitCrc64(): void {
+    this.#crc64 = null;
+  }
+
+  /** The checksums of everything before the cursor. */
+  checksums(): { readonly crc32: string; readonly crc64: Buffer | null } {
+    this.#discard();
+    this.#window = this.#window.subarray(this.#at);
+    this.#at = 0;
+    return { crc32: this.#crc32.digest().toString('hex'), crc64: this.#crc64?.digest() ?? null };
+  }
+
+  #discard(): void {
+    this.#crc32.update(this.#window, 0, this.#at);
+    this.#crc64?.update(this.#window, 0, this.#at);
+    this.#origin += this.#at;
+  }
+
+  fail(what: string): RdbError {
+    return new RdbError(this.offset, what);
+  }
+
+  byte(): number {
+    this.#need(1);
+    return this.#window[this.#at++]!;
+  }
+
+  /** A 32-bit word, most significant byte first. */
+  word(): number {
+    this.#need(4);
+    this.#at += 4;
+    return this.#window.readUInt32BE(this.#at - 4);
+  }
+
+  /** A view of the next bytes. */
+  bytes(length: number): Buffer {
+    this.#need(length);
+    const view = this.#window.subarray(this.#at, this.#at + length);
+    this.#at += length;
+    return view;
+  }
+
+  /** Reads a length; a special encoding is an error. */
+  length(): number {
+    const value = this.#lengthOrEncoding();
+    if (value < 0) throw this.fail('expected a length, found a special encoding');
+    return value;
+  }
+
+  /** Reads an unsigned integer of 64 bits that has the form of a length. */
+  wideLength(): number | bigint {
+    const start = this.offset;
+    if (this.byte() === 0x81) return narrow(this.bytes(8).readBigUInt64BE(0));
+    this.seek(start);
+    return this.length();
+  }
+
+  /** Reads the number of elements of a collection, each of which takes at least `each` bytes. */
+  count(each: number): number {
+    const count = this.length();
+    if (count * each > this.remaining) {
+      throw this.fail(`${count} elements do not fit in the remaining ${this.remaining} bytes`);
+    }
+    return count;
+  }
+
+  /** Reads a string object as latin1. */
+  string(): string {
+    const length = this.#lengthOrEncoding();
+    if (length >= 0) return this.#text(length);
+    if (length === -1) return String(this.bytes(1).readInt8(0));
+    if (length === -2) return String(this.bytes(2).readInt16LE(0));
+    if (length === -3) return String(this.bytes(4).readInt32LE(0));
+    if (length === -4) return this.#compressed().latin1Slice();
+    throw this.fail(`a string has the unknown encoding ${-1 - length}`);
+  }
+
+  /**
+   * Reads a string object without copying it, unless it is encoded. Valid until the window moves.
+   */
+  span(span: Span): void {
+    const start = this.offset;
+    const length = this.#lengthOrEncoding();
+    if (length >= 0) {
+      this.#need(length);
+      span.bytes = this.#window;
+      span.start = this.#at;
+      this.#at += length;
+      span.end = this.#at;
+      return;
+    }
+    this.seek(start);
+    span.bytes = Buffer.from(this.string(), 'latin1');
+    span.start = 0;
+    span.end = span.bytes.length;
+  }
+
+  /** Reads a string object as bytes, which may be a view. */
+  blob(): Buffer {
+    const start = this.offset;
+    const length = this.#lengthOrEncoding();
+    if (length >= 0) return this.bytes(length);
+    if (length === -4) return this.#compressed();
+    this.seek(start);
+    return Buffer.from(this.string(), 'latin1');
+  }
+
+  #text(length: number): string {
+    this.#need(length);
+    const text = this.#window.latin1Slice(this.#at, this.#at + length);
+    this.#at += length;
+    return text;
+  }
+
+  #compressed(): Buffer {
+    const compressed = this.length();
+    const expanded = this.length();
+    if (compressed > this.remaining || expanded > compressed * LZF_RATIO_MAX) {
+      throw this.fail('a compressed string has impossible lengths');
+    }
+    const source = this.bytes(compressed);
+    try {
+      return expandLzf(source, expanded);
+    } catch (error) {
+      throw error instanceof PackedError ? this.fail(error.message) : error;
+    }
+  }
+
+  /** Reads a length, or returns -1 - n for special encoding n. */
+  #lengthOrEncoding(): number {
+    const first = this.byte();
+    const form = first >> 6;
+    if (form === 0) return first;
+    if (form === 1) return ((first & 63) << 8) | this.byte();
+    if (form === 3) return -1 - (first & 63);
+    if (first === 0x80) return this.bytes(4).readUInt32BE(0);
+    if (first !== 0x81) throw this.fail('a length has an unknown form');
+    const value = Number(this.bytes(8).readBigUInt64BE(0));
+    if (!Number.isSafeInteger(value)) throw this.fail('a length is too large');
+    return value;
+  }
+
+  #need(length: number): void {
+    if (length <= this.#window.length - this.#at) return;
+    if (length > this.remaining) {
+      throw this.fail(
+        `${length} bytes are needed, ${this.remaining} are left: the data is truncated`,
+      );
+    }
+    if (length > STRING_BYTES_MAX) throw this.fail(`a string has ${length} bytes, too many`);
+    throw NEED_MORE;
+  }
+}

@@ -1,0 +1,49 @@
+// Reads packed collections, which are strings in RDB data. The error for a wrong one names its
+// offset.
+
+import type { Span } from '../../../base/latin1.js';
+import { checkListpack, Listpack } from '../../keyspace/listpack.js';
+import type { RdbInput } from './input.js';
+import { PackedError, type PackedReader } from './packed.js';
+
+/** Decodes a blob. The error of a wrong one names its offset. */
+export function packed<T>(input: RdbInput, read: (blob: Buffer) => T): T {
+  const start = input.offset;
+  const blob = input.blob();
+  try {
+    return read(blob);
+  } catch (error) {
+    if (!(error instanceof PackedError)) throw error;
+    input.seek(start);
+    throw input.fail(error.message);
+  }
+}
+
+const blob: Span = { bytes: Buffer.alloc(0), start: 0, end: 0 };
+
+/** Reads a blob without copying it, if there is nothing wrong with it. */
+export function checked(input: RdbInput, check: (blob: Span) => string | null, span = blob): Span {
+  const start = input.offset;
+  input.span(span);
+  const wrong = check(span);
+  if (wrong === null) return span;
+  input.seek(start);
+  throw input.fail(wrong);
+}
+
+export function ownListpack(input: RdbInput): Listpack {
+  const { bytes, start, end } = checked(input, checkListpack);
+  return new Listpack(bytes, start, end - start);
+}
+
+/** Returns the entries as strings. Throws PackedError. */
+export const readListpack: PackedReader = (bytes) => {
+  const wrong = checkListpack({ bytes, start: 0, end: bytes.length });
+  if (wrong !== null) throw new PackedError(wrong);
+  const listpack = new Listpack(bytes, 0, bytes.length);
+  const entries: string[] = [];
+  for (let at = listpack.first; at < listpack.end; at = listpack.next(at)) {
+    entries.push(listpack.text(at));
+  }
+  return entries;
+};

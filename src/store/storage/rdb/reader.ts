@@ -1,0 +1,413 @@
+// Reads an RDB file: the opcodes around the values, the digest of the keys and the checksum at the
+// end. The keys are loaded into an empty keyspace, or only verified. Invalid data rejects with
+// RdbError (E_RDB with the offset); the keyspace is then incomplete and must be discarded.
+
+import type { Span } from '../../../base/latin1.js';
+import type { FilesToRead } from '../../../platform/disk.js';
+import type { Pacer } from '../../../platform/pacer.js';
+import { Digest } from '../../keyspace/digest.js';
+import type { ByteKind } from '../../keyspace/key-table.js';
+import { DATABASE_COUNT, type Keyspace } from '../../keyspace/keyspace.js';
+import { DEFAULT_LIMITS } from '../../keyspace/packing-limits.js';
+import { isLarge, type Value } from '../../keyspace/value.js';
+import { damagedSnapshot } from '../storage-errors.js';
+import { readMagic } from './aux-fields.js';
+import {
+  CHECKSUM,
+  DIGEST,
+  ENCODING_HINT,
+  FUNCTIONS,
+  LAYOUT,
+  OPCODE,
+  RdbError,
+  TYPE,
+  typeOf,
+  type ValueOrigin,
+} from './format.js';
+import { NEED_MORE, type RdbInput, type Reading } from './input.js';
+import { RdbSource } from './source.js';
+import { keyName, readModuleData, Unsupported, UnsupportedValue } from './unsupported.js';
+import { checkValue } from './value-check.js';
+import { readRecord, readValue } from './value-reader.js';
+
+export interface LoadReport {
+  readonly aux: ReadonlyMap<string, string>;
+  readonly keys: number;
+  /** Digest of the keys, if the file was only verified: a load relies on the checksum. */
+  readonly digest: Digest | null;
+  readonly bytes: number;
+  /**
+   * Size of the RDB part. It is smaller than the file when an AOF follows (aof-use-rdb-preamble of
+   * Redis 4 to 6).
+   */
+  readonly rdbBytes: number;
+  /** The code of each library of functions; latin1. */
+  readonly libraries: readonly string[];
+}
+
+/** Loads the file. Lets the event loop run between chunks, or when the pacer requires it. */
+export function loadRdb(
+  disk: FilesToRead,
+  path: string,
+  keyspace: Keyspace,
+  pacer: Pacer | null = null,
+): Promise<LoadReport> {
+  return readRdb(disk, path, keyspace, pacer, 0);
+}
+
+/**
+ * As loadRdb, with an error that names the file. Fields of hashes that have expired by `now` (ms
+ * since 1970) are left out; with others that expire the file is refused (E_UNSUPPORTED).
+ */
+export async function loadRdbFile(
+  disk: FilesToRead,
+  path: string,
+  keyspace: Keyspace,
+  now = 0,
+): Promise<LoadReport> {
+  try {
+    return await readRdb(disk, path, keyspace, null, now);
+  } catch (error) {
+    throw error instanceof RdbError ? damagedSnapshot(path, error) : error;
+  }
+}
+
+/**
+ * Reads the whole file without keeping its keys. Rejects for the same errors as loadRdb, except for
+ * a duplicate key, which changes the digest.
+ */
+export function verifyRdb(disk: FilesToRead, path: string, pacer: Pacer): Promise<LoadReport> {
+  return readRdb(disk, path, null, pacer, 0);
+}
+
+async function readRdb(
+  disk: FilesToRead,
+  path: string,
+  keyspace: Keyspace | null,
+  pacer: Pacer | null,
+  now: number,
+): Promise<LoadReport> {
+  const source = await RdbSource.open(disk, path);
+  try {
+    const loader = new Loader(source.input, keyspace, now);
+    await source.run(() => loader.step(), pacer);
+    loader.unsupported.refuse(path);
+    const { aux, keys, digest, libraries } = loader;
+    const rdbBytes = source.input.offset;
+    return { aux, keys, digest, bytes: source.size, rdbBytes, libraries };
+  } finally {
+    await source.close();
+  }
+}
+
+const NO_BYTES = Buffer.alloc(0);
+/** A type, the lengths of a key and a value, and a byte of each. */
+const KEY_BYTES_MIN = 5;
+const CRC64_BYTES = 8;
+/** How much is passed over at a time. */
+const PASSED_BYTES = 64 * 1024;
+/** Only snapshots of Helios have this AUX field. */
+const OWN_FIELD = 'helios-index';
+
+class Loader {
+  readonly aux = new Map<string, string>();
+  readonly digest: Digest | null;
+  keys = 0;
+  readonly libraries: string[] = [];
+  readonly unsupported = new Unsupported();
+  readonly #input: RdbInput;
+  /** Null when the file is only verified. */
+  readonly #keyspace: Keyspace | null;
+  readonly #now: number;
+  #version = 0;
+  /** Whether Helios has written the file, whose checksum is verified at the end. */
+  #isOwn = false;
+  #db = 0;
+  /** Values of the opcodes before the current key. */
+  #expireAt = 0;
+  #hint = '';
+  readonly #keySpan: Span = { bytes: NO_BYTES, start: 0, end: 0 };
+  readonly #valueSpan: Span = { bytes: NO_BYTES, start: 0, end: 0 };
+  /** The value of the key if only a part of it has been read. */
+  #unfinished: Reading<Value | null> | null = null;
+
+  constructor(input: RdbInput, keyspace: Keyspace | null, now: number) {
+    this.#input = input;
+    this.#keyspace = keyspace;
+    this.#now = now;
+    this.digest = keyspace === null ? new Digest() : null;
+  }
+
+  /**
+   * Reads one opcode or key, or goes on with a large value; false after the end. It may be repeated
+   * with more input, so it changes nothing until it has read everything it needs.
+   */
+  step(): boolean {
+    const input = this.#input;
+    if (this.#version === 0) {
+      this.#version = readMagic(input);
+      return true;
+    }
+    if (this.#unfinished !== null) {
+      this.#readOn(this.#unfinished);
+      return true;
+    }
+    if (this.unsupported.isEnd) return this.#passOver();
+    const opcode = input.byte();
+    if (opcode === OPCODE.eof) {
+      this.#finish();
+      return false;
+    }
+    const handler = opcode < OPCODE.keyMeta ? undefined : HANDLERS.get(opcode);
+    if (handler !== undefined) handler(this, input);
+    else this.#key(typeOf(opcode, this.#version));
+    return true;
+  }
+
+  /** Reads on after a value whose end is not known: the checksum tells whether there is damage. */
+  #passOver(): boolean {
+    const left = this.#input.remaining - CRC64_BYTES;
+    if (left > 0) {
+      this.#input.bytes(Math.min(left, PASSED_BYTES));
+      return true;
+    }
+    this.#checkCrc64();
+    return false;
+  }
+
+  /** Notes what Helios cannot hold: the file is refused at its end. In an own file it is damage. */
+  refuse(what: string, isRead: boolean): void {
+    if (this.#isOwn) throw this.#input.fail(`it holds ${what}`);
+    this.unsupported.add(what, isRead);
+  }
+
+  readAux(): void {
+    const name = this.#input.string();
+    if (name === LAYOUT) {
+      this.#readLayout(this.#input.blob());
+      return;
+    }
+    if (name === DIGEST) this.#checkSum();
+    const value = this.#input.string();
+    if (name === CHECKSUM && this.#keyspace !== null) this.#input.omitCrc64();
+    if (name === ENCODING_HINT) this.#hint = value;
+    else this.aux.set(name, value);
+    if (name === OWN_FIELD) this.#isOwn = true;
+  }
+
+  /** Compares the CRC-32 that comes next with that of all before it. */
+  #checkSum(): void {
+    const input = this.#input;
+    const at = input.offset;
+    // To have all of it before the input moves on.
+    const stored = input.string().split(' ')[2];
+    input.seek(at);
+    if (!this.aux.has(CHECKSUM) || stored === input.checksums().crc32) return;
+    throw input.fail('the CRC-32 does not match');
+  }
+
+  readLibrary(): void {
+    this.libraries.push(this.#input.string());
+  }
+
+  /**
+   * Restores which slots of the table are free. Each must be below the slot count and occur once;
+   * the other slots are for the keys that follow.
+   */
+  #readLayout(bytes: Buffer): void {
+    const table = this.#keyspace?.database(this.#db).table ?? null;
+    const slotCount = bytes.length >= 4 ? bytes.readUInt32LE(0) : 0;
+    const free = new Uint32Array(Math.max(0, (bytes.length >> 2) - 1));
+    for (let i = 0; i < free.length; i++) free[i] = bytes.readUInt32LE(4 * i + 4);
+    const keys = slotCount - free.length;
+    const fresh = table === null || table.slotCount === 0;
+    const possible = keys >= 0 && keys <= this.#input.remaining && fresh;
+    if (!possible || !areDistinct(free, slotCount)) {
+      throw this.#input.fail('the slot layout of a database is invalid');
+    }
+    table?.setLayout(slotCount, free);
+  }
+
+  /** Uses the number of keys that follow if there can be so many. */
+  readSizes(): void {
+    const keys = this.#input.length();
+    this.#input.length();
+    if (keys <= this.#input.remaining / KEY_BYTES_MIN) {
+      this.#keyspace?.database(this.#db).table.expect(keys);
+    }
+  }
+
+  selectDb(): void {
+    const db = this.#input.length();
+    if (db >= DATABASE_COUNT) {
+      throw this.#input.fail(`it uses database ${db}; Helios has ${DATABASE_COUNT} (0 to 15)`);
+    }
+    this.#db = db;
+  }
+
+  setExpiry(ms: number): void {
+    if (!Number.isSafeInteger(ms)) throw this.#input.fail('an expiry is out of range');
+    this.#expireAt = Math.max(ms, 1);
+  }
+
+  /**
+   * Checks the number of keys and the digest, then the CRC-64 after the end opcode. Versions up to
+   * 4 have no CRC. In a file of another program, all zeros mean that none was computed.
+   */
+  #finish(): void {
+    const input = this.#input;
+    if (this.aux.has(FUNCTIONS)) this.aux.set(FUNCTIONS, JSON.stringify(this.libraries));
+    const [digest, keys = String(this.keys)] = this.aux.get(DIGEST)?.split(' ') ?? [];
+    if (keys !== String(this.keys)) {
+      throw input.fail(`it holds ${this.keys} keys, but should have ${keys}`);
+    }
+    if (this.digest !== null && digest !== undefined && digest !== String(this.digest)) {
+      throw input.fail(`the digest of the keys is ${this.digest}, but the file has ${digest}`);
+    }
+    // A load of an own file relies on a checksum, so it must have one.
+    if (this.#isOwn && digest === undefined) throw input.fail('it has no digest');
+    if (this.#version >= 5) this.#checkCrc64();
+  }
+
+  #checkCrc64(): void {
+    const input = this.#input;
+    const end = input.offset;
+    const stored = Buffer.from(input.bytes(CRC64_BYTES));
+    input.seek(end);
+    const { crc64 } = input.checksums();
+    input.bytes(CRC64_BYTES);
+    const isUnset = stored.every((byte) => byte === 0) && !this.#isOwn;
+    if (crc64 === null || isUnset || stored.equals(crc64)) return;
+    throw input.fail('the checksum does not match');
+  }
+
+  #key(type: number): void {
+    this.#input.span(this.#keySpan);
+    if (type === TYPE.string || (this.#keyspace !== null && this.#isOwn)) {
+      const kind = readRecord(this.#input, type, this.#hint, this.#valueSpan);
+      if (kind !== null) {
+        this.#endKey(this.#loadRecord(kind));
+        return;
+      }
+    }
+    const limits = this.#keyspace?.limits ?? DEFAULT_LIMITS;
+    const origin = { hint: this.#hint, isOwn: this.#isOwn, limits, now: this.#now };
+    this.#readOn(this.#readValue(type, origin));
+  }
+
+  /** Reads a value and adds it to the digest. */
+  *#readValue(type: number, origin: ValueOrigin): Reading<Value | null> {
+    if (this.digest !== null && this.#isOwn) {
+      const head = { db: this.#db, key: this.#keySpan, expireAt: this.#expireAt, hint: this.#hint };
+      if (yield* checkValue(this.#input, type, head, this.digest)) {
+        this.keys++;
+        return null;
+      }
+    }
+    const value = yield* readValue(this.#input, type, origin);
+    if (value === null || this.digest === null) return value;
+    if (isLarge(value)) yield* this.digest.addLarge(this.#db, this.#keySpan, value, this.#expireAt);
+    else this.digest.add(this.#db, this.#keySpan, value, this.#expireAt);
+    return value;
+  }
+
+  #readOn(reading: Reading<Value | null>): void {
+    const next = this.#next(reading);
+    if (next.done === true) {
+      this.#unfinished = null;
+      this.#endKey(next.value === null || this.#load(next.value));
+      return;
+    }
+    if (this.#unfinished === null) {
+      this.#unfinished = reading;
+      this.#keepKey();
+    }
+    if (next.value === NEED_MORE) throw NEED_MORE;
+  }
+
+  /** A value that Helios cannot hold counts as read. It does not matter if the key has expired. */
+  #next(reading: Reading<Value | null>): ReturnType<typeof reading.next> {
+    try {
+      return reading.next();
+    } catch (error) {
+      if (!(error instanceof UnsupportedValue)) throw error;
+      const { bytes, start, end } = this.#keySpan;
+      const key = keyName(bytes.subarray(start, end));
+      const isGone = error.isRead && this.#expireAt > 0 && this.#expireAt <= this.#now;
+      if (!isGone) this.refuse(`${key} in database ${this.#db} is ${error.message}`, error.isRead);
+      return { done: true, value: null };
+    }
+  }
+
+  /** The window moves on before the value is complete. */
+  #keepKey(): void {
+    const key = this.#keySpan;
+    key.bytes = Buffer.from(key.bytes.subarray(key.start, key.end));
+    key.end -= key.start;
+    key.start = 0;
+  }
+
+  #endKey(isNew: boolean): void {
+    if (!isNew) throw this.#input.fail('a key occurs twice');
+    this.#expireAt = 0;
+    this.#hint = '';
+  }
+
+  /** False if the key exists already. */
+  #load(value: Value): boolean {
+    const key = this.#keySpan;
+    this.keys++;
+    return this.#keyspace?.database(this.#db).load(key, value, this.#expireAt) ?? true;
+  }
+
+  /** Most values are bytes that are copied. */
+  #loadRecord(kind: ByteKind): boolean {
+    const key = this.#keySpan;
+    const value = this.#valueSpan;
+    this.keys++;
+    this.digest?.addString(this.#db, key, value, this.#expireAt);
+    const database = this.#keyspace?.database(this.#db);
+    return database?.loadRecord(key, kind, value, this.#expireAt) ?? true;
+  }
+}
+
+const HANDLERS: ReadonlyMap<number, (loader: Loader, input: RdbInput) => void> = new Map<
+  number,
+  (loader: Loader, input: RdbInput) => void
+>([
+  [OPCODE.aux, (loader) => loader.readAux()],
+  [OPCODE.selectDb, (loader) => loader.selectDb()],
+  [OPCODE.resizeDb, (loader) => loader.readSizes()],
+  [OPCODE.expireMs, (loader, input) => loader.setExpiry(int64(input))],
+  [OPCODE.expireSeconds, (loader, input) => loader.setExpiry(seconds(input) * 1000)],
+  [OPCODE.freq, (_, input) => void input.byte()],
+  [OPCODE.idle, (_, input) => void input.length()],
+  [OPCODE.function2, (loader) => loader.readLibrary()],
+  [OPCODE.slotInfo, (_, input) => void [input.length(), input.length(), input.length()]],
+  [OPCODE.moduleAux, (loader, input) => loader.refuse(readModuleData(input), true)],
+  [OPCODE.functionPre, stopAt('a function of a release candidate of Redis 7.0')],
+  [OPCODE.keyMeta, stopAt('metadata of a module, or slots that were being moved')],
+]);
+
+/** Whether the slots are below the slot count and occur once. A Set has at most 2^24 of them. */
+function areDistinct(slots: Uint32Array, slotCount: number): boolean {
+  const seen = new Uint8Array(slotCount);
+  for (const slot of slots) {
+    if (slot >= slotCount || seen[slot] === 1) return false;
+    seen[slot] = 1;
+  }
+  return true;
+}
+
+/** What cannot be passed over. */
+function stopAt(what: string): (loader: Loader) => void {
+  return (loader) => loader.refuse(what, false);
+}
+
+function int64(input: RdbInput): number {
+  return Number(input.bytes(8).readBigInt64LE(0));
+}
+
+function seconds(input: RdbInput): number {
+  return input.bytes(4).readInt32LE(0);
+}

@@ -1,0 +1,310 @@
+// Writes the whole keyspace to an RDB file in steps, while commands continue to run. The file
+// contains exactly the state at the time of the constructor, which records the tables and their
+// slot counts. This is copy on write: before a key that was not written yet changes, its old value
+// is serialised and kept until its slot is reached; slots filled later are skipped. A large value
+// is not serialised but frozen, when its key changes or when its turn comes: then it is written in
+// steps too. FLUSHALL and SWAPDB need no copies, because they exchange whole tables.
+// Keys are written in slot order together with the free slots, so that a loaded table behaves like
+// the original, and members with the same history write identical files. The digest of the keys is
+// computed from the values, not from the written bytes, and follows the last key.
+
+import { assert } from '../../../base/assert.js';
+import type { Span } from '../../../base/latin1.js';
+import type { Steps } from '../../../base/steps.js';
+import type { ChangeObserver } from '../../keyspace/database.js';
+import { Digest } from '../../keyspace/digest.js';
+import type { KeyTable, StoredKey } from '../../keyspace/key-table.js';
+import type { Keyspace } from '../../keyspace/keyspace.js';
+import { KIND } from '../../keyspace/record-pages.js';
+import { frozen, isLarge, type LargeValue } from '../../keyspace/value.js';
+import { Crc32 } from './crc32.js';
+import { Crc64 } from './crc64.js';
+import {
+  CHECKSUM,
+  DIGEST,
+  FUNCTIONS,
+  LAYOUT,
+  OPCODE,
+  RDB_VERSION,
+  RDB_VERSION_EXPIRING,
+  RDB_VERSION_VALKEY,
+} from './format.js';
+import { RdbOutput } from './output.js';
+import { writeKey, writeLarge, writeLibrary, writeText, writeValue } from './value-writer.js';
+
+/** A large value as it was when the snapshot started, with its key. */
+interface FrozenKey {
+  readonly key: Span;
+  readonly value: LargeValue;
+  readonly expireAt: number;
+}
+
+/** A table as it was when the snapshot started. */
+interface Walk {
+  readonly db: number;
+  readonly table: KeyTable;
+  readonly slots: number;
+  readonly keys: number;
+  readonly volatile: number;
+  /** Slot count, then the free slots, as in LAYOUT; null when no slot is free. */
+  readonly layout: Uint32Array | null;
+  begun: boolean;
+  /** The next slot to write. */
+  next: number;
+  /**
+   * Slots from `next` on that have changed: what they had, or NOTHING for a slot that was free.
+   */
+  readonly saved: Map<number, Buffer | FrozenKey>;
+}
+
+const NOTHING = Buffer.alloc(0);
+/** A step of a large value takes as long as this number of keys. */
+const STEP_KEYS = 16;
+
+function noSpan(): Span {
+  return { bytes: NOTHING, start: 0, end: 0 };
+}
+
+export class SnapshotWriter implements ChangeObserver {
+  readonly #keyspace: Keyspace;
+  readonly #walks = new Map<KeyTable, Walk>();
+  readonly #queue: Walk[];
+  readonly #out: RdbOutput;
+  /** Serialises values that change before their slot is reached. */
+  readonly #aside: RdbOutput;
+  readonly #crc = new Crc64();
+  readonly #crc32 = new Crc32();
+  readonly #digest = new Digest();
+  readonly #stored: StoredKey = { kind: KIND.text, key: noSpan(), value: noSpan() };
+  /** The steps left of the value that is being written. */
+  #steps: Steps | null = null;
+  #ready: Buffer[] = [];
+  #position = 0;
+  #savedBytes = 0;
+  #done = false;
+
+  /**
+   * Starts the snapshot and sets keyspace.observer. `aux` are the fields of the header in order
+   * (redis-ver, helios-index, ...). `isForValkey`: see RdbOutput. The snapshot ends when `step`
+   * returns true, or with `abort`.
+   */
+  constructor(
+    keyspace: Keyspace,
+    aux: Iterable<readonly [name: string, value: string]>,
+    isForValkey = false,
+  ) {
+    assert(keyspace.observer === null, 'one snapshot at a time');
+    this.#out = new RdbOutput(isForValkey);
+    this.#aside = new RdbOutput(isForValkey);
+    this.#keyspace = keyspace;
+    this.#queue = keyspace.databases
+      .filter((database) => database.table.slotCount > 0)
+      .map(({ index, table, volatileSize }) => ({
+        db: index,
+        table,
+        slots: table.slotCount,
+        keys: table.size,
+        volatile: volatileSize,
+        layout: layoutOf(table),
+        begun: false,
+        next: 0,
+        saved: new Map(),
+      }));
+    for (const walk of this.#queue) this.#walks.set(walk.table, walk);
+    if (!keyspace.hasExpiringFields) this.#out.raw(`REDIS00${RDB_VERSION}`);
+    else
+      this.#out.raw(
+        isForValkey ? `VALKEY0${RDB_VERSION_VALKEY}` : `REDIS00${RDB_VERSION_EXPIRING}`,
+      );
+    let libraries: readonly string[] = [];
+    for (const [name, value] of [[CHECKSUM, 'crc32'] as const, ...aux]) {
+      this.#out.byte(OPCODE.aux);
+      this.#out.string(name);
+      this.#out.string(name === FUNCTIONS ? '' : value);
+      if (name === FUNCTIONS) libraries = JSON.parse(value) as string[];
+    }
+    for (const code of libraries) writeLibrary(this.#out, code);
+    keyspace.observer = this;
+  }
+
+  /** Digest of the keys serialised so far. */
+  get digest(): Digest {
+    return this.#digest;
+  }
+
+  /** Bytes produced so far. */
+  get bytes(): number {
+    return this.#out.bytes;
+  }
+
+  /** Size of the copies kept for changed keys. */
+  get savedBytes(): number {
+    return this.#savedBytes;
+  }
+
+  /**
+   * Writes about `maxKeys` keys, but stops after `maxBytes`. Returns true when the file is
+   * complete. Get the bytes with drain().
+   */
+  step(maxKeys: number, maxBytes = 256 * 1024): boolean {
+    if (this.#done) return true;
+    const limit = this.#out.bytes + maxBytes;
+    let budget = maxKeys;
+    while (this.#position < this.#queue.length) {
+      const walk = this.#queue[this.#position]!;
+      if (!walk.begun) this.#beginDatabase(walk);
+      while (walk.next < walk.slots || this.#steps !== null) {
+        if (budget <= 0 || this.#out.bytes >= limit) return false;
+        budget -= this.#steps === null ? this.#writeSlot(walk) : this.#goOn(this.#steps);
+      }
+      this.#walks.delete(walk.table);
+      this.#position++;
+    }
+    this.#finish();
+    return true;
+  }
+
+  /** Returns the bytes of the file since the last call, in order. */
+  drain(): Buffer[] {
+    this.#collect();
+    const chunks = this.#ready;
+    this.#ready = [];
+    return chunks;
+  }
+
+  /** Call it when all drained bytes were written; their memory is then reused. */
+  reuse(): void {
+    this.#out.reuse();
+  }
+
+  /** Ends the snapshot without completing the file. */
+  abort(): void {
+    if (this.#done) return;
+    this.#done = true;
+    this.#keyspace.observer = null;
+    this.#walks.clear();
+  }
+
+  beforeChange(table: KeyTable, slot: number): void {
+    const walk = this.#walks.get(table);
+    if (walk === undefined || slot < walk.next || slot >= walk.slots || walk.saved.has(slot))
+      return;
+    const large = this.#freeze(walk, slot);
+    if (large !== null) {
+      walk.saved.set(slot, large);
+      return;
+    }
+    this.#take(this.#aside, walk, slot);
+    const chunks = this.#aside.drain();
+    const bytes = chunks.length === 1 ? Buffer.from(chunks[0]!) : Buffer.concat(chunks);
+    this.#aside.reuse();
+    walk.saved.set(slot, bytes);
+    this.#savedBytes += bytes.length;
+  }
+
+  afterInsert(table: KeyTable, slot: number): void {
+    const walk = this.#walks.get(table);
+    if (walk === undefined || slot < walk.next || slot >= walk.slots || walk.saved.has(slot))
+      return;
+    walk.saved.set(slot, NOTHING);
+  }
+
+  #beginDatabase(walk: Walk): void {
+    walk.begun = true;
+    this.#out.byte(OPCODE.selectDb);
+    this.#out.length(walk.db);
+    if (walk.layout !== null) {
+      this.#out.byte(OPCODE.aux);
+      this.#out.string(LAYOUT);
+      this.#out.blob(new Uint8Array(walk.layout.buffer));
+    }
+    this.#out.byte(OPCODE.resizeDb);
+    this.#out.length(walk.keys);
+    this.#out.length(walk.volatile);
+  }
+
+  /** Writes the next slot. Returns its cost: 1 for a key, less for a free slot. */
+  #writeSlot(walk: Walk): number {
+    const slot = walk.next++;
+    const saved = walk.saved.size === 0 ? undefined : walk.saved.get(slot);
+    if (saved !== undefined) walk.saved.delete(slot);
+    if (saved === NOTHING || (saved === undefined && !walk.table.isUsed(slot))) return 0.1;
+    if (Buffer.isBuffer(saved)) {
+      this.#savedBytes -= saved.length;
+      this.#out.copy(saved);
+      return 1;
+    }
+    const large = saved ?? this.#freeze(walk, slot);
+    if (large !== null) this.#steps = this.#writeFrozen(walk.db, large);
+    else this.#take(this.#out, walk, slot);
+    return 1;
+  }
+
+  /** The value of a used slot if it is large, or null. */
+  #freeze({ table }: Walk, slot: number): FrozenKey | null {
+    const stored = this.#stored;
+    table.read(slot, stored);
+    if (stored.kind !== KIND.reference) return null;
+    const value = table.valueAt(slot)!;
+    if (!isLarge(value)) return null;
+    const { bytes, start, end } = stored.key;
+    const key = { bytes: Buffer.from(bytes.subarray(start, end)), start: 0, end: end - start };
+    return { key, value: frozen(value), expireAt: table.expireAt(slot) };
+  }
+
+  *#writeFrozen(db: number, { key, value, expireAt }: FrozenKey): Steps {
+    writeKey(this.#out, key, value, expireAt);
+    yield* writeLarge(this.#out, value);
+    yield* this.#digest.addLarge(db, key, value, expireAt);
+  }
+
+  #goOn(steps: Steps): number {
+    if (steps.next().done === true) this.#steps = null;
+    return STEP_KEYS;
+  }
+
+  #take(out: RdbOutput, { db, table }: Walk, slot: number): void {
+    const stored = this.#stored;
+    const expireAt = table.expireAt(slot);
+    table.read(slot, stored);
+    if (stored.kind === KIND.text || stored.kind === KIND.number) {
+      writeText(out, stored.key, stored.value, expireAt);
+      this.#digest.addString(db, stored.key, stored.value, expireAt);
+    } else {
+      const value = table.valueAt(slot)!;
+      writeKey(out, stored.key, value, expireAt);
+      writeValue(out, value);
+      this.#digest.add(db, stored.key, value, expireAt);
+    }
+  }
+
+  /** Writes the digest, the end opcode and the checksum. */
+  #finish(): void {
+    this.abort();
+    this.#out.byte(OPCODE.aux);
+    this.#out.string(DIGEST);
+    this.#collect();
+    const crc32 = this.#crc32.digest().toString('hex');
+    this.#out.string(`${this.#digest} ${this.#digest.keys} ${crc32}`);
+    this.#out.byte(OPCODE.eof);
+    this.#collect();
+    this.#ready.push(this.#crc.digest());
+  }
+
+  #collect(): void {
+    for (const chunk of this.#out.drain()) {
+      this.#crc.update(chunk);
+      this.#crc32.update(chunk);
+      this.#ready.push(chunk);
+    }
+  }
+}
+
+function layoutOf(table: KeyTable): Uint32Array | null {
+  const free = table.freeSlots;
+  if (free.length === 0) return null;
+  const layout = new Uint32Array(1 + free.length);
+  layout[0] = table.slotCount;
+  layout.set(free, 1);
+  return layout;
+}

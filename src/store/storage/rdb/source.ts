@@ -1,0 +1,108 @@
+// Reads an RDB file in chunks and lets the event loop run between them, or more often if a pacer
+// requires it. All chunks use the same memory: buffers are allocated outside V8's heap, and for
+// each 64 MB of new ones V8 marks the whole keyspace, which blocks the process for tens of ms.
+
+import type { FilesToRead, FileToRead } from '../../../platform/disk.js';
+import type { Pacer } from '../../../platform/pacer.js';
+import { RdbError } from './format.js';
+import { NEED_MORE, RdbInput } from './input.js';
+
+/** About three thousand small keys, which take a few milliseconds. */
+const CHUNK_BYTES = 128 * 1024;
+/** If nobody waits for the event loop. */
+const LONG_CHUNK_BYTES = 2 ** 20;
+/** Room before a chunk for the rest of the one before, which is rarely longer. */
+const REST_BYTES = 4096;
+
+export class RdbSource {
+  readonly #file: FileToRead;
+  readonly input: RdbInput;
+  /** Memory of the window. Views of it are valid until the next step. */
+  #room: Buffer;
+  /** Memory for the chunk after the window, which begins at REST_BYTES. */
+  #spare: Buffer = Buffer.alloc(0);
+  /** Reads that chunk while the window is used, and returns its length. */
+  #reading: Promise<number> = Promise.resolve(0);
+
+  private constructor(file: FileToRead, input: RdbInput, room: Buffer) {
+    this.#file = file;
+    this.input = input;
+    this.#room = room;
+  }
+
+  static async open(disk: FilesToRead, path: string): Promise<RdbSource> {
+    const file = await disk.open(path, { create: false, readOnly: true });
+    const room = Buffer.allocUnsafeSlow(CHUNK_BYTES);
+    const length = await file.read(0, room);
+    return new RdbSource(file, new RdbInput(file.size, room.subarray(0, length)), room);
+  }
+
+  get size(): number {
+    return this.#file.size;
+  }
+
+  async close(): Promise<void> {
+    await this.#reading.catch(() => {});
+    await this.#file.close();
+  }
+
+  /**
+   * Calls `step` until it returns false. When the window is too short for a step, it is called
+   * again with a longer one, from where it has set the mark last. A pacer may pause between steps.
+   */
+  async run(step: () => boolean, pacer: Pacer | null = null): Promise<void> {
+    const chunk = pacer === null ? LONG_CHUNK_BYTES : CHUNK_BYTES;
+    this.#readAhead(chunk);
+    for (;;) {
+      if (pacer?.due) await pacer.rest();
+      this.input.mark();
+      try {
+        if (!step()) return;
+      } catch (error) {
+        if (error !== NEED_MORE) throw error;
+        this.input.rewind();
+        // As much as there is of a large object, so that it is not started too often.
+        const rest = await this.#widen();
+        this.#readAhead(Math.max(chunk, rest));
+        pacer?.begin();
+      }
+    }
+  }
+
+  #readAhead(bytes: number): void {
+    const { windowEnd } = this.input;
+    const end = REST_BYTES + Math.min(bytes, this.size - windowEnd);
+    if (end > this.#spare.length) this.#spare = Buffer.allocUnsafeSlow(end);
+    this.#reading = this.#read(windowEnd, this.#spare.subarray(REST_BYTES, end));
+    // Only who needs the chunk gets the error.
+    this.#reading.catch(() => {});
+  }
+
+  async #read(position: number, room: Buffer): Promise<number> {
+    const length = await this.#file.read(position, room);
+    if (length === room.length && length > 0) return length;
+    throw new RdbError(position, 'the file became shorter while it was read');
+  }
+
+  /** Puts the chunk that was read behind the rest of the window. Returns the length of the rest. */
+  async #widen(): Promise<number> {
+    const end = REST_BYTES + (await this.#reading);
+    const { input } = this;
+    const rest = input.buffered;
+    const spare = this.#spare;
+    if (rest <= REST_BYTES) {
+      const window = spare.subarray(REST_BYTES - rest, end);
+      input.release(window);
+      input.extend(window);
+      this.#spare = this.#room;
+      this.#room = spare;
+    } else {
+      const window = Buffer.allocUnsafeSlow(rest + end - REST_BYTES);
+      input.release(window);
+      spare.copy(window, rest, REST_BYTES, end);
+      input.extend(window);
+      this.#room = window;
+    }
+    return rest;
+  }
+}

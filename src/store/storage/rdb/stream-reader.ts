@@ -1,0 +1,245 @@
+// Reads streams. Nodes that Helios has written are copied. Those of others are checked entry by
+// entry and encoded anew: a wrong one would end every member when a command meets it.
+
+import { parseInt64, parseSafeInteger } from '../../../base/numbers.js';
+import type { Consumer, ConsumerGroup } from '../../keyspace/consumer-group.js';
+import { Listpack } from '../../keyspace/listpack.js';
+import { StreamValue } from '../../keyspace/stream.js';
+import {
+  addUint64,
+  ID_MIN,
+  idBefore,
+  isBefore,
+  joinHalves,
+  type StreamId,
+} from '../../keyspace/stream-id.js';
+import { DELETED, SAME_FIELDS, StreamNode } from '../../keyspace/stream-node.js';
+import { entriesUpTo } from '../../keyspace/stream-progress.js';
+import type { ValueOrigin } from './format.js';
+import { once, type RdbInput, type Reading, repeat } from './input.js';
+import { PackedError } from './packed.js';
+import { ownListpack, packed, readListpack } from './packed-input.js';
+
+const KEY_BYTES = 16;
+/** At least that, with a time and the number of deliveries. */
+const PENDING_BYTES = KEY_BYTES + 9;
+/** At least that: name, time and number of entries. */
+const CONSUMER_BYTES = 10;
+/** Higher counts become this one, as in the arguments of commands. */
+const COUNT_MAX = 2 ** 52;
+
+/**
+ * 1: Redis 5; 2: Redis 7.0, with counters; 3: Redis 7.2, with the times of consumers; 4: Redis 8.6,
+ * with the ids by which producers repeat an entry; 5: Redis 8.8, with the entries that consumers
+ * gave back.
+ */
+export type StreamFormat = 1 | 2 | 3 | 4 | 5;
+
+export function* readStream(
+  input: RdbInput,
+  { isOwn, limits, hint }: ValueOrigin,
+  format: StreamFormat,
+): Reading<StreamValue> {
+  const stream = new StreamValue(limits);
+  let last = ID_MIN;
+  yield* repeat(input, input.count(KEY_BYTES), () => {
+    const node = readNode(input, isOwn, last);
+    stream.addNode(node);
+    last = node.lastId;
+  });
+  yield* once(input, () => readCounters(input, stream, last, format));
+  const activeTimes = hint === '' ? [] : hint.split(',').map(Number);
+  for (let left = yield* once(input, () => input.count(4)); left > 0; left--) {
+    yield* readGroup(input, stream, format, activeTimes);
+  }
+  if (format >= 4) yield* passOverProducers(input);
+  return stream;
+}
+
+/** Their ids serve for some seconds, and only commands that Helios does not have use them. */
+function* passOverProducers(input: RdbInput): Reading<void> {
+  // How long and how many ids are kept; then the producers, and two counters.
+  const producers = yield* once(input, () => [input.length(), input.length(), input.count(2)][2]!);
+  for (let left = producers; left > 0; left--) {
+    const ids = yield* once(input, () => [input.blob().length, input.count(3)][1]!);
+    yield* repeat(input, ids, () => void [input.blob().length, readId(input)]);
+  }
+  yield* once(input, () => [input.wideLength(), input.wideLength()]);
+}
+
+/** `last`: the id of the last entry. */
+function readCounters(
+  input: RdbInput,
+  stream: StreamValue,
+  last: StreamId,
+  format: StreamFormat,
+): void {
+  if (input.length() !== stream.size) throw input.fail('a stream has the wrong length');
+  stream.lastId = readId(input);
+  if (isBefore(stream.lastId, last)) throw input.fail('the last id of a stream is too low');
+  stream.added = stream.size;
+  if (format > 1) {
+    // The first id, which follows from the entries.
+    readId(input);
+    stream.maxDeletedId = readId(input);
+    stream.added = readCount(input);
+  }
+  stream.findFirst();
+}
+
+function readNode(input: RdbInput, isOwn: boolean, last: StreamId): StreamNode {
+  if (input.length() !== KEY_BYTES) throw input.fail('a node of a stream has no id');
+  const id = readKey(input);
+  if (!isBefore(last, id)) throw input.fail('the nodes of a stream are not in order');
+  if (!isOwn) return packed(input, (blob) => decodeNode(id, blob));
+  const pack = ownListpack(input);
+  pack.reserve(0);
+  return new StreamNode(id, pack);
+}
+
+function decodeNode(id: StreamId, blob: Buffer): StreamNode {
+  const elements = readListpack(blob);
+  checkNode(id, elements);
+  const pack = new Listpack();
+  pack.reserve(blob.length);
+  for (const element of elements) pack.push(element);
+  return new StreamNode(id, pack);
+}
+
+/** Checks everything on which StreamNode relies. */
+function checkNode(id: StreamId, elements: readonly string[]): void {
+  const [live, deleted, fieldCount] = [0, 1, 2].map((at) => countIn(elements, at));
+  let at = 3 + fieldCount!;
+  if (elements[at++] !== '0' || live! + deleted! === 0) throw wrongNode();
+  let marked = 0;
+  let before = idBefore(id)!;
+  for (let left = live! + deleted!; left > 0; left--) {
+    const flags = countIn(elements, at);
+    const next = {
+      ms: addUint64(id.ms, integerIn(elements, at + 1)),
+      seq: addUint64(id.seq, integerIn(elements, at + 2)),
+    };
+    const hasSameFields = (flags & SAME_FIELDS) !== 0;
+    const size = hasSameFields ? 3 + fieldCount! : 4 + 2 * countIn(elements, at + 3);
+    if (flags > (DELETED | SAME_FIELDS) || !isBefore(before, next)) throw wrongNode();
+    if (countIn(elements, at + size) !== size) throw wrongNode();
+    marked += flags & DELETED;
+    before = next;
+    at += size + 1;
+  }
+  if (at !== elements.length || marked !== deleted) throw wrongNode();
+}
+
+function wrongNode(): PackedError {
+  return new PackedError('the entries in a node of a stream are invalid');
+}
+
+function countIn(elements: readonly string[], at: number): number {
+  const count = parseSafeInteger(elements[at] ?? '');
+  if (count === null || count < 0) throw wrongNode();
+  return count;
+}
+
+function integerIn(elements: readonly string[], at: number): number | bigint {
+  const value = parseInt64(elements[at] ?? '');
+  if (value === null) throw wrongNode();
+  return value;
+}
+
+/** Takes the times of its consumers, if there are any, from `activeTimes`. */
+function* readGroup(
+  input: RdbInput,
+  stream: StreamValue,
+  format: StreamFormat,
+  activeTimes: number[],
+): Reading<void> {
+  const { group, pending } = yield* once(input, () => {
+    const name = input.string();
+    if (stream.group(name) !== undefined) throw input.fail('a consumer group occurs twice');
+    const lastId = readId(input);
+    const entriesRead = format === 1 ? entriesUpTo(stream, lastId) : readEntriesRead(input);
+    const pending = input.count(PENDING_BYTES);
+    return { group: stream.addGroup(name, lastId, entriesRead), pending };
+  });
+  yield* repeat(input, pending, () => {
+    const isNew = group.load(readKey(input), readTime(input), readCount(input));
+    if (!isNew) throw input.fail('a pending entry occurs twice');
+  });
+  let owned = 0;
+  for (let left = yield* once(input, () => input.count(CONSUMER_BYTES)); left > 0; left--) {
+    owned += yield* readConsumer(input, group, format, activeTimes);
+  }
+  if (format >= 5) owned += yield* readReturned(input, group);
+  if (owned !== group.pending.size) throw input.fail('a pending entry has no consumer');
+}
+
+/**
+ * Entries that a consumer gave back (XNACK) are pending for nobody, and XPENDING names nobody. Here
+ * they belong to a consumer without a name, from whom others can claim them.
+ */
+function* readReturned(input: RdbInput, group: ConsumerGroup): Reading<number> {
+  const count = yield* once(input, () => input.count(KEY_BYTES));
+  if (count === 0) return 0;
+  const nobody = group.consumer('') ?? group.addConsumer('', 0);
+  yield* readOwned(input, group, nobody, count);
+  return count;
+}
+
+/** Returns how many entries are pending for the consumer. */
+function* readConsumer(
+  input: RdbInput,
+  group: ConsumerGroup,
+  format: StreamFormat,
+  activeTimes: number[],
+): Reading<number> {
+  const { consumer, count } = yield* once(input, () => {
+    const name = input.string();
+    if (group.consumer(name) !== undefined) throw input.fail('a consumer occurs twice');
+    const seenAt = readTime(input);
+    const activeAt = format >= 3 ? readTime(input, -1) : null;
+    const count = input.count(KEY_BYTES);
+    const consumer = group.addConsumer(name, seenAt);
+    consumer.activeAt = activeAt ?? activeTimes.shift() ?? seenAt;
+    return { consumer, count };
+  });
+  yield* readOwned(input, group, consumer, count);
+  return count;
+}
+
+function* readOwned(
+  input: RdbInput,
+  group: ConsumerGroup,
+  consumer: Consumer,
+  count: number,
+): Reading<void> {
+  yield* repeat(input, count, () => {
+    const isPending = group.own(readKey(input), consumer);
+    if (!isPending) throw input.fail('an entry of a consumer is not pending, or for another one');
+  });
+}
+
+function readKey(input: RdbInput): StreamId {
+  const [a, b, c, d] = [0, 0, 0, 0].map(() => input.word());
+  return { ms: joinHalves(a!, b!), seq: joinHalves(c!, d!) };
+}
+
+function readId(input: RdbInput): StreamId {
+  const ms = input.wideLength();
+  return { ms, seq: input.wideLength() };
+}
+
+function readCount(input: RdbInput): number {
+  return Math.min(Number(input.wideLength()), COUNT_MAX);
+}
+
+/** Redis writes -1 if it is not known. */
+function readEntriesRead(input: RdbInput): number | null {
+  const count = input.wideLength();
+  return count === 2n ** 64n - 1n ? null : Math.min(Number(count), COUNT_MAX);
+}
+
+/** In ms, at least `first`. */
+function readTime(input: RdbInput, first = 0): number {
+  const time = Number(input.bytes(8).readBigInt64LE(0));
+  return Math.max(first, Math.min(time, Number.MAX_SAFE_INTEGER));
+}

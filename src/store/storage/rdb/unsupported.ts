@@ -1,0 +1,100 @@
+// Valid values that Helios cannot hold. They are named, and the reader goes on behind them, so that
+// an operator learns of all of them at once.
+
+import { OperationalError } from '../../../base/errors.js';
+import { once, type RdbInput, type Reading } from './input.js';
+
+/** Thrown once the value has been read, unless it cannot be passed over. */
+export class UnsupportedValue extends Error {
+  readonly isRead: boolean;
+
+  /** `what` names the value: "an array". */
+  constructor(what: string, isRead: boolean) {
+    super(what);
+    this.isRead = isRead;
+  }
+}
+
+/** Types that cannot be passed over, by number. Their layout is not known here. */
+const NAMES: ReadonlyMap<number, string> = new Map([
+  [6, 'a value of a module, from a release candidate of Redis 4.0'],
+  [22, 'a hash with fields that expire, from a release candidate of Redis 7.4'],
+  [23, 'a hash with fields that expire, from a release candidate of Redis 7.4'],
+  [28, 'an array'],
+]);
+
+/** `type`: as `typeOf` returns it. */
+export function unsupportedType(type: number): UnsupportedValue | null {
+  const name = NAMES.get(type);
+  return name === undefined ? null : new UnsupportedValue(name, false);
+}
+
+const NAME_CHARACTERS = 'ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_';
+
+/** The name of a module's type, which is in its id: nine characters, and ten bits of version. */
+function readModuleName(input: RdbInput): string {
+  const id = BigInt(input.wideLength());
+  const at = (place: number): string =>
+    NAME_CHARACTERS[Number((id >> BigInt(10 + 6 * place)) & 63n)]!;
+  return [8, 7, 6, 5, 4, 3, 2, 1, 0].map(at).join('');
+}
+
+/** False at the end of the value. */
+function readModuleItem(input: RdbInput): boolean {
+  const kind = input.byte();
+  if (kind === 0) return false;
+  if (kind === 1 || kind === 2) input.wideLength();
+  else if (kind === 3) input.bytes(4);
+  else if (kind === 4) input.bytes(8);
+  else if (kind === 5) input.blob();
+  else throw input.fail('a value of a module has an unknown part');
+  return true;
+}
+
+/** Passes over a value of a module. */
+export function* readModule(input: RdbInput): Reading<never> {
+  const name = yield* once(input, () => readModuleName(input));
+  while (yield* once(input, () => readModuleItem(input)));
+  throw new UnsupportedValue(`a value of the module "${name}"`, true);
+}
+
+/** Passes over what a module keeps beside the keys, and names it. */
+export function readModuleData(input: RdbInput): string {
+  const name = readModuleName(input);
+  while (readModuleItem(input));
+  return `data of the module "${name}"`;
+}
+
+const NAMED_MAX = 5;
+
+/** What a file holds that Helios cannot. */
+export class Unsupported {
+  readonly #named: string[] = [];
+  #count = 0;
+  /** The reader cannot find what follows. */
+  isEnd = false;
+
+  add(what: string, isRead: boolean): void {
+    if (++this.#count <= NAMED_MAX) this.#named.push(what);
+    if (!isRead) this.isEnd = true;
+  }
+
+  /** Throws E_UNSUPPORTED if there is anything. */
+  refuse(path: string): void {
+    if (this.#count === 0) return;
+    const more = this.#count - this.#named.length;
+    const rest = more > 0 ? `; and ${more} more` : '';
+    throw new OperationalError(
+      'E_UNSUPPORTED',
+      `${path} holds what Helios does not have: ${this.#named.join('; ')}${rest}. Change or ` +
+        'delete that with the server that wrote it, and take a new copy.',
+    );
+  }
+}
+
+/** As a message shows it: quoted, without control characters, cut at 60 characters. */
+export function keyName(key: Buffer): string {
+  const text = key.toString();
+  const cut = text.length > 60 ? `${text.slice(0, 57)}...` : text;
+  return JSON.stringify(cut).replace(/\p{C}/gu, '?');
+}

@@ -1,0 +1,85 @@
+// Computes the digest of a large value from an own file without building the value, so that a
+// snapshot is read back without taking the memory of its largest value once more.
+
+import type { Span } from '../../../base/latin1.js';
+import type { Digest } from '../../keyspace/digest.js';
+import { checkListpack, Listpack } from '../../keyspace/listpack.js';
+import { NODE, TYPE } from './format.js';
+import { type RdbInput, type Reading, repeat } from './input.js';
+import { checked } from './packed-input.js';
+
+const NO_BYTES = Buffer.alloc(0);
+const name: Span = { bytes: NO_BYTES, start: 0, end: 0 };
+const content: Span = { bytes: NO_BYTES, start: 0, end: 0 };
+
+/** A key in an own file: what is known before its value. */
+export interface KeyHead {
+  readonly db: number;
+  readonly key: Span;
+  readonly expireAt: number;
+  /** The ENCODING_HINT before the key, or empty. */
+  readonly hint: string;
+}
+
+/** Adds a key to a digest and returns true, or reads nothing if its value has to be built. */
+export function* checkValue(
+  input: RdbInput,
+  type: number,
+  { db, key, expireAt, hint }: KeyHead,
+  digest: Digest,
+): Reading<boolean> {
+  if (type === TYPE.set) {
+    const members = digest.addElements(db, key, 'set', expireAt);
+    yield* repeat(input, input.count(1), () => {
+      input.span(name);
+      members.add(name);
+    });
+    members.end();
+  } else if (type === TYPE.hash) {
+    const fields = digest.addElements(db, key, 'hash', expireAt);
+    yield* repeat(input, input.count(2), () => {
+      input.span(name);
+      input.span(content);
+      fields.add(name, content);
+    });
+    fields.end();
+  } else if (type === TYPE.zset2) {
+    const members = digest.addElements(db, key, 'zset', expireAt);
+    yield* repeat(input, input.count(9), () => {
+      input.span(name);
+      members.add(name, input.bytes(8).readDoubleLE(0));
+    });
+    members.end();
+  } else if (type === TYPE.listQuicklist2 && hint !== '') {
+    yield* checkList(input, digest, { db, key, expireAt, hint });
+  } else {
+    return false;
+  }
+  return true;
+}
+
+function* checkList(
+  input: RdbInput,
+  digest: Digest,
+  { db, key, expireAt, hint }: KeyHead,
+): Reading<void> {
+  const length = Number(hint);
+  const elements = digest.addElements(db, key, 'list', expireAt, length);
+  let seen = 0;
+  yield* repeat(input, input.count(1), () => {
+    if (input.length() === NODE.plain) {
+      input.span(name);
+      elements.push(name);
+      seen++;
+      return;
+    }
+    const { bytes, start, end } = checked(input, checkListpack);
+    const pack = new Listpack(bytes, start, end - start);
+    for (let at = pack.first; at < pack.end; at = pack.next(at), seen++) {
+      pack.span(at, name);
+      elements.push(name);
+    }
+  });
+  if (seen !== length) throw input.fail(`a list has ${seen} elements, but should have ${hint}`);
+  elements.end();
+}

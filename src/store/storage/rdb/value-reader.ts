@@ -1,0 +1,302 @@
+// Reads the values of an RDB file: all types that Redis 4 to 8.8 and Valkey write for strings,
+// lists, sets, hashes, sorted sets and streams. A value that Helios has written gets the encoding
+// it had, and packed ones are copied. Others are decoded and built anew, so that only bytes that
+// this program has packed are in memory. Invalid data throws RdbError; lengths are checked before
+// memory is allocated. A large collection is read in parts, so that it need not fit in a buffer.
+
+import type { Span } from '../../../base/latin1.js';
+import { parseDouble } from '../../../base/numbers.js';
+import { HashValue } from '../../keyspace/hash.js';
+import { checkIntset, Intset } from '../../keyspace/intset.js';
+import type { ByteKind } from '../../keyspace/key-table.js';
+import { ListValue } from '../../keyspace/list.js';
+import { checkListpack, Listpack, ListpackBuilder } from '../../keyspace/listpack.js';
+import { DEFAULT_LIMITS, type PackingLimits } from '../../keyspace/packing-limits.js';
+import { KIND } from '../../keyspace/record-pages.js';
+import { SetValue } from '../../keyspace/set.js';
+import { SortedSetValue } from '../../keyspace/sorted-set.js';
+import type { Value } from '../../keyspace/value.js';
+import { countEdits, countLookups } from '../../keyspace/work.js';
+import { readExpiringFields, readExpiringListpack, readValkeyFields } from './expiring-fields.js';
+import { NODE, TYPE, type ValueOrigin } from './format.js';
+import { type RdbInput, type Reading, repeat } from './input.js';
+import { type PackedReader, readZiplist, readZipmap } from './packed.js';
+import { checked, ownListpack, packed, readListpack } from './packed-input.js';
+import { readStream } from './stream-reader.js';
+import { readModule, unsupportedType } from './unsupported.js';
+
+/** Read a value. They return null for an empty collection, which Redis ignores too. */
+type TypeReader = (input: RdbInput, origin: ValueOrigin) => Value | null;
+type PartsReader = (input: RdbInput, origin: ValueOrigin) => Reading<Value | null>;
+
+const READERS: ReadonlyMap<number, TypeReader> = new Map<number, TypeReader>([
+  [TYPE.string, (input) => input.string()],
+  [TYPE.listZiplist, (input, { limits }) => list(packed(input, readZiplist), limits)],
+  [TYPE.setIntset, intset],
+  [TYPE.setListpack, (input, { limits }) => set(packed(input, readListpack), limits)],
+  [TYPE.hashZipmap, (input, origin) => hash(input, packed(input, readZipmap), origin)],
+  [TYPE.hashZiplist, (input, origin) => hash(input, packed(input, readZiplist), origin)],
+  [TYPE.hashListpack, packedHash],
+  [TYPE.hashExpiringListpack, readExpiringListpack],
+  [TYPE.zsetZiplist, (input, origin) => sortedSet(input, packed(input, readZiplist), origin)],
+  [TYPE.zsetListpack, packedSortedSet],
+]);
+
+const PARTS_READERS: ReadonlyMap<number, PartsReader> = new Map<number, PartsReader>([
+  [TYPE.list, plainList],
+  [TYPE.listQuicklist, (input, origin) => quicklist(input, origin, readZiplist)],
+  [TYPE.listQuicklist2, (input, origin) => quicklist(input, origin, readListpack)],
+  [TYPE.set, plainSet],
+  [TYPE.hash, plainHash],
+  [TYPE.hashExpiring, readExpiringFields],
+  [TYPE.hashExpiringValkey, readValkeyFields],
+  [TYPE.zset, (input, origin) => scoredSet(input, origin, textScore)],
+  [TYPE.zset2, (input, origin) => scoredSet(input, origin, binaryScore)],
+  [TYPE.stream, (input, origin) => readStream(input, origin, 1)],
+  [TYPE.stream2, (input, origin) => readStream(input, origin, 2)],
+  [TYPE.stream3, (input, origin) => readStream(input, origin, 3)],
+  [TYPE.stream4, (input, origin) => readStream(input, origin, 4)],
+  [TYPE.stream5, (input, origin) => readStream(input, origin, 5)],
+  [TYPE.module, readModule],
+]);
+
+/**
+ * Reads a value of the given RDB type, as `typeOf` returns it. A packed one is valid until the
+ * input moves on. Throws UnsupportedValue if Helios cannot hold it.
+ */
+export function* readValue(
+  input: RdbInput,
+  type: number,
+  origin: ValueOrigin,
+): Reading<Value | null> {
+  const reader = READERS.get(type);
+  if (reader !== undefined) return reader(input, origin);
+  const partsReader = PARTS_READERS.get(type);
+  if (partsReader !== undefined) return yield* partsReader(input, origin);
+  throw unsupportedType(type) ?? input.fail(`the value type ${type & 0xff} is unknown`);
+}
+
+/**
+ * Reads a text, or a packed collection of an own file, whose bytes only need to be copied. Returns
+ * null and reads nothing if the value has to be built.
+ */
+export function readRecord(
+  input: RdbInput,
+  type: number,
+  hint: string,
+  value: Span,
+): ByteKind | null {
+  switch (type) {
+    case TYPE.string:
+      input.span(value);
+      return KIND.text;
+    case TYPE.setIntset:
+      checked(input, checkIntset, value);
+      return KIND.integerSet;
+    case TYPE.hashListpack:
+      checked(input, checkListpack, value);
+      return KIND.hash;
+    case TYPE.zsetListpack:
+      checked(input, checkListpack, value);
+      return KIND.sortedSet;
+    case TYPE.listQuicklist2:
+      return readPackedList(input, value);
+    case TYPE.set:
+      return packSet(input, hint, value);
+    default:
+      return null;
+  }
+}
+
+function readPackedList(input: RdbInput, value: Span): ByteKind | null {
+  const start = input.offset;
+  if (input.length() === 1 && input.length() === NODE.packed) {
+    checked(input, checkListpack, value);
+    return KIND.list;
+  }
+  input.seek(start);
+  return null;
+}
+
+const builder = new ListpackBuilder();
+
+/** Packs the members of a set that was a listpack: version 10 has no type for it. */
+function packSet(input: RdbInput, hint: string, value: Span): ByteKind | null {
+  const start = input.offset;
+  const count = input.count(1);
+  const { setEntries, setValueBytes } = DEFAULT_LIMITS;
+  let isPacked = hint === 'listpack' || (hint === '' && count <= setEntries);
+  builder.begin();
+  for (let left = count; left > 0 && isPacked; left--) {
+    input.span(value);
+    if (hint === '' && value.end - value.start > setValueBytes) isPacked = false;
+    else builder.push(value);
+  }
+  if (isPacked) builder.finish(value);
+  else input.seek(start);
+  return isPacked ? KIND.set : null;
+}
+
+function* strings(input: RdbInput, count: number): Reading<string[]> {
+  const items: string[] = [];
+  yield* repeat(input, count, () => items.push(input.string()));
+  return items;
+}
+
+function* plainHash(input: RdbInput, { limits }: ValueOrigin): Reading<Value | null> {
+  const value = new HashValue(limits);
+  value.convertToHashtable();
+  yield* repeat(input, input.count(2), () => {
+    const field = input.string();
+    value.set(field, input.string());
+  });
+  countEdits(value.size);
+  return value.size === 0 ? null : value;
+}
+
+function packedHash(input: RdbInput, origin: ValueOrigin): Value | null {
+  if (!origin.isOwn) return hash(input, packed(input, readListpack), origin);
+  return new HashValue(origin.limits, ownListpack(input));
+}
+
+function hash(input: RdbInput, items: readonly string[], { limits }: ValueOrigin): Value | null {
+  if (items.length % 2 !== 0) throw input.fail('the number of fields and values is odd');
+  const value = new HashValue(limits);
+  for (let i = 0; i < items.length; i += 2) value.set(items[i]!, items[i + 1]!);
+  countEdits(value.size);
+  return value.size === 0 ? null : value;
+}
+
+function* plainList(input: RdbInput, { limits }: ValueOrigin): Reading<Value | null> {
+  return list(yield* strings(input, input.count(1)), limits);
+}
+
+function list(items: readonly string[], limits: Readonly<PackingLimits>): Value | null {
+  if (items.length === 0) return null;
+  const value = new ListValue(limits);
+  value.pushAll(items, 0, 'tail');
+  return value;
+}
+
+const node: Span = { bytes: Buffer.alloc(0), start: 0, end: 0 };
+
+function* quicklist(
+  input: RdbInput,
+  { isOwn, limits }: ValueOrigin,
+  read: PackedReader,
+): Reading<Value | null> {
+  const hasTypes = read === readListpack;
+  if (isOwn && hasTypes && readPackedList(input, node) !== null) {
+    return new ListValue(limits, new Listpack(node.bytes, node.start, node.end - node.start));
+  }
+  const nodes = input.count(1);
+  const value = ListValue.restore([], 'quicklist', limits);
+  let isPlain = false;
+  yield* repeat(input, nodes, () => {
+    const container = hasTypes ? input.length() : NODE.packed;
+    if (container === NODE.plain) {
+      value.pushTail(input.string());
+      isPlain = true;
+    } else if (container === NODE.packed) {
+      for (const entry of packed(input, read)) value.pushTail(entry);
+    } else {
+      throw input.fail(`a list node has the unknown container ${container}`);
+    }
+  });
+  if (nodes === 1 && !isPlain) return list(value.slice(0, value.length), limits);
+  countLookups(value.length);
+  return value.length === 0 ? null : value;
+}
+
+function intset(input: RdbInput, { limits, isOwn }: ValueOrigin): Value | null {
+  const { bytes, start, end } = checked(input, checkIntset);
+  const value = new SetValue(limits, new Intset(bytes, start, end - start));
+  if (!isOwn && value.size > limits.setIntegers) value.convertTo('hashtable');
+  return value.size === 0 ? null : value;
+}
+
+function set(members: readonly string[], limits: Readonly<PackingLimits>): SetValue | null {
+  const value = new SetValue(limits);
+  value.convertTo('listpack');
+  for (const member of members) value.add(member);
+  countEdits(value.size);
+  return value.size === 0 ? null : value;
+}
+
+function* plainSet(input: RdbInput, { hint, isOwn, limits }: ValueOrigin): Reading<Value | null> {
+  const count = input.count(1);
+  const isLarge = count > DEFAULT_LIMITS.setEntries && hint !== 'listpack';
+  if (isOwn && !isLarge) {
+    const members = yield* strings(input, count);
+    if (count === 0) return null;
+    const isSmall = hint === '' ? fitsSetListpack(members) : hint === 'listpack';
+    return SetValue.restore(members, isSmall ? 'listpack' : 'hashtable', limits);
+  }
+  const value = new SetValue(limits);
+  value.convertTo(isOwn ? 'hashtable' : 'listpack', count);
+  yield* repeat(input, count, () => value.add(input.string()));
+  countEdits(value.size);
+  return value.size === 0 ? null : value;
+}
+
+/** Whether Redis 7.2 would store the members as a listpack, with its default limits. */
+export function fitsSetListpack(members: Iterable<string>): boolean {
+  let count = 0;
+  for (const member of members) {
+    if (++count > DEFAULT_LIMITS.setEntries) return false;
+    if (member.length > DEFAULT_LIMITS.setValueBytes) return false;
+  }
+  return true;
+}
+
+function* scoredSet(
+  input: RdbInput,
+  { limits }: ValueOrigin,
+  readScore: (input: RdbInput) => number,
+): Reading<Value | null> {
+  const value = new SortedSetValue(limits);
+  value.convertToSkiplist();
+  yield* repeat(input, input.count(2), () => {
+    const member = input.string();
+    value.set(member, checkedScore(input, readScore(input)));
+  });
+  countEdits(value.size);
+  return value.size === 0 ? null : value;
+}
+
+function packedSortedSet(input: RdbInput, origin: ValueOrigin): Value | null {
+  if (!origin.isOwn) return sortedSet(input, packed(input, readListpack), origin);
+  return new SortedSetValue(origin.limits, ownListpack(input));
+}
+
+function sortedSet(
+  input: RdbInput,
+  items: readonly string[],
+  { limits }: ValueOrigin,
+): Value | null {
+  if (items.length % 2 !== 0) throw input.fail('the number of fields and values is odd');
+  const value = new SortedSetValue(limits);
+  for (let i = 0; i < items.length; i += 2) {
+    value.set(items[i]!, checkedScore(input, parseDouble(items[i + 1]!) ?? Number.NaN));
+  }
+  countEdits(value.size);
+  return value.size === 0 ? null : value;
+}
+
+function checkedScore(input: RdbInput, score: number): number {
+  if (Number.isNaN(score)) throw input.fail('a score is not a number');
+  return score;
+}
+
+function binaryScore(input: RdbInput): number {
+  return input.bytes(8).readDoubleLE(0);
+}
+
+/** One byte: 253 nan, 254 inf, 255 -inf, otherwise the number of digits that follow. */
+function textScore(input: RdbInput): number {
+  const length = input.byte();
+  if (length === 253) return Number.NaN;
+  if (length === 254) return Number.POSITIVE_INFINITY;
+  if (length === 255) return Number.NEGATIVE_INFINITY;
+  return parseDouble(input.bytes(length).latin1Slice()) ?? Number.NaN;
+}

@@ -1,0 +1,185 @@
+// Writes a key and its value as RDB data that Redis 7.0 and 7.2 can load, or Redis 7.4 if it is a
+// hash with fields that expire. Packed collections have the same layout in memory. The elements of
+// others keep their order, and the encoding is recorded, so that value-reader.ts restores the value
+// exactly. A large value is written in steps.
+
+import type { Span } from '../../../base/latin1.js';
+import { finish, type Steps } from '../../../base/steps.js';
+import { HashValue } from '../../keyspace/hash.js';
+import { Intset } from '../../keyspace/intset.js';
+import { ListValue } from '../../keyspace/list.js';
+import { Listpack } from '../../keyspace/listpack.js';
+import { RawString } from '../../keyspace/raw-string.js';
+import { SetValue } from '../../keyspace/set.js';
+import { StreamValue } from '../../keyspace/stream.js';
+import { isLarge, type LargeValue, type Value } from '../../keyspace/value.js';
+import { writeExpiringFields } from './expiring-fields.js';
+import { ENCODING_HINT, NODE, OPCODE, TYPE } from './format.js';
+import { type RdbOutput, writeEach } from './output.js';
+import { activeTimes, writeStream } from './stream-writer.js';
+import { fitsSetListpack } from './value-reader.js';
+
+/** Size limit of a list node, as in Redis with list-max-listpack-size -2. */
+const NODE_BYTES = 8192;
+
+/** Writes all that comes before the value. `expireAt`: ms since 1970, 0 for none. */
+export function writeKey(out: RdbOutput, key: Span, value: Value, expireAt: number): void {
+  writeExpiry(out, expireAt);
+  const hint = hintFor(value);
+  if (hint !== '') {
+    out.byte(OPCODE.aux);
+    out.string(ENCODING_HINT);
+    out.string(hint);
+  }
+  const type = rdbType(value);
+  out.byte(type === TYPE.hashExpiring && out.isForValkey ? TYPE.hashExpiringValkey & 255 : type);
+  out.span(key);
+}
+
+/** Writes a key with a text that is already bytes. */
+export function writeText(out: RdbOutput, key: Span, text: Span, expireAt: number): void {
+  writeExpiry(out, expireAt);
+  out.byte(TYPE.string);
+  out.span(key);
+  out.span(text);
+}
+
+/** The code of a library of functions; latin1. */
+export function writeLibrary(out: RdbOutput, code: string): void {
+  out.byte(OPCODE.function2);
+  out.string(code);
+}
+
+function writeExpiry(out: RdbOutput, expireAt: number): void {
+  if (expireAt === 0) return;
+  out.byte(OPCODE.expireMs);
+  out.uint64(expireAt);
+}
+
+/** The RDB type written for this value. */
+export function rdbType(value: Value): number {
+  if (typeof value !== 'object' || value instanceof RawString) return TYPE.string;
+  const isPacked = value.packed !== null;
+  if (value instanceof ListValue) return TYPE.listQuicklist2;
+  if (value instanceof HashValue) {
+    if (value.volatileSize > 0) return TYPE.hashExpiring;
+    return isPacked ? TYPE.hashListpack : TYPE.hash;
+  }
+  if (value instanceof StreamValue) return TYPE.stream2;
+  if (value instanceof SetValue) return value.packed instanceof Intset ? TYPE.setIntset : TYPE.set;
+  return isPacked ? TYPE.zsetListpack : TYPE.zset2;
+}
+
+/** Writes a value without its type. */
+export function writeValue(out: RdbOutput, value: Value): void {
+  if (isLarge(value)) finish(writeLarge(out, value));
+  else if (typeof value !== 'object') out.string(String(value));
+  else if (value instanceof RawString) out.blob(value.view());
+  else if (value instanceof ListValue) writePackedList(out, value.packed!);
+  else if (value.packed instanceof Listpack && value instanceof SetValue)
+    writePackedSet(out, value.packed);
+  else out.packed(value.packed!);
+}
+
+/** As writeValue, in steps. The value must not change before the last one. */
+export function writeLarge(out: RdbOutput, value: LargeValue): Steps {
+  if (value instanceof ListValue) return writeList(out, value);
+  if (value instanceof StreamValue) return writeStream(out, value);
+  if (value instanceof HashValue && value.volatileSize > 0) return writeExpiringFields(out, value);
+  out.length(value.size);
+  if (value instanceof SetValue) return writeEach(out, value, (member) => out.string(member));
+  if (value instanceof HashValue) {
+    return writeEach(out, value, ([field, text]) => {
+      out.string(field);
+      out.string(text);
+    });
+  }
+  return writeEach(out, value, ([member, score]) => {
+    out.string(member);
+    out.double(score);
+  });
+}
+
+/**
+ * For a set whose encoding is not the one that it would have with the default limits: listpacks and
+ * hashtables have the same RDB type. For a stream, what only the type of Redis 7.2 has. For a large
+ * list its length, which its digest begins with. `timeShift`: ms to add to times.
+ */
+export function hintFor(value: Value, timeShift = 0): string {
+  if (value instanceof ListValue && value.packed === null) return String(value.length);
+  if (value instanceof StreamValue) return activeTimes(value, timeShift);
+  if (!(value instanceof SetValue) || value.encoding === 'intset') return '';
+  const fitting = fitsSetListpack(value) ? 'listpack' : 'hashtable';
+  return value.encoding === fitting ? '' : value.encoding;
+}
+
+const entry: Span = { bytes: Buffer.alloc(0), start: 0, end: 0 };
+
+function writePackedSet(out: RdbOutput, packed: Listpack): void {
+  out.length(packed.count);
+  for (let at = packed.first; at < packed.end; at = packed.next(at)) {
+    packed.span(at, entry);
+    out.span(entry);
+  }
+}
+
+/** A `listpack` is written as one packed node, a `quicklist` as several nodes or one plain node. */
+function writePackedList(out: RdbOutput, packed: Listpack): void {
+  out.length(1);
+  out.length(NODE.packed);
+  out.packed(packed);
+}
+
+function* writeList(out: RdbOutput, list: ListValue): Steps {
+  const sizes = yield* nodeSizes(list);
+  out.length(sizes.length);
+  let left = 0;
+  let index = 0;
+  let node = new Listpack();
+  yield* writeEach(out, list, (item) => {
+    if (left === 0) left = sizes[index++]!;
+    if (left === PLAIN) {
+      out.length(NODE.plain);
+      out.string(item);
+      left = 0;
+      return;
+    }
+    node.push(item);
+    if (--left > 0) return;
+    out.length(NODE.packed);
+    out.packed(node);
+    node = new Listpack();
+  });
+}
+
+const PLAIN = -1;
+/** Elements that are counted in a step. */
+const COUNTED = 1024;
+
+/** Number of elements in each node; PLAIN for a single large element. */
+function* nodeSizes(list: ListValue): Steps<number[]> {
+  const sizes: number[] = [];
+  let count = 0;
+  let bytes = 0;
+  let seen = 0;
+  for (const item of list) {
+    if (++seen % COUNTED === 0) yield;
+    const size = item.length + 11;
+    if (count > 0 && (bytes + size > NODE_BYTES || size > NODE_BYTES)) {
+      sizes.push(count);
+      count = 0;
+      bytes = 0;
+    }
+    if (size > NODE_BYTES) {
+      sizes.push(PLAIN);
+      continue;
+    }
+    count++;
+    bytes += size;
+  }
+  if (count > 0) sizes.push(count);
+  if (sizes.length === 1 && sizes[0] !== PLAIN) {
+    return count === 1 ? [PLAIN] : [1, count - 1];
+  }
+  return sizes;
+}

@@ -1,0 +1,82 @@
+// Reads the files of a log that a manifest lists: the position of the snapshot and the records
+// after it. Changes nothing on disk.
+
+import { OperationalError } from '../../base/errors.js';
+import { type Disk, readStart } from '../../platform/disk.js';
+import type { SegmentState, SnapshotFile } from './log-store.js';
+import type { Manifest } from './manifest.js';
+import { readAux } from './rdb/aux-fields.js';
+import { HEADER_MAX, LogAssembler, type RecoveredRecord } from './segment.js';
+
+const LINE_FEED = 10;
+
+/** A torn write at the end. A crash or the copying of the file interrupted it. */
+export interface CutReport {
+  readonly file: string;
+  readonly offset: number;
+  readonly bytes: number;
+}
+
+export interface LogContents {
+  readonly snapshot: SnapshotFile | null;
+  readonly segments: SegmentState[];
+  /** All records after the snapshot, without gaps. */
+  readonly records: readonly RecoveredRecord[];
+  /** Index of the last record, or of the snapshot. */
+  readonly lastIndex: number;
+  readonly cut: CutReport | null;
+  /** UUID of the node that wrote it; empty without a segment. */
+  readonly owner: string;
+}
+
+/**
+ * Records of an older format are turned into the present one. `owner`: the UUID of the node that
+ * the log must belong to; null for any. Rejects with LogCorruptError, E_RDB for a damaged snapshot
+ * header, E_FORMAT_VERSION, E_FOREIGN_DATA or DiskFault.
+ */
+export async function readLog(
+  disk: Disk,
+  aof: string,
+  { base, incr }: Pick<Manifest, 'base' | 'incr'>,
+  owner: string | null,
+): Promise<LogContents> {
+  const snapshot = base === null ? null : await snapshotAt(disk, `${aof}/${base.name}`);
+  const assembler = new LogAssembler(snapshot?.index ?? 0, owner);
+  const segments: SegmentState[] = [];
+  const lastSeq = await lastWritten(disk, aof, incr);
+  let cut: CutReport | null = null;
+  for (const { name, seq } of incr) {
+    const path = `${aof}/${name}`;
+    const bytes = await disk.readFile(path);
+    const { end, ...indexes } = assembler.scan(path, bytes, seq, seq >= lastSeq);
+    segments.push({ seq, ...indexes, bytes: end });
+    if (end < bytes.length) cut = { file: path, offset: end, bytes: bytes.length - end };
+  }
+  const { records, next, owner: writer } = assembler;
+  return { snapshot, segments, records, lastIndex: next - 1, cut, owner: writer };
+}
+
+/** The last segment that has more than a first line: the next one is made before it is needed. */
+async function lastWritten(disk: Disk, aof: string, incr: Manifest['incr']): Promise<number> {
+  for (const { name, seq } of [...incr].reverse()) {
+    if (!(await isWithoutRecords(disk, `${aof}/${name}`))) return seq;
+  }
+  return 0;
+}
+
+/** Without a complete first line, no record was written. */
+export async function isWithoutRecords(disk: Disk, path: string): Promise<boolean> {
+  const bytes = await readStart(disk, path, HEADER_MAX + 1);
+  const firstLine = bytes.indexOf(LINE_FEED);
+  return firstLine < 0 ? bytes.length <= HEADER_MAX : bytes.length === firstLine + 1;
+}
+
+async function snapshotAt(disk: Disk, path: string): Promise<SnapshotFile> {
+  const { aux, bytes } = await readAux(disk, path);
+  const index = Number(aux.get('helios-index'));
+  const term = Number(aux.get('helios-term'));
+  if (!Number.isSafeInteger(index) || !Number.isSafeInteger(term) || index < 0 || term < 0) {
+    throw new OperationalError('E_RDB', `${path} does not contain the log entry it was made for.`);
+  }
+  return { index, term, path, bytes };
+}

@@ -1,0 +1,28 @@
+// A file that a data directory has while a backup is being restored to it. If the restore is
+// interrupted, the file stays, and no node starts on half of the data.
+
+import { OperationalError } from '../../base/errors.js';
+import type { Disk } from '../../platform/disk.js';
+
+const NAME = 'restore-unfinished';
+
+export async function markRestore(disk: Disk, dataDirectory: string): Promise<void> {
+  const file = await disk.open(`${dataDirectory}/${NAME}`, { create: true });
+  await file.close();
+  await disk.syncDirectory(dataDirectory);
+}
+
+export async function endRestore(disk: Disk, dataDirectory: string): Promise<void> {
+  await disk.remove(`${dataDirectory}/${NAME}`);
+  await disk.syncDirectory(dataDirectory);
+}
+
+/** Rejects with E_RESTORE if the directory has that file. */
+export async function refuseUnfinishedRestore(disk: Disk, dataDirectory: string): Promise<void> {
+  if (!(await disk.exists(`${dataDirectory}/${NAME}`))) return;
+  throw new OperationalError(
+    'E_RESTORE',
+    `a backup was being restored to ${dataDirectory}, and that was interrupted. Delete the ` +
+      'directory and run helios-cli restore again.',
+  );
+}

@@ -1,0 +1,81 @@
+// Writes a snapshot to a temporary file; LogStore then makes it the base. An error of the disk only
+// makes the snapshot fail: the log has all that is in it. One write at a time, in the order of the
+// calls. The file is synced in parts, so that a sync of the log never waits for a whole snapshot.
+
+import { assert } from '../../base/assert.js';
+import { appendTo, type Disk, type DiskFile, syncFile } from '../../platform/disk.js';
+
+/** The file is synced each time this much was written. */
+const SYNC_BYTES = 4 * 2 ** 20;
+
+export class SnapshotSink {
+  readonly path: string;
+  readonly #disk: Disk;
+  #file: DiskFile | null = null;
+  #bytes = 0;
+  #unsynced = 0;
+  #finished = false;
+  #writing = false;
+
+  constructor(disk: Disk, path: string) {
+    this.#disk = disk;
+    this.path = path;
+  }
+
+  get bytes(): number {
+    return this.#bytes;
+  }
+
+  /** Everything is written and synced. */
+  get finished(): boolean {
+    return this.#finished;
+  }
+
+  /**
+   * Appends chunks. Wait for it before the next call. Rejects with DiskFault; then only abort is
+   * allowed.
+   */
+  async write(chunks: readonly Uint8Array[]): Promise<void> {
+    assert(!this.#finished && !this.#writing, 'one snapshot write at a time, before finish');
+    this.#writing = true;
+    const file = await this.#opened();
+    await appendTo(file, chunks);
+    let bytes = 0;
+    for (const chunk of chunks) bytes += chunk.length;
+    this.#bytes += bytes;
+    this.#unsynced += bytes;
+    if (this.#unsynced >= SYNC_BYTES) await this.#sync(file);
+    this.#writing = false;
+  }
+
+  /** Syncs and closes. */
+  async finish(): Promise<void> {
+    assert(!this.#writing && !this.#finished, 'finish comes after the last write, and once');
+    const file = await this.#opened();
+    await this.#sync(file);
+    await file.close();
+    this.#finished = true;
+  }
+
+  /** Deletes the file. If the disk does not let it, the next start does. */
+  async abort(): Promise<void> {
+    const file = this.#file;
+    this.#file = null;
+    if (file === null) return;
+    if (!this.#finished) await file.close().catch(() => {});
+    await this.#disk.remove(this.path).catch(() => {});
+  }
+
+  async #sync(file: DiskFile): Promise<void> {
+    await syncFile(file);
+    this.#unsynced = 0;
+  }
+
+  async #opened(): Promise<DiskFile> {
+    if (this.#file !== null) return this.#file;
+    const file = await this.#disk.open(this.path, { create: true });
+    if (file.size > 0) await file.truncate(0);
+    this.#file = file;
+    return file;
+  }
+}

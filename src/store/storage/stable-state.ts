@@ -1,0 +1,121 @@
+// The state a node must keep apart from the log, and its encoding as a line of text, used in both
+// copies of the stable store:
+//   HELIOS-STABLE/4 {"counter":12,"term":7,...} crc=1a2b3c4d\n
+// `crc` is the CRC-32 of everything before it. It must stay at the end in all later versions, so
+// that a damaged version number is not mistaken for a newer one. Decoding never throws: a line is
+// valid, torn or damaged.
+
+import { crc32 } from '../../platform/checksum.js';
+import { DATA_FORMAT } from './data-format.js';
+
+export interface HardState {
+  readonly term: number;
+  /** The node that got this node's vote in `term`; empty for none. */
+  readonly vote: string;
+}
+
+/**
+ * The UUID is created with the directory, and again when damaged data was set aside. The UUID of a
+ * removed member is never used again.
+ */
+export interface NodeIdentity {
+  readonly clusterId: string;
+  readonly nodeId: string;
+  readonly uuid: string;
+}
+
+export interface StableState {
+  readonly hardState: HardState;
+  /** Null until the first start has completed. */
+  readonly identity: NodeIdentity | null;
+  /** Number of the last start; 0 before the first. */
+  readonly incarnation: number;
+  /** The text given to saveMembership; null for none. */
+  readonly membership: string | null;
+  /** A committed membership has included this UUID. */
+  readonly admitted: boolean;
+  /**
+   * Data that may have been acknowledged was set aside. This node does not vote or create a cluster
+   * until a leader has added it again.
+   */
+  readonly rejoining: boolean;
+}
+
+/** A state with the number of its save. */
+export interface SealedState {
+  /** Increases by one with each save; 0 before the first. */
+  readonly counter: number;
+  readonly state: StableState;
+}
+
+/**
+ * `format`: valid, but of another format version. `torn`: the beginning of a line, left by a crash.
+ * `damaged`: anything else.
+ */
+export type SealedLine = SealedState | { readonly format: number } | 'torn' | 'damaged';
+
+export const NO_STATE: StableState = {
+  hardState: { term: 0, vote: '' },
+  identity: null,
+  incarnation: 0,
+  membership: null,
+  admitted: false,
+  rejoining: false,
+};
+
+/** The version of the first release, which has a list of addresses as the membership. */
+const FIRST_VERSION = 2;
+
+const LINE = /^(HELIOS-STABLE\/([1-9][0-9]{0,5}) (.*) crc=)([0-9a-f]{8})\n$/s;
+
+export function encodeSealed({ counter, state }: SealedState): string {
+  const { hardState, identity, ...rest } = state;
+  const json = JSON.stringify({ counter, ...hardState, ...identity, ...rest });
+  const covered = `HELIOS-STABLE/${DATA_FORMAT} ${json} crc=`;
+  return `${covered}${crcOf(covered)}\n`;
+}
+
+/** `line` includes its line feed; without one it is torn. */
+export function decodeSealed(line: string): SealedLine {
+  if (!line.endsWith('\n')) return 'torn';
+  const match = LINE.exec(line);
+  if (match === null || crcOf(match[1]!) !== match[4]) return 'damaged';
+  const format = Number(match[2]);
+  if (format !== DATA_FORMAT && format !== FIRST_VERSION) return { format };
+  return fromJson(match[3]!) ?? 'damaged';
+}
+
+/** The checksum is correct, so unexpected content means that another program wrote the line. */
+function fromJson(json: string): SealedState | null {
+  let fields: Record<string, unknown>;
+  try {
+    fields = { ...(JSON.parse(json) as object) };
+  } catch {
+    return null;
+  }
+  const { counter, term, vote, clusterId, nodeId, uuid } = fields;
+  const { incarnation, membership, admitted, rejoining } = fields;
+  if (!isCount(counter) || !isCount(term) || !isCount(incarnation)) return null;
+  if (typeof vote !== 'string' || typeof admitted !== 'boolean' || typeof rejoining !== 'boolean') {
+    return null;
+  }
+  if (membership !== null && typeof membership !== 'string') return null;
+  const hardState = { term, vote };
+  if (uuid === undefined) {
+    const state = { hardState, identity: null, incarnation, membership, admitted, rejoining };
+    return { counter, state };
+  }
+  if (typeof clusterId !== 'string' || typeof nodeId !== 'string' || typeof uuid !== 'string') {
+    return null;
+  }
+  const identity = { clusterId, nodeId, uuid };
+  return { counter, state: { hardState, identity, incarnation, membership, admitted, rejoining } };
+}
+
+function crcOf(text: string): string {
+  return crc32(Buffer.from(text, 'utf8')).toString(16).padStart(8, '0');
+}
+
+function isCount(value: unknown): value is number {
+  return Number.isSafeInteger(value) && (value as number) >= 0;
+}

@@ -1,0 +1,64 @@
+// Errors for a damaged or foreign data directory. Each message says what the operator can do.
+
+import { OperationalError } from '../../base/errors.js';
+
+const REPLACE =
+  'Restore it from a backup, or let this node join the cluster again with an empty data directory.';
+
+/** A file is damaged or missing. */
+export class DamageError extends OperationalError {
+  /** The message without the advice, which is for a node that starts. */
+  readonly damage: string;
+
+  constructor(code: string, damage: string, advice = REPLACE, options?: ErrorOptions) {
+    super(code, `${damage}. ${advice}`, options);
+    this.damage = damage;
+  }
+}
+
+/** The log is damaged or has a gap, so this node must not vote with it. Code E_LOG_CORRUPT. */
+export class LogCorruptError extends DamageError {
+  readonly file: string;
+  /** Byte offset of the damage in the file. */
+  readonly offset: number;
+  /** Index of the record expected there. */
+  readonly expectedIndex: number;
+
+  constructor(file: string, offset: number, expectedIndex: number, what: string) {
+    super(
+      'E_LOG_CORRUPT',
+      `the log is damaged: ${file} at offset ${offset}, where record ${expectedIndex} is expected: ${what}`,
+      'A crash does not cause this, but a failing disk or a changed file does. Entries from here on ' +
+        'may have been acknowledged, so this node must fetch them from its peers; a single node ' +
+        'needs a backup.',
+    );
+    this.file = file;
+    this.offset = offset;
+    this.expectedIndex = expectedIndex;
+  }
+}
+
+/** `cause`: the error from reading it. */
+export function damagedSnapshot(path: string, cause: Error): DamageError {
+  return new DamageError('E_RDB', `${path} is damaged: ${cause.message}`, REPLACE, { cause });
+}
+
+export function missingFile(path: string, neededBy: string): DamageError {
+  return new DamageError('E_LOG_MISSING', `${path} is missing, although ${neededBy} needs it`);
+}
+
+export function unlistedSegment(path: string, manifest: string): DamageError {
+  return new DamageError(
+    'E_MANIFEST',
+    `${path} contains records but is not listed in ${manifest}, so the manifest has lost lines`,
+  );
+}
+
+export function foreignOwner(path: string, found: string, expected: string): OperationalError {
+  return new OperationalError(
+    'E_FOREIGN_DATA',
+    `${path} belongs to node ${found}, this node is ${expected}. Point data_dir and raft.data_dir ` +
+      'at directories of the same node. To begin a new cluster with the data of a copy: ' +
+      'helios-cli restore --from COPY --data-dir NEW',
+  );
+}

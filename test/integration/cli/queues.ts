@@ -1,0 +1,242 @@
+// The verbs about queued mail and jobs, with an SMTP node whose next hop refuses mail at first, and
+// the same over the HTTP port of the node.
+
+import { Redis } from 'ioredis';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { JobQueue } from '../../../src/client/jobs/queue.js';
+import { RedisJobStore } from '../../../src/client/jobs/store.js';
+import type { SmtpNode } from '../../../src/mail/node/node.js';
+import type { MailEntry, MailList } from '../../../src/mail/queue/mail-entry.js';
+import { queueIdOf, sendOne } from '../../e2e/smtp/client.js';
+import { refuse, type Sink, startSink } from '../../e2e/smtp/next-hop.js';
+import { type LogLine, recordingLogger, startNode, testYaml } from '../../e2e/smtp/node.js';
+import { urlOf } from '../../e2e/smtp/store.js';
+import type { Daemon } from '../../harness/daemon.js';
+import { eventually } from '../../harness/waiting.js';
+import { at, cli, jsonAt } from './run-cli.js';
+
+const BODY =
+  'Message-ID: <1@x>\r\nDate: now\r\nFrom: me@x\r\nSubject: hello\r\n\r\nis for nobody else\r\n';
+
+/** Sets the title of a terminal, its colour, and the direction of text. */
+const EVIL = '\x1b]0;title\x07\u009b31m\u202etxet';
+const SHOWN = '\\x1b]0;title\\x07\\u009b31m\\u202etxet';
+
+/** `asked` is any node of the cluster. */
+export function queueTests(asked: () => Daemon): void {
+  describe('queue', () => {
+    let node: SmtpNode;
+    let sink: Sink;
+    let isOpen = false;
+    let ids: string[];
+    const lines: LogLine[] = [];
+
+    beforeAll(async () => {
+      sink = await startSink({
+        rcpt: () => void (isOpen || refuse(450, '4.2.1 come back later')),
+      });
+      const yaml = testYaml({
+        queue: '{ retry_schedule: [1h] }',
+        metrics: '{ host: 127.0.0.1, token: secret }',
+      });
+      const plan = { id: 'mx', storeUrl: urlOf(asked()), nextHopPort: sink.port, yaml };
+      node = await startNode({ ...plan, log: recordingLogger(lines) });
+      const to = ['a@one.example', 'b@two.example', 'c@two.example'];
+      const sent = to.map((one) => sendOne(node.smtpPort, { to: [one], body: BODY }));
+      ids = (await Promise.all(sent)).map(queueIdOf);
+      await eventually(
+        'all are deferred',
+        async () => (await list('--state', 'deferred')).total === 3,
+      );
+    });
+
+    afterAll(async () => {
+      await node.stop();
+      await sink.close();
+    });
+
+    const list = (...args: string[]): Promise<MailList> =>
+      jsonAt<MailList>(asked(), 'queue', 'list', ...args);
+    const http = (path: string, method = 'GET', password = 'secret'): Promise<Response> =>
+      fetch(`http://127.0.0.1:${node.httpPort}/queue/${path}`, {
+        method,
+        headers: { authorization: `Basic ${Buffer.from(`:${password}`).toString('base64')}` },
+      });
+
+    it('lists messages with the last reply, by state, recipient and age', async () => {
+      const { out } = await at(asked(), 'queue');
+      expect(out).toMatch(
+        new RegExp(`^${ids[0]} {2}deferred after 1 attempt, next in \\d+ m$`, 'm'),
+      );
+      expect(out).toMatch(/^ {4}<sender@example\.org> to a@one\.example, \d+ B, \d+ s old$/m);
+      expect(out).toMatch(/450 4\.2\.1 come back later/);
+      expect(out).toMatch(/^3 messages: 3 deferred\.$/m);
+      const some = await list('--to', 'two.example', '--from', 'sender@example.org');
+      expect(some.messages.map(({ id }) => id).sort()).toEqual(ids.slice(1).sort());
+      expect((await at(asked(), 'queue', 'list', '--older', '1h')).out).toBe('No messages.');
+      expect((await at(asked(), 'queue', 'list', '--state', 'late')).code).toBe(2);
+    });
+
+    it('counts them by domain and age', async () => {
+      const { out } = await at(asked(), 'queue', 'summary');
+      const [heading, ...rows] = out.split('\n');
+      expect(heading).toMatch(/^DOMAIN +TOTAL +5 +10 .* 1280\+$/);
+      expect(rows.map((row) => row.split(/ +/).slice(0, 3))).toEqual([
+        ['two.example', '2', '2'],
+        ['one.example', '1', '1'],
+      ]);
+    });
+
+    it('shows one', async () => {
+      const { out } = await at(asked(), 'queue', 'show', ids[0]!);
+      expect(out).toMatch(/^Recipients +<a@one\.example>$/m);
+      expect(out).toMatch(/^Subject: hello$/m);
+      expect(out).not.toContain('nobody');
+      const whole = await at(asked(), 'queue', 'cat', ids[0]!);
+      expect(whole.out).toContain(BODY.trim());
+      const missing = await at(asked(), 'queue', 'show', 'x');
+      expect(missing).toMatchObject({
+        code: 1,
+        error: expect.stringMatching(/x is not in the queue/),
+      });
+    });
+
+    it('shows text of strangers without obeying it, and gives it to a pipe as it is', async () => {
+      const body = `Subject: ${EVIL}\r\n\r\n${EVIL}\r\n`;
+      const sent = await sendOne(node.smtpPort, { body: Buffer.from(body).toString('latin1') });
+      const id = queueIdOf(sent);
+      await eventually(
+        'it is deferred',
+        async () => (await list('--state', 'deferred')).total === 4,
+      );
+      const redis = new Redis(asked().port, '127.0.0.1');
+      const bytes = Buffer.concat([Buffer.from(EVIL), Buffer.from([0xff, 0x0a, 0x00])]);
+      await redis.set('evil', bytes);
+      const queue = new JobQueue(new RedisJobStore(redis), 'evil');
+      await queue.enqueue({ payload: EVIL });
+      for (const job of await queue.lease()) await queue.nack(job, { reason: EVIL, dead: true });
+      for (const words of [
+        'queue',
+        `queue show ${id}`,
+        `queue cat ${id}`,
+        'jobs dead evil',
+        'get evil',
+      ]) {
+        const args = ['--port', String(asked().port), ...words.split(' ')];
+        const { out } = await cli(args, {}, true);
+        expect(out).not.toMatch(/(?![\t\n])[\p{Cc}\u202e]/u);
+        if (words !== 'queue') expect(out).toContain(SHOWN);
+        if (words !== 'queue') expect((await cli(args)).out).toContain(EVIL);
+      }
+      await redis.del('evil');
+      await redis.srem('helios:jobs:queues', 'evil');
+      redis.disconnect();
+      expect((await at(asked(), 'queue', 'delete', id)).code).toBe(0);
+    });
+
+    it('holds, moves and runs jobs, and deletes queues', async () => {
+      const redis = new Redis(asked().port, '127.0.0.1');
+      const queue = new JobQueue(new RedisJobStore(redis), 'old');
+      for (const id of ['a', 'b']) await queue.enqueue({ id, payload: id, delayMs: 60_000 });
+      const jobs = (...words: string[]) => at(asked(), 'jobs', ...words);
+      expect((await jobs('hold', 'old', 'a')).out).toBe('1 job on hold.');
+      expect((await jobs('move', 'old', 'new', '--state', 'held,delayed')).out).toBe(
+        '2 jobs moved.',
+      );
+      expect((await jobs('run', 'new', 'b', 'x')).error).toMatch(
+        /another state: x\n.*1 job to run now/,
+      );
+      expect((await jobs('stats', 'new')).out).toMatch(/^The oldest job waits for/m);
+      for (const name of ['old', 'new']) {
+        expect((await jobs('drop', name)).out).toBe(`${name} was deleted.`);
+      }
+      expect((await jobs('drop', 'new')).code).toBe(1);
+      redis.disconnect();
+    });
+
+    it('holds, releases, deletes and retries', async () => {
+      const [held, deleted] = ids as [string, string];
+      expect((await at(asked(), 'queue', 'hold', held)).out).toBe('1 message on hold.');
+      expect((await list('--state', 'hold')).messages.map(({ id }) => id)).toEqual([held]);
+      const refused = await at(asked(), 'queue', 'retry', held, 'x');
+      expect(refused.code).toBe(1);
+      expect(refused.error).toMatch(`${held} is hold\nhelios-cli: x is not in the queue`);
+      expect((await at(asked(), 'queue', 'delete', deleted)).out).toBe('1 message deleted.');
+      expect((await at(asked(), 'queue', 'delete')).error).toMatch(/which messages\?/);
+      isOpen = true;
+      expect((await at(asked(), 'queue', 'flush')).out).toBe('1 message to be delivered now.');
+      await sink.until(() => sink.received.length === 1);
+      expect((await at(asked(), 'queue', 'release', '--all')).out).toBe('1 message released.');
+      await sink.until(() => sink.received.length === 2);
+      const delivered = sink.received.flatMap(({ to }) => to).sort();
+      expect(delivered).toEqual(['a@one.example', 'c@two.example']);
+      await eventually('the queue is empty', async () => (await list()).total === 0);
+      await eventually('the deletion is in the mail log', () =>
+        lines.some(({ event, id }) => event === 'removed' && id === deleted),
+      );
+    });
+
+    it('does the same over HTTP, with a password', async () => {
+      isOpen = false;
+      const large = BODY + 'one of many lines\r\n'.repeat(10_000);
+      const id = queueIdOf(await sendOne(node.smtpPort, { body: large }));
+      const entry = async (): Promise<MailEntry> =>
+        (await (await http(`messages/${id}`)).json()) as MailEntry;
+      await eventually('it is deferred', async () => (await entry()).state === 'deferred');
+      expect((await http('messages', 'GET', 'wrong')).status).toBe(401);
+      const { messages } = (await (await http('messages?to=example.net')).json()) as MailList;
+      expect(messages).toMatchObject([{ id, state: 'deferred', to: ['one@example.net'] }]);
+      expect(await (await http(`messages/${id}/body`)).text()).toContain(large);
+      expect(await (await http('summary')).json()).toMatchObject([
+        { domain: 'example.net', total: 1 },
+      ]);
+      expect(await (await http(`messages/${id}/hold`, 'POST')).json()).toEqual({ changed: 1 });
+      expect((await http(`messages/${id}/retry`, 'POST')).status).toBe(409);
+      expect((await http('delete', 'POST')).status).toBe(400);
+      const wrong = await http('messages?state=late&limit=x');
+      expect(wrong.status).toBe(400);
+      expect(await wrong.text()).toMatch(/^{"error":"state: .*deferred/);
+      expect(await (await http('delete?state=hold', 'POST')).json()).toEqual({ changed: 1 });
+      expect((await http(`messages/${id}`)).status).toBe(404);
+    });
+  });
+
+  describe('jobs', () => {
+    it('lists queues, and shows, replays and purges dead jobs', async () => {
+      const redis = new Redis(asked().port, '127.0.0.1');
+      const queue = new JobQueue(new RedisJobStore(redis), 'letters');
+      const ids = [await queue.enqueue({ payload: 1 }), await queue.enqueue({ payload: 2 })];
+      for (const job of await queue.lease({ max: 2 })) {
+        await queue.nack(job, { reason: 'no paper', dead: true });
+      }
+      expect((await at(asked(), 'jobs')).out).toMatch(/^letters +0 +0 +0 +0 +2 +0$/m);
+      expect((await at(asked(), 'jobs', 'dead', 'letters')).out).toMatch(/ dead +1 .* no paper$/m);
+      expect((await at(asked(), 'jobs', 'replay', 'letters', ids[0]!)).out).toBe(
+        '1 job runs again.',
+      );
+      expect((await at(asked(), 'jobs', 'purge', 'letters')).out).toBe('1 dead job deleted.');
+      expect((await at(asked(), 'jobs', 'pause', 'letters')).out).toBe('OK');
+      expect(await queue.lease({ max: 1 })).toEqual([]);
+      expect((await at(asked(), 'jobs', 'list')).out).toMatch(/^letters +1 .* paused$/m);
+      const every = [
+        'jobs',
+        'schedule',
+        'letters',
+        'night',
+        '{"to": "ann"}',
+        '--cron',
+        '0 3 * * *',
+      ];
+      expect((await at(asked(), ...every)).out).toMatch(/ due .*T03:00:00\.000Z\./);
+      expect((await at(asked(), 'jobs', 'schedules', 'letters')).out).toMatch(
+        /^night +0 3 \* \* \* UTC .*T03:00:00\.000Z +nodes$/m,
+      );
+      expect((await at(asked(), 'jobs', 'unschedule', 'letters', 'night')).code).toBe(0);
+      const kept = await queue.enqueue({ payload: 3, keepResult: true });
+      expect((await at(asked(), 'jobs', 'result', 'letters', kept)).out).toBe('It is not done.');
+      const missing = await at(asked(), 'jobs', 'stats', 'leters');
+      expect(missing.error).toBe('helios-cli: there is no queue leters; there are letters');
+      redis.disconnect();
+    });
+  });
+}

@@ -1,0 +1,107 @@
+// The layers of src/, and what each may import. Paths are relative to src/.
+
+const SHARED = 'base platform observe config';
+const BELOW_REPLICA = `store/resp store/raft store/keyspace store/lua store/commands store/storage
+  store/machine store/backup store/peer store/settings ${SHARED}`;
+const MAIL = `client/coordination client/jobs client/connection service ${SHARED}`;
+
+/** By layer: the other layers, or single files of them, that it may import. */
+export const MAY_IMPORT: Readonly<Record<string, string>> = {
+  base: '',
+  platform: 'base',
+  observe: 'base platform',
+  config: 'base platform',
+  service: SHARED,
+  'store/resp': 'base',
+  'store/raft': 'base',
+  'store/keyspace': 'base',
+  'store/lua': 'base',
+  'store/settings': 'base platform config',
+  // The codecs of DUMP and of migrated values only handle bytes.
+  'store/commands': `base store/keyspace store/lua store/resp/reply store/resp/rows-reply
+    store/storage/rdb/dump`,
+  'store/machine': `base store/commands store/keyspace store/lua store/resp/reply store/resp/request
+    store/settings/cluster-settings config/problem store/storage/rdb/migrated-value`,
+  'store/storage': 'base platform',
+  'store/backup': 'base platform store/storage',
+  'store/peer': 'base platform store/raft/messages store/raft/membership-json',
+  'store/replica': BELOW_REPLICA,
+  'store/server': `store/resp store/commands store/keyspace store/machine/machine
+    store/machine/payload store/machine/acl/users store/machine/sharding/
+    store/storage/rdb/migrated-value store/replica/group store/backup store/settings ${SHARED}`,
+  'store/metrics': `store/server/server store/server/info/process store/server/info/sections
+    store/replica/group service base platform observe`,
+  // The files directly in store/ assemble helios-atlasd.
+  store: `store/ gateway cli client/ service ${SHARED}`,
+  'client/jobs': 'base platform',
+  'client/coordination': 'base platform client/jobs/store client/jobs/lua',
+  'client/connection': 'base platform observe client/jobs/store client/jobs/lua',
+  mail: MAIL,
+  'mail/node': `mail ${MAIL}`,
+  'mail/proxy': `mail mail/node ${MAIL}`,
+  'mail/policy': `mail mail/node ${MAIL}`,
+  gateway: `client/coordination client/jobs store/server store/keyspace store/machine/audit-log
+    store/machine/acl/users store/resp store/replica/group store/metrics store/settings
+    mail/queue/queue-control service ${SHARED}`,
+  // Only types, which a browser does not load.
+  dashboard: 'mail/queue/mail-entry',
+  cli: `store/backup store/settings mail ${MAIL}`,
+  testing: `client/jobs store/machine store/server/commands/registry store/lua store/resp base
+    platform`,
+};
+
+/** By the start of their path: files that may import more than their layer. */
+const EXCEPTIONS: Readonly<Record<string, string>> = {
+  'store/storage/rdb/': 'store/keyspace',
+  'store/storage/foreign-data': 'store/keyspace',
+  // The library embeds an SMTP node.
+  'mail/shared-mail': 'mail/node',
+  // Restores a backup without a node.
+  'cli/restore/': `store/replica/boot/restore store/replica/boot/key-history
+    store/server/commands/registry store/storage/storage-errors`,
+  // Reads the data of other servers.
+  'cli/import/': 'store/storage store/keyspace store/commands store/resp',
+};
+
+/** The layer of a file. The path may begin with `src/`. */
+export function layerOf(path: string): string {
+  const [top = '', next = '', ...rest] = path.replace(/^src\//, '').split('/');
+  const nested = `${top}/${next}`;
+  return nested in MAY_IMPORT || (top === 'store' && rest.length > 0) ? nested : top;
+}
+
+export function mayImport({ path }: { path: string }, target: string, typeOnly: boolean): boolean {
+  const to = layerOf(target);
+  if (layerOf(path) === to) return true;
+  const exceptions = Object.entries(EXCEPTIONS).filter(([start]) =>
+    path.startsWith(`src/${start}`),
+  );
+  const rules = [MAY_IMPORT[layerOf(path)] ?? '', ...exceptions.map(([, more]) => more)];
+  const file = target.replace(/^src\//, '').replace(/\.[jt]s$/, '');
+  return rules
+    .flatMap((rule) => rule.split(/\s+/))
+    .some((allowed) => {
+      if (allowed.endsWith('/') && file.startsWith(allowed)) return true;
+      // A type adds no code, so access to one file of a layer includes the types of the others.
+      return allowed === to || allowed === file || (typeOnly && layerOf(allowed) === to);
+    });
+}
+
+/** The parts of store/server/ from the bottom up. Each imports only itself and those before it. */
+const SERVER_PARTS = [
+  /^settings\//,
+  /^instruments\//,
+  /^client\.ts/,
+  /^server\.ts/,
+  /^command\.ts/,
+  /^info\//,
+  /^(?:(?:acl|blocking|eviction|pubsub|replication|sharding|tracking)\/|[\w-]+\.ts)/,
+  /^commands\//,
+  /^connection\//,
+];
+
+/** The position of a file in SERVER_PARTS; -1 if it is in none. */
+export function serverPart(path: string): number {
+  const inside = path.split('src/store/server/')[1] ?? '';
+  return SERVER_PARTS.findIndex((part) => part.test(inside));
+}

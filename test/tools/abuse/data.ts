@@ -1,0 +1,65 @@
+// Fills a server with large collections, through many commands of ordinary size.
+
+import { type Command, RespClient } from '../../harness/resp-client.js';
+
+const ELEMENTS_EACH = 1000;
+const COMMANDS_AT_ONCE = 20;
+const REPLY_MS_MAX = 120_000;
+
+/** Writes data to the server at a port. */
+export type Fill = (port: number) => Promise<void>;
+
+/** `wordsOf` returns the arguments for element number `n`. */
+function filled(count: number, start: Command, wordsOf: (n: number) => Command): Fill {
+  return async (port) => {
+    const client = await RespClient.connect('127.0.0.1', port, REPLY_MS_MAX);
+    let sent: Promise<unknown>[] = [];
+    for (let from = 0; from < count; from += ELEMENTS_EACH) {
+      const numbers = Array.from({ length: Math.min(ELEMENTS_EACH, count - from) }, (_, i) => i);
+      sent.push(client.call([...start, ...numbers.flatMap((i) => wordsOf(from + i))]));
+      if (sent.length < COMMANDS_AT_ONCE) continue;
+      await Promise.all(sent);
+      sent = [];
+    }
+    await Promise.all(sent);
+    client.close();
+  };
+}
+
+export const keys = (count: number): Fill => filled(count, ['MSET'], (n) => [`key:${n}`, `${n}`]);
+
+export const list = (name: string, count: number): Fill =>
+  filled(count, ['RPUSH', name], (n) => [`element-${n}`]);
+
+export const set = (name: string, count: number): Fill =>
+  filled(count, ['SADD', name], (n) => [`member-${n}`]);
+
+export const hash = (name: string, count: number): Fill =>
+  filled(count, ['HSET', name], (n) => [`field-${n}`, `value-${n}`]);
+
+export const sortedSet = (name: string, count: number): Fill =>
+  filled(count, ['ZADD', name], (n) => [`${n}`, `member-${n}`]);
+
+/** A stream, of which a consumer of the group `group` has got all entries. */
+export function pendingStream(name: string, count: number): Fill {
+  return async (port) => {
+    const client = await RespClient.connect('127.0.0.1', port, REPLY_MS_MAX);
+    const add = "for i = 1, ARGV[1] do redis.call('XADD', KEYS[1], '*', 'job', 'job:' .. i) end";
+    await client.call(['XGROUP', 'CREATE', name, 'group', '0', 'MKSTREAM']);
+    for (let left = count; left > 0; left -= ELEMENTS_EACH) {
+      void client.call(['EVAL', add, '1', name, String(Math.min(ELEMENTS_EACH, left))]);
+      await client.call(['XREADGROUP', 'GROUP', 'group', 'one', 'STREAMS', name, '>']);
+    }
+    client.close();
+  };
+}
+
+/** Large values: `count` keys of `bytes` each. */
+export function values(count: number, bytes: number): Fill {
+  return async (port) => {
+    const client = await RespClient.connect('127.0.0.1', port, REPLY_MS_MAX);
+    const value = 'v'.repeat(bytes);
+    for (let n = 0; n < count; n++) await client.call(['SET', `value:${n}`, value]);
+    client.close();
+  };
+}

@@ -1,0 +1,107 @@
+// `npm run abuse`: what careless and hostile clients do to a cluster of three, and how long
+// well-behaved clients at each node wait meanwhile. Options: --only TEXT,TEXT for the rows whose
+// names have one of the texts; --scale N from 0.01 to 1, for smaller data and shorter runs (1), in
+// which long waits do not count as faults.
+
+import { rmSync } from 'node:fs';
+import { parseArgs } from 'node:util';
+import { Cluster } from '../../harness/cluster.js';
+import { isDefinite } from '../../harness/definite-errors.js';
+import { HAS_REDIS, RedisServer } from '../../harness/redis-server.js';
+import { raftInfo } from '../../harness/resp-client.js';
+import { temporaryDirectory } from '../../harness/temporary-directory.js';
+import { ABUSES, type Abuse } from './abuses.js';
+import { type Seen, watched } from './bystanders.js';
+import { send } from './crowd.js';
+import { Scene } from './scene.js';
+
+const WAIT_MS_MAX = 1000;
+const REDIS_FACTOR = 1.5;
+
+const { values } = parseArgs({
+  options: {
+    only: { type: 'string', default: '' },
+    scale: { type: 'string', default: '1' },
+  },
+});
+const only = values.only.split(',');
+const SCALE = Number(values.scale);
+const scaled = (count: number): number => Math.max(1, Math.round(count * SCALE));
+
+/** Ms that others may wait. */
+async function limitOf({ longest, waitMsMax = WAIT_MS_MAX, data }: Abuse): Promise<number> {
+  if (longest === undefined || !HAS_REDIS) return waitMsMax;
+  const directory = temporaryDirectory();
+  const redis = await RedisServer.start(directory);
+  for (const fill of data?.(scaled) ?? []) await fill(redis.port);
+  const [ms] = await send(redis.port, longest);
+  await redis.kill();
+  rmSync(directory, { recursive: true });
+  return Math.max(waitMsMax, REDIS_FACTOR * ms);
+}
+
+/** What is wrong; empty if nothing is. */
+function faultsOf(abuse: Abuse, scene: Scene, seen: readonly Seen[], limit: number): string[] {
+  const faults: string[] = [];
+  for (const { port, longestMs, longest, errors } of seen) {
+    const at = port === scene.leader.port ? 'leader' : `follower ${port}`;
+    const isLate = SCALE === 1 && longestMs > limit;
+    if (isLate) faults.push(`a client of the ${at} waited too long: ${longest}`);
+    const mayRefuse = abuse.followerMayRefuse === true && port === scene.follower.port;
+    const bad = errors.filter((error) => !mayRefuse || !isHarmless(error));
+    if (bad.length > 0) faults.push(`${bad.length} errors at the ${at}: ${bad[0]}`);
+  }
+  return faults;
+}
+
+function isHarmless(error: string): boolean {
+  return isDefinite(error) || /^(?:cannot connect|connection closed)/.test(error);
+}
+
+async function termOf(port: number): Promise<string> {
+  return (await raftInfo(port)).raft_term!;
+}
+
+/** Returns false if something was wrong. */
+async function play(abuse: Abuse): Promise<boolean> {
+  const limit = await limitOf(abuse);
+  const cluster = await Cluster.start(3);
+  const scene = new Scene(cluster, await cluster.leader(), SCALE);
+  const { leader, follower, notes } = scene;
+  let seen: Seen[] = [];
+  const faults: string[] = [];
+  try {
+    for (const fill of abuse.data?.(scaled) ?? []) await fill(leader.port);
+    const term = await termOf(leader.port);
+    await abuse.before?.(scene);
+    const [third] = cluster.others(leader).filter((each) => each !== follower);
+    const ports = [leader.port, follower.port, third!.port];
+    seen = await watched(ports, () => abuse.run(scene));
+    const now = await termOf(leader.port);
+    if (now !== term) faults.push(`the term went from ${term} to ${now}`);
+    faults.push(...faultsOf(abuse, scene, seen, limit));
+  } catch (error) {
+    faults.push((error as Error).message);
+  } finally {
+    scene.end();
+    await cluster.stop().catch((error: Error) => faults.push(error.message));
+  }
+  const waits = seen.map(({ longestMs }) => Math.round(longestMs).toFixed(0).padStart(9));
+  console.log(`${abuse.name.padEnd(50)}${waits.join('')}${limit.toFixed(0).padStart(9)}`);
+  for (const note of notes) console.log(`    ${note}`);
+  for (const fault of faults) console.log(`    WRONG: ${fault}`);
+  return faults.length === 0;
+}
+
+console.log('longest wait of a well-behaved client, ms');
+const columns = ['leader', 'follower', 'other', 'limit'].map((name) => name.padStart(9));
+console.log(`${''.padEnd(50)}${columns.join('')}`);
+let wrong = 0;
+const chosen = ABUSES.filter(({ name }) => only.some((text) => name.includes(text)));
+if (chosen.length === 0) {
+  const names = ABUSES.map(({ name }) => `  ${name}`).join('\n');
+  throw new Error(`--only has no text of one of these names:\n${names}`);
+}
+for (const abuse of chosen) if (!(await play(abuse))) wrong++;
+console.log(`${chosen.length} rows, ${wrong} wrong`);
+process.exit(wrong > 0 ? 1 : 0);

@@ -1,0 +1,135 @@
+// The least that a server in Node does: of what it reads it only counts the asterisks, one for each
+// request, and it answers a constant. With `--log FILE` it first writes there what has come in a
+// turn of the event loop, and syncs it. With `--ask PORT` it first waits for an answer of another
+// such server, at the pace at which a follower asks for reads. That one has `--member`, and TLS as
+// members have. With `--copy PORT` twice, the log also goes to two members that have one, and it
+// waits for two of the three syncs.
+
+import { fdatasync, openSync, writeSync } from 'node:fs';
+import { parseArgs } from 'node:util';
+import { systemKeys } from '../../../src/platform/member-keys.js';
+import { TlsMemberNet } from '../../../src/platform/member-net.js';
+import { type Connection, tcp } from '../../../src/platform/net.js';
+import { ReadPace } from '../../../src/store/replica/read-pace.js';
+
+const HOST = '127.0.0.1';
+const OK = '+OK\r\n';
+const ASTERISK = 0x2a;
+
+interface Received {
+  readonly connection: Connection;
+  readonly chunk: Buffer;
+}
+
+/** What has to happen before the requests of a turn are answered. */
+type Step = (turn: readonly Received[], done: () => void) => void;
+
+function requestsIn(chunk: Buffer): number {
+  let requests = 0;
+  for (let at = 0; at < chunk.length; at++) if (chunk[at] === ASTERISK) requests++;
+  return requests;
+}
+
+function answer({ connection, chunk }: Received): void {
+  connection.write(OK.repeat(requestsIn(chunk)));
+}
+
+function bytesOf(turn: readonly Received[]): Buffer {
+  return Buffer.concat(turn.map(({ chunk }) => chunk));
+}
+
+function syncing(path: string): Step {
+  const file = openSync(path, 'a');
+  return (turn, done) => {
+    writeSync(file, bytesOf(turn));
+    fdatasync(file, (error) => {
+      if (error !== null) throw error;
+      done();
+    });
+  };
+}
+
+function members(): TlsMemberNet {
+  return new TlsMemberNet({ key: systemKeys.create(), authorities: '' });
+}
+
+function asking(port: number): Step {
+  let onAnswer = (): void => {};
+  const other = members().connect({ host: HOST, port }, () => {});
+  other.onData(() => onAnswer());
+  return (_, done) => {
+    onAnswer = done;
+    other.write('*');
+  };
+}
+
+function copying(sync: Step, ports: readonly string[]): Step {
+  /** Requests sent, and those that are synced here and at each of the others. */
+  let sent = 0;
+  const synced = [0, 0, 0];
+  let onMajority: (() => void) | null = null;
+  const note = (member: number, requests: number): void => {
+    synced[member]! += requests;
+    if (synced.filter((count) => count === sent).length < 2) return;
+    onMajority?.();
+    onMajority = null;
+  };
+  const others = ports.map((port, at) => {
+    const other = members().connect({ host: HOST, port: Number(port) }, () => {});
+    other.onData((chunk) => note(at + 1, chunk.length / OK.length));
+    return other;
+  });
+  return (turn, done) => {
+    const bytes = bytesOf(turn);
+    const requests = requestsIn(bytes);
+    sent += requests;
+    onMajority = done;
+    for (const other of others) other.write(bytes);
+    sync(turn, () => note(0, requests));
+  };
+}
+
+/** One step is under way at a time. Without a pace the next one begins as soon as it can. */
+function afterEach(step: Step, pace: ReadPace | null): (received: Received) => void {
+  let waiting: Received[] = [];
+  let isBusy = false;
+  let isScheduled = false;
+  const schedule = (): void => {
+    if (!isScheduled) setImmediate(next);
+    isScheduled = true;
+  };
+  const next = (): void => {
+    isScheduled = false;
+    const mayBegin = pace?.asksNow(waiting.length, isBusy, performance.now()) ?? !isBusy;
+    if (pace?.needsTurn) schedule();
+    if (!mayBegin || waiting.length === 0) return;
+    const turn = waiting;
+    waiting = [];
+    isBusy = true;
+    step(turn, () => {
+      isBusy = false;
+      turn.forEach(answer);
+      schedule();
+    });
+  };
+  return (received) => {
+    waiting.push(received);
+    schedule();
+  };
+}
+
+const options = {
+  log: { type: 'string' },
+  ask: { type: 'string' },
+  copy: { type: 'string', multiple: true },
+  member: { type: 'boolean' },
+} as const;
+const { values, positionals } = parseArgs({ options, allowPositionals: true });
+const own = values.log ? syncing(values.log) : values.ask ? asking(Number(values.ask)) : null;
+const step = own !== null && values.copy ? copying(own, values.copy) : own;
+const take = step === null ? answer : afterEach(step, values.ask ? new ReadPace() : null);
+const at = { host: HOST, port: Number(positionals[0]), failed: console.error };
+await (values.member ? members() : tcp).listen(at, (connection: Connection) => {
+  connection.onData((chunk) => take({ connection, chunk }));
+});
+console.log('Listening');

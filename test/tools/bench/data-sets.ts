@@ -1,0 +1,60 @@
+// The data that the benchmarks of memory and loading use: what a mail service has millions of.
+
+import { ask } from '../../harness/resp-client.js';
+import type { Load } from './load-client.js';
+
+export interface DataSet {
+  readonly name: string;
+  readonly keys: number;
+  /** Makes one key; a `#` becomes its number, nine digits. */
+  readonly command: readonly string[];
+  /** How much memory and time to load it may take, compared with redis-server. */
+  readonly memoryMax: number;
+}
+
+/** Words that `command` gets for each of eight elements. */
+const eight = (element: (n: number) => readonly string[]): string[] =>
+  Array.from({ length: 8 }, (_, n) => element(n)).flat();
+
+const SESSION = [
+  ...['id', '#', 'user', 'user#', 'ip', '192.0.2.17', 'port', '49152'],
+  ...['helo', 'mx.example.org', 'tls', '1.3', 'state', 'data', 'since', '1734#'],
+];
+
+export const DATA_SETS: readonly DataSet[] = [
+  { name: 'strings', keys: 1_000_000, command: ['SET', 'k:#', 'v:#ab'], memoryMax: 1.6 },
+  { name: 'hashes', keys: 200_000, command: ['HSET', 'session:#', ...SESSION], memoryMax: 1.5 },
+  {
+    name: 'sets of words',
+    keys: 200_000,
+    command: ['SADD', 'set:#', ...eight((n) => [`member-${n}`])],
+    memoryMax: 1.5,
+  },
+  {
+    // They are so small that 200,000 would measure the process, and not the data.
+    name: 'sets of integers',
+    keys: 1_000_000,
+    command: ['SADD', 'set:#', ...eight((n) => [`${n + 1}1234`])],
+    memoryMax: 1.5,
+  },
+  {
+    // As a rate limit has: the score is the time in ms, and the member makes it unique.
+    name: 'sorted sets',
+    keys: 200_000,
+    command: ['ZADD', 'limit:#', ...eight((n) => [`${1730 + n}#`, `${1730 + n}#-${n}`])],
+    memoryMax: 1.5,
+  },
+  {
+    name: 'lists',
+    keys: 200_000,
+    command: ['RPUSH', 'list:#', ...eight((n) => [`element-${n}`])],
+    memoryMax: 1.5,
+  },
+];
+
+/** Writes all keys and checks that they are there. */
+export async function fill(load: Load, port: number, { keys, command }: DataSet): Promise<void> {
+  load(port, command, { keys, requests: keys, connections: 10, pipeline: 50 });
+  const found = await ask(port, 'DBSIZE');
+  if (found !== String(keys)) throw new Error(`${found} keys instead of ${keys} at port ${port}`);
+}

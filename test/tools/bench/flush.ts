@@ -1,0 +1,58 @@
+// `npm run bench -- --only flush`: what large values leave behind. Writes and reads values of up to
+// 3 MB, deletes all, and compares each node with itself before.
+
+import type { Daemon } from '../../harness/daemon.js';
+import { ask, fieldsOf, RespClient } from '../../harness/resp-client.js';
+import { sleep } from '../../harness/waiting.js';
+import { atMost, type Figure } from './figure.js';
+import { heliosOne, heliosThree, residentMegabytes, type Target } from './targets.js';
+
+const CLIENTS = 20;
+const VALUES = 400;
+const KEYS = 150;
+const BYTES_MAX = 3 * 2 ** 20;
+const REPLY_MS_MAX = 60_000;
+/** V8 and then Helios get the time to collect garbage. */
+const REST_MS = 10_000;
+
+export async function* flush(): AsyncGenerator<Figure> {
+  yield* afterFlush('one node', await heliosOne('interval'));
+  yield* afterFlush('the largest of three', await heliosThree('interval'));
+}
+
+async function* afterFlush(which: string, target: Target): AsyncGenerator<Figure> {
+  const { daemons, port } = target;
+  const before = { resident: largest(daemons), used: await largestUsed(daemons) };
+  await Promise.all(Array.from({ length: CLIENTS }, (_, i) => send(target, i)));
+  await ask(port, 'FLUSHALL');
+  await sleep(REST_MS);
+  const used = await largestUsed(daemons);
+  const resident = largest(daemons);
+  await target.stop();
+  const common = { unit: 'MB', goal: atMost(2) };
+  yield { ...common, what: `resident memory, ${which}`, ours: resident, base: before.resident };
+  yield { ...common, what: `allocator_allocated, ${which}`, ours: used, base: before.used };
+}
+
+function largest(daemons: readonly Daemon[]): number {
+  return Math.max(...daemons.map(residentMegabytes));
+}
+
+async function largestUsed(daemons: readonly Daemon[]): Promise<number> {
+  const infos = await Promise.all(daemons.map(({ port }) => ask(port, 'INFO memory')));
+  return Math.max(...infos.map((info) => Number(fieldsOf(info).allocator_allocated))) / 2 ** 20;
+}
+
+/** Writes and reads this client's part of the values, of the same sizes in each run. */
+async function send({ ports }: Target, client: number): Promise<void> {
+  const port = ports[client % ports.length]!;
+  const connection = await RespClient.connect('127.0.0.1', port, REPLY_MS_MAX);
+  for (let n = client; n < VALUES; n += CLIENTS) {
+    const key = `key:${n % KEYS}`;
+    const size = Math.ceil((BYTES_MAX * ((n * 37) % 100)) / 100);
+    await connection.call(['SET', key, 'x'.repeat(size)]);
+    const value = await connection.call(['GET', key]);
+    if (typeof value !== 'string') throw new Error(`${key} is missing`);
+  }
+  connection.close();
+}

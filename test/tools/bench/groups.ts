@@ -1,0 +1,229 @@
+// `npm run bench:groups`: what several groups of one node do to the same work, and what clients
+// notice while slots move. First steps of jobs in many queues, with one group, two and four: the
+// processor time of the busiest node, summed over the rounds; the same with four nodes that are no
+// groups, and with four redis-servers. Then half of the slots move with their keys: the longest
+// wait of a client whose key stays, beside that without a move, and of one whose keys move.
+// Options: --queues N (1024), --rounds N (15), --warm-up N (16), --keys N (500000).
+
+import { join } from 'node:path';
+import { parseArgs } from 'node:util';
+import { Cluster as ClusterClient, Redis } from 'ioredis';
+import { keySlot, SLOTS } from '../../../src/base/key-slot.js';
+import { JobQueue } from '../../../src/client/jobs/queue.js';
+import { RedisJobStore } from '../../../src/client/jobs/store.js';
+import { Cluster } from '../../harness/cluster.js';
+import { run } from '../../harness/programs.js';
+import { HAS_REDIS } from '../../harness/redis-server.js';
+import { REPOSITORY } from '../../harness/repository.js';
+import { ask, RespClient } from '../../harness/resp-client.js';
+import { sleep } from '../../harness/waiting.js';
+import { median } from './figure.js';
+import { OtherClient } from './other-client.js';
+import { processorSeconds, redis, type Target } from './targets.js';
+
+const { values } = parseArgs({
+  options: {
+    queues: { type: 'string', default: '1024' },
+    rounds: { type: 'string', default: '15' },
+    'warm-up': { type: 'string', default: '16' },
+    keys: { type: 'string', default: '500000' },
+  },
+});
+const QUEUES = Number(values.queues);
+const ROUNDS = Number(values.rounds);
+/** Each node has had the jobs of so many rounds before. V8 still compiles after eight. */
+const WARM_UP_ROUNDS = Number(values['warm-up']);
+const KEYS = Number(values.keys);
+/** In a round. */
+const JOBS = 4096;
+if (QUEUES < 4 || (JOBS / 4) % QUEUES !== 0) throw new Error('--queues: a power of 2, 4 to 1024');
+const QUIET_MS = 5000;
+
+async function groupsOf(count: number): Promise<readonly Cluster[]> {
+  const groups = await Promise.all(Array.from({ length: count }, () => Cluster.start(1)));
+  const [first, ...others] = groups.map(({ ports }) => ports[0]!);
+  for (const port of others) await helios(first!, 'groups', 'add', `127.0.0.1:${port}`);
+  await helios(first!, 'groups', 'even');
+  return groups;
+}
+
+async function helios(port: number, ...args: readonly string[]): Promise<void> {
+  const program = join(REPOSITORY, 'bin/helios-cli');
+  const { code, output } = await run(program, ['--port', String(port), ...args]);
+  if (code !== 0) throw new Error(`${args.join(' ')}: ${output}`);
+}
+
+function clientOf(groups: readonly Cluster[]): ClusterClient {
+  return new ClusterClient(groups.map(({ ports }) => ({ host: '127.0.0.1', port: ports[0]! })));
+}
+
+/** In the order of their slots, and as many in each quarter of the slots. */
+function queueNames(): readonly string[] {
+  const quarters: string[][] = [[], [], [], []];
+  for (let at = 0; quarters.some((names) => names.length < QUEUES / 4); at++) {
+    const names = quarters[Math.floor((4 * keySlot(`queue-${at}`)) / SLOTS)]!;
+    if (names.length < QUEUES / 4) names.push(`queue-${at}`);
+  }
+  return quarters.flat();
+}
+
+/** Groups, and clients with all queues. */
+interface Store {
+  readonly groups: readonly Pick<Target, 'daemons' | 'ports' | 'stop'>[];
+  readonly clients: readonly (Redis | ClusterClient)[];
+  readonly queues: readonly JobQueue[];
+}
+
+/** Each client gets an equal part of the queues. */
+function storeOf(groups: Store['groups'], clients: Store['clients']): Store {
+  const stores = clients.map((client) => new RedisJobStore(client));
+  const queues = queueNames().map((name, at) => {
+    return new JobQueue(stores[Math.floor((at * stores.length) / QUEUES)]!, name);
+  });
+  return { groups, clients, queues };
+}
+
+async function joined(count: number): Promise<Store> {
+  const groups = await groupsOf(count);
+  return storeOf(groups, [clientOf(groups)]);
+}
+
+/** Nodes that do not know each other. */
+async function separate(
+  count: number,
+  start: () => Promise<Store['groups'][number]> = () => Cluster.start(1),
+): Promise<Store> {
+  const nodes = await Promise.all(Array.from({ length: count }, start));
+  const clients = nodes.map(({ ports }) => new Redis(ports[0]!));
+  return storeOf(nodes, clients);
+}
+
+/** Adds, leases and acknowledges `part` of a round's jobs. Returns the time of each node, s. */
+async function work({ groups, queues }: Store, part = 1): Promise<readonly number[]> {
+  const before = groups.map(processorSeconds);
+  await Promise.all(
+    queues.map(async (queue) => {
+      for (let i = 0; i < (part * JOBS) / QUEUES; i++) {
+        await queue.enqueue({ payload: { to: 'ann@example.org' } });
+        for (const job of await queue.lease({ max: 1 })) await queue.ack(job);
+      }
+    }),
+  );
+  return groups.map((group, at) => processorSeconds(group) - before[at]!);
+}
+
+/** Processor time of a node of several, and of one node for all the work, s. */
+type Pair = readonly [part: number, whole: number];
+
+/**
+ * As on machines of their own: each group gets its part of the work while the others have none, so
+ * that they do not take cores and caches from each other. The speed of a machine changes within a
+ * second, so `one` does as many jobs right before each, in all queues.
+ */
+async function inTurn(store: Store, one: Store): Promise<readonly Pair[]> {
+  const count = store.groups.length;
+  const pairs: Pair[] = [];
+  for (let from = 0; from < QUEUES; from += QUEUES / count) {
+    const [time = 0] = await work(one, 1 / count);
+    const queues = store.queues.slice(from, from + QUEUES / count);
+    pairs.push([Math.max(...(await work({ ...store, queues }))), count * time]);
+  }
+  return pairs;
+}
+
+async function atOnce(store: Store, one: Store): Promise<readonly Pair[]> {
+  const [whole = 0] = await work(one);
+  return (await work(store)).map((time) => [time, whole]);
+}
+
+/** Each node gets the same number of jobs. They take turns: in a long pause V8 drops its code. */
+async function warmUp(stores: readonly Store[], rounds: number): Promise<void> {
+  for (let round = 0; round < rounds; round++) {
+    for (const store of stores) for (const _ of store.groups) await work(store);
+  }
+}
+
+/** `what`: one of the nodes. */
+async function shares(what: string, several: readonly Store[], one: Store): Promise<void> {
+  const rows = several.flatMap((store) => [
+    { store, how: 'each in turn', run: inTurn, rounds: [] as (readonly Pair[])[] },
+    { store, how: 'all at once', run: atOnce, rounds: [] },
+  ]);
+  await warmUp([one, ...several], what === 'node' ? WARM_UP_ROUNDS : 1);
+  for (let round = 0; round < ROUNDS; round++) {
+    for (const { store, run, rounds } of rows) rounds.push(await run(store, one));
+  }
+  const whole = median(rows[1]!.rounds.map(([first]) => first![1]));
+  console.log(`${JOBS} jobs in ${QUEUES} queues, one ${what}: ${whole.toFixed(2)} s`);
+  for (const { store, how, rounds } of rows) {
+    const sum = (at: number, side: 0 | 1): number =>
+      rounds.reduce((all, pairs) => all + pairs[at]![side], 0);
+    const each = store.groups.map((_, at) => (sum(at, 0) / sum(at, 1)).toFixed(2)).sort();
+    const which = store.clients.length > 1 ? `separate ${what}s` : 'groups';
+    console.log(
+      `${each.length} ${which}, ${how}: the busiest needs ${each.at(-1)}, the idlest ${each[0]}`,
+    );
+  }
+  for (const { groups, clients } of [one, ...several]) {
+    for (const client of clients) client.disconnect();
+    await Promise.all(groups.map((group) => group.stop()));
+  }
+}
+
+/** The longest wait of a client that writes keys of all slots, ms, until `done` resolves. */
+async function longestWait(client: ClusterClient, done: Promise<unknown>): Promise<number> {
+  let isDone = false;
+  void done.then(() => {
+    isDone = true;
+  });
+  let longest = 0;
+  for (let at = 0; !isDone; at++) {
+    const begun = performance.now();
+    await client.set(`moved:${at % 1000}`, 'x');
+    longest = Math.max(longest, performance.now() - begun);
+    await sleep(1);
+  }
+  return longest;
+}
+
+async function moves(): Promise<void> {
+  const groups = await groupsOf(2);
+  const [port = 0, to = 0] = groups.map(({ ports }) => ports[0]!);
+  await helios(port, 'groups', 'move', `0-${SLOTS - 1}`, `127.0.0.1:${port}`);
+  const filler = await RespClient.connect('127.0.0.1', port, 60_000);
+  for (let at = 0; at < KEYS; at++) {
+    void filler.call(['HSET', `session:${at}`, 'user', `user-${at}`, 'ip', '192.0.2.1']);
+    if (at % 10_000 === 0) await filler.call(['PING']);
+  }
+  await filler.call(['PING']);
+  const half = SLOTS / 2;
+  const stays = keySlot('other client') < half ? `${half}-${SLOTS - 1}` : `0-${half - 1}`;
+  const other = new OtherClient(port);
+  const client = clientOf(groups);
+  const without = await longestWait(client, sleep(QUIET_MS));
+  const quiet = await other.longestWait();
+  const begun = performance.now();
+  const move = helios(port, 'groups', 'move', stays, `127.0.0.1:${to}`);
+  const during = await longestWait(client, move);
+  const seconds = (performance.now() - begun) / 1000;
+  const busy = await other.longestWait();
+  const moved = await ask(to, 'DBSIZE');
+  console.log(`${moved} of ${KEYS} hashes moved in ${seconds.toFixed(1)} s`);
+  console.log(`a client whose key stays waits at most ${ms(busy)}, without a move ${ms(quiet)}`);
+  console.log(`a client whose keys move waits at most ${ms(during)}, without ${ms(without)}`);
+  client.disconnect();
+  await other.stop();
+  await Promise.all(groups.map((group) => group.stop()));
+}
+
+function ms(time: number): string {
+  return `${time.toFixed(0)} ms`;
+}
+
+await shares('node', [await joined(2), await joined(4), await separate(4)], await separate(1));
+if (HAS_REDIS) {
+  const durable = (): Promise<Target> => redis('--appendonly', 'yes', '--appendfsync', 'always');
+  await shares('redis-server', [await separate(4, durable)], await separate(1, durable));
+}
+await moves();
+process.exit(0);

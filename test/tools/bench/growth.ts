@@ -1,0 +1,105 @@
+// `npm run bench -- --only growth`: does ten times the work take more than ten times as long?
+// Each row of growth-rows.ts is done at one and at ten times its size, on Helios and redis-server.
+// The cost is the processor time of the server, which other programs hardly change.
+// `--only growth/NAME` measures one row.
+
+import { ask } from '../../harness/resp-client.js';
+import { sleep } from '../../harness/waiting.js';
+import type { Bench, Figure, Goal } from './figure.js';
+import { atMost } from './figure.js';
+import { type Bed, GROWTH_ROWS, type GrowthRow } from './growth-rows.js';
+import type { Load } from './load-client.js';
+import { OtherClient } from './other-client.js';
+import { heliosForGrowth, processorSeconds, redis, type Target } from './targets.js';
+
+const TIMES = 10;
+/** How much faster than the work the cost may grow. */
+const GROWTH_MAX = 1.3;
+/** Processor time is counted in hundredths of a second: less than this has no growth to speak of. */
+const SECONDS_MIN = 0.1;
+/** How much longer than before another client may wait while a snapshot is written, ms. */
+const LONGER_MAX = 50;
+const QUIET_MS = 2000;
+
+interface Cost {
+  readonly seconds: number;
+  /** How long another client waited at most, ms. */
+  readonly wait: number;
+  /** The same while nothing else happened. */
+  readonly quiet: number;
+}
+
+export async function* growth({ load, part }: Bench): AsyncGenerator<Figure> {
+  const names = part === null ? Object.keys(GROWTH_ROWS) : [part];
+  for (const name of names) {
+    const row = GROWTH_ROWS[name];
+    if (row === undefined) {
+      throw new Error(`--only growth/NAME has one of ${Object.keys(GROWTH_ROWS).join(', ')}`);
+    }
+    const ours = await measure(row, await heliosForGrowth(), load);
+    const base = row.onlyHelios === true ? null : await measure(row, await redis(), load);
+    for (const [i, step] of row.steps.entries()) {
+      const [small, large] = ours.map((costs) => costs[i]!) as [Cost, Cost];
+      const theirs = base?.map((costs) => costs[i]!) as [Cost, Cost] | undefined;
+      const what = `${name}, ${(TIMES * row.size).toLocaleString('en')}: ${step.what}`;
+      yield { what, unit: 's', ours: large.seconds, base: theirs?.[1].seconds ?? 0 };
+      yield {
+        ...{ what: '  growth, for each of the work', unit: 'x', ours: growthOf(small, large) },
+        base: theirs === undefined ? 0 : growthOf(...theirs),
+        goal: goalOf(step.reason),
+      };
+      yield {
+        what: `  another client waits, ${Math.round(small.wait)} ms at a tenth`,
+        ...{ unit: 'ms', ours: large.wait, base: theirs?.[1].wait ?? 0 },
+        goal: step.isSnapshot ? longerThan(large.quiet) : undefined,
+      };
+    }
+  }
+}
+
+function goalOf(reason: string | undefined): Goal {
+  if (reason === undefined) return { text: `<= ${GROWTH_MAX}`, met: (ours) => ours <= GROWTH_MAX };
+  return { ...atMost(GROWTH_MAX), text: reason, met: () => true };
+}
+
+function longerThan(quiet: number): Goal {
+  const limit = Math.round(quiet + LONGER_MAX);
+  return { text: `<= ${limit}`, met: (ours) => ours <= limit };
+}
+
+function growthOf(small: Cost, large: Cost): number {
+  if (large.seconds < SECONDS_MIN) return 0;
+  return large.seconds / Math.max(small.seconds, SECONDS_MIN / TIMES) / TIMES;
+}
+
+/** The costs of all steps, first at the size of the row and then at ten times that. */
+async function measure(row: GrowthRow, target: Target, load: Load): Promise<Cost[][]> {
+  const other = new OtherClient(target.port);
+  const costs: Cost[][] = [];
+  try {
+    // V8 compiles the hot functions during the first round.
+    for (const size of [row.size, row.size, TIMES * row.size]) {
+      await ask(target.port, 'FLUSHALL');
+      const bed: Bed = { load, size, target, port: target.port };
+      costs.push(await measureSteps(row, bed, other));
+    }
+  } finally {
+    await other.stop();
+    await target.stop();
+  }
+  return costs.slice(1);
+}
+
+async function measureSteps(row: GrowthRow, bed: Bed, other: OtherClient): Promise<Cost[]> {
+  const costs: Cost[] = [];
+  for (const step of row.steps) {
+    await other.longestWait();
+    if (step.isSnapshot) await sleep(QUIET_MS);
+    const quiet = await other.longestWait();
+    const before = processorSeconds(bed.target);
+    await step.run(bed);
+    const wait = await other.longestWait();
+    costs.push({ seconds: processorSeconds(bed.target) - before, wait, quiet });
+  }
+  return costs;
+}

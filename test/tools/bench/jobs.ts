@@ -1,0 +1,89 @@
+// `npm run bench -- --only jobs`: jobs per second in batches, beside the goal, and the processor
+// time that all servers together need for one. The client uses the same processors.
+
+import { Redis } from 'ioredis';
+import type { Job } from '../../../src/client/jobs/job.js';
+import { JobQueue } from '../../../src/client/jobs/queue.js';
+import { RedisJobStore } from '../../../src/client/jobs/store.js';
+import { type Bench, type Figure, median } from './figure.js';
+import { heliosThree, processorSeconds, redisReplicated, type Target } from './targets.js';
+
+const JOBS = 40_000;
+const BATCH = 1_000;
+const WARM_UP_ROUNDS = 3;
+/** Batches under way. */
+const PARALLEL = 8;
+/** Jobs per second on three nodes. */
+const GOALS = { enqueue: 20_000, lease: 50_000, ack: 80_000 } as const;
+type Step = keyof typeof GOALS;
+const STEPS = Object.keys(GOALS) as readonly Step[];
+
+interface Sample {
+  readonly rate: number;
+  /** Processor time of all servers for one job, us. */
+  readonly cost: number;
+}
+
+export async function* jobs({ rounds }: Bench): AsyncGenerator<Figure> {
+  const targets = [await heliosThree('every'), await redisReplicated()];
+  const samples = targets.map((): Record<Step, Sample>[] => []);
+  for (let round = 0; round < WARM_UP_ROUNDS + rounds; round++) {
+    for (const [i, target] of targets.entries()) {
+      const sample = await measure(target);
+      // V8 compiles the hot functions during the first jobs.
+      if (round >= WARM_UP_ROUNDS) samples[i]!.push(sample);
+    }
+  }
+  for (const step of STEPS) {
+    const middle = (i: number, key: keyof Sample): number =>
+      median(samples[i]!.map((sample) => sample[step][key]));
+    const goal = { text: `>= ${GOALS[step]}`, met: (ours: number) => ours >= GOALS[step] };
+    const [ours, base] = [middle(0, 'rate'), middle(1, 'rate')];
+    yield { what: `${step}, three nodes`, unit: '/s', ours, base, goal };
+    const what = '  processor time for one';
+    yield { what, unit: 'us', ours: middle(0, 'cost'), base: middle(1, 'cost') };
+  }
+}
+
+async function measure(target: Target): Promise<Record<Step, Sample>> {
+  const redis = new Redis(target.port, '127.0.0.1');
+  const queue = new JobQueue(new RedisJobStore(redis), 'bench');
+  const leased: Job[] = [];
+  const payload = { to: 'user@example.com', subject: 'Hello' };
+  const samples = {
+    enqueue: await timed(target, () =>
+      inTurns((count) =>
+        Promise.all(Array.from({ length: count }, () => queue.enqueue({ payload }))),
+      ),
+    ),
+    lease: await timed(target, () =>
+      inTurns(async (max) => void leased.push(...(await queue.lease({ max })))),
+    ),
+    ack: await timed(target, () =>
+      inTurns((count) => Promise.all(leased.splice(0, count).map((job) => queue.ack(job)))),
+    ),
+  };
+  const { ready, leased: left } = await queue.admin.stats();
+  if (ready + left > 0) throw new Error(`${ready + left} jobs are left`);
+  redis.disconnect();
+  return samples;
+}
+
+/** Runs `step` for all jobs in batches. */
+async function inTurns(step: (count: number) => Promise<unknown>): Promise<void> {
+  let left = JOBS;
+  const run = async (): Promise<void> => {
+    while (left > 0) {
+      left -= BATCH;
+      await step(BATCH);
+    }
+  };
+  await Promise.all(Array.from({ length: PARALLEL }, run));
+}
+
+async function timed(target: Target, run: () => Promise<void>): Promise<Sample> {
+  const [before, started] = [processorSeconds(target), performance.now()];
+  await run();
+  const seconds = (performance.now() - started) / 1_000;
+  return { rate: JOBS / seconds, cost: ((processorSeconds(target) - before) / JOBS) * 1e6 };
+}

@@ -1,0 +1,67 @@
+// Compiles load.c, the client that all benchmarks of speed use, and runs it.
+
+import { spawnSync } from 'node:child_process';
+import { join } from 'node:path';
+import { REPOSITORY } from '../../harness/repository.js';
+
+export interface LoadOptions {
+  /** Numbers that `#` stands for in the words of the command. */
+  readonly keys: number;
+  readonly connections?: number;
+  readonly pipeline?: number;
+  /** How long, and how many requests at most. One of them is needed. */
+  readonly seconds?: number;
+  readonly requests?: number;
+  /** Requests per second; as many as the server can take without it. */
+  readonly rate?: number;
+  /** Each batch of a pipeline ends with WAIT 1 0. */
+  readonly wait?: boolean;
+  /** Errors and missing values are counted. Without it they end the benchmark. */
+  readonly mayFail?: boolean;
+}
+
+export interface Outcome {
+  readonly requests: number;
+  readonly seconds: number;
+  readonly errors: number;
+  /** Replies that were nil. */
+  readonly missing: number;
+  /** Latency of a batch, ms. */
+  readonly p50: number;
+  readonly p99: number;
+}
+
+/** Sends a command to a port of this machine; see load.c. */
+export type Load = (port: number, command: readonly string[], options: LoadOptions) => Outcome;
+
+/** Puts the program into `directory`. */
+export function compileLoad(directory: string): Load {
+  const program = join(directory, 'load');
+  const source = join(REPOSITORY, 'test/tools/bench/load.c');
+  const { error, status } = spawnSync('cc', ['-O2', '-o', program, source], { stdio: 'inherit' });
+  if (error !== undefined) throw new Error('needs a C compiler (Debian: apt-get install gcc)');
+  if (status !== 0) throw new Error('the compiler refuses load.c, which needs Linux');
+  return (port, command, options) => run(program, port, command, options);
+}
+
+function run(
+  program: string,
+  port: number,
+  command: readonly string[],
+  { keys, connections = 50, pipeline = 1, ...options }: LoadOptions,
+): Outcome {
+  const flags = [`-k${keys}`, `-c${connections}`, `-p${pipeline}`];
+  if (options.seconds !== undefined) flags.push(`-s${options.seconds}`);
+  if (options.requests !== undefined) flags.push(`-n${options.requests}`);
+  if (options.rate !== undefined) flags.push(`-r${options.rate}`);
+  if (options.wait) flags.push('-w');
+  const args = [...flags, String(port), ...command];
+  const { stdout, stderr, status } = spawnSync(program, args, { encoding: 'latin1' });
+  const text = `${command[0]} at port ${port}`;
+  if (status !== 0) throw new Error(`${text}: ${stderr.trim()}`);
+  const outcome = JSON.parse(stdout) as Outcome;
+  if (!options.mayFail && outcome.errors + outcome.missing > 0) {
+    throw new Error(`${text}: ${outcome.errors} errors, ${outcome.missing} nil: ${stderr.trim()}`);
+  }
+  return outcome;
+}

@@ -1,0 +1,75 @@
+// `npm run bench -- --only loading`: how long a server takes from its start until it serves the
+// data of its snapshot, and how much of that is for the data.
+
+import type { Daemon } from '../../harness/daemon.js';
+import { ask, raftInfo } from '../../harness/resp-client.js';
+import { eventually } from '../../harness/waiting.js';
+import { DATA_SETS, fill } from './data-sets.js';
+import { atMost, type Bench, type Figure, median } from './figure.js';
+import { heliosOne, processorSeconds, redis, type Target } from './targets.js';
+
+const LOADING_MS_MAX = 120_000;
+
+export async function* loading({ load, rounds }: Bench): AsyncGenerator<Figure> {
+  const bare = [await heliosOne('interval'), await redis()];
+  for (const { daemons } of bare) await daemons[0]!.kill();
+  const empty = await starts(bare, 0, rounds);
+  yield { what: 'start without data', ...figures(empty, 'seconds') };
+  for (const data of DATA_SETS) {
+    const targets = [await heliosOne('interval'), await redis()];
+    for (const { port, daemons } of targets) {
+      await fill(load, port, data);
+      await daemons[0]!.endWithSnapshot();
+    }
+    const full = await starts(targets, data.keys, rounds);
+    const whole = figures(full, 'seconds');
+    const base = figures(empty, 'seconds');
+    yield { what: `start with ${data.keys} ${data.name}`, ...whole };
+    yield { what: '  processor time', ...figures(full, 'processor') };
+    const extra = { ours: whole.ours - base.ours, base: whole.base - base.base };
+    yield { what: '  longer than without data', unit: 's', ...extra, goal: atMost(1.5) };
+  }
+}
+
+/** Starts the targets in turn, and stops them for good. By target. */
+async function starts(
+  targets: readonly Target[],
+  keys: number,
+  rounds: number,
+): Promise<readonly Start[][]> {
+  const found = targets.map((): Start[] => []);
+  for (let round = 0; round < rounds; round++) {
+    for (const [i, target] of targets.entries()) found[i]!.push(await start(target, keys));
+  }
+  for (const target of targets) await target.stop();
+  return found;
+}
+
+function figures(
+  found: readonly Start[][],
+  key: keyof Start,
+): { unit: string; ours: number; base: number } {
+  const [ours, base] = found.map((each) => median(each.map((one) => one[key])));
+  return { unit: 's', ours: ours!, base: base! };
+}
+
+interface Start {
+  /** Until it knows its keys. Before that, nobody listens, commands wait, or it is LOADING. */
+  readonly seconds: number;
+  readonly processor: number;
+}
+
+async function start(target: Target, keys: number): Promise<Start> {
+  const { port } = target;
+  const [server] = target.daemons as [Daemon];
+  const begun = performance.now();
+  server.launch();
+  const isLoaded = async (): Promise<boolean> => (await ask(port, 'DBSIZE')) === String(keys);
+  await eventually(`${keys} keys`, isLoaded, LOADING_MS_MAX);
+  const seconds = (performance.now() - begun) / 1000;
+  const processor = processorSeconds(target);
+  const { raft_first_log_index: first, raft_last_log_index: last } = await raftInfo(port);
+  if (Number(last) - Number(first) > 100) throw new Error('the log was read, not the snapshot');
+  await server.kill();
+  return { seconds, processor };
+}

@@ -1,0 +1,125 @@
+// `npm run bench`: Helios beside redis-server, in turn in the same run. Options: --only NAME for
+// one of ROWS, or NAME/PART; --rounds N for how often each server is measured.
+
+import { spawnSync } from 'node:child_process';
+import { rmSync } from 'node:fs';
+import { cpus, loadavg, totalmem } from 'node:os';
+import { parseArgs } from 'node:util';
+import { BINARY, HAS_REDIS } from '../../harness/redis-server.js';
+import { temporaryDirectory } from '../../harness/temporary-directory.js';
+import { bullmq } from './bullmq.js';
+import { eviction } from './eviction.js';
+import type { Bench, Figure } from './figure.js';
+import { flush } from './flush.js';
+import { growth } from './growth.js';
+import { handover } from './handover.js';
+import { httpJobs } from './http-jobs.js';
+import { jobs } from './jobs.js';
+import { compileLoad } from './load-client.js';
+import { loading } from './loading.js';
+import { memory } from './memory.js';
+import { publish } from './publish.js';
+import { streams } from './streams.js';
+import { tail } from './tail.js';
+import { stopTargets } from './targets.js';
+import { platform, reads, throttle, writes } from './throughput.js';
+
+interface Row {
+  readonly about: string;
+  /** What the first column is; Helios without it. */
+  readonly measures?: string;
+  /** What the second column is; redis-server without it. */
+  readonly beside?: string;
+  readonly run: (bench: Bench) => AsyncGenerator<Figure>;
+  readonly rounds?: number;
+}
+
+const ROWS: Readonly<Record<string, Row>> = {
+  memory: { about: 'growth of resident memory with data', run: memory },
+  loading: { about: 'start with a snapshot, until it knows its keys', run: loading },
+  flush: {
+    about: 'after values of up to 3 MB and FLUSHALL',
+    run: flush,
+    beside: 'new process',
+  },
+  eviction: { about: 'errors of a cache that is full', run: eviction },
+  reads: { about: 'GET, 50 connections', run: reads },
+  writes: { about: 'SET, 50 connections', run: writes },
+  platform: {
+    about: 'the most synced writes that a server in Node can reach',
+    run: platform,
+    measures: 'bare server',
+  },
+  throttle: { about: 'CL.THROTTLE beside a Lua script, 50 connections', run: throttle },
+  streams: { about: 'XADD and XREADGROUP, 50 connections', run: streams },
+  publish: { about: 'PUBLISH to 1,000 subscribers', run: publish },
+  handover: { about: 'from RPUSH to the reply of BLPOP', run: handover },
+  jobs: { about: 'job queues in batches of 1,000', run: jobs },
+  'http-jobs': { about: 'job queues over HTTP', run: httpJobs, beside: 'RivetQ says' },
+  bullmq: { about: 'jobs one by one, on the same nodes', run: bullmq, beside: 'BullMQ' },
+  growth: { about: 'ten times the work, beside what it costs', run: growth },
+  tail: { about: 'latency of replicated SETs at a fixed rate', run: tail, rounds: 5 },
+};
+const ROUNDS = 3;
+const WIDTHS = [60, 14, 14, 8, 10];
+
+function print(...cells: readonly string[]): void {
+  const padded = cells.map((cell, i) =>
+    (i === 0 ? cell.padEnd : cell.padStart).call(cell, WIDTHS[i] ?? 0),
+  );
+  console.log(padded.join(''));
+}
+
+function printFigure({ what, unit, ours, base, goal }: Figure): void {
+  const figure = (value: number): string =>
+    `${value >= 100 ? Math.round(value) : Number(value.toPrecision(3))} ${unit}`;
+  const ratio = base === 0 ? '' : (ours / base).toFixed(2);
+  const verdict =
+    goal === undefined ? [] : [goal.text, goal.met(ours, base) ? '  met' : '  missed'];
+  print(what, figure(ours), figure(base), ratio, ...verdict);
+}
+
+async function main(): Promise<void> {
+  const { values } = parseArgs({
+    options: { only: { type: 'string' }, rounds: { type: 'string' } },
+  });
+  const [only, part = null] = values.only?.split('/') ?? [];
+  const names = only === undefined ? Object.keys(ROWS) : [only];
+  const unknown = names.find((name) => ROWS[name] === undefined);
+  if (unknown !== undefined) throw new Error(`--only is one of ${Object.keys(ROWS).join(', ')}`);
+  const rounds = values.rounds === undefined ? null : Number(values.rounds);
+  if (rounds !== null && !(rounds >= 1)) throw new Error('--rounds is a number from 1');
+  if (!HAS_REDIS) throw new Error('needs redis-server (Debian: apt-get install redis)');
+  const directory = temporaryDirectory();
+  try {
+    const load = compileLoad(directory);
+    printMachine();
+    for (const name of names) {
+      const { about, run, measures = 'helios', beside = 'redis', rounds: usual } = ROWS[name]!;
+      console.log('');
+      print(`${name}: ${about}`, measures, beside, 'ratio', 'goal');
+      for await (const figure of run({ load, part, rounds: rounds ?? usual ?? ROUNDS })) {
+        printFigure(figure);
+      }
+      await stopTargets();
+    }
+  } finally {
+    await stopTargets();
+    rmSync(directory, { recursive: true });
+  }
+}
+
+function printMachine(): void {
+  const gigabytes = Math.round(totalmem() / 2 ** 30);
+  const load = loadavg()[0]!.toFixed(1);
+  console.log(`machine: ${cpus().length} x ${cpus()[0]!.model}, ${gigabytes} GiB, load ${load}`);
+  const { stdout } = spawnSync(BINARY, ['--version'], { encoding: 'latin1' });
+  console.log(`node ${process.version}; ${stdout.trim()}`);
+}
+
+try {
+  await main();
+} catch (error) {
+  console.error(`bench: ${(error as Error).message}`);
+  process.exitCode = 1;
+}

@@ -1,0 +1,50 @@
+// A client with small writes beside whatever a benchmark does, and the longest time it had to wait.
+// It has a thread of its own, so that only the server can keep it waiting.
+
+import { once } from 'node:events';
+import { isMainThread, parentPort, Worker, workerData } from 'node:worker_threads';
+import { RespClient } from '../../harness/resp-client.js';
+import { sleep } from '../../harness/waiting.js';
+
+const REPLY_MS_MAX = 120_000;
+
+export class OtherClient {
+  readonly #worker: Worker;
+
+  constructor(port: number) {
+    this.#worker = new Worker(new URL(import.meta.url), { workerData: port });
+  }
+
+  /** In ms, since the last call. A write that waits now counts too. */
+  async longestWait(): Promise<number> {
+    this.#worker.postMessage(null);
+    const [longest] = (await once(this.#worker, 'message')) as [number];
+    return longest;
+  }
+
+  async stop(): Promise<void> {
+    await this.#worker.terminate();
+  }
+}
+
+async function write(port: number): Promise<void> {
+  const client = await RespClient.connect('127.0.0.1', port, REPLY_MS_MAX);
+  let longest = 0;
+  let asked = false;
+  parentPort!.on('message', () => {
+    asked = true;
+  });
+  for (;;) {
+    const begun = performance.now();
+    await client.call(['SET', 'other client', 'x']);
+    longest = Math.max(longest, performance.now() - begun);
+    if (asked) {
+      parentPort!.postMessage(longest);
+      longest = 0;
+      asked = false;
+    }
+    await sleep(1);
+  }
+}
+
+if (!isMainThread) await write(workerData as number);

@@ -1,0 +1,75 @@
+// `npm run bench:policy`: how long helios-policy takes to answer Postfix at 1,000 recipients a
+// second, each of which counts for two limits. A late answer delays none of the other requests. The
+// exit status is 1 if the median is 2 ms or more. Options: --nodes N of the store (3), --rate N
+// (1000), --seconds N (20), --greylist: also asks whether a client is known.
+
+import { parseArgs } from 'node:util';
+import { Cluster } from '../../harness/cluster.js';
+import { PolicyClient } from '../../harness/policy-client.js';
+import { startPolicy } from '../postfix/policy-process.js';
+
+const { values } = parseArgs({
+  options: {
+    nodes: { type: 'string', default: '3' },
+    rate: { type: 'string', default: '1000' },
+    seconds: { type: 'string', default: '20' },
+    greylist: { type: 'boolean', default: false },
+  },
+});
+const GOAL_MS = 2;
+const USERS = 500;
+/** Not measured: a new process runs its code slowly until that is compiled. */
+const WARM_UP_SECONDS = 10;
+const rate = Number(values.rate);
+const count = rate * (Number(values.seconds) + WARM_UP_SECONDS);
+
+const cluster = await Cluster.start(Number(values.nodes));
+const limits = ['of=messages by=user', 'of=recipients by=client'].map(
+  (row, at) => `name=l${at} ${row} max=100000 per=1m`,
+);
+const policy = await startPolicy([
+  `-valkey-url=valkey://${cluster.ports.map((port) => `127.0.0.1:${port}`).join()}`,
+  ...[`-limits=${limits.join()}`, `-smtp-greylist=${values.greylist ? '1s' : 0}`],
+]);
+
+const idle: PolicyClient[] = [];
+const times: number[] = [];
+const answers = new Map<string, number>();
+
+async function ask(number: number): Promise<void> {
+  const startedAt = performance.now();
+  const client = idle.pop() ?? new PolicyClient(policy.port);
+  const answer = await client.ask({
+    instance: `1f2.65a0.${number}.0`,
+    sasl_username: values.greylist ? '' : `user${number % USERS}`,
+    client_address: `192.0.${number % 200}.1`,
+  });
+  idle.push(client);
+  const kind = answer.split(' ', 1)[0]!;
+  answers.set(kind, (answers.get(kind) ?? 0) + 1);
+  if (number >= rate * WARM_UP_SECONDS) times.push(performance.now() - startedAt);
+}
+
+const begin = performance.now();
+const asked: Promise<void>[] = [];
+await new Promise<void>((resolve) => {
+  const timer = setInterval(() => {
+    const due = Math.min(count, ((performance.now() - begin) / 1_000) * rate);
+    for (let number = asked.length; number < due; number += 1) {
+      asked.push(ask(number));
+    }
+    if (asked.length < count) return;
+    clearInterval(timer);
+    resolve();
+  }, 1);
+});
+await Promise.all(asked);
+for (const client of idle) client.close();
+await policy.end();
+await cluster.stop();
+
+times.sort((a, b) => a - b);
+const at = (share: number): string => times[Math.floor(times.length * share)]!.toFixed(2);
+console.log(`${rate} requests a second: ${[...answers].map((each) => each.join(' ')).join(', ')}`);
+console.log(`median ${at(0.5)} ms, 90 % ${at(0.9)} ms, 99 % ${at(0.99)} ms`);
+process.exit(Number(at(0.5)) < GOAL_MS ? 0 : 1);

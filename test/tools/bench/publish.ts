@@ -1,0 +1,93 @@
+// `npm run bench -- --only publish`: messages to a thousand subscribers, one after the other or
+// from 50 connections at once. A message counts when all have it.
+
+import { once } from 'node:events';
+import { createConnection, type Socket } from 'node:net';
+import { encodeCommand } from '../../../src/store/resp/request.js';
+import { eventually } from '../../harness/waiting.js';
+import { type Bench, type Figure, median } from './figure.js';
+import type { Load } from './load-client.js';
+import { heliosOne, processorSeconds, redis, type Target } from './targets.js';
+
+const SUBSCRIBERS = 1000;
+const MESSAGE = ['message', 'news', 'x'.repeat(20)];
+const MESSAGE_BYTES = encodeCommand(MESSAGE).length;
+/**
+ * Publishers, and their messages: so few that a subscriber's socket holds them all, since nobody
+ * reads while the publishers run.
+ */
+const LOADS = [
+  { what: 'one publisher', connections: 1, requests: 200 },
+  { what: '50 publishers', connections: 50, requests: 1000 },
+] as const;
+
+interface Sample {
+  /** Messages per second. */
+  readonly rate: number;
+  /** Processor time of the server for one, us. */
+  readonly cost: number;
+}
+
+export async function* publish({ load, rounds }: Bench): AsyncGenerator<Figure> {
+  const targets = [await heliosOne('interval'), await redis()];
+  const crowds: Crowd[] = [];
+  for (const { port } of targets) crowds.push(await Crowd.at(port));
+  for (const { what, ...size } of LOADS) {
+    const samples = targets.map((): Sample[] => []);
+    // The first round warms the servers up.
+    for (let round = 0; round <= rounds; round++) {
+      for (const [i, target] of targets.entries()) {
+        const sample = await measure(load, target, crowds[i]!, size);
+        if (round > 0) samples[i]!.push(sample);
+      }
+    }
+    const middle = (i: number, key: keyof Sample) => median(samples[i]!.map((s) => s[key]));
+    yield { what, unit: '/s', ours: middle(0, 'rate'), base: middle(1, 'rate') };
+    const [ours, base] = [middle(0, 'cost'), middle(1, 'cost')];
+    yield { what: '  processor time for one', unit: 'us', ours, base };
+  }
+  for (const crowd of crowds) crowd.close();
+}
+
+async function measure(
+  load: Load,
+  target: Target,
+  crowd: Crowd,
+  size: { readonly connections: number; readonly requests: number },
+): Promise<Sample> {
+  const [, channel, text] = MESSAGE;
+  const before = processorSeconds(target);
+  const begun = performance.now();
+  crowd.bytes = 0;
+  load(target.port, ['PUBLISH', channel!, text!], { keys: 1, ...size });
+  const expected = size.requests * SUBSCRIBERS * MESSAGE_BYTES;
+  await eventually('all subscribers have all messages', () => crowd.bytes === expected);
+  const seconds = (performance.now() - begun) / 1000;
+  const cost = ((processorSeconds(target) - before) / size.requests) * 1e6;
+  return { rate: size.requests / seconds, cost };
+}
+
+/** The subscribers of a server. */
+class Crowd {
+  /** Received by all of them. */
+  bytes = 0;
+  readonly #sockets: Socket[] = [];
+
+  static async at(port: number): Promise<Crowd> {
+    const crowd = new Crowd();
+    for (let i = 0; i < SUBSCRIBERS; i++) {
+      const socket = createConnection({ host: '127.0.0.1', port });
+      socket.write(encodeCommand(['SUBSCRIBE', MESSAGE[1]!]));
+      await once(socket, 'data');
+      socket.on('data', (chunk) => {
+        crowd.bytes += chunk.length;
+      });
+      crowd.#sockets.push(socket);
+    }
+    return crowd;
+  }
+
+  close(): void {
+    for (const socket of this.#sockets) socket.destroy();
+  }
+}

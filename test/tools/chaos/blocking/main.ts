@@ -1,0 +1,212 @@
+// `npm run chaos:blocking`: clients that wait for elements at three nodes. Checks that each node
+// gets its share, that each element is delivered once although the leader is killed, and that a
+// node that is cut off sends its clients away.
+
+import { fileURLToPath } from 'node:url';
+import { parseArgs } from 'node:util';
+import { fieldsOf } from '../../../harness/resp-client.js';
+import { sleep } from '../../../harness/waiting.js';
+import { type BoxedWork, type Place, runBoxed } from '../boxed-program.js';
+import { ChaosCluster } from '../cluster/chaos-cluster.js';
+import type { ChaosNode } from '../cluster/chaos-node.js';
+import { Crowd, type CrowdOptions } from './crowd.js';
+
+interface Options {
+  readonly clients: number;
+  readonly keep: boolean;
+}
+
+const USAGE = `npm run chaos:blocking -- [options]
+  --clients N    clients that wait while the leader is killed (2000)
+  --keep         keep data and logs also of a good run
+Exit code 1 if something is wrong.`;
+
+const SIZE = 3;
+const WORKERS_PER_NODE = 10;
+const JOBS = 600;
+/** No node may get less. */
+const SHARE_MIN = 0.1;
+const WRITE_TIMEOUT_MS = 2000;
+const WAIT_MS_MAX = 60_000;
+
+class BlockingRun implements BoxedWork {
+  readonly #options: Options;
+  readonly #place: Place;
+  #cluster: ChaosCluster | null = null;
+  #faults = 0;
+
+  constructor(options: Options, place: Place) {
+    this.#options = options;
+    this.#place = place;
+  }
+
+  async execute(): Promise<number> {
+    const { directory, network } = this.#place;
+    const flags = [`-write-timeout=${WRITE_TIMEOUT_MS}ms`];
+    this.#cluster = await ChaosCluster.start({ directory, network, size: SIZE, flags });
+    for (const pause of [0, 2, 10]) await this.#workers(pause);
+    await this.#killBefore();
+    await this.#killMeanwhile();
+    if (network.cuttable) await this.#cutOff();
+    await this.stop();
+    return this.#faults > 0 ? 1 : 0;
+  }
+
+  async stop(): Promise<void> {
+    await this.#cluster?.stop();
+  }
+
+  /** Prints what a part has found, and counts it as a fault unless it is `good`. */
+  #report(good: boolean, text: string): void {
+    console.log(`${good ? 'ok   ' : 'WRONG'} ${text}`);
+    if (!good) this.#faults++;
+  }
+
+  async #gather(options: Omit<CrowdOptions, 'nodes'>): Promise<Crowd> {
+    const { nodes } = this.#cluster!;
+    const crowd = new Crowd({ nodes, ...options });
+    await this.#cluster!.eventually('all clients wait', WAIT_MS_MAX, async () => {
+      const waiting = await Promise.all(nodes.map(waitingAt));
+      return waiting.reduce((sum, count) => sum + count, 0) === options.clients;
+    });
+    return crowd;
+  }
+
+  /** Pushes elements one after another at the nodes that run. Returns those acknowledged. */
+  async #push(key: string, count: number, pause: number): Promise<string[]> {
+    const pushed: string[] = [];
+    for (let i = 0; i < count; i++) {
+      const { running } = this.#cluster!;
+      const done = await running[i % running.length]!.ask('RPUSH', key, `${key}:${i}`).catch(
+        () => 0,
+      );
+      if (done !== 0) pushed.push(`${key}:${i}`);
+      if (pause > 0) await sleep(pause);
+    }
+    return pushed;
+  }
+
+  /** Workers that take one job after another. */
+  async #workers(pause: number): Promise<void> {
+    const clients = SIZE * WORKERS_PER_NODE;
+    const key = `jobs:${pause}`;
+    const crowd = await this.#gather({ clients, command: ['BLPOP', key, '0'], once: false });
+    const { length } = await this.#push(key, JOBS, pause);
+    await this.#cluster!.eventually('all jobs are taken', WAIT_MS_MAX, () => {
+      return crowd.elements.length === length;
+    });
+    await crowd.stop();
+    const shares = crowd.shares.map((count) => `${((100 * count) / length).toFixed(0)} %`);
+    const least = Math.min(...crowd.shares) / length;
+    const leader = (await this.#cluster!.leader()).number;
+    const text = `shares of the nodes: ${shares.join(', ')}; the leader is node ${leader}`;
+    this.#report(least >= SHARE_MIN, `${text}; a job each ${pause} ms`);
+  }
+
+  /** The leader is killed, then as many elements are pushed as clients wait. */
+  async #killBefore(): Promise<void> {
+    const { clients } = this.#options;
+    const cluster = this.#cluster!;
+    const crowd = await this.#gather({ clients, command: ['BLPOP', 'before', '0'], once: true });
+    const leader = await cluster.leader();
+    await leader.kill();
+    const started = performance.now();
+    let pushed = 0;
+    while (pushed < clients) pushed += (await this.#push('before', clients - pushed, 0)).length;
+    await cluster.eventually('every client has an element', WAIT_MS_MAX, () => crowd.left === 0);
+    const took = ((performance.now() - started) / 1000).toFixed(1);
+    const different = new Set(crowd.elements).size;
+    const text = `${different} elements for ${clients} clients, ${crowd.broken} of them at the leader`;
+    this.#report(different === clients, `${text} that was killed before; ${took} s`);
+    leader.launch();
+    await cluster.ready(WAIT_MS_MAX);
+  }
+
+  /**
+   * The leader is killed while elements are pushed. Replies to its clients may be lost with it:
+   * their elements are in the list to which BLMOVE has moved them.
+   */
+  async #killMeanwhile(): Promise<void> {
+    const { clients } = this.#options;
+    const cluster = this.#cluster!;
+    const command = ['BLMOVE', 'during', 'taken', 'LEFT', 'RIGHT', '0'];
+    const crowd = await this.#gather({ clients, command, once: false });
+    const leader = await cluster.leader();
+    const pushing = this.#push('during', clients, 0);
+    await sleep(200);
+    await leader.kill();
+    const pushed = await pushing;
+    leader.launch();
+    await cluster.ready(WAIT_MS_MAX);
+    await cluster.eventually('all elements are taken', WAIT_MS_MAX, async () => {
+      return (await leader.ask('LLEN', 'during')) === 0;
+    });
+    const taken = (await leader.ask('LRANGE', 'taken', '0', '-1')) as string[];
+    await cluster.eventually('the replies have come', WAIT_MS_MAX, () => {
+      return crowd.elements.length + crowd.broken >= taken.length;
+    });
+    await crowd.stop();
+    const got = new Set(crowd.elements);
+    const all = new Set(taken);
+    const lost = taken.filter((element) => !got.has(element)).length;
+    const good =
+      got.size === crowd.elements.length &&
+      all.size === taken.length &&
+      pushed.every((element) => all.has(element)) &&
+      crowd.elements.every((element) => all.has(element)) &&
+      lost <= crowd.broken;
+    const text = `${taken.length} elements taken once each while the leader was killed`;
+    this.#report(good, `${text}; ${lost} replies lost with ${crowd.broken} connections`);
+  }
+
+  async #cutOff(): Promise<void> {
+    const { clients } = this.#options;
+    const cluster = this.#cluster!;
+    const crowd = await this.#gather({ clients, command: ['BLPOP', 'cut', '0'], once: true });
+    const [node, ...others] = cluster.nodes;
+    const there = await waitingAt(node!);
+    for (const other of others) {
+      cluster.network.thin(node!.number, other.number, 1);
+      cluster.network.thin(other.number, node!.number, 1);
+    }
+    await cluster.network.apply();
+    const started = performance.now();
+    await cluster.eventually('the clients are sent away', WAIT_MS_MAX, () => {
+      return crowd.refusals.length >= there;
+    });
+    const took = (performance.now() - started) / 1000;
+    await crowd.stop();
+    await cluster.heal();
+    const good = crowd.refusals.every((error) => error.startsWith('UNBLOCKED '));
+    this.#report(good, `a node that was cut off sent ${there} clients away; ${took.toFixed(1)} s`);
+  }
+}
+
+/** Number of clients that wait at a node. */
+async function waitingAt(node: ChaosNode): Promise<number> {
+  return Number(fieldsOf(String(await node.ask('INFO', 'clients'))).blocked_clients);
+}
+
+function parse(args: readonly string[]): Options {
+  const { values } = parseArgs({
+    args: [...args],
+    options: {
+      clients: { type: 'string', default: '2000' },
+      keep: { type: 'boolean', default: false },
+    },
+  });
+  const clients = Number(values.clients);
+  if (!(Number.isSafeInteger(clients) && clients >= SIZE && clients <= 10_000)) {
+    throw new Error(`--clients takes a number from ${SIZE} to 10000, not ${values.clients}`);
+  }
+  return { clients, keep: values.keep };
+}
+
+await runBoxed({
+  file: fileURLToPath(import.meta.url),
+  usage: USAGE,
+  parse,
+  argumentsOf: (_, args) => args,
+  title: ({ clients }) => `blocked clients at ${SIZE} nodes, up to ${clients}`,
+  work: (options, place) => new BlockingRun(options, place),
+});

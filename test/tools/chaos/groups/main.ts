@@ -1,0 +1,130 @@
+// `npm run chaos:groups`: two groups of three members. Slots move between them all the time while
+// members are killed or stopped for a while. Writers append numbers; at the end each list has what
+// was acknowledged, once and in order, and each slot one owner. Options: --seconds N (60),
+// --seed S. The exit status is 1 if something is wrong.
+
+import { parseArgs } from 'node:util';
+import { Rng } from '../../../../src/base/rng.js';
+import { Cluster } from '../../../harness/cluster.js';
+import { ask, RespClient } from '../../../harness/resp-client.js';
+import { eventually, sleep } from '../../../harness/waiting.js';
+import { Writer } from './writer.js';
+
+const { values } = parseArgs({
+  options: { seconds: { type: 'string', default: '60' }, seed: { type: 'string' } },
+});
+const seed = Number(values.seed ?? Math.floor(Math.random() * 1e9));
+const rng = new Rng(seed);
+const WRITERS = 24;
+const SETTLE_MS = 60_000;
+const SLOTS = 16_384;
+
+console.log(`seed ${seed}`);
+const groups = [await Cluster.start(3), await Cluster.start(3)] as const;
+const ports = groups.flatMap((group) => group.ports);
+const endsAt = performance.now() + Number(values.seconds) * 1000;
+const isOver = (): boolean => performance.now() > endsAt;
+let moves = 0;
+let faults = 0;
+
+/** Asks a member that runs. Errors are results: a move may be refused, and nodes fail. */
+async function tell(group: Cluster, ...words: readonly string[]): Promise<unknown> {
+  const running = group.daemons.filter((daemon) => daemon.running);
+  const client = await RespClient.connect('127.0.0.1', running[0]!.port, 5000).catch(() => null);
+  try {
+    return await client?.call(words);
+  } catch (error) {
+    return error;
+  } finally {
+    client?.close();
+  }
+}
+
+async function moveSlots(): Promise<void> {
+  while (!isOver()) {
+    const from = rng.below(2);
+    const first = rng.below(SLOTS);
+    const last = Math.min(SLOTS - 1, first + rng.below(SLOTS / 2));
+    const owned = await ownedBy(groups[from]!);
+    const slots = owned.filter((slot) => slot >= first && slot <= last);
+    const text = rangesOf(slots);
+    const to = `127.0.0.1:${groups[1 - from]!.ports[0]}`;
+    if (
+      text !== '' &&
+      typeof (await tell(groups[from]!, 'GROUPS', 'MOVE', text, to)) === 'number'
+    ) {
+      moves += 1;
+    }
+    if (rng.below(10) === 0) await tell(groups[from]!, 'GROUPS', 'CANCEL');
+    await sleep(50);
+  }
+}
+
+async function fail(): Promise<void> {
+  while (!isOver()) {
+    await sleep(500 + rng.below(2000));
+    const daemon = groups[rng.below(2)]!.daemons[rng.below(3)]!;
+    faults += 1;
+    if (rng.below(3) === 0) {
+      daemon.pause();
+      await sleep(rng.below(3000));
+      daemon.resume();
+    } else {
+      await daemon.kill();
+      await sleep(rng.below(1000));
+      await daemon.start();
+    }
+  }
+}
+
+async function ownedBy(group: Cluster): Promise<readonly number[]> {
+  const lines = await tell(group, 'GROUPS', 'LIST');
+  if (!Array.isArray(lines)) return [];
+  const own = lines.map(String).find((line) => line.includes(' self=yes ')) ?? '';
+  const text = / slots=(\S*)/.exec(own)?.[1] ?? '';
+  return text === '' ? [] : text.split(',').flatMap(slotsOf);
+}
+
+function slotsOf(range: string): number[] {
+  const [first = 0, last = first] = range.split('-').map(Number);
+  return Array.from({ length: last - first + 1 }, (_, at) => first + at);
+}
+
+function rangesOf(slots: readonly number[]): string {
+  return slots.length === 0 ? '' : `${slots.join(',')}`;
+}
+
+/** Every slot has one owner, and nothing moves any more. */
+async function areSettled(): Promise<boolean> {
+  const [a, b] = await Promise.all(groups.map(ownedBy));
+  const open = await Promise.all(groups.map((group) => tell(group, 'GROUPS', 'MOVES')));
+  const isQuiet = open.every((lines) => Array.isArray(lines) && lines.length === 0);
+  return isQuiet && a!.length + b!.length === SLOTS && new Set([...a!, ...b!]).size === SLOTS;
+}
+
+await ask(ports[0]!, `GROUPS ADD 127.0.0.1:${groups[1].ports[0]}`);
+const writers = Array.from({ length: WRITERS }, (_, at) => new Writer(`list:${at}`, ports));
+await Promise.all([moveSlots(), fail(), ...writers.map((writer) => writer.run(isOver))]);
+const problems: string[] = [];
+try {
+  await eventually('every move ends, and every slot has one owner', areSettled, SETTLE_MS);
+  const found = await Promise.all(writers.map((writer) => writer.check()));
+  problems.push(...found.filter((problem) => problem !== null));
+} catch (error) {
+  problems.push((error as Error).message);
+}
+const sum = (of: (writer: Writer) => number): number => {
+  return writers.reduce((total, writer) => total + of(writer), 0);
+};
+console.log(`${moves} moves, ${faults} faults, ${sum(({ moved }) => moved)} times MOVED`);
+console.log(
+  `${sum(({ acknowledged }) => acknowledged.size)} writes acknowledged, ` +
+    `${sum(({ unknown }) => unknown.size)} with an unknown outcome`,
+);
+const longest = Math.max(...writers.map(({ longestWait }) => longestWait));
+console.log(`longest wait of a writer: ${longest.toFixed(0)} ms`);
+for (const problem of problems) console.log(`WRONG: ${problem}`);
+console.log(problems.length === 0 ? 'nothing is wrong' : `repeat with --seed ${seed}`);
+// Killed members log errors.
+await Promise.all(groups.map((group) => group.stop(/./)));
+process.exit(problems.length === 0 ? 0 : 1);

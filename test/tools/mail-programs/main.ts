@@ -1,0 +1,254 @@
+// `npm run test:mail-programs`: Postfix, Exim, OpenSMTPD and swaks send to Helios and receive from
+// it, over TLS. rspamd filters. All mail ends at a server that compares it with what was sent.
+//
+// Options: --packages DIR (Debian's packages, which need not be installed), --keep (the logs),
+// --speed (only compares the speed of Helios with that of Postfix).
+
+import { type ChildProcess, execFileSync } from 'node:child_process';
+import { generateKeyPairSync } from 'node:crypto';
+import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { parseArgs } from 'node:util';
+import { type Endpoint, formatEndpoint } from '../../../src/config/endpoint.js';
+import { SmtpClient, sendOne } from '../../e2e/smtp/client.js';
+import { type Received, startSink } from '../../e2e/smtp/next-hop.js';
+import { endProcess, registeredPorts, spawnNode, testYaml } from '../../e2e/smtp/node.js';
+import { startAlone } from '../../harness/daemon.js';
+import { freePort } from '../../harness/ports.js';
+import { hasPrograms } from '../../harness/programs.js';
+import { userWith } from '../../harness/smtp-user.js';
+import { temporaryDirectory } from '../../harness/temporary-directory.js';
+import { eventually } from '../../harness/waiting.js';
+import { differenceOf, LETTERS, type Letter, textOf } from './letters.js';
+import { missingIn, startInRoot } from './private-root.js';
+import { filterProblem, RSPAMD_PACKAGES, rspamdPlan } from './rspamd.js';
+import { REAL_SERVERS } from './servers.js';
+import { compare } from './speed.js';
+
+const PACKAGES = [
+  ...['postfix', 'exim4-base', 'exim4-daemon-light', 'libidn12', 'opensmtpd'],
+  ...['swaks', 'libnet-ssleay-perl', ...RSPAMD_PACKAGES],
+];
+const ARRIVAL_MS = 120_000;
+/** What every server takes at once (RFC 5321 section 4.5.3.1.8). */
+const RECIPIENTS_MAX = 100;
+
+const { values: options } = parseArgs({
+  options: {
+    packages: { type: 'string' },
+    keep: { type: 'boolean', default: false },
+    speed: { type: 'boolean', default: false },
+  },
+});
+const debs = options.packages ?? '';
+
+function reasonToSkip(): string | null {
+  const get = `apt-get download ${PACKAGES.join(' ')}`;
+  if (debs === '') return `no --packages DIR; make one, and there: ${get}`;
+  const missing = missingIn(debs, PACKAGES);
+  if (missing.length > 0) return `${debs} lacks ${missing.join(', ')}; there: ${get}`;
+  if (process.getuid?.() !== 0) return 'servers for mail need root';
+  return hasPrograms('unshare', 'dpkg', 'useradd', 'openssl') ? null : 'programs are missing';
+}
+
+const skipped = reasonToSkip();
+if (skipped !== null) {
+  console.log(`skipped: ${skipped}`);
+  process.exit(0);
+}
+
+const directory = temporaryDirectory();
+const running: ChildProcess[] = [];
+const [cert, key] = [join(directory, 'own.pem'), join(directory, 'own.key')];
+// OpenSMTPD of Debian 12 cannot use other keys than RSA.
+const made = ['req', '-x509', '-newkey', 'rsa:2048', '-nodes', '-days', '9', '-subj', '/CN=own'];
+execFileSync('openssl', [...made, '-keyout', key, '-out', cert], { stdio: 'ignore' });
+const tls = { cert: readFileSync(cert, 'utf8'), key: readFileSync(key, 'utf8') };
+const store = await startAlone(join(directory, 'store'));
+const end = await startSink();
+
+const places = new Map<string, Endpoint>();
+for (const [at, { name }] of REAL_SERVERS.entries()) {
+  const host = `127.0.0.${at + 2}`;
+  places.set(name, { host, port: await freePort(host) });
+}
+const encrypted = REAL_SERVERS.filter(({ hasTls }) => hasTls).map(({ name }) => name);
+const tlsRules = encrypted.map((name) => `"${places.get(name)!.host}:required"`);
+const ownDomains = ['out.test', 'back.test'];
+const routes = [
+  ...[...places].map(([name, place]) => `"${name}.test:${formatEndpoint(place)}"`),
+  ...[...ownDomains, 'elsewhere.test'].map((domain) => `"${domain}:127.0.0.1:${end.port}"`),
+];
+const domains = [...[...places.keys()].map((name) => `${name}.test`), ...ownDomains];
+const dkimFile = join(directory, 'dkim.pem');
+const { privateKey } = generateKeyPairSync('rsa', { modulusLength: 2_048 });
+writeFileSync(dkimFile, privateKey.export({ type: 'pkcs8', format: 'pem' }));
+const yaml = join(directory, 'helios.yaml');
+const settings = {
+  smtp: `{ hostname: helios.test, mynetworks: [192.0.2.0/24], relay_domains: [${domains}],
+             tls: { cert: ${cert}, key: ${key} }, auth: { users: ["${userWith('ann', 'pw')}"] } }`,
+  next_hop: `{ routes: [${routes}], tls_rules: [${tlsRules}], tls_verify: false }`,
+  dkim: `{ keys: ["back.test:trial:${dkimFile}"] }`,
+  queue: '{ retry_schedule: [2s, "..."] }',
+  log: '{ level: info }',
+};
+writeFileSync(yaml, testYaml(settings));
+const plan = { id: 'trial', storeUrl: `valkey://127.0.0.1:${store.port}`, nextHopPort: null };
+const node = spawnNode(plan, yaml);
+const log = join(directory, 'helios.log');
+for (const stream of [node.stdout, node.stderr]) {
+  stream?.on('data', (text: Buffer) => writeFileSync(log, text, { flag: 'a' }));
+}
+running.push(node);
+const { smtp_port: helios } = await registeredPorts('trial', store);
+
+const problems: string[] = [];
+const endAll = async (): Promise<void> => {
+  for (const child of running) await endProcess(child, 'SIGKILL');
+  await end.close();
+  await store.kill();
+};
+for (const signal of ['SIGINT', 'SIGTERM'] as const) {
+  process.on(signal, () => void endAll().then(() => process.exit(130)));
+}
+
+/** Sends the message in as many transactions as it needs. */
+async function send({ port, host }: Endpoint, letter: Letter, to: readonly string[]) {
+  const client = SmtpClient.open(port, host);
+  await client.reply();
+  await client.say('EHLO client.test');
+  const body = textOf(letter).replace(/^\./gm, '..');
+  for (let at = 0; at < to.length; at += RECIPIENTS_MAX) {
+    const some = to.slice(at, at + RECIPIENTS_MAX);
+    const reply = await client.message({ from: 'a@back.test', to: some, body });
+    if (!reply.startsWith('250')) throw new Error(`${letter.name}: ${reply}`);
+  }
+  client.end();
+}
+
+const arrivalsOf = (address: string): Received[] =>
+  end.received.filter(({ to }) => to.includes(address));
+
+async function check(what: string, work: () => Promise<string>): Promise<boolean> {
+  const problem = await work().catch((error: Error) => String(error.message));
+  console.log(`${problem === '' ? 'good' : 'BAD '} ${what}${problem && `: ${problem}`}`);
+  if (problem !== '') problems.push(what);
+  return problem === '';
+}
+
+/** `from` and `to`: whom the message is given to, and the domain of its recipients. */
+async function pass(at: Endpoint, domain: string, letter: Letter, hasTls: boolean) {
+  const to = Array.from(
+    { length: letter.recipients },
+    (_, number) => `${letter.name}-${at.port}-${number}@${domain}`,
+  );
+  await send(at, letter, to);
+  await eventually('it arrives', () => to.every((one) => arrivalsOf(one).length > 0), ARRIVAL_MS);
+  const twice = to.filter((one) => arrivalsOf(one).length > 1).length;
+  if (twice > 0) return `${twice} recipients have it twice`;
+  const differences = to.flatMap((one) =>
+    arrivalsOf(one).map(({ text }) => differenceOf(letter, text, hasTls)),
+  );
+  return differences.find((difference) => difference !== '') ?? '';
+}
+
+/** One recipient is refused by the second server, and the sender is told by the first. */
+async function refuse(at: Endpoint, good: string, bad: string) {
+  const from = `${bad.replace('@', '-')}@back.test`;
+  const reply = await sendOne(at.port, { host: at.host, from, to: [good, bad] });
+  if (!reply.startsWith('250')) return reply;
+  await eventually('the good one has it', () => arrivalsOf(good).length === 1, ARRIVAL_MS);
+  const [notice] = await eventually(
+    'the sender is told',
+    () => (arrivalsOf(from).length > 0 ? arrivalsOf(from) : null),
+    ARRIVAL_MS,
+  );
+  const isRight =
+    notice?.from === '' && notice.text.includes(bad) && /\b5\.\d\.\d/.test(notice.text);
+  return isRight ? '' : 'the notice does not say what was refused';
+}
+
+const own = { host: '127.0.0.1', port: helios };
+if (!options.speed) {
+  await check('swaks logs in over TLS, and its message is signed', async () => {
+    const home = join(directory, 'swaks');
+    mkdirSync(home);
+    const login = '--tls --auth PLAIN --auth-user ann --auth-password pw';
+    const ends = '--from ann@back.test --to swaks@elsewhere.test --header "Subject: swaks"';
+    const run = `exec swaks --server 127.0.0.1:${helios} ${login} ${ends}`;
+    const packages = ['swaks', 'libnet-ssleay-perl'];
+    startInRoot(home, debs, { packages, users: [], files: {}, run });
+    const arrived = (): boolean => arrivalsOf('swaks@elsewhere.test').length > 0;
+    await eventually('it arrives', arrived, ARRIVAL_MS);
+    const [message] = arrivalsOf('swaks@elsewhere.test');
+    return message?.text.startsWith('DKIM-Signature: ') ? '' : 'it has no signature';
+  });
+}
+if (!options.speed) {
+  await check('rspamd refuses and marks mail', async () => {
+    const home = join(directory, 'rspamd');
+    mkdirSync(home);
+    const port = await freePort();
+    running.push(startInRoot(home, debs, rspamdPlan(port)));
+    const url = `http://127.0.0.1:${port}`;
+    await eventually('it answers', () =>
+      fetch(`${url}/ping`).then(
+        ({ ok }) => ok,
+        () => false,
+      ),
+    );
+    const filtered = join(directory, 'filtered.yaml');
+    writeFileSync(filtered, testYaml({ ...settings, filter: `{ url: "${url}" }` }));
+    const second = spawnNode({ ...plan, id: 'filtered' }, filtered);
+    running.push(second);
+    const { smtp_port: at } = await registeredPorts('filtered', store);
+    const problem = await filterProblem(at, end);
+    await endProcess(second, 'SIGTERM');
+    return problem;
+  });
+}
+for (const { name, hasTls, plan: planOf } of REAL_SERVERS) {
+  const place = places.get(name)!;
+  const home = join(directory, name);
+  mkdirSync(home);
+  const around = { ...place, helios, end: end.port, ...tls };
+  running.push(startInRoot(home, debs, planOf(around)));
+  const greets = async (): Promise<boolean> => {
+    const client = SmtpClient.open(place.port, place.host);
+    const greeting = await client.reply();
+    client.end();
+    return greeting.startsWith('220');
+  };
+  const starts = await check(`${name} starts`, async () => {
+    await eventually('it greets', greets);
+    return '';
+  });
+  if (!starts) continue;
+  if (options.speed) {
+    const rivals = [
+      { name: 'Helios', ...own, domain: 'out.test' },
+      { name: 'Postfix', ...place, domain: 'postfix.test' },
+    ];
+    await compare(end, rivals);
+    break;
+  }
+  for (const letter of LETTERS) {
+    await check(`${name} sends ${letter.name}`, () => pass(place, 'out.test', letter, true));
+    const domain = `${name}.test`;
+    await check(`${name} gets ${letter.name}`, () => pass(own, domain, letter, hasTls));
+  }
+  await check(`${name} is refused a recipient`, () =>
+    refuse(place, `good-${name}@out.test`, `bad-${name}@closed.test`),
+  );
+  // Helios has asked it, and so refuses by itself.
+  await check(`${name} refuses a recipient`, async () => {
+    const reply = await sendOne(helios, { to: [`nobody@${name}.test`] });
+    return /^550 /.test(reply) ? '' : reply;
+  });
+}
+
+await endAll();
+if (options.keep || problems.length > 0) console.log(`logs are in ${directory}`);
+else rmSync(directory, { recursive: true });
+console.log(problems.length === 0 ? 'all good' : `${problems.length} problems`);
+process.exit(problems.length === 0 ? 0 : 1);

@@ -1,0 +1,103 @@
+// `npm run postfix`: three Postfix servers whose users may send 100 messages. In each round one
+// user sends as many as the servers take, and the leader of the store is killed in the middle.
+// Exactly 100 must pass, since the limit is closed while the store is away.
+// Options: --rounds N (5), --senders N (20).
+
+import { parseArgs } from 'node:util';
+import { SmtpClient } from '../../e2e/smtp/client.js';
+import { Cluster } from '../../harness/cluster.js';
+import { commandsOf } from '../../harness/manual.js';
+import { startPolicy } from './policy-process.js';
+import { Postfix, whyNoPostfix } from './postfix.js';
+
+const { values } = parseArgs({
+  options: {
+    rounds: { type: 'string', default: '5' },
+    senders: { type: 'string', default: '20' },
+  },
+});
+const LIMIT = 100;
+/** Tried after the limit is reached. */
+const FURTHER = 200;
+const ROUND_MS = 60_000;
+
+const reason = whyNoPostfix();
+if (reason !== null) {
+  console.error(`There is no trial: it ${reason}.`);
+  process.exit(1);
+}
+
+const cluster = await Cluster.start(3);
+const limits = `-limits=name=user of=messages by=user max=${LIMIT} per=24h when_store_is_away=closed`;
+const policies = await Promise.all(
+  [0, 1, 2].map((at) => {
+    const hosts = [0, 1, 2].map((step) => `127.0.0.1:${cluster.ports[(at + step) % 3]}`);
+    return startPolicy([`-valkey-url=valkey://${hosts.join()}`, `-node-id=mx${at + 1}`, limits]);
+  }),
+);
+const setUp = commandsOf('docs/mail-postfix-policy.md').find((each) => /^postconf /.test(each))!;
+const servers = await Promise.all(
+  policies.map(({ port }) => Postfix.start([setUp.replaceAll('10031', String(port))])),
+);
+
+/** The reply to one message of the user. */
+async function send(server: Postfix, user: string): Promise<string> {
+  const client = SmtpClient.open(server.port);
+  try {
+    await client.reply();
+    await client.say('EHLO client.test');
+    await client.say(`XCLIENT ADDR=192.0.2.1 LOGIN=${user}`);
+    await client.say('EHLO client.test');
+    return await client.message({ to: ['a@ours.test', 'b@ours.test'] });
+  } finally {
+    client.end();
+  }
+}
+
+interface Round {
+  passed: number;
+  readonly replies: Map<string, number>;
+}
+
+async function runRound(user: string): Promise<Round> {
+  const round: Round = { passed: 0, replies: new Map() };
+  const startedAt = performance.now();
+  let further = FURTHER;
+  let killing: Promise<void> | null = null;
+  const killLeader = async (): Promise<void> => {
+    const leader = await cluster.leader();
+    await leader.kill();
+    console.log(`  ${leader.id}, the leader, was killed after ${round.passed} messages`);
+    await cluster.leader();
+    await leader.start();
+  };
+  const sender = async (first: number): Promise<void> => {
+    for (let turn = first; further > 0; turn += 1) {
+      if (performance.now() - startedAt > ROUND_MS) return;
+      const reply = await send(servers[turn % servers.length]!, user);
+      if (reply.startsWith('250')) round.passed += 1;
+      else if (round.passed >= LIMIT) further -= 1;
+      const kind = reply.replace(/<.*?>: |\d+ (?:second|minute|hour)s?|queued as .*|\r\n/g, '');
+      round.replies.set(kind, (round.replies.get(kind) ?? 0) + 1);
+      if (round.passed >= LIMIT / 3) killing ??= killLeader();
+    }
+  };
+  await Promise.all(Array.from({ length: Number(values.senders) }, (_, at) => sender(at)));
+  await killing;
+  return round;
+}
+
+let isRight = true;
+try {
+  for (let number = 1; number <= Number(values.rounds); number += 1) {
+    const { passed, replies } = await runRound(`user${number}`);
+    console.log(`Round ${number}: ${passed} messages passed`);
+    for (const [reply, count] of replies) console.log(`  ${String(count).padStart(5)}  ${reply}`);
+    isRight &&= passed === LIMIT;
+  }
+} finally {
+  await Promise.all([...servers.map((each) => each.stop()), ...policies.map((each) => each.end())]);
+  await cluster.stop();
+}
+console.log(isRight ? `Exactly ${LIMIT} passed in each round.` : 'THE LIMIT WAS NOT EXACT');
+process.exit(isRight ? 0 : 1);

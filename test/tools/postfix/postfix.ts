@@ -1,0 +1,103 @@
+// A Postfix of its own: configuration, queue and port are in a directory. It accepts mail for any
+// domain below ours.test and drops it. It needs root, as Postfix always does.
+
+import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
+import { once } from 'node:events';
+import { chmodSync, existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { freePort } from '../../harness/ports.js';
+import { temporaryDirectory } from '../../harness/temporary-directory.js';
+import { eventually } from '../../harness/waiting.js';
+
+const MASTER = '/usr/lib/postfix/sbin/master';
+
+/** Why there can be no Postfix here; null if there can. */
+export function whyNoPostfix(): string | null {
+  if (!existsSync(MASTER)) return 'needs Postfix';
+  return process.getuid?.() === 0 ? null : 'needs root';
+}
+
+/** Nothing here asks the DNS. */
+const MAIN = `compatibility_level = 3.6
+myhostname = mx.ours.test
+inet_interfaces = 127.0.0.1
+inet_protocols = ipv4
+mynetworks =
+mydestination =
+alias_maps =
+relay_domains = ours.test
+relay_transport = discard
+default_transport = discard
+disable_dns_lookups = yes
+smtpd_peername_lookup = no
+smtpd_authorized_xclient_hosts = 127.0.0.1
+smtpd_relay_restrictions = permit_sasl_authenticated, reject_unauth_destination
+`;
+
+const SERVICES = `cleanup unix n - n - 0 cleanup
+qmgr unix n - n 300 1 qmgr
+rewrite unix - - n - - trivial-rewrite
+bounce unix - - n - 0 bounce
+defer unix - - n - 0 bounce
+trace unix - - n - 0 bounce
+error unix - - n - - error
+retry unix - - n - - error
+discard unix - - n - - discard
+anvil unix - - n - 1 anvil
+proxymap unix - - n - - proxymap
+postlog unix-dgram n - n - 1 postlogd
+`;
+
+/** So it also ends when this process is killed. */
+const UNTIL_INPUT_ENDS = '"$0" -c "$1" -s & read -r _; kill $!; wait $!';
+
+export class Postfix {
+  readonly port: number;
+  readonly #directory: string;
+  readonly #shell: ChildProcess;
+
+  private constructor(directory: string, port: number) {
+    this.#directory = directory;
+    this.port = port;
+    const args = ['-c', UNTIL_INPUT_ENDS, MASTER, join(directory, 'etc')];
+    this.#shell = spawn('sh', args, { stdio: ['pipe', 'ignore', 'ignore'] });
+  }
+
+  /** `commands` change the configuration before. */
+  static async start(commands: readonly string[]): Promise<Postfix> {
+    const directory = temporaryDirectory();
+    // Its processes run as the user postfix.
+    chmodSync(directory, 0o755);
+    for (const name of ['etc', 'queue', 'data']) mkdirSync(join(directory, name));
+    spawnSync('chown', ['postfix', join(directory, 'data')]);
+    const port = await freePort();
+    const places = `queue_directory = ${directory}/queue
+data_directory = ${directory}/data
+maillog_file = ${directory}/log
+maillog_file_prefixes = ${directory}
+`;
+    writeFileSync(join(directory, 'etc/main.cf'), MAIN + places);
+    const smtp = `127.0.0.1:${port} inet n - n - - smtpd\n`;
+    writeFileSync(join(directory, 'etc/master.cf'), smtp + SERVICES);
+    const env = { ...process.env, MAIL_CONFIG: join(directory, 'etc') };
+    for (const command of [...commands, 'postfix check']) {
+      const { status, stderr } = spawnSync('sh', ['-c', command], { env, encoding: 'utf8' });
+      if (status !== 0) throw new Error(`${command}: ${stderr}`);
+    }
+    const postfix = new Postfix(directory, port);
+    await eventually('Postfix has started', () => /daemon started/.test(postfix.log));
+    return postfix;
+  }
+
+  get log(): string {
+    const file = join(this.#directory, 'log');
+    return existsSync(file) ? readFileSync(file, 'utf8') : '';
+  }
+
+  async stop(): Promise<void> {
+    const ended = once(this.#shell, 'exit');
+    this.#shell.stdin!.end();
+    await ended;
+    rmSync(this.#directory, { recursive: true });
+  }
+}

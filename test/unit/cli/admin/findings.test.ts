@@ -1,0 +1,156 @@
+// What doctor finds where a test cannot cause it: a machine without memory, two versions, damage.
+
+import { describe, expect, it } from 'vitest';
+import type { ClusterView, MemberView } from '../../../../src/cli/admin/cluster-view.js';
+import { findingsIn } from '../../../../src/cli/admin/findings.js';
+import { summary } from '../../../../src/cli/admin/status.js';
+
+function member(id: string, info: Readonly<Record<string, string | number>>): MemberView {
+  const fields = Object.entries(info).map(([name, value]) => [name, String(value)] as const);
+  const known = {
+    id,
+    role: 'voter',
+    address: `${id}:6379`,
+    isConnected: true,
+    isStopped: false,
+    lag: 0,
+    problem: '',
+  };
+  return { ...known, info: new Map(fields), clockAhead: 0, clockError: 1 };
+}
+
+/** What is found if the second of three members says this of itself. */
+function found(info: Readonly<Record<string, string | number>>): string[] {
+  const members = [member('a', {}), member('b', info), member('c', {})];
+  const view: ClusterView = { members, leader: 'a', term: 1, at: 0 };
+  return findingsIn(view).map(({ level, member: id, what }) => `${level} ${id}: ${what}`);
+}
+
+describe('findingsIn', () => {
+  it('finds nothing in a healthy cluster', () => {
+    expect(found({})).toEqual([]);
+  });
+
+  it.each([
+    [
+      { raft_quarantined: 1, raft_quarantine_reason: 'digest of entry 7' },
+      'problem b: its data differs from the others: digest of entry 7',
+    ],
+    [
+      { total_system_memory: 2 ** 30, used_memory_rss: 2 ** 30 * 0.95 },
+      'problem b: it uses 973 MB of the 1.0 GB of its machine',
+    ],
+    [
+      { helios_disk_free_bytes: 2 ** 20, aof_current_size: 2 ** 21 },
+      'warning b: its disk has 1.0 MB free, and log and snapshot have 2.0 MB',
+    ],
+    [{ rdb_last_bgsave_status: 'err' }, 'warning b: its last snapshot failed, so its log grows'],
+    [{ backup_last_status: 'err' }, 'warning b: its last backup failed'],
+    [{ tls_certificate_days_left: 3 }, 'warning b: its certificate expires in 3 days'],
+    [{ tls_certificate_days_left: -1 }, 'problem b: its certificate has expired'],
+    [{ raft_behind: 1 }, 'problem b: is behind, and refuses clients'],
+    [
+      { raft_state: 'Leader', raft_clocks_ahead_ms: -7_200_000 },
+      'warning b: the time by which keys expire is 2 h ahead of the clocks',
+    ],
+  ])('%j', (info, text) => {
+    // Two of them also leave no voter to spare.
+    expect(found(info)).toContain(text);
+  });
+
+  it('promises no failure that the others could not make up for', () => {
+    const [a, b] = [member('a', {}), member('b', {})];
+    const said = (c: MemberView): string[] => {
+      const view = { members: [a, b, c], leader: 'a', term: 1, at: 0 };
+      return [summary(view).replace(/^.*run: /, ''), ...findingsIn(view).map(({ what }) => what)];
+    };
+    expect(said(member('c', {}))).toEqual(['1 more can fail.']);
+    const stopped = { ...member('c', {}), info: null, isConnected: false, isStopped: true };
+    const risk = 'if one more voter fails, writes are refused';
+    expect(said(stopped)).toEqual(['none more can fail.', risk, 'was stopped']);
+    for (const weak of [
+      member('c', { raft_behind: 1 }),
+      member('c', { helios_disk_stalled: 1 }),
+      { ...member('c', {}), info: null, lag: 5_000 },
+    ]) {
+      expect(said(weak).slice(0, 2)).toEqual(['none more can fail.', expect.any(String)]);
+      expect(said(weak)).toContain(risk);
+    }
+  });
+
+  it('tells once that the data, which all members have, is at its limit', () => {
+    const full = {
+      maxmemory: 2 ** 20,
+      used_memory_dataset: 2 ** 20,
+      maxmemory_policy: 'noeviction',
+    };
+    const members = [member('a', full), member('b', full), member('c', full)];
+    const found = findingsIn({ members, leader: 'a', term: 1, at: 0 });
+    expect(found.map(({ what }) => what)).toEqual([
+      'the data has 1.0 MB; above maxmemory, 1.0 MB, writes are refused',
+    ]);
+  });
+
+  it.each([
+    [{ used_memory_dataset: 700 }, []],
+    [{ used_memory_dataset: 850 }, [/^warning .*hard memory limit/]],
+    [{ used_memory_dataset: 1000, memory_full: 1 }, [/^problem .*writes are refused/]],
+    [{ maxmemory: 2000 }, [/^warning .*maxmemory is .* but only/]],
+    [{ used_memory_dataset: 500, memory_capacity: 400 }, [/^problem b: .*its capacity/]],
+  ])('compares %o with the hard limit', (info, expected) => {
+    const findings = found({ memory_hard_limit: 1000, maxmemory_policy: 'noeviction', ...info });
+    expect(findings).toEqual(expected.map((text) => expect.stringMatching(text)));
+  });
+
+  it('names the command that takes in a node, at the cluster and at the node', () => {
+    const command = 'helios-cli addpeer d d:7000';
+    const asked = member('a', { raft_standing: 'admitted', raft_applicant0: 'id=d,addr=d:7000' });
+    const b = member('b', { ...Object.fromEntries(asked.info!) });
+    const silent = { ...member('a', {}), info: null, isConnected: false, problem: 'not known' };
+    const fields = { raft_standing: 'new', raft_refusal0: `id=a,reason=no member: ${command}` };
+    const whats = (...members: MemberView[]): string[] =>
+      findingsIn({ members, leader: '', term: 1, at: 0 }).map(({ what }) => what);
+    expect(whats(asked, b, member('c', {}))).toEqual([
+      `d asks to join. To take it in: ${command}`,
+      'no member leads',
+    ]);
+    expect(whats(silent, member('d', fields))).toEqual([
+      `does not let another node in: no member: ${command}`,
+    ]);
+  });
+
+  it('does not advise to recover where no cluster has formed yet', () => {
+    const silent = { ...member('a', {}), info: null, isConnected: false };
+    const members = [silent, { ...silent, id: 'b' }, member('c', { raft_standing: 'new' })];
+    const found = findingsIn({ members, leader: '', term: 0, at: 0 });
+    const missing = 'has not been heard of yet';
+    expect(found.map(({ what }) => what)).toEqual(['there is no cluster yet', missing, missing]);
+  });
+
+  it('advises to replace a lost member only while somebody leads', () => {
+    const silent = { ...member('c', {}), info: null, isConnected: false };
+    const members = [member('a', {}), member('b', {}), silent];
+    const advice = (leader: string): string | undefined =>
+      findingsIn({ members, leader, term: 1, at: 0 }).find((found) => found.member === 'c')?.advice;
+    expect(advice('a')).toContain('helios-cli replace c');
+    expect(advice('')).toMatch(/why it ended\.$/);
+  });
+
+  it('finds members of different versions', () => {
+    const versions = ['1.0', '1.1', '1.0'].map((version, i) =>
+      member(`node-${i}`, { helios_version: version }),
+    );
+    const view: ClusterView = { members: versions, leader: 'node-0', term: 1, at: 0 };
+    expect(findingsIn(view).map(({ what }) => what)).toEqual([
+      'members run 1.0 (node-0, node-2) and 1.1 (node-1)',
+    ]);
+  });
+
+  it('finds that nobody leads, and voters that are of no use', () => {
+    const members = ['a', 'b', 'c', 'd'].map((id) => member(id, {}));
+    const texts = (leader: string): string[] =>
+      findingsIn({ members, leader, term: 1, at: 0 }).map(({ what }) => what);
+    expect(texts('')).toEqual(['no member leads']);
+    expect(texts('a')).toEqual(['4 voters tolerate no more failures than 3']);
+  });
+});

@@ -1,0 +1,45 @@
+// What doctor says about mail that waits while the nodes that would deliver it have died.
+
+import { afterAll, beforeAll, expect, it } from 'vitest';
+import { mailFindings } from '../../../../src/cli/admin/mail-findings.js';
+import type { Session } from '../../../../src/cli/admin/session.js';
+import { JobQueue } from '../../../../src/client/jobs/jobs.js';
+import { SERVERS, type TestServer } from '../../client/jobs/test-store.js';
+
+const PREFIX = 'mail:';
+
+let server: TestServer;
+beforeAll(async () => {
+  server = await SERVERS[0]![1]();
+});
+afterAll(() => server.close());
+
+async function found(): Promise<string[]> {
+  const session = { store: async () => server.store } as unknown as Session;
+  return (await mailFindings(session, PREFIX)).map(({ what, advice }) => `${what}. ${advice}`);
+}
+
+/** `ms`: from now until it has failed. */
+async function node(id: string, ms: number, facts = {}): Promise<void> {
+  const record = `${Date.now() + ms} active start-1 ${JSON.stringify(facts)}`;
+  await server.store.command('hset', `${PREFIX}{cluster}:nodes`, id, record);
+}
+
+it('counts also what the last node had taken, and promises no help of others', async () => {
+  const queue = new JobQueue(server.store, 'q', { prefix: PREFIX });
+  for (let i = 0; i < 3; i++) await queue.enqueue({ payload: i });
+  await queue.lease({ max: 1, leaseMs: 60_000 });
+  // Whoever has taken it is no node, and delivers the others too.
+  expect(await found()).toEqual([]);
+  await node('a', -1000);
+  expect(await found()).toEqual([
+    expect.stringMatching(/^3 messages in the mail queue, and no SMTP node in service/),
+    expect.stringMatching(/^SMTP node a has failed/),
+  ]);
+  expect((await found())[1]).not.toContain('The others deliver its mail');
+  await node('b', 60_000);
+  expect(await found()).toEqual([expect.stringContaining('The others deliver its mail')]);
+  await node('b', 60_000, { problems: ['its certificate has expired'] });
+  expect((await found()).at(-1)).toMatch(/^SMTP node b: its certificate has expired\. Fix/);
+  queue.close();
+});

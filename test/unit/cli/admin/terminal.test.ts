@@ -1,0 +1,53 @@
+// What verbs of helios-cli print on a terminal, and in a pipe.
+
+import { expect, it } from 'vitest';
+import { type Terminal, terminalOn } from '../../../../src/cli/admin/terminal.js';
+
+/** Prints, and returns the bytes that arrive on standard output and standard error. */
+function printed(isTTY: boolean, print: (terminal: Terminal) => void): Buffer {
+  const all: Buffer[] = [];
+  const output = { isTTY, write: (bytes: string | Buffer) => all.push(Buffer.from(bytes)) };
+  print(terminalOn(output, output, {}));
+  return Buffer.concat(all);
+}
+
+const range = (from: number, to: number): number[] =>
+  Array.from({ length: to - from + 1 }, (_, at) => from + at);
+/** Other controls, marks of direction, and separators of lines. */
+const MORE = [...range(0x7f, 0x9f), ...range(0x2028, 0x202e), ...range(0x2066, 0x2069)].concat(
+  ...[0x61c, 0x200e, 0x200f],
+);
+const HIDDEN = new Map([
+  ...[...range(0, 8), ...range(11, 31)].map(
+    (code) => [code, `\\x${code.toString(16).padStart(2, '0')}`] as const,
+  ),
+  ...MORE.map((code) => [code, `\\u${code.toString(16).padStart(4, '0')}`] as const),
+]);
+
+it('a terminal shows what would control it, and a pipe gets it as it is', () => {
+  const around = (text: string): string => `a${text}b\tGrüße 👩‍👩‍👧 שלום\n`;
+  for (const [code, shown] of HIDDEN) {
+    const text = around(String.fromCharCode(code));
+    const line = text.slice(0, -1);
+    expect(printed(true, ({ out }) => out(line)).toString()).toBe(around(shown));
+    expect(printed(true, ({ error }) => error(line)).toString()).toBe(around(shown));
+    expect(printed(true, ({ write }) => write(Buffer.from(text))).toString()).toBe(around(shown));
+    expect(printed(false, ({ out }) => out(line)).toString()).toBe(text);
+  }
+});
+
+it('a line cannot contain another one, and JSON stays JSON', () => {
+  expect(printed(true, ({ out }) => out('a\nb')).toString()).toBe('a\\x0ab\n');
+  const data = { name: String.fromCharCode(...HIDDEN.keys()) };
+  const json = printed(true, ({ out }) => out(JSON.stringify(data))).toString();
+  expect(JSON.parse(json)).toEqual(data);
+});
+
+it('a message that comes in pieces is whole', () => {
+  const bytes = Buffer.from('Subject: Grüße\r\n\r\n\x1b[2Jtext\r\rend\r\n');
+  const inPieces = (terminal: Terminal): void => {
+    for (const byte of bytes) terminal.write(Buffer.from([byte]));
+  };
+  expect(printed(true, inPieces).toString()).toBe('Subject: Grüße\n\n\\x1b[2Jtext\\x0d\\x0dend\n');
+  expect(printed(false, inPieces)).toEqual(bytes);
+});

@@ -1,0 +1,124 @@
+// What operators do with a queue, on Helios and on redis-server.
+
+import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
+import { JsonText } from '../../../../src/client/jobs/json-text.js';
+import { moveJobs } from '../../../../src/client/jobs/move.js';
+import { JobQueue } from '../../../../src/client/jobs/queue.js';
+import { systemClock } from '../../../../src/platform/clock.js';
+import { SERVERS, type TestServer, type TestStore } from './test-store.js';
+
+const START = 1_800_000_000_000;
+
+describe.each(SERVERS)('an operator on %s', (_, start) => {
+  let server: TestServer;
+  let store: TestStore;
+  let queue: JobQueue;
+  let other: JobQueue;
+
+  beforeAll(async () => {
+    server = await start();
+    store = server.store;
+  });
+  afterAll(() => server.close());
+  beforeEach(async () => {
+    await store.redis.flushall();
+    await store.setTime(START);
+    [queue, other] = ['a', 'b'].map((name) => new JobQueue(store, name)) as [JobQueue, JobQueue];
+  });
+
+  const ids = async (from: JobQueue, place: 'ready' | 'delayed' | 'leased'): Promise<string[]> =>
+    (await from.admin.briefs(place)).map(({ id }) => id).sort();
+
+  it('sees jobs without their payloads, and those whose time has come as ready', async () => {
+    await queue.enqueue({ id: 'small', payload: { a: ',"headers":{' }, headers: { at: '1' } });
+    await queue.enqueue({ id: 'large', payload: `é${'x'.repeat(5_000)}`, priority: 1, group: 'g' });
+    await queue.enqueue({ id: 'later', payload: 3, delayMs: 500 });
+    const [small, large] = (await queue.admin.briefs('ready')).sort((a, b) => a.size - b.size);
+    expect(small).toMatchObject({ id: 'small', enqueuedAt: expect.any(Number) });
+    expect(large).toMatchObject({ id: 'large', start: expect.stringMatching(/^"éx{190,198}$/) });
+    expect(Date.now() - large!.enqueuedAt).toBeLessThan(60_000);
+    const [taken] = await queue.lease({ leaseMs: 400 });
+    expect(await ids(queue, 'leased')).toEqual(['small']);
+    await store.setTime(START + 1_000);
+    expect(taken!.id).toBe('small');
+    expect(await ids(queue, 'ready')).toEqual(['large', 'later', 'small']);
+    expect([await ids(queue, 'leased'), await ids(queue, 'delayed')]).toEqual([[], []]);
+    expect((await queue.admin.stats()).ready).toBe(3);
+  });
+
+  it('learns since when the oldest job waits, whatever its group and priority', async () => {
+    expect(await queue.admin.oldest()).toBeNull();
+    const at = async (time: number, more: object): Promise<void> => {
+      const clock = { now: () => time };
+      const producer = new JobQueue(store, 'a', { clock: { ...systemClock, ...clock } });
+      await producer.enqueue({ payload: 'x'.repeat(time === 1_000 ? 5_000 : 1), ...more });
+    };
+    await at(5_000, { priority: 9, group: 'g' });
+    await at(1_000, { priority: 0, group: 'h' });
+    await at(3_000, { priority: 9, group: 'h' });
+    expect(await queue.admin.oldest()).toBe(1_000);
+  });
+
+  it('moves jobs to another queue as they are, but none that somebody works on', async () => {
+    const payload = new JsonText('12345678901234567890');
+    await queue.enqueue({ id: 'one', payload, headers: { a: 'b' }, priority: 7, attempts: 5 });
+    await queue.parts.put('parts', 0, Buffer.from([1, 2]), 60_000);
+    await queue.enqueue({ id: 'parts', payload: 1, parts: 1, delayMs: 60_000 });
+    await queue.enqueue({ id: 'leased', payload: 1, priority: 9 });
+    await queue.lease();
+    const all = ['one', 'parts', 'leased', 'missing'];
+    expect(await moveJobs(queue, other, all)).toEqual([true, true, false, false]);
+    expect((await queue.admin.stats()).leased).toBe(1);
+    expect(await queue.admin.get('one')).toBeNull();
+    const [job] = await other.lease();
+    expect(job).toMatchObject({
+      ...{ id: 'one', payloadText: payload.text, headers: { a: 'b' }, priority: 7, attempts: 5 },
+    });
+    expect(await other.admin.get('parts')).toMatchObject({ place: 'delayed', at: START + 60_000 });
+    expect(await other.parts.get('parts', 0)).toEqual(Buffer.from([1, 2]));
+  });
+
+  it('keeps what the other queue does not take', async () => {
+    await other.admin.limit('enqueue', { rate: { capacity: 1, perSecond: 0.001 } });
+    for (const id of ['1', '2']) await queue.enqueue({ id, payload: id });
+    await expect(moveJobs(queue, other, ['1', '2'])).rejects.toThrow('1 job stays in a');
+    const [left, moved] = [await queue.admin.stats(), await other.admin.stats()];
+    expect([left.ready, left.held, moved.ready]).toEqual([1, 0, 1]);
+  });
+
+  it('changes all jobs of a place, also more than fit into a step', async () => {
+    const jobs = Array.from({ length: 1_200 }, (_, at) => ({ payload: at, delayMs: 60_000 }));
+    await Promise.all(jobs.map((job) => queue.enqueue(job)));
+    expect(await queue.admin.eachIn('delayed', (some) => queue.admin.runNow(some))).toBe(1_200);
+    expect((await queue.admin.stats()).ready).toBe(1_200);
+  });
+
+  it('deletes a queue, which is listed again with its next job', async () => {
+    const listed = (): Promise<unknown> => store.redis.smembers('helios:jobs:queues');
+    await queue.enqueue({ payload: 'x'.repeat(5_000) });
+    await queue.enqueue({ payload: 1, delayMs: 1_000 });
+    await queue.admin.pause();
+    expect(await queue.delete({ onlyEmpty: true })).toBe(false);
+    expect(await listed()).toEqual(['a']);
+    expect(await queue.delete()).toBe(true);
+    expect(await listed()).toEqual([]);
+    const keys = await store.redis.keys('helios:jobs:*');
+    expect(keys.filter((key) => !key.includes(':step:'))).toEqual([]);
+    await queue.enqueue({ payload: 1 });
+    expect(await listed()).toEqual(['a']);
+    expect(await queue.lease()).toHaveLength(1);
+  });
+
+  it('sees who works on a queue', async () => {
+    const presence = queue.presence('worker "1"');
+    presence.took('job-1', 60_000);
+    presence.took('job-2', 60_000);
+    await expect
+      .poll(() => queue.admin.workers())
+      .toEqual([{ name: 'worker "1"', jobs: ['job-1', 'job-2'] }]);
+    await store.setTime(START + 60_000);
+    expect(await queue.admin.workers()).toEqual([]);
+    presence.close();
+    await expect.poll(() => store.redis.keys('*workers')).toEqual([]);
+  });
+});

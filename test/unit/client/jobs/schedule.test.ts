@@ -1,0 +1,123 @@
+// Repeated jobs and the helpers for tests: a store in memory, and a clock that the test moves.
+
+import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import type { JobQueue as AnyQueue } from '../../../../src/client/jobs/queue.js';
+import { JobQueue } from '../../../../src/client/jobs/queue.js';
+import { JobSchedule, type ScheduleOptions } from '../../../../src/client/jobs/schedule.js';
+import { JobWorker } from '../../../../src/client/jobs/worker.js';
+import { cronTimes, isoOf } from '../../../../src/platform/calendar.js';
+import { MemoryJobStore } from '../../../../src/testing/memory-store.js';
+import { TestClock } from '../../../../src/testing/test-clock.js';
+
+const MINUTE = 60_000;
+const HOUR = 60 * MINUTE;
+const DAY = 24 * HOUR;
+
+/** A day before the clocks of Berlin skip the hour from two to three. */
+const START = Date.UTC(2026, 2, 28);
+
+describe('schedules', () => {
+  let clock: TestClock;
+  let queue: AnyQueue;
+  const running: JobSchedule[] = [];
+
+  beforeEach(() => {
+    clock = new TestClock(START);
+    queue = new JobQueue(new MemoryJobStore(clock), 'q');
+  });
+  afterEach(() => {
+    for (const schedule of running.splice(0)) schedule.stop();
+  });
+
+  const repeat = (options: Partial<ScheduleOptions>): JobSchedule => {
+    const schedule = new JobSchedule(queue, 'report', options, (at) => ({ payload: at }));
+    running.push(schedule);
+    return schedule;
+  };
+  /** The times of the jobs that were added, without the day. */
+  const added = async (): Promise<string[]> => {
+    const jobs = await queue.lease({ max: 1_000 });
+    await Promise.all(jobs.map((job) => queue.ack(job)));
+    return jobs.map(({ payload }) => isoOf(payload as number).slice(8, 16));
+  };
+
+  it('add one job for each time, however many processes have them', async () => {
+    for (let process = 0; process < 3; process++) repeat({ everyMs: 20 * MINUTE });
+    await clock.advance(HOUR);
+    expect(await added()).toEqual(['28T00:20', '28T00:40', '28T01:00']);
+  });
+
+  it('know time zones and daylight saving time', async () => {
+    repeat({ cron: '30 2 * * *', timeZone: 'Europe/Berlin' });
+    await clock.advance(3 * DAY);
+    // Half past two is missing on the 29th: the job comes at three.
+    expect(await added()).toEqual(['28T01:30', '29T01:00', '30T00:30']);
+    const autumn = cronTimes('30 2 * * *', 'Europe/Berlin');
+    const first = autumn.next(Date.UTC(2026, 9, 24, 12))!;
+    expect([first, autumn.next(first)!].map(isoOf)).toEqual([
+      '2026-10-25T00:30:00.000Z',
+      '2026-10-26T01:30:00.000Z',
+    ]);
+  });
+
+  it.each([
+    ['latest', ['28T04:00', '28T05:00']],
+    ['all', ['28T02:00', '28T03:00', '28T04:00', '28T05:00']],
+    ['skip', ['28T05:00']],
+  ] as const)('treat times that nobody has seen as told: %s', async (missed, expected) => {
+    repeat({ cron: '0 * * * *', missed });
+    await clock.advance(HOUR + 1);
+    expect(await added()).toEqual(['28T01:00']);
+    running[0]!.stop();
+    await clock.advance(3 * HOUR + 2 * MINUTE);
+    repeat({ cron: '0 * * * *', missed });
+    await clock.advance(HOUR);
+    expect(await added()).toEqual(expected);
+  });
+
+  it('add no time twice when the clock goes back, and go on after one that was far ahead', async () => {
+    repeat({ everyMs: HOUR });
+    await clock.advance(HOUR);
+    expect(await queue.slots.take('report', START + HOUR, START + 400 * DAY)).toBe(true);
+    await clock.advance(2 * HOUR);
+    expect(await added()).toEqual(['28T01:00', '28T03:00']);
+    expect(await queue.slots.take('report', START + HOUR, START + 2 * HOUR)).toBe(false);
+  });
+
+  it.each([
+    [{}, 'a schedule has either cron or everyMs'],
+    [{ cron: '61 * * * *' }, 'cron "61 * * * *": '],
+    [{ cron: '* * * * *', timeZone: 'Europe/Berln' }, '"Europe/Berln" is no time zone'],
+    [{ everyMs: 5 }, 'everyMs is 5; expected a number from 100 on'],
+  ])('refuse %j', (options, message) => {
+    expect(() => repeat(options)).toThrow(message);
+  });
+});
+
+it('a test moves the time of a queue and its workers', async () => {
+  const clock = new TestClock();
+  const store = new MemoryJobStore(clock);
+  const queue = new JobQueue<string, string>(store, 'q');
+  const tries: number[] = [];
+  const begin = clock.now();
+  const worker = new JobWorker(
+    queue,
+    ({ payload, tries: failed }) => {
+      tries.push(Math.round((clock.now() - begin) / 1_000));
+      if (failed < 2) throw new Error('not yet');
+      return `${payload}!`;
+    },
+    { onError: () => undefined },
+  );
+  const id = await queue.enqueue({ payload: 'done', delayMs: HOUR, keepResult: true });
+  const result = queue.result(id, { waitMs: 2 * HOUR });
+  await clock.advance(HOUR - 1);
+  expect(tries).toEqual([]);
+  await clock.advance(MINUTE);
+  expect(await result).toBe('done!');
+  expect(tries).toEqual([3_600, 3_601, 3_603]);
+  const stopped = worker.stop();
+  await clock.advance(0);
+  await stopped;
+  queue.close();
+});

@@ -1,0 +1,59 @@
+// Which role may call which route. The table is in docs/http-api.md (vitest -u writes it), and each
+// of its cells is tried.
+
+import { readFile } from 'node:fs/promises';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { mayRun, ROLES, type Role, RULES } from '../../../../src/gateway/access/roles.js';
+import type { Route } from '../../../../src/gateway/route.js';
+import { allRoutes } from '../../../../src/gateway/routes/all-routes.js';
+import { type Headers, startGateway, type TestGateway } from '../test-gateway.js';
+
+let gateway: TestGateway;
+const logins = {} as Record<Role, Headers>;
+beforeAll(async () => {
+  gateway = await startGateway();
+  for (const role of ROLES) logins[role] = gateway.user(role, ...RULES[role]);
+  gateway.group.machine.users.set('default', ['resetpass'], Date.now());
+});
+afterAll(() => gateway.close());
+
+function isFor({ permission }: Route, role: Role): boolean {
+  const user = gateway.server.access.users.find(role)!;
+  const isForAll = permission === 'public' || permission === 'login';
+  return isForAll || mayRun(gateway.server, user, permission);
+}
+
+/** Without input, so that routes that need some do nothing. */
+async function statusOf({ method, path }: Route, headers: Headers): Promise<number> {
+  const leave = new AbortController();
+  const url = gateway.url + path.replace(/\{\w+\}/g, 'none');
+  const { status } = await fetch(url, { method, headers, signal: leave.signal });
+  leave.abort();
+  return status;
+}
+
+describe('the routes', () => {
+  it('are in the table of docs/http-api.md', async () => {
+    const file = 'docs/http-api.md';
+    const text = await readFile(file, 'utf8');
+    const rows = allRoutes.map((route) => {
+      const { method, path, summary, permission } = route;
+      const marks = ROLES.map((role) => (isFor(route, role) ? 'yes' : ''));
+      const all = permission === 'public' ? 'yes' : '';
+      return `| \`${method} ${path}\` | ${summary} | ${[...marks, all].join(' | ')} |`;
+    });
+    const head = ['| route | what it does | admin | user | readonly | without login |'];
+    const table = [...head, '|---|---|---|---|---|---|', ...rows].join('\n');
+    const next = text.replace(/\| route \|[\s\S]*?\n(?!\|)/, () => `${table}\n`);
+    await expect(next).toMatchFileSnapshot(`../../../${file}`);
+  });
+
+  it.each(allRoutes)('$method $path is for the roles in the table', async (route) => {
+    for (const role of ROLES) {
+      const status = await statusOf(route, logins[role]);
+      expect([role, status === 403]).toEqual([role, !isFor(route, role)]);
+    }
+    const isPublic = route.permission === 'public';
+    expect((await statusOf(route, {})) === 401).toBe(!isPublic);
+  });
+});

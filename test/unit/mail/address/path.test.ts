@@ -1,0 +1,45 @@
+// Addresses as devices and scripts write them.
+
+import { expect, it } from 'vitest';
+import { readPath } from '../../../../src/mail/address/path.js';
+
+it.each([
+  ['<a@example.org>', 'a@example.org'],
+  [' <a@example.org>  ', 'a@example.org'],
+  ['<>', ''],
+  ['<ilo-web01.@host>', 'ilo-web01.@host'],
+  ['<a..b@example.org>', 'a..b@example.org'],
+  ['<.a@example.org>', '.a@example.org'],
+  ['<x@my_host>', 'x@my_host'],
+  ['<root>', 'root'],
+  ['<a@example.>', 'a@example'],
+  ['a@example.org', 'a@example.org'],
+  ['root', 'root'],
+  ['< a@example.org >', 'a@example.org'],
+  ['<<a@example.org>>', 'a@example.org'],
+  ['<@relay.test,@other.test:a@example.org>', 'a@example.org'],
+  ['<"a b@c>"@example.org>', '"a b@c>"@example.org'],
+  ['<a@[192.0.2.1]>', 'a@[192.0.2.1]'],
+  ['<a@[IPv6:2001:db8::1]>', 'a@[IPv6:2001:db8::1]'],
+  ['<a@bücher.test>', 'a@bücher.test'],
+  ['<a@xn--bcher-kva.test>', 'a@bücher.test'],
+])('%s is %s', (text, address) => {
+  expect(readPath(text)).toEqual({ address, rest: '' });
+  expect(readPath(`${text} SIZE=10  BODY=8BITMIME`)).toEqual({
+    address,
+    rest: 'SIZE=10  BODY=8BITMIME',
+  });
+});
+
+it.each([
+  ...['', '<', '<a@example.org', '<a b@example.org>', '<a@example.org>x', '<a@>', '<@example.org>'],
+  ...['<a@b@c>', '<a@.example.org>', '<a@b..c>', '<a@b c>', '<a@[300.1.1.1]>', '<a@[::1]>'],
+  ...['<a\u0000@b>', '<a\u200b@b>', '<a@b/c>', `<${'a'.repeat(250)}@b.test>`],
+])('%j is no address', (text) => {
+  expect(readPath(text)).toBeNull();
+});
+
+it('takes no longer for a line of quotes', () => {
+  // A pattern that tried all ways to pair them would not end.
+  expect(readPath(`<${'"a\\"'.repeat(4_000)}`)).toBeNull();
+});

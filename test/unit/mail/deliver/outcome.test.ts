@@ -1,0 +1,73 @@
+// What follows from the result of an attempt, until a message has left the queue.
+
+import { expect, it } from 'vitest';
+import { type Outcome, outcomeOf } from '../../../../src/mail/deliver/outcome.js';
+import type { MessageFacts } from '../../../../src/mail/queue/queue.js';
+import { deathsBefore } from '../../../../src/mail/queue/retry.js';
+import { mailConfigOf } from '../../../harness/settings.js';
+
+const MINUTE = 60_000;
+
+/** The outcomes of all attempts for `count` recipients, of whom a server takes `taken` each time. */
+function outcomesOf(yaml: string, count: number, taken: (attempt: number) => number): Outcome[] {
+  const settings = mailConfigOf(yaml);
+  const outcomes: Outcome[] = [];
+  let to = Array.from({ length: count }, (_, at) => `${at}@x.test`);
+  let facts: MessageFacts = {
+    envelope: { from: 'a@x.test', to, eightBit: false, smtpUtf8: false },
+    ...{ sizeBytes: 1, receivedAt: 0, node: 'n', clientIp: '::1', helo: 'h', user: '' },
+  };
+  let now = 0;
+  for (let number = 1; to.length > 0; number += 1) {
+    const accepted = to.slice(0, taken(number));
+    const refused = to
+      .slice(accepted.length)
+      .map((one) => ({ to: one, code: 452, reason: 'full' }));
+    const message = { id: 'm', facts, attempt: number, failures: [] };
+    const result = { accepted, refused, reply: '', notifies: false };
+    const outcome = outcomeOf(
+      settings,
+      message,
+      { number, startedAt: now, now },
+      result,
+      () => 0.5,
+    );
+    outcomes.push(outcome);
+    now += outcome.delayMs;
+    to = outcome.deferred.map((one) => one.to);
+    facts = { ...facts, progress: outcome.progress };
+  }
+  return outcomes;
+}
+
+it('a server that takes five recipients at a time gets all of them', () => {
+  const outcomes = outcomesOf('', 100, () => 5);
+  expect(outcomes.flatMap(({ failed }) => failed)).toEqual([]);
+  expect(outcomes).toHaveLength(20);
+});
+
+it('the schedule begins again when there is progress, and only then', () => {
+  const yaml = 'queue: { retry_schedule: [1m, 2m, 3m] }';
+  const outcomes = outcomesOf(yaml, 2, (attempt) => (attempt === 3 ? 1 : 0));
+  const delays = outcomes.map(({ delayMs }) => delayMs / MINUTE);
+  expect(delays).toEqual([1, 2, 1, 2, 3, 0]);
+  expect(outcomes.at(-1)?.failed).toMatchObject([{ to: '1@x.test' }]);
+});
+
+it('mail is tried each hour for five days (RFC 5321 section 4.5.4.1) unless the schedule ends', () => {
+  const outcomes = outcomesOf('', 1, () => 0);
+  const delays = outcomes.map(({ delayMs }) => delayMs / MINUTE);
+  expect(delays.slice(0, 6)).toEqual([1, 5, 15, 30, 60, 60]);
+  expect(Math.max(...delays)).toBe(60);
+  expect(delays.reduce((sum, delay) => sum + delay)).toBe(5 * 24 * 60);
+  expect(outcomes.at(-1)?.reason).toBe('too old for another attempt: full');
+  // Nodes of 9769456 return mail for which 11 attempts count.
+  const counting = outcomes.map(({ progress }, at) => at + 2 - progress.early);
+  expect(Math.max(...counting)).toBeLessThan(11);
+});
+
+it('a message that nodes of 9769456 have tried often is not taken for one that ends workers', () => {
+  expect(deathsBefore(12, { dueAt: 0, early: 0 })).toBe(0);
+  expect(deathsBefore(12, { dueAt: 0, early: 0, attempt: 9 })).toBe(2);
+  expect(deathsBefore(3, undefined)).toBe(2);
+});

@@ -1,0 +1,85 @@
+// What rspamd may ask for, and what becomes of the header.
+
+import { describe, expect, it } from 'vitest';
+import { changeHeader } from '../../../../src/mail/filter/header-changes.js';
+import { verdictOf } from '../../../../src/mail/filter/verdict.js';
+
+const TEXT =
+  'A: 1\r\nSubject: hi\r\n there\r\nX-Old: 1\r\nx-old : 2\r\nX-OLD: 3\r\n\r\nSubject: body\r\n';
+
+/** The message after the reply of rspamd. */
+function changedBy(reply: object, text = TEXT): string {
+  const { changes } = verdictOf(JSON.stringify({ score: 1.5, ...reply }));
+  return changeHeader(Buffer.from(text), changes).toString();
+}
+
+describe('a header', () => {
+  it.each([
+    [{ 'X-Old': 0 }, []],
+    [{ 'x-old': 1 }, ['x-old : 2', 'X-OLD: 3']],
+    [{ 'X-Old': 3 }, ['X-Old: 1', 'x-old : 2']],
+    [{ 'X-Old': -1 }, ['X-Old: 1', 'x-old : 2']],
+    [{ 'X-Old': 4, Subj: 0 }, ['X-Old: 1', 'x-old : 2', 'X-OLD: 3']],
+  ])('loses %j', (names, left) => {
+    const text = changedBy({ action: 'no action', milter: { remove_headers: names } });
+    const lines = ['A: 1', 'Subject: hi', ' there', ...left, '', 'Subject: body', ''];
+    expect(text).toBe(lines.join('\r\n'));
+  });
+
+  it('gets fields at their places, none of which can end it', () => {
+    const milter = {
+      add_headers: {
+        Top: { value: 'a;\n\tb', order: 0 },
+        Second: { value: '\u00e4', index: 1 },
+        End: 'x\r\n\r\nBcc: eve@far.test',
+        Twice: ['1', { value: '2' }],
+        'No name\r\nX': 'x',
+      },
+    };
+    const lines = changedBy({ action: 'no action', milter }).split('\r\n');
+    expect(lines.slice(0, 4)).toEqual(['Top: a;', '\tb', 'Second: \u00e4', 'A: 1']);
+    const end = ['X-OLD: 3', 'End: x', '\tBcc: eve@far.test', 'Twice: 1', 'Twice: 2', ''];
+    expect(lines.slice(8, 14)).toEqual(end);
+  });
+
+  it('marks spam', () => {
+    const forged = `X-Spam: No\r\n${TEXT}`;
+    const marked = changedBy({ action: 'add header' }, forged);
+    expect(marked).toMatch(/^A: 1\r\n[\s\S]*\r\nX-Spam: Yes\r\n\r\nSubject: body/);
+    const named = { action: 'add header', milter: { spam_header: { 'X-Mark': 'spam' } } };
+    expect(changedBy(named)).toContain('\r\nX-Mark: spam\r\n\r\n');
+    const subject = { action: 'rewrite subject', subject: '[SPAM] hi' };
+    expect(changedBy(subject)).toMatch(/^A: 1\r\nSubject: \[SPAM\] hi\r\nX-Old: 1\r\n/);
+    expect(changedBy(subject, 'A: 1\r\n\r\n')).toBe('A: 1\r\nSubject: [SPAM] hi\r\n\r\n');
+  });
+
+  it('that goes on in the next part keeps its last field', () => {
+    const reply = {
+      action: 'no action',
+      milter: { remove_headers: { B: 0 }, add_headers: { C: 'x' } },
+    };
+    expect(changedBy(reply, 'B: 1\r\nA: 1\r\nB: begi')).toBe('A: 1\r\nC: x\r\nB: begi');
+  });
+});
+
+describe('an action', () => {
+  const of = (reply: object): unknown => {
+    const { refusal, isDropped } = verdictOf(JSON.stringify(reply));
+    return isDropped ? 'dropped' : refusal && `${refusal.responseCode} ${refusal.message}`;
+  };
+
+  it.each([
+    [{ action: 'reject' }, '554 5.7.1 Spam message rejected'],
+    [{ action: 'reject', messages: { smtp_message: 'No\r\n250 ok' } }, '554 5.7.1 No 250 ok'],
+    [{ action: 'soft reject' }, '451 4.7.1 Try again later'],
+    [{ action: 'greylist' }, null],
+    [{ action: 'no action' }, null],
+    [{ action: 'discard' }, 'dropped'],
+    [{ action: 'reject', milter: { reject: 'discard' } }, 'dropped'],
+    [{ action: 'reject', milter: { no_action: true } }, null],
+  ])('%j', (reply, result) => expect(of(reply)).toBe(result));
+
+  it.each(['', '{}', '[]', '{"action":1}'])('is in no reply like %j', (text) => {
+    expect(() => verdictOf(text)).toThrow();
+  });
+});

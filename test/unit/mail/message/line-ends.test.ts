@@ -1,0 +1,49 @@
+// The ends of lines of messages, in chunks that end anywhere.
+
+import { describe, expect, it } from 'vitest';
+import { LineEnds } from '../../../../src/mail/message/line-ends.js';
+
+const LONG = 'x'.repeat(100_000);
+
+/** The text that comes out, or why it is refused. */
+function pass(text: string, chunkBytes: number, isStrict: boolean): string {
+  const ends = new LineEnds(isStrict);
+  const bytes = Buffer.from(text);
+  const passed: Buffer[] = [];
+  try {
+    for (let at = 0; at < bytes.length; at += chunkBytes) {
+      passed.push(ends.add(bytes.subarray(at, at + chunkBytes)));
+    }
+    return Buffer.concat([...passed, ends.end()]).toString();
+  } catch (error) {
+    return String((error as Error).message);
+  }
+}
+
+describe.each([1, 2, 3, 100, 1 << 20])('in chunks of %d', (chunkBytes) => {
+  it.each(['a: b\r\n\r\n\r\ntext é\r\n', 'no end', `${LONG}\r\n${LONG}\r\n`])(
+    'a correct text passes unchanged (%#)',
+    (text) => {
+      if (text.length > 100 && chunkBytes < 100) return;
+      expect(pass(text, chunkBytes, true)).toBe(text);
+      expect(pass(text, chunkBytes, false)).toBe(text);
+    },
+  );
+
+  it.each([
+    ['a\n', 'LF without CR', 'a\r\n'],
+    ['a\r\n\nb\r\n', 'LF without CR', 'a\r\n\r\nb\r\n'],
+    ['\n.\r\n', 'LF without CR', '\r\n.\r\n'],
+    ['a\rb\r\n', 'CR without LF', 'a b\r\n'],
+    ['a\r\r\n', 'CR without LF', 'a \r\n'],
+    ['\r.\r\n', 'CR without LF', ' .\r\n'],
+    ['a\r', 'CR without LF', 'a '],
+  ])('%j is refused to strangers, and mended for others', (text, reason, mended) => {
+    expect(pass(text, chunkBytes, true)).toContain(reason);
+    expect(pass(text, chunkBytes, false)).toBe(mended);
+  });
+
+  it('a NUL byte is refused', () => {
+    expect(pass('a\0b\r\n', chunkBytes, false)).toContain('NUL');
+  });
+});

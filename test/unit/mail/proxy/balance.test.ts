@@ -1,0 +1,65 @@
+// Which node a client gets.
+
+import { describe, expect, it } from 'vitest';
+import { type Balance, type Candidate, pick } from '../../../../src/mail/proxy/balance.js';
+
+type Node = { -readonly [K in keyof Candidate]: Candidate[K] };
+
+function nodesOf(weights: Readonly<Record<string, number>>): Node[] {
+  const usual = { region: '', sessions: 0, load: 0, credit: 0 };
+  return Object.entries(weights).map(([id, weight]) => ({ ...usual, id, weight }));
+}
+
+function turns(how: Balance, nodes: readonly Node[], count: number): string {
+  const ids = Array.from({ length: count }, () => {
+    const node = pick(how, nodes, '');
+    if (node !== null) node.sessions += 1;
+    return node?.id;
+  });
+  return ids.join('');
+}
+
+describe('balancing', () => {
+  it('Z16: weights of 3, 1 and 2 give exactly 3, 1 and 2 of 6 turns, evenly spread', () => {
+    const nodes = nodesOf({ a: 3, b: 1, c: 2 });
+    expect(turns('round-robin', nodes, 12)).toBe('acabcaacabca');
+  });
+
+  it('prefers the node with the fewest sessions for its weight', () => {
+    const nodes = nodesOf({ a: 1, b: 1, c: 2 });
+    nodes[0]!.sessions = 3;
+    expect(turns('least-connections', nodes, 9)).not.toContain('a');
+    expect(nodes.map(({ sessions }) => sessions)).toEqual([3, 3, 6]);
+  });
+
+  it('Z14: a client keeps its node, and only those of a lost node get others', () => {
+    const nodes = nodesOf({ a: 1, b: 1, c: 2 });
+    const clients = Array.from({ length: 4_000 }, (_, at) => `10.0.${at >> 8}.${at & 255}`);
+    const map = (among: readonly Node[]) =>
+      clients.map((client) => pick('client-address', among, client)?.id);
+    const before = map(nodes);
+    expect(map([...nodes].reverse())).toEqual(before);
+    const after = map(nodes.filter(({ id }) => id !== 'b'));
+    expect(after).not.toContain('b');
+    expect(after.filter((id, at) => id !== before[at])).toHaveLength(
+      before.filter((id) => id === 'b').length,
+    );
+    for (const { id, weight } of nodes) {
+      const share = before.filter((each) => each === id).length / clients.length;
+      expect(Math.abs(share - weight / 4)).toBeLessThan(0.05);
+    }
+  });
+
+  it('gives more clients to nodes that are less busy', () => {
+    const nodes = nodesOf({ a: 1, b: 1 });
+    nodes[0]!.load = 0.8;
+    expect(turns('resources', nodes, 13).replaceAll('b', '')).toHaveLength(3 - 1);
+    nodes[0]!.load = 1;
+    expect(turns('resources', nodes, 100)).toContain('a');
+  });
+
+  it('has nobody to choose when there is no node', () => {
+    expect(pick('round-robin', [], '')).toBeNull();
+    expect(pick('least-connections', [], '')).toBeNull();
+  });
+});

@@ -1,0 +1,123 @@
+// Which nodes get sessions after they were down, or have lost some.
+
+import { beforeEach, expect, it } from 'vitest';
+import type { NodeLink } from '../../../../src/mail/proxy/node-link.js';
+import { type NodeFacts, NodePool } from '../../../../src/mail/proxy/node-pool.js';
+import { type Clock, systemClock } from '../../../../src/platform/clock.js';
+
+let now = 0;
+const clock: Clock = { ...systemClock, monotonic: () => now };
+const NOBODY = new Set<never>();
+
+beforeEach(() => {
+  now = 0;
+});
+
+function facts(id: string, more: Partial<NodeFacts> = {}): NodeFacts {
+  const usual = { host: '', port: 1, region: '', weight: 1, load: 0, start: '1', isLeaving: false };
+  return { ...usual, id, ...more };
+}
+
+function poolOf(nodes: readonly NodeFacts[], options = {}): NodePool {
+  const pool = new NodePool({
+    ...{ balance: 'round-robin', chooser: null, region: '', fall: 3, rise: 2 },
+    ...{ slowStartMs: 10_000, clock, onChange: () => undefined, ...options },
+  });
+  pool.update(nodes);
+  return pool;
+}
+
+function turns(pool: NodePool, count: number): string {
+  return Array.from({ length: count }, () => pool.choose('', NOBODY)?.id ?? '-').join('');
+}
+
+it('gives a node that has come back few sessions at first', () => {
+  const pool = poolOf([facts('a'), facts('b')]);
+  now = 60_000;
+  pool.update([facts('a'), facts('b', { start: '2' })]);
+  expect(turns(pool, 11).replaceAll('a', '')).toHaveLength(1);
+  now += 10_000;
+  expect(turns(pool, 10).replaceAll('a', '')).toHaveLength(5);
+});
+
+it('Z11: a node is down after 3 failures in succession, and up after 2 successes', () => {
+  const pool = poolOf([facts('a')]);
+  const [a] = pool.nodes;
+  const report = (...results: readonly boolean[]): boolean => {
+    for (const succeeded of results) pool.report(a!, succeeded);
+    return a!.isUp;
+  };
+  expect(report(false, false, true, false, false)).toBe(true);
+  expect(report(false)).toBe(false);
+  expect(turns(pool, 1)).toBe('-');
+  expect(report(true, false, true)).toBe(false);
+  expect(report(true)).toBe(true);
+});
+
+it('leaves a node that is slow its sessions, and takes them from one that is silent', () => {
+  const pool = poolOf([facts('slow'), facts('silent')]);
+  const [slow, silent] = pool.nodes;
+  const lost: string[] = [];
+  for (const node of [slow!, silent!]) {
+    const link = { fail: () => lost.push(node.id) } as unknown as NodeLink;
+    node.links.add(link);
+    node.isHeard = true;
+    for (let failure = 0; failure < 3; failure += 1) {
+      pool.checked(node, false);
+      node.isHeard = node === slow;
+    }
+  }
+  expect([slow!.isUp, silent!.isUp, lost]).toEqual([false, false, ['silent']]);
+});
+
+it('begins no more than 50 sessions at a node at the same time', async () => {
+  const pool = poolOf([facts('a')]);
+  const [a] = pool.nodes;
+  let finish = (): void => {};
+  const opening = new Promise<void>((resolve) => {
+    finish = resolve;
+  });
+  const all = Array.from({ length: 50 }, () => pool.begin(a!, () => opening));
+  expect(turns(pool, 1)).toBe('-');
+  finish();
+  await Promise.all(all);
+  expect(turns(pool, 1)).toBe('a');
+});
+
+it('gives no sessions to a node that loses them, then one to try', () => {
+  const pool = poolOf([facts('a'), facts('b')]);
+  const [a, b] = pool.nodes;
+  for (let lost = 0; lost < 3; lost += 1) {
+    expect(turns(pool, 2)).toBe('ab');
+    pool.lose(a!);
+  }
+  expect(turns(pool, 2)).toBe('bb');
+  now += 30_000;
+  expect(turns(pool, 2)).toContain('a');
+  pool.lose(a!);
+  expect(turns(pool, 2)).toBe('bb');
+  now += 30_000;
+  pool.keep(a!);
+  pool.lose(a!);
+  expect(turns(pool, 2)).toContain('a');
+  for (const node of [a!, a!, b!, b!, b!]) pool.lose(node);
+  expect(turns(pool, 4).replaceAll('a', '')).toBe('bb');
+});
+
+it('Z18: prefers nodes of its region, and takes others when those are gone', () => {
+  const near = facts('a', { region: 'eu' });
+  const pool = poolOf([near, facts('b', { region: 'us' })], { region: 'eu' });
+  expect(turns(pool, 3)).toBe('aaa');
+  pool.update([{ ...near, isLeaving: true }, facts('b', { region: 'us' })]);
+  expect(turns(pool, 3)).toBe('bbb');
+  expect(pool.nodes.map((node) => pool.isFar(node))).toEqual([false, true]);
+});
+
+it("lets the operator's function choose, or the usual way if it names no node", () => {
+  const chooser = (nodes: readonly { id: string }[], client: string): unknown =>
+    client === '' ? nodes.at(-1)?.id : 'none';
+  const pool = poolOf([facts('a'), facts('b'), facts('c')], { chooser });
+  expect(turns(pool, 3)).toBe('ccc');
+  expect(pool.choose('192.0.2.1', NOBODY)?.id).toBe('a');
+  expect(pool.choose('', NOBODY, 'b')?.id).toBe('b');
+});

@@ -1,0 +1,35 @@
+// What a node notes about a message while it comes in.
+
+import { Readable } from 'node:stream';
+import { expect, it } from 'vitest';
+import { Rspamd } from '../../../../src/mail/filter/rspamd.js';
+import { DkimKeys } from '../../../../src/mail/message/dkim.js';
+import type { MailQueue } from '../../../../src/mail/queue/queue.js';
+import { receiveMessage } from '../../../../src/mail/receive/intake.js';
+import { silentLogger } from '../../../../src/observe/logger.js';
+import { systemClock } from '../../../../src/platform/clock.js';
+import { mailConfigOf } from '../../../harness/settings.js';
+
+/** Keeps nothing. */
+const queue = { commit: async (id: string) => id } as unknown as MailQueue;
+
+it.each([
+  [['Subject: x\r\n\r\nn', 'o\r\n'], false],
+  [['Subject: x\r\n\r\nn\xc3', '\xb6\r\n'], true],
+])('the text %j needs BODY=8BITMIME, whatever the client has said: %s', async (text, expected) => {
+  const config = mailConfigOf('');
+  const options = {
+    ...{ ...config, queue, clock: systemClock, log: silentLogger, dkim: new DkimKeys([]) },
+    filter: new Rspamd(config, silentLogger),
+    defaultDomain: 'x.test',
+    isCrowded: () => false,
+  };
+  const origin = {
+    envelope: { from: 'a@x.test', to: ['b@x.test'], eightBit: false, smtpUtf8: false },
+    ...{ node: 'n', clientIp: '::1', clientName: '', helo: 'h', user: '', protocol: 'ESMTP' },
+    ...{ isOwn: false, refuseAuthors: () => null },
+  };
+  const stream = Readable.from(text.map((part) => Buffer.from(part, 'latin1')));
+  const { facts } = await receiveMessage(options, stream, origin, async () => null);
+  expect(facts.envelope.eightBit).toBe(expected);
+});

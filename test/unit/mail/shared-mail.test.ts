@@ -1,0 +1,49 @@
+// What the library says about wrong arguments, before it connects to anything.
+
+import { expect, it } from 'vitest';
+import type { Counted, SharedMailSettings } from '../../../src/mail/exports.js';
+import { SharedMail } from '../../../src/mail/exports.js';
+
+function problemsWith(settings: SharedMailSettings): string[] {
+  try {
+    new SharedMail(settings);
+    return [];
+  } catch (error) {
+    expect(error).toMatchObject({ code: 'E_CONFIG' });
+    return (error as Error).message.split('\n');
+  }
+}
+
+const QUIET = { log: { level: 'silent' } };
+
+it('names all wrong settings', () => {
+  const settings: object = {
+    smtp: { relay_domain: [], port: 1e9, max_clients: 5n, max_recipients: () => 1 },
+    limits: [{ name: 'a', of: 'bytes' }],
+  };
+  const [domain, port, recipients, limit] = problemsWith(settings);
+  expect(domain).toMatch(
+    /^smtp\.relay_domain: unknown key \(did you mean "smtp\.relay_domains"\?\)/,
+  );
+  expect(port).toMatch(/^smtp\.port: /);
+  expect(recipients).toMatch(/^smtp\.max_recipients: "\(\) => 1" is not a whole number/);
+  expect(limit).toMatch(/^limits\[0\]: has no by, max/);
+});
+
+it.each([
+  ['message', '10.0.0.1', 1, 'no limit counts message; expected connections'],
+  ['messages', 'localhost', 1, 'client is localhost; expected an IP address'],
+  ['bytes', '10.0.0.1', 0, 'amount is 0; expected a whole number from 1'],
+])('take(%s, %s, %i) is refused', async (of, client, amount, text) => {
+  const mail = new SharedMail(QUIET);
+  await expect(mail.take(of as Counted, { client }, amount)).rejects.toThrow(text);
+  await mail.stop();
+});
+
+it('does not wait for a store that is away when it stops', async () => {
+  const store = { url: 'valkey://127.0.0.1:1', command_timeout: '1m' };
+  const mail = new SharedMail({ ...QUIET, store });
+  const started = mail.start();
+  await mail.stop();
+  await started;
+});

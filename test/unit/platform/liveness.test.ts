@@ -1,0 +1,106 @@
+// When the second thread sends pulses in place of the main thread.
+
+import { expect, it } from 'vitest';
+import { systemClock } from '../../../src/platform/clock.js';
+import { MainTicks, Pulse } from '../../../src/platform/liveness.js';
+import type { Connection } from '../../../src/platform/net.js';
+
+const TICKS_PER_LOOK = 10;
+/** One second: the limit for a main thread without ticks is 30 looks. */
+const TICK_MS = 100;
+
+function setup() {
+  const main = new MainTicks();
+  const sent: string[] = [];
+  const dialed: { opened: () => void; close: () => void }[] = [];
+  let look = (): void => {};
+  const clock = {
+    ...systemClock,
+    every: (ms: number, run: () => void) => {
+      expect(ms).toBe(TICKS_PER_LOOK * TICK_MS);
+      look = run;
+      return { cancel: () => {} };
+    },
+  };
+  const pulse = new Pulse(main, TICK_MS, clock, ({ port }, opened) => {
+    let closed = (): void => {};
+    const connection: Partial<Connection> = {
+      pendingBytes: 0,
+      write: (frame) => sent.push(`${port} ${frame}`) > 0,
+      onData: () => {},
+      onClose: (run) => {
+        closed = () => run(null);
+      },
+      destroy: () => closed(),
+    };
+    dialed.push({ opened, close: () => closed() });
+    return connection as Connection;
+  });
+  pulse.order({ frame: Buffer.from('a'), to: [{ host: 'x', port: 1 }] });
+  /** The main thread makes so many ticks, then the other one looks. */
+  const pass = (ticks: number, delayed = false): string[] => {
+    for (let i = 0; i < ticks; i++) main.tick(delayed);
+    sent.length = 0;
+    look();
+    return [...sent];
+  };
+  return { main, pulse, dialed, sent, pass };
+}
+
+it('nothing is sent or dialed while the main thread is well', () => {
+  const { dialed, pass } = setup();
+  for (let i = 0; i < 100; i++) expect(pass(TICKS_PER_LOOK - 2)).toEqual([]);
+  expect(dialed).toEqual([]);
+});
+
+it.each([
+  ['has stopped', 0, false],
+  ['is slow', 4, false],
+  ['has messages that wait behind others', 10, true],
+])('pulses are sent while the main thread %s', (_, ticks, delayed) => {
+  const { pulse, dialed, sent, pass } = setup();
+  expect(pass(ticks, delayed)).toEqual([]);
+  dialed[0]!.opened();
+  expect(sent).toEqual(['1 a']);
+  expect(pass(ticks, delayed)).toEqual(['1 a']);
+  pulse.order({ frame: Buffer.from('b'), to: [{ host: 'x', port: 1 }] });
+  expect(pass(ticks, delayed)).toEqual(['1 b']);
+  expect(pass(TICKS_PER_LOOK)).toEqual([]);
+  expect(dialed).toHaveLength(1);
+});
+
+it.each([false, true])('a main thread that stays away is dead (delayed before: %s)', (delayed) => {
+  const { dialed, pass } = setup();
+  pass(1, delayed);
+  dialed[0]!.opened();
+  for (let i = 0; i < 30; i++) expect(pass(0)).toEqual(['1 a']);
+  for (let i = 0; i < 5; i++) expect(pass(0)).toEqual([]);
+  expect(pass(1)).toEqual(['1 a']);
+});
+
+it('a script may take far longer, and its pulses say so', () => {
+  const { main, pulse, dialed, pass } = setup();
+  const to = [{ host: 'x', port: 1 }];
+  pulse.order({ frame: Buffer.from('a'), scriptFrame: Buffer.from('script'), to });
+  pass(1);
+  dialed[0]!.opened();
+  main.enterScript();
+  for (let i = 0; i < 600; i++) expect(pass(0)).toEqual(['1 script']);
+  expect(pass(0)).toEqual([]);
+  pass(1);
+  expect(pass(0)).toEqual(['1 a']);
+});
+
+it('a connection that broke or does not open is dialed again, and one without use is closed', () => {
+  const { dialed, pass } = setup();
+  pass(0);
+  dialed[0]!.close();
+  pass(0);
+  expect(dialed).toHaveLength(2);
+  for (let i = 0; i < 12; i++) pass(1);
+  expect(dialed).toHaveLength(3);
+  dialed[2]!.opened();
+  for (let i = 0; i < 11; i++) pass(TICKS_PER_LOOK);
+  expect(pass(0)).toEqual([]);
+  expect(dialed).toHaveLength(4);
+});

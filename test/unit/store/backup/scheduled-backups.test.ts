@@ -1,0 +1,188 @@
+// Backups on a schedule: who makes them when members end, and two schedules at once.
+
+import { rmSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterAll, beforeAll, expect, it } from 'vitest';
+import { silentLogger } from '../../../../src/observe/logger.js';
+import type { Disk } from '../../../../src/platform/disk.js';
+import { systemPlatform } from '../../../../src/platform/platform.js';
+import { catalogueOf, type StoredBackup } from '../../../../src/store/backup/catalogue.js';
+import { Directory } from '../../../../src/store/backup/directory.js';
+import { backupName } from '../../../../src/store/backup/names.js';
+import { writeWhole } from '../../../../src/store/backup/target.js';
+import { writeBackup } from '../../../../src/store/backup/write-backup.js';
+import { loadBackup } from '../../../../src/store/replica/boot/restore.js';
+import type { MemberInfo } from '../../../../src/store/replica/group.js';
+import { ServerPort } from '../../../../src/store/replica/server-port.js';
+import { allCommands } from '../../../../src/store/server/commands/registry.js';
+import { backupMember, ScheduledBackups } from '../../../../src/store/server/scheduled-backups.js';
+import { temporaryDirectory } from '../../../harness/temporary-directory.js';
+import { eventually, until } from '../../../harness/waiting.js';
+import { NodeGroup, type TestNode } from '../replica/in-process-nodes.js';
+
+const { disk, clock, entropy } = systemPlatform;
+let directory: string;
+let place: Directory;
+let group: NodeGroup;
+
+beforeAll(async () => {
+  directory = temporaryDirectory();
+  place = new Directory(disk, join(directory, 'place'));
+  const args = [
+    ...[`-backup-to=${place.title}`, '-backup-interval=1s', '-backup-keep=2'],
+    '-backup-log-interval=20ms',
+  ];
+  group = await NodeGroup.start(3, args, (id) => ({ ...systemPlatform, disk: diskOf(id) }));
+});
+afterAll(async () => {
+  await group.stop();
+  rmSync(directory, { recursive: true });
+});
+
+/** Members that cannot write where the backups are. */
+const cutOff = new Set<string>();
+
+function diskOf(id: string): Disk {
+  return {
+    ...disk,
+    async makeDirectory(path) {
+      if (cutOff.has(id) && path.startsWith(place.title)) throw new Error('the share is away');
+      await disk.makeDirectory(path);
+    },
+  };
+}
+
+/** The newest backup of a member with everything that is applied now. */
+function newest(by: (node: string) => boolean): Promise<StoredBackup> {
+  const { appliedIndex } = group.nodes[0]!.parts.machine;
+  return eventually('a backup with all entries', async () => {
+    const { backups } = await catalogueOf(place).catch(() => ({ backups: [] }));
+    const last = backups.at(-1);
+    return last !== undefined && by(last.about.node) && last.last.index >= appliedIndex
+      ? last
+      : null;
+  });
+}
+
+/** Loads all backups and compares the digests where one leads to the next. */
+async function areWhole(from: Directory): Promise<number> {
+  const { backups } = await catalogueOf(from);
+  const options = { platform: systemPlatform, commands: allCommands, skipEntry: [] };
+  const known = backups.map(({ about }) => about);
+  for (const backup of backups) {
+    await loadBackup({ ...options, logger: silentLogger }, backup, known);
+  }
+  return backups.length;
+}
+
+it('another member makes them while one cannot reach the place', async () => {
+  const [{ client }] = group.nodes as [TestNode];
+  await client.set('a', '0');
+  const { node } = (await newest(() => true)).about;
+  cutOff.add(node);
+  await client.set('a', '1');
+  const other = (await newest((id) => id !== node)).about.node;
+  const { lines } = group.nodes.find(({ id }) => id === other)!.log;
+  const why = JSON.stringify({ insteadOf: node, problem: 'the share is away' });
+  expect(lines.filter((line) => /made here now/.test(line))).toEqual([
+    `Backups are made here now ${why}`,
+  ]);
+  cutOff.clear();
+  await client.set('a', '2');
+  await newest((id) => id === node);
+  for (const { log } of group.nodes) log.lines.length = 0;
+});
+
+it('another member goes on when the one that makes them ends', async () => {
+  const { client } = group.nodes[0]!;
+  await client.set('a', '1');
+  const first = await newest(() => true);
+  const { node } = first.about;
+  expect(group.nodes[0]!.parts.core.leader).not.toBe(node);
+  await group.end(node);
+  await group.nodes[0]!.client.set('b', '2');
+  const second = await newest((id) => id !== node);
+  expect(second.about.cluster).toBe(first.about.cluster);
+  await until(() => group.nodes.some(({ log }) => /Old backup removed/.test(log.lines.join())));
+  expect(group.nodes.flatMap(({ log }) => log.lines.filter((line) => /failed/.test(line)))).toEqual(
+    [],
+  );
+});
+
+it('two schedules at once do no harm', async () => {
+  const both = new Directory(disk, join(directory, 'both'));
+  const schedules = group.nodes.map((node) => scheduleOf(node, both));
+  const [{ client }] = group.nodes as [TestNode];
+  for (let i = 0; i < 200; i++) await client.incr(`count-${i % 7}`);
+  await until(() => schedules.every(({ status }) => status.madeAt > 0));
+  await Promise.all(schedules.map((schedule) => schedule.stop()));
+  expect(schedules.map(({ status }) => status.problem)).toEqual(['', '']);
+  expect(await areWhole(both)).toBeGreaterThanOrEqual(2);
+});
+
+it('a clock that has jumped back does not end the schedule', async () => {
+  const to = new Directory(disk, join(directory, 'future'));
+  const [node] = group.nodes as [TestNode];
+  const copy = await node.parts.copies.begin();
+  const now = (): number => Date.now() + 3_600_000;
+  await writeBackup(to, copy, { now, chance: (length) => entropy.bytes(length) });
+  copy.close();
+  const schedule = scheduleOf(node, to, 86_400_000);
+  await until(() => schedule.status.madeAt > 0);
+  await schedule.stop();
+  expect(await areWhole(to)).toBe(2);
+});
+
+it('retention removes an abandoned backup, but not one that another shard is writing', async () => {
+  const to = new Directory(disk, join(directory, 'shared'));
+  const abandoned = backupName(Date.now() - 48 * 3_600_000, entropy.bytes(3));
+  const running = backupName(Date.now() - 3_600_000, entropy.bytes(3));
+  for (const folder of [abandoned, running])
+    await writeWhole(to, `${folder}/snapshot.rdb`, Buffer.from('data'));
+  const schedule = scheduleOf(group.nodes[0]!, to);
+  await eventually('the cleanup', async () => !(await to.folders()).includes(abandoned));
+  await schedule.stop();
+  expect(await to.folders()).toContain(running);
+});
+
+/** Of a member that believes that it is alone. */
+function scheduleOf({ id, parts }: TestNode, to: Directory, intervalMs = 100): ScheduledBackups {
+  const members = { list: async () => [member(id, { leader: true })] };
+  return new ScheduledBackups({
+    server: { clock, group: new ServerPort(parts), members } as never,
+    ...{ openPlace: async () => to, entropy, logger: silentLogger },
+    ...{ intervalMs, keep: 3, logIntervalMs: 5 },
+  });
+}
+
+function member(id: string, facts: Partial<MemberInfo> = {}): MemberInfo {
+  const member = { id, role: 'voter', leader: false, connected: true, ...facts };
+  return member as MemberInfo;
+}
+
+it.each<[string, MemberInfo[], string | null, string[]?]>([
+  ['the first follower', [member('a', { leader: true }), member('c'), member('b')], 'b'],
+  [
+    'one that the leader reaches',
+    [member('c', { leader: true }), member('a', { connected: false }), member('b')],
+    'b',
+  ],
+  ['a voter', [member('c', { leader: true }), member('a', { role: 'learner' }), member('b')], 'b'],
+  [
+    'a learner, if there is no other',
+    [member('c', { leader: true }), member('d', { role: 'learner' })],
+    'd',
+  ],
+  ['the leader, if it is alone', [member('a', { leader: true })], 'a'],
+  [
+    'one that reaches the place',
+    [member('a'), member('b', { leader: true }), member('c')],
+    'c',
+    ['a'],
+  ],
+  ['the first, if none reaches it', [member('a'), member('b', { leader: true })], 'a', ['a', 'b']],
+  ['nobody without a leader', [member('a'), member('b')], null],
+])('%s makes them', (_, members, expected, failing = []) => {
+  const problems = new Map(failing.map((id) => [id, 'away']));
+  expect(backupMember(members, problems)).toBe(expected);
+});

@@ -1,0 +1,159 @@
+// Members stay equal. One keeps its history, the other is rebuilt from a snapshot (keys in slot
+// order, no gaps, strings and collections loaded anew) at a random point. Both then run the same
+// commands, as scripts see them, and must have the same replies and data, and count the same work.
+
+import fc from 'fast-check';
+import { describe, expect, it } from 'vitest';
+import { Rng } from '../../../../src/base/rng.js';
+import { keyspaceDigest } from '../../../../src/store/commands/digest.js';
+import { copyOf } from '../../../../src/store/commands/keys/copy-value.js';
+import { MemoryBudget } from '../../../../src/store/commands/memory-budget.js';
+import { dataCommands } from '../../../../src/store/commands/registry.js';
+import { Keyspace } from '../../../../src/store/keyspace/keyspace.js';
+import { RawString } from '../../../../src/store/keyspace/raw-string.js';
+import type { Value } from '../../../../src/store/keyspace/value.js';
+import { work } from '../../../../src/store/keyspace/work.js';
+import { ErrorReply, type Reply } from '../../../../src/store/resp/reply.js';
+import { command, key, some, text } from '../../../compat/generators.js';
+import { spanOf } from '../../../harness/span.js';
+
+const few = fc.integer({ min: -3, max: 5 }).map(String);
+const ttl = fc.integer({ min: 1, max: 40 }).map(String);
+const generators = [
+  command('set', key, text),
+  command('set', key, text, 'px', ttl),
+  command('append', key, text),
+  command('setrange', key, fc.nat(9).map(String), text),
+  command('incrbyfloat', key, '0.1'),
+  command('incr', key),
+  command('setbit', key, '3', '1'),
+  command('bitop', 'or', key, key, key),
+  command('del', key),
+  command('rename', key, key),
+  command('copy', key, key, 'replace'),
+  command('pexpire', key, ttl),
+  command('persist', key),
+  command('object', 'encoding', key),
+  command('object', 'refcount', key),
+  command('memory', 'usage', key),
+  command('randomkey'),
+  command('keys', '*'),
+  command('scan', '0', 'count', '2'),
+  command('dbsize'),
+  command('rpush', key, text, text),
+  command('lset', key, few, text),
+  command('linsert', key, 'before', text, text),
+  command('lrem', key, few, text),
+  command('sadd', key, text, text, text),
+  command('srem', key, text),
+  command('spop', key),
+  command('spop', key, '2'),
+  command('srandmember', key, few),
+  command('smembers', key),
+  command('sunionstore', key, key, key),
+  command('hset', key, text, text, text, text),
+  command('hdel', key, text),
+  command('hgetall', key),
+  command('hrandfield', key, few, 'withvalues'),
+  command('zadd', key, few, text, few, text),
+  command('zrem', key, text),
+  command('zpopmin', key),
+  command('zrandmember', key, few),
+  command('zrange', key, '0', '-1', 'withscores'),
+  command('zunionstore', key, '2', key, key),
+  command('sinterstore', key, key, key),
+  command('sdiffstore', key, key, key),
+  command('zrangestore', key, key, '0', '-1'),
+  command('lpos', key, text),
+  command('ltrim', key, few, few),
+  command('bitcount', key),
+  command('bitpos', key, '1'),
+  command('lcs', key, key),
+  command('sort', key, 'alpha', some(1, 'desc'), 'store', key),
+  command('sort', key, 'by', 'nosort'),
+  command('ttl', key),
+];
+
+/** One member; every command is an entry of its own, a few ms after the one before. */
+class Member {
+  keyspace = new Keyspace();
+
+  run(args: readonly string[], index: number): { reply: Reply; work: number } {
+    const before = work.units;
+    const reply = this.#reply(args, index);
+    return { reply, work: work.units - before };
+  }
+
+  #reply(args: readonly string[], index: number): Reply {
+    const now = 1_700_000_000_000 + 7 * index;
+    this.keyspace.beginEntry(index);
+    this.keyspace.deleteExpired(now, 1);
+    try {
+      return dataCommands.find(args)!.run(
+        {
+          keyspace: this.keyspace,
+          db: this.keyspace.database(0),
+          now,
+          clock: now,
+          clocksAhead: 0,
+          rng: new Rng(index),
+          inScript: true,
+          outOfMemory: false,
+          memory: new MemoryBudget(this.keyspace),
+          level: 1,
+          publish: () => 0,
+          stop: () => {},
+          scripting: null,
+          settings: null,
+          users: null,
+          permissions: null,
+        },
+        args,
+      );
+    } catch (error) {
+      if (error instanceof ErrorReply) return error;
+      throw error;
+    }
+  }
+
+  reload(): void {
+    const next = new Keyspace();
+    const old = this.keyspace.database(0);
+    for (let slot = 0; slot < old.table.slotCount; slot++) {
+      const name = old.table.keyAt(slot);
+      if (name === undefined) continue;
+      const value = reloaded(old.table.valueAt(slot)!);
+      next.database(0).load(spanOf(name), value, old.table.expireAt(slot));
+    }
+    this.keyspace = next;
+  }
+}
+
+/** A snapshot knows bytes, not how a string came about. */
+function reloaded(value: Value): Value {
+  if (typeof value === 'number') return String(value);
+  return value instanceof RawString ? value.toString() : copyOf(value);
+}
+
+describe('commands', () => {
+  it('have the same effect on a member that was loaded from a snapshot', () => {
+    const sequence = fc.array(fc.oneof(...generators), { maxLength: 60, size: 'max' });
+    fc.assert(
+      fc.property(sequence, sequence, (before, after) => {
+        const [veteran, recruit] = [new Member(), new Member()];
+        let index = 1;
+        for (const args of before) {
+          veteran.run(args, index);
+          recruit.run(args, index++);
+        }
+        recruit.reload();
+        for (const args of after) {
+          const expected = veteran.run(args, index);
+          expect({ args, ...recruit.run(args, index++) }).toEqual({ args, ...expected });
+        }
+        expect(keyspaceDigest(recruit.keyspace)).toEqual(keyspaceDigest(veteran.keyspace));
+      }),
+      { numRuns: 250, seed: 7 },
+    );
+  });
+});

@@ -1,0 +1,160 @@
+// CL.THROTTLE: known answers, random limits beside an exact bucket, and how KumoMTA calls it.
+
+import { describe, expect, it } from 'vitest';
+import { Rng } from '../../../../../src/base/rng.js';
+import { Subject } from '../../../../compat/subject.js';
+import { LoneMachine } from '../../../../harness/lone-machine.js';
+import { plain } from '../../../../harness/plain-reply.js';
+import { RespClient } from '../../../../harness/resp-client.js';
+import { SCALE } from '../../../../harness/scale.js';
+import { startServer } from '../../server/test-server.js';
+
+function subject() {
+  const one = new Subject();
+  const run = (...args: unknown[]): unknown => plain(one.execute(args.map(String)));
+  return { one, run, throttle: (...args: unknown[]) => run('cl.throttle', 'k', ...args) };
+}
+
+describe('CL.THROTTLE', () => {
+  it('answers as redis-cell documents it, in whole seconds rounded up', () => {
+    const { one, throttle } = subject();
+    expect(throttle(15, 30, 60)).toEqual([0, 16, 15, -1, 2]);
+    expect(throttle(15, 30, 60, 15)).toEqual([0, 16, 0, -1, 32]);
+    expect(throttle(15, 30, 60)).toEqual([1, 16, 0, 2, 32]);
+    one.now += 1;
+    expect(throttle(15, 30, 60)).toEqual([1, 16, 0, 2, 32]);
+    one.now += 1999;
+    expect(throttle(15, 30, 60)).toEqual([0, 16, 0, -1, 32]);
+  });
+
+  it('limits at rates above one for each ms', () => {
+    const { one, throttle } = subject();
+    const passed = () => {
+      let count = 0;
+      while ((throttle(999, 6000, 1) as number[])[0] === 0) count++;
+      return count;
+    };
+    expect(passed()).toBe(1000);
+    one.now += 1;
+    expect(passed()).toBe(6);
+  });
+
+  it('changes nothing for a quantity of 0 or more than the limit', () => {
+    const { run, throttle } = subject();
+    expect(throttle(4, 1, 1, 0)).toEqual([0, 5, 5, -1, 0]);
+    expect(throttle(4, 1, 1, 6)).toEqual([1, 5, 5, -1, 0]);
+    expect(run('exists', 'k')).toBe(0);
+  });
+
+  it('goes on with the state of redis-cell and Dragonfly, and expires with it', () => {
+    const { one, run, throttle } = subject();
+    run('set', 'k', `${BigInt(one.now + 5000) * 1_000_000n}`);
+    expect(throttle(9, 1, 1)).toEqual([0, 10, 4, -1, 6]);
+    expect(run('get', 'k')).toBe(`${one.now + 6000}000000`);
+    expect(run('pttl', 'k')).toBe(6000);
+  });
+
+  it('refuses other values, and numbers out of range', () => {
+    const { run, throttle } = subject();
+    const refused = (error: string) => ({ error: expect.stringContaining(error) });
+    expect(throttle(1, 1, 1, 1, 1)).toEqual(refused('wrong number of arguments'));
+    expect(throttle(-1, 1, 1)).toEqual(refused('max_burst must be an integer from 0 to'));
+    expect(throttle(2n ** 63n - 1n, 1, 1)).toEqual(refused('max_burst must be'));
+    expect(throttle(1, 0, 1)).toEqual(refused('count must be an integer from 1 to'));
+    expect(throttle(1, 1, 0)).toEqual(refused('period must be an integer from 1 to'));
+    expect(throttle(1, 1, 1, -1)).toEqual(refused('quantity must be an integer from 0 to'));
+    expect(throttle(1, 1, 2n ** 62n)).toEqual(refused('over 100000 years'));
+    run('set', 'k', 'something');
+    expect(throttle(1, 1, 1)).toEqual(refused('not written by CL.THROTTLE'));
+    run('del', 'k');
+    run('lpush', 'k', 'a');
+    expect(throttle(1, 1, 1)).toEqual(refused('WRONGTYPE'));
+  });
+
+  it('runs in scripts', () => {
+    const script = `return redis.call('cl.throttle', KEYS[1], 1, 1, 10)`;
+    const member = new LoneMachine();
+    expect(member.write('eval', script, '1', 'k')).toEqual([0, 2, 1, -1, 10]);
+    expect(member.write('eval', script, '1', 'k')).toEqual([0, 2, 0, -1, 20]);
+  });
+
+  it('equals an exact bucket, whatever the numbers', () => {
+    const rng = new Rng(1);
+    const { one, run, throttle } = subject();
+    let compared = 0;
+    for (let limits = 0; limits < 1000 * SCALE; limits++) {
+      run('del', 'k');
+      const [burst, count, period] = [anyNumber(rng), anyNumber(rng) + 1n, anyNumber(rng) + 1n];
+      const bucket = new Bucket(burst + 1n, count, period);
+      if (bucket.seconds(bucket.size) > 99_999n * 31_536_000n) continue;
+      const [ours, exact]: string[][] = [[], []];
+      for (let i = 0; i < 20; i++) {
+        if (rng.below(3) === 0) one.now += Number(anyNumber(rng) % 10n ** 12n);
+        const quantity = rng.below(2) === 0 ? 1n : anyNumber(rng) % (burst + 3n);
+        ours!.push(`${quantity}: ${throttle(burst, count, period, quantity)}`);
+        exact!.push(`${quantity}: ${bucket.take(quantity, BigInt(one.now))}`);
+      }
+      expect(ours, `${burst} ${count} ${period}`).toEqual(exact);
+      compared++;
+    }
+    expect(compared).toBeGreaterThan(500);
+  });
+});
+
+/** From 0 to 2^62, small ones more often. */
+function anyNumber(rng: Rng): bigint {
+  return (BigInt(rng.below(2 ** 53)) >> BigInt(rng.below(54))) << BigInt(rng.below(10));
+}
+
+/** Loses `count` in `period` seconds. It is measured in parts of which one request is `unit`. */
+class Bucket {
+  readonly limit: bigint;
+  readonly count: bigint;
+  readonly unit: bigint;
+  readonly size: bigint;
+  #level = 0n;
+  #now = 0n;
+
+  constructor(limit: bigint, count: bigint, period: bigint) {
+    this.limit = limit;
+    this.count = count;
+    this.unit = period * 1000n;
+    this.size = limit * this.unit;
+  }
+
+  /** How long it takes to lose `parts`, rounded up. */
+  seconds(parts: bigint): bigint {
+    const second = this.count * 1000n;
+    return parts / second + (parts % second > 0n ? 1n : 0n);
+  }
+
+  take(quantity: bigint, now: bigint): bigint[] {
+    this.#level -= (now - this.#now) * this.count;
+    this.#now = now;
+    if (this.#level < 0n) this.#level = 0n;
+    const missing = this.#level + quantity * this.unit - this.size;
+    if (missing <= 0n) this.#level += quantity * this.unit;
+    const remaining = (this.size - this.#level) / this.unit;
+    const retryAfter = missing > 0n && quantity <= this.limit ? this.seconds(missing) : -1n;
+    return [missing > 0n ? 1n : 0n, this.limit, remaining, retryAfter, this.seconds(this.#level)];
+  }
+}
+
+describe('KumoMTA', () => {
+  it('finds the command and uses it instead of its script', async () => {
+    const server = await startServer();
+    const client = await RespClient.connect('127.0.0.1', server.port, 5000);
+    const [described] = (await client.call(['COMMAND', 'INFO', 'CL.THROTTLE'])) as unknown[];
+    expect(described).not.toBeNull();
+    const call = ['CL.THROTTLE', 'throttle-ready-queue-a', '2', '100', '3600', '1'];
+    const replies = await Promise.all([1, 2, 3, 4].map(() => client.call(call)));
+    expect(replies.slice(0, 3)).toEqual([
+      [0, 3, 2, -1, 36],
+      [0, 3, 1, -1, 72],
+      [0, 3, 0, -1, 108],
+    ]);
+    expect(replies[3]).toEqual([1, 3, 0, 36, 108]);
+    client.close();
+    await server.close();
+  });
+});

@@ -1,0 +1,98 @@
+// Each command that takes arguments has a syntax, which allows as many as its row does.
+
+import { readFileSync } from 'node:fs';
+import { expect, it } from 'vitest';
+import { type SyntaxNode, syntaxTree } from '../../../../src/store/commands/syntax-tree.js';
+import { syntaxOf } from '../../../../src/store/commands/syntaxes.js';
+import { allCommands } from '../../../../src/store/server/commands/registry.js';
+import { plain } from '../../../harness/plain-reply.js';
+import { FakeServer } from '../server/fake-server.js';
+
+interface Length {
+  readonly least: number;
+  readonly most: number;
+}
+
+function sum(lengths: readonly Length[]): Length {
+  const add = (end: keyof Length) => lengths.reduce((total, each) => total + each[end], 0);
+  return { least: add('least'), most: add('most') };
+}
+
+/** How many arguments one node can stand for. */
+function lengthOf(node: SyntaxNode): Length {
+  const inner = node.parts.map(lengthOf);
+  const value =
+    node.type === 'oneof'
+      ? {
+          least: Math.min(...inner.map((each) => each.least)),
+          most: Math.max(...inner.map((each) => each.most)),
+        }
+      : sum(node.type === 'block' ? inner : [{ least: 1, most: 1 }]);
+  const ahead = node.token !== '' && node.type !== 'pure-token' ? 1 : 0;
+  return {
+    least: node.optional ? 0 : value.least + ahead,
+    most: node.multiple ? Number.POSITIVE_INFINITY : value.most + ahead,
+  };
+}
+
+/** The arity of their rows, which is that of Redis, allows more or fewer than they take. */
+const OTHER_ARITY = [
+  ...['quit', 'psync'],
+  ...['sentinel|config', 'sentinel|monitor', 'sentinel|remove', 'sentinel|set'],
+];
+
+it('the syntax of each command fits the number of its arguments', () => {
+  const wrong = allCommands.rows
+    .filter((row) => allCommands.childrenOf(row).length === 0 && !OTHER_ARITY.includes(row.name))
+    .map((row) => {
+      const { least, most } = sum(syntaxTree(syntaxOf(row)).map(lengthOf));
+      const words = row.name.split('|').length;
+      const arity = least === most ? least + words : -(least + words);
+      return arity === row.arity ? '' : `${row.name} ${syntaxOf(row)}: ${arity}, not ${row.arity}`;
+    });
+  expect(wrong.filter((text) => text !== '')).toEqual([]);
+});
+
+it('each syntax belongs to a command', () => {
+  const text = readFileSync('src/store/commands/syntaxes.ts', 'utf8').split('`')[1]!;
+  const names = text.match(/^[^ \n]+/gm)!;
+  expect(names.filter((name) => allCommands.get(name) === undefined)).toEqual([]);
+  expect(new Set(names).size).toBe(names.length);
+});
+
+it('reads choices, groups, words before values and repetitions', () => {
+  const shapeOf = ({ name, type, parts, ...rest }: SyntaxNode): unknown => {
+    const marks = [
+      rest.token,
+      rest.optional && '?',
+      rest.multiple && '+',
+      rest.multiple_token && '++',
+    ];
+    const shape = [name, type, ...marks.filter((mark) => mark !== false && mark !== '')].join(' ');
+    return parts.length === 0 ? shape : { [shape]: parts.map(shapeOf) };
+  };
+  const text = 'key [NX | EX seconds] [GET pattern] ... KEYS <a b> ... [value] ...';
+  expect(syntaxTree(text).map(shapeOf)).toEqual([
+    'key key',
+    { 'nx-seconds oneof ?': ['nx pure-token NX', 'seconds integer EX'] },
+    'pattern pattern GET ? + ++',
+    { 'a-b block KEYS +': ['a string', 'b string'] },
+    'value string ? +',
+  ]);
+});
+
+it('HELP marks the values in a syntax', () => {
+  const server = new FakeServer();
+  expect(plain(server.run(server.connect(), 'client', 'help'))).toEqual(
+    expect.arrayContaining([
+      'CAPA <capability> ...',
+      'REPLY (ON|OFF|SKIP)',
+      'UNBLOCK <client-id> [TIMEOUT|ERROR]',
+      'UNPAUSE',
+    ]),
+  );
+});
+
+it.each(['a [b', 'a b]', '<a | >', '[] a', 'a <b]'])('refuses %j', (text) => {
+  expect(() => syntaxTree(text)).toThrow('syntax');
+});

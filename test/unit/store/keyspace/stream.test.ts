@@ -1,0 +1,33 @@
+// A stream and its copy have the same nodes until one of them changes.
+
+import { expect, it } from 'vitest';
+import { StreamValue } from '../../../../src/store/keyspace/stream.js';
+import { ID_MIN } from '../../../../src/store/keyspace/stream-id.js';
+
+const ENTRIES = 450;
+
+function filled(): StreamValue {
+  const stream = new StreamValue();
+  for (let ms = 1; ms <= ENTRIES; ms++) stream.append({ ms, seq: 0 }, ['field', `${ms}`], 0);
+  return stream;
+}
+
+function change(stream: StreamValue): void {
+  stream.append({ ms: ENTRIES + 1, seq: 0 }, ['field', 'new'], 0);
+  stream.delete([{ ms: 250, seq: 0 }]);
+  stream.trim({ length: ENTRIES - 130, first: ID_MIN, approximate: false, limit: ENTRIES });
+}
+
+const contentOf = (stream: StreamValue): unknown => [stream.size, stream.bytes, [...stream]];
+
+it.each(['stream', 'copy'])('a change of the %s does not reach the other one', (which) => {
+  const stream = filled();
+  const copy = stream.copy();
+  expect(copy.nodes.filter((node, at) => node === stream.nodes[at])).toHaveLength(5);
+  const [changed, other] = which === 'stream' ? [stream, copy] : [copy, stream];
+  const expected = filled();
+  change(changed);
+  expect(contentOf(other)).toEqual(contentOf(expected));
+  change(expected);
+  expect(contentOf(changed)).toEqual(contentOf(expected));
+});

@@ -1,0 +1,79 @@
+// The keys that give rights of their own are only for users with a rule that names them, whatever
+// command leads to them.
+
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { RULES } from '../../../../../src/gateway/access/roles.js';
+import { SetValue } from '../../../../../src/store/keyspace/set.js';
+import { Users } from '../../../../../src/store/machine/acl/users.js';
+import { allCommands } from '../../../../../src/store/server/commands/registry.js';
+import { startGateway, type TestGateway } from '../../../gateway/test-gateway.js';
+
+const KEY = 'helios:mail:proxy-key';
+const MAIL = '~helios:mail:* ~elemta:ratelimit:* +@all -@admin -@dangerous +info'.split(' ');
+
+describe('a key of the mail proxies', () => {
+  const users = new Users(allCommands);
+  const isAllowed = (rules: readonly string[], ...args: string[]): boolean => {
+    users.set('someone', ['reset', ...rules], 1);
+    const { permissions } = users.find('someone')!;
+    return (permissions?.denial(allCommands.find(args)!, args) ?? null) === null;
+  };
+
+  it.each([
+    [RULES.user, false, false],
+    [RULES.readonly, false, false],
+    [RULES.admin, true, true],
+    [MAIL, true, false],
+    [['~*', '+@all', '-flushall'], true, true],
+    [[...RULES.user, '(~helios:* +@read)'], true, false],
+  ])('is for %s: %s, and that of another namespace: %s', (rules, own, other) => {
+    expect(isAllowed(rules, 'GET', KEY)).toBe(own);
+    expect(isAllowed(rules, 'GET', 'acme/proxy-key')).toBe(other);
+    expect(isAllowed(rules, 'GET', 'helios:mail:sessions')).toBe(true);
+  });
+
+  it('is denied wherever it stands among other keys, and not as a value', () => {
+    expect(isAllowed(RULES.user, 'MGET', 'a', KEY)).toBe(false);
+    expect(isAllowed(RULES.user, 'COPY', KEY, 'a')).toBe(false);
+    expect(isAllowed(RULES.user, 'EVAL', 'return 1', '1', KEY)).toBe(false);
+    expect(isAllowed(RULES.user, 'SET', 'a', KEY)).toBe(true);
+    expect(isAllowed(RULES.user, 'SET', 'my_proxy-key', 'b')).toBe(true);
+  });
+});
+
+describe('a server', () => {
+  let gateway: TestGateway;
+  beforeAll(async () => {
+    gateway = await startGateway();
+  });
+  afterAll(() => gateway.close());
+
+  it('does not show it over HTTP', async () => {
+    gateway.group.machine.keyspace.database(0).set(KEY, 'secret');
+    const headers = gateway.user('eve', ...RULES.readonly);
+    const path = `/api/v1/kv/${encodeURIComponent(KEY)}`;
+    expect((await gateway.call('GET', path, undefined, headers)).status).toBe(403);
+    expect((await gateway.call('GET', path)).body.value).toBe('secret');
+  });
+
+  it('shows it to no script and to no SORT, from feature level 3 on', () => {
+    const { machine } = gateway.group;
+    machine.keyspace.database(0).set(KEY, 'secret');
+    gateway.user('ann', ...RULES.user, '+sort_ro');
+    const ann = machine.users.find('ann')!;
+    const run = (level: number, ...args: string[]): string => {
+      const command = allCommands.find(args)!;
+      const permissions = ann.permissionsAt(level);
+      return JSON.stringify(machine.read(command, args, 0, 1, 0, permissions));
+    };
+    const script = `return redis.call('GET', '${KEY}')`;
+    expect(run(3, 'EVAL_RO', script, '0')).toContain('No permissions to access a key');
+    expect(run(2, 'EVAL_RO', script, '0')).toBe('"secret"');
+    const names = new SetValue();
+    names.add('y');
+    machine.keyspace.database(0).set('names', names);
+    const sort = ['SORT_RO', 'names', 'BY', 'none', 'GET', KEY.replace(/y$/, '*')] as const;
+    expect(run(3, ...sort)).toBe('[null]');
+    expect(run(2, ...sort)).toBe('["secret"]');
+  });
+});

@@ -1,0 +1,65 @@
+// What servers that follow a node are told of its writes.
+
+import { expect, it } from 'vitest';
+import type { LogRecord } from '../../../../src/base/log-entry.js';
+import { dataCommands } from '../../../../src/store/commands/registry.js';
+import type { Deletion } from '../../../../src/store/commands/spec.js';
+import { Machine } from '../../../../src/store/machine/machine.js';
+import { encodeCommand } from '../../../../src/store/resp/request.js';
+
+const NOW = 1_000_000;
+const SELF = { node: 'a', incarnation: 1 };
+
+/** Applies commands, each in an entry of its own, and returns what is told of the last one. */
+function told(deletion: Deletion, ...commands: (readonly string[])[]): readonly string[][] {
+  const machine = new Machine(SELF, null, dataCommands, 3);
+  let heard: string[][] = [];
+  machine.tellEffects({
+    deletionFor: () => deletion,
+    changed: (changes) => heard.push(...changes.map(({ args }) => [...args])),
+    lost: (why) => expect.unreachable(why),
+  });
+  for (const [at, command] of commands.entries()) {
+    heard = [];
+    const run = { ...SELF, firstSeq: at + 1, count: 1, watchIndex: 0, user: 0 };
+    const head = { index: at + 1, term: 1, kind: 'batch', time: NOW + at, seed: 1 } as const;
+    const record: LogRecord = {
+      ...{ ...head, outOfMemory: false, runs: [run], payload: encodeCommand(command) },
+    };
+    machine.apply(record, { beforeApply: () => {}, applied: () => {} });
+  }
+  return heard;
+}
+
+function dumpOf(value: string): string {
+  const machine = new Machine(SELF, null, dataCommands, 3);
+  machine.keyspace.database(0).set('k', value, 'set', 0);
+  return String(machine.read(dataCommands.get('dump')!, ['dump', 'k'], 0, NOW, 1, null, NOW));
+}
+
+it.each(['DEL', 'UNLINK'] as const)('a key that a command uses up goes by %s', (deletion) => {
+  const add = ['SADD', 's', 'a', 'b', 'c'];
+  expect(told(deletion, add, ['SPOP', 's', '3'])).toEqual([[deletion, 's']]);
+  expect(told(deletion, add, ['SPOP', 's', '2'])[0]).toHaveLength(4);
+  const past = ['RESTORE', 'k', String(NOW - 1), dumpOf('v'), 'REPLACE', 'ABSTTL'];
+  expect(told(deletion, ['SET', 'k', 'v'], past)).toEqual([[deletion, 'k']]);
+  expect(told(deletion, ['SET', 'k', 'v', 'PX', '1'], ['PING'])).toEqual([[deletion, 'k']]);
+});
+
+it('SET is told with the time at which the key expires', () => {
+  const at = String(NOW + 500);
+  expect(told('DEL', ['SET', 'k', 'v', 'PX', '500'])).toEqual([['SET', 'k', 'v', 'PXAT', at]]);
+  expect(told('DEL', ['set', 'k', 'v', 'pxat', at])).toEqual([['set', 'k', 'v', 'pxat', at]]);
+  const past = ['SET', 'k', 'v', 'PXAT', String(NOW - 1)];
+  expect(told('DEL', ['SET', 'k', 'w'], past)).toEqual([['DEL', 'k']]);
+});
+
+it('RESTORE is told with the time at which the key expires', () => {
+  const dump = dumpOf('v');
+  const at = String(NOW + 500);
+  expect(told('DEL', ['RESTORE', 'k', '500', dump])).toEqual([
+    ['RESTORE', 'k', at, dump, 'ABSTTL'],
+  ]);
+  const absolute = ['RESTORE', 'k', at, dump, 'replace', 'absttl'];
+  expect(told('DEL', absolute)).toEqual([absolute]);
+});

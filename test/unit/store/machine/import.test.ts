@@ -1,0 +1,29 @@
+// The import of another server's data: what ends it, and that it can begin anew.
+
+import { expect, it } from 'vitest';
+import { dataCommands } from '../../../../src/store/commands/registry.js';
+import { Keyspace } from '../../../../src/store/keyspace/keyspace.js';
+import { Import } from '../../../../src/store/machine/import.js';
+import { ErrorReply, OK } from '../../../../src/store/resp/reply.js';
+
+it('begins anew after a command that does not exist here', () => {
+  const ran: string[] = [];
+  const run = ([name]: readonly string[]): typeof OK => {
+    ran.push(name!);
+    return OK;
+  };
+  const data = new Import(new Keyspace(), dataCommands, run);
+  expect(data.begin('a', 'old:1', [0])).toBe(OK);
+  const foreign = { db: 0, args: ['NEWSET', 'k', 'v'] };
+  const own = { db: 0, args: ['SET', 'k', 'v'] };
+  const why = new ErrorReply(
+    "ERR the import has to begin anew: Helios does not have the command 'NEWSET'",
+  );
+  expect(data.apply('a', 0, { offset: 1, db: 0 }, [own, foreign, own])).toEqual(why);
+  // The place in the stream is not reached, and repeating the command does not help.
+  expect(data.status).toMatchObject({ offset: 0 });
+  expect(data.apply('a', 0, { offset: 1, db: 0 }, [own])).toEqual(why);
+  expect(ran).toEqual(['SET']);
+  expect(data.begin('b', 'old:1', [0])).toBe(OK);
+  expect(data.apply('b', 0, { offset: 1, db: 0 }, [own])).toBe(OK);
+});

@@ -1,0 +1,26 @@
+// Encoding of the frames with which members compare their clocks.
+
+import { expect, it } from 'vitest';
+import {
+  decodeClockAnswer,
+  decodeClockQuestion,
+  encodeClockAnswer,
+  encodeClockQuestion,
+} from '../../../../src/store/peer/clock-codec.js';
+import { BODY_AT } from '../../../../src/store/peer/frame.js';
+
+it('They are decoded as they were encoded', () => {
+  expect(decodeClockQuestion(encodeClockQuestion(123_456).subarray(BODY_AT))).toBe(123_456);
+  const answer = { askedAt: 123_456, clock: 1_800_000_000_000, time: -1, goal: -1 };
+  expect(decodeClockAnswer(encodeClockAnswer(answer).subarray(BODY_AT))).toEqual(answer);
+});
+
+it('They are refused if damaged or out of range', () => {
+  expect(decodeClockQuestion(encodeClockQuestion(-1).subarray(BODY_AT))).toMatch(/out of range/);
+  const answer = { askedAt: 1, clock: -1, time: 1, goal: 1 };
+  expect(decodeClockAnswer(encodeClockAnswer(answer).subarray(BODY_AT))).toMatch(/out of range/);
+  const body = encodeClockAnswer({ ...answer, clock: 1 }).subarray(BODY_AT);
+  body[9]! ^= 1;
+  expect(decodeClockAnswer(body)).toBe('clock with a wrong CRC');
+  expect(decodeClockAnswer(body.subarray(1))).toBe('clock of 35 bytes, expected 36');
+});

@@ -1,0 +1,48 @@
+// When the second thread is told that messages of this member are late.
+
+import { expect, it } from 'vitest';
+import type { Dialer } from '../../../../src/store/peer/dialer.js';
+import { PulseSender } from '../../../../src/store/peer/liveness-sender.js';
+import type { PeerNet } from '../../../../src/store/peer/peer-net.js';
+
+const MIB = 2 ** 20;
+
+function sender(nodeId: string): { pulse: PulseSender; delayed: () => boolean; link: Dialer } {
+  let delayed = false;
+  const thread = { tick: (late: boolean) => (delayed = late), order: () => {}, stop: () => {} };
+  const net = { startPulse: () => thread } as unknown as PeerNet;
+  const pulse = new PulseSender({ nodeId, net, tickMs: 10, events: { onNotice: () => {} } });
+  const target = { nodeId: 'b', host: 'b', port: 1 };
+  const link = { target, endpoint: target, sentBytes: 0, pendingBytes: 0 } as unknown as Dialer;
+  return { pulse, delayed: () => delayed, link };
+}
+
+function ticks({ pulse, link }: ReturnType<typeof sender>, count: number): void {
+  for (let i = 0; i < count; i++) pulse.tick(1, 'a', new Map([['b', link]]));
+}
+
+it('a large value may be on its way after the system has taken all of it', () => {
+  const leader = sender('a');
+  ticks(leader, 1);
+  expect(leader.delayed()).toBe(false);
+  leader.link.sentBytes += 2 * MIB;
+  ticks(leader, 100);
+  expect(leader.delayed()).toBe(true);
+  ticks(leader, 200);
+  expect(leader.delayed()).toBe(false);
+});
+
+it("the leader's pulses are answered, those of others are not", () => {
+  for (const [id, answers] of [
+    ['a', false],
+    ['c', true],
+  ] as const) {
+    const member = sender(id);
+    ticks(member, 1);
+    member.pulse.received();
+    ticks(member, 1);
+    expect(member.delayed()).toBe(answers);
+    ticks(member, 30);
+    expect(member.delayed()).toBe(false);
+  }
+});

@@ -1,0 +1,43 @@
+// Encoding of proposals. Damage to a client's write is detected.
+
+import { describe, expect, it } from 'vitest';
+import {
+  decodeProposal,
+  encodeProposal,
+  type Proposal,
+} from '../../../../src/store/peer/proposal-codec.js';
+
+const PROPOSAL: Proposal = {
+  incarnation: 7,
+  runs: [
+    { firstSeq: 1, count: 3, watchIndex: 0, user: 0 },
+    { firstSeq: 4, count: 1, watchIndex: 9, user: 0 },
+  ],
+  payload: Buffer.from('*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$1\r\nv\r\n'),
+};
+
+function bodyOf(proposal: Proposal): Buffer {
+  return Buffer.concat(encodeProposal(proposal)).subarray(5);
+}
+
+describe('a proposal', () => {
+  it('is decoded as it was encoded', () => {
+    expect(decodeProposal(bodyOf(PROPOSAL))).toEqual(PROPOSAL);
+  });
+
+  it('is refused if any bit is flipped', () => {
+    const whole = bodyOf(PROPOSAL);
+    for (let bit = 0; bit < whole.length * 8; bit++) {
+      const copy = Buffer.from(whole);
+      copy[bit >> 3] = copy[bit >> 3]! ^ (1 << (bit & 7));
+      expect(typeof decodeProposal(copy), `bit ${bit}`).toBe('string');
+    }
+  });
+
+  it('is refused if bytes are missing at the end', () => {
+    const whole = bodyOf(PROPOSAL);
+    for (let at = 0; at < whole.length; at++) {
+      expect(typeof decodeProposal(whole.subarray(0, at)), `at ${at}`).toBe('string');
+    }
+  });
+});

@@ -1,0 +1,37 @@
+// Encoding of the numbers of subscribers.
+
+import { expect, it } from 'vitest';
+import { BODY_AT } from '../../../../src/store/peer/frame.js';
+import {
+  decodeSubscribers,
+  encodeSubscribers,
+  type SubscriberNote,
+} from '../../../../src/store/peer/subscribers-codec.js';
+
+const NOTE: SubscriberNote = {
+  fresh: true,
+  counts: [
+    { kind: 'channels', name: '', count: 0 },
+    { kind: 'patterns', name: 'a*\xff\0', count: 3 },
+    { kind: 'shardChannels', name: 'x'.repeat(70_000), count: 2 ** 32 - 1 },
+  ],
+};
+
+it('is decoded as it was encoded', () => {
+  for (const note of [NOTE, { fresh: false, counts: [] }]) {
+    expect(decodeSubscribers(encodeSubscribers(note).subarray(BODY_AT))).toEqual(note);
+  }
+});
+
+it('is refused when it is damaged', () => {
+  const counts = NOTE.counts.slice(0, 2);
+  const sound = encodeSubscribers({ fresh: true, counts }).subarray(BODY_AT);
+  for (let end = 0; end < sound.length; end++) {
+    expect(decodeSubscribers(sound.subarray(0, end))).toBeTypeOf('string');
+  }
+  for (let bit = 0; bit < 8 * sound.length; bit++) {
+    const flipped = Buffer.from(sound);
+    flipped[bit >> 3]! ^= 1 << (bit & 7);
+    expect(decodeSubscribers(flipped)).toBeTypeOf('string');
+  }
+});

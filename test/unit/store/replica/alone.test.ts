@@ -1,0 +1,40 @@
+// What a node without other members does differently.
+
+import { afterEach, expect, it } from 'vitest';
+import type { Clock } from '../../../../src/platform/clock.js';
+import { systemPlatform } from '../../../../src/platform/platform.js';
+import { ServerPort } from '../../../../src/store/replica/server-port.js';
+import { until } from '../../../harness/waiting.js';
+import { NodeGroup } from './in-process-nodes.js';
+
+let group: NodeGroup;
+
+afterEach(() => group.stop());
+
+it.each([1, 3])('hides an expired key before the log does only if alone: %i', async (size) => {
+  group = await NodeGroup.start(size);
+  for (const { client, parts } of group.nodes) {
+    await client.get('k');
+    expect(new ServerPort(parts).certainTime(parts.time.now()) > 0).toBe(size === 1);
+  }
+});
+
+it('does not wake up for each tick', async () => {
+  const timers = new Set<{ readonly ms: number }>();
+  const every: Clock['every'] = (ms, run) => {
+    const [period, timer] = [{ ms }, systemPlatform.clock.every(ms, run)];
+    timers.add(period);
+    return {
+      cancel() {
+        timers.delete(period);
+        timer.cancel();
+      },
+    };
+  };
+  const clock = { ...systemPlatform.clock, every };
+  group = await NodeGroup.start(1, [], () => ({ ...systemPlatform, clock }));
+  await group.nodes[0]!.client.set('k', 'v');
+  const shortest = (): number => Math.min(...[...timers].map(({ ms }) => ms));
+  await until(() => shortest() >= 50);
+  expect(shortest()).toBe(50);
+});

@@ -1,0 +1,158 @@
+// A data directory of an older or newer program is refused at start, with the file and both
+// versions in the message. Its checksums are right. LevelDB has its own test
+// (stable-store.test.ts).
+
+import {
+  cpSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { silentLogger } from '../../../../../src/observe/logger.js';
+import { crc32 } from '../../../../../src/platform/checksum.js';
+import { systemPlatform } from '../../../../../src/platform/platform.js';
+import { dataCommands } from '../../../../../src/store/commands/registry.js';
+import { openMember } from '../../../../../src/store/replica/boot/open-member.js';
+import { DATA_FORMAT } from '../../../../../src/store/storage/data-format.js';
+import { Crc64 } from '../../../../../src/store/storage/rdb/crc64.js';
+import { memberConfig } from '../../../../harness/settings.js';
+import { NodeGroup } from '../in-process-nodes.js';
+
+const root = mkdtempSync(join(tmpdir(), 'helios-format-'));
+afterAll(() => rmSync(root, { recursive: true, force: true }));
+const image = join(root, 'image');
+
+beforeAll(async () => {
+  const group = await NodeGroup.start(1, ['-snapshot-min-interval=1h']);
+  try {
+    const { client, parts, dataDir } = group.nodes[0]!;
+    await client.set('a', '1');
+    await client.bgsave();
+    while (parts.store.snapshot === null) await client.set('tick', `${Math.random()}`);
+    await client.set('b', '2');
+    cpSync(dataDir, image, { recursive: true });
+  } finally {
+    await group.stop();
+  }
+  for (const lock of ['helios.lock', 'raft/raft.lock']) rmSync(join(image, lock));
+});
+
+function edit(path: string, change: (bytes: Buffer) => Buffer): void {
+  writeFileSync(path, change(readFileSync(path)));
+}
+
+function nameEnding(directory: string, end: string): string {
+  const found = readdirSync(directory).filter((name) => name.endsWith(end));
+  return join(directory, found.sort().at(-1)!);
+}
+
+function replaced(bytes: Buffer, from: RegExp, to: string): Buffer {
+  const text = bytes.latin1Slice();
+  expect(text).toMatch(from);
+  return Buffer.from(text.replace(from, to), 'latin1');
+}
+
+/** The last segment with records: the next one is made early. */
+function log(directory: string): string {
+  const segments = join(directory, 'appendonlydir');
+  const last = nameEnding(segments, '.incr.aof');
+  if (readFileSync(last, 'latin1').includes('#HELIOS/')) return last;
+  return last.replace(/\d+(?=\.incr)/, (seq) => String(Number(seq) - 1));
+}
+
+/** Changes the format that a file says it has, and its checksum with it. */
+const KINDS: readonly [string, (directory: string, format: number) => void, string][] = [
+  [
+    'a log segment',
+    (dir, format) =>
+      edit(log(dir), (bytes) =>
+        replaced(bytes, /^#HELIOS-SEGMENT\/\d /, `#HELIOS-SEGMENT/${format} `),
+      ),
+    'incr\\.aof',
+  ],
+  [
+    'a record of the log',
+    (dir, format) =>
+      edit(log(dir), (bytes) => replaced(bytes, /#HELIOS\/\d /, `#HELIOS/${format} `)),
+    'incr\\.aof at offset \\d+',
+  ],
+  [
+    'the base snapshot',
+    (dir, format) =>
+      edit(nameEnding(join(dir, 'appendonlydir'), '.base.rdb'), (bytes) => {
+        const at = bytes.indexOf('helios-format') + 'helios-format'.length;
+        const [length, digit] = [bytes[at], String.fromCharCode(bytes[at + 1]!)];
+        expect([length, digit]).toEqual([1, String(DATA_FORMAT)]);
+        bytes[at + 1] = String(format).charCodeAt(0);
+        // Without this field only the checksum at the end counts.
+        bytes.write('unknown', bytes.indexOf('helios-checksum'));
+        const sum = new Crc64();
+        sum.update(bytes, 0, bytes.length - 8);
+        sum.digest().copy(bytes, bytes.length - 8);
+        return bytes;
+      }),
+    'base\\.rdb',
+  ],
+  [
+    'the sealed file of term and vote',
+    (dir, format) =>
+      edit(join(dir, 'raft', 'stable.seal'), (bytes) => {
+        const line = bytes.latin1Slice().split('\n').at(-2)!;
+        const covered = line
+          .replace(/^HELIOS-STABLE\/\d /, `HELIOS-STABLE/${format} `)
+          .replace(/[0-9a-f]{8}$/, '');
+        const sum = crc32(Buffer.from(covered)).toString(16).padStart(8, '0');
+        return Buffer.from(`${covered}${sum}\n`);
+      }),
+    'stable\\.seal',
+  ],
+];
+
+function openIn(directory: string, alone: boolean): Promise<unknown> {
+  return openMember({
+    config: memberConfig(directory, alone),
+    ...{ commands: dataCommands, level: 1, platform: systemPlatform },
+    ...{ logger: silentLogger, fatal: () => {} },
+  });
+}
+
+/** Every file below a directory with its bytes. */
+function contents(directory: string): Map<string, string> {
+  const names = readdirSync(directory, { recursive: true, encoding: 'utf8' }).sort();
+  const files = names.filter((name) => statSync(join(directory, name)).isFile());
+  return new Map(files.map((name) => [name, readFileSync(join(directory, name), 'latin1')]));
+}
+
+describe('a data directory of another format', () => {
+  const cases = KINDS.flatMap((kind) =>
+    [DATA_FORMAT - 1, DATA_FORMAT + 1].map((format) => [...kind, format] as const),
+  );
+
+  it.each(cases)('is refused: %s', async (_, change, file, format) => {
+    const directory = mkdtempSync(join(root, 'copy-'));
+    cpSync(image, directory, { recursive: true });
+    change(directory, format);
+    const message = `${file} has format version ${format}; this program reads version ${DATA_FORMAT}`;
+    for (const alone of [true, false]) {
+      await expect(openIn(directory, alone)).rejects.toMatchObject({
+        code: 'E_FORMAT_VERSION',
+        message: expect.stringMatching(new RegExp(message)),
+      });
+    }
+  });
+
+  it('stays as it is when it is older', async () => {
+    const directory = mkdtempSync(join(root, 'copy-'));
+    cpSync(image, directory, { recursive: true });
+    KINDS[0]![1](directory, 2);
+    const before = contents(directory);
+    await expect(openIn(directory, true)).rejects.toThrow(/Nothing was changed/);
+    expect(contents(directory)).toEqual(before);
+  });
+});

@@ -1,0 +1,31 @@
+// A node whose list of members has only itself is alone at once, and can still leave its cluster.
+
+import { expect, it } from 'vitest';
+import type { Logger } from '../../../../../src/observe/logger.js';
+import type { OpenedMember } from '../../../../../src/store/replica/boot/open-member.js';
+import { settleMembers } from '../../../../../src/store/replica/boot/settle-members.js';
+import type { Config } from '../../../../../src/store/settings/load.js';
+
+const SELF = { id: 'a', host: 'a', port: 1 };
+const OTHER = { id: 'b', host: 'b', port: 1 };
+
+async function membersOf(hasLeft: boolean): Promise<string> {
+  const stable = { saveMembership: async () => {} };
+  const nothing = { members: [], entries: [], snapshot: null, admission: 'new', stable };
+  const config = {
+    ...{ raftNodeId: 'a', raftEnabled: true, raftAdvertiseAddr: SELF },
+    raftMembers: [{ id: 'a', address: SELF }],
+  };
+  const settled = await settleMembers(
+    { ...nothing, hasLeft } as unknown as OpenedMember,
+    config as unknown as Config,
+    {} as Logger,
+    async () => ({ members: [SELF, OTHER], clusterId: '' }),
+  );
+  return settled!.members.map(({ id }) => id).join();
+}
+
+it('waits for the node that asked it to leave', async () => {
+  expect(await membersOf(false)).toBe('a');
+  expect(await membersOf(true)).toBe('a,b');
+});

@@ -1,0 +1,161 @@
+// When a disk counts as stalled, when a leader resigns, and when all nodes refuse writes.
+
+import { describe, expect, it } from 'vitest';
+import type { LoggedRecord } from '../../../../src/base/log-entry.js';
+import { silentLogger } from '../../../../src/observe/logger.js';
+import type { DiskState } from '../../../../src/store/peer/disk-codec.js';
+import type { RaftCore } from '../../../../src/store/raft/core.js';
+import { DiskMonitor } from '../../../../src/store/replica/disk-monitor.js';
+
+const TICKS = 5;
+const FINE: DiskState = { full: false, stalled: false };
+const FULL: DiskState = { full: true, stalled: false };
+const STALLED: DiskState = { full: false, stalled: true };
+
+function setup(voters = ['a', 'b', 'c']) {
+  const core = {
+    id: 'a',
+    role: 'leader',
+    leader: 'a',
+    stalled: false,
+    resigned: 0,
+    membership: { voters, outgoing: [], learners: [] },
+    resign() {
+      this.resigned++;
+      this.role = 'follower';
+      this.leader = '';
+      return true;
+    },
+  };
+  const space = { full: false, blocked: false };
+  const state = { flush: null as number | null, down: new Set<string>() };
+  const told: [string, DiskState][] = [];
+  const monitor = new DiskMonitor({
+    core: core as unknown as RaftCore<LoggedRecord>,
+    space,
+    flush: () => state.flush,
+    stallTicks: TICKS,
+    isUp: (id) => !state.down.has(id),
+    tellPeer: (to, own) => told.push([to, own]),
+    logger: silentLogger,
+  });
+  const tick = (times: number): void => {
+    for (let i = 0; i < times; i++) monitor.tick(1);
+  };
+  return { core, space, state, told, monitor, tick };
+}
+
+describe('a flush', () => {
+  it('that hangs makes a leader resign, and the others are told', () => {
+    const { core, state, told, monitor, tick } = setup();
+    state.flush = 7;
+    tick(TICKS);
+    expect([core.resigned, core.stalled]).toEqual([0, false]);
+    tick(1);
+    expect([core.resigned, core.stalled, monitor.stalls]).toEqual([1, true, 1]);
+    expect(told).toEqual([
+      ['b', STALLED],
+      ['c', STALLED],
+    ]);
+    state.flush = null;
+    tick(1);
+    expect([core.stalled, monitor.own]).toEqual([false, FINE]);
+    expect(told.length).toBe(4);
+  });
+
+  it('is as old as the ticks since it was first seen, if they come together', () => {
+    const { core, state, monitor } = setup(['a']);
+    state.flush = 7;
+    monitor.tick(TICKS);
+    expect(core.stalled).toBe(false);
+    monitor.tick(TICKS);
+    expect(core.stalled).toBe(true);
+  });
+
+  it('that ends in time is no stall, even if many follow each other', () => {
+    const { core, state, tick } = setup();
+    for (let flush = 0; flush < 20; flush++) {
+      state.flush = flush;
+      tick(TICKS);
+    }
+    expect([core.resigned, core.stalled]).toEqual([0, false]);
+  });
+
+  it.each([
+    ['another disk is stalled too', STALLED, []],
+    ['another member is down', FINE, ['b']],
+  ] as const)('that hangs does not make a leader resign if %s', (_, other, down) => {
+    const { core, state, monitor, tick } = setup();
+    for (const id of down) state.down.add(id);
+    monitor.onPeer('b', other);
+    state.flush = 1;
+    tick(TICKS * 3);
+    expect([core.resigned, core.stalled]).toEqual([0, true]);
+    monitor.onPeer('b', FINE);
+    state.down.clear();
+    tick(1);
+    expect(core.resigned).toBe(1);
+  });
+
+  it('that waits for room is a stall at once', () => {
+    const { core, space, tick } = setup();
+    space.blocked = true;
+    space.full = true;
+    tick(1);
+    expect(core.resigned).toBe(1);
+  });
+
+  it('that still hangs makes a new leader resign', () => {
+    const { core, state, tick } = setup();
+    state.flush = 1;
+    tick(TICKS + 1);
+    core.role = 'leader';
+    tick(1);
+    expect(core.resigned).toBe(2);
+  });
+});
+
+describe('writes that need room are refused', () => {
+  it('if this disk or the leader’s is full', () => {
+    const { core, space, monitor, tick } = setup();
+    core.role = 'follower';
+    core.leader = 'b';
+    tick(1);
+    expect(monitor.groupFull).toBe(false);
+    monitor.onPeer('b', FULL);
+    expect(monitor.groupFull).toBe(true);
+    core.leader = 'c';
+    tick(1);
+    expect(monitor.groupFull).toBe(false);
+    space.full = true;
+    tick(1);
+    expect(monitor.groupFull).toBe(true);
+  });
+
+  it('if the members with room are no majority; members that are down count as having room', () => {
+    const { core, monitor, tick } = setup(['a', 'b', 'c', 'd', 'e']);
+    core.leader = 'e';
+    for (const id of ['b', 'c']) monitor.onPeer(id, FULL);
+    expect(monitor.groupFull).toBe(false);
+    monitor.onPeer('d', FULL);
+    expect(monitor.groupFull).toBe(true);
+    monitor.onLinkDown('d');
+    tick(1);
+    expect(monitor.groupFull).toBe(false);
+  });
+
+  it('also by a member that connects later', () => {
+    const { space, told, monitor, tick } = setup();
+    space.full = true;
+    tick(1);
+    told.length = 0;
+    monitor.onLinkUp('c');
+    expect(told).toEqual([['c', FULL]]);
+  });
+});
+
+it('a node that does not know the voters yet refuses nothing', () => {
+  const { monitor } = setup([]);
+  monitor.onPeer('b', FINE);
+  expect(monitor.groupFull).toBe(false);
+});

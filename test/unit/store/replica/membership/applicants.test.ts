@@ -1,0 +1,96 @@
+// Which nodes a cluster takes in although none of its members names them, and which it shows to the
+// operator.
+
+import { describe, expect, it } from 'vitest';
+import type { Hello } from '../../../../../src/store/peer/handshake.js';
+import { membershipOf } from '../../../../../src/store/raft/membership.js';
+import { keepOnly, unseenRoster } from '../../../../../src/store/raft/roster.js';
+import {
+  Applicants,
+  type ApplicantsParts,
+} from '../../../../../src/store/replica/membership/applicants.js';
+
+const HELLO = {
+  ...{ kind: 'raft', to: 'b', nodeId: 'a', uuid: 'a-1', clusterId: '', standing: 'new' },
+  ...{ raftAddress: '127.0.0.1:1', members: 'a=127.0.0.1:1,b=127.0.0.1:2,c=127.0.0.1:3' },
+  trusted: false,
+} as const;
+const ROSTER = unseenRoster([
+  { id: 'b', address: '127.0.0.1:2' },
+  { id: 'c', address: '127.0.0.1:3' },
+]);
+
+interface Given {
+  readonly hello?: Partial<Hello>;
+  readonly keys?: number;
+  readonly host?: string;
+  readonly leader?: string;
+  readonly roster?: typeof ROSTER;
+}
+
+/** What node b, in a cluster with c, does with a. */
+function ask({ hello = {}, keys = 0, host = '127.0.0.1', leader = 'b', roster = ROSTER }: Given) {
+  const ran: string[] = [];
+  const applicants = new Applicants({
+    nodeId: 'b',
+    core: {
+      ...{ leader, tailFrom: () => [] },
+      membership: membershipOf(roster.members.length === 1 ? ['b'] : ['b', 'c'], [], roster),
+    },
+    machine: { keyspace: { size: keys }, users: { all: ['default'] }, appliedIndex: 0 },
+    members: { endpointOf: (id: string) => ({ id, host, port: 1 }) },
+    administration: {
+      run: async (words: readonly string[]) => {
+        ran.push(words.join(' '));
+        return { outcome: 'done', text: '' };
+      },
+    },
+    clock: { monotonic: () => 1e6 },
+    logger: { info: () => {}, warn: () => {} },
+  } as unknown as ApplicantsParts);
+  const joins = applicants.refused({ ...HELLO, ...hello } as Hello) !== null;
+  return { joins, ran: ran.join(), waiting: applicants.waiting.map(({ id }) => id).join() };
+}
+
+const TAKEN_IN = { joins: true, ran: 'addpeer a 127.0.0.1:1', waiting: '' };
+const WAITS = { joins: false, ran: '', waiting: 'a' };
+const REMOVED = { ...ROSTER, removed: ['d-1'] };
+
+describe('a node that no member names', () => {
+  it.each<[string, Given]>([
+    ['on the same machine, without data', {}],
+    ['with the secret', { hello: { trusted: true }, host: 'b.example', keys: 5 }],
+    ['that does not know the leader', { leader: 'd' }],
+  ])('joins: %s', (_, given) => {
+    expect(ask(given)).toEqual(TAKEN_IN);
+  });
+
+  it('is left to the leader if it greets that too', () => {
+    expect(ask({ leader: 'c' })).toEqual({ ...TAKEN_IN, ran: '' });
+    expect(ask({ leader: '' })).toEqual({ ...TAKEN_IN, ran: '' });
+  });
+
+  it.each<[string, Given]>([
+    ['the cluster has data', { keys: 1 }],
+    ['a member is elsewhere', { host: 'b.example' }],
+    ['it is elsewhere', { hello: { raftAddress: 'a.example:1' } }],
+    ['somebody was removed', { roster: REMOVED, hello: { trusted: true } }],
+    ['it names others too', { hello: { trusted: true, members: 'a=a:1,b=b:1,x=x:1' } }],
+  ])('waits for the operator if %s', (_, given) => {
+    expect(ask(given)).toEqual(WAITS);
+  });
+
+  it.each<[string, Partial<Hello>]>([
+    ['has data', { standing: 'admitted' }],
+    ['has another cluster', { clusterId: 'D' }],
+    ['has an id that nobody could type', { nodeId: 'a;b' }],
+    ['looks for another node', { to: 'c' }],
+  ])('is not shown if it %s', (_, hello) => {
+    expect(ask({ hello })).toEqual({ ...WAITS, waiting: '' });
+  });
+});
+
+it('a member that was removed before anybody saw it counts as removed', () => {
+  expect(ask({ roster: keepOnly(ROSTER, ['b']), hello: { trusted: true } }).joins).toBe(false);
+  expect(keepOnly(ROSTER, ['b']).removed).toEqual(['c']);
+});

@@ -1,0 +1,58 @@
+// A node answers greetings from the moment it listens, which is before it takes part in its group.
+
+import { expect, it } from 'vitest';
+import { type Platform, systemPlatform } from '../../../../../src/platform/platform.js';
+import { eventually, sleep } from '../../../../harness/waiting.js';
+import { NodeGroup } from '../in-process-nodes.js';
+
+/** Longer than another node waits between two attempts to connect. */
+const STORING_MS = 600;
+
+/** It stores its peers slowly, and its answers come after its own first greeting. */
+function slowPlatform(): Platform {
+  let hasStored = false;
+  return {
+    ...systemPlatform,
+    async openKeyValue(directory) {
+      const store = await systemPlatform.openKeyValue(directory);
+      const put = store.put.bind(store);
+      store.put = async (key, value) => {
+        if (!hasStored && value.includes('node-2')) {
+          hasStored = true;
+          await sleep(STORING_MS);
+        }
+        return put(key, value);
+      };
+      return store;
+    },
+    memberNet(identity) {
+      const net = systemPlatform.memberNet(identity);
+      const listen = net.listen.bind(net);
+      net.listen = (at, accept) =>
+        listen(at, (connection, proof) => {
+          const write = connection.write.bind(connection);
+          const late = sleep(STORING_MS + 400);
+          connection.write = (bytes) => {
+            void late.then(() => write(bytes));
+            return true;
+          };
+          accept(connection, proof);
+        });
+      return net;
+    },
+  };
+}
+
+it('two nodes form a cluster although such an answer is the last that one hears', async () => {
+  const group = await NodeGroup.start(2, [], (id) =>
+    id === 'node-1' ? slowPlatform() : systemPlatform,
+  );
+  try {
+    await eventually('one leads', () =>
+      group.nodes.some(({ parts }) => parts.core.commitIndex > 0),
+    );
+    expect(await group.nodes[1]!.client.set('a', '1')).toBe('OK');
+  } finally {
+    await group.stop();
+  }
+});

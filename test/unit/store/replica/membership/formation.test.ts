@@ -1,0 +1,58 @@
+// Which answers of the configured members let a new cluster form.
+
+import { expect, it } from 'vitest';
+import type { Admission } from '../../../../../src/store/raft/types.js';
+import {
+  Formation,
+  type FormationParts,
+} from '../../../../../src/store/replica/membership/formation.js';
+
+/** Whether node a may elect a leader with b and c, of which these have greeted with `members`. */
+function mayForm(
+  greetings: Record<string, Admission>,
+  without: readonly string[] = [],
+  members = 'c=c:1,a=a:1,b=b:1',
+): boolean {
+  const core = { admission: 'new', lastIndex: 0, mayBootstrap: true };
+  const known = ['a', 'b', 'c'].map((id) => ({ id, host: id, port: 1 }));
+  const lastGreeting = (id: string) =>
+    id in greetings ? { standing: greetings[id], clusterId: '', members } : null;
+  new Formation({
+    ...{ nodeId: 'a', core, known, without, peerCheck: { lastGreeting } },
+    clock: { monotonic: () => 0 },
+  } as unknown as FormationParts);
+  return core.mayBootstrap;
+}
+
+it('waits until all the others have said that they are empty', () => {
+  expect(mayForm({ b: 'new' })).toBe(false);
+  expect(mayForm({ b: 'new', c: 'admitted' })).toBe(false);
+  expect(mayForm({ b: 'new', c: 'new' })).toBe(true);
+});
+
+it('does not wait for a member that the operator gave up, unless it answers and has data', () => {
+  expect(mayForm({ b: 'new' }, ['c'])).toBe(true);
+  expect(mayForm({ b: 'new', c: 'admitted' }, ['c'])).toBe(false);
+});
+
+it('waits while the others were started with another list', () => {
+  expect(mayForm({ b: 'new', c: 'new' }, [], 'b=b:1,c=c:1')).toBe(false);
+  expect(mayForm({ b: 'new', c: 'new' }, [], '')).toBe(false);
+});
+
+it('says at once that another member has data, and does not repeat itself', () => {
+  const said: string[] = [];
+  let now = 0;
+  let greeting: object | null = null;
+  const formation = new Formation({
+    core: { admission: 'new', lastIndex: 0 },
+    ...{ nodeId: 'a', without: [], known: ['a', 'b'].map((id) => ({ id, host: id, port: 1 })) },
+    peerCheck: { lastGreeting: () => greeting, refusals: new Map() },
+    clock: { monotonic: () => now },
+    logger: { warn: (event: string) => said.push(event.split(':')[0]!) },
+  } as unknown as FormationParts);
+  for (; now < 5000; now += 10) formation.poll();
+  greeting = { standing: 'admitted', clusterId: 'c', members: '' };
+  for (; now < 6000; now += 10) formation.poll();
+  expect(said).toEqual(['No first election yet', 'Another member has data']);
+});

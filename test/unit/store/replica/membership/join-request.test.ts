@@ -1,0 +1,26 @@
+// Why a node cannot be asked to join.
+
+import { expect, it } from 'vitest';
+import { systemClock } from '../../../../../src/platform/clock.js';
+import type { PeerNet } from '../../../../../src/store/peer/peer-net.js';
+import {
+  askToJoin,
+  type JoinRequest,
+} from '../../../../../src/store/replica/membership/join-request.js';
+
+/** A connection that ends at once. */
+function netWith(code: string): PeerNet {
+  const connection = {
+    onData: () => {},
+    onClose: (run: (error: unknown) => void) => queueMicrotask(() => run({ code })),
+    destroy: () => {},
+    end: () => {},
+  };
+  return { connect: () => connection } as unknown as PeerNet;
+}
+
+it.each(['ENOTFOUND', 'EAI_AGAIN'])('names a host name that is unknown (%s)', async (code) => {
+  const to = { id: 'b', host: 'bee', port: 1 };
+  const request = { to, net: netWith(code), clock: systemClock } as unknown as JoinRequest;
+  expect(await askToJoin(request)).toBe('the host name bee in the address of b is unknown');
+});

@@ -1,0 +1,85 @@
+// RAFT.RESET deletes data only at a node that is in no cluster with others, also if that changes
+// between the reply and the reset.
+
+import { expect, it } from 'vitest';
+import type { Clock } from '../../../../../src/platform/clock.js';
+import { membershipOf } from '../../../../../src/store/raft/membership.js';
+import type { Membership } from '../../../../../src/store/raft/types.js';
+import {
+  Administration,
+  type AdministrationParts,
+} from '../../../../../src/store/replica/membership/administration.js';
+
+const row = (id: string) => {
+  return { id, uuid: `${id}-1`, key: `${id}-key`, address: `${id}:1`, promote: true };
+};
+const BARE = membershipOf(['a', 'b'], []);
+const MEMBER = membershipOf(['a', 'b'], [], {
+  clusterId: 'C',
+  members: [row('a'), row('b')],
+  removed: [],
+  level: 1,
+  removedKeys: [],
+  vouchers: [],
+});
+
+function nodeA() {
+  const state = { membership: BARE as Membership, admission: 'new', resets: 0, removed: false };
+  const later: (() => void)[] = [];
+  const clock = {
+    after: (_ms: number, run: () => void) => {
+      later.push(run);
+      return { cancel: () => {} };
+    },
+  } as unknown as Clock;
+  const parts = {
+    nodeId: 'a',
+    clock,
+    core: {
+      get membership() {
+        return state.membership;
+      },
+      get admission() {
+        return state.admission;
+      },
+    },
+    members: {
+      get removed() {
+        return state.removed;
+      },
+    },
+    logger: { warn: () => {} },
+    reset: () => {
+      state.resets++;
+    },
+  } as unknown as AdministrationParts;
+  const administration = new Administration(parts);
+  return { state, later, reset: () => administration.run(['reset', 'a']) };
+}
+
+it('resets a node that is no member by its log', async () => {
+  const { state, later, reset } = nodeA();
+  expect((await reset()).outcome).toBe('done');
+  for (const run of later) run();
+  expect(state.resets).toBe(1);
+});
+
+it('refuses to reset a member, also if its membership is not committed yet', async () => {
+  const { state, later, reset } = nodeA();
+  state.membership = MEMBER;
+  expect(await reset()).toMatchObject({
+    outcome: 'refused',
+    text: expect.stringContaining('member of a cluster with b'),
+  });
+  expect(later).toEqual([]);
+  state.removed = true;
+  expect((await reset()).outcome).toBe('done');
+});
+
+it('does not reset a node that has become a member since the reply', async () => {
+  const { state, later, reset } = nodeA();
+  expect((await reset()).outcome).toBe('done');
+  state.membership = MEMBER;
+  for (const run of later) run();
+  expect(state.resets).toBe(0);
+});

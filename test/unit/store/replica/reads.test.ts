@@ -1,0 +1,134 @@
+// Reads wait for their index, share requests, and time out.
+
+import { beforeEach, describe, expect, it } from 'vitest';
+import { Reads } from '../../../../src/store/replica/reads.js';
+
+function read(log: string[], name: string) {
+  return { onReadable: () => void log.push(name), onFailed: () => void log.push(`${name} failed`) };
+}
+
+describe('linearizable reads', () => {
+  it('of one turn share a request and wait for the machine', () => {
+    const asked: number[] = [];
+    const log: string[] = [];
+    const reads = new Reads((id) => void asked.push(id));
+    reads.add(read(log, 'a'));
+    reads.add(read(log, 'b'));
+    reads.dispatch(0);
+    expect(asked).toHaveLength(1);
+    reads.answered(asked[0]!, 10, 8);
+    expect(log).toEqual([]);
+    reads.applied(9);
+    expect(log).toEqual([]);
+    reads.applied(10);
+    expect(log).toEqual(['a', 'b']);
+  });
+
+  it('run after the node is told, once, that it knows the state of the cluster', () => {
+    const asked: number[] = [];
+    const log: string[] = [];
+    const reads = new Reads((id) => void asked.push(id));
+    reads.onCurrent = () => void log.push(`current: ${reads.isCurrent}`);
+    for (const name of ['a', 'b']) {
+      reads.add(read(log, name));
+      reads.dispatch(0);
+      reads.answered(asked.at(-1)!, 5, 5);
+    }
+    expect(log).toEqual(['current: true', 'a', 'b']);
+  });
+
+  it('do not run on the answer to another request', () => {
+    const asked: number[] = [];
+    const log: string[] = [];
+    const reads = new Reads((id) => void asked.push(id));
+    reads.add(read(log, 'a'));
+    reads.dispatch(0);
+    reads.answered(asked[0]! + 1, 1, 99);
+    expect(log).toEqual([]);
+  });
+
+  it('that are refused or lost are requested again with a new id, until they time out', () => {
+    const asked: number[] = [];
+    const log: string[] = [];
+    const reads = new Reads((id) => void asked.push(id));
+    reads.add(read(log, 'a'));
+    reads.dispatch(0);
+    reads.answered(asked[0]!, -1, 0);
+    reads.poll(50, -1000);
+    expect(asked).toHaveLength(2);
+    expect(new Set(asked).size).toBe(2);
+    reads.poll(400, -1000);
+    expect(asked).toHaveLength(3);
+    reads.answered(asked[1]!, 1, 1);
+    expect(log).toEqual([]);
+    reads.poll(5000, 4000);
+    expect(log).toEqual(['a failed']);
+  });
+
+  it('time out also if the machine does not reach their index', () => {
+    const asked: number[] = [];
+    const log: string[] = [];
+    const reads = new Reads((id) => void asked.push(id));
+    reads.add(read(log, 'a'));
+    reads.dispatch(0);
+    reads.answered(asked[0]!, 10, 8);
+    reads.poll(5000, 4000);
+    expect(log).toEqual(['a failed']);
+  });
+});
+
+describe('reads that run early', () => {
+  const log: string[] = [];
+  let id = 0;
+  let reads: Reads;
+
+  function ask(appliedIndex: number): void {
+    log.length = 0;
+    reads.add({
+      runEarly: () => void log.push('early'),
+      onReadable: (earlyCounts) => void log.push(earlyCounts ? 'counts' : 'runs'),
+      onFailed() {},
+    });
+    reads.dispatch(0);
+    reads.runEarly(appliedIndex);
+  }
+
+  beforeEach(() => {
+    reads = new Reads((asked) => {
+      id = asked;
+    });
+    ask(5);
+    reads.answered(id, 5, 5);
+  });
+
+  it('count if the machine had the index of the answer then', () => {
+    ask(5);
+    reads.answered(id, 5, 9);
+    expect(log).toEqual(['early', 'counts']);
+  });
+
+  it('do not count if it got there later, and then the next ones wait', () => {
+    ask(5);
+    reads.answered(id, 6, 6);
+    expect(log).toEqual(['early', 'runs']);
+    ask(6);
+    expect(log).toEqual([]);
+  });
+
+  it('do not count after their request was repeated', () => {
+    ask(5);
+    reads.poll(400, -1000);
+    reads.runEarly(5);
+    reads.answered(id, 5, 5);
+    expect(log).toEqual(['early', 'runs']);
+  });
+});
+
+it('tells a listener that is set after the member became current', () => {
+  const reads = new Reads(() => {});
+  let calls = 0;
+  reads.becomeCurrent();
+  reads.onCurrent = () => void calls++;
+  reads.becomeCurrent();
+  expect(calls).toBe(1);
+});

@@ -1,0 +1,108 @@
+// The leader's log on disk reaches a member whose log ends near the first entry in the leader's
+// memory, and has other entries there. The member here answers as a follower does.
+
+import { afterAll, describe, expect, it } from 'vitest';
+import type { Clock } from '../../../../../src/platform/clock.js';
+import { systemClock } from '../../../../../src/platform/clock.js';
+import { systemDisk } from '../../../../../src/platform/disk.js';
+import type { Append } from '../../../../../src/store/raft/messages.js';
+import {
+  type FeederParts,
+  feedHistory,
+} from '../../../../../src/store/replica/snapshots/history-feeder.js';
+import { openLogStore } from '../../../../../src/store/storage/log-recovery.js';
+import {
+  append,
+  item,
+  removeTemporaryDirectories,
+  storeOptions,
+  temporaryDirectory,
+} from '../../storage/store-fixture.js';
+
+afterAll(removeTemporaryDirectories);
+
+/** Time passes only by waiting. */
+function quickClock(): Clock {
+  let now = 0;
+  return {
+    ...systemClock,
+    monotonic: () => now,
+    after: (ms, run) => {
+      now += ms;
+      setImmediate(run);
+      return { cancel: () => {} };
+    },
+  };
+}
+
+/** The terms of the leader's entries 1 to 25. Those after 19 are in memory. */
+const LEADER = [...Array<number>(17).fill(1), ...Array<number>(8).fill(2)];
+const BASE = 19;
+
+/** A member whose log differs from the leader's from some entry on. */
+function member(own: readonly number[]) {
+  const log = [...own];
+  const progress = {
+    term: 2,
+    match: 0,
+    hint: log.length,
+    refusals: 1,
+    base: BASE,
+    commitIndex: 25,
+  };
+  const take = ({ prevIndex, prevTerm, entries }: Append<unknown>): void => {
+    if (prevIndex > 0 && log[prevIndex - 1] !== prevTerm) {
+      progress.refusals++;
+      progress.hint = Math.min(prevIndex, log.length);
+      while (progress.hint > 0 && log[progress.hint - 1]! > prevTerm) progress.hint--;
+      return;
+    }
+    log.length = prevIndex;
+    for (const { term } of entries) log.push(term);
+    progress.match = log.length;
+  };
+  return { log, progress, take };
+}
+
+async function feed(own: readonly number[]): Promise<{ outcome: string; log: number[] }> {
+  const { store } = await openLogStore(storeOptions(temporaryDirectory()));
+  for (const [at, term] of LEADER.entries()) await append(store, item(at + 1, term));
+  const { log, progress, take } = member(own);
+  const parts = {
+    nodeId: 'a',
+    core: { bulkProgress: () => (progress.match >= BASE ? null : { ...progress }) },
+    store,
+    links: { isUp: () => true, send: take, flush: () => {} },
+    disk: systemDisk,
+    clock: quickClock(),
+  };
+  const outcome = await feedHistory(parts as unknown as FeederParts, 'b', null);
+  await store.close();
+  return { outcome, log };
+}
+
+describe('a member whose log', () => {
+  it('ends at the leader’s base with other entries: they are replaced', async () => {
+    const { outcome, log } = await feed(Array<number>(BASE).fill(1));
+    expect(outcome).toBe('done');
+    expect(log.slice(0, BASE)).toEqual(LEADER.slice(0, BASE));
+  });
+
+  it('ends after the leader’s base with other entries: they are replaced', async () => {
+    const { outcome, log } = await feed(Array<number>(BASE + 4).fill(1));
+    expect(outcome).toBe('done');
+    expect(log.slice(0, BASE)).toEqual(LEADER.slice(0, BASE));
+  });
+
+  it('equals the leader’s up to the base: it gets one entry', async () => {
+    const { outcome, log } = await feed(LEADER.slice(0, BASE));
+    expect(outcome).toBe('done');
+    expect(log).toEqual(LEADER.slice(0, BASE));
+  });
+
+  it('is empty: it gets all entries', async () => {
+    const { outcome, log } = await feed([]);
+    expect(outcome).toBe('done');
+    expect(log.slice(0, BASE)).toEqual(LEADER.slice(0, BASE));
+  });
+});

@@ -1,0 +1,38 @@
+// Which snapshot a member asks for when its data is wrong.
+
+import { expect, it } from 'vitest';
+import { membershipOf } from '../../../../../src/store/raft/membership.js';
+import {
+  Integrity,
+  type IntegrityParts,
+} from '../../../../../src/store/replica/snapshots/integrity.js';
+
+it('is one after which the member still has the entries, also when its digest was compared late', () => {
+  const wanted: [string, number][] = [];
+  const core = {
+    membership: membershipOf(['a', 'b', 'c'], []),
+    quarantined: false,
+    firstIndex: 501,
+    quarantine() {
+      this.quarantined = true;
+    },
+  };
+  const integrity = new Integrity({
+    nodeId: 'a',
+    core,
+    links: {
+      isUp: () => true,
+      sendDigest: () => {},
+      sendSnapshotWanted: (to: string, index: number) => wanted.push([to, index]),
+    },
+    clock: { monotonic: () => 1, after: () => ({ cancel: () => {} }) },
+    logger: { error: () => {} },
+    onQuarantine: () => {},
+  } as unknown as IntegrityParts);
+  void integrity.compare(100, 'wrong', 0);
+  integrity.onDigest('b', { index: 100, digest: 'right', wanted: false });
+  integrity.onDigest('c', { index: 100, digest: 'right', wanted: false });
+  expect(integrity.quarantined).toBe(true);
+  integrity.poll();
+  expect(wanted).toEqual([['b', 500]]);
+});

@@ -1,0 +1,79 @@
+// Members know how many subscribers the others have: from a new link on, and after each change.
+
+import { expect, test } from 'vitest';
+import { BODY_AT } from '../../../../src/store/peer/frame.js';
+import {
+  decodeSubscribers,
+  type SubscriberNote,
+} from '../../../../src/store/peer/subscribers-codec.js';
+import { membershipOf } from '../../../../src/store/raft/membership.js';
+import { SubscriberCounts } from '../../../../src/store/replica/subscriber-counts.js';
+
+interface Side {
+  readonly counts: SubscriberCounts;
+  readonly channels: Map<string, { size: number }>;
+  set(name: string, size: number): void;
+}
+
+/** A member whose frames arrive at `peer()` at once. */
+function member(id: string, peer: () => SubscriberCounts): Side {
+  const channels = new Map<string, { size: number }>();
+  const counts = new SubscriberCounts({
+    core: { id, membership: membershipOf(['a', 'b'], []) },
+    links: {
+      isUp: () => true,
+      isSending: () => false,
+      sendFrame: (_to, frame) =>
+        peer().onPeer(id, decodeSubscribers(frame.subarray(BODY_AT)) as SubscriberNote),
+    },
+    schedule: () => {},
+  });
+  counts.own = (kind) => (kind === 'channels' ? channels : []);
+  const set = (name: string, size: number): void => {
+    if (size === 0) channels.delete(name);
+    else channels.set(name, { size });
+    counts.changed('channels', name, size);
+  };
+  return { counts, channels, set };
+}
+
+const a: Side = member('a', () => b.counts);
+const b: Side = member('b', () => a.counts);
+
+test('changes are told once a turn', () => {
+  a.set('news', 2);
+  expect(b.counts.countOf('channels', 'news')).toBe(0);
+  a.counts.flush();
+  expect(b.counts.countOf('channels', 'news')).toBe(2);
+  expect([...b.counts.names('channels')]).toEqual(['news']);
+  a.set('news', 0);
+  a.counts.flush();
+  expect([...b.counts.names('channels')]).toEqual([]);
+});
+
+test('a new link brings everything, in parts, and replaces what was known', () => {
+  a.set('gone', 1);
+  a.counts.flush();
+  a.channels.delete('gone');
+  for (let i = 0; i < 10_000; i++) a.channels.set(`c${i}`, { size: 1 });
+  a.counts.onLinkUp('b');
+  expect(b.counts.countOf('channels', 'gone')).toBe(0);
+  a.counts.flush();
+  const first = [...b.counts.names('channels')].length;
+  expect(first).toBeLessThan(10_000);
+  // What changes meanwhile is told too, whether its turn has come or not.
+  a.set('c1', 5);
+  a.set('c9999', 0);
+  for (let i = 0; i < 3; i++) a.counts.flush();
+  expect([...b.counts.names('channels')].length).toBe(9999);
+  expect(b.counts.countOf('channels', 'c1')).toBe(5);
+});
+
+test('patterns are matched, and members that cannot be reached do not count', () => {
+  a.counts.changed('patterns', 'n*', 3);
+  a.counts.changed('patterns', 'x*', 1);
+  a.counts.flush();
+  expect(b.counts.countMatching('news')).toBe(3);
+  b.counts.onLinkDown('a');
+  expect(b.counts.countMatching('news')).toBe(0);
+});

@@ -1,0 +1,218 @@
+// Which clocks the time of the log follows, and who is asked for them.
+
+import { describe, expect, it } from 'vitest';
+import {
+  type ClockAnswer,
+  decodeClockAnswer,
+  decodeClockQuestion,
+} from '../../../../src/store/peer/clock-codec.js';
+import { BODY_AT, FrameKind } from '../../../../src/store/peer/frame.js';
+import { membershipOf } from '../../../../src/store/raft/membership.js';
+import { ClusterTime } from '../../../../src/store/replica/cluster-time.js';
+import { VoterClocks, type VoterClocksParts } from '../../../../src/store/replica/voter-clocks.js';
+
+const NOW = 1_800_000_000_000;
+const HOUR = 3_600_000;
+
+/** A leader with the id `a`. The others are asked, and answer when a test says so. */
+class Leader {
+  readonly clock = {
+    ...{ wall: NOW, passed: 1, sleep: 0 },
+    now: () => this.clock.wall,
+    monotonic: () => this.clock.passed,
+    slept: () => this.clock.sleep,
+  };
+  readonly time = new ClusterTime(this.clock);
+  readonly machine = { clocksAhead: 0 };
+  readonly warnings: string[] = [];
+  readonly questions: string[] = [];
+  /** The times of the log that it has told. */
+  readonly told: number[] = [];
+  readonly core = { id: 'a', role: 'leader' as const, term: 1, leader: 'a' };
+  readonly clocks: VoterClocks;
+
+  /** `levels`: of the other voters. */
+  constructor(levels: Readonly<Record<string, number>>, learners: readonly string[] = []) {
+    const membership = membershipOf(['a', ...Object.keys(levels)], learners);
+    const links = {
+      isUp: () => true,
+      identityOf: (id: string) => ({ level: levels[id] ?? 3 }),
+      sendFrame: (to: string, frame: Buffer) => {
+        if (frame[BODY_AT - 1] === FrameKind.clockAnswer) {
+          this.told.push((decodeClockAnswer(frame.subarray(BODY_AT)) as ClockAnswer).time);
+          return;
+        }
+        const askedAt = decodeClockQuestion(frame.subarray(BODY_AT));
+        expect(askedAt).toBe(this.clock.passed * 1000);
+        this.questions.push(to);
+      },
+    } as unknown as VoterClocksParts['links'];
+    const { clock, time, machine } = this;
+    const logger = { info() {}, warn: (text: string) => void this.warnings.push(text) };
+    const core = { ...this.core, membership };
+    this.clocks = new VoterClocks({ core, links, clock, time, machine, logger });
+    time.note(NOW - HOUR);
+    this.clocks.poll();
+  }
+
+  answer(from: string, aheadMs: number): void {
+    const clock = NOW + aheadMs;
+    this.clocks.onAnswer(from, { askedAt: 1000, clock, time: -1, goal: -1 });
+  }
+
+  /** Lets `ms` pass, and returns how far cluster time has advanced. */
+  run(ms: number): number {
+    const before = this.time.forEntry();
+    for (let passed = 0; passed < ms; passed += 100) {
+      this.clock.wall += 100;
+      this.clock.passed += 100;
+      this.clocks.poll();
+    }
+    return this.time.forEntry() - before;
+  }
+
+  /** How far the clocks that count are ahead of the leader's; null if they are not known. */
+  get followed(): number | null {
+    return this.time.goal < 0 ? null : this.time.goal - NOW;
+  }
+}
+
+it('a leader tells nobody the time of the log before it knows it', () => {
+  const leader = new Leader({ b: 3, c: 3 });
+  leader.clocks.onQuestion('b', 1000);
+  leader.answer('b', 0);
+  leader.answer('c', 0);
+  leader.clocks.onQuestion('b', 1000);
+  expect(leader.told).toEqual([-1, NOW]);
+});
+
+describe('the clocks that the log follows', () => {
+  it('are those of a majority, and writes wait for them after a start', () => {
+    const leader = new Leader({ b: 3, c: 3 });
+    expect([leader.followed, leader.clocks.awaited]).toEqual([null, true]);
+    leader.answer('b', HOUR);
+    // The later one may be wrong.
+    expect([leader.followed, leader.clocks.awaited]).toEqual([0, true]);
+    expect([leader.time.forEntry(), leader.machine.clocksAhead]).toEqual([NOW - HOUR, 0]);
+    leader.answer('c', HOUR + 10);
+    expect([leader.followed, leader.clocks.awaited]).toEqual([HOUR, false]);
+    expect(leader.time.forEntry()).toBe(NOW + HOUR);
+    leader.answer('c', 3 * HOUR);
+    leader.answer('b', 2 * HOUR);
+    // Only a start makes a step.
+    expect([leader.followed, leader.machine.clocksAhead]).toEqual([2 * HOUR, HOUR]);
+  });
+
+  it('do not include a minority that answers first', () => {
+    const leader = new Leader({ b: 3, c: 3, d: 3, e: 3 });
+    leader.answer('b', HOUR);
+    leader.answer('c', HOUR);
+    expect(leader.followed).toBe(0);
+    leader.answer('d', 20);
+    leader.answer('e', 10);
+    expect(leader.followed).toBe(20);
+  });
+
+  it('are known without a member that does not answer', () => {
+    const leader = new Leader({ b: 3, c: 3 });
+    // It shows less than the log: it is wrong, and does not keep the time from its step.
+    leader.answer('b', -3 * HOUR);
+    expect(leader.clocks.awaited).toBe(true);
+    leader.clock.passed += 600;
+    leader.clocks.poll();
+    expect([leader.clocks.awaited, leader.time.forEntry()]).toEqual([false, NOW]);
+  });
+
+  it.each<Record<string, number>>([
+    { b: -3 * HOUR, c: HOUR },
+    { b: -3 * HOUR, c: HOUR, d: HOUR, e: 0 },
+    { b: -3 * HOUR, c: -3 * HOUR, d: HOUR, e: 0 },
+  ])('make no step to a minority that is ahead while another one is behind: %o', (clocks) => {
+    const leader = new Leader(Object.fromEntries(Object.keys(clocks).map((id) => [id, 3])));
+    for (const [id, ahead] of Object.entries(clocks)) leader.answer(id, ahead);
+    expect([leader.clocks.awaited, leader.time.forEntry()]).toEqual([false, NOW]);
+  });
+
+  it('are not taken for wrong where the log is a moment ahead of one', () => {
+    const leader = new Leader({ b: 3, c: 3 });
+    leader.time.note(NOW + 2);
+    leader.answer('b', HOUR);
+    leader.answer('c', 5);
+    expect([leader.clocks.awaited, leader.time.forEntry()]).toEqual([false, NOW + 5]);
+  });
+
+  it('have the lower middle of an even number, and none of learners', () => {
+    const leader = new Leader({ b: 3, c: 3, d: 3 }, ['l']);
+    leader.answer('l', -HOUR);
+    leader.answer('b', 100);
+    leader.answer('c', 200);
+    leader.answer('d', 300);
+    expect(leader.followed).toBe(100);
+  });
+
+  it('count with their last answer, until a clock is set', () => {
+    const leader = new Leader({ b: 3, c: 3 });
+    leader.answer('b', 500);
+    leader.answer('c', 700);
+    expect(leader.followed).toBe(500);
+    leader.clocks.poll();
+    expect(leader.followed).toBe(500);
+    leader.answer('b', -HOUR);
+    expect(leader.followed).toBe(0);
+  });
+});
+
+describe('while a voter is missing', () => {
+  /** A new leader that knows cluster time from its predecessor and never hears from `c`. */
+  function leaderWith(ownAheadMs: number, otherAheadMs: number): Leader {
+    const leader = new Leader({ b: 3, c: 3 });
+    leader.time.told(NOW, NOW, 0);
+    leader.clock.wall += ownAheadMs;
+    leader.answer('b', otherAheadMs);
+    return leader;
+  }
+
+  it.each([
+    [0, -HOUR],
+    [-HOUR, 0],
+    [0, HOUR],
+    [HOUR, 0],
+    [HOUR, -HOUR],
+  ])('clocks that are off by %i and %i ms cause a warning and no slew', (own, other) => {
+    const leader = leaderWith(own, other);
+    expect(leader.run(3000)).toBe(3000);
+    expect(leader.machine.clocksAhead).toBe(0);
+    expect(leader.warnings).toEqual([expect.stringContaining('No quorum of clocks agrees')]);
+  });
+
+  it.each([1, -1])('time slews only as far as both clocks agree: direction %i', (sign) => {
+    expect(leaderWith(sign * 2000, sign * HOUR).run(10_000)).toBe(10_000 + sign * 2000);
+  });
+});
+
+it('Members of an older version are not asked', () => {
+  const leader = new Leader({ b: 2, c: 3 });
+  expect(leader.questions).toEqual(['c']);
+  const old = new Leader({ b: 2, c: 2 });
+  expect(old.questions).toEqual([]);
+  // Nobody will ever answer: writes do not wait, and the log carries on.
+  expect([old.clocks.awaited, old.followed]).toEqual([false, null]);
+  expect(old.time.forEntry()).toBe(NOW - HOUR);
+});
+
+it('The time that the machine slept has passed, unlike that by which its clock was set', () => {
+  const { clock, clocks, time, machine } = new Leader({});
+  clock.wall += 8 * HOUR;
+  clock.sleep += 8 * HOUR;
+  clocks.poll();
+  expect([time.forEntry(), machine.clocksAhead]).toEqual([NOW + 8 * HOUR, 0]);
+  clock.wall += HOUR;
+  clocks.poll();
+  expect([time.forEntry(), machine.clocksAhead]).toEqual([NOW + 8 * HOUR, HOUR]);
+});
+
+it('A node without others follows its own clock at once', () => {
+  const alone = new Leader({});
+  expect([alone.clocks.awaited, alone.followed]).toEqual([false, 0]);
+  expect(alone.time.forEntry()).toBe(NOW);
+});

@@ -1,0 +1,18 @@
+// Writes that a node passed on, as seen at each change of the leader.
+
+import { expect, it } from 'vitest';
+import { Forwarded } from '../../../../../src/store/replica/writes/forwarded.js';
+
+it('counts the writes that each other leader got, and none of those that this node led', () => {
+  const forwarded = new Forwarded('a');
+  const steps = [
+    ['b', 0],
+    ['', 5],
+    ['b', 5],
+    ['a', 7],
+    ['c', 100],
+    ['c', 101],
+  ] as const;
+  for (const [leader, numbered] of steps) forwarded.follow(leader, numbered);
+  expect(Object.fromEntries(forwarded.counts)).toEqual({ b: 7, c: 1 });
+});

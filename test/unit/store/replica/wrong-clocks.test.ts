@@ -1,0 +1,112 @@
+// Keys expire in time on real nodes whose clocks are wrong or are set while they run.
+
+import { afterEach, expect, it } from 'vitest';
+import { systemPlatform } from '../../../../src/platform/platform.js';
+import { until } from '../../../harness/waiting.js';
+import { NodeGroup, type TestNode } from './in-process-nodes.js';
+
+const HOUR = 3_600_000;
+
+/** How far the clock of each node is ahead, ms. */
+const ahead = new Map<string, number>();
+let group: NodeGroup;
+
+function start(size: number): Promise<NodeGroup> {
+  return NodeGroup.start(size, [], (id) => {
+    const { clock } = systemPlatform;
+    const now = (): number => clock.now() + (ahead.get(id) ?? 0);
+    return { ...systemPlatform, clock: { ...clock, now } };
+  });
+}
+
+afterEach(async () => {
+  ahead.clear();
+  await group?.stop();
+});
+
+async function leadBy(id: string): Promise<TestNode> {
+  const node = group.nodes.find((each) => each.id === id)!;
+  while (node.parts.core.role !== 'leader') {
+    await node.client.call('RAFT.TRANSFER', id).catch(() => {});
+    await until(() => group.nodes.some(({ parts }) => parts.core.role === 'leader'));
+  }
+  return node;
+}
+
+/** How far TIME is ahead of the clock here, ms. */
+async function timeAhead({ client }: TestNode): Promise<number> {
+  const [seconds, micros] = await client.time();
+  return Number(seconds) * 1000 + Number(micros) / 1000 - Date.now();
+}
+
+it('a lock neither vanishes nor stays when a member with a wrong clock leads', async () => {
+  ahead.set('node-2', HOUR);
+  ahead.set('node-3', -HOUR);
+  group = await start(3);
+  for (const id of ['node-2', 'node-3', 'node-1']) {
+    const { client } = await leadBy(id);
+    await client.set(`long:${id}`, 'x', 'PX', 600_000);
+    await client.set(`at:${id}`, 'x', 'PXAT', Date.now() + 600_000);
+    await client.set(`short:${id}`, 'x', 'PX', 200);
+  }
+  for (const node of group.nodes) {
+    // It knows the time of the cluster when it has applied what the others wrote.
+    await node.client.get('long:node-1');
+    expect(Math.abs(await timeAhead(node))).toBeLessThan(60_000);
+    for (const id of ['node-1', 'node-2', 'node-3']) {
+      for (const kind of ['long', 'at']) {
+        const left = await node.client.pttl(`${kind}:${id}`);
+        expect(left).toBeGreaterThan(500_000);
+        expect(left).toBeLessThan(660_000);
+      }
+    }
+  }
+  const { client } = group.nodes[0]!;
+  while ((await client.exists('short:node-1', 'short:node-2', 'short:node-3')) > 0);
+});
+
+it('keys of a lone node live on, and die, when its clock is set', async () => {
+  group = await start(1);
+  const [node] = group.nodes;
+  const { client } = node!;
+  for (const step of [-HOUR, HOUR]) {
+    await client.set('long', 'x', 'PX', 600_000);
+    await client.set('short', 'x', 'PX', 200);
+    ahead.set('node-1', step);
+    // The node looks at its clock.
+    await until(() => Math.abs(node!.parts.machine.clocksAhead) > HOUR / 2);
+    // Clients compute times by the clock that is right now.
+    const moment = Date.now() + step + 600_000;
+    await client.set('at', 'x', 'PXAT', moment);
+    await client.multi().set('in multi', 'x').pexpireat('in multi', moment).exec();
+    for (const key of ['long', 'at', 'in multi']) {
+      const left = await client.pttl(key);
+      expect(left).toBeGreaterThan(500_000);
+      expect(left).toBeLessThan(660_000);
+    }
+    expect(Math.abs((await client.pexpiretime('at')) - moment)).toBeLessThan(60_000);
+    while ((await client.exists('short')) > 0);
+    ahead.clear();
+    await until(() => Math.abs(node!.parts.machine.clocksAhead) < 60_000);
+  }
+});
+
+it('a restart with a clock that is behind goes on from the last entry', async () => {
+  group = await start(1);
+  await group.nodes[0]!.client.set('long', 'x', 'PX', 600_000);
+  await group.nodes[0]!.client.set('short', 'x', 'PX', 500);
+  await group.end('node-1');
+  ahead.set('node-1', -HOUR);
+  const { client } = await group.run('node-1');
+  expect(await client.pttl('long')).toBeLessThan(660_000);
+  while ((await client.exists('short')) > 0);
+  expect(await client.exists('long')).toBe(1);
+});
+
+it('CLIENT PAUSE ends although the clock is set back', async () => {
+  group = await start(1);
+  const { client } = group.nodes[0]!;
+  await client.call('CLIENT', 'PAUSE', '100');
+  ahead.set('node-1', -HOUR);
+  expect(await client.set('key', 'x')).toBe('OK');
+});

@@ -1,0 +1,258 @@
+// Clients that wait for an element: who gets it, what ends the wait, and what a change of the data
+// costs while many wait.
+
+import { afterEach, beforeEach, expect, test } from 'vitest';
+import { systemClock } from '../../../../../src/platform/clock.js';
+import { pause } from '../../../../../src/platform/deadline.js';
+import { Keyspace } from '../../../../../src/store/keyspace/keyspace.js';
+import { ListValue } from '../../../../../src/store/keyspace/list.js';
+import { ErrorReply } from '../../../../../src/store/resp/reply.js';
+import { RawClient, resp } from '../../../../harness/raw-client.js';
+import { until } from '../../../../harness/waiting.js';
+import { startServer, type TestServer } from '../test-server.js';
+
+let it: TestServer;
+const open: RawClient[] = [];
+
+beforeEach(async () => {
+  it = await startServer();
+});
+
+afterEach(async () => {
+  for (const client of open.splice(0)) client.destroy();
+  await it.close();
+});
+
+function client(): RawClient {
+  const made = new RawClient(it.port);
+  open.push(made);
+  return made;
+}
+
+function blocked(): number {
+  return [...it.server.clients.values()].filter((each) => each.blocked).length;
+}
+
+/** Sends a blocking command on a new connection and returns when it waits. */
+async function blocks(...lines: string[]): Promise<RawClient> {
+  const before = blocked();
+  const made = client().lines(...lines);
+  await until(() => blocked() === before + 1);
+  return made;
+}
+
+/** How many numbers of keys waited for there are, one a turn, until it is `count`. */
+async function keysOnTheWayTo(count: number): Promise<number> {
+  const seen = new Set<number>();
+  for (; it.server.waits.keys !== count; await new Promise(setImmediate)) {
+    seen.add(it.server.waits.keys);
+  }
+  return seen.size;
+}
+
+const EMPTY = '*-1\r\n';
+const pair = (key: string, value: string) =>
+  `*2\r\n$${key.length}\r\n${key}\r\n$${value.length}\r\n${value}\r\n`;
+
+test('one push of several elements serves several clients, the first ones first', async () => {
+  const first = await blocks('BLPOP k 0');
+  const second = await blocks('BRPOP k 0');
+  const third = await blocks('BLPOP k 0');
+  const pusher = client();
+  await pusher.lines('RPUSH k a b c d').expect(':4\r\n');
+  await first.expect(pair('k', 'a'));
+  await second.expect(pair('k', 'd'));
+  await third.expect(pair('k', 'b'));
+  await pusher.lines('LRANGE k 0 -1').expect('*1\r\n$1\r\nc\r\n');
+});
+
+test('BLMOVE wakes the next in a chain', async () => {
+  const last = await blocks('BLPOP c 0');
+  const middle = await blocks('BRPOPLPUSH b c 0');
+  const first = await blocks('BLMOVE a b LEFT RIGHT 0');
+  await client().lines('RPUSH a x').expect(':1\r\n');
+  await first.expect('$1\r\nx\r\n');
+  await middle.expect('$1\r\nx\r\n');
+  await last.expect(pair('c', 'x'));
+});
+
+test('who pushes does not see what others take, also by commands that wake each other', async () => {
+  await blocks('BLMOVE a b LEFT RIGHT 0');
+  await blocks('BLMOVE b c LEFT RIGHT 0');
+  const pusher = client();
+  const { group } = it;
+  group.automatic = false;
+  pusher.lines('RPUSH a x');
+  await until(() => group.writes.length === 1);
+  group.step();
+  await pusher.expect(':1\r\n');
+  pusher.lines('LLEN a', 'LLEN b', 'LLEN c');
+  for (const _ of ['a to b', 'b to c']) {
+    await pause(systemClock, 20);
+    expect(pusher.received).toBe('');
+    expect(group.writes).toHaveLength(1);
+    group.step();
+  }
+  await pusher.expect(':0\r\n:0\r\n:1\r\n');
+});
+
+test('who pushes may read while there is no leader for what others take', async () => {
+  await blocks('BLPOP k 0');
+  const pusher = client();
+  const { group } = it;
+  group.automatic = false;
+  pusher.lines('RPUSH k x');
+  await until(() => group.writes.length === 1);
+  group.step();
+  await pusher.expect(':1\r\n');
+  pusher.lines('LLEN k');
+  group.refused = new ErrorReply('CLUSTERDOWN No leader');
+  it.blocked.tick();
+  await pusher.expect(':1\r\n');
+});
+
+test('the wrong type ends a command that begins, and not one that waits', async () => {
+  const waiter = await blocks('BLPOP a b 0');
+  const other = client();
+  await other.lines('SET a 1', 'BLPOP x a 0').expect('+OK\r\n-WRONGTYPE ');
+  await other.lines('RPUSH b 1');
+  await waiter.expect(pair('b', '1'));
+});
+
+test.each([
+  [['RENAME l k']],
+  [['COPY l k']],
+  [['SORT l ALPHA STORE k']],
+  [['LMOVE l k LEFT LEFT']],
+  [['MULTI', 'RPUSH k a', 'EXEC']],
+  [['SELECT 1', 'RPUSH k a', 'MOVE k 0']],
+  [['SELECT 1', 'RPUSH k a', 'SWAPDB 0 1']],
+])('%j gives an element to a client that waits', async (lines) => {
+  const waiter = await blocks('BLPOP k 0');
+  client().lines('RPUSH l a', ...lines);
+  await waiter.expect(pair('k', 'a'));
+});
+
+test('elements that come with RESTORE or in a snapshot are noticed', async () => {
+  const waiter = await blocks('BLPOP k 0', 'BLPOP k 0');
+  const other = client().lines('RPUSH l a', 'DUMP l');
+  const dump = /\$\d+\r\n(.+)\r\n/s.exec(await other.answer(/\$\d+\r\n.{10,}\r\n/s))![1]!;
+  other.send(resp('RESTORE', 'k', '0', dump));
+  await waiter.expect(pair('k', 'a'));
+  await until(() => blocked() === 1);
+  const list = new ListValue();
+  list.pushTail('b');
+  const received = new Keyspace();
+  received.database(0).set('k', list);
+  it.group.keyspace.adopt(received);
+  it.group.onBatch();
+  await waiter.expect(pair('k', 'b'));
+});
+
+test('a timeout, also one of a millisecond, and CLIENT UNBLOCK', async () => {
+  await client()
+    .lines('BLPOP k 0.001', 'BLMOVE k l LEFT LEFT 0.01')
+    .expect(EMPTY + EMPTY);
+  const one = await blocks('BLPOP k 0', 'BLPOP k 0');
+  const id = [...it.server.clients.keys()].at(-1);
+  const other = client();
+  await other.lines(`CLIENT UNBLOCK ${id}`).expect(':1\r\n');
+  await one.expect(EMPTY);
+  await until(() => blocked() === 1);
+  await other.lines(`CLIENT UNBLOCK ${id} ERROR`).expect(':1\r\n');
+  await one.expect('-UNBLOCKED client unblocked via CLIENT UNBLOCK\r\n');
+  await other.lines(`CLIENT UNBLOCK ${id}`).expect(':0\r\n');
+});
+
+test('a client that has gone takes nothing', async () => {
+  const gone = await blocks('BLPOP k 0');
+  const stays = await blocks('BLPOP k 0');
+  gone.destroy();
+  await until(() => blocked() === 1);
+  await client().lines('RPUSH k a').expect(':1\r\n');
+  await stays.expect(pair('k', 'a'));
+});
+
+test('a client does not wait after it has ended its output', async () => {
+  it.group.automatic = false;
+  const gone = client().lines('SET a 1', 'BLPOP k 0');
+  await until(() => it.group.writes.length === 1);
+  gone.socket.end();
+  await until(() => [...it.server.clients.values()].every((one) => one.inputEnded));
+  it.group.step();
+  expect(await gone.closed()).toBe('+OK\r\n');
+  expect([it.server.clients.size, it.server.waits.keys]).toEqual([0, 0]);
+});
+
+test('a client that waits for many keys comes and leaves in several turns', async () => {
+  const names = Array.from({ length: 5000 }, (_, i) => `k${i}`);
+  const greedy = client().lines(`BLPOP ${names.join(' ')} 0`);
+  expect(await keysOnTheWayTo(5000)).toBeGreaterThan(4);
+  await client().lines('RPUSH k4999 a').expect(':1\r\n');
+  await greedy.expect(pair('k4999', 'a'));
+  greedy.lines(`BLPOP ${names.join(' ')} 0`);
+  await keysOnTheWayTo(5000);
+  greedy.destroy();
+  expect(await keysOnTheWayTo(0)).toBeGreaterThan(4);
+});
+
+test('in a transaction and in a script it is one attempt', async () => {
+  const one = client();
+  one.lines('RPUSH k a', 'MULTI', 'BLPOP k 0', 'BLPOP k 0', 'BLMOVE k l LEFT LEFT 0', 'EXEC');
+  await one.expect(`:1\r\n+OK\r\n${'+QUEUED\r\n'.repeat(3)}*3\r\n${pair('k', 'a')}${EMPTY}$-1\r\n`);
+});
+
+test('a pop that another node wins leaves its client waiting', async () => {
+  const waiter = await blocks('BLPOP k 0');
+  const { group } = it;
+  group.automatic = false;
+  group.foreign('RPUSH', 'k', 'a');
+  group.foreign('LPOP', 'k');
+  group.applyNext();
+  expect(group.writes).toHaveLength(1);
+  group.applyNext();
+  group.step();
+  expect([group.writes.length, blocked()]).toEqual([0, 1]);
+  group.foreign('RPUSH', 'k', 'b');
+  group.step();
+  group.step();
+  await waiter.expect(pair('k', 'b'));
+});
+
+test('an element that comes while several clients begin is given to one of them', async () => {
+  const { group } = it;
+  group.automatic = false;
+  group.canReadNow = false;
+  const waiters = [await blocks('BLPOP k 0'), await blocks('BLPOP k 0')];
+  group.foreign('RPUSH', 'k', 'a');
+  group.applyNext();
+  group.admitReads();
+  expect(group.writes).toHaveLength(1);
+  group.step();
+  await waiters[0]!.expect(pair('k', 'a'));
+});
+
+test('a timeout waits for the attempt under way', async () => {
+  const waiter = await blocks('BLPOP k 0.01');
+  const { group } = it;
+  group.automatic = false;
+  group.foreign('RPUSH', 'k', 'a');
+  group.applyNext();
+  const id = [...it.server.clients.keys()][0];
+  await client().lines(`CLIENT UNBLOCK ${id}`).expect(':1\r\n');
+  expect(waiter.received).toBe('');
+  group.step();
+  await waiter.expect(pair('k', 'a'));
+});
+
+test('a node that cannot serve its clients sends them away, and starts no attempt', async () => {
+  const waiter = await blocks('BLPOP k 0');
+  const { group } = it;
+  group.refused = new ErrorReply('CLUSTERDOWN No leader');
+  group.foreign('RPUSH', 'k', 'a');
+  group.applyNext();
+  expect(group.writes).toHaveLength(0);
+  await client().lines('BLPOP k 0').expect('-CLUSTERDOWN No leader\r\n');
+  it.blocked.tick();
+  await waiter.expect('-UNBLOCKED No leader\r\n');
+});

@@ -1,0 +1,126 @@
+// Clients that wait in XREAD and XREADGROUP.
+
+import { afterEach, beforeEach, expect, test } from 'vitest';
+import { RawClient } from '../../../../harness/raw-client.js';
+import { until } from '../../../../harness/waiting.js';
+import { startServer, type TestServer } from '../test-server.js';
+
+let it: TestServer;
+const open: RawClient[] = [];
+
+beforeEach(async () => {
+  it = await startServer();
+});
+
+afterEach(async () => {
+  for (const client of open.splice(0)) client.destroy();
+  await it.close();
+});
+
+function client(): RawClient {
+  const made = new RawClient(it.port);
+  open.push(made);
+  return made;
+}
+
+function blocked(): number {
+  return [...it.server.clients.values()].filter((each) => each.blocked).length;
+}
+
+/** Sends a blocking command on a new connection and returns when it waits. */
+async function blocks(line: string): Promise<RawClient> {
+  const before = blocked();
+  const made = client().lines(line);
+  await until(() => blocked() === before + 1);
+  return made;
+}
+
+const bulk = (text: string) => `$${text.length}\r\n${text}\r\n`;
+/** What XREAD replies: entries of one stream, each with the field f. */
+function entries(key: string, ...pairs: readonly (readonly [id: string, value: string])[]): string {
+  const each = pairs.map(([id, value]) => `*2\r\n${bulk(id)}*2\r\n${bulk('f')}${bulk(value)}`);
+  return `*1\r\n*2\r\n${bulk(key)}*${pairs.length}\r\n${each.join('')}`;
+}
+
+test('all readers get an entry that is added after the last one when they began', async () => {
+  const other = client();
+  await other.lines('XADD s 5-1 f a').expect(bulk('5-1'));
+  const two = [
+    await blocks('XREAD BLOCK 0 STREAMS s $'),
+    await blocks('XREAD BLOCK 0 STREAMS x s $ $'),
+  ];
+  const later = await blocks('XREAD BLOCK 0 STREAMS s 5-2');
+  await other.lines('XADD s 5-2 f b').expect(bulk('5-2'));
+  for (const reader of two) await reader.expect(entries('s', ['5-2', 'b']));
+  expect(blocked()).toBe(1);
+  await other.lines('DEL s', 'XADD s 6-1 f c').expect(`:1\r\n${bulk('6-1')}`);
+  await later.expect(entries('s', ['6-1', 'c']));
+});
+
+test('entries that are there are returned at once, and nothing after the time', async () => {
+  const one = client();
+  one.lines('XADD s 5-1 f a', 'XREAD BLOCK 0 STREAMS s 0', 'XREAD BLOCK 1 STREAMS s $');
+  await one.expect(`${bulk('5-1')}${entries('s', ['5-1', 'a'])}*-1\r\n`);
+});
+
+test('consumers get new entries in the order in which they came', async () => {
+  const other = client();
+  await other.lines('XGROUP CREATE s g $ MKSTREAM').expect('+OK\r\n');
+  const first = await blocks('XREADGROUP GROUP g a COUNT 1 BLOCK 0 STREAMS s >');
+  const second = await blocks('XREADGROUP GROUP g b COUNT 1 BLOCK 0 STREAMS s >');
+  const third = await blocks('XREADGROUP GROUP g c BLOCK 0 STREAMS s >');
+  other.lines(
+    'MULTI',
+    'XADD s 1-1 f a',
+    'XADD s 1-2 f b',
+    'XADD s 1-3 f c',
+    'XADD s 1-4 f d',
+    'EXEC',
+  );
+  await first.expect(entries('s', ['1-1', 'a']));
+  await second.expect(entries('s', ['1-2', 'b']));
+  await third.expect(entries('s', ['1-3', 'c'], ['1-4', 'd']));
+});
+
+test('a consumer that waits exists', async () => {
+  const other = client();
+  await other.lines('XGROUP CREATE s g $ MKSTREAM').expect('+OK\r\n');
+  await blocks('XREADGROUP GROUP g a BLOCK 0 STREAMS s >');
+  await other.lines('XGROUP CREATECONSUMER s g a').expect(':0\r\n');
+});
+
+test.each([
+  ['XGROUP DESTROY s g', '-NOGROUP '],
+  ['DEL s', '-NOGROUP '],
+  ['FLUSHALL', '-NOGROUP '],
+  ['SET s 1', '-WRONGTYPE '],
+])('%s ends the wait of a consumer', async (command, error) => {
+  const other = client();
+  await other.lines('XGROUP CREATE s g $ MKSTREAM').expect('+OK\r\n');
+  const waiters = [
+    await blocks('XREADGROUP GROUP g a BLOCK 0 STREAMS s >'),
+    await blocks('XREADGROUP GROUP g b BLOCK 0 STREAMS s >'),
+  ];
+  other.lines(command);
+  for (const waiter of waiters) await waiter.expect(error);
+});
+
+test('a stream that gets the key by RENAME serves its consumers, or ends their wait', async () => {
+  const other = client();
+  other.lines('XGROUP CREATE s g $ MKSTREAM', 'XGROUP CREATE t g 0 MKSTREAM', 'XADD t 1-1 f a');
+  await other.expect(`+OK\r\n+OK\r\n${bulk('1-1')}`);
+  const served = await blocks('XREADGROUP GROUP g a BLOCK 0 STREAMS s >');
+  await other.lines('RENAME t s').expect('+OK\r\n');
+  await served.expect(entries('s', ['1-1', 'a']));
+  const ended = await blocks('XREADGROUP GROUP g a BLOCK 0 STREAMS s >');
+  await other.lines('XADD u 1-1 f a', 'RENAME u s').expect(`${bulk('1-1')}+OK\r\n`);
+  await ended.expect('-NOGROUP ');
+});
+
+test('what does not wait is refused or answered at once', async () => {
+  const one = client();
+  one.lines('XGROUP CREATE s g 0 MKSTREAM', 'XREADGROUP GROUP g a BLOCK 0 STREAMS s 0');
+  await one.expect(`+OK\r\n*1\r\n*2\r\n${bulk('s')}*0\r\n`);
+  await one.lines('XREADGROUP GROUP h a BLOCK 0 STREAMS s >').expect('-NOGROUP ');
+  await client().lines('XREAD BLOCK x STREAMS s 0').expect('-ERR timeout is not an integer');
+});

@@ -1,0 +1,129 @@
+// COMMAND and its subcommands, and what follows from a row.
+
+import { describe, expect, it } from 'vitest';
+import { Catalogue, categoriesOf } from '../../../../../src/store/commands/catalogue.js';
+import {
+  countedKeys,
+  key,
+  keyRange,
+  keysFrom,
+  keysOf,
+  optionKeys,
+} from '../../../../../src/store/commands/key-specifications.js';
+import { type Command, type Facts, rowsOf } from '../../../../../src/store/commands/spec.js';
+import { allCommands } from '../../../../../src/store/server/commands/registry.js';
+import { plain } from '../../../../harness/plain-reply.js';
+import { FakeServer } from '../fake-server.js';
+
+const server = new FakeServer();
+const me = server.connect();
+const ours = (...args: string[]): unknown => plain(server.run(me, ...args));
+
+const DOCS = ['1.0.0', 'O(1)', 'A test.'] as const;
+
+function row(name: string, flags: Command['flags'] = [], facts: Omit<Facts, 'docs'> = {}): Command {
+  return rowsOf('generic')(name, -2, flags, () => null, { ...facts, docs: DOCS });
+}
+
+describe('catalogue', () => {
+  it('finds commands by their first words in any case', () => {
+    const commands = new Catalogue([row('get'), row('config|get'), row('config|set')]);
+    expect(commands.find(['GeT', 'a'])!.name).toBe('get');
+    expect(commands.find(['CONFIG', 'Set', 'a'])!.name).toBe('config|set');
+    expect(commands.find(['config', 'get'])!.name).toBe('config|get');
+    expect(commands.find(['config', 'nosuch'])).toBeNull();
+    expect(commands.find(['nosuch'])).toBeNull();
+    expect(commands.find([''])).toBeNull();
+    expect(commands.get('Config|Get')!.name).toBe('config|get');
+  });
+
+  it('makes a row for a parent that has none', () => {
+    const config = allCommands.get('config')!;
+    expect(config).toMatchObject({ arity: -2, since: '2.0.0', flags: [] });
+    expect(categoriesOf(config)).toEqual(['slow']);
+    expect(allCommands.childrenOf(config)).toHaveLength(5);
+    expect(ours('command', 'count')).toBe(allCommands.firstWords.length);
+    expect(ours('command')).toHaveLength(allCommands.firstWords.length);
+  });
+
+  it('has each name once', () => {
+    expect(() => new Catalogue([row('a|b'), row('a|b')])).toThrow('a|b');
+  });
+});
+
+describe('COMMAND LIST', () => {
+  it('filters by pattern and category', () => {
+    const names = ours('command', 'list', 'filterby', 'pattern', 'CONFIG*') as string[];
+    expect(names.sort()).toEqual([
+      'config',
+      'config|get',
+      'config|help',
+      'config|resetstat',
+      'config|rewrite',
+      'config|set',
+    ]);
+    const dangerous = ours('command', 'list', 'filterby', 'aclcat', 'dangerous');
+    expect(dangerous).toContain('shutdown');
+    expect(dangerous).not.toContain('time');
+    expect(ours('command', 'list', 'filterby', 'constructor', 'x')).toEqual({
+      error: 'ERR syntax error',
+    });
+  });
+});
+
+describe('COMMAND GETKEYS', () => {
+  it('says why there are none', () => {
+    expect(ours('command', 'getkeys', 'nosuch', 'a')).toEqual({
+      error: 'ERR Invalid command specified',
+    });
+    expect(ours('command', 'getkeys', 'config', 'get')).toEqual({
+      error: 'ERR The command has no key arguments',
+    });
+    expect(ours('command', 'getkeys', 'get', 'a', 'b')).toEqual({
+      error: 'ERR Invalid number of arguments specified for command',
+    });
+    expect(ours('command', 'getkeys', 'zunion', '2', 'a')).toEqual({
+      error: 'ERR Invalid arguments specified for command',
+    });
+  });
+});
+
+describe('key specifications', () => {
+  it('give positions and what is done to each key', () => {
+    const bitop = [key(2, 'OW update'), keysFrom(3, 'RO access')];
+    expect(keysOf(bitop, ['bitop', 'and', 'd', 'a', 'b'])).toEqual([
+      { at: 2, use: 'OW update' },
+      { at: 3, use: 'RO access' },
+      { at: 4, use: 'RO access' },
+    ]);
+    const store = [key(1, 'OW update'), countedKeys(2, 'RO access')];
+    const args = ['zunionstore', 'd', '2', 'a', 'b', 'weights', '1', '2'];
+    expect(keysOf(store, args).map(({ at }) => at)).toEqual([1, 3, 4]);
+    const pairs = [keysFrom(1, 'OW update', { step: 2 })];
+    expect(keysOf(pairs, ['mset', 'a', '1', 'b', '2']).map(({ at }) => at)).toEqual([1, 3]);
+  });
+
+  it('find none when the count of keys is wrong', () => {
+    for (const count of ['9007199254740991', 'nan', '0', '-1', '2']) {
+      expect(keysOf([countedKeys(1, 'RO access')], ['zunion', count, 'a'])).toEqual([]);
+    }
+  });
+
+  it('give the range that older clients read', () => {
+    expect(keyRange([])).toEqual({ first: 0, last: 0, step: 0 });
+    expect(keyRange([countedKeys(1, 'RO access')])).toEqual({ first: 0, last: 0, step: 0 });
+    const sort = [key(1, 'RO access'), optionKeys('OW update')];
+    expect(keyRange(sort)).toEqual({ first: 1, last: 1, step: 1 });
+    expect(row('sort', ['write'], { keys: sort }).flags).toEqual(['write', 'movablekeys']);
+    const bitop = [key(2, 'OW update'), keysFrom(3, 'RO access')];
+    expect(keyRange(bitop)).toEqual({ first: 2, last: -1, step: 1 });
+  });
+});
+
+describe('categories', () => {
+  it('follow from flags and group, with exceptions', () => {
+    expect(categoriesOf(row('a', ['write', 'fast']))).toEqual(['keyspace', 'write', 'fast']);
+    const odd = row('b', ['readonly'], { categories: ['+dangerous', '-keyspace'] });
+    expect(categoriesOf(odd)).toEqual(['read', 'slow', 'dangerous']);
+  });
+});

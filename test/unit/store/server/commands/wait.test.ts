@@ -1,0 +1,108 @@
+// WAIT and WAITAOF against a group whose leader answers what the test says.
+
+import { beforeEach, expect, it } from 'vitest';
+import { LATER } from '../../../../../src/store/server/command.js';
+import { plain } from '../../../../harness/plain-reply.js';
+import { MEMBERSHIP } from '../fake-group.js';
+import { errorOf, type FakeClient, FakeServer } from '../fake-server.js';
+
+let server: FakeServer;
+let me: FakeClient;
+
+beforeEach(() => {
+  server = new FakeServer();
+  server.group.leads = false;
+  me = server.connect();
+  me.lastWriteIndex = 40;
+});
+
+const run = (...args: string[]): ReturnType<FakeServer['run']> => server.run(me, ...args);
+
+/** What the leader says: how far each other member is. */
+function members(...matches: number[]): void {
+  const [own, other] = MEMBERSHIP.members;
+  const others = matches.map((match, i) => ({ ...other!, id: `other-${i}`, uuid: `${i}`, match }));
+  server.group.outcome = { outcome: 'done', text: JSON.stringify([own, ...others]) };
+}
+
+/** Lets the leader answer. */
+const answered = () => new Promise(setImmediate);
+
+it('WAIT at a follower returns what the leader knows', async () => {
+  members(40, 39);
+  expect(run('wait', '1', '0')).toBe(LATER);
+  expect(run('waitaof', '1', '1', '0')).toBe(LATER);
+  await answered();
+  expect(me.resolved).toEqual([1, [1, 1]]);
+  expect(server.clock.timers.size).toBe(0);
+});
+
+it('WAIT at the leader replies at once if enough members have the write', () => {
+  server.group.leads = true;
+  me.lastWriteIndex = 7;
+  expect(run('wait', '1', '0')).toBe(1);
+  expect(server.group.asked).toEqual([]);
+});
+
+it('WAIT waits for more members until the timeout, and returns their number', async () => {
+  members(40, 39);
+  run('wait', '2', '100');
+  await answered();
+  expect(me.resolved).toEqual([]);
+  members(40, 40);
+  server.clock.advance(50);
+  await answered();
+  expect(me.resolved).toEqual([2]);
+  members(41, 0);
+  run('wait', '2', '100');
+  await answered();
+  server.clock.advance(101);
+  expect(me.resolved).toEqual([2, 1]);
+});
+
+it('all who wait share the questions to the leader', async () => {
+  members(0, 0);
+  for (let i = 0; i < 100; i++) run('wait', '2', '0');
+  await answered();
+  expect(server.group.asked).toHaveLength(1);
+});
+
+it('WAIT ends with the connection or by CLIENT UNBLOCK, and does not wait inside MULTI', async () => {
+  members(40, 0);
+  run('wait', '2', '0');
+  await answered();
+  const other = server.connect();
+  expect(server.run(other, 'client', 'unblock', '1')).toBe(1);
+  expect(me.resolved).toEqual([1]);
+  run('wait', '2', '1000');
+  server.run(other, 'client', 'unblock', '1', 'error');
+  expect(plain(me.resolved[1]!)).toEqual({
+    error: 'UNBLOCKED client unblocked via CLIENT UNBLOCK',
+  });
+  run('wait', '2', '1000');
+  server.clients.delete(me.id);
+  server.clock.advance(200);
+  await answered();
+  expect(me.resolved).toHaveLength(2);
+  expect(server.clock.timers.size).toBe(0);
+  me.inMulti = true;
+  expect(run('wait', '2', '0')).toBe(0);
+});
+
+it('without an answer of the leader it counts on the majority that has the entry', async () => {
+  server.group.outcome = { outcome: 'refused', text: 'no leader' };
+  run('wait', '0', '0');
+  await answered();
+  expect(me.resolved).toEqual([0]);
+});
+
+it.each([
+  [['wait', 'x', '0'], 'ERR value is not an integer or out of range'],
+  [['wait', '1', 'x'], 'ERR timeout is not an integer or out of range'],
+  [['wait', '1', '-1'], 'ERR timeout is negative'],
+  [['waitaof', '2', '0', '0'], 'ERR value is out of range, value must between 0 and 1'],
+  [['waitaof', '0', '-1', '0'], 'ERR value is out of range, must be positive'],
+  [['waitaof', '0', '0', 'x'], 'ERR timeout is not an integer or out of range'],
+])('refuses %j', (args, error) => {
+  expect(errorOf(run(...args))).toBe(error);
+});

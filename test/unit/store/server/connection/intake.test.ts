@@ -1,0 +1,186 @@
+// Clients that send everything before they read anything, over real sockets.
+
+import { afterEach, beforeEach, describe, expect, test } from 'vitest';
+import type { Session } from '../../../../../src/store/server/connection/session.js';
+import { clientLine } from '../../../../../src/store/server/info/client-line.js';
+import { RawClient, resp } from '../../../../harness/raw-client.js';
+import { setConfig } from '../../../../harness/settings.js';
+import { eventually, sleep, until } from '../../../../harness/waiting.js';
+import { startServer, type TestServer } from '../test-server.js';
+
+const MIB = 1024 * 1024;
+
+let it: TestServer;
+const open: RawClient[] = [];
+
+beforeEach(async () => {
+  it = await startServer();
+});
+
+afterEach(async () => {
+  for (const client of open.splice(0)) client.destroy();
+  await it.close();
+});
+
+function connect(): RawClient {
+  const client = new RawClient(it.port);
+  open.push(client);
+  return client;
+}
+
+function sessionOf({ socket }: RawClient): Session {
+  const at = `127.0.0.1:${socket.localPort}`;
+  return [...it.server.clients.values()].find(({ remote }) => remote === at)!;
+}
+
+/** Sends `parts` and reads nothing before the server has received them all. */
+async function sendAll(client: RawClient, ...parts: string[]): Promise<void> {
+  client.socket.pause();
+  const bytes = Buffer.from(parts.join(''), 'latin1');
+  await new Promise((resolve) => client.socket.write(bytes, resolve));
+}
+
+function bulk(length: number): string {
+  return `$${length}\r\n${'v'.repeat(length)}\r\n`;
+}
+
+describe('a client may send everything before it reads', () => {
+  test('a long reply and a long value behind it', async () => {
+    const client = connect();
+    await client.send(resp('SET', 'k', 'v'.repeat(10 * MIB))).expect('+OK\r\n');
+    await sendAll(client, resp('GET', 'k'), resp('SET', 'k', 'w'.repeat(20 * MIB)), 'STRLEN k\r\n');
+    client.socket.resume();
+    await client.expect(`${bulk(10 * MIB)}+OK\r\n:${20 * MIB}\r\n`);
+  });
+
+  test('many short commands', async () => {
+    const client = connect();
+    await client.send(resp('SET', 'k', 'v'.repeat(100))).expect('+OK\r\n');
+    const count = 100_000;
+    await sendAll(client, resp('GET', 'k').repeat(count), 'ECHO end\r\n');
+    client.socket.resume();
+    await client.expect(`${bulk(100).repeat(count)}$3\r\nend\r\n`);
+  });
+
+  test('writes with long replies, which are fewer at a time', async () => {
+    const client = connect();
+    await client.send(resp('SET', 'k', 'v'.repeat(100_000))).expect('+OK\r\n');
+    const count = 2500;
+    await sendAll(
+      client,
+      resp('GETEX', 'k', 'PERSIST').repeat(count),
+      resp('SET', 'k', 'v'.repeat(8 * MIB)),
+    );
+    expect(sessionOf(client).outputBytes).toBeLessThan(200 * MIB);
+    client.socket.resume();
+    const size = count * bulk(100_000).length + '+OK\r\n'.length;
+    await client.length(size);
+    expect(client.received.length).toBe(size);
+  });
+
+  test('behind a blocking command that another connection of it ends', async () => {
+    const client = connect();
+    await sendAll(client, 'BLPOP q 0\r\n', resp('SET', 'k', 'v'.repeat(20 * MIB)));
+    await connect().lines('RPUSH q 1').expect(':1\r\n');
+    client.socket.resume();
+    await client.expect('*2\r\n$1\r\nq\r\n$1\r\n1\r\n+OK\r\n');
+  });
+
+  test('and may end its output then', async () => {
+    const client = connect();
+    await client.send(resp('SET', 'k', 'v'.repeat(MIB))).expect('+OK\r\n');
+    const gets = resp('GET', 'k').repeat(20);
+    await sendAll(client, gets, resp('SET', 'other', 'v'.repeat(8 * MIB)), gets);
+    client.socket.end();
+    client.socket.resume();
+    const replies = bulk(MIB).repeat(20);
+    expect((await client.closed()) === `${replies}+OK\r\n${replies}`).toBe(true);
+  });
+});
+
+describe('what waits is bounded', () => {
+  const ECHOES = 'ECHO x\r\n'.repeat(2 * MIB);
+
+  /** Clients that take no replies and send many commands, once no more of those are received. */
+  async function filling(count: number): Promise<readonly RawClient[]> {
+    const clients = Array.from({ length: count }, connect);
+    await clients[0]!.send(resp('SET', 'k', 'v'.repeat(2 * MIB))).expect('+OK\r\n');
+    for (const client of clients) {
+      client.socket.pause();
+      client.send(resp('GET', 'k').repeat(5), ECHOES);
+    }
+    let before = -1;
+    await eventually('no more input is received', async () => {
+      const { bytesIn } = it.server.stats;
+      const stays = bytesIn === before && bytesIn > 2 * MIB;
+      before = bytesIn;
+      await sleep(50);
+      return stays;
+    });
+    return clients;
+  }
+
+  beforeEach(() => {
+    setConfig(it.settings, ['maxmemory-clients', '30mb']);
+  });
+
+  test('and only who takes no output then is disconnected, after a minute', async () => {
+    const [client] = await filling(1);
+    const session = sessionOf(client!);
+    expect(session.inputBytes).toBeGreaterThan(8 * MIB);
+    expect(session.memory).toBeLessThan(30 * MIB);
+    session.check(Date.now() + 50_000);
+    expect(it.server.clients.has(session.id)).toBe(true);
+    // It takes some.
+    const { unsentBytes } = session.connection;
+    client!.socket.resume();
+    await until(() => session.connection.unsentBytes !== unsentBytes);
+    client!.socket.pause();
+    session.check(Date.now() + 70_000);
+    expect(it.server.clients.has(session.id)).toBe(true);
+    // It may have taken so much that the rest of its commands no longer fill its share. And the
+    // system may still take what the client has made room for.
+    client!.send(ECHOES, ECHOES);
+    let ms = 70_000;
+    await until(() => {
+      ms += 70_000;
+      session.check(Date.now() + ms);
+      return !it.server.clients.has(session.id);
+    });
+    expect(it.warnings).toEqual([
+      expect.stringMatching(
+        /^closing 127\.0\.0\.1:\d+: it has sent \d+ bytes of commands and takes/,
+      ),
+    ]);
+  });
+
+  test('and what waits of several clients does not lead to the limit', async () => {
+    const clients = await filling(5);
+    const used = clients.reduce((sum, client) => sum + sessionOf(client).memory, 0);
+    expect(used).toBeLessThan(30 * MIB);
+    expect(it.server.stats.clientsEvicted).toBe(0);
+    for (const client of clients) expect(sessionOf(client).inputBytes).toBeGreaterThan(MIB / 2);
+  });
+
+  test('CLIENT LIST and INFO count it', async () => {
+    const client = connect();
+    await client.send(resp('SET', 'k', 'v'.repeat(4 * MIB))).expect('+OK\r\n');
+    await sendAll(client, resp('GET', 'k'), resp('GET', 'k'), 'ECHO x\r\n'.repeat(500_000));
+    const session = sessionOf(client);
+    await until(() => session.inputBytes >= 4_000_000);
+    const line = clientLine(session, Date.now());
+    expect(Number(/ qbuf=(\d+)/.exec(line)![1])).toBe(session.inputBytes);
+    const total = Number(/ tot-mem=(\d+)/.exec(line)![1]);
+    expect(total).toBeGreaterThanOrEqual(session.inputBytes + session.outputBytes);
+  });
+
+  test('a client without its password gets little', async () => {
+    setConfig(it.settings, ['requirepass', 'secret']);
+    const client = connect();
+    client.socket.pause();
+    client.send('GET k\r\n'.repeat(MIB));
+    await until(() => sessionOf(client)?.outputBytes > MIB);
+    await until(() => sessionOf(client).inputBytes > MIB / 2);
+    expect(sessionOf(client).inputBytes).toBeLessThan(2 * MIB);
+  });
+});

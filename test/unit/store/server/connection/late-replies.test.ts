@@ -1,0 +1,101 @@
+// A command may need several writes, one after the other, before it has a reply. Its slot in the
+// reply queue stays until then. Blocking commands will use this.
+
+import { afterEach, beforeEach, expect, test } from 'vitest';
+import { ErrorReply } from '../../../../../src/store/resp/reply.js';
+import type { Client } from '../../../../../src/store/server/client.js';
+import { LATER, type ServerResult } from '../../../../../src/store/server/command.js';
+import { rowsOf } from '../../../../../src/store/server/commands/row.js';
+import { OwnWrite } from '../../../../../src/store/server/internal-write.js';
+import type { Server } from '../../../../../src/store/server/server.js';
+import { RawClient } from '../../../../harness/raw-client.js';
+import { startServer, type TestServer } from '../test-server.js';
+
+/** Attempts to make once the test says so. */
+const retries: (() => void)[] = [];
+
+/** Pops an element of a list; when an attempt gets nothing, another one follows. */
+function take(client: Client, args: readonly string[], server: Server): ServerResult {
+  const attempt = (): void => {
+    const write = new OwnWrite(['LPOP', args[2]!], client.db, client.user.number, (reply) => {
+      if (reply === null) {
+        retries.push(attempt);
+        return;
+      }
+      client.lastWriteIndex = server.group.appliedIndex;
+      client.resolve(reply);
+    });
+    server.group.write(write);
+  };
+  attempt();
+  return LATER;
+}
+const row = rowsOf('list')('test|take', 3, [], take, {
+  docs: ['1.0.0', 'O(1)', 'Waits for an element.'],
+});
+
+let it: TestServer;
+let taker: RawClient;
+let other: RawClient;
+
+beforeEach(async () => {
+  retries.length = 0;
+  it = await startServer([row]);
+  it.group.automatic = false;
+  taker = new RawClient(it.port);
+  other = new RawClient(it.port);
+});
+
+afterEach(async () => {
+  taker.destroy();
+  other.destroy();
+  await it.close();
+});
+
+/** Waits until a write has come, and applies it. */
+async function applyWrite(): Promise<void> {
+  while (it.group.writes.length === 0) await new Promise(setImmediate);
+  it.group.step(1);
+}
+
+test('a command tries again until it has a reply, and later commands wait for it', async () => {
+  taker.lines('SET a 1', 'TEST TAKE list', 'GET a', 'SET a 2', 'GET a');
+  await applyWrite();
+  await taker.expect('+OK\r\n');
+  await applyWrite();
+  expect(retries).toHaveLength(1);
+  retries.pop()!();
+  await applyWrite();
+  expect(retries).toHaveLength(1);
+
+  other.lines('SET a 3', 'RPUSH list x', 'GET a');
+  await applyWrite();
+  await applyWrite();
+  await other.expect('+OK\r\n:1\r\n$1\r\n3\r\n');
+  expect(taker.received).toBe('');
+
+  retries.pop()!();
+  await applyWrite();
+  await taker.expect('$1\r\nx\r\n$1\r\n3\r\n');
+  await applyWrite();
+  await taker.expect('+OK\r\n$1\r\n2\r\n');
+  expect(retries).toHaveLength(0);
+});
+
+test('a write that fails ends the command with its error', async () => {
+  taker.lines('TEST TAKE list', 'PING');
+  while (it.group.writes.length === 0) await new Promise(setImmediate);
+  it.group.failWrite(new ErrorReply('UNKNOWN outcome'));
+  await taker.expect('-UNKNOWN outcome\r\n+PONG\r\n');
+});
+
+test('a write may end after its client has disconnected', async () => {
+  taker.lines('TEST TAKE list');
+  while (it.group.writes.length === 0) await new Promise(setImmediate);
+  taker.destroy();
+  while (it.server.clients.size > 1) await new Promise(setImmediate);
+  it.group.foreign('RPUSH', 'list', 'x');
+  it.group.step(1);
+  other.lines('LLEN list');
+  await other.expect(':0\r\n');
+});

@@ -1,0 +1,372 @@
+// Limits of one connection and of all together, flow control, blocked commands, and counters.
+
+import { Redis } from 'ioredis';
+import { afterEach, beforeEach, describe, expect, test } from 'vitest';
+import { ErrorReply, OK, PushReply } from '../../../../../src/store/resp/reply.js';
+import type { Client } from '../../../../../src/store/server/client.js';
+import { LATER, type ServerResult } from '../../../../../src/store/server/command.js';
+import { rowsOf } from '../../../../../src/store/server/commands/row.js';
+import { pauseClients } from '../../../../../src/store/server/pause.js';
+import { RawClient, resp } from '../../../../harness/raw-client.js';
+import { setConfig } from '../../../../harness/settings.js';
+import { sleep, until } from '../../../../harness/waiting.js';
+import { startServer, type TestServer } from '../test-server.js';
+
+/** A server command that replies when the test says so. */
+const waiting: Client[] = [];
+function wait(client: Client): ServerResult {
+  if (client.inMulti) return null;
+  waiting.push(client);
+  client.onUnblock = (how) =>
+    client.resolve(how === 'timeout' ? null : new ErrorReply('UNBLOCKED'));
+  return LATER;
+}
+const slow = rowsOf('server')('test|wait', 2, [], wait, { docs: ['1.0.0', 'O(1)', 'Waits.'] });
+
+let it: TestServer;
+const open: RawClient[] = [];
+
+beforeEach(async () => {
+  waiting.length = 0;
+  it = await startServer([slow]);
+});
+
+afterEach(async () => {
+  for (const client of open.splice(0)) client.destroy();
+  await it.close();
+});
+
+function client(): RawClient {
+  const made = new RawClient(it.port);
+  open.push(made);
+  return made;
+}
+
+function onlySession(): Client {
+  return [...it.server.clients.values()][0]!;
+}
+
+describe('large and many', () => {
+  test('a value of 30 MB goes in and out', async () => {
+    const redis = new Redis({ port: it.port, host: '127.0.0.1', enableReadyCheck: false });
+    const value = Buffer.alloc(30 << 20, 'ab\xff\0', 'latin1');
+    expect(await redis.set('big', value)).toBe('OK');
+    const back = await redis.getBuffer('big');
+    expect(back!.equals(value)).toBe(true);
+    expect(await redis.strlen('big')).toBe(value.length);
+    redis.disconnect();
+  });
+
+  test('a thousand connections', async () => {
+    const clients = Array.from({ length: 1000 }, client);
+    for (const [i, each] of clients.entries()) each.lines(`SET k${i} v${i}`, `GET k${i}`);
+    await Promise.all(
+      clients.map((each, i) => each.expect(`+OK\r\n$${String(i).length + 1}\r\nv${i}\r\n`)),
+    );
+    expect(it.server.clients.size).toBe(1000);
+    for (const each of clients) each.destroy();
+    await until(() => it.server.clients.size === 0);
+  });
+
+  test('ioredis: pipelines, transactions, autopipelining, both protocols', async () => {
+    for (const protocol of [2, 3] as const) {
+      const redis = new Redis({
+        port: it.port,
+        host: '127.0.0.1',
+        protocol,
+        enableAutoPipelining: true,
+        enableReadyCheck: false,
+      });
+      await redis.flushall();
+      const sets = Array.from({ length: 500 }, (_, i) => redis.set(`k${i}`, i));
+      const gets = Array.from({ length: 500 }, (_, i) => redis.get(`k${i}`));
+      await Promise.all(sets);
+      expect(await Promise.all(gets)).toEqual(gets.map((_, i) => String(i)));
+      const results = await redis.multi().incr('n').hset('h', { a: 1, b: 2 }).hgetall('h').exec();
+      expect(results).toEqual([
+        [null, 1],
+        [null, 2],
+        [null, { a: '1', b: '2' }],
+      ]);
+      redis.disconnect();
+    }
+  });
+
+  test('connections that are cut off at any byte leave nothing in memory', async () => {
+    const text = resp('SET', 'k', 'x'.repeat(5000)) + resp('GET', 'k') + resp('WATCH', 'k');
+    for (let i = 0; i < 200; i++) {
+      const each = new RawClient(it.port);
+      each.send(text.slice(0, (i * 37) % text.length));
+      each.socket.once('connect', () => {
+        if (i % 2 === 0) each.socket.resetAndDestroy();
+        else each.socket.end(resp('MULTI'));
+      });
+      await each.closed();
+    }
+    await until(() => it.server.clients.size === 0);
+    expect(it.server.watches.size).toBe(0);
+    const last = client().lines('PING');
+    await last.expect('+PONG\r\n');
+  });
+});
+
+describe('bounds', () => {
+  test('maxclients', async () => {
+    setConfig(it.settings, ['maxclients', '2']);
+    await client().lines('PING').expect('+PONG\r\n');
+    await client().lines('PING').expect('+PONG\r\n');
+    expect(await client().closed()).toBe('-ERR max number of clients reached\r\n');
+    expect(it.server.stats.connectionsRejected).toBe(1);
+    open[0]!.destroy();
+    await until(() => it.server.clients.size === 1);
+    await client().lines('PING').expect('+PONG\r\n');
+  });
+
+  test('the number of writes in progress is bounded; all are answered', async () => {
+    it.group.automatic = false;
+    const one = client();
+    const count = 60_000;
+    one.send(resp('SET', 'k', 'v').repeat(count));
+    await until(() => it.group.writes.length >= 1000);
+    await sleep(100);
+    expect(it.group.writes.length).toBe(1000);
+    one.lines('PING');
+    let most = 0;
+    while (it.group.writes.length > 0) {
+      it.group.step(Math.ceil(it.group.writes.length / 2));
+      await sleep(1);
+      most = Math.max(most, it.group.writes.length);
+    }
+    expect(most).toBeGreaterThan(5000);
+    expect(most).toBeLessThanOrEqual(10_000);
+    await one.expect(`${'+OK\r\n'.repeat(count)}+PONG\r\n`);
+  });
+
+  test('the bytes of writes in progress are bounded', async () => {
+    it.group.automatic = false;
+    const one = client();
+    const write = Buffer.from(resp('SET', 'k', 'v'.repeat(1 << 20)));
+    for (let i = 0; i < 200; i++) one.send(write);
+    await until(() => it.group.writes.length >= 64);
+    await sleep(100);
+    expect(it.group.writes.length).toBe(64);
+    it.group.automatic = true;
+    it.group.step(1000);
+    await one.expect('+OK\r\n'.repeat(200));
+  });
+
+  test('a client that does not read its replies is served again when it does', async () => {
+    const one = client();
+    await one.send(resp('SET', 'k', 'v'.repeat(100_000))).expect('+OK\r\n');
+    one.socket.pause();
+    const count = 1000;
+    one.send(resp('GET', 'k').repeat(count));
+    await until(() => onlySession().outputBytes > 1 << 20);
+    await sleep(50);
+    expect(onlySession().outputBytes).toBeLessThan(4 << 20);
+    one.socket.resume();
+    const size = '$100000\r\n'.length + 100_000 + 2;
+    await one.length(count * size);
+    expect(one.received.length).toBe(count * size);
+  });
+
+  test('pushes that the client does not read end the connection at the hard limit', async () => {
+    setConfig(it.settings, ['client-output-buffer-limit', 'normal 10485760 0 0']);
+    const one = client();
+    await one.lines('HELLO 3', 'PING').length(10);
+    one.socket.pause();
+    const session = onlySession();
+    const message = new PushReply(['message', 'x'.repeat(1 << 20)]);
+    for (let i = 0; i < 100 && it.server.clients.size > 0; i++) {
+      session.push(message);
+      await new Promise(setImmediate);
+      expect(session.outputBytes).toBeLessThan(12 << 20);
+    }
+    expect(it.server.clients.size).toBe(0);
+    expect(it.warnings).toEqual([
+      expect.stringMatching(/it does not take its output: see client-/),
+    ]);
+  });
+
+  test('the query buffer limit', async () => {
+    setConfig(it.settings, ['client-query-buffer-limit', '1048576']);
+    const one = client();
+    one.send(`*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$2000000\r\n`, 'x'.repeat(100));
+    expect(await one.closed()).toMatch(/^-ERR Protocol error: too big request: client-query-/);
+  });
+
+  test('the size of a transaction', async () => {
+    setConfig(it.settings, ['client-query-buffer-limit', '1048576']);
+    const one = client();
+    const set = `*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$600000\r\n${'x'.repeat(600_000)}\r\n`;
+    one.send('MULTI\r\n', set, set, 'EXEC\r\n');
+    const refused = '-ERR transaction too large: see client-query-buffer-limit\r\n';
+    const aborted = '-EXECABORT Transaction discarded because of previous errors.\r\n';
+    await one.expect(`+OK\r\n+QUEUED\r\n${refused}${aborted}`);
+  });
+
+  test('idle connections end after the timeout, blocked ones stay', async () => {
+    setConfig(it.settings, ['timeout', '1']);
+    const idle = client();
+    const waits = client();
+    waits.lines('TEST WAIT');
+    await client().lines('CLIENT PAUSE 60000 WRITE', 'SET a 1').expect('+OK\r\n');
+    await idle.lines('PING').expect('+PONG\r\n');
+    const started = Date.now();
+    await idle.closed();
+    expect(Date.now() - started).toBeGreaterThan(900);
+    expect(it.server.clients.size).toBe(2);
+    // The time counts again from the reply.
+    waiting[0]!.resolve(OK);
+    await waits.expect('+OK\r\n');
+    for (const session of it.server.clients.values()) session.check(Date.now());
+    expect(it.server.clients.size).toBe(2);
+  }, 10_000);
+});
+
+describe('waiting', () => {
+  test('a command that replies later delays its own connection only', async () => {
+    const one = client();
+    one.lines('SET a 1', 'TEST WAIT', 'SET a 2', 'GET a');
+    await until(() => waiting.length === 1);
+    await one.expect('+OK\r\n');
+    await client().lines('GET a').expect('$1\r\n1\r\n');
+    expect(waiting[0]!.blocked).toBe(true);
+    waiting[0]!.resolve('done');
+    await one.expect('$4\r\ndone\r\n+OK\r\n$1\r\n2\r\n');
+    expect(waiting[0]!.blocked).toBe(false);
+  });
+
+  test('CLIENT UNBLOCK', async () => {
+    const one = client();
+    one.lines('TEST WAIT', 'TEST WAIT');
+    await until(() => waiting.length === 1);
+    const other = client();
+    await other.lines(`CLIENT UNBLOCK ${waiting[0]!.id}`).expect(':1\r\n');
+    await one.expect('$-1\r\n');
+    await until(() => waiting.length === 2);
+    await other.lines(`CLIENT UNBLOCK ${waiting[0]!.id} ERROR`).expect(':1\r\n');
+    await one.expect('-UNBLOCKED\r\n');
+    await other.lines(`CLIENT UNBLOCK ${waiting[0]!.id}`).expect(':0\r\n');
+  });
+
+  test('inside MULTI it does not wait', async () => {
+    await client()
+      .lines('MULTI', 'SET a 1', 'TEST WAIT', 'EXEC')
+      .expect('+OK\r\n+QUEUED\r\n+QUEUED\r\n*2\r\n+OK\r\n$-1\r\n');
+  });
+
+  test('CLIENT PAUSE delays writes or all commands', async () => {
+    const writer = client();
+    const reader = client();
+    const started = Date.now();
+    pauseClients(it.server, 300, 'write');
+    writer.lines('SET a 1', 'GET a');
+    await reader
+      .lines('GET a', 'MULTI', 'GET a', 'EXEC')
+      .expect('$-1\r\n+OK\r\n+QUEUED\r\n*1\r\n$-1\r\n');
+    await writer.expect('+OK\r\n$1\r\n1\r\n');
+    expect(Date.now()).toBeGreaterThanOrEqual(started + 300);
+    pauseClients(it.server, 60_000, 'all');
+    reader.lines('GET a');
+    await until(() => [...it.server.clients.values()].some(({ blocked }) => blocked));
+    expect(reader.received).toBe('');
+    it.server.setGate(null);
+    await reader.expect('$1\r\n1\r\n');
+  });
+});
+
+describe('replies', () => {
+  test('CLIENT REPLY', async () => {
+    const one = client();
+    await one.lines('PING').expect('+PONG\r\n');
+    onlySession().replyMode = 'skip';
+    await one.lines('SET a 1', 'PING').expect('+PONG\r\n');
+    onlySession().replyMode = 'off';
+    one.lines('SET a 2', 'GET a', 'PING');
+    await until(() => it.server.stats.commandsProcessed >= 6);
+    onlySession().replyMode = 'on';
+    await one.lines('GET a').expect('$1\r\n2\r\n');
+  });
+
+  test('one packet for a pipeline', async () => {
+    const one = client();
+    await one.lines('PING').expect('+PONG\r\n');
+    let packets = 0;
+    one.socket.on('data', () => packets++);
+    await one.lines(...new Array(100).fill('SET a 1')).expect('+OK\r\n'.repeat(100));
+    expect(packets).toBe(1);
+  });
+
+  test('a connection that speaks HTTP is closed', async () => {
+    const one = client();
+    one.send('POST / HTTP/1.1\r\nHost: localhost\r\n\r\nSET a 1\r\n');
+    expect(await one.closed()).toBe('');
+    expect(it.warnings).toHaveLength(1);
+    await client().lines('GET a').expect('$-1\r\n');
+  });
+});
+
+describe('a client that ends its output', () => {
+  test('gets the replies to what it sent before the connection closes', async () => {
+    it.group.automatic = false;
+    const one = client();
+    one.socket.end('SET a 1\r\nGET a\r\nECHO done\r\n');
+    await until(() => it.group.writes.length === 1);
+    await sleep(20);
+    it.group.step(1);
+    expect(await one.closed()).toBe('+OK\r\n$1\r\n1\r\n$4\r\ndone\r\n');
+    await until(() => it.server.clients.size === 0);
+  });
+
+  test('is disconnected at once when it waits in a blocking command', async () => {
+    const one = client();
+    one.socket.end('TEST WAIT\r\n');
+    await one.closed();
+    expect(it.server.clients.size).toBe(0);
+    waiting[0]!.resolve('too late');
+  });
+});
+
+describe('accounting', () => {
+  test('calls, failures, rejections, errors by code, bytes', async () => {
+    const one = client();
+    one.lines(
+      'SET a x',
+      'INCR a',
+      'INCR a b',
+      'NOSUCH',
+      'LPUSH a 1',
+      'MULTI',
+      'GET a',
+      'EXEC',
+      'PING',
+    );
+    await until(() => one.received.endsWith('+PONG\r\n'));
+    const { stats } = it.server;
+    expect(stats.commands.get('set')).toMatchObject({ calls: 1, failed: 0, rejected: 0 });
+    expect(stats.commands.get('incr')).toMatchObject({ calls: 1, failed: 1, rejected: 1 });
+    expect(stats.commands.get('get')).toMatchObject({ calls: 1 });
+    expect(stats.commands.get('exec')).toMatchObject({ calls: 1 });
+    expect(stats.errors).toEqual(
+      new Map([
+        ['ERR', 3],
+        ['WRONGTYPE', 1],
+      ]),
+    );
+    expect(stats.bytesOut).toBe(one.received.length);
+    expect(stats.bytesIn).toBeGreaterThan(50);
+    expect(stats.commands.get('set')!.micros).toBeGreaterThan(0);
+  });
+
+  test('SLOWLOG has the arguments of reads and writes', async () => {
+    setConfig(it.settings, ['slowlog-log-slower-than', '0']);
+    const one = client();
+    await one.lines('SET a 1', 'GET a').expect('+OK\r\n$1\r\n1\r\n');
+    const noted = it.server.instruments.slowlog.latest(-1).map((entry) => entry.args);
+    expect(noted).toEqual([
+      ['GET', 'a'],
+      ['SET', 'a', '1'],
+    ]);
+  });
+});

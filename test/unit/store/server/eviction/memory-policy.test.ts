@@ -1,0 +1,214 @@
+// maxmemory on one node: what is evicted, refused, or has to wait.
+
+import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
+import { Rng } from '../../../../../src/base/rng.js';
+import { UNKNOWN_OUTCOME } from '../../../../../src/store/replica/errors.js';
+import { MemoryPolicy } from '../../../../../src/store/server/eviction/memory-policy.js';
+import { RawClient } from '../../../../harness/raw-client.js';
+import { setConfig } from '../../../../harness/settings.js';
+import { until } from '../../../../harness/waiting.js';
+import { startServer, type TestServer } from '../test-server.js';
+
+const OOM = "-OOM command not allowed when used memory > 'maxmemory'.\r\n";
+const KIB = 1024;
+
+let it: TestServer;
+let policy: MemoryPolicy;
+let client: RawClient;
+const clients: RawClient[] = [];
+
+function connect(): RawClient {
+  const one = new RawClient(it.port);
+  clients.push(one);
+  return one;
+}
+
+beforeEach(async () => {
+  it = await startServer();
+  policy = new MemoryPolicy(it.server, new Rng(1));
+  it.settings.onChange(() => policy.reload());
+  it.group.onBatch = () => {
+    policy.check();
+    it.server.flushOutputs();
+  };
+  client = connect();
+});
+
+afterEach(async () => {
+  for (const one of clients.splice(0)) one.destroy();
+  await it.close();
+});
+
+function limit(maxmemory: number, rule: string): void {
+  setConfig(it.settings, ['maxmemory', String(maxmemory), 'maxmemory-policy', rule]);
+}
+
+/** SET commands with values of 1 KiB. */
+function sets(count: number, name: string): string[] {
+  return Array.from({ length: count }, (_, i) => `SET ${name}${i} ${'x'.repeat(KIB)}`);
+}
+
+test('a pipeline far above the limit gets no error, and the data ends below it', async () => {
+  limit(100 * KIB, 'allkeys-lru');
+  for (let round = 0; round < 20; round++) {
+    await client.lines(...sets(100, `${round}:`)).expect('+OK\r\n'.repeat(100));
+  }
+  const { keyspace } = it.group;
+  await until(() => keyspace.bytes <= 100 * KIB);
+  expect(keyspace.bytes).toBeGreaterThan(90 * KIB);
+  expect(keyspace.stats.evicted).toBe(2000 - keyspace.size);
+});
+
+describe('at the hard limit', () => {
+  test('nothing is evicted without maxmemory', async () => {
+    it.group.capacities.hardLimit = 10 * KIB;
+    limit(0, 'allkeys-lru');
+    await client.lines(...sets(12, 'k')).expect('+OK\r\n'.repeat(10) + OOM.repeat(2));
+    expect(it.group.keyspace.size).toBe(10);
+  });
+
+  test('keys are evicted if maxmemory is higher', async () => {
+    it.group.capacities.hardLimit = 10 * KIB;
+    limit(1000 * KIB, 'allkeys-lru');
+    await client.lines(...sets(50, 'k')).expect('+OK\r\n'.repeat(50));
+    await until(() => it.group.keyspace.bytes <= 10 * KIB);
+  });
+
+  test('a limit that drops below the data evicts nothing until maxmemory is lowered', async () => {
+    limit(1000 * KIB, 'allkeys-lru');
+    await client.lines(...sets(50, 'k')).expect('+OK\r\n'.repeat(50));
+    it.group.capacities.hardLimit = 10 * KIB;
+    policy.check();
+    await client.lines('SET a 1', 'DEL k0').expect(`${OOM}:1\r\n`);
+    await client.lines('DEL k1', 'DBSIZE').expect(':1\r\n:48\r\n');
+    limit(10 * KIB, 'allkeys-lru');
+    await until(() => it.group.keyspace.bytes <= 10 * KIB);
+  });
+});
+
+test('writes wait while they outrun a snapshot, and reads do not', async () => {
+  it.group.snapshotBacklog = { copiedBytes: 2 ** 32, logBytes: 0 };
+  policy.check();
+  client.lines('SET a 1');
+  await until(() => it.server.stats.bytesIn > 0);
+  await connect().lines('EXISTS a').expect(':0\r\n');
+  it.group.snapshotBacklog = null;
+  policy.check();
+  await client.expect('+OK\r\n');
+});
+
+test('one command evicts many keys', async () => {
+  await client.lines(...sets(200, 'k')).expect('+OK\r\n'.repeat(200));
+  const entries = it.group.log.length;
+  limit(100 * KIB, 'allkeys-random');
+  await until(() => it.group.keyspace.bytes <= 100 * KIB);
+  expect(it.group.log.length).toBe(entries + 1);
+});
+
+test('a volatile policy refuses writes once no key with an expiry is left', async () => {
+  client.lines('SET a 1 EX 1000', 'SELECT 3', 'SET b 1 EX 1000', 'SET c 1');
+  await client.expect('+OK\r\n'.repeat(4));
+  limit(1, 'volatile-ttl');
+  await until(() => it.group.keyspace.size === 1);
+  await client.lines('SET c 2', 'GET c').expect(`${OOM}$1\r\n1\r\n`);
+});
+
+test('a database that can take no more keys refuses writes, also without maxmemory', async () => {
+  const isFull = vi.spyOn(it.group.keyspace, 'isFull', 'get').mockReturnValue(true);
+  await client.lines('SET a 1').expect('+OK\r\n');
+  await client.lines('SET b 1', 'DEL a').expect(`${OOM}:1\r\n`);
+  isFull.mockReturnValue(false);
+  await client.lines('DEL a').expect(':0\r\n');
+  await client.lines('SET b 1').expect('+OK\r\n');
+});
+
+test('only the leader evicts, and the others refuse nothing meanwhile', async () => {
+  it.group.leads = false;
+  limit(50, 'allkeys-lru');
+  await client.lines('SET a 1').expect('+OK\r\n');
+  await client.lines('SET b 1').expect('+OK\r\n');
+  expect(it.group.keyspace.size).toBe(2);
+  it.group.leads = true;
+  policy.check();
+  await until(() => it.group.keyspace.size === 0);
+});
+
+test('without room for another key memory is full, also while there is none', async () => {
+  limit(40, 'noeviction');
+  await client
+    .lines('SET a 1')
+    .expect("-OOM command not allowed when used memory > 'maxmemory'.\r\n");
+  limit(50, 'noeviction');
+  await client.lines('SET a 1').expect('+OK\r\n');
+});
+
+test('an eviction that was lost is made again', async () => {
+  await client.lines('SET a 1').expect('+OK\r\n');
+  it.group.automatic = false;
+  limit(1, 'allkeys-lru');
+  expect(it.group.writes.length).toBe(1);
+  policy.check();
+  expect(it.group.writes.length).toBe(1);
+  it.group.failWrite(UNKNOWN_OUTCOME);
+  it.group.step();
+  expect(it.group.keyspace.size).toBe(0);
+});
+
+test('one write at a time while the data grows, unless the limit was lowered', async () => {
+  it.group.leads = false;
+  limit(100 * KIB, 'allkeys-lru');
+  await client.lines(...sets(2000, 'k')).expect('+OK\r\n'.repeat(2000));
+  it.group.waitingBytes = 1;
+  client.lines('SET a 1');
+  await until(() => [...it.server.clients.values()].some((one) => one.blocked));
+  limit(99 * KIB, 'allkeys-lru');
+  it.server.flushOutputs();
+  await client.expect('+OK\r\n');
+});
+
+test('a client with many writes does not keep the others waiting', async () => {
+  it.group.leads = false;
+  limit(100 * KIB, 'allkeys-lru');
+  await client.lines(...sets(2000, 'k')).expect('+OK\r\n'.repeat(2000));
+  const { group, server } = it;
+  group.onWrite = () => group.waitingBytes++;
+  group.onBatch = () => {
+    group.waitingBytes = group.writes.length;
+    policy.check();
+    server.flushOutputs();
+  };
+  const other = connect();
+  await other.lines('PING').expect('+PONG\r\n');
+  client.lines(...Array.from({ length: 1000 }, (_, i) => `SET many ${i}`));
+  await until(() => [...server.clients.values()].some((one) => one.blocked));
+  await other.lines('SET one 1').expect('+OK\r\n');
+  expect(client.received.length).toBeLessThan(2500);
+});
+
+describe('when much is on its way to the data', () => {
+  beforeEach(() => {
+    limit(100 * KIB, 'allkeys-lru');
+    it.group.waitingBytes = 2 ** 30;
+  });
+
+  test('writes wait, reads do not', async () => {
+    const reader = connect();
+    client.lines('SET a 1', 'GET a');
+    await until(() => [...it.server.clients.values()].some((one) => one.blocked));
+    await reader.lines('GET a').expect('$-1\r\n');
+    it.group.waitingBytes = 0;
+    policy.check();
+    it.server.flushOutputs();
+    await client.expect('+OK\r\n$1\r\n1\r\n');
+  });
+
+  test('writes go on if they would be refused, or far from any limit', async () => {
+    it.group.refused = UNKNOWN_OUTCOME;
+    policy.check();
+    await client.lines('SET a 1').expect(`-${UNKNOWN_OUTCOME.text}\r\n`);
+    it.group.refused = null;
+    it.group.capacities.hardLimit = 2 ** 50;
+    limit(0, 'allkeys-lru');
+    await client.lines('SET a 1').expect('+OK\r\n');
+  });
+});

@@ -1,0 +1,185 @@
+// Which keys are chosen for eviction.
+
+import { expect, test } from 'vitest';
+import { Rng } from '../../../../../src/base/rng.js';
+import type { Database } from '../../../../../src/store/keyspace/database.js';
+import { HashValue } from '../../../../../src/store/keyspace/hash.js';
+import { Keyspace } from '../../../../../src/store/keyspace/keyspace.js';
+import { SetValue } from '../../../../../src/store/keyspace/set.js';
+import {
+  type Victim,
+  VictimChoice,
+  type VictimRules,
+} from '../../../../../src/store/server/eviction/victims.js';
+
+const OLDEST_FIRST: VictimRules = {
+  samples: 5,
+  volatile: false,
+  score: (table, slot) => -table.accessAt(slot),
+};
+
+/** A keyspace with the keys `0` to `count - 1` in database 0; the stamp of a key is its number + 1. */
+function keysByAge(count: number): Keyspace {
+  const keyspace = new Keyspace();
+  const names = Array.from({ length: count }, (_, i) => i);
+  const rng = new Rng(3);
+  for (let i = count - 1; i > 0; i--) {
+    const other = rng.below(i + 1);
+    [names[i], names[other]] = [names[other]!, names[i]!];
+  }
+  for (const name of names) {
+    keyspace.markAccess = () => name + 1;
+    keyspace.database(0).set(String(name), 'value');
+  }
+  return keyspace;
+}
+
+function choiceBy(rules: VictimRules): VictimChoice {
+  const choice = new VictimChoice(new Rng(1));
+  choice.rules = rules;
+  return choice;
+}
+
+function keysOf(victims: readonly Victim[]): string[] {
+  return victims.map(({ key }) => key);
+}
+
+test('of few keys exactly the oldest are chosen, and not again before they are released', () => {
+  const database = keysByAge(20).database(0);
+  const { table } = database;
+  const bytes = table.bytesAt(table.find('0'));
+  const choice = choiceBy(OLDEST_FIRST);
+  const first = choice.choose([database], 3 * bytes);
+  expect(keysOf(first)).toEqual(['0', '1', '2']);
+  expect(keysOf(choice.choose([database], bytes))).toEqual(['3']);
+  choice.release(first);
+  expect(keysOf(choice.choose([database], bytes))).toEqual(['0']);
+});
+
+test('of many keys old ones are chosen', () => {
+  const count = 10_000;
+  const database = keysByAge(count).database(0);
+  const keys = keysOf(choiceBy(OLDEST_FIRST).choose([database], database.bytes / 10));
+  expect(new Set(keys).size).toBe(keys.length);
+  expect(keys.length).toBeGreaterThan(count / 11);
+  const old = keys.filter((key) => Number(key) < 0.4 * count);
+  expect(old.length).toBeGreaterThan(0.95 * keys.length);
+});
+
+test('keys of several databases are compared', () => {
+  const keyspace = keysByAge(50);
+  const [one, other] = [keyspace.database(0), keyspace.database(7)];
+  keyspace.markAccess = () => 0;
+  other.set('older', 'value');
+  other.set('as old', 'value');
+  const keys = keysOf(choiceBy(OLDEST_FIRST).choose([one, other], other.bytes));
+  expect(keys.sort()).toEqual(['as old', 'older']);
+});
+
+test.each([
+  ['the only key with an expiry', true],
+  ['the only key of a table that was full', false],
+])('finds %s', (_, volatile) => {
+  const database = keysByAge(100_000).database(0);
+  if (volatile) database.setExpireAt('777', 1);
+  else for (let i = 0; i < 100_000; i++) if (i !== 777) database.delete(String(i));
+  const choice = choiceBy({ ...OLDEST_FIRST, volatile });
+  let keys: readonly string[] = [];
+  // A single call does not look at all slots, so that it never takes long.
+  for (let i = 0; i < 50 && keys.length === 0; i++) keys = keysOf(choice.choose([database], 1));
+  expect(keys).toEqual(['777']);
+});
+
+test('a limit that was lowered by much is reached in steps', () => {
+  const database = keysByAge(25_000).database(0);
+  const choice = choiceBy(OLDEST_FIRST);
+  const step = choice.choose([database], database.bytes);
+  expect(step.length).toBeLessThan(11_000);
+  expect(choice.choose([database], database.bytes)).toEqual([]);
+  choice.release(step);
+  expect(choice.choose([database], database.bytes).length).toBeGreaterThan(9000);
+});
+
+test('rare keys with an expiry are chosen in steps', () => {
+  const database = keysByAge(100_000).database(0);
+  for (let i = 0; i < 200; i++) database.setExpireAt(String(i * 500), 1);
+  const choice = choiceBy({ ...OLDEST_FIRST, volatile: true });
+  const first = choice.choose([database], database.bytes);
+  expect(first.length).toBeGreaterThan(15);
+  expect(first.length).toBeLessThan(150);
+  expect(choice.choose([database], database.bytes).length).toBeGreaterThan(15);
+});
+
+function hashWith(field: string): HashValue {
+  const hash = new HashValue();
+  hash.set(field, '1');
+  return hash;
+}
+
+function setWith(member: string): SetValue {
+  const set = new SetValue();
+  set.add(member);
+  return set;
+}
+
+test.each(['helios:jobs:', '', 'shop-', '{shop}:jobs:'])(
+  'queue and cluster keys under the prefix "%s" are spared, similar cache keys are not',
+  (prefix) => {
+    const database = new Keyspace().database(0);
+    const spared = {
+      '{emails}:counts': hashWith('enqueued'),
+      '{emails}:job:a}:b': 'payload',
+      '{nightly}:settings': hashWith('schedule:report'),
+      '{first}:job:a:0': 'part',
+      '{q}:attempts': hashWith('a'),
+      '{q}:body:a:0': 'mail of 0.1.0',
+      '{cluster}:lock:a': '1 owner',
+      queues: setWith('emails'),
+      schedules: setWith('nightly'),
+    };
+    const cached = {
+      '{ann}:state': hashWith('name'),
+      '{ann}:settings': hashWith('theme'),
+      '{ann}:counts': hashWith('visits'),
+      '{l}:ip:192.0.2.1': '3',
+      'ann:schedules': setWith('monday'),
+    };
+    for (const [key, value] of Object.entries({ ...spared, ...cached })) {
+      database.set(prefix + key, value);
+    }
+    const chosen = keysOf(choiceBy(OLDEST_FIRST).choose([database], 2 ** 20));
+    expect(new Set(chosen)).toEqual(new Set(Object.keys(cached).map((key) => prefix + key)));
+  },
+);
+
+test('the list of queues is spared when its queues are on another shard', () => {
+  const database = new Keyspace().database(0);
+  database.set('shop:queues', setWith('emails'));
+  const choice = choiceBy(OLDEST_FIRST);
+  choice.isElsewhere = (key) => key.includes('{emails}');
+  expect(choice.choose([database], 1)).toEqual([]);
+});
+
+function longQueue(): Database {
+  const database = new Keyspace().database(0);
+  database.set('{emails}:counts', hashWith('enqueued'));
+  for (let i = 0; i < 50_000; i++) database.set(`{emails}:job:${i}`, 'payload');
+  return database;
+}
+
+test('a single cache key behind a long queue is evicted before the database is ruled out', () => {
+  const database = longQueue();
+  database.set('cached', 'value');
+  const choice = choiceBy(OLDEST_FIRST);
+  for (let calls = 0; choice.evictable([database]).length > 0; calls++) {
+    expect(calls).toBeLessThan(50);
+    for (const { key } of choice.choose([database], 1)) database.delete(key);
+  }
+  expect(database.has('cached', 0)).toBe(false);
+  expect(database.size).toBe(50_001);
+
+  database.set('cached later', 'value');
+  for (let calls = 0; choice.evictable([database]).length === 0; calls++) {
+    expect(calls).toBeLessThan(1_000);
+  }
+});

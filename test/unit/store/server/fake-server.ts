@@ -1,0 +1,272 @@
+// Fakes for tests of server commands: a clock, a client, and a server that runs commands.
+
+import type { Clock, Timer } from '../../../../src/platform/clock.js';
+import type { ProcessFacts } from '../../../../src/platform/process.js';
+import { Users } from '../../../../src/store/machine/acl/users.js';
+import { ErrorReply, type Reply } from '../../../../src/store/resp/reply.js';
+import type { Client, SubscriptionCounts } from '../../../../src/store/server/client.js';
+import { isServerCommand, type ServerResult } from '../../../../src/store/server/command.js';
+import { allCommands } from '../../../../src/store/server/commands/registry.js';
+import { Instruments } from '../../../../src/store/server/instruments/instruments.js';
+import { Members } from '../../../../src/store/server/instruments/members.js';
+import { Readiness } from '../../../../src/store/server/instruments/readiness.js';
+import { ServerStats } from '../../../../src/store/server/instruments/stats.js';
+import { Topology } from '../../../../src/store/server/instruments/topology.js';
+import { MaintenanceNews } from '../../../../src/store/server/pubsub/maintenance-notifications.js';
+import { PubSub } from '../../../../src/store/server/pubsub/pubsub.js';
+import type { Gate, Server, TrackingCounts } from '../../../../src/store/server/server.js';
+import { Access } from '../../../../src/store/server/settings/access.js';
+import { Tracking } from '../../../../src/store/server/tracking/tracking.js';
+import { settingsOf } from '../../../harness/settings.js';
+import { FakeGroup, NOW } from './fake-group.js';
+
+interface FakeTimer extends Timer {
+  at: number;
+  readonly period: number;
+  readonly run: () => void;
+}
+
+/** Time passes only by `advance`. */
+export class FakeClock implements Clock {
+  #now = NOW;
+  readonly timers = new Set<FakeTimer>();
+
+  now(): number {
+    return this.#now;
+  }
+
+  monotonic(): number {
+    return this.#now - NOW + 1;
+  }
+
+  after(ms: number, run: () => void): Timer {
+    return this.#add(ms, 0, run);
+  }
+
+  every(ms: number, run: () => void): Timer {
+    return this.#add(ms, ms, run);
+  }
+
+  soon(run: () => void): void {
+    queueMicrotask(run);
+  }
+
+  endOfTurn(run: () => void): void {
+    this.#add(0, 0, run);
+  }
+
+  advance(ms: number): void {
+    const end = this.#now + ms;
+    for (;;) {
+      const due = [...this.timers]
+        .filter((timer) => timer.at <= end)
+        .sort((a, b) => a.at - b.at)[0];
+      if (due === undefined) break;
+      this.#now = Math.max(this.#now, due.at);
+      if (due.period === 0) this.timers.delete(due);
+      else due.at += due.period;
+      due.run();
+    }
+    this.#now = end;
+  }
+
+  #add(ms: number, period: number, run: () => void): Timer {
+    const cancel = (): void => {
+      this.timers.delete(timer);
+    };
+    const timer: FakeTimer = { at: this.#now + ms, period, run, cancel };
+    this.timers.add(timer);
+    return timer;
+  }
+}
+
+const USERS = new Users(allCommands);
+
+export class FakeClient implements Client {
+  readonly id: number;
+  readonly remote: string;
+  readonly local = '127.0.0.1:6379';
+  readonly connectedAt = NOW - 5000;
+  lastActiveAt = NOW - 1000;
+  receivedBytes = 0;
+  name = '';
+  libName = '';
+  libVersion = '';
+  db = 0;
+  protocol: 2 | 3 = 2;
+  user = USERS.default;
+  authenticated = true;
+  givenHash = '';
+  lastCommand = 'client|list';
+  noEvict = false;
+  noTouch = false;
+  followsRedirects = false;
+  readOnlyMode = false;
+  replyMode: 'on' | 'off' | 'skip' = 'on';
+  monitoring = false;
+  isReplica = false;
+  closesAfterReply = false;
+  closesWhenAnswered = false;
+  commandsProcessed = 0;
+  featureBytes = 0;
+  meanMicros = 0;
+  inMulti = false;
+  inExec = false;
+  queuedCommands = 0;
+  queuedBytes = 0;
+  watchedKeys = 0;
+  subscriptions = { channels: 0, patterns: 0, shardChannels: 0 };
+  tracking = null;
+  blocked = false;
+  lastWriteIndex = 0;
+  inputBytes = 0;
+  outputBytes = 0;
+  onUnblock: ((how: 'timeout' | 'error') => void) | null = null;
+  /** Replies given through `resolve`, and how it was closed. */
+  readonly resolved: Reply[] = [];
+  closed: 'soon' | 'now' | null = null;
+
+  constructor(id: number, remote = `127.0.0.1:${40_000 + id}`) {
+    this.id = id;
+    this.remote = remote;
+  }
+
+  get memory(): number {
+    return this.inputBytes + this.outputBytes;
+  }
+
+  get subscribed(): boolean {
+    return Object.values(this.subscriptions).some((count) => count > 0);
+  }
+
+  resolve(reply: Reply): void {
+    this.resolved.push(reply);
+    this.onUnblock = null;
+  }
+
+  push(): void {}
+  holdReads = () => (): void => {};
+  pushShared(): void {}
+  sendBytes(): void {}
+
+  disconnect(): void {
+    this.close('now');
+  }
+
+  discard(): void {
+    this.inMulti = false;
+  }
+
+  unwatch(): void {
+    this.watchedKeys = 0;
+  }
+
+  close(when: 'soon' | 'now'): void {
+    this.closed = when;
+  }
+}
+
+const FACTS: ProcessFacts = {
+  pid: 4242,
+  executable: '/usr/bin/helios-atlasd',
+  hostname: 'host',
+  os: 'Linux 6.1.0 x86_64',
+  archBits: 64,
+  runtime: 'node 20.20.2',
+  totalMemory: 8 * 2 ** 30,
+  memory: () => ({
+    rss: 100 * 2 ** 20,
+    used: 50 * 2 ** 20,
+    heapUsed: 40 * 2 ** 20,
+    heapTotal: 60 * 2 ** 20,
+    external: 10 * 2 ** 20,
+  }),
+  cpu: () => ({ user: 1.5, system: 0.25 }),
+  uptime: () => 100,
+  collectGarbage: () => false,
+};
+
+export class FakeServer implements Server {
+  readonly clock = new FakeClock();
+  readonly group = new FakeGroup(false);
+  readonly settings = settingsOf();
+  readonly access = new Access(this.group.machine.users, this.settings);
+  readonly instruments = new Instruments(this.settings, FACTS, {
+    version: '0.1.0',
+    runId: 'a'.repeat(40),
+    replicationId: 'b'.repeat(40),
+    configFile: '',
+  });
+  readonly readiness = new Readiness(this.group, this.clock);
+  readonly members = new Members(this.group, this.clock);
+  readonly topology = new Topology(this.group, this.clock, this.settings);
+  subscriptions: SubscriptionCounts;
+  replication: Server['replication'] = null;
+  readonly clients = new Map<number, FakeClient>();
+  readonly commands = allCommands;
+  readonly stats = Object.assign(new ServerStats(this.clock.monotonic() - 90_000_000), {
+    connectionsReceived: 7,
+    connectionsRejected: 1,
+    commandsProcessed: 1000,
+    bytesIn: 2048,
+    bytesOut: 4096,
+  });
+  tracking: TrackingCounts = new Tracking(this);
+  backups = null;
+  waits = { keys: 0, groupKeys: 0 };
+  gate: Gate | null = null;
+  expiresOnRead = false;
+  tooFewReplicas = null;
+  redirects = false;
+  writer: Client | null = null;
+  onCommand = null;
+  onAction = null;
+  onWait = null;
+  readonly shutdowns: { save: boolean }[] = [];
+
+  constructor() {
+    this.group.now = () => this.clock.now();
+    this.stats.errors.set('ERR', 2);
+    new PubSub(this);
+    new MaintenanceNews(this);
+    this.subscriptions = { channels: 3, patterns: 1, shardChannels: 0 };
+  }
+
+  setGate(gate: Gate | null): void {
+    this.gate = gate;
+  }
+
+  onClientClosed(): void {}
+  onGap(): void {}
+
+  flushOutputs(): void {}
+
+  shutdown(options: { save: boolean }): void {
+    this.shutdowns.push(options);
+  }
+
+  connect(remote?: string): FakeClient {
+    const client = new FakeClient(this.clients.size + 1, remote);
+    client.user = this.access.users.default;
+    this.clients.set(client.id, client);
+    return client;
+  }
+
+  /** Runs a server command as dispatch would; thrown errors become replies. */
+  run(client: Client, ...args: string[]): ServerResult {
+    const command = this.commands.find(args) ?? this.commands.get(args[0]!);
+    if (command === undefined || !isServerCommand(command)) throw new Error(`cannot run ${args}`);
+    try {
+      return command.serve(client, args, this);
+    } catch (error) {
+      if (error instanceof ErrorReply) return error;
+      throw error;
+    }
+  }
+}
+
+/** The text of an error reply; fails the test on anything else. */
+export function errorOf(result: ServerResult): string {
+  if (result instanceof ErrorReply) return result.text;
+  throw new Error(`expected an error, got ${String(result)}`);
+}

@@ -1,0 +1,108 @@
+// When garbage is collected because data was deleted.
+
+import { expect, it } from 'vitest';
+import { ReleasedMemory } from '../../../../../src/store/server/instruments/released-memory.js';
+
+const MB = 2 ** 20;
+
+/**
+ * Checks data of these sizes, MB, and returns at which checks garbage was collected. Until
+ * `freeFrom`, something refers to what was deleted.
+ */
+function collections(sizes: readonly number[], freeFrom = 0): number[] {
+  const found: number[] = [];
+  let check = 0;
+  let used = 0;
+  const released = new ReleasedMemory({
+    cpu: () => ({ user: 0, system: 0 }),
+    memory: () => ({ used, rss: used, heapUsed: used, heapTotal: used, external: 0 }),
+    collectGarbage: () => {
+      found.push(check);
+      if (check >= freeFrom) used = sizes[check]! * MB;
+      return true;
+    },
+  });
+  for (; check < sizes.length; check++) {
+    used = Math.max(used, sizes[check]! * MB);
+    released.check(sizes[check]! * MB);
+  }
+  return found;
+}
+
+it('garbage is collected once when most of the data was deleted', () => {
+  expect(collections([10, 500, 1, 1, 2, 1, 1])).toEqual([2]);
+  expect(collections([500, 1, 1, 400, 0, 0])).toEqual([1, 4]);
+});
+
+it('it is collected again, ever more seldom, while something refers to it', () => {
+  const flushed = [500, ...new Array<number>(200).fill(0)];
+  expect(collections(flushed, 10)).toEqual([1, 3, 7, 15]);
+  expect(collections(flushed, 1000)).toEqual([1, 3, 7, 15, 31, 63]);
+});
+
+it('it is left to V8 when little was deleted, or more is left', () => {
+  expect(collections([20, 1, 1])).toEqual([]);
+  expect(collections([500, 300, 300])).toEqual([]);
+  expect(collections([5000, 300, 300])).toEqual([]);
+});
+
+/** The same for a process that works at some of 1,000 checks. */
+function collectionsAround(works: (check: number) => boolean, heapUsed = 30 * MB): number[] {
+  const found: number[] = [];
+  let check = 0;
+  let user = 0;
+  const released = new ReleasedMemory({
+    cpu: () => ({ user, system: 0 }),
+    memory: () => ({ used: heapUsed, rss: 0, heapUsed, heapTotal: 0, external: 0 }),
+    collectGarbage: () => {
+      user += 0.2;
+      return found.push(check) > 0;
+    },
+  });
+  for (; check < 1000; check++) {
+    user += works(check) ? 0.5 : 0.02;
+    released.check(0);
+  }
+  return found;
+}
+
+it('garbage is collected twice when a small process is quiet after work', () => {
+  const works = (check: number): boolean => check < 5 || check === 500;
+  expect(collectionsAround(works)).toEqual([10, 16, 506, 512]);
+  expect(collectionsAround(works, 500 * MB)).toEqual([]);
+});
+
+it('a pause has to be as long as the work before it, or five minutes', () => {
+  expect(collectionsAround((check) => check < 40 || check === 60)).toEqual([101, 107]);
+  expect(collectionsAround((check) => check < 500)).toEqual([799, 805]);
+});
+
+it('it is not collected in each pause of work that comes in bursts, but after the last', () => {
+  const works = (check: number): boolean => (check <= 200 && check % 20 === 0) || check === 900;
+  expect(collectionsAround(works)).toEqual([6, 12, 238, 244, 906, 912]);
+});
+
+it('V8 keeps compiled code in its own collections, unless data makes the heap large', () => {
+  const told: boolean[] = [];
+  let heapUsed = 0;
+  let user = 0;
+  const released = new ReleasedMemory({
+    cpu: () => ({ user: ++user, system: 0 }),
+    memory: () => ({ used: heapUsed, rss: 0, heapUsed, heapTotal: 0, external: 0 }),
+    collectGarbage: () => true,
+    keepCode: (keeps) => told.push(keeps),
+  });
+  const toldAt = (data: number, heap: number): readonly boolean[] => {
+    heapUsed = heap * MB;
+    released.check(data * MB);
+    return told.splice(0);
+  };
+  // The server that answered while the data was loaded may have said otherwise.
+  expect(toldAt(500, 400)).toEqual([false]);
+  expect([toldAt(1, 120), toldAt(500, 30), toldAt(500, 400), toldAt(1, 400)]).toEqual([
+    [true],
+    [],
+    [false],
+    [true],
+  ]);
+});

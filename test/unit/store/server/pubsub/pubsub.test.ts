@@ -1,0 +1,193 @@
+// Pub/sub on one server: who gets which messages, when subscriptions begin and end, and what a
+// client that does not read costs the others. test/compat/pubsub.test.ts compares with Redis.
+
+import { afterEach, beforeEach, expect, test } from 'vitest';
+import { CLUSTER_DOWN } from '../../../../../src/store/replica/errors.js';
+import { RawClient, resp } from '../../../../harness/raw-client.js';
+import { setConfig } from '../../../../harness/settings.js';
+import { until } from '../../../../harness/waiting.js';
+import { startServer, type TestServer } from '../test-server.js';
+
+let it: TestServer;
+const open: RawClient[] = [];
+
+beforeEach(async () => {
+  it = await startServer();
+});
+
+afterEach(async () => {
+  for (const client of open.splice(0)) client.destroy();
+  await it.close();
+});
+
+function client(): RawClient {
+  const made = new RawClient(it.port);
+  open.push(made);
+  return made;
+}
+
+async function subscriber(channel: string): Promise<RawClient> {
+  const made = client().lines(`SUBSCRIBE ${channel}`);
+  await made.expect(`*3\r\n$9\r\nsubscribe\r\n$${channel.length}\r\n${channel}\r\n:1\r\n`);
+  return made;
+}
+
+const message = (text: string): string =>
+  `*3\r\n$7\r\nmessage\r\n$1\r\na\r\n$${text.length}\r\n${text}\r\n`;
+
+test('messages of other members arrive after the writes before them', async () => {
+  const one = await subscriber('a');
+  it.group.automatic = false;
+  it.group.foreign('SET', 'k', 'new');
+  it.group.foreign('PUBLISH', 'a', 'look');
+  it.group.step(0);
+  await one.expect(message('look'));
+  expect(it.group.keyspace.database(0).has('k', 0)).toBe(true);
+});
+
+test('a subscription begins when the node is up to date, without old messages', async () => {
+  it.group.automatic = false;
+  it.group.canReadNow = false;
+  it.group.foreign('PUBLISH', 'a', 'old');
+  const one = client().lines('SUBSCRIBE a');
+  await until(() => it.group.reads.length === 1);
+  it.group.step(0);
+  it.group.admitReads();
+  await one.expect('*3\r\n$9\r\nsubscribe\r\n$1\r\na\r\n:1\r\n');
+  it.group.foreign('PUBLISH', 'a', 'new');
+  it.group.step(0);
+  await one.expect(message('new'));
+});
+
+test('a node that cannot find out whether it is up to date closes the connection', async () => {
+  it.group.automatic = false;
+  it.group.canReadNow = false;
+  const one = client().lines('SUBSCRIBE a');
+  await until(() => it.group.reads.length === 1);
+  it.group.failRead(CLUSTER_DOWN);
+  expect(await one.closed()).toBe('');
+});
+
+test('connections that subscribe are closed where messages may be missing', async () => {
+  const one = await subscriber('a');
+  const other = client().lines('PING');
+  await other.expect('+PONG\r\n');
+  it.server.noteGap();
+  expect(await one.closed()).toBe('');
+  expect(other.ended).toBe(false);
+  expect(it.server.subscriptions.channels).toBe(0);
+});
+
+test('a client that closes is subscribed to nothing', async () => {
+  const one = client().lines('SUBSCRIBE a b', 'PSUBSCRIBE a*', 'SSUBSCRIBE s');
+  await one.answer(/ssubscribe/);
+  expect(it.server.subscriptions).toMatchObject({ channels: 2, patterns: 1, shardChannels: 1 });
+  one.destroy();
+  await until(() => it.server.clients.size === 0);
+  expect(it.server.subscriptions).toMatchObject({ channels: 0, patterns: 0, shardChannels: 0 });
+});
+
+test('messages that a client caused itself come after the reply', async () => {
+  const one = client().lines('HELLO 3', 'SUBSCRIBE a');
+  await one.answer(/subscribe\r\n.*\r\na\r\n:1\r\n/);
+  await one.expect(one.received);
+  const push = (text: string): string => `>3\r\n$7\r\nmessage\r\n$1\r\na\r\n$1\r\n${text}\r\n`;
+  one.lines('PUBLISH a 1', 'PUBLISH a 2', 'GET k');
+  await one.expect(`:1\r\n${push('1')}:1\r\n${push('2')}_\r\n`);
+  one.lines('MULTI', 'PUBLISH a 1', 'PUBLISH a 2', 'EXEC');
+  const queued = '+OK\r\n+QUEUED\r\n+QUEUED\r\n';
+  await one.expect(`${queued}*2\r\n:1\r\n:1\r\n${push('1')}${push('2')}`);
+});
+
+test('a subscriber that does not read is closed at its limit, and the others get all', async () => {
+  setConfig(it.settings, ['client-output-buffer-limit', 'pubsub 4mb 0 0']);
+  const lazy = await subscriber('a');
+  lazy.socket.pause();
+  const reader = await subscriber('a');
+  const publisher = client();
+  const text = 'x'.repeat(100_000);
+  const count = 200;
+  for (let i = 0; i < count; i++) publisher.send(resp('PUBLISH', 'a', text));
+  await reader.length(count * message(text).length);
+  await until(() => it.server.clients.size === 2);
+  expect(reader.received === message(text).repeat(count)).toBe(true);
+  expect(it.server.subscriptions.channels).toBe(1);
+});
+
+test('the memory of subscriptions counts, and one client cannot take all of it', async () => {
+  setConfig(it.settings, ['maxmemory-clients', '20mb']);
+  const modest = await subscriber('a');
+  const greedy = client();
+  for (let i = 0; i < 100; i++) {
+    const names = Array.from({ length: 1000 }, (_, at) => `${i}:${at}`);
+    greedy.lines(`SUBSCRIBE ${names.join(' ')}`);
+  }
+  await greedy.closed();
+  await until(() => it.server.subscriptions.channels === 1);
+  expect(modest.ended).toBe(false);
+});
+
+test('the subscriptions of a client that has gone are removed in several turns', async () => {
+  const greedy = client();
+  const names = Array.from({ length: 10_000 }, (_, i) => `news:${i}`);
+  greedy.lines(`SUBSCRIBE ${names.slice(0, 5000).join(' ')}`);
+  greedy.lines(`PSUBSCRIBE ${names.slice(5000).join(' ')}`);
+  await greedy.answer(/:10000\r\n$/);
+  for (const each of it.server.clients.values()) each.close('now');
+  expect(it.server.subscriptions.channels).toBeGreaterThan(0);
+  await until(() => it.server.subscriptions.channels + it.server.subscriptions.patterns === 0);
+});
+
+test.each([['UNSUBSCRIBE'], ['RESET']])('%s of many takes several turns', async (command) => {
+  const greedy = client();
+  const names = Array.from({ length: 5000 }, (_, i) => `news:${i}`);
+  await greedy.lines(`SUBSCRIBE ${names.join(' ')}`).answer(/:5000\r\n$/);
+  greedy.lines(command, 'PING');
+  const counts = new Set<number>();
+  do {
+    counts.add(it.server.subscriptions.channels);
+    await new Promise(setImmediate);
+  } while (it.server.subscriptions.channels > 0);
+  expect(counts.size).toBeGreaterThan(4);
+  await greedy.answer(/\+PONG\r\n$/);
+});
+
+test('notifications are made at each node, of the writes of all', async () => {
+  await client().lines('CONFIG SET notify-keyspace-events K$m').expect('+OK\r\n');
+  const one = await subscriber('__keyspace@0__:k');
+  const event = (name: string): string =>
+    `*3\r\n$7\r\nmessage\r\n$16\r\n__keyspace@0__:k\r\n$${name.length}\r\n${name}\r\n`;
+  it.group.automatic = false;
+  it.group.foreign('LPUSH', 'k', 'not selected');
+  it.group.foreign('SET', 'k', 'v');
+  it.group.foreign('DEL', 'k');
+  it.group.step(0);
+  await one.expect(event('set'));
+  await client().lines('GET k').expect('$-1\r\n');
+  await one.expect(event('keymiss'));
+});
+
+test('no notification is made of a key that belongs to another group', async () => {
+  await client().lines('CONFIG SET notify-keyspace-events E$').expect('+OK\r\n');
+  const one = await subscriber('__keyevent@0__:set');
+  it.group.machine.keyspace.isElsewhere = (key) => key === 'a';
+  await client().lines('SET a v', 'SET b v').expect('+OK\r\n+OK\r\n');
+  await one.expect('*3\r\n$7\r\nmessage\r\n$18\r\n__keyevent@0__:set\r\n$1\r\nb\r\n');
+});
+
+test('a missing key is reported where a client has asked for it, also in writes', async () => {
+  await client().lines('CONFIG SET notify-keyspace-events Em').expect('+OK\r\n');
+  const one = await subscriber('__keyevent@0__:keymiss');
+  const missed = (key: string): string =>
+    `*3\r\n$7\r\nmessage\r\n$22\r\n__keyevent@0__:keymiss\r\n$1\r\n${key}\r\n`;
+  it.group.automatic = false;
+  it.group.foreign('GETSET', 'x', 'v');
+  it.group.foreign('GETDEL', 'y');
+  it.group.step(0);
+  it.group.automatic = true;
+  const writer = client().lines('GETSET a v', 'GETDEL b', 'SET c v GET');
+  await writer.expect('$-1\r\n'.repeat(3));
+  writer.lines('MULTI', 'GET d', 'SET d v', 'EXEC');
+  await writer.answer(/\+OK\r\n$/);
+  await one.expect(missed('a') + missed('b') + missed('c') + missed('d'));
+});

@@ -1,0 +1,17 @@
+// A replica that cannot get a copy is told so, once, and the node goes on.
+
+import { expect, it } from 'vitest';
+import { LATER, NOTHING } from '../../../../../src/store/server/command.js';
+import { FakeServer } from '../fake-server.js';
+
+it('a copy that fails at once is not tried again for the same replica', async () => {
+  const server = new FakeServer();
+  let tries = 0;
+  server.group.writeKeys = () => {
+    tries += 1;
+    return Promise.reject(new Error('the disk is full'));
+  };
+  expect([LATER, NOTHING]).toContain(server.run(server.connect(), 'sync'));
+  await new Promise(setImmediate);
+  expect(tries).toBe(1);
+});

@@ -1,0 +1,42 @@
+// Slow replies must not shift the TTLs of migrating keys.
+
+import { expect, it } from 'vitest';
+import { ClockOffset } from '../../../../../src/store/server/sharding/clock-offset.js';
+
+const AHEAD = 60_000;
+
+/** Each trip lists the ms of the request and of the reply. The last trip repeats. */
+async function offsetAfter(measurements: number, trips: number[][], ahead = AHEAD) {
+  let now = 0;
+  const offset = new ClockOffset(() => now);
+  for (let count = 0; count < measurements; count++) {
+    await offset.measure(async () => {
+      const [there, back] = (trips.length > 1 ? trips.shift() : trips[0]) as [number, number];
+      const sentAt = now;
+      now += there + back;
+      return { sentAt, receivedAt: now, remote: sentAt + there + ahead };
+    });
+  }
+  return offset.ms;
+}
+
+const FAST = [1, 1];
+
+it.each([
+  ['a slow reply', [1, 2400]],
+  ['a paused target', [14_000, 1]],
+])('ignores %s', async (_name, slow) => {
+  expect(await offsetAfter(1, [slow, FAST])).toBe(AHEAD);
+  expect(await offsetAfter(3, [FAST, slow])).toBe(AHEAD);
+  expect(await offsetAfter(1, [slow, FAST], 300)).toBe(300);
+});
+
+it('uses the fastest round trip of a long link', async () => {
+  const usual = [100, 100];
+  expect(await offsetAfter(1, [[100, 300], usual, [350, 100]])).toBe(AHEAD);
+});
+
+it('does not guess from slow round trips alone', async () => {
+  await expect(offsetAfter(1, [[1, 2400]])).rejects.toThrow('replies too slowly');
+  expect(await offsetAfter(1, [[1, 2400]], 0)).toBe(0);
+});

@@ -1,0 +1,157 @@
+// A move between two state machines, without a network: clients write at each moment at which
+// others have their turn.
+
+import { beforeEach, expect, it } from 'vitest';
+import { keySlot, SLOTS } from '../../../../../src/base/key-slot.js';
+import { Rng } from '../../../../../src/base/rng.js';
+import { type Clock, systemClock } from '../../../../../src/platform/clock.js';
+import { SLOTS_COMMAND } from '../../../../../src/store/machine/sharding/slots.js';
+import { ErrorReply } from '../../../../../src/store/resp/reply.js';
+import type { GroupsHost } from '../../../../../src/store/server/sharding/host.js';
+import { Refused } from '../../../../../src/store/server/sharding/link.js';
+import { deleteOldKeys } from '../../../../../src/store/server/sharding/old-keys.js';
+import { SlotMove } from '../../../../../src/store/server/sharding/slot-migration.js';
+import type { LoneMachine } from '../../../../harness/lone-machine.js';
+import { dumpExactly, fillKeyspace } from '../../storage/rdb/contents.js';
+import { hostOf, twoShards } from './two-shards.js';
+
+const KEYS = 1500;
+/** The first half of the slots moves. */
+const MOVED = `0-${SLOTS / 2 - 1}`;
+
+let source: LoneMachine;
+let target: LoneMachine;
+
+beforeEach(() => {
+  [source, target] = twoShards(3);
+});
+
+it('takes along every key, however many are written meanwhile', async () => {
+  const written = new Map<string, string>();
+  const write = (key: string, value: string): void => {
+    if (!(source.write('SET', key, value) instanceof ErrorReply)) written.set(key, value);
+  };
+  for (let i = 0; i < KEYS; i++) write(`old:${i}`, 'x'.repeat(100));
+  let turn = 0;
+  const host = hostOf(source, target, () => {
+    turn++;
+    // Others come and go, so that the index of the keys is built anew.
+    for (let i = turn % 5; i < KEYS && turn < 8; i += 10) {
+      if (source.write('DEL', `old:${i}`) === 1) written.delete(`old:${i}`);
+      write(`new:${turn}:${i}`, 'new');
+    }
+    write(`old:${turn}`, String(turn));
+  });
+  expect(await host.write('move', 'B', MOVED)).toBe(1);
+  await new SlotMove(host).run();
+  const [given] = source.machine.slots.given;
+  expect(given).toMatchObject({ number: 1, epoch: 2 });
+  target.writeOwn(0, SLOTS_COMMAND, 'take', '1', 'A', '2', MOVED);
+
+  const isMoved = (key: string): boolean => keySlot(key) < SLOTS / 2;
+  const wrong = [...written].filter(([key, value]) => {
+    return (isMoved(key) ? target : source).read('GET', key) !== value;
+  });
+  expect(wrong).toEqual([]);
+  while (source.machine.slots.old.size > 0) await deleteOldKeys(host);
+  expect(source.machine.keyspace.size).toBe(
+    [...written.keys()].filter((key) => !isMoved(key)).length,
+  );
+});
+
+it('changes nothing of a value', async () => {
+  const { keyspace } = source.machine;
+  fillKeyspace(keyspace, new Rng(3), 60);
+  const [long, short] = [3 * 2 ** 20, 1000].map((length) => 'x'.repeat(length));
+  source.write('SET', 'long', long!);
+  source.write('RPUSH', 'list', long!, 'a', long!, ...new Array<string>(2000).fill(short!));
+  const before = [0, 5].map((db) => [...dumpExactly(keyspace, db)].sort());
+  const host = hostOf(source, target, () => {});
+  await host.write('move', 'B', `0-${SLOTS - 1}`);
+  await new SlotMove(host).run();
+  const after = [0, 5].map((db) => [...dumpExactly(target.machine.keyspace, db)].sort());
+  expect(after).toEqual(before);
+});
+
+it('moves the times in values by the difference between the clocks', async () => {
+  source.write('XADD', 's', '1-1', 'a', 'b');
+  source.write('XGROUP', 'CREATE', 's', 'g', '0');
+  source.write('XREADGROUP', 'GROUP', 'g', 'reader', 'STREAMS', 's', '>');
+  source.write('HSET', 'h', 'a', 'b');
+  source.write('HPEXPIRE', 'h', '9000', 'FIELDS', '1', 'a');
+  source.time += 5000;
+  target.time = source.time + 500_000;
+  source.write('XREADGROUP', 'GROUP', 'g', 'reader', 'STREAMS', 's', '>');
+  const host = hostOf(source, target, () => {});
+  // The time of the two machines stands still, so a question must take none.
+  Object.assign(host.server, { clock: { ...systemClock, monotonic: () => 0 } });
+  const about = (group: LoneMachine): unknown =>
+    [
+      ['XINFO', 'CONSUMERS', 's', 'g'],
+      ['XPENDING', 's', 'g', '-', '+', '9'],
+      ['HPTTL', 'h', 'FIELDS', '1', 'a'],
+    ].map((words) => group.read(...words));
+  const before = about(source);
+  await host.write('move', 'B', `0-${SLOTS - 1}`);
+  await new SlotMove(host).run();
+  target.writeOwn(0, SLOTS_COMMAND, 'take', '1', 'A', '2', `0-${SLOTS - 1}`);
+  expect(about(target)).toEqual(before);
+  expect(JSON.stringify(before)).toContain('5000');
+});
+
+/** Each write to a log takes a second, in which the time of the target goes on by `targetMs`. */
+async function moveSlowly(targetMs: (turn: number) => number): Promise<GroupsHost> {
+  for (let i = 0; i < KEYS; i++) source.write('SET', `old:${i}`, 'x');
+  source.write('SET', 'last', 'x', 'PX', '60000');
+  let turns = 0;
+  const host = hostOf(source, target, () => {
+    source.time += 1000;
+    target.time += targetMs(++turns);
+    source.write('SET', 'late', 'x', 'PX', '60000');
+  });
+  const clock: Clock = Object.create(systemClock, { monotonic: { value: () => 1000 * turns } });
+  Object.assign(host.server, { clock });
+  await host.write('move', 'B', `0-${SLOTS - 1}`);
+  await new SlotMove(host).run();
+  return host;
+}
+
+it.each([500, 2000])('moves while a second of the target has %i ms', async (ms) => {
+  await moveSlowly(() => ms);
+  expect(source.machine.slots.given).toMatchObject([{ number: 1 }]);
+  target.writeOwn(0, SLOTS_COMMAND, 'take', '1', 'A', '2', `0-${SLOTS - 1}`);
+  for (const key of ['last', 'late']) {
+    const left = source.machine.keyspace.database(0).expireAt(key) - source.time;
+    // The last steps count at the speed of the target, the dozen before them must not.
+    const error = Math.abs(Number(target.read('PTTL', key)) - left);
+    expect(error, key).toBeLessThanOrEqual(6 * Math.abs(ms - 1000));
+  }
+});
+
+it('begins anew if the time of the target steps', async () => {
+  const host = await moveSlowly((turn) => (turn === 5 ? 60_000 : 1000));
+  expect(host.problem).toBe('a clock was changed');
+  expect(source.machine.slots.leaving).toMatchObject({ number: 2, frozen: false });
+});
+
+it('delivers the previous decision before a target at level 3 begins the next migration', async () => {
+  const host = hostOf(source, target, () => {});
+  for (const key of ['first', 'second']) {
+    source.write('SET', key, 'precious');
+    await host.write('move', 'B', String(keySlot(key)));
+    await new SlotMove(host).run();
+  }
+  expect(target.read('GET', 'first')).toBe('precious');
+});
+
+it('cancels the migration if the target runs out of memory during the copy', async () => {
+  source.write('SET', 'key', 'value');
+  const host = hostOf(source, target, (step) => {
+    if (step === 'piece') throw new Refused('OOM command not allowed');
+  });
+  await host.write('move', 'B', String(keySlot('key')));
+  await new SlotMove(host).run();
+  expect(host.cancelled?.reason).toContain('not enough memory at the target');
+  expect([source.machine.slots.leaving, target.machine.slots.arriving]).toEqual([null, null]);
+  expect(source.read('GET', 'key')).toBe('value');
+});

@@ -1,0 +1,148 @@
+// Which files of a Redis or Valkey directory hold its data.
+
+import { mkdirSync, utimesSync, writeFileSync } from 'node:fs';
+import { basename } from 'node:path';
+import { expect, it } from 'vitest';
+import { systemDisk } from '../../../../src/platform/disk.js';
+import { findBackup } from '../../../../src/store/storage/backup.js';
+import { plainFiles } from '../../../../src/store/storage/foreign-files.js';
+import { temporaryDirectory } from '../../../harness/temporary-directory.js';
+
+const SAVED = Date.UTC(2026, 5, 1) / 1000;
+
+/** An RDB file without keys, saved at that time. */
+function rdb(ctime = SAVED): Buffer {
+  const text = (word: string): string => String.fromCharCode(word.length) + word;
+  const aux = `\xfa${text('ctime')}${text(String(ctime))}`;
+  return Buffer.from(`REDIS0011${aux}\xff${'\0'.repeat(8)}`, 'latin1');
+}
+
+type Files = Readonly<Record<string, string | Buffer>>;
+const LOG = '*1\r\n$4\r\nPING\r\n';
+const MANIFEST = 'file x.1.incr.aof seq 1 type i\n';
+
+/** `changed`: when the log was last written, in seconds after the RDB file. */
+function directoryWith(files: Files, changed = 0): string {
+  const directory = temporaryDirectory();
+  for (const [name, content] of Object.entries(files)) {
+    const path = `${directory}/${name}`;
+    mkdirSync(path.slice(0, path.lastIndexOf('/')), { recursive: true });
+    writeFileSync(path, content);
+    utimesSync(path, SAVED + changed, SAVED + changed);
+  }
+  return directory;
+}
+
+const BOTH = { 'appendonly.aof': LOG, 'dump.rdb': rdb() };
+const PARTS = {
+  'appendonlydir/temp-x.manifest': 'file gone.aof seq 1 type i\n',
+  'appendonlydir/x.manifest': MANIFEST,
+  'appendonlydir/x.1.incr.aof': LOG,
+};
+
+const CASES: [string, Files, changed: number, taken: string, why: RegExp][] = [
+  ['only an RDB file', { 'dump.rdb': rdb() }, 0, 'dump.rdb', /no other data/],
+  ['an RDB file of another name', { 'mail.rdb': rdb() }, 0, 'mail.rdb', /no other data/],
+  ['a log that was changed after the RDB file', BOTH, 9, 'appendonly.aof', /after dump.rdb was/],
+  ['a log that was given up before', BOTH, -9, 'dump.rdb', /after the last change of appendonly/],
+  [
+    'appendonly no, although the log is newer',
+    { ...BOTH, 'redis.conf': 'appendonly yes\r\n# appendonly yes\r\nAppendOnly "no"\r\n' },
+    9,
+    'dump.rdb',
+    /^redis.conf says appendonly no$/,
+  ],
+  [
+    'appendonly yes, although the RDB file is newer',
+    { ...BOTH, 'valkey.conf': 'appendonly yes' },
+    -9,
+    'appendonly.aof',
+    /^valkey.conf says appendonly yes$/,
+  ],
+  [
+    'dbfilename',
+    { ...BOTH, 'my.rdb': rdb(), 'redis.conf': 'dbfilename my.rdb\nappendonly no' },
+    9,
+    'my.rdb',
+    /appendonly no/,
+  ],
+  [
+    'an included file',
+    {
+      ...BOTH,
+      'redis.conf': 'include conf.d/*.conf\ninclude /gone/x\n',
+      'conf.d/a.conf': "include ../redis.conf\nappendonly 'no'",
+    },
+    9,
+    'dump.rdb',
+    /appendonly no/,
+  ],
+  [
+    'appendfilename and appenddirname',
+    {
+      ...BOTH,
+      'redis.conf': 'appendfilename x\nappenddirname parts\nappendonly yes',
+      'parts/x.manifest': MANIFEST,
+      'parts/x.1.incr.aof': LOG,
+    },
+    0,
+    'x.1.incr.aof',
+    /appendonly yes/,
+  ],
+  [
+    'a log in parts of another name',
+    { ...PARTS, 'dump.rdb': rdb() },
+    9,
+    'x.1.incr.aof',
+    /after dump/,
+  ],
+];
+
+it.each(CASES)('of a directory with %s', async (_, files, changed, taken, why) => {
+  const directory = directoryWith(files, changed);
+  const found = await plainFiles(systemDisk, directory);
+  expect(found?.files.map((path) => basename(path))).toEqual([taken]);
+  expect(found?.why).toMatch(why);
+  expect(await findBackup(systemDisk, directory)).toEqual(found);
+});
+
+it('the command line wins over a redis.conf', async () => {
+  const directory = directoryWith({ ...BOTH, 'redis.conf': 'appendonly yes' });
+  const given = { by: 'the command line', appendonly: 'false' };
+  expect(await plainFiles(systemDisk, directory, given)).toMatchObject({
+    description: 'dump.rdb',
+    why: 'the command line says appendonly no',
+  });
+});
+
+it('another RDB file than the one that redis.conf names is left alone', async () => {
+  const directory = directoryWith({ 'old.rdb': rdb(), 'redis.conf': 'dbfilename new.rdb' });
+  expect(await plainFiles(systemDisk, directory)).toBeNull();
+});
+
+it('a log that its manifest calls ours is not that of Redis, whatever it has', async () => {
+  const own = { ...PARTS, 'appendonlydir/x.manifest': MANIFEST.replace('\n', ' by helios\n') };
+  expect(await plainFiles(systemDisk, directoryWith(own))).toBeNull();
+  expect(await plainFiles(systemDisk, directoryWith(PARTS))).not.toBeNull();
+});
+
+it('several RDB files are refused if nobody says which it is', async () => {
+  const directory = directoryWith({ 'monday.rdb': rdb(), 'tuesday.rdb': rdb() });
+  await expect(plainFiles(systemDisk, directory)).rejects.toMatchObject({
+    code: 'E_FOREIGN_DATA',
+    message: expect.stringMatching(/monday.rdb, tuesday.rdb.*redis.conf/),
+  });
+});
+
+it('a redis.conf leads to the data beside it, or else to its directory', async () => {
+  const data = directoryWith({ 'a.rdb': rdb(), 'b.rdb': rdb() });
+  const conf = `dir ${data}\ndbfilename b.rdb\n`;
+  const elsewhere = directoryWith({ 'redis.conf': conf });
+  const copy = directoryWith({ 'redis.conf': conf, 'b.rdb': rdb() });
+  const filesOf = async (path: string) => {
+    const found = await findBackup(systemDisk, `${path}/redis.conf`);
+    return found.files;
+  };
+  expect(await filesOf(elsewhere)).toEqual([`${data}/b.rdb`]);
+  expect(await filesOf(copy)).toEqual([`${copy}/b.rdb`]);
+});
