@@ -1,6 +1,6 @@
 // Work of which only some may run at once. The rest waits in order.
 
-export class Turns {
+export class Semaphore {
   readonly #most: number;
   readonly #waiting: (() => void)[] = [];
   #running = 0;

@@ -7,7 +7,7 @@ import type { Invocation } from '../config/sources.js';
 import { ATLASD } from '../store/settings/atlas-settings.js';
 import { type Config, loadConfig } from '../store/settings/load.js';
 
-export interface Output {
+export interface Printer {
   readonly out: (text: string) => void;
   readonly err: (text: string) => void;
 }
@@ -23,7 +23,7 @@ export type Configured =
 /** `validate` may throw a ConfigError too. */
 export function configure(
   invocation: Invocation,
-  output: Output,
+  output: Printer,
   validate: (config: Config) => void = () => {},
 ): Configured {
   try {

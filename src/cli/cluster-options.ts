@@ -11,7 +11,12 @@ import {
   text,
 } from '../config/kinds.js';
 import { programOf, setting, type Values } from '../config/setting.js';
-import { type Command, type Invocation, type Loaded, readCommand } from '../config/sources.js';
+import {
+  type Invocation,
+  type Loaded,
+  type ParsedInvocation,
+  readCommand,
+} from '../config/sources.js';
 
 const ports = list(integer(0, 65_535));
 
@@ -86,13 +91,13 @@ type PortsKey =
   | 'sinkPort';
 
 /** One port for each process; 0 is any free port. */
-export interface ClusterOptions extends Options {
+export interface LocalClusterOptions extends Options {
   readonly origins: Loaded<typeof clusterSettings>['origins'];
   readonly notes: readonly string[];
 }
 
 /** Throws ConfigError with all problems. */
-export function loadClusterOptions(invocation: Invocation): Command<ClusterOptions> {
+export function loadClusterOptions(invocation: Invocation): ParsedInvocation<LocalClusterOptions> {
   return readCommand(CLUSTER, invocation, (sources, options) => {
     sources.takeOptions(options);
     const { values, origins, problems, notes } = sources.finish([], {});

@@ -8,7 +8,7 @@ import { OperationalError } from '../base/errors.js';
 import { type Endpoint, formatEndpoint, isWildcard } from '../config/endpoint.js';
 import { flagOf, type Setting } from '../config/setting.js';
 import type { ChildSpec } from './child.js';
-import { type ClusterOptions, clusterSettings } from './cluster-options.js';
+import { clusterSettings, type LocalClusterOptions } from './cluster-options.js';
 import { secretFile } from './data-directory.js';
 
 export interface AtlasPlan {
@@ -87,7 +87,7 @@ interface Wanted {
  * Checks all ports. Rejects with E_PORT_TAKEN, which names each port in use, the process that needs
  * it and the option to change.
  */
-export async function planCluster(options: ClusterOptions): Promise<ClusterPlan> {
+export async function planCluster(options: LocalClusterOptions): Promise<ClusterPlan> {
   const wanted = [
     ...each(options.ports, 'node-', clusterSettings.ports),
     ...each(options.raftPorts, 'node-', clusterSettings.raftPorts),

@@ -10,8 +10,8 @@ import { hideInProcessList } from '../platform/process.js';
 import { Child, type ChildEvents } from './child.js';
 import {
   CLUSTER,
-  type ClusterOptions,
   clusterSettings,
+  type LocalClusterOptions,
   loadClusterOptions,
 } from './cluster-options.js';
 import {
@@ -37,7 +37,7 @@ const DEATHS_MAX = 3;
 
 export type Say = (line: string) => void;
 
-export class Cluster {
+export class LocalCluster {
   readonly plan: ClusterPlan;
   readonly #say: Say;
   readonly #atlas: readonly Child[];
@@ -145,7 +145,7 @@ export class Cluster {
 
 /** Runs helios-cluster until a signal stops it. Resolves with the exit status. */
 export async function runCluster(argv: readonly string[], say: Say): Promise<number> {
-  let cluster: Cluster;
+  let cluster: LocalCluster;
   try {
     const command = loadClusterOptions({ argv, env: process.env });
     if (command.do !== 'run') {
@@ -180,7 +180,7 @@ export async function runCluster(argv: readonly string[], say: Say): Promise<num
   return 0;
 }
 
-async function prepare(options: ClusterOptions, say: Say): Promise<Cluster> {
+async function prepare(options: LocalClusterOptions, say: Say): Promise<LocalCluster> {
   const plan = await planCluster(options);
   if (options.reset) resetDataDirectory(options.dataDir);
   prepareDataDirectory(options.dataDir);
@@ -188,7 +188,7 @@ async function prepare(options: ClusterOptions, say: Say): Promise<Cluster> {
   say(
     `starting ${plan.atlas.length} atlasd and ${smtp} SMTP nodes, data in ${options.dataDir} ...`,
   );
-  return new Cluster(plan, say);
+  return new LocalCluster(plan, say);
 }
 
 function report(error: unknown, say: Say, status: number): number {

@@ -9,7 +9,7 @@ import { isWildcard, parseEndpoint } from '../config/endpoint.js';
 import { Wrong } from '../config/problem.js';
 import { isOfService } from '../config/service-variables.js';
 import { PROBE_FILE, type ProbeFile } from '../store/settings/probe-file.js';
-import { problemOfAtlas, type Target } from './probe.js';
+import { type ProbeTarget, problemOfAtlas } from './probe.js';
 
 const { HELIOS_LISTEN = ':6379', HELIOS_TLS_PORT: tls = '' } = process.env;
 const tlsPort = isOfService('HELIOS_TLS_PORT', tls) ? '' : tls;
@@ -20,7 +20,7 @@ const published = existsSync(probePath)
 const certFile = published?.certFile ?? process.env.HELIOS_TLS_CERT_FILE;
 const keyFile = published?.keyFile ?? process.env.HELIOS_TLS_KEY_FILE;
 
-function targetOf(text: string): Target | Wrong {
+function targetOf(text: string): ProbeTarget | Wrong {
   if (text.startsWith('unix:')) return { host: '', port: 0, path: text.slice('unix:'.length) };
   const endpoint = parseEndpoint(text.replace(/^rediss:\/\//, ''), true);
   if (endpoint instanceof Wrong) return endpoint;
@@ -34,7 +34,7 @@ function targetOf(text: string): Target | Wrong {
 }
 
 /** The node's own certificate also serves as that of a client. Nothing secret is sent. */
-function tlsOptions(): NonNullable<Target['tls']> {
+function tlsOptions(): NonNullable<ProbeTarget['tls']> {
   const own =
     certFile && keyFile
       ? { cert: asciiText(readFileSync(certFile)), key: asciiText(readFileSync(keyFile)) }

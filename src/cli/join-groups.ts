@@ -1,6 +1,6 @@
 // Makes the groups of a new helios-cluster share the keys.
 
-import { Session } from './admin/session.js';
+import { CliSession } from './admin/session.js';
 import { joinGroups } from './admin/shards/shards.js';
 import { addressOf, type ClusterPlan, groupsOf, hostOf } from './cluster-plan.js';
 
@@ -18,7 +18,7 @@ export async function joinPlannedGroups(plan: ClusterPlan): Promise<void> {
     password,
     db: 0,
   };
-  const session = new Session({ ...SILENT, isScreen: false, env: {} }, false, at, () => ({}));
+  const session = new CliSession({ ...SILENT, isScreen: false, env: {} }, false, at, () => ({}));
   try {
     await joinGroups(
       session,

@@ -6,7 +6,7 @@ import { type ConnectionOptions, connect as connectTls } from 'node:tls';
 /** Longer than an atlasd waits for its own answer (store/server/instruments/readiness.ts). */
 const TIMEOUT_MS = 2_000;
 
-export interface Target {
+export interface ProbeTarget {
   readonly host: string;
   readonly port: number;
   /** A Unix socket, in place of host and port. */
@@ -16,7 +16,7 @@ export interface Target {
 }
 
 /** Why an atlasd does not serve clients; null if it does. */
-export async function problemOfAtlas(target: Target): Promise<string | null> {
+export async function problemOfAtlas(target: ProbeTarget): Promise<string | null> {
   const line = await firstLine(target, 'RAFT.READY\r\n');
   if (line === '+OK') return null;
   return line === '' ? 'no answer' : line.replace(/^-/, '');
@@ -43,14 +43,14 @@ export async function leaderOf(
   return leaders.length === 1 ? leaders[0]!.id : null;
 }
 
-async function firstLine(target: Target, request: string): Promise<string> {
+async function firstLine(target: ProbeTarget, request: string): Promise<string> {
   const text = await converse(target, request, (received) => received.includes('\n'));
   return /^(.*?)\r?\n/.exec(text)?.[1] ?? '';
 }
 
 /** What was received when `done` returns true, the connection closes, or time is up. */
 function converse(
-  { host, port, path, tls = null }: Target,
+  { host, port, path, tls = null }: ProbeTarget,
   request: string,
   done: (received: string) => boolean = () => false,
 ): Promise<string> {

@@ -4,12 +4,12 @@
 import { packageVersion } from '../platform/process.js';
 import { REDACTED } from './kinds.js';
 import { flagOf, namesOf, type Program, type Rows, type Setting, variableOf } from './setting.js';
-import type { Command, Loaded } from './sources.js';
+import type { Loaded, ParsedInvocation } from './sources.js';
 
 /** What a program prints when it was not asked to run. */
 export function answerText<R extends Rows>(
   program: Program<R>,
-  command: Command<Pick<Loaded<R>, 'origins'>>,
+  command: ParsedInvocation<Pick<Loaded<R>, 'origins'>>,
 ): string {
   if (command.do === 'help') return helpText(program);
   if (command.do === 'version') return `${program.name} ${packageVersion()}\n`;

@@ -21,7 +21,7 @@ export interface Invocation {
 }
 
 /** The text of a setting and where it came from. */
-export interface Given {
+export interface SettingSource {
   readonly source: 'flag' | 'env' | 'file' | 'default';
   /** What a problem with it starts with. */
   readonly label: string;
@@ -35,7 +35,7 @@ export interface Given {
 /** The settings of a program with what is known about each. */
 export interface Loaded<R extends Rows> {
   readonly values: Values<R>;
-  readonly origins: { readonly [K in keyof R]: Given };
+  readonly origins: { readonly [K in keyof R]: SettingSource };
   readonly problems: Problems;
   /** What the operator should know about settings that were accepted. */
   readonly notes: readonly string[];
@@ -53,7 +53,7 @@ export type Derived<R extends Rows> = {
 };
 
 /** What a command line asks a program to do. */
-export type Command<T> =
+export type ParsedInvocation<T> =
   | { readonly do: 'help' }
   | { readonly do: 'version' }
   | { readonly do: 'check' | 'run'; readonly config: T };
@@ -66,7 +66,7 @@ export function readCommand<R extends Rows, T>(
   program: Program<R>,
   { argv, env }: Invocation,
   finish: (sources: Sources<R>, options: Map<string, string>, file: string) => T,
-): Command<T> {
+): ParsedInvocation<T> {
   const sources = new Sources(program);
   const options = sources.readOptions(argv);
   if (options.get('help') === 'true') return { do: 'help' };
@@ -87,7 +87,7 @@ export class Sources<R extends Rows> {
   /** What the operator should know about settings that were accepted. */
   readonly notes: string[] = [];
   readonly #program: Program<R>;
-  readonly #given = new Map<Setting, Given>();
+  readonly #given = new Map<Setting, SettingSource>();
   readonly #bad = new Set<Setting>();
 
   constructor(program: Program<R>) {
@@ -181,7 +181,7 @@ export class Sources<R extends Rows> {
     }
   }
 
-  give(row: Setting, given: Given): void {
+  give(row: Setting, given: SettingSource): void {
     if (row.fileOf !== undefined) {
       this.#giveFile(row.fileOf, given);
       return;
@@ -197,7 +197,7 @@ export class Sources<R extends Rows> {
   }
 
   /** `text` names the file of a secret. */
-  #giveFile(secret: Setting, { source, label, text: file }: Given): void {
+  #giveFile(secret: Setting, { source, label, text: file }: SettingSource): void {
     const text = readSecret(file, secret.hasAnyBytes);
     if (text instanceof Wrong) {
       this.problems.add(label, text.what);
@@ -230,7 +230,7 @@ export class Sources<R extends Rows> {
   }
 
   /** What a setting was given so far; undefined if only its default counts. */
-  givenTo(row: Setting): Given | undefined {
+  givenTo(row: Setting): SettingSource | undefined {
     return this.#given.get(row);
   }
 
@@ -242,7 +242,7 @@ export class Sources<R extends Rows> {
   /** Throws ConfigError with all problems. */
   finish(rules: readonly Rule<R>[], derived: Derived<R>): Loaded<R> {
     const values: Record<string, unknown> = {};
-    const origins: Record<string, Given> = {};
+    const origins: Record<string, SettingSource> = {};
     const isBad = (key: PropertyKey): boolean => this.#bad.has(this.#program.rows[String(key)]!);
     /** `usual`: the text when none was given, or a bad one. */
     const resolve = (key: string, row: Setting, usual: string): void => {

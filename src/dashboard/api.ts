@@ -80,7 +80,7 @@ export interface Overview {
 }
 
 /** The last hour, in steps. Values are as in Report; null is unknown. */
-export type History = Readonly<
+export type ApiHistory = Readonly<
   Record<'writes' | 'reads' | WritePart, readonly (number | null)[]>
 > & {
   /** Seconds. */
@@ -114,12 +114,12 @@ export interface Queue {
   readonly problem?: string;
 }
 
-export type Place = 'dead' | 'ready' | 'delayed' | 'held' | 'leased';
+export type ApiJobState = 'dead' | 'ready' | 'delayed' | 'held' | 'leased';
 
 /** Times are ms since 1970. */
-export interface Job {
+export interface ApiJob {
   readonly id: string;
-  readonly place: Place;
+  readonly place: ApiJobState;
   /** When it is due, its lease ends, or it failed. */
   readonly at: number | null;
   readonly tries: number;
@@ -131,7 +131,7 @@ export interface Job {
   readonly enqueued_at: number;
 }
 
-export interface JobBrief extends Job {
+export interface ApiJobBrief extends ApiJob {
   readonly payload_start: string;
 }
 
@@ -155,7 +155,7 @@ export interface Refusals {
   readonly refused: number;
 }
 
-export interface User {
+export interface ApiUser {
   readonly username: string;
   readonly role: 'admin' | 'user' | 'readonly';
   /** Seconds; not there without a login. */

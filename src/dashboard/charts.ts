@@ -1,6 +1,6 @@
 // The last hour as lines: what the nodes remember, and then what this page sees.
 
-import type { History, Member, Overview, WritePart } from './api.js';
+import type { ApiHistory, Member, Overview, WritePart } from './api.js';
 import { clock, type latency, type rate } from './format.js';
 import uPlot from './uplot.js';
 
@@ -10,7 +10,7 @@ interface Line {
   readonly color: string;
   readonly value: (overview: Overview) => number | null;
   /** By step. */
-  readonly past: (history: History) => readonly (number | null)[];
+  readonly past: (history: ApiHistory) => readonly (number | null)[];
 }
 
 const SECONDS = 3600;
@@ -35,7 +35,7 @@ function network(overview: Overview): number | null {
 }
 
 /** The same for the past. */
-function pastNetwork({ commit, fsync }: History): (number | null)[] {
+function pastNetwork({ commit, fsync }: ApiHistory): (number | null)[] {
   return commit.map((value, at) => (value === null ? null : Math.max(0, value - (fsync[at] ?? 0))));
 }
 
@@ -84,7 +84,7 @@ export class Chart {
   }
 
   /** To be called before the first add(). */
-  begin(history: History): void {
+  begin(history: ApiHistory): void {
     const { step, until } = history;
     const past = this.#lines.map((line) => line.past(history));
     const length = past[0]?.length ?? 0;

@@ -11,7 +11,7 @@ const TOKEN = 'helios-token';
 const UNAVAILABLE = 503;
 
 /** The answer was an error. */
-export class Refusal extends Error {
+export class ApiRefusal extends Error {
   readonly status: number;
   constructor(status: number, message: string) {
     super(message);
@@ -19,7 +19,7 @@ export class Refusal extends Error {
   }
 }
 
-export class Connection {
+export class ApiConnection {
   /** Addresses that end with a slash. The one in use is the first. */
   #nodes = [new URL('.', location.href).href];
   readonly #home = this.#nodes[0]!;
@@ -53,7 +53,7 @@ export class Connection {
         return answer;
       } catch (error) {
         // A node that has just started serves nobody yet, and the others do.
-        if (error instanceof Refusal && error.status !== UNAVAILABLE) throw error;
+        if (error instanceof ApiRefusal && error.status !== UNAVAILABLE) throw error;
         failure ??= error;
       }
     }
@@ -86,7 +86,7 @@ export class Connection {
       const answer = await this.#ask(new URL('.', node).href, request, CHANGE_MS_MAX);
       return (await answer.json()) as Answer;
     } catch (error) {
-      if (error instanceof Refusal) throw error;
+      if (error instanceof ApiRefusal) throw error;
       throw new Error('No answer. It may still be done: look at the page before you try again.');
     }
   }
@@ -140,6 +140,6 @@ export class Connection {
     const { error } = (await answer.json().catch(() => ({}))) as { error?: string };
     // The first word is for programs.
     const text = error?.replace(/^[A-Z]+ (?=[A-Z])/, '');
-    throw new Refusal(answer.status, text ?? `the node answered ${answer.status}`);
+    throw new ApiRefusal(answer.status, text ?? `the node answered ${answer.status}`);
   }
 }

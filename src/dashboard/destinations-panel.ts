@@ -1,16 +1,16 @@
 // The mail destinations that are throttled or paused, and why.
 
 import type { DestinationStatus } from '../mail/queue/mail-entry.js';
-import type { Connection } from './connection.js';
+import type { ApiConnection } from './connection.js';
 import { byId } from './element.js';
 import { count, moment } from './format.js';
-import { type Column, ItemTable } from './item-table.js';
+import { ItemTable, type TableColumn } from './item-table.js';
 
 function stateOf({ state, until }: DestinationStatus): string {
   return until === null || until <= Date.now() ? state : `${state}, next probe ${moment(until)}`;
 }
 
-const columns: readonly Column<DestinationStatus>[] = [
+const columns: readonly TableColumn<DestinationStatus>[] = [
   { name: 'Destination', text: ({ name }) => name },
   { name: 'State', isShort: true, text: stateOf },
   { name: 'Connections', text: ({ connections }) => count(connections) },
@@ -18,13 +18,13 @@ const columns: readonly Column<DestinationStatus>[] = [
 ];
 
 export class DestinationsPanel {
-  readonly #connection: Connection;
+  readonly #connection: ApiConnection;
   readonly #table = new ItemTable(byId('destinations'), {
     columns,
     key: ({ state, name }: DestinationStatus) => `${state} ${name}`,
   });
 
-  constructor(connection: Connection) {
+  constructor(connection: ApiConnection) {
     this.#connection = connection;
   }
 

@@ -1,11 +1,11 @@
 // Events of the cluster as sentences.
 
-export interface ClusterEvent {
+export interface DashboardEvent {
   readonly type: string;
   readonly data: Readonly<Record<string, unknown>>;
 }
 
-type Text = (data: ClusterEvent['data']) => string | null;
+type Text = (data: DashboardEvent['data']) => string | null;
 
 const STATES: Readonly<Record<string, string>> = {
   alive: 'answers',
@@ -32,6 +32,6 @@ const texts: Readonly<Record<string, Text>> = {
 };
 
 /** Null for events that say nothing new, or that the page does not know. */
-export function sentenceOf({ type, data }: ClusterEvent): string | null {
+export function sentenceOf({ type, data }: DashboardEvent): string | null {
   return texts[type]?.(data) ?? null;
 }

@@ -1,8 +1,8 @@
 // What happens in the cluster, as it happens.
 
-import { type Connection, Refusal } from './connection.js';
+import { type ApiConnection, ApiRefusal } from './connection.js';
 import { byId, element } from './element.js';
-import { type ClusterEvent, sentenceOf } from './event-text.js';
+import { type DashboardEvent, sentenceOf } from './event-text.js';
 import { clock } from './format.js';
 
 const SHOWN_MAX = 100;
@@ -11,12 +11,12 @@ const AGAIN_MS = 250;
 const REFUSED_MS = 5000;
 
 export class EventsPanel {
-  readonly #connection: Connection;
+  readonly #connection: ApiConnection;
   readonly #onNews: () => void;
   readonly #list = byId('events');
 
   /** `onNews`: told of each event, and when the node that sends them may have died. */
-  constructor(connection: Connection, onNews: () => void) {
+  constructor(connection: ApiConnection, onNews: () => void) {
     this.#connection = connection;
     this.#onNews = onNews;
   }
@@ -28,18 +28,18 @@ export class EventsPanel {
         // A stream begins with the last events, which are shown already if this is not the first.
         const shown = new Set([...this.#list.children].map((line) => line.textContent));
         for await (const event of this.#connection.events('v1/events')) {
-          this.#add(event as ClusterEvent, shown);
+          this.#add(event as DashboardEvent, shown);
         }
       } catch (error) {
         // The overview says when a node does not answer.
-        if (error instanceof Refusal) pause = REFUSED_MS;
+        if (error instanceof ApiRefusal) pause = REFUSED_MS;
       }
       if (pause === AGAIN_MS) this.#onNews();
       await new Promise((resolve) => setTimeout(resolve, pause));
     }
   }
 
-  #add(event: ClusterEvent, shown: ReadonlySet<string | null>): void {
+  #add(event: DashboardEvent, shown: ReadonlySet<string | null>): void {
     const text = sentenceOf(event);
     if (text === null) return;
     const at = new Date(Number(event.data.time));

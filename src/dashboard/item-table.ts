@@ -2,7 +2,7 @@
 
 import { button, element, setText } from './element.js';
 
-export interface Column<Item> {
+export interface TableColumn<Item> {
   readonly name: string;
   readonly text: (item: Item) => string;
   /** It fits into a line. */
@@ -12,7 +12,7 @@ export interface Column<Item> {
 }
 
 export interface ItemTableOptions<Item> {
-  readonly columns: readonly Column<Item>[];
+  readonly columns: readonly TableColumn<Item>[];
   readonly key: (item: Item) => string;
   /** For the last column; `update` is called with each new state of the item. */
   readonly buttons?: (key: string) => {

@@ -1,17 +1,17 @@
 // One queue of jobs: what waits, runs and has failed, who works on it, and what can be done.
 
 import type { ActionName } from './actions.js';
-import type { Job, JobBrief, Place, Queue, Schedule, Worker } from './api.js';
-import type { Connection } from './connection.js';
+import type { ApiJob, ApiJobBrief, ApiJobState, Queue, Schedule, Worker } from './api.js';
+import type { ApiConnection } from './connection.js';
 import { showDetails } from './details.js';
 import { ask } from './dialog.js';
 import { button, byId, setText } from './element.js';
 import { count, duration, list, moment } from './format.js';
-import type { Column } from './item-table.js';
+import type { TableColumn } from './item-table.js';
 import { payloadIn, Typed } from './payload.js';
 import { type Action, amount, type Changed, type Chosen, WorkList } from './work-list.js';
 
-const STATES: readonly (readonly [Place, string])[] = [
+const STATES: readonly (readonly [ApiJobState, string])[] = [
   ['dead', 'Failed'],
   ['ready', 'Waiting'],
   ['leased', 'Running'],
@@ -26,9 +26,9 @@ export function pathOf(queue: string): string {
 }
 
 export class JobsPanel {
-  readonly #connection: Connection;
+  readonly #connection: ApiConnection;
   readonly #say: (text: string) => void;
-  readonly #list: WorkList<JobBrief>;
+  readonly #list: WorkList<ApiJobBrief>;
   readonly #buttons = {
     add: button('Add a job', () => void this.#add('', 5)),
     pause: button('Pause', () => this.#pause()),
@@ -44,7 +44,7 @@ export class JobsPanel {
 
   /** `queues`: names of some, to move jobs to. */
   constructor(
-    connection: Connection,
+    connection: ApiConnection,
     say: (text: string) => void,
     queues: () => readonly string[],
   ) {
@@ -116,7 +116,7 @@ export class JobsPanel {
     const path = pathOf(name);
     const [stats, { jobs }, { workers }, { schedules }] = await Promise.all([
       this.#connection.get<Queue>(`${path}/stats`),
-      this.#connection.get<{ jobs: readonly JobBrief[] }>(`${path}/jobs?${query}`),
+      this.#connection.get<{ jobs: readonly ApiJobBrief[] }>(`${path}/jobs?${query}`),
       this.#connection.get<{ workers: readonly Worker[] }>(`${path}/workers`),
       // A node of an older version has none.
       this.#connection
@@ -153,7 +153,7 @@ export class JobsPanel {
     ];
   }
 
-  #columns(): readonly Column<JobBrief>[] {
+  #columns(): readonly TableColumn<ApiJobBrief>[] {
     return [
       { name: 'Payload', text: ({ payload_start: start }) => start || '–' },
       { name: 'Added', isShort: true, text: ({ enqueued_at: at }) => moment(at) },
@@ -167,7 +167,7 @@ export class JobsPanel {
     ];
   }
 
-  #stateOf({ id, place, at }: Job): string {
+  #stateOf({ id, place, at }: ApiJob): string {
     if (place === 'leased') {
       const worker = this.#workers.find(({ jobs }) => jobs.includes(id));
       return worker === undefined ? 'running' : `at ${worker.name}`;
@@ -230,7 +230,7 @@ export class JobsPanel {
       title: `Job ${id}`,
       load: async () => {
         const text = await this.#connection.text(path);
-        const job = JSON.parse(text) as Job & { headers: Readonly<Record<string, string>> };
+        const job = JSON.parse(text) as ApiJob & { headers: Readonly<Record<string, string>> };
         const { tries, max_retries: most, reason, priority, group, headers } = job;
         const fitting = this.#mayChange
           ? all.filter(({ states }) => states.includes(job.place))
@@ -255,7 +255,7 @@ export class JobsPanel {
         ),
         'Add a copy': async () => {
           const text = await this.#connection.text(path);
-          return this.#add(payloadIn(text), (JSON.parse(text) as Job).priority);
+          return this.#add(payloadIn(text), (JSON.parse(text) as ApiJob).priority);
         },
       },
     });
@@ -308,7 +308,7 @@ export class JobsPanel {
 
 /** Resolves with whether it was done. */
 export function askToPause(
-  connection: Connection,
+  connection: ApiConnection,
   name: string,
   paused: boolean,
 ): Promise<boolean> {
@@ -323,7 +323,7 @@ export function askToPause(
   });
 }
 
-function countsOf({ dlq, ready, inflight, delayed, held }: Queue): Record<Place, number> {
+function countsOf({ dlq, ready, inflight, delayed, held }: Queue): Record<ApiJobState, number> {
   return { dead: dlq, ready, leased: inflight, delayed, held };
 }
 

@@ -1,26 +1,26 @@
 // What limits of mail nodes, Postfix and job queues have refused in the last minutes.
 
 import type { Refusals } from './api.js';
-import type { Connection } from './connection.js';
+import type { ApiConnection } from './connection.js';
 import { byId, setText } from './element.js';
 import { count } from './format.js';
-import { type Column, ItemTable } from './item-table.js';
+import { ItemTable, type TableColumn } from './item-table.js';
 
 const WHAT = { mail: 'Mail nodes', postfix: 'Postfix', jobs: 'Job queue' } as const;
 
-const columns: readonly Column<Refusals>[] = [
+const columns: readonly TableColumn<Refusals>[] = [
   { name: 'Limit', text: ({ name }) => name },
   { name: 'Of', text: ({ of }) => WHAT[of] },
   { name: 'Refused', text: ({ refused }) => count(refused) },
 ];
 
 export class LimitsPanel {
-  readonly #connection: Connection;
+  readonly #connection: ApiConnection;
   readonly #table = new ItemTable(byId('limits'), {
     ...{ columns, key: ({ of, name }: Refusals) => `${of} ${name}` },
   });
 
-  constructor(connection: Connection) {
+  constructor(connection: ApiConnection) {
     this.#connection = connection;
   }
 

@@ -1,11 +1,11 @@
 // The mail nodes that use this cluster. Without any, the panel is not there.
 
 import type { MailNode } from './api.js';
-import type { Connection } from './connection.js';
+import type { ApiConnection } from './connection.js';
 import { ask } from './dialog.js';
 import { button, byId, setText } from './element.js';
 import { bytes, count, duration, moment } from './format.js';
-import { type Column, ItemTable } from './item-table.js';
+import { ItemTable, type TableColumn } from './item-table.js';
 
 function stateOf({ state, silent_since: since }: MailNode): string {
   if (since === undefined) return state;
@@ -24,7 +24,7 @@ function queueSizeOf(node: MailNode): string {
   return refusal ? `${size}, refusing mail` : size;
 }
 
-const columns: readonly Column<MailNode>[] = [
+const columns: readonly TableColumn<MailNode>[] = [
   { name: 'Mail node', text: ({ node_id }) => node_id },
   { name: 'State', text: stateOf, odd: ({ state }) => state !== 'active' },
   { name: 'Sessions', text: running(({ connections }) => count(connections)) },
@@ -38,13 +38,13 @@ const columns: readonly Column<MailNode>[] = [
 ];
 
 export class MailPanel {
-  readonly #connection: Connection;
+  readonly #connection: ApiConnection;
   readonly #say: (text: string) => void;
   readonly #table: ItemTable<MailNode>;
   #nodes: readonly MailNode[] = [];
   #mayChange = false;
 
-  constructor(connection: Connection, say: (text: string) => void) {
+  constructor(connection: ApiConnection, say: (text: string) => void) {
     this.#connection = connection;
     this.#say = say;
     this.#table = new ItemTable(byId('mail'), {

@@ -8,11 +8,11 @@ import type {
   MailState,
 } from '../mail/queue/mail-entry.js';
 import type { ActionName } from './actions.js';
-import type { Connection } from './connection.js';
+import type { ApiConnection } from './connection.js';
 import { showDetails } from './details.js';
 import { byId, element, setText } from './element.js';
 import { bytes, count, duration, list, moment } from './format.js';
-import { type Column, ItemTable } from './item-table.js';
+import { ItemTable, type TableColumn } from './item-table.js';
 import {
   type Action,
   amount,
@@ -57,7 +57,7 @@ function stateOf({ state, at }: MailEntry): string {
   return state === 'deferred' && at !== null ? `next try ${moment(at)}` : STATE_TEXTS[state];
 }
 
-const columns: readonly Column<MailEntry>[] = [
+const columns: readonly TableColumn<MailEntry>[] = [
   { name: 'To', text: recipients },
   { name: 'From', text: ({ from }) => from || 'a notice of this server' },
   { name: 'Waits', isShort: true, text: ({ receivedAt }) => since(receivedAt) },
@@ -66,7 +66,7 @@ const columns: readonly Column<MailEntry>[] = [
   { name: 'Why', text: ({ reason }) => reason || '–' },
 ];
 
-const domainColumns: readonly Column<DomainSummary>[] = [
+const domainColumns: readonly TableColumn<DomainSummary>[] = [
   { name: 'Domain', text: ({ domain }) => domain || 'notices' },
   { name: 'Messages', text: ({ total }) => count(total) },
   { name: 'Older than 40 min', text: ({ ages }) => count(sum(ages.slice(4))) },
@@ -78,7 +78,7 @@ function sum(counts: readonly number[]): number {
 }
 
 export class MailQueuePanel {
-  readonly #connection: Connection;
+  readonly #connection: ApiConnection;
   readonly #say: (text: string) => void;
   readonly #list: WorkList<MailEntry>;
   readonly #domains: ItemTable<DomainSummary>;
@@ -90,7 +90,7 @@ export class MailQueuePanel {
   /** In the list that is shown. */
   #sought: Sought = {};
 
-  constructor(connection: Connection, say: (text: string) => void) {
+  constructor(connection: ApiConnection, say: (text: string) => void) {
     this.#connection = connection;
     this.#say = say;
     this.#list = new WorkList(byId('mail-queue'), {

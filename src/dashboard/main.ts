@@ -1,9 +1,9 @@
 // Begins here: logs in, then asks one node for the state of the cluster every second while the page
 // is visible.
 
-import type { History, Overview, User } from './api.js';
+import type { ApiHistory, ApiUser, Overview } from './api.js';
 import { Chart, OPERATIONS, WRITE_PARTS } from './charts.js';
-import { Connection, Refusal } from './connection.js';
+import { ApiConnection, ApiRefusal } from './connection.js';
 import { DestinationsPanel } from './destinations-panel.js';
 import { ask } from './dialog.js';
 import { byId, setText } from './element.js';
@@ -22,7 +22,7 @@ const REFRESH_MS = 1000;
 /** Long enough to be read. */
 const SAID_MS = 8000;
 
-const connection = new Connection();
+const connection = new ApiConnection();
 let overview: Overview;
 /** Whether the page shows what its user may do. */
 let knowsUser = false;
@@ -80,12 +80,12 @@ async function refresh(): Promise<void> {
     for (const chart of charts) chart.add(overview);
     for (const [id, panel] of panels) void refreshPanel(id, panel);
   } catch (error) {
-    if (error instanceof Refusal && error.status === 401) {
+    if (error instanceof ApiRefusal && error.status === 401) {
       knowsUser = false;
       return logIn();
     }
     byId('summary').className = 'bad';
-    const why = error instanceof Refusal ? error.message : 'No node answers';
+    const why = error instanceof ApiRefusal ? error.message : 'No node answers';
     setText(byId('summary'), `${why}. Trying again.`);
   }
 }
@@ -100,7 +100,7 @@ async function refreshPanel(id: string, panel: { refresh(): Promise<void> }): Pr
     if (problem !== null) setText(problem, '');
   } catch (error) {
     // The overview asks for a new login, and says when no node answers.
-    const isRefused = error instanceof Refusal && [401, 403].includes(error.status);
+    const isRefused = error instanceof ApiRefusal && [401, 403].includes(error.status);
     if (isRefused) byId(id).hidden = true;
     else if (problem !== null) setText(problem, `Not up to date: ${(error as Error).message}`);
   } finally {
@@ -124,7 +124,7 @@ async function logIn(): Promise<void> {
 }
 
 async function whoAmI(): Promise<void> {
-  const { username, role, expires_in: seconds } = await connection.get<User>('api/v1/auth/me');
+  const { username, role, expires_in: seconds } = await connection.get<ApiUser>('api/v1/auth/me');
   setText(byId('user'), username);
   // On this machine nobody has to log in while there is no password.
   byId('log-out').hidden = seconds === undefined;
@@ -136,7 +136,7 @@ async function whoAmI(): Promise<void> {
   byId('add-node').hidden = role !== 'admin';
   knowsUser = true;
   // A node of an older version has none.
-  const past = await connection.get<History>('v1/history').catch(() => null);
+  const past = await connection.get<ApiHistory>('v1/history').catch(() => null);
   if (past !== null) for (const chart of charts) chart.begin(past);
 }
 

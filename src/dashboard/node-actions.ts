@@ -1,15 +1,15 @@
 // What can be done with a node. Each action first says what will happen.
 
 import type { Overview } from './api.js';
-import type { Connection } from './connection.js';
+import type { ApiConnection } from './connection.js';
 import { ask } from './dialog.js';
 
 export class NodeActions {
-  readonly #connection: Connection;
+  readonly #connection: ApiConnection;
   readonly #overview: () => Overview;
   readonly #say: (text: string) => void;
 
-  constructor(connection: Connection, overview: () => Overview, say: (text: string) => void) {
+  constructor(connection: ApiConnection, overview: () => Overview, say: (text: string) => void) {
     this.#connection = connection;
     this.#overview = overview;
     this.#say = say;

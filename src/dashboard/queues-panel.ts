@@ -2,11 +2,11 @@
 // somebody looks for.
 
 import type { Queue, QueueList } from './api.js';
-import type { Connection } from './connection.js';
+import type { ApiConnection } from './connection.js';
 import { ask } from './dialog.js';
 import { button, byId, setText } from './element.js';
 import { count, duration, rate } from './format.js';
-import { type Column, ItemTable } from './item-table.js';
+import { ItemTable, type TableColumn } from './item-table.js';
 import { askToPause, type JobsPanel, pathOf } from './jobs-panel.js';
 import { amount } from './work-list.js';
 
@@ -20,7 +20,7 @@ function age({ ready, oldest_at: oldest }: Queue): string {
   return duration(Math.max(0, (Date.now() - oldest) / 1000));
 }
 
-const columns: readonly Column<Measured>[] = [
+const columns: readonly TableColumn<Measured>[] = [
   { name: 'Queue', text: ({ name }) => name },
   { name: 'Failed', text: ({ dlq }) => count(dlq), odd: ({ dlq }) => dlq > 0 },
   {
@@ -45,7 +45,7 @@ const ANSWER_MS = 10_000;
 const TEST_QUEUE = 'dashboard-test';
 
 export class QueuesPanel {
-  readonly #connection: Connection;
+  readonly #connection: ApiConnection;
   readonly #say: (text: string) => void;
   readonly #jobs: () => JobsPanel;
   readonly #table: ItemTable<Measured>;
@@ -56,7 +56,7 @@ export class QueuesPanel {
   #mayChange = false;
   readonly #wanted = byId('find-queue') as HTMLInputElement;
 
-  constructor(connection: Connection, say: (text: string) => void, jobs: () => JobsPanel) {
+  constructor(connection: ApiConnection, say: (text: string) => void, jobs: () => JobsPanel) {
     this.#connection = connection;
     this.#say = say;
     this.#jobs = jobs;

@@ -4,7 +4,7 @@
 import { ask, type Field } from './dialog.js';
 import { button, element, setText } from './element.js';
 import { count } from './format.js';
-import { type Column, ItemTable } from './item-table.js';
+import { ItemTable, type TableColumn } from './item-table.js';
 
 /** What is looked for, as in `{ to: 'example.net' }`. */
 export type Sought = Readonly<Record<string, string>>;
@@ -37,7 +37,7 @@ export interface WorkListOptions<Item> {
   /** As in `job`. */
   readonly what: string;
   readonly states: readonly (readonly [state: string, name: string])[];
-  readonly columns: readonly Column<Item>[];
+  readonly columns: readonly TableColumn<Item>[];
   readonly key: (item: Item) => string;
   readonly open: (key: string) => void;
   readonly actions: readonly Action[];

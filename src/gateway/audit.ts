@@ -10,7 +10,7 @@ import type { Server } from '../store/server/server.js';
 import { nameOf } from './access/roles.js';
 import { upToDate, write } from './group-calls.js';
 
-export interface Action {
+export interface AuditAction {
   /** Grows with time. */
   readonly id: string;
   /** ms since 1970. */
@@ -38,7 +38,12 @@ export class Audit {
     };
   }
 
-  note({ user, from, action, result }: Pick<Action, 'user' | 'from' | 'action' | 'result'>): void {
+  note({
+    user,
+    from,
+    action,
+    result,
+  }: Pick<AuditAction, 'user' | 'from' | 'action' | 'result'>): void {
     const { group } = this.#server;
     const node = group.status().nodeId;
     const cut = (text: string): string => text.slice(0, TEXT_MAX);
@@ -51,14 +56,14 @@ export class Audit {
   }
 
   /** The newest first. `before`: an id. */
-  async list(count: number, before: string | null): Promise<readonly Action[]> {
+  async list(count: number, before: string | null): Promise<readonly AuditAction[]> {
     const { group } = this.#server;
     await upToDate(group);
     return group.machine.audit.newest(count, before === null ? null : idOf(before)).map(actionOf);
   }
 
   /** The oldest first. `id`: as `lastId`. */
-  after(id: string, count: number): readonly Action[] {
+  after(id: string, count: number): readonly AuditAction[] {
     return this.#server.group.machine.audit.after(idOf(id), count).map(actionOf);
   }
 
@@ -87,7 +92,7 @@ function idOf(text: string): StreamId {
   return { ms, seq };
 }
 
-function actionOf({ id, items }: AuditEntry): Action {
+function actionOf({ id, items }: AuditEntry): AuditAction {
   const texts = items.map((text) => Buffer.from(text, 'latin1').toString());
   const pairs = texts.flatMap((name, at) => (at % 2 === 0 ? [[name, texts[at + 1] ?? '']] : []));
   const { node = '', user = '', from = '', action = '', result = '' } = Object.fromEntries(pairs);

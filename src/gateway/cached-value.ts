@@ -17,7 +17,7 @@ interface Options {
   readonly keptMax?: number;
 }
 
-export class Recent<T> {
+export class CachedValue<T> {
   readonly #clock: Clock;
   readonly #make: () => Promise<T>;
   readonly #subject: () => unknown;

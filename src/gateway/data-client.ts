@@ -6,15 +6,15 @@ import type { Connection } from '../platform/net.js';
 import type { Login } from '../store/server/client.js';
 import type { RespServer } from '../store/server/connection/resp-server.js';
 import { type Argument, CLOSED, Exchange, type RawAnswer, ReplyError } from './exchange.js';
-import { OtherGroups } from './other-shards.js';
+import { OtherShards } from './other-shards.js';
 
 /** Bulk strings are UTF-8 text. */
-export type Answer = string | number | null | readonly Answer[];
+export type DataReply = string | number | null | readonly DataReply[];
 
 export class DataClient {
   readonly #wire: Wire;
   readonly #exchange: Exchange;
-  readonly #others: OtherGroups;
+  readonly #others: OtherShards;
   /** Closes when it has all answers. */
   #ending = false;
   readonly login: Login;
@@ -22,7 +22,7 @@ export class DataClient {
   /** `remote`: `address:port` of whom it works for. */
   constructor(server: RespServer, remote: string, login: Login) {
     this.login = login;
-    this.#others = new OtherGroups(server);
+    this.#others = new OtherShards(server);
     this.#wire = new Wire(server.clock, remote, (bytes) => {
       this.#exchange.take(bytes);
       this.#leaveIfDone();
@@ -37,7 +37,7 @@ export class DataClient {
   }
 
   /** Runs a command. Rejects with a ReplyError for an error reply. */
-  async call(command: string, ...args: readonly Argument[]): Promise<Answer> {
+  async call(command: string, ...args: readonly Argument[]): Promise<DataReply> {
     return textsOf(await this.#send([command, ...args]));
   }
 
@@ -153,7 +153,7 @@ class Wire implements Connection {
   }
 }
 
-function textsOf(answer: RawAnswer): Answer {
+function textsOf(answer: RawAnswer): DataReply {
   if (Buffer.isBuffer(answer)) return answer.toString();
-  return Array.isArray(answer) ? answer.map(textsOf) : (answer as Answer);
+  return Array.isArray(answer) ? answer.map(textsOf) : (answer as DataReply);
 }

@@ -4,19 +4,19 @@
 import type { Timer } from '../platform/clock.js';
 import { HttpFault, type HttpStream } from '../platform/http.js';
 import type { Server } from '../store/server/server.js';
-import type { Action, Audit } from './audit.js';
-import { type MemberView, membersOf } from './member-view.js';
+import type { Audit, AuditAction } from './audit.js';
+import { type ApiMember, membersOf } from './member-view.js';
 
 /** The data of each event has its `time` too, ms since 1970. */
 interface EventData {
   /** Empty while there is none. */
   readonly leader: { readonly leader: string; readonly term: number };
   /** A member is new, or its state or role has changed. */
-  readonly member: MemberView | { readonly id: string; readonly status: 'removed' };
+  readonly member: ApiMember | { readonly id: string; readonly status: 'removed' };
   /** Of this node. */
   readonly snapshot: { readonly node: string; readonly running: boolean; readonly ok: boolean };
   /** An entry of the audit log. */
-  readonly action: Action;
+  readonly action: AuditAction;
 }
 
 const TICK_MS = 500;
@@ -46,7 +46,7 @@ export class Events {
   readonly #timer: Timer;
   readonly #streams = new Set<Stream>();
   readonly #recent: Event[] = [];
-  readonly #members = new Map<string, MemberView>();
+  readonly #members = new Map<string, ApiMember>();
   #snapshot: string;
   #lastAction: string;
   #ticks = 0;

@@ -14,12 +14,12 @@ import {
 } from '../platform/http.js';
 import { Metrics } from '../store/metrics/metrics.js';
 import type { RespServer } from '../store/server/connection/resp-server.js';
-import { Authentication, type Caller } from './access/authentication.js';
+import { type ApiCaller, Authentication } from './access/authentication.js';
 import { sharingHeaders } from './access/origin.js';
 import { Rights } from './access/rights.js';
 import { type Signer, Tokens } from './access/tokens.js';
 import { Audit } from './audit.js';
-import { Recent } from './cached-value.js';
+import { CachedValue } from './cached-value.js';
 import { DataClients } from './data-clients.js';
 import { Events } from './events.js';
 import { asFault } from './faults.js';
@@ -77,10 +77,10 @@ class Gateway {
       ...{ authentication, tokens, audit, logger, reload },
       rights: new Rights(server, authentication),
       events: new Events(server, audit),
-      overview: new Recent(server.clock, () => clusterOverview(server), {
+      overview: new CachedValue(server.clock, () => clusterOverview(server), {
         subject: () => server.group.status().leaderId,
       }),
-      history: new Recent(server.clock, () => clusterHistory(server)),
+      history: new CachedValue(server.clock, () => clusterHistory(server)),
       queues: new JobQueues(server, logger),
       mail: new MailQueues(server),
       metrics: new Metrics(server),
@@ -144,7 +144,7 @@ class Gateway {
 }
 
 /** With a proof of the password in the header, if the request has proven it. */
-function proven(response: Response, caller: Caller | null): HttpResponse {
+function proven(response: Response, caller: ApiCaller | null): HttpResponse {
   const { body, headers } = response;
   if (caller?.prove === undefined || typeof body !== 'string') return response;
   return { ...response, headers: { ...headers, 'authentication-info': caller.prove(body) } };

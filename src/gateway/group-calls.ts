@@ -3,9 +3,9 @@
 import { NODE } from '../store/machine/acl/users.js';
 import type { Group } from '../store/replica/group.js';
 import { ErrorReply } from '../store/resp/reply.js';
-import { OwnWrite } from '../store/server/internal-write.js';
+import { InternalWrite } from '../store/server/internal-write.js';
 import type { Server } from '../store/server/server.js';
-import { Groups } from '../store/server/sharding/shards.js';
+import { Shards } from '../store/server/sharding/shards.js';
 import { ReplyError } from './exchange.js';
 
 /** Resolves when the data of this node are up to date. */
@@ -28,7 +28,7 @@ export function write(group: Group, command: readonly string[], db = 0): Promise
     };
     const refused = group.refusal();
     if (refused !== null) onEnd(refused);
-    else group.write(new OwnWrite(command, db, NODE, onEnd));
+    else group.write(new InternalWrite(command, db, NODE, onEnd));
   });
 }
 
@@ -36,5 +36,5 @@ export function write(group: Group, command: readonly string[], db = 0): Promise
 export async function writeCommon(server: Server, command: readonly string[]): Promise<void> {
   const owner = server.group.machine.slots.commonElsewhere;
   if (owner === '') return write(server.group, command);
-  await Groups.of(server)!.ask(owner, 'LOG', ...command);
+  await Shards.of(server)!.ask(owner, 'LOG', ...command);
 }

@@ -4,13 +4,13 @@
 import type { JobQueue } from '../client/jobs/jobs.js';
 import type { Presence } from '../client/jobs/presence.js';
 import type { HttpRequest } from '../platform/http.js';
-import type { Caller } from './access/authentication.js';
+import type { ApiCaller } from './access/authentication.js';
 import { nameOf } from './access/roles.js';
 
 const KNOWN_MAX = 1000;
 
 interface Who {
-  readonly caller: Caller | null;
+  readonly caller: ApiCaller | null;
   readonly request: HttpRequest;
 }
 

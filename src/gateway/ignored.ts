@@ -3,7 +3,7 @@
 
 import { z } from 'zod';
 import { didYouMean } from '../base/suggest.js';
-import type { Row } from './route.js';
+import type { RouteSpec } from './route.js';
 
 type JsonSchema = z.core.JSONSchema.BaseSchema;
 
@@ -17,10 +17,10 @@ export const IGNORED_HEADER = 'helios-ignored';
 const NAMED_MAX = 10;
 const NAME_LENGTH_MAX = 50;
 
-const schemas = new WeakMap<Row, JsonSchema>();
+const schemas = new WeakMap<RouteSpec, JsonSchema>();
 
 /** Of the input. */
-export function schemaOf(row: Row): JsonSchema {
+export function schemaOf(row: RouteSpec): JsonSchema {
   const known = schemas.get(row);
   if (known !== undefined) return known;
   const made = z.toJSONSchema(row.input, { io: 'input', unrepresentable: 'any' });
@@ -29,7 +29,7 @@ export function schemaOf(row: Row): JsonSchema {
 }
 
 /** Names each with what was probably meant: `priorty (did you mean "priority"?)`. */
-export function ignoredFields(row: Row, given: object): readonly string[] {
+export function ignoredFields(row: RouteSpec, given: object): readonly string[] {
   const found: string[] = [];
   visit(schemaOf(row) as Schema, given, '', found);
   return found;

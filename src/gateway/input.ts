@@ -4,7 +4,7 @@ import type { z } from 'zod';
 import { HttpFault, type HttpRequest } from '../platform/http.js';
 import { bodyText } from './body-text.js';
 import { ignoredFields, listOf } from './ignored.js';
-import type { Row } from './route.js';
+import type { RouteSpec } from './route.js';
 
 const BODY_MAX_DEFAULT = 64 * 1024;
 
@@ -19,7 +19,7 @@ export interface Input {
 /** Rejects with an HttpFault that says which field is wrong and what would be right. */
 export async function readInput(
   request: HttpRequest,
-  row: Row,
+  row: RouteSpec,
   fields: Readonly<Record<string, string>>,
 ): Promise<Input> {
   const isInBody = row.method === 'POST' || row.method === 'PUT';

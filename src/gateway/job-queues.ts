@@ -16,9 +16,9 @@ import { type JobStore, RedisJobStore } from '../client/jobs/store.js';
 import type { Logger } from '../observe/logger.js';
 import { HttpFault } from '../platform/http.js';
 import type { RespServer } from '../store/server/connection/resp-server.js';
-import type { Caller } from './access/authentication.js';
+import type { ApiCaller } from './access/authentication.js';
 import { nameOf } from './access/roles.js';
-import { Recent } from './cached-value.js';
+import { CachedValue } from './cached-value.js';
 import { upToDate } from './group-calls.js';
 import { HttpWorkers } from './http-workers.js';
 import { LocalReads } from './local-reads.js';
@@ -58,7 +58,7 @@ export class JobQueues {
   readonly #client: OwnClient;
   readonly #store: RedisJobStore;
   readonly #ready = new Map<string, JobQueue>();
-  readonly #stats: Recent<AllStats>;
+  readonly #stats: CachedValue<AllStats>;
   readonly #localReads: LocalReads;
   readonly workers = new HttpWorkers();
   readonly #scheduled: ScheduledJobs;
@@ -68,7 +68,7 @@ export class JobQueues {
     this.#client = new OwnClient(server);
     this.#store = new RedisJobStore(this.#client, server.clock);
     this.#localReads = new LocalReads(server);
-    this.#stats = new Recent(server.clock, () => this.#allStats(), {
+    this.#stats = new CachedValue(server.clock, () => this.#allStats(), {
       ...{ share: STATS_SHARE, keptMax: STATS_MS_MAX },
     });
     const open = (name: string): JobQueue => this.#open(name);
@@ -84,12 +84,12 @@ export class JobQueues {
   }
 
   /** Throws an HttpFault if the caller may not do this, and E_JOB for a name that cannot be. */
-  of(caller: Caller, name: string, use: keyof typeof RIGHTS): JobQueue {
+  of(caller: ApiCaller, name: string, use: keyof typeof RIGHTS): JobQueue {
     if (!this.#allows(caller, name, use)) throw this.#refusal(caller, name, use);
     return this.#get(name);
   }
 
-  #refusal({ user }: Caller, name: string, use: keyof typeof RIGHTS): HttpFault {
+  #refusal({ user }: ApiCaller, name: string, use: keyof typeof RIGHTS): HttpFault {
     return new HttpFault(
       403,
       `the user ${nameOf(user)} may not ${use} the queue ${shownName(name)}`,
@@ -97,21 +97,21 @@ export class JobQueues {
   }
 
   /** Those that the caller may read, in order. */
-  async names(caller: Caller): Promise<readonly string[]> {
+  async names(caller: ApiCaller): Promise<readonly string[]> {
     return (await this.#names())
       .filter((name) => this.#allows(caller, name, 'read'))
       .map(shownName);
   }
 
   /** The same with their statistics. The more queues there are, the older these may be. */
-  async stats(caller: Caller): Promise<AllStats> {
+  async stats(caller: ApiCaller): Promise<AllStats> {
     const { time, queues } = await this.#stats.get();
     const allowed = queues.filter(([name]) => this.#allows(caller, name, 'read'));
     return { time, queues: allowed.map(([name, stats]) => [shownName(name), stats]) };
   }
 
   /** Those whose names have the text `find`: first those with most failed and waiting jobs. */
-  async ranked(caller: Caller, limit: number, find: string): Promise<RankedQueues> {
+  async ranked(caller: ApiCaller, limit: number, find: string): Promise<RankedQueues> {
     const { queues: all } = await this.stats(caller);
     const failed = all.filter(([, { dead }]) => dead > 0);
     const wanted = find.toLowerCase();
@@ -135,7 +135,7 @@ export class JobQueues {
    * there, or somebody else has deleted it.
    */
   async delete(
-    caller: Caller,
+    caller: ApiCaller,
     shown: string,
     onlyEmpty: boolean,
   ): Promise<'deleted' | 'missing' | 'in use'> {
@@ -198,7 +198,7 @@ export class JobQueues {
     return new JobQueue(this.#store, name, options);
   }
 
-  #allows({ user }: Caller, name: string, use: keyof typeof RIGHTS): boolean {
+  #allows({ user }: ApiCaller, name: string, use: keyof typeof RIGHTS): boolean {
     const [command, ...args] = RIGHTS[use];
     const row = this.#server.commands.get(command)!;
     const key = `${PREFIX}{${name}}:state`;

@@ -5,15 +5,15 @@ import { evaluate, type JobStore, repeated } from '../client/jobs/store.js';
 import type { MailList, MailPage, MailState } from '../mail/queue/mail-entry.js';
 import { type MailFilter, QueueControl } from '../mail/queue/queue-control.js';
 import type { Server } from '../store/server/server.js';
-import type { Caller } from './access/authentication.js';
-import { Recent } from './cached-value.js';
+import type { ApiCaller } from './access/authentication.js';
+import { CachedValue } from './cached-value.js';
 import type { DataClient } from './data-client.js';
 import { upToDate } from './group-calls.js';
 import { LocalReads } from './local-reads.js';
 
 /** A request about the mail nodes with these keys. */
 export interface About {
-  readonly caller: Caller | null;
+  readonly caller: ApiCaller | null;
   readonly data: DataClient;
   readonly input: { readonly namespace: string };
 }
@@ -30,7 +30,7 @@ const WAITING: readonly MailState[] = ['active', 'incoming', 'deferred', 'hold']
 export class MailQueues {
   readonly #server: Server;
   /** By question; the one that was not used for longest goes first. */
-  readonly #lists = new Map<string, Recent<MailList>>();
+  readonly #lists = new Map<string, CachedValue<MailList>>();
   /** Changes that this node has made. */
   #changes = 0;
 
@@ -85,12 +85,12 @@ export class MailQueues {
     return { ...found, total: isWhole ? total : found.total, counts, is_partial: false };
   }
 
-  #listed(call: About, filter: MailFilter, limit: number): Recent<MailList> {
+  #listed(call: About, filter: MailFilter, limit: number): CachedValue<MailList> {
     const question = JSON.stringify([call.caller!.user.name, call.input.namespace, filter, limit]);
     const make = async (): Promise<MailList> => (await this.read(call)).list(filter, limit);
     const list =
       this.#lists.get(question) ??
-      new Recent(this.#server.clock, make, {
+      new CachedValue(this.#server.clock, make, {
         ...{ share: SHARE, keptMax: KEPT_MS_MAX, subject: () => this.#changes },
       });
     this.#lists.delete(question);

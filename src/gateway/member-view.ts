@@ -21,7 +21,7 @@ export function stateOf(
 }
 
 /** With the names of RivetQ. */
-export interface MemberView {
+export interface ApiMember {
   readonly id: string;
   /** Where its HTTP API is, `host:port`; empty if it has none, or has not been met yet. */
   readonly addr: string;
@@ -41,7 +41,7 @@ export interface MemberView {
   readonly version: string;
 }
 
-export function membersOf({ group, clock, stats }: Server): readonly MemberView[] {
+export function membersOf({ group, clock, stats }: Server): readonly ApiMember[] {
   const now = clock.now();
   return group.membership().members.map((member) => ({
     id: member.id,

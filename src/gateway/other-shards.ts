@@ -3,14 +3,14 @@
 
 import { pause } from '../platform/deadline.js';
 import type { Server } from '../store/server/server.js';
-import { Groups } from '../store/server/sharding/shards.js';
+import { Shards } from '../store/server/sharding/shards.js';
 import { type Argument, CLOSED, Exchange, type RawAnswer, ReplyError } from './exchange.js';
 
 /** While slots move, two groups may send a command to and fro for a moment. */
 const ATTEMPTS = 50;
 const PAUSE_MS = 20;
 
-export class OtherGroups {
+export class OtherShards {
   readonly #server: Server;
   /** By shard and oldest valid secret: the other side closes links whose secret is retired. */
   readonly #exchanges = new Map<string, Promise<Exchange>>();
@@ -74,7 +74,7 @@ export class OtherGroups {
   }
 
   async #connect(group: string, key: string): Promise<Exchange> {
-    const groups = Groups.of(this.#server);
+    const groups = Shards.of(this.#server);
     if (groups === null) throw new ReplyError('CLUSTERDOWN the other groups cannot be reached');
     const link = await groups.openLink(group).catch((error: Error) => {
       throw new ReplyError(`CLUSTERDOWN the group of the key cannot be reached: ${error.message}`);

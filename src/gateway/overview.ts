@@ -2,10 +2,10 @@
 
 import type { MemberReport } from '../store/server/info/report.js';
 import type { Server } from '../store/server/server.js';
-import { healthOf, type MemberView, membersOf } from './member-view.js';
-import { type GroupView, groupsOf } from './sharding.js';
+import { type ApiMember, healthOf, membersOf } from './member-view.js';
+import { type ApiShard, groupsOf } from './sharding.js';
 
-interface MemberOverview extends MemberView {
+interface MemberOverview extends ApiMember {
   /** Entries behind the leader; null if unknown. */
   readonly lag: number | null;
   /** What it says of itself; null if it does not answer. */
@@ -29,7 +29,7 @@ export interface ClusterOverview {
     readonly transferring_to: string;
   };
   readonly members: readonly MemberOverview[];
-  readonly groups: readonly GroupView[];
+  readonly groups: readonly ApiShard[];
 }
 
 export async function clusterOverview(server: Server): Promise<ClusterOverview> {

@@ -3,7 +3,7 @@
 
 import type { RedisClient } from '../client/jobs/store.js';
 import type { RespServer } from '../store/server/connection/resp-server.js';
-import { type Answer, DataClient } from './data-client.js';
+import { DataClient, type DataReply } from './data-client.js';
 import type { Argument } from './exchange.js';
 
 export class OwnClient implements RedisClient {
@@ -14,7 +14,7 @@ export class OwnClient implements RedisClient {
     this.#server = server;
   }
 
-  call(command: string, ...args: readonly Argument[]): Promise<Answer> {
+  call(command: string, ...args: readonly Argument[]): Promise<DataReply> {
     return this.#connected().call(command, ...args);
   }
 

@@ -4,7 +4,7 @@
 import type { z } from 'zod';
 import type { HttpRequest, HttpResponse, HttpStream } from '../platform/http.js';
 import type { RespServer } from '../store/server/connection/resp-server.js';
-import type { Caller } from './access/authentication.js';
+import type { ApiCaller } from './access/authentication.js';
 import type { DataClient } from './data-client.js';
 import type { Services } from './services.js';
 
@@ -17,7 +17,7 @@ export interface Call<Input = unknown> {
   readonly text: string;
   readonly request: HttpRequest;
   /** Null in a public route. */
-  readonly caller: Caller | null;
+  readonly caller: ApiCaller | null;
   /** Runs commands as the caller, so not in a public route. One HTTP connection has one client. */
   readonly data: DataClient;
   readonly server: RespServer;
@@ -40,7 +40,7 @@ export class Response implements HttpResponse {
   }
 }
 
-export interface Row<Schema extends z.ZodObject = z.ZodObject> {
+export interface RouteSpec<Schema extends z.ZodObject = z.ZodObject> {
   readonly method: Method;
   /** `{name}` stands for one segment, which is the field `name` of the input. */
   readonly path: string;
@@ -62,13 +62,13 @@ export interface Row<Schema extends z.ZodObject = z.ZodObject> {
   readonly success?: number;
 }
 
-export interface Route extends Row {
+export interface Route extends RouteSpec {
   readonly handle: (call: Call) => unknown;
 }
 
 /** `handle` returns a value to send as JSON, a Response, or a promise of either. */
 export function route<Schema extends z.ZodObject>(
-  row: Row<Schema>,
+  row: RouteSpec<Schema>,
   handle: (call: Call<z.output<Schema>>) => unknown,
 ): Route {
   return { ...row, handle: handle as Route['handle'] };

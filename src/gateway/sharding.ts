@@ -2,13 +2,13 @@
 
 import { keySlot } from '../base/key-slot.js';
 import { formatEndpoint } from '../config/endpoint.js';
-import type { GroupPlace } from '../store/machine/sharding/slot-map.js';
+import type { ShardLocation } from '../store/machine/sharding/slot-map.js';
 import type { Server } from '../store/server/server.js';
-import { Groups } from '../store/server/sharding/shards.js';
+import { Shards } from '../store/server/sharding/shards.js';
 import { preferredNodes } from './hash-ring.js';
 
 export function shardingOf(server: Server, queue: string | undefined): object {
-  const groups = Groups.of(server);
+  const groups = Shards.of(server);
   const { map } = server.group.machine.slots;
   if (groups === null || map === null) {
     const ids = server.topology.members.map(({ id }) => id).sort();
@@ -25,7 +25,7 @@ export function shardingOf(server: Server, queue: string | undefined): object {
   };
 }
 
-export interface GroupView {
+export interface ApiShard {
   readonly id: string;
   /** How many it owns. */
   readonly slots: number;
@@ -35,8 +35,8 @@ export interface GroupView {
 }
 
 /** That of this node first; none if it is the only one. */
-export function groupsOf(server: Server): readonly GroupView[] {
-  const groups = Groups.of(server);
+export function groupsOf(server: Server): readonly ApiShard[] {
+  const groups = Shards.of(server);
   const { map } = server.group.machine.slots;
   if (groups === null || map === null) return [];
   return [groups.place, ...map.groups.values()].map((group) => ({
@@ -51,6 +51,6 @@ function placeOf(nodes: readonly string[], queue: string | undefined): object {
   return { replication: nodes.length, nodes, ...order };
 }
 
-function idsOf({ members }: GroupPlace): readonly string[] {
+function idsOf({ members }: ShardLocation): readonly string[] {
   return members.map(({ id }) => id).sort();
 }

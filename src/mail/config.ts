@@ -3,17 +3,17 @@
 
 import { Wrong } from '../config/problem.js';
 import {
-  type Command,
   type Derived,
   type Invocation,
   type Loaded,
+  type ParsedInvocation,
   type Rule,
   readCommand,
   Sources,
 } from '../config/sources.js';
 import { outsideAddress } from '../platform/process.js';
 import { parseNextHop } from './deliver/next-hop-name.js';
-import { takeFormerSettings } from './legacy/configuration.js';
+import { applyLegacySettings } from './legacy/configuration.js';
 import { REPEATED } from './queue/retry.js';
 import { isForUsers } from './receive/ports.js';
 import { MAIL, type MailSettings, mailSettings } from './settings.js';
@@ -22,7 +22,10 @@ type Mail = Loaded<MailSettings>;
 type Key = keyof MailSettings;
 
 /** Throws ConfigError with all problems. `machineName` is the default for the names of the node. */
-export function loadMailConfig(invocation: Invocation, machineName: string): Command<Mail> {
+export function loadMailConfig(
+  invocation: Invocation,
+  machineName: string,
+): ParsedInvocation<Mail> {
   return readCommand(MAIL, invocation, (sources, options) => {
     sources.takeOptions(options);
     return finish(sources, machineName);
@@ -30,7 +33,7 @@ export function loadMailConfig(invocation: Invocation, machineName: string): Com
 }
 
 function finish(sources: Sources<MailSettings>, machineName: string): Mail {
-  takeFormerSettings(sources);
+  applyLegacySettings(sources);
   takeNextHopPort(sources);
   return sources.finish(RULES, derivedFor(machineName));
 }

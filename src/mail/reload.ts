@@ -17,7 +17,7 @@ const AT_START: ReadonlySet<keyof MailSettings> = new Set([
   ...(['metricsHost', 'metricsPort', 'metricsToken', 'logFormat'] as const),
 ]);
 
-export interface Reload<R extends Rows> {
+export interface MailReload<R extends Rows> {
   /** The present configuration with all that can change. */
   readonly config: Values<R>;
   /** Names of settings that have changed, and of those that only a restart changes. */
@@ -25,7 +25,7 @@ export interface Reload<R extends Rows> {
   readonly kept: readonly string[];
 }
 
-export function configAfter(before: MailConfig, next: MailConfig): Reload<MailSettings> {
+export function configAfter(before: MailConfig, next: MailConfig): MailReload<MailSettings> {
   return valuesAfter(mailSettings, AT_START, before, next);
 }
 
@@ -35,7 +35,7 @@ export function valuesAfter<R extends Rows>(
   atStart: ReadonlySet<keyof R>,
   before: Values<R>,
   next: Values<R>,
-): Reload<R> {
+): MailReload<R> {
   const keys = Object.keys(rows) as (keyof R)[];
   const different = keys.filter((key) => !isDeepStrictEqual(before[key], next[key]));
   const namesOf = (some: readonly (keyof R)[]): string[] => some.map((key) => rows[key]!.path);
@@ -45,7 +45,7 @@ export function valuesAfter<R extends Rows>(
   return { config: { ...next, ...old }, changed: namesOf(changed), kept: namesOf(kept) };
 }
 
-export function logReload<R extends Rows>(log: Logger, { changed, kept }: Reload<R>): void {
+export function logReload<R extends Rows>(log: Logger, { changed, kept }: MailReload<R>): void {
   log.info('Configuration read again', { changed: changed.join(' ') });
   if (kept.length === 0) return;
   log.warn('Not changed by reading the configuration again', {

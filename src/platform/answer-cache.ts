@@ -7,7 +7,7 @@ interface Answer<T> {
   readonly until: number;
 }
 
-export class RecentAnswers<T> {
+export class AnswerCache<T> {
   readonly #clock: Clock;
   readonly #keepMs: number;
   readonly #most: number;

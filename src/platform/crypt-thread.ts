@@ -3,7 +3,7 @@
 
 import { once } from 'node:events';
 import { Worker } from 'node:worker_threads';
-import { Turns } from '../base/semaphore.js';
+import { Semaphore } from '../base/semaphore.js';
 
 export type CryptScheme = 'bcrypt' | 'sha-crypt' | 'md5-crypt' | 'argon2';
 
@@ -13,7 +13,7 @@ export interface CryptRequest {
   readonly hash: string;
 }
 
-const oneAtATime = new Turns(1);
+const oneAtATime = new Semaphore(1);
 let worker: Worker | null = null;
 
 /** Rejects if the thread crashes; the next call starts a new one. */

@@ -5,14 +5,14 @@ import { type IncomingMessage, request as overHttp } from 'node:http';
 import { request as overHttps } from 'node:https';
 import { isIP } from 'node:net';
 
-export interface Place {
+export interface HttpTarget {
   readonly host: string;
   readonly port: number;
   /** What its certificate has to be for. */
   readonly name: string;
 }
 
-export interface HttpCall extends Place {
+export interface HttpCall extends HttpTarget {
   readonly method: 'GET' | 'POST';
   readonly path: string;
   /** JSON, unless `headers` has another content-type; empty for none. */
@@ -67,7 +67,7 @@ export function askHttp({ host, port, name, tls, body, ...call }: HttpCall): Pro
  * All addresses that DNS has for a name: one of a service (`_http._tcp.helios.example`) by its SRV
  * records, whose ports count; any other by its A and AAAA records.
  */
-export async function placesOf(host: string, port: number): Promise<readonly Place[]> {
+export async function placesOf(host: string, port: number): Promise<readonly HttpTarget[]> {
   if (host.startsWith('_')) {
     const records = await dns.resolveSrv(host);
     return records.map(({ name, port: at }) => ({ host: name, port: at, name }));

@@ -1,7 +1,7 @@
 // Starts the thread of liveness.ts, which runs liveness-worker.ts as one file.
 
 import { Worker } from 'node:worker_threads';
-import { MainTicks, type PulseOrder, type PulseThread } from './liveness.js';
+import { type LivenessOrder, type LivenessThread, MainTicks } from './liveness.js';
 import type { LinkIdentity } from './member-keys.js';
 
 export interface WorkerData {
@@ -10,11 +10,11 @@ export interface WorkerData {
   readonly identity: LinkIdentity;
 }
 
-export type WorkerMessage = PulseOrder | LinkIdentity;
+export type WorkerMessage = LivenessOrder | LinkIdentity;
 
 const MEMORY = { maxYoungGenerationSizeMb: 1, maxOldGenerationSizeMb: 32 };
 
-export class WorkerPulse implements PulseThread {
+export class WorkerLiveness implements LivenessThread {
   readonly #ticks = new MainTicks();
   readonly #worker: Worker;
 
@@ -35,7 +35,7 @@ export class WorkerPulse implements PulseThread {
     this.#ticks.enterScript();
   }
 
-  order(order: PulseOrder): void {
+  order(order: LivenessOrder): void {
     this.#post(order);
   }
 

@@ -2,13 +2,13 @@
 
 import { parentPort, workerData } from 'node:worker_threads';
 import { systemClock } from './clock.js';
-import { MainTicks, Pulse } from './liveness.js';
+import { Liveness, MainTicks } from './liveness.js';
 import type { WorkerData, WorkerMessage } from './liveness-thread.js';
 import { TlsMemberNet } from './member-net.js';
 
 const { words, tickMs, identity } = workerData as WorkerData;
 const net = new TlsMemberNet(identity);
-const pulse = new Pulse(new MainTicks(words), tickMs, systemClock, (to, opened) =>
+const pulse = new Liveness(new MainTicks(words), tickMs, systemClock, (to, opened) =>
   net.connect(to, opened),
 );
 parentPort!.on('message', (message: WorkerMessage) => {

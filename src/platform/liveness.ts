@@ -6,31 +6,31 @@
 import type { Clock, Timer } from './clock.js';
 import type { Connection } from './net.js';
 
-export interface Place {
+export interface LivenessTarget {
   readonly host: string;
   readonly port: number;
 }
 
 /** What to send, and to whom. */
-export interface PulseOrder {
+export interface LivenessOrder {
   readonly frame: Uint8Array;
   /** Sent instead while the main thread runs a script. */
   readonly scriptFrame?: Uint8Array;
-  readonly to: readonly Place[];
+  readonly to: readonly LivenessTarget[];
 }
 
 /** The second thread, as the main thread sees it. */
-export interface PulseThread {
+export interface LivenessThread {
   /** To be called each `tickMs`. `delayed`: messages to a member wait behind others. */
   tick(delayed: boolean): void;
   /** The main thread starts a script. This holds until the next tick. */
   enterScript(): void;
-  order(order: PulseOrder): void;
+  order(order: LivenessOrder): void;
   /** Resolves when the thread has ended. */
   stop(): Promise<void>;
 }
 
-export type Connect = (to: Place, opened: () => void) => Connection;
+export type Connect = (to: LivenessTarget, opened: () => void) => Connection;
 
 /** Ticks of the main thread between two looks at it. With less than half of them it is late. */
 const TICKS_PER_LOOK = 10;
@@ -81,13 +81,13 @@ interface Line {
 }
 
 /** What runs in the second thread. */
-export class Pulse {
+export class Liveness {
   readonly #main: MainTicks;
   readonly #connect: Connect;
   readonly #timer: Timer;
   readonly #lookMs: number;
   readonly #lines = new Map<string, Line>();
-  #order: PulseOrder = { frame: new Uint8Array(), to: [] };
+  #order: LivenessOrder = { frame: new Uint8Array(), to: [] };
   #ticks = 0;
   /** Looks since the main thread's last tick. */
   #looksWithoutTick = 0;
@@ -100,7 +100,7 @@ export class Pulse {
     this.#timer = clock.every(lookMs, () => this.#look());
   }
 
-  order(order: PulseOrder): void {
+  order(order: LivenessOrder): void {
     this.#order = order;
   }
 
@@ -126,7 +126,7 @@ export class Pulse {
     }
   }
 
-  #send(to: Place, frame: Uint8Array): void {
+  #send(to: LivenessTarget, frame: Uint8Array): void {
     const name = `${to.host}:${to.port}`;
     const line = this.#lines.get(name) ?? this.#dial(name, to);
     // The receiver does not read: it is as busy as this process.
@@ -135,7 +135,7 @@ export class Pulse {
     line.connection.write(frame);
   }
 
-  #dial(name: string, to: Place): Line {
+  #dial(name: string, to: LivenessTarget): Line {
     const connection = this.#connect(to, () => {
       line.open = true;
       line.idle = 0;

@@ -10,8 +10,8 @@ import {
   type SecureContext,
   type TLSSocket,
 } from 'node:tls';
-import type { PulseThread } from './liveness.js';
-import { WorkerPulse } from './liveness-thread.js';
+import type { LivenessThread } from './liveness.js';
+import { WorkerLiveness } from './liveness-thread.js';
 import { fingerprintOf, type LinkIdentity } from './member-keys.js';
 import {
   type Connection,
@@ -49,7 +49,7 @@ export interface MemberNet {
   /** New connections use this identity; open ones stay as they are. */
   identify(identity: LinkIdentity): void;
   /** See liveness.ts. `failed`: the thread has ended because of an error. */
-  startPulse(tickMs: number, failed: (error: Error) => void): PulseThread;
+  startPulse(tickMs: number, failed: (error: Error) => void): LivenessThread;
 }
 
 const HANDSHAKE_MS_MAX = 5000;
@@ -93,7 +93,7 @@ export class TlsMemberNet implements MemberNet {
   /** Of the connections that this member opens; null before the first. */
   #context: SecureContext | null = null;
   readonly #servers = new Set<{ setSecureContext(options: object): void }>();
-  #pulse: WorkerPulse | null = null;
+  #pulse: WorkerLiveness | null = null;
 
   constructor(identity: LinkIdentity) {
     this.#identity = identity;
@@ -172,8 +172,8 @@ export class TlsMemberNet implements MemberNet {
     return connection;
   }
 
-  startPulse(tickMs: number, failed: (error: Error) => void): PulseThread {
-    this.#pulse = new WorkerPulse(tickMs, this.#identity, failed);
+  startPulse(tickMs: number, failed: (error: Error) => void): LivenessThread {
+    this.#pulse = new WorkerLiveness(tickMs, this.#identity, failed);
     return this.#pulse;
   }
 

@@ -47,7 +47,7 @@ import { followReplicas } from './server/replication/min-replicas.js';
 import type { ScheduledBackups } from './server/scheduled-backups.js';
 import { countScriptCalls } from './server/script-stats.js';
 import { Settings } from './server/settings/settings.js';
-import { Groups } from './server/sharding/shards.js';
+import { Shards } from './server/sharding/shards.js';
 import { SharedSettings } from './server/shared-settings.js';
 import { Tracking } from './server/tracking/tracking.js';
 import { atlasSettings } from './settings/atlas-settings.js';
@@ -57,7 +57,7 @@ import type { Config } from './settings/load.js';
 import type { Reload, ReloadReport } from './settings/reload.js';
 import { removeFormerData } from './storage/legacy-data.js';
 
-export interface LifeOptions {
+export interface LifecycleOptions {
   readonly config: Config;
   readonly version: string;
   readonly logger: LogOutput;
@@ -81,14 +81,14 @@ const SETTLE_MS_MAX = 2000;
 /** Between two attempts to answer after the start. */
 const LOOK_MS = 20;
 
-function profileOf({ config, platform, version: program }: LifeOptions): MemberProfile {
+function profileOf({ config, platform, version: program }: LifecycleOptions): MemberProfile {
   const tlsPort = config.tlsPort === 0 ? '' : String(config.tlsPort);
   const capacity = String(estimateCapacity(config, platform.process));
   return { httpUrl: httpUrlOf(config), program, tlsPort, capacity };
 }
 
-export class NodeLife {
-  readonly #options: LifeOptions;
+export class NodeLifecycle {
+  readonly #options: LifecycleOptions;
   readonly #member: GroupMember;
   readonly #configuredUsers: ConfiguredUsers;
   #server: RespServer | null = null;
@@ -102,13 +102,13 @@ export class NodeLife {
   #memoryPolicy: MemoryPolicy | null = null;
   #blocked: BlockedClients | null = null;
   #maintenance: MaintenanceNews | null = null;
-  #groups: Groups | null = null;
+  #groups: Shards | null = null;
   #timer: Timer | null = null;
   #shared: SharedSettings | null = null;
   #backups: ScheduledBackups | null = null;
   #stopping = false;
 
-  constructor(options: LifeOptions) {
+  constructor(options: LifecycleOptions) {
     this.#options = options;
     this.#configuredUsers = new ConfiguredUsers(options.config.users, {
       disk: options.platform.disk,
@@ -259,13 +259,13 @@ export class NodeLife {
   async #scheduleBackups(server: RespServer, to: string): Promise<void> {
     const { config, logger, platform } = this.#options;
     // Loaded only where they are used, as the gateway is.
-    const [{ ScheduledBackups }, { openPlace }] = await Promise.all([
+    const [{ ScheduledBackups }, { openTarget }] = await Promise.all([
       import('./server/scheduled-backups.js'),
       import('./backup/open-target.js'),
     ]);
     this.#backups = new ScheduledBackups({
       ...{ server, entropy: platform.entropy, logger: logger.child('backup') },
-      openPlace: () => openPlace(to, platform.disk, environment),
+      openTarget: () => openTarget(to, platform.disk, environment),
       intervalMs: config.backupInterval,
       keep: config.backupKeep,
       logIntervalMs: config.backupLogInterval,
@@ -382,7 +382,7 @@ export class NodeLife {
     followReplicas(server);
     announceLeaders(server);
     this.#maintenance = new MaintenanceNews(server);
-    this.#groups = new Groups({
+    this.#groups = new Shards({
       ...{ server, entropy, logger: logger.child('groups'), tls: config.tlsPort !== 0 },
       net: config.tlsPort !== 0 ? tlsConnector(() => tlsFilesOf(settings.values)) : platform.net,
       loadKey: () => loadSealingKey(config.raftDataDir, platform),

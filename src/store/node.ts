@@ -4,21 +4,21 @@
 
 import { systemPlatform } from '../platform/platform.js';
 import { FEATURE_LEVEL } from './commands/spec.js';
-import { type LifeOptions, NodeLife } from './node-lifecycle.js';
+import { type LifecycleOptions, NodeLifecycle } from './node-lifecycle.js';
 import type { GroupParts } from './replica/assemble.js';
 import { REPLICATION_LIMITS } from './replica/boot/start-core.js';
 import type { RestartOrder } from './replica/group-member.js';
 import { type ReloadReport, readConfigAgain } from './settings/reload.js';
 
 type Given = 'config' | 'version' | 'logger' | 'fatal';
-type NodeOptions = Pick<LifeOptions, Given> &
-  Partial<Pick<LifeOptions, 'platform' | 'limits' | 'level'>>;
+type NodeOptions = Pick<LifecycleOptions, Given> &
+  Partial<Pick<LifecycleOptions, 'platform' | 'limits' | 'level'>>;
 
 export class Node {
   /** What SHUTDOWN does. */
   onShutdown: (save: boolean) => void = () => {};
-  #options: LifeOptions;
-  #life: NodeLife;
+  #options: LifecycleOptions;
+  #life: NodeLifecycle;
   #restarting = false;
   /** The end of the last life that was abandoned. */
   #abandoned: Promise<void> = Promise.resolve();
@@ -31,7 +31,7 @@ export class Node {
       restart: (order) => this.restart(order),
       reload: () => this.reload(),
     };
-    this.#life = new NodeLife(this.#options);
+    this.#life = new NodeLifecycle(this.#options);
   }
 
   /** For tests and the simulator; null until the node takes part in the group. */
@@ -83,7 +83,7 @@ export class Node {
   async #startAgain(): Promise<void> {
     await this.#abandoned;
     if (this.#stopping) return;
-    this.#life = new NodeLife(this.#options);
+    this.#life = new NodeLifecycle(this.#options);
     await this.#life.start();
     this.#restarting = false;
   }

@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { configure } from '../../src/cli/atlasd.js';
 import type { Rows, Values } from '../../src/config/setting.js';
-import type { Command, Loaded } from '../../src/config/sources.js';
+import type { Loaded, ParsedInvocation } from '../../src/config/sources.js';
 import { loadMailConfig } from '../../src/mail/config.js';
 import { loadPolicyConfig } from '../../src/mail/policy/config.js';
 import type { PolicyConfig } from '../../src/mail/policy/settings.js';
@@ -86,7 +86,7 @@ export function policyConfigOf(...argv: readonly string[]): PolicyConfig {
   return valuesOf(loadPolicyConfig({ argv, env: {} }, 'machine'));
 }
 
-function valuesOf<R extends Rows>(command: Command<Loaded<R>>): Values<R> {
+function valuesOf<R extends Rows>(command: ParsedInvocation<Loaded<R>>): Values<R> {
   if (command.do !== 'run') throw new Error(command.do);
   return command.config.values;
 }

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it, onTestFinished } from 'vitest';
 import { systemClock } from '../../src/platform/clock.js';
 import { tcp } from '../../src/platform/net.js';
-import { GroupLink, proofOf } from '../../src/store/server/sharding/link.js';
+import { proofOf, ShardLink } from '../../src/store/server/sharding/link.js';
 import { Cluster } from '../harness/cluster.js';
 import type { Daemon } from '../harness/daemon.js';
 import { hasRelease, versionOptions } from '../harness/releases.js';
@@ -59,13 +59,13 @@ async function loadLargeLibraries(owner: Daemon): Promise<void> {
   }
 }
 
-function connect({ port }: Daemon): GroupLink {
-  const link = new GroupLink(tcp, systemClock, { host: '127.0.0.1', port }, 60_000);
+function connect({ port }: Daemon): ShardLink {
+  const link = new ShardLink(tcp, systemClock, { host: '127.0.0.1', port }, 60_000);
   onTestFinished(() => link.close());
   return link;
 }
 
-async function isAccepted(link: GroupLink, secret: string): Promise<boolean> {
+async function isAccepted(link: ShardLink, secret: string): Promise<boolean> {
   const [nonce] = (await link.ask('GROUPS', 'HELLO', 'test', 'n')).split(' ');
   const proof = proofOf(secret, 'question', 'test', nonce!, 'n');
   return (await link.ask('GROUPS', 'PROVE', proof).catch(String)) === 'OK';

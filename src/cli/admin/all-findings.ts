@@ -1,18 +1,18 @@
 // What is wrong with the members, and with the programs that use them, for `status` and `doctor`.
 
-import type { ClusterView } from './cluster-view.js';
+import type { StoreView } from './cluster-view.js';
 import { type Finding, findingsIn } from './findings.js';
 import { mailFindings } from './mail-findings.js';
 import { policyFindings } from './mail-limits.js';
 import { queueSizeFindings } from './queue-size-findings.js';
-import type { Session } from './session.js';
+import type { CliSession } from './session.js';
 import { shardSyncFindings } from './shards/shard-sync.js';
 import { slotFindings } from './shards/slot-findings.js';
 
 /** `namespace`: that of the mail nodes; null: only the members count. Problems come first. */
 export async function allFindings(
-  session: Session,
-  view: ClusterView,
+  session: CliSession,
+  view: StoreView,
   namespace: string | null,
 ): Promise<Finding[]> {
   const users = namespace === null ? [] : await findingsOfUsers(session, view, namespace);
@@ -23,8 +23,8 @@ export async function allFindings(
 }
 
 async function findingsOfUsers(
-  session: Session,
-  { leader }: ClusterView,
+  session: CliSession,
+  { leader }: StoreView,
   namespace: string,
 ): Promise<Finding[]> {
   // Nothing can be asked then.

@@ -6,17 +6,17 @@ import { systemDisk } from '../../platform/disk.js';
 import { isoTime } from '../../platform/iso-time.js';
 import { abortStaleUploads } from '../../store/backup/abandoned.js';
 import { catalogueOf, noBackups } from '../../store/backup/catalogue.js';
-import { openPlace } from '../../store/backup/open-target.js';
-import type { Session } from './session.js';
-import { atEachGroup } from './shards/each-shard.js';
-import { askOfGroups } from './shards/shard-view.js';
-import { type Answer, STATUS, type Verb, type VerbOption } from './subcommand.js';
+import { openTarget } from '../../store/backup/open-target.js';
+import type { CliSession } from './session.js';
+import { atEachShard } from './shards/each-shard.js';
+import { askAboutShards } from './shards/shard-view.js';
+import { type Answer, STATUS, type Subcommand, type SubcommandOption } from './subcommand.js';
 import { bytesText, table } from './table.js';
 
 const PLACE = 'directory, or s3://bucket/prefix';
-const FROM: VerbOption = { flags: '--from <place>', help: PLACE, isNeeded: true };
+const FROM: SubcommandOption = { flags: '--from <place>', help: PLACE, isNeeded: true };
 
-export const BACKUP_VERBS: readonly Verb[] = [
+export const BACKUP_VERBS: readonly Subcommand[] = [
   {
     name: 'backup create',
     args: '',
@@ -42,7 +42,7 @@ export const BACKUP_VERBS: readonly Verb[] = [
   },
 ];
 
-export const LOG_VERB: Verb = {
+export const LOG_VERB: Subcommand = {
   name: 'log',
   args: '<key>',
   help: 'print what happened to a key and when',
@@ -57,21 +57,21 @@ export const LOG_VERB: Verb = {
 };
 
 /** The keys of a slot that moves meanwhile may be in the backup of neither group. */
-async function createAll(session: Session, to: string): Promise<Answer> {
+async function createAll(session: CliSession, to: string): Promise<Answer> {
   const owners = async (): Promise<string> => {
-    const groups = await askOfGroups(session, 'LIST').catch(() => []);
+    const groups = await askAboutShards(session, 'LIST').catch(() => []);
     return groups.map(({ id, slots }) => `${id} ${slots}`).join();
   };
   const before = await owners();
-  const answer = await atEachGroup(session, (group) => create(group, to));
+  const answer = await atEachShard(session, (group) => create(group, to));
   if ((await owners()) === before) return answer;
   const why = 'Slots have moved meanwhile, and their keys may be missing: make the backup again.';
   return { ...answer, lines: [...answer.lines, '', why], status: STATUS.failed };
 }
 
-async function create(session: Session, to: string): Promise<Answer> {
+async function create(session: CliSession, to: string): Promise<Answer> {
   const { terminal } = session;
-  const place = await openPlace(to, systemDisk, session.variable);
+  const place = await openTarget(to, systemDisk, session.variable);
   // Before anything is read: the place must be there, and the key right.
   await place.folders();
   const { remoteCopy } = await import('./remote-copy.js');
@@ -100,8 +100,8 @@ async function create(session: Session, to: string): Promise<Answer> {
   }
 }
 
-async function list(session: Session, from: string): Promise<Answer> {
-  const place = await openPlace(from, systemDisk, session.variable);
+async function list(session: CliSession, from: string): Promise<Answer> {
+  const place = await openTarget(from, systemDisk, session.variable);
   const { backups, broken } = await catalogueOf(place);
   if (backups.length + broken.length === 0) throw await noBackups(place);
   const data = backups.map(({ title, about, last, bytes }) => {
@@ -117,7 +117,7 @@ async function list(session: Session, from: string): Promise<Answer> {
   return { lines: [...lines, ...broken.map(({ problem }) => problem)], data };
 }
 
-async function verify(session: Session, from: string): Promise<Answer> {
+async function verify(session: CliSession, from: string): Promise<Answer> {
   const { verify: verifyAll } = await import('../restore/verify.js');
   const data = await verifyAll(from, session.variable, (line) => session.terminal.error(line));
   const lines = data.map(({ backup, problem, keys, index, time }) =>

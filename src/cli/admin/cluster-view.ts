@@ -6,7 +6,7 @@ import { Wrong } from '../../config/problem.js';
 import { Refusal } from './errors.js';
 import { peerFields } from './members.js';
 import { NodeClient } from './node-client.js';
-import type { Session } from './session.js';
+import type { CliSession } from './session.js';
 
 export type Info = ReadonlyMap<string, string>;
 
@@ -31,7 +31,7 @@ export interface MemberView {
   readonly clockError: number;
 }
 
-export interface ClusterView {
+export interface StoreView {
   /** Sorted by id. */
   readonly members: readonly MemberView[];
   /** Empty if there is none. */
@@ -45,18 +45,18 @@ export interface ClusterView {
 const ANSWER_MS = 2_000;
 
 export class ClusterWatch {
-  readonly #session: Session;
+  readonly #session: CliSession;
   readonly #clients = new Map<string, NodeClient>();
   /** Sections of INFO. */
   readonly #sections: readonly string[];
 
-  constructor(session: Session, sections: readonly string[] = []) {
+  constructor(session: CliSession, sections: readonly string[] = []) {
     this.#session = session;
     this.#sections = sections;
   }
 
   /** Rejects if no node can be asked, or if it is not Helios. */
-  async look(): Promise<ClusterView> {
+  async look(): Promise<StoreView> {
     const at = Date.now();
     const peers = await this.#peers();
     const members = await Promise.all(peers.map((peer) => this.#member(peer)));

@@ -2,12 +2,15 @@
 
 import type { Option } from 'commander';
 import { Refusal } from './errors.js';
-import type { Verb } from './subcommand.js';
+import type { Subcommand } from './subcommand.js';
 
 const SHELLS = ['bash', 'zsh', 'fish'] as const;
 
 /** `options` are those that every verb takes. */
-export function completionVerb(verbs: readonly Verb[], options: readonly Option[]): Verb {
+export function completionVerb(
+  verbs: readonly Subcommand[],
+  options: readonly Option[],
+): Subcommand {
   const shown = verbs.filter(({ isHidden }) => isHidden !== true);
   return {
     ...{ name: 'completion', args: '<shell>', help: 'print a script for bash, zsh or fish' },
@@ -21,7 +24,10 @@ export function completionVerb(verbs: readonly Verb[], options: readonly Option[
 }
 
 /** What can follow the words typed so far, by their pattern. */
-function followers(verbs: readonly Verb[], options: readonly Option[]): Map<string, Set<string>> {
+function followers(
+  verbs: readonly Subcommand[],
+  options: readonly Option[],
+): Map<string, Set<string>> {
   const words = new Map([["''", new Set(options.map(({ long }) => long ?? ''))]]);
   const add = (after: string, word: string): void => {
     words.set(after, (words.get(after) ?? new Set()).add(word));
@@ -37,7 +43,7 @@ function followers(verbs: readonly Verb[], options: readonly Option[]): Map<stri
   return words;
 }
 
-function bash(verbs: readonly Verb[], options: readonly Option[]): string {
+function bash(verbs: readonly Subcommand[], options: readonly Option[]): string {
   const cases = [...followers(verbs, options)].map(
     ([after, words]) => `    ${after}) words='${[...words].join(' ')}' ;;`,
   );
@@ -61,14 +67,14 @@ ${cases.join('\n')}
 complete -o default -F _helios_cli helios-cli`;
 }
 
-function zsh(verbs: readonly Verb[], options: readonly Option[]): string {
+function zsh(verbs: readonly Subcommand[], options: readonly Option[]): string {
   return `# eval "$(helios-cli completion zsh)"
 autoload -U +X compinit && compinit
 autoload -U +X bashcompinit && bashcompinit
 ${bash(verbs, options).replace(/^.*\n/, '')}`;
 }
 
-function fish(verbs: readonly Verb[]): string {
+function fish(verbs: readonly Subcommand[]): string {
   const groups = new Set<string>();
   const lines = verbs.map(({ name, help }) => {
     const [group = '', word] = name.split(' ');

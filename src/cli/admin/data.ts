@@ -1,9 +1,9 @@
 // Verbs that read and write keys.
 
-import type { Session } from './session.js';
-import type { Answer, Verb } from './subcommand.js';
+import type { CliSession } from './session.js';
+import type { Answer, Subcommand } from './subcommand.js';
 
-export const DATA_VERBS: readonly Verb[] = [
+export const DATA_VERBS: readonly Subcommand[] = [
   { name: 'get', args: '<key>', help: 'print the value of a key', run: get },
   row('set', '<key> <value> [seconds]', 'set a key, for a number of seconds or for ever', setWords),
   row('del', '<key...>', 'delete keys', (args) => ['DEL', ...args]),
@@ -19,7 +19,7 @@ function row(
   args: string,
   help: string,
   words: (args: readonly string[]) => readonly string[],
-): Verb {
+): Subcommand {
   return {
     name,
     args,
@@ -29,7 +29,10 @@ function row(
 }
 
 /** A value can be any bytes, and have several lines. */
-async function get(session: Session, [key = '']: readonly string[]): Promise<Answer | undefined> {
+async function get(
+  session: CliSession,
+  [key = '']: readonly string[],
+): Promise<Answer | undefined> {
   const value = await session.askBytes(['GET', key]);
   if (value === null || session.isJson) return shown(value === null ? null : value.toString());
   session.terminal.write(value);

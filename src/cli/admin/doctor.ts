@@ -4,15 +4,15 @@ import { allFindings } from './all-findings.js';
 import { ClusterWatch } from './cluster-view.js';
 import { CHECK_COUNT } from './findings.js';
 import { NAMESPACE, prefixOf } from './mail-nodes.js';
-import type { Session } from './session.js';
-import { atEachGroup } from './shards/each-shard.js';
+import type { CliSession } from './session.js';
+import { atEachShard } from './shards/each-shard.js';
 import { summary } from './status.js';
-import { type Answer, STATUS, type Verb } from './subcommand.js';
+import { type Answer, STATUS, type Subcommand } from './subcommand.js';
 import { wrapped } from './table.js';
 
 type Given = Readonly<Record<string, unknown>>;
 
-export const DOCTOR_VERB: Verb = {
+export const DOCTOR_VERB: Subcommand = {
   name: 'doctor',
   args: '',
   options: [NAMESPACE],
@@ -20,11 +20,11 @@ export const DOCTOR_VERB: Verb = {
   run: doctor,
 };
 
-function doctor(session: Session, _args: readonly string[], given: Given): Promise<Answer> {
-  return atEachGroup(session, (there, isFirst) => examine(there, isFirst ? prefixOf(given) : null));
+function doctor(session: CliSession, _args: readonly string[], given: Given): Promise<Answer> {
+  return atEachShard(session, (there, isFirst) => examine(there, isFirst ? prefixOf(given) : null));
 }
 
-async function examine(session: Session, namespace: string | null): Promise<Answer> {
+async function examine(session: CliSession, namespace: string | null): Promise<Answer> {
   const watch = new ClusterWatch(session);
   try {
     const view = await watch.look();

@@ -2,15 +2,15 @@
 
 import { systemClock } from '../../platform/clock.js';
 import { pause } from '../../platform/deadline.js';
-import { type ClusterView, ClusterWatch, type MemberView } from './cluster-view.js';
+import { ClusterWatch, type MemberView, type StoreView } from './cluster-view.js';
 import { isUp } from './failures.js';
 import { findingsIn } from './findings.js';
-import type { Session } from './session.js';
+import type { CliSession } from './session.js';
 import { stateOf } from './status.js';
-import type { Verb } from './subcommand.js';
+import type { Subcommand } from './subcommand.js';
 import { wholeNumber } from './values.js';
 
-export const EVENTS_VERB: Verb = {
+export const EVENTS_VERB: Subcommand = {
   name: 'events',
   args: '',
   help: 'print what changes in the cluster, until Ctrl-C',
@@ -28,7 +28,7 @@ interface ClusterEvent {
 const LOOK_MS = 1_000;
 
 async function events(
-  session: Session,
+  session: CliSession,
   _args: readonly string[],
   { count = Number.POSITIVE_INFINITY }: { count?: number },
 ): Promise<undefined> {
@@ -53,7 +53,7 @@ async function events(
   }
 }
 
-function changes(before: ClusterView, now: ClusterView): ClusterEvent[] {
+function changes(before: StoreView, now: StoreView): ClusterEvent[] {
   const old = new Map(before.members.map((member) => [member.id, member]));
   const gone = before.members.filter(({ id }) => now.members.every((member) => member.id !== id));
   return [
@@ -64,7 +64,7 @@ function changes(before: ClusterView, now: ClusterView): ClusterEvent[] {
   ];
 }
 
-function leaderChanges(before: ClusterView, { leader, term }: ClusterView): ClusterEvent[] {
+function leaderChanges(before: StoreView, { leader, term }: StoreView): ClusterEvent[] {
   if (leader === '') {
     const event = { event: 'leader-lost', member: '', text: 'no member leads' };
     return before.leader === '' ? [] : [event];
@@ -104,7 +104,7 @@ function memberChanges(old: MemberView | undefined, now: MemberView): ClusterEve
 }
 
 /** What doctor would say now, and would not have said before. */
-function findingChanges(before: ClusterView, now: ClusterView): ClusterEvent[] {
+function findingChanges(before: StoreView, now: StoreView): ClusterEvent[] {
   const kind = ({ member, advice }: { member: string; advice: string }): string => member + advice;
   const known = new Set(findingsIn(before).map(kind));
   return findingsIn(now)

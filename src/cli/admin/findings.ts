@@ -1,6 +1,6 @@
 // What can be wrong with a cluster, and what to do about it. A new check is a function in CHECKS.
 
-import { type ClusterView, type Info, type MemberView, numberIn } from './cluster-view.js';
+import { type Info, type MemberView, numberIn, type StoreView } from './cluster-view.js';
 import { canAcknowledge, canSpare, isUp, LAG_MAX } from './failures.js';
 import { amountText, bytesText, countText, spanText } from './table.js';
 
@@ -13,7 +13,7 @@ export interface Finding {
   readonly advice: string;
 }
 
-type Check = (view: ClusterView) => readonly Finding[];
+type Check = (view: StoreView) => readonly Finding[];
 
 const CLOCK_MS_MAX = 500;
 const KEY_TIME_MS_MAX = 1_000;
@@ -48,7 +48,7 @@ const CHECKS: readonly Check[] = [
 
 export const CHECK_COUNT = CHECKS.length;
 
-export function findingsIn(view: ClusterView): Finding[] {
+export function findingsIn(view: StoreView): Finding[] {
   const all = CHECKS.flatMap((check) => check(view));
   return all.sort((a, b) => Number(b.level === 'problem') - Number(a.level === 'problem'));
 }
@@ -68,7 +68,7 @@ function each(check: (info: Info, member: MemberView) => Found): Check {
 }
 
 /** The fields with a number behind `name`, each `id=ID,NAME=TEXT`: the texts by id. */
-function textsIn({ members }: ClusterView, name: string): Map<string, string> {
+function textsIn({ members }: StoreView, name: string): Map<string, string> {
   const fields = members.flatMap(({ info }) => [...(info ?? [])]);
   const texts = fields.flatMap(([key, value]) => {
     const found = /^id=([^,]*),\w+=(.*)$/.exec(value);
@@ -77,7 +77,7 @@ function textsIn({ members }: ClusterView, name: string): Map<string, string> {
   return new Map(texts.map(([, id = '', text = '']) => [id, text]));
 }
 
-function applicants(view: ClusterView): Finding[] {
+function applicants(view: StoreView): Finding[] {
   return [...textsIn(view, 'raft_applicant')].map(([id, address]) => ({
     ...{ level: 'problem', member: '' },
     what: `${id} asks to join. To take it in: helios-cli addpeer ${id} ${address}`,
@@ -86,12 +86,12 @@ function applicants(view: ClusterView): Finding[] {
 }
 
 /** No member has data, and none leads. */
-function isForming({ members }: ClusterView): boolean {
+function isForming({ members }: StoreView): boolean {
   const standings = members.flatMap(({ info }) => info?.get('raft_standing') ?? []);
   return standings.length > 0 && standings.every((standing) => standing === 'new');
 }
 
-function silentMembers(view: ClusterView): Finding[] {
+function silentMembers(view: StoreView): Finding[] {
   const refusals = textsIn(view, 'raft_refusal');
   const isNew = isForming(view);
   return view.members
@@ -128,7 +128,7 @@ function silentMembers(view: ClusterView): Finding[] {
     });
 }
 
-function quorum(view: ClusterView): Finding[] {
+function quorum(view: StoreView): Finding[] {
   const { members, leader } = view;
   const about = (what: string, advice: string): Finding[] => [
     { level: 'problem', member: '', what, advice },
@@ -194,7 +194,7 @@ function lag(info: Info, member: MemberView): Found {
   ];
 }
 
-function clocks({ members }: ClusterView): Finding[] {
+function clocks({ members }: StoreView): Finding[] {
   const running = members.filter(({ info }) => info !== null);
   const middle = running.map(({ clockAhead }) => clockAhead).sort((a, b) => a - b);
   const usual = middle[Math.floor((middle.length - 1) / 2)] ?? 0;
@@ -252,7 +252,7 @@ function slowDisk(info: Info): Found {
 }
 
 /** All members have the same data and the same limit. */
-function dataLimit({ members }: ClusterView): Finding[] {
+function dataLimit({ members }: StoreView): Finding[] {
   const info = members.find((member) => member.info !== null)?.info ?? null;
   const limit = numberIn(info, 'maxmemory');
   const data = Math.max(...members.map((member) => numberIn(member.info, 'used_memory_dataset')));
@@ -265,7 +265,7 @@ function dataLimit({ members }: ClusterView): Finding[] {
 }
 
 /** The hard limit matters unless maxmemory keeps the data below it. */
-function hardLimit({ members }: ClusterView): Finding[] {
+function hardLimit({ members }: StoreView): Finding[] {
   const info = members.find((member) => numberIn(member.info, 'memory_hard_limit') > 0)?.info;
   if (!info) return [];
   const limit = numberIn(info, 'memory_hard_limit');
@@ -308,7 +308,7 @@ function memory(info: Info): Found {
 }
 
 /** A queue of mail that loses keys loses mail. */
-function eviction({ members }: ClusterView): Finding[] {
+function eviction({ members }: StoreView): Finding[] {
   const info = members.find((member) => member.info !== null)?.info ?? null;
   const policy = info?.get('maxmemory_policy') ?? 'noeviction';
   if (numberIn(info, 'maxmemory') === 0 || !policy.startsWith('allkeys')) return [];
@@ -351,7 +351,7 @@ function backups(info: Info): Found {
   return ['warning', 'its last backup failed', 'Its log says why. It tries again by itself.'];
 }
 
-function versions({ members }: ClusterView): Finding[] {
+function versions({ members }: StoreView): Finding[] {
   const found = members.flatMap(({ id, info }) =>
     info === null ? [] : [[info.get('helios_version') ?? '?', id] as const],
   );

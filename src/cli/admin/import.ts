@@ -3,10 +3,10 @@
 import { parseStoreUrl } from '../../client/connection/store-url.js';
 import { formatEndpoint } from '../../config/endpoint.js';
 import { Refusal } from './errors.js';
-import type { Access, NodeAddress } from './node-client.js';
-import type { Session } from './session.js';
-import { askOfGroups } from './shards/shard-view.js';
-import type { Verb } from './subcommand.js';
+import type { NodeAddress, NodeCredentials } from './node-client.js';
+import type { CliSession } from './session.js';
+import { askAboutShards } from './shards/shard-view.js';
+import type { Subcommand } from './subcommand.js';
 
 const SEVERAL =
   'several groups share the keys, and an import needs a single one: give all others up with ' +
@@ -21,7 +21,7 @@ interface Given {
   readonly cancel?: boolean;
 }
 
-export const IMPORT_VERB: Verb = {
+export const IMPORT_VERB: Subcommand = {
   name: 'import',
   args: '',
   help: 'migrate a running Redis or Valkey server, or a Redis Cluster',
@@ -42,12 +42,12 @@ export const IMPORT_VERB: Verb = {
       scan = false,
       users = false,
     } = given as Given;
-    const { Target } = await import('../import/target.js');
+    const { ImportTarget } = await import('../import/target.js');
     if (cancel) {
-      await new Target(session).cancel();
+      await new ImportTarget(session).cancel();
       return { lines: ['cancelled'], data: { cancelled: true } };
     }
-    if ((await askOfGroups(session, 'LIST')).length > 0) throw new Refusal(SEVERAL);
+    if ((await askAboutShards(session, 'LIST')).length > 0) throw new Refusal(SEVERAL);
     const { runImport } = await import('../import/run.js');
     const { Source } = await import('../import/source.js');
     const [hosts, access] = sourceOf(from ?? '', session);
@@ -79,7 +79,10 @@ export const IMPORT_VERB: Verb = {
 };
 
 /** With TLS the certificate files of the command line are used there, too. */
-function sourceOf(url: string, session: Session): readonly [readonly NodeAddress[], Access] {
+function sourceOf(
+  url: string,
+  session: CliSession,
+): readonly [readonly NodeAddress[], NodeCredentials] {
   const found = parseStoreUrl(url);
   if (typeof found === 'string') throw new Refusal(`--from: ${found}`);
   const { hosts, username, password } = found;

@@ -3,25 +3,25 @@
 import { JsonText } from '../../client/jobs/json-text.js';
 import { moveJobs } from '../../client/jobs/move.js';
 import { JobQueue } from '../../client/jobs/queue.js';
-import type { Place } from '../../client/jobs/queue-view.js';
+import type { JobState } from '../../client/jobs/queue-view.js';
 import { systemClock } from '../../platform/clock.js';
 import { Refusal } from './errors.js';
 import { PLACES, PREFIX, prefixIn, queueNamed } from './jobs.js';
-import type { Session } from './session.js';
-import type { Answer, Verb, VerbOption } from './subcommand.js';
+import type { CliSession } from './session.js';
+import type { Answer, Subcommand, SubcommandOption } from './subcommand.js';
 import { amountText } from './table.js';
 import { wordsOf } from './values.js';
 
 type Given = Readonly<Record<string, unknown>>;
 type Change = (ids: readonly string[]) => Promise<readonly boolean[]>;
 
-const STATE: VerbOption = {
+const STATE: SubcommandOption = {
   flags: '--state <state>',
   help: `all jobs in this state: ${PLACES.join(', ')}`,
   read: wordsOf(PLACES),
 };
 
-export const JOB_CHANGE_VERBS: readonly Verb[] = [
+export const JOB_CHANGE_VERBS: readonly Subcommand[] = [
   change('run', 'runNow', 'to run now', 'run delayed, held and dead jobs now'),
   change('hold', 'hold', 'on hold', 'keep ready and delayed jobs from workers'),
   change('release', 'release', 'released', 'give held jobs to workers'),
@@ -55,7 +55,7 @@ function change(
   verb: 'runNow' | 'hold' | 'release' | 'remove',
   done: string,
   help: string,
-): Verb {
+): Subcommand {
   return {
     ...{ name: `jobs ${word}`, args: '<queue> [id...]', help, options: [PREFIX, STATE] },
     run: async (session, [name = '', ...ids], given) => {
@@ -73,7 +73,7 @@ async function changed(
   done: string,
   run: Change,
 ): Promise<Answer> {
-  const places = given.state as readonly Place[] | undefined;
+  const places = given.state as readonly JobState[] | undefined;
   if (ids.length > 0 === (places !== undefined)) throw new Refusal('expected ids, or --state');
   let count = 0;
   for (const place of places ?? []) count += await admin.eachIn(place, run);
@@ -87,7 +87,7 @@ async function changed(
 }
 
 async function drop(
-  session: Session,
+  session: CliSession,
   [name = '']: readonly string[],
   given: Given,
 ): Promise<Answer> {
@@ -96,7 +96,7 @@ async function drop(
 }
 
 async function add(
-  session: Session,
+  session: CliSession,
   [name = '', payload = '']: readonly string[],
   given: Given,
 ): Promise<Answer> {
@@ -108,7 +108,7 @@ async function add(
 /** Of a queue that is there only for this. */
 const TEST_QUEUE = 'cli-test';
 
-async function test(session: Session, _args: readonly string[], given: Given): Promise<Answer> {
+async function test(session: CliSession, _args: readonly string[], given: Given): Promise<Answer> {
   const queue = new JobQueue(await session.store(), TEST_QUEUE, { prefix: prefixIn(given) });
   const started = systemClock.monotonic();
   await queue.enqueue({ payload: { sent: new Date().toISOString() } });

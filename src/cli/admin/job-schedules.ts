@@ -6,14 +6,14 @@ import { keptPlan, nextOf } from '../../client/jobs/schedule.js';
 import { isoOf } from '../../platform/calendar.js';
 import { Refusal } from './errors.js';
 import { PREFIX, prefixIn, queueNamed } from './jobs.js';
-import type { Session } from './session.js';
-import type { Answer, Verb } from './subcommand.js';
+import type { CliSession } from './session.js';
+import type { Answer, Subcommand } from './subcommand.js';
 import { table } from './table.js';
 import { span, wholeNumber } from './values.js';
 
 type Given = Readonly<Record<string, unknown>>;
 
-export const JOB_SCHEDULE_VERBS: readonly Verb[] = [
+export const JOB_SCHEDULE_VERBS: readonly Subcommand[] = [
   {
     ...{
       name: 'jobs schedules',
@@ -45,7 +45,7 @@ export const JOB_SCHEDULE_VERBS: readonly Verb[] = [
 ];
 
 async function list(
-  session: Session,
+  session: CliSession,
   [name = '']: readonly string[],
   given: Given,
 ): Promise<Answer> {
@@ -63,7 +63,7 @@ async function list(
 }
 
 async function schedule(
-  session: Session,
+  session: CliSession,
   [queue = '', name = '', payloadText = '']: readonly string[],
   given: Given,
 ): Promise<Answer> {
@@ -83,7 +83,7 @@ async function schedule(
 }
 
 async function unschedule(
-  session: Session,
+  session: CliSession,
   [queue = '', name = '']: readonly string[],
   given: Given,
 ): Promise<Answer> {
@@ -93,7 +93,7 @@ async function unschedule(
 }
 
 async function result(
-  session: Session,
+  session: CliSession,
   [name = '', id = '']: readonly string[],
   given: Given,
 ): Promise<Answer> {

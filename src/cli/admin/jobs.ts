@@ -3,24 +3,24 @@
 import { JsonText } from '../../client/jobs/json-text.js';
 import { JobQueue } from '../../client/jobs/queue.js';
 import { shownName, statsOrProblem } from '../../client/jobs/queue-names.js';
-import type { JobInfo, Place, QueueStats } from '../../client/jobs/queue-view.js';
+import type { JobInfo, JobState, QueueStats } from '../../client/jobs/queue-view.js';
 import { Refusal } from './errors.js';
-import type { Session } from './session.js';
-import type { Answer, Verb, VerbOption } from './subcommand.js';
+import type { CliSession } from './session.js';
+import type { Answer, Subcommand, SubcommandOption } from './subcommand.js';
 import { amountText, countText, spanText, table } from './table.js';
 import { wholeNumber, wordsOf } from './values.js';
 
 type Given = Readonly<Record<string, unknown>>;
 
-export const PREFIX: VerbOption = {
+export const PREFIX: SubcommandOption = {
   flags: '--prefix <text>',
   help: 'start of all keys of the queues (default: helios:jobs:)',
 };
-export const PLACES: readonly Place[] = ['ready', 'delayed', 'held', 'leased', 'dead'];
+export const PLACES: readonly JobState[] = ['ready', 'delayed', 'held', 'leased', 'dead'];
 const LISTED = 50;
 const NAMED = 10;
 
-export const JOB_VERBS: readonly Verb[] = [
+export const JOB_VERBS: readonly Subcommand[] = [
   {
     ...{ name: 'jobs list', args: '', help: 'list all queues, those with most dead jobs first' },
     ...{ options: [PREFIX], run: list },
@@ -73,14 +73,18 @@ export function prefixIn({ prefix = 'helios:jobs:' }: Given): string {
   return String(prefix);
 }
 
-async function names(session: Session, given: Given): Promise<string[]> {
+async function names(session: CliSession, given: Given): Promise<string[]> {
   const store = await session.store();
   const members = await store.command('smembers', `${prefixIn(given)}queues`);
   return [...(members as Iterable<string>)].sort();
 }
 
 /** Refuses a queue that never had a job, since its name is misspelt. */
-export async function queueNamed(session: Session, name: string, given: Given): Promise<JobQueue> {
+export async function queueNamed(
+  session: CliSession,
+  name: string,
+  given: Given,
+): Promise<JobQueue> {
   const known = await names(session, given);
   if (known.includes(name))
     return new JobQueue(await session.store(), name, { prefix: prefixIn(given) });
@@ -90,7 +94,7 @@ export async function queueNamed(session: Session, name: string, given: Given): 
   throw new Refusal(`there is no queue ${name}; ${there}`);
 }
 
-async function list(session: Session, _args: readonly string[], given: Given): Promise<Answer> {
+async function list(session: CliSession, _args: readonly string[], given: Given): Promise<Answer> {
   const store = await session.store();
   const found = await Promise.all(
     (await names(session, given)).map(async (queue) => {
@@ -111,7 +115,7 @@ async function list(session: Session, _args: readonly string[], given: Given): P
 }
 
 async function stats(
-  session: Session,
+  session: CliSession,
   [name = '']: readonly string[],
   given: Given,
 ): Promise<Answer> {
@@ -137,7 +141,7 @@ function prefixed(start: string, values: Readonly<Record<string, number>>): Reco
 }
 
 async function show(
-  session: Session,
+  session: CliSession,
   [name = '', id]: readonly string[],
   given: Given,
 ): Promise<Answer> {
@@ -149,7 +153,7 @@ async function show(
     const lines = JSON.stringify(more, null, 2).replace(/\n}$/, ',').split('\n');
     return { lines: [...lines, `  "payload": ${payloadText}`, '}'], data: asSent(job) };
   }
-  const places = (given.state as readonly Place[] | undefined) ?? PLACES;
+  const places = (given.state as readonly JobState[] | undefined) ?? PLACES;
   const limit = Number(given.limit ?? LISTED);
   const jobs: JobInfo[] = [];
   for (const place of places) {
@@ -173,7 +177,7 @@ function jobTable(jobs: readonly JobInfo[]): string[] {
 }
 
 async function replay(
-  session: Session,
+  session: CliSession,
   [name = '', ...ids]: readonly string[],
   given: Given,
 ): Promise<Answer> {
@@ -186,7 +190,7 @@ async function replay(
 }
 
 async function purge(
-  session: Session,
+  session: CliSession,
   [name = '', ...ids]: readonly string[],
   given: Given,
 ): Promise<Answer> {
@@ -202,7 +206,7 @@ function counted(done: readonly boolean[], ids: readonly string[]): number {
   throw new Refusal(`not dead, or not there: ${missing.join(', ')}; the others are done`);
 }
 
-function pauseWith(what: 'pause' | 'resume'): Verb['run'] {
+function pauseWith(what: 'pause' | 'resume'): Subcommand['run'] {
   return async (session, [name = ''], given) => {
     const { admin } = await queueNamed(session, name, given);
     await admin[what]();

@@ -3,17 +3,17 @@
 import { lookAtCluster } from '../../client/coordination/cluster.js';
 import type { ClusterNode } from '../../client/coordination/view.js';
 import { JobQueue } from '../../client/jobs/queue.js';
-import { FormerQueue } from '../../mail/legacy/legacy-queue.js';
+import { LegacyQueue } from '../../mail/legacy/legacy-queue.js';
 import { OPEN_RELAY, OPEN_RELAY_ADVICE } from '../../mail/receive/relay-policy.js';
 import type { Finding } from './findings.js';
-import type { Session } from './session.js';
+import type { CliSession } from './session.js';
 import { amountText, spanText } from './table.js';
 
 const ADVICE =
   'Start helios-smtp, or bring a node back into service: helios-cli smtp return NODE. ' +
   'helios-cli queue lists the messages.';
 
-export async function mailFindings(session: Session, namespace: string): Promise<Finding[]> {
+export async function mailFindings(session: CliSession, namespace: string): Promise<Finding[]> {
   const store = await session.store();
   const { nodes } = await lookAtCluster(store, namespace);
   const isServed = nodes.some(({ state }) => state === 'active');
@@ -22,7 +22,7 @@ export async function mailFindings(session: Session, namespace: string): Promise
     .map((node) => failure(node, isServed));
   const told = nodes.filter(({ isRunning }) => isRunning).flatMap(ownProblems);
   if (isServed) return [...failed, ...told];
-  const former = new FormerQueue(store, namespace);
+  const former = new LegacyQueue(store, namespace);
   const [formerNodes, formerWaiting, { ready, leased, delayed }] = await Promise.all([
     former.nodes(),
     former.waiting(),

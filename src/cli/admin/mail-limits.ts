@@ -6,17 +6,17 @@ import type { ClusterNode } from '../../client/coordination/view.js';
 import { RECENT_MINUTES } from '../../client/jobs/lua.js';
 import type { Finding } from './findings.js';
 import { NAMESPACE, prefixOf } from './mail-nodes.js';
-import type { Session } from './session.js';
-import type { Answer, Verb } from './subcommand.js';
+import type { CliSession } from './session.js';
+import type { Answer, Subcommand } from './subcommand.js';
 import { amountText, countText, table } from './table.js';
 
-export const MAIL_LIMITS_VERB: Verb = {
+export const MAIL_LIMITS_VERB: Subcommand = {
   ...{ name: 'smtp limits', args: '', options: [NAMESPACE], run: show },
   help: 'show what limits refused in ten minutes, also of Postfix',
 };
 
 async function show(
-  session: Session,
+  session: CliSession,
   _args: readonly string[],
   given: Readonly<Record<string, unknown>>,
 ): Promise<Answer> {
@@ -75,7 +75,7 @@ function refusalsAt(of: Refusal['of'], nodes: readonly ClusterNode[]): Refusal[]
 }
 
 /** For `doctor`: Postfix lets mail pass while nobody answers it. */
-export async function policyFindings(session: Session, namespace: string): Promise<Finding[]> {
+export async function policyFindings(session: CliSession, namespace: string): Promise<Finding[]> {
   const { nodes } = await lookAtCluster(await session.store(), policyPrefix(namespace));
   return nodes
     .filter(({ state }) => state === 'failed')

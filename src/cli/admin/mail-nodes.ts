@@ -10,13 +10,13 @@ import type { ClusterNode, ClusterView } from '../../client/coordination/view.js
 import { systemClock } from '../../platform/clock.js';
 import { pause } from '../../platform/deadline.js';
 import { Refusal } from './errors.js';
-import type { Session } from './session.js';
-import type { Answer, Verb, VerbOption } from './subcommand.js';
+import type { CliSession } from './session.js';
+import type { Answer, Subcommand, SubcommandOption } from './subcommand.js';
 import { amountText, spanText, table } from './table.js';
 
 type Given = Readonly<Record<string, unknown>>;
 
-export const NAMESPACE: VerbOption = {
+export const NAMESPACE: SubcommandOption = {
   flags: '--namespace <text>',
   help: 'store.namespace of the mail nodes (default: helios:mail:)',
 };
@@ -24,7 +24,7 @@ export const NAMESPACE: VerbOption = {
 const WAIT_MS = 660_000;
 const LOOK_MS = 250;
 
-export const MAIL_NODE_VERBS: readonly Verb[] = [
+export const MAIL_NODE_VERBS: readonly Subcommand[] = [
   {
     ...{ name: 'smtp list', args: '', help: 'show the SMTP nodes' },
     ...{ options: [NAMESPACE], run: show },
@@ -37,7 +37,7 @@ export const MAIL_NODE_VERBS: readonly Verb[] = [
   },
 ];
 
-function change(word: string, state: WantedState, help: string): Verb {
+function change(word: string, state: WantedState, help: string): Subcommand {
   return {
     ...{ name: `smtp ${word}`, args: '<node>', help, options: [NAMESPACE] },
     run: async (session, [id = ''], given) => {
@@ -72,7 +72,7 @@ function find({ nodes }: ClusterView, wanted: string): ClusterNode | undefined {
 }
 
 async function remove(
-  session: Session,
+  session: CliSession,
   [id = '']: readonly string[],
   given: Given,
 ): Promise<Answer> {
@@ -89,7 +89,7 @@ function stateText({ state, isRunning, until }: ClusterNode): string {
   return state === 'failed' ? `failed ${ago} ago` : `${state}, stopped`;
 }
 
-async function show(session: Session, _args: readonly string[], given: Given): Promise<Answer> {
+async function show(session: CliSession, _args: readonly string[], given: Given): Promise<Answer> {
   const view = await lookAtCluster(await session.store(), prefixOf(given));
   if (view.nodes.length === 0) return { lines: ['There are no SMTP nodes.'], data: view };
   const rows = view.nodes.map((node) => {

@@ -9,13 +9,13 @@ import { OverrideStore } from '../../mail/limits/override-store.js';
 import { applyOverride, type Override, parseTarget } from '../../mail/limits/override-table.js';
 import { Refusal } from './errors.js';
 import { NAMESPACE, prefixOf } from './mail-nodes.js';
-import type { Session } from './session.js';
-import type { Answer, Verb } from './subcommand.js';
+import type { CliSession } from './session.js';
+import type { Answer, Subcommand } from './subcommand.js';
 import { table } from './table.js';
 
 type Given = Readonly<Record<string, unknown>>;
 
-export const MAIL_OVERRIDE_VERBS: readonly Verb[] = [
+export const MAIL_OVERRIDE_VERBS: readonly Subcommand[] = [
   {
     name: 'smtp overrides',
     args: '',
@@ -43,7 +43,7 @@ export const MAIL_OVERRIDE_VERBS: readonly Verb[] = [
   },
 ];
 
-async function list(session: Session, _args: readonly string[], given: Given): Promise<Answer> {
+async function list(session: CliSession, _args: readonly string[], given: Given): Promise<Answer> {
   const overrides = await new OverrideStore(await session.store(), prefixOf(given)).list();
   const rows = overrides.map(({ limit, target, max, per = '-', burst = '-' }) => [
     limit,
@@ -58,7 +58,7 @@ async function list(session: Session, _args: readonly string[], given: Given): P
 }
 
 async function set(
-  session: Session,
+  session: CliSession,
   [name = '', who = '', max = '']: readonly string[],
   given: Given,
 ): Promise<Answer> {
@@ -77,7 +77,7 @@ async function set(
 }
 
 async function unset(
-  session: Session,
+  session: CliSession,
   [name = '', who = '']: readonly string[],
   given: Given,
 ): Promise<Answer> {
@@ -97,7 +97,7 @@ async function unset(
 
 /** Nodes publish their limits in their heartbeats. `outdated`: the ids of nodes that do not. */
 async function findLimit(
-  session: Session,
+  session: CliSession,
   namespace: string,
   name: string,
 ): Promise<{ row: Limit; outdated: string[] }> {

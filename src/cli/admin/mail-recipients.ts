@@ -5,12 +5,12 @@ import { domainOf, parseDomainEntry } from '../../mail/address/domains.js';
 import { mailKeys } from '../../mail/keys.js';
 import { Refusal } from './errors.js';
 import { NAMESPACE, prefixOf } from './mail-nodes.js';
-import type { Session } from './session.js';
-import { atEachGroup } from './shards/each-shard.js';
-import type { Answer, Verb } from './subcommand.js';
+import type { CliSession } from './session.js';
+import { atEachShard } from './shards/each-shard.js';
+import type { Answer, Subcommand } from './subcommand.js';
 import { amountText } from './table.js';
 
-export const FORGET_RECIPIENTS_VERB: Verb = {
+export const FORGET_RECIPIENTS_VERB: Subcommand = {
   name: 'smtp forget-recipients',
   args: '[who]',
   help: 'clear the recipient verification cache: all of it, a domain or an address',
@@ -21,17 +21,17 @@ export const FORGET_RECIPIENTS_VERB: Verb = {
 const SCAN_COUNT = 1_000;
 
 async function forget(
-  session: Session,
+  session: CliSession,
   [who]: readonly string[],
   given: Readonly<Record<string, unknown>>,
 ): Promise<Answer> {
   const isSelected = who === undefined ? () => true : selectorFor(who);
   const prefix = mailKeys(prefixOf(given)).recipient('');
-  return atEachGroup(session, (shard) => clear(shard, prefix, isSelected));
+  return atEachShard(session, (shard) => clear(shard, prefix, isSelected));
 }
 
 async function clear(
-  session: Session,
+  session: CliSession,
   prefix: string,
   isSelected: (address: string) => boolean,
 ): Promise<Answer> {

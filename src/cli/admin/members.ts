@@ -4,15 +4,15 @@ import { systemClock } from '../../platform/clock.js';
 import { pause } from '../../platform/deadline.js';
 import { shown } from './data.js';
 import { Refusal } from './errors.js';
-import type { Session } from './session.js';
-import type { Answer, Verb } from './subcommand.js';
+import type { CliSession } from './session.js';
+import type { Answer, Subcommand } from './subcommand.js';
 
 const WAIT = {
   flags: '--wait',
   help: 'return when the node has all data and is a voter',
 } as const;
 
-export const MEMBER_VERBS: readonly Verb[] = [
+export const MEMBER_VERBS: readonly Subcommand[] = [
   {
     ...raft('addpeer', '<id> <addr>', 'add the node at this Raft address (host:port)'),
     run: add,
@@ -34,7 +34,7 @@ export const MEMBER_VERBS: readonly Verb[] = [
   { name: 'listpeers', args: '', help: 'list the members as the asked node sees them', run: list },
 ];
 
-function raft(name: string, args: string, help: string): Verb {
+function raft(name: string, args: string, help: string): Subcommand {
   const command = `RAFT.${name.toUpperCase()}`;
   return {
     ...{ name, args, help },
@@ -42,12 +42,12 @@ function raft(name: string, args: string, help: string): Verb {
   };
 }
 
-async function list(session: Session): Promise<Answer> {
+async function list(session: CliSession): Promise<Answer> {
   const lines = await peerLines(session);
   return { lines, data: lines.map(peerFields) };
 }
 
-async function peerLines(session: Session): Promise<string[]> {
+async function peerLines(session: CliSession): Promise<string[]> {
   return ((await session.ask(['RAFT.LISTPEERS'])) as readonly unknown[]).map(String);
 }
 
@@ -64,7 +64,7 @@ export function peerFields(line: string): Record<string, string> {
 const LOOK_MS = 500;
 
 async function add(
-  session: Session,
+  session: CliSession,
   args: readonly string[],
   options: Readonly<Record<string, unknown>>,
 ): Promise<Answer> {

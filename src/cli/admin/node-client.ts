@@ -10,7 +10,7 @@ export interface NodeAddress {
   readonly port: number;
 }
 
-export interface Access {
+export interface NodeCredentials {
   /** Empty for the default user. */
   readonly username: string;
   /** Empty for none. */
@@ -33,7 +33,7 @@ export class NodeClient {
   #lastError = '';
 
   /** `connectMs` also limits how long the node may take to accept the login. */
-  constructor(at: NodeAddress, access: Access, connectMs: number) {
+  constructor(at: NodeAddress, access: NodeCredentials, connectMs: number) {
     const { username, password, tls } = access;
     this.at = at;
     this.#connectMs = connectMs;

@@ -30,17 +30,17 @@ import { FORGET_RECIPIENTS_VERB } from './mail-recipients.js';
 import { MEMBER_VERBS } from './members.js';
 import { QUEUE_VERBS } from './queue.js';
 import { RESTORE_VERB } from './restore.js';
-import { Session } from './session.js';
+import { CliSession } from './session.js';
 import { SHARDING_VERBS } from './sharding.js';
 import { GROUP_VERBS } from './shards/shards.js';
 import { STATUS_VERB } from './status.js';
-import { STATUS, type Verb } from './subcommand.js';
+import { STATUS, type Subcommand } from './subcommand.js';
 import type { Terminal } from './terminal.js';
 import { TOP_VERB } from './top.js';
 
 export { terminalOn } from './terminal.js';
 
-const GROUPS: readonly (readonly [heading: string, verbs: readonly Verb[]])[] = [
+const GROUPS: readonly (readonly [heading: string, verbs: readonly Subcommand[]])[] = [
   ['Cluster:', [STATUS_VERB, DOCTOR_VERB, TOP_VERB, EVENTS_VERB]],
   ['Members:', MEMBER_VERBS],
   ['Groups of members:', GROUP_VERBS],
@@ -137,7 +137,7 @@ export async function runCli(args: readonly string[], terminal: Terminal): Promi
 
 type Action = (words: readonly string[], given: Readonly<Record<string, unknown>>) => Promise<void>;
 
-function declare(program: Command, verb: Verb, heading: string, action: Action): void {
+function declare(program: Command, verb: Subcommand, heading: string, action: Action): void {
   const [first = '', second] = verb.name.split(' ');
   const parent = second === undefined ? program : groupOf(program, first, heading);
   const kind = { hidden: verb.isHidden === true, isDefault: verb.isDefault ?? second === 'list' };
@@ -170,13 +170,13 @@ function groupOf(program: Command, name: string, heading: string): Command {
 }
 
 async function run(
-  verb: Verb,
+  verb: Subcommand,
   words: readonly string[],
   given: Readonly<Record<string, unknown>>,
   options: Options,
   terminal: Terminal,
 ): Promise<number> {
-  let session: Session | null = null;
+  let session: CliSession | null = null;
   try {
     const at = await addressOf(options, terminal.env.VALKEY_URL);
     session = openSession(options, terminal, at);
@@ -203,7 +203,7 @@ function report(error: unknown, terminal: Terminal): number {
 }
 
 /** Throws Refusal. */
-function openSession(options: Options, terminal: Terminal, at: StoreAddress): Session {
+function openSession(options: Options, terminal: Terminal, at: StoreAddress): CliSession {
   const { env } = terminal;
   const password = options.password ?? (at.password || (env.HELIOS_PASSWORD ?? ''));
   const urls = commandLine().filter((word) => /:\/\/.*@/.test(word));
@@ -212,7 +212,7 @@ function openSession(options: Options, terminal: Terminal, at: StoreAddress): Se
   const username = options.user ?? at.username;
   const tls = at.tls || options.tls === true;
   const address = { ...at, username, password, tls };
-  return new Session(terminal, options.json === true, address, () => tlsOptions(options));
+  return new CliSession(terminal, options.json === true, address, () => tlsOptions(options));
 }
 
 /** --host comes first, then --url, --port and VALKEY_URL. Rejects with Refusal. */

@@ -2,7 +2,7 @@
 
 import { lookAtCluster } from '../../client/coordination/cluster.js';
 import type { Finding } from './findings.js';
-import type { Session } from './session.js';
+import type { CliSession } from './session.js';
 import { bytesText } from './table.js';
 
 const WARNING_SHARE = 0.8;
@@ -11,7 +11,10 @@ const ADVICE =
   'To queue more, raise queue.max_size or give the store more memory and disk space.';
 
 /** All nodes share the queue, so there is at most one finding. */
-export async function queueSizeFindings(session: Session, namespace: string): Promise<Finding[]> {
+export async function queueSizeFindings(
+  session: CliSession,
+  namespace: string,
+): Promise<Finding[]> {
   const { nodes } = await lookAtCluster(await session.store(), namespace);
   const reports = nodes
     .filter(({ isRunning }) => isRunning)

@@ -16,14 +16,14 @@ import {
 import { systemClock } from '../../platform/clock.js';
 import { Refusal } from './errors.js';
 import { NAMESPACE, prefixOf } from './mail-nodes.js';
-import type { Session } from './session.js';
-import type { Answer, Verb, VerbOption } from './subcommand.js';
+import type { CliSession } from './session.js';
+import type { Answer, Subcommand, SubcommandOption } from './subcommand.js';
 import { amountText, bytesText, countText, spanText, table } from './table.js';
 import { span, wholeNumber, wordsOf } from './values.js';
 
 type Given = Readonly<Record<string, unknown>>;
 
-const FILTER: readonly VerbOption[] = [
+const FILTER: readonly SubcommandOption[] = [
   {
     flags: '--state <states>',
     help: `one or more of ${MAIL_STATES.join(', ')} (default: all but failed)`,
@@ -34,15 +34,15 @@ const FILTER: readonly VerbOption[] = [
   { flags: '--older <age>', help: 'received longer ago, as 30m or 2d', read: span },
   NAMESPACE,
 ];
-const ALL: VerbOption = { flags: '--all', help: 'all messages' };
+const ALL: SubcommandOption = { flags: '--all', help: 'all messages' };
 const LISTED = 10_000;
-const LIMIT: VerbOption = {
+const LIMIT: SubcommandOption = {
   flags: '--limit <n>',
   help: `most messages to list (default: ${LISTED})`,
   read: wholeNumber,
 };
 
-export const QUEUE_VERBS: readonly Verb[] = [
+export const QUEUE_VERBS: readonly Subcommand[] = [
   {
     ...{ name: 'queue list', args: '', help: 'list messages, the oldest first' },
     ...{ options: [...FILTER, LIMIT], run: list },
@@ -78,7 +78,7 @@ export const QUEUE_VERBS: readonly Verb[] = [
   },
 ];
 
-function change(what: MailChange, help: string, done: string): Verb {
+function change(what: MailChange, help: string, done: string): Subcommand {
   return {
     ...{ name: `queue ${what}`, args: '[id...]', help },
     options: [...FILTER, ALL],
@@ -92,7 +92,7 @@ function change(what: MailChange, help: string, done: string): Verb {
   };
 }
 
-async function controlOf(session: Session, given: Given): Promise<QueueControl> {
+async function controlOf(session: CliSession, given: Given): Promise<QueueControl> {
   return new QueueControl(await session.store(), prefixOf(given), systemClock);
 }
 
@@ -105,7 +105,7 @@ function filterOf({ state, from, to, older }: Given): MailFilter {
   };
 }
 
-async function list(session: Session, _args: readonly string[], given: Given): Promise<Answer> {
+async function list(session: CliSession, _args: readonly string[], given: Given): Promise<Answer> {
   const control = await controlOf(session, given);
   const found = await control.list(filterOf(given), Number(given.limit ?? LISTED));
   const now = Date.now();
@@ -144,7 +144,11 @@ function totalLine({ total, messages }: MailList): string {
   return `${amountText(total, 'message')}${most}: ${counts.filter((text) => text !== '').join(', ')}.`;
 }
 
-async function summary(session: Session, _args: readonly string[], given: Given): Promise<Answer> {
+async function summary(
+  session: CliSession,
+  _args: readonly string[],
+  given: Given,
+): Promise<Answer> {
   const control = await controlOf(session, given);
   const domains = await control.summary(filterOf(given), given.senders === true ? 'from' : 'to');
   const restricted = await control.destinations();
@@ -159,7 +163,7 @@ async function summary(session: Session, _args: readonly string[], given: Given)
 }
 
 async function destinations(
-  session: Session,
+  session: CliSession,
   _args: readonly string[],
   given: Given,
 ): Promise<Answer> {
@@ -177,7 +181,11 @@ function destinationLines(found: readonly DestinationStatus[]): string[] {
   return table(['DESTINATION', 'STATE', ' CONNECTIONS', 'REASON'], rows);
 }
 
-async function show(session: Session, [id = '']: readonly string[], given: Given): Promise<Answer> {
+async function show(
+  session: CliSession,
+  [id = '']: readonly string[],
+  given: Given,
+): Promise<Answer> {
   const found = await (await controlOf(session, given)).show(id);
   if (found === null) throw noMessage(id);
   return { lines: detailLines(found, Date.now()), data: found };
@@ -205,7 +213,7 @@ function detailLines(found: MailDetails, now: number): string[] {
 }
 
 async function cat(
-  session: Session,
+  session: CliSession,
   [id = '']: readonly string[],
   given: Given,
 ): Promise<undefined> {
@@ -219,7 +227,7 @@ function noMessage(id: string): Refusal {
 }
 
 async function changeSome(
-  session: Session,
+  session: CliSession,
   what: MailChange,
   done: string,
   ids: readonly string[],
@@ -236,7 +244,7 @@ async function changeSome(
 }
 
 async function changeAll(
-  session: Session,
+  session: CliSession,
   what: MailChange,
   done: string,
   given: Given,

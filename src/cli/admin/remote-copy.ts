@@ -7,7 +7,7 @@ import type { Position } from '../../store/backup/moment.js';
 import { ClusterWatch, type MemberView } from './cluster-view.js';
 import { Refusal } from './errors.js';
 import { NodeClient } from './node-client.js';
-import type { Session } from './session.js';
+import type { CliSession } from './session.js';
 
 const CONNECT_MS = 5_000;
 
@@ -19,7 +19,7 @@ export interface RemoteCopy extends DataCopy {
 }
 
 /** From a follower if one can be reached. Rejects with what is wrong. */
-export async function remoteCopy(session: Session): Promise<RemoteCopy> {
+export async function remoteCopy(session: CliSession): Promise<RemoteCopy> {
   const watch = new ClusterWatch(session, ['server', 'replication', 'raft']);
   const { members, leader } = await watch.look().finally(() => watch.close());
   const [member] = members.filter(({ info }) => info !== null).sort(byUse);

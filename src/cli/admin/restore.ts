@@ -6,9 +6,9 @@ import { Wrong } from '../../config/problem.js';
 import { parseMoment } from '../../store/backup/moment.js';
 import { entryMark } from '../../store/settings/entry-mark.js';
 import type { RestoreRequest } from '../restore/restore.js';
-import type { Verb, VerbOption } from './subcommand.js';
+import type { Subcommand, SubcommandOption } from './subcommand.js';
 
-const AT: VerbOption = {
+const AT: SubcommandOption = {
   flags: '--at <time>',
   help: 'as it was then: 2026-01-31T12:00:00, or the number of an entry (helios-cli log)',
   read(text) {
@@ -18,7 +18,7 @@ const AT: VerbOption = {
   },
 };
 
-export const RESTORE_VERB: Verb = {
+export const RESTORE_VERB: Subcommand = {
   name: 'restore',
   args: '',
   help: "make the data directory of a new cluster's first node from a backup",

@@ -6,7 +6,7 @@ import type { StoreAddress } from '../../client/connection/store-url.js';
 import { silentLogger } from '../../observe/logger.js';
 import { systemClock } from '../../platform/clock.js';
 import { Refusal, Unreachable } from './errors.js';
-import { type Access, type NodeAddress, NodeClient, type Words } from './node-client.js';
+import { type NodeAddress, NodeClient, type NodeCredentials, type Words } from './node-client.js';
 import type { Terminal } from './terminal.js';
 
 const CONNECT_MS = 5_000;
@@ -14,10 +14,10 @@ const PROGRESS_MS = 1_000;
 /** Errors of a node that has done nothing, and that another one may not have. */
 const ASK_ANOTHER = /^(?:CLUSTERDOWN|LOADING|MASTERDOWN|READONLY) /;
 
-export class Session {
+export class CliSession {
   readonly terminal: Terminal;
   readonly isJson: boolean;
-  readonly access: Access;
+  readonly access: NodeCredentials;
   /** What the command line says about certificates. Throws Refusal. */
   readonly certificates: () => ConnectionOptions;
   readonly #hosts: readonly NodeAddress[];
@@ -42,10 +42,10 @@ export class Session {
   }
 
   /** The same at other nodes. */
-  at(hosts: readonly NodeAddress[]): Session {
+  at(hosts: readonly NodeAddress[]): CliSession {
     const { username, password, tls } = this.access;
     const address = { hosts, username, password, tls: tls !== null, db: this.#db };
-    return new Session(this.terminal, this.isJson, address, this.certificates);
+    return new CliSession(this.terminal, this.isJson, address, this.certificates);
   }
 
   /** The value of an environment variable. */

@@ -4,11 +4,11 @@
 import { keySlot } from '../../base/key-slot.js';
 import { Refusal } from './errors.js';
 import { peerFields } from './members.js';
-import type { Session } from './session.js';
-import { askOfGroups, Groups } from './shards/shard-view.js';
-import type { Answer, Verb } from './subcommand.js';
+import type { CliSession } from './session.js';
+import { askAboutShards, ShardClients } from './shards/shard-view.js';
+import type { Answer, Subcommand } from './subcommand.js';
 
-export const SHARDING_VERBS: readonly Verb[] = [
+export const SHARDING_VERBS: readonly Subcommand[] = [
   refused('addnode', '[args...]', 'use addpeer', 'to add a member, use addpeer <id> <addr>'),
   refused('removenode', '[args...]', 'use removepeer', 'to remove a member, use removepeer <id>'),
   { name: 'listnodes', args: '', help: 'list the members of the group', run: nodes },
@@ -27,31 +27,31 @@ export const SHARDING_VERBS: readonly Verb[] = [
   ),
 ];
 
-function refused(name: string, args: string, help: string, why: string): Verb {
+function refused(name: string, args: string, help: string, why: string): Subcommand {
   const run = () => Promise.reject(new Refusal(`${name}: ${why}`));
   return { name, args, help, run, isHidden: true };
 }
 
-function migrations(name: string, help: string): Verb {
-  const run = async (session: Session): Promise<Answer> => {
-    const data = await askOfGroups(session, 'MOVES');
+function migrations(name: string, help: string): Subcommand {
+  const run = async (session: CliSession): Promise<Answer> => {
+    const data = await askAboutShards(session, 'MOVES');
     const lines = data.map((move) => Object.values(move).join(' '));
     return { lines: data.length === 0 ? ['none'] : lines, data };
   };
   return { name, args: '', help, run, isHidden: true };
 }
 
-async function peers(session: Session): Promise<Record<string, string>[]> {
+async function peers(session: CliSession): Promise<Record<string, string>[]> {
   return ((await session.ask(['RAFT.LISTPEERS'])) as string[]).map(peerFields);
 }
 
-async function nodes(session: Session): Promise<Answer> {
+async function nodes(session: CliSession): Promise<Answer> {
   const found = (await peers(session)).map(({ id = '', resp = '' }) => ({ id, address: resp }));
   return { lines: found.map(({ id, address }) => `${id} ${address}`.trim()), data: found };
 }
 
-async function nodesFor(session: Session, [key = '']: readonly string[]): Promise<Answer> {
-  const groups = new Groups(session);
+async function nodesFor(session: CliSession, [key = '']: readonly string[]): Promise<Answer> {
+  const groups = new ShardClients(session);
   try {
     const all = await groups.list();
     const slot = keySlot(Buffer.from(key).latin1Slice());
@@ -63,7 +63,7 @@ async function nodesFor(session: Session, [key = '']: readonly string[]): Promis
   }
 }
 
-async function stats(session: Session): Promise<Answer> {
+async function stats(session: CliSession): Promise<Answer> {
   const all = await peers(session);
   const info = String(await session.ask(['INFO', 'keyspace']));
   const counts = [...info.matchAll(/^db\d+:keys=(\d+)/gm)].map(([, count]) => Number(count));
@@ -71,9 +71,9 @@ async function stats(session: Session): Promise<Answer> {
     total_nodes: all.length,
     online_nodes: all.filter(({ connected }) => connected === 'yes').length,
     total_keys: counts.reduce((sum, count) => sum + count, 0),
-    sharding_enabled: (await askOfGroups(session, 'LIST')).length > 0,
+    sharding_enabled: (await askAboutShards(session, 'LIST')).length > 0,
     replication_factor: all.length,
-    active_migrations: (await askOfGroups(session, 'MOVES')).length,
+    active_migrations: (await askAboutShards(session, 'MOVES')).length,
   };
   return { lines: Object.entries(data).map(([name, value]) => `${name}: ${value}`), data };
 }

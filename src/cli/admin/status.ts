@@ -2,21 +2,21 @@
 
 import { allFindings } from './all-findings.js';
 import {
-  type ClusterView,
   ClusterWatch,
   infoOf,
   keysIn,
   type MemberView,
   numberIn,
+  type StoreView,
 } from './cluster-view.js';
 import { canSpare, isUp } from './failures.js';
 import { NAMESPACE, prefixOf } from './mail-nodes.js';
-import type { Session } from './session.js';
-import { atEachGroup } from './shards/each-shard.js';
-import type { Answer, Verb } from './subcommand.js';
+import type { CliSession } from './session.js';
+import { atEachShard } from './shards/each-shard.js';
+import type { Answer, Subcommand } from './subcommand.js';
 import { bytesText, countText, table } from './table.js';
 
-export const STATUS_VERB: Verb = {
+export const STATUS_VERB: Subcommand = {
   name: 'status',
   args: '',
   options: [NAMESPACE],
@@ -29,14 +29,14 @@ const HEADING = [
 ] as const;
 
 function status(
-  session: Session,
+  session: CliSession,
   _args: readonly string[],
   given: Readonly<Record<string, unknown>>,
 ): Promise<Answer> {
-  return atEachGroup(session, (there, isFirst) => show(there, isFirst ? prefixOf(given) : null));
+  return atEachShard(session, (there, isFirst) => show(there, isFirst ? prefixOf(given) : null));
 }
 
-async function show(session: Session, namespace: string | null): Promise<Answer> {
+async function show(session: CliSession, namespace: string | null): Promise<Answer> {
   const watch = new ClusterWatch(session);
   try {
     const view = await watch.look();
@@ -55,12 +55,12 @@ async function show(session: Session, namespace: string | null): Promise<Answer>
 }
 
 /** What the asked node knows of the cluster, `raft_term` and so on; nothing if it is gone meanwhile. */
-async function ownStatus(session: Session): Promise<Record<string, string>> {
+async function ownStatus(session: CliSession): Promise<Record<string, string>> {
   return Object.fromEntries(infoOf(await session.ask(['RAFT.STATUS']).catch(() => '')));
 }
 
 /** One line about the whole cluster. */
-export function summary({ members, leader, term }: ClusterView): string {
+export function summary({ members, leader, term }: StoreView): string {
   const voters = members.filter(({ role }) => role !== 'learner');
   const up = voters.filter(isUp).length;
   const spare = canSpare(members);

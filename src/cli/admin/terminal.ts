@@ -18,14 +18,18 @@ export interface Terminal {
 }
 
 /** Standard output or standard error. */
-export interface Output {
+export interface OutputStream {
   readonly isTTY?: boolean;
   write(text: string | Buffer): unknown;
 }
 
 const CLEAR = '\x1b[H\x1b[J';
 
-export function terminalOn(stdout: Output, stderr: Output, env: Terminal['env']): Terminal {
+export function terminalOn(
+  stdout: OutputStream,
+  stderr: OutputStream,
+  env: Terminal['env'],
+): Terminal {
   const isScreen = stdout.isTTY === true;
   const decoder = new StringDecoder('utf8');
   /** The end of the bytes before, if it may belong to the end of a line. */
@@ -48,6 +52,6 @@ export function terminalOn(stdout: Output, stderr: Output, env: Terminal['env'])
   };
 }
 
-function print(to: Output, line: string): void {
+function print(to: OutputStream, line: string): void {
   to.write(`${to.isTTY === true ? visible(line) : line}\n`);
 }

@@ -3,19 +3,19 @@
 import { systemClock } from '../../platform/clock.js';
 import { pause } from '../../platform/deadline.js';
 import {
-  type ClusterView,
   ClusterWatch,
   type Info,
   type MemberView,
   numberIn,
+  type StoreView,
 } from './cluster-view.js';
-import type { Session } from './session.js';
+import type { CliSession } from './session.js';
 import { stateOf, summary } from './status.js';
-import type { Verb } from './subcommand.js';
+import type { Subcommand } from './subcommand.js';
 import { bytesText, countText, table } from './table.js';
 import { wholeNumber } from './values.js';
 
-export const TOP_VERB: Verb = {
+export const TOP_VERB: Subcommand = {
   name: 'top',
   args: '',
   help: 'show the load of all members, and their commands, until Ctrl-C',
@@ -29,7 +29,7 @@ export const TOP_VERB: Verb = {
 const COMMANDS_SHOWN = 10;
 
 async function top(
-  session: Session,
+  session: CliSession,
   _args: readonly string[],
   { count = Number.POSITIVE_INFINITY, every = 1 }: { count?: number; every?: number },
 ): Promise<undefined> {
@@ -73,7 +73,7 @@ interface CommandLoad {
   readonly cpu: number;
 }
 
-function screen(before: ClusterView, now: ClusterView): { lines: string[]; data: unknown } {
+function screen(before: StoreView, now: StoreView): { lines: string[]; data: unknown } {
   const seconds = (now.at - before.at) / 1_000;
   const pairs = now.members.map((member) => {
     const old = before.members.find(({ id }) => id === member.id) ?? member;

@@ -8,7 +8,7 @@ import type { Feed } from './feed.js';
 import { keyCounts } from './info.js';
 import { quoteKey } from './large-values.js';
 import type { Primaries } from './primaries.js';
-import type { Target } from './target.js';
+import type { ImportTarget } from './target.js';
 import { PAUSE_MS, WriteFence } from './write-fence.js';
 
 /** The part of the pause that is spent on comparing values. */
@@ -19,19 +19,19 @@ const DIVERGED = 'diverged';
 export interface Cutover {
   readonly primaries: Primaries;
   readonly feeds: readonly Feed[];
-  readonly target: Target;
+  readonly target: ImportTarget;
   /** Applies everything that the primaries have executed so far. */
   readonly catchUp: () => Promise<void>;
 }
 
-export interface ImportReport {
+export interface CutoverReport {
   readonly keys: number;
   /** How long neither side could be written to. */
   readonly pauseMs: number;
   readonly notes: readonly string[];
 }
 
-export async function cutOver(cutover: Cutover): Promise<ImportReport> {
+export async function cutOver(cutover: Cutover): Promise<CutoverReport> {
   const { primaries, target, catchUp } = cutover;
   const fences = await Promise.all(primaries.sources.map((source) => WriteFence.of(source)));
   const hints = fences.map(({ undoHint }) => undoHint);

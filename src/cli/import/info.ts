@@ -1,14 +1,14 @@
 // Parses INFO and CONFIG GET replies of the source and the target.
 
-export type Info = Readonly<Record<string, string>>;
+export type SourceInfo = Readonly<Record<string, string>>;
 
-export function parseInfo(reply: unknown): Info {
+export function parseInfo(reply: unknown): SourceInfo {
   const fields = String(reply).matchAll(/^([^#:\r\n]+):(.*)$/gm);
   return Object.fromEntries(Array.from(fields, ([, name, value]) => [name!, value!]));
 }
 
 /** The number of keys in each non-empty database, summed over the given servers. */
-export function keyCounts(infos: readonly Info[]): ReadonlyMap<number, number> {
+export function keyCounts(infos: readonly SourceInfo[]): ReadonlyMap<number, number> {
   const counts = new Map<number, number>();
   for (const [name, text] of infos.flatMap((info) => Object.entries(info))) {
     const keys = /^db\d+$/.test(name) ? Number(/keys=(\d+)/.exec(text)?.[1]) : 0;
@@ -30,6 +30,6 @@ export function isErrorReply(error: unknown): error is Error {
 }
 
 /** The server's clock in Unix ms, or the local clock if INFO does not report it. */
-export function serverTime({ server_time_usec }: Info): number {
+export function serverTime({ server_time_usec }: SourceInfo): number {
   return server_time_usec === undefined ? Date.now() : Math.ceil(Number(server_time_usec) / 1000);
 }

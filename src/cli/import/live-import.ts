@@ -8,13 +8,13 @@ import { join } from 'node:path';
 import { OperationalError } from '../../base/errors.js';
 import type { ImportStatus } from '../../store/commands/spec.js';
 import { Refusal } from '../admin/errors.js';
-import { cutOver, type ImportReport } from './cutover.js';
+import { type CutoverReport, cutOver } from './cutover.js';
 import { Feed } from './feed.js';
 import type { Primaries } from './primaries.js';
 import { checkRdb, type RdbSummary, sendRdb } from './rdb-keys.js';
 import { SCAN_HINT, type Source } from './source.js';
 import { notWritten } from './spool.js';
-import type { Target } from './target.js';
+import type { ImportTarget } from './target.js';
 import { WriteFence } from './write-fence.js';
 
 const LAG_CHECK_MS = 250;
@@ -30,7 +30,7 @@ export interface ImportJob {
   /** Identifies the source across attempts: its address, or its name at the Sentinels. */
   readonly name: string;
   readonly primaries: Primaries;
-  readonly target: Target;
+  readonly target: ImportTarget;
   /** An interrupted import from the same source. */
   readonly previous: ImportStatus | null;
   readonly progress: (line: string) => void;
@@ -48,7 +48,7 @@ export class LiveImport {
   }
 
   /** `mayCutOver` is polled until it returns true. */
-  async run(mayCutOver: () => boolean): Promise<ImportReport> {
+  async run(mayCutOver: () => boolean): Promise<CutoverReport> {
     const { primaries, target } = this.#job;
     const { sources } = primaries;
     for (const source of sources) await preflight(source);

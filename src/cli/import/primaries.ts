@@ -1,7 +1,7 @@
 // Finds the servers to import from: one standalone primary, or every primary of a Redis Cluster.
 
 import { Refusal } from '../admin/errors.js';
-import type { Access, NodeAddress } from '../admin/node-client.js';
+import type { NodeAddress, NodeCredentials } from '../admin/node-client.js';
 import { keyCounts } from './info.js';
 import { Source } from './source.js';
 
@@ -21,7 +21,7 @@ export class Primaries {
     this.#layout = layout;
   }
 
-  static async discover(at: NodeAddress, access: Access): Promise<Primaries> {
+  static async discover(at: NodeAddress, access: NodeCredentials): Promise<Primaries> {
     const seed = new Source(at, access);
     try {
       const info = await seed.info();

@@ -7,7 +7,7 @@ import { Keyspace } from '../../store/keyspace/keyspace.js';
 import { valueBytes } from '../../store/keyspace/value.js';
 import { type LoadReport, loadRdb } from '../../store/storage/rdb/reader.js';
 import { PIECE_BYTES, valueCommands } from './large-values.js';
-import type { KeyCommand, Target } from './target.js';
+import type { ImportTarget, KeyCommand } from './target.js';
 
 /** Bytes of keys and values that are loaded before they are passed on. */
 const HELD_BYTES = 256 * 1024;
@@ -60,7 +60,7 @@ function* commandsOf(keyspace: Keyspace, bytesMin: number): Generator<KeyCommand
 }
 
 /** A dry run: rejects if the file has an unsupported value, or an element that is too large. */
-export async function checkRdb(path: string, target: Target): Promise<RdbSummary> {
+export async function checkRdb(path: string, target: ImportTarget): Promise<RdbSummary> {
   let bytes = 0;
   const { keys, libraries } = await readInParts(path, (keyspace) => {
     bytes += keyspace.bytes;
@@ -71,7 +71,7 @@ export async function checkRdb(path: string, target: Target): Promise<RdbSummary
 
 export async function sendRdb(
   path: string,
-  target: Target,
+  target: ImportTarget,
   onSent: (keys: number) => void,
 ): Promise<void> {
   await readInParts(path, async (keyspace) => {

@@ -8,7 +8,7 @@ import { reasonOf } from '../../base/errors.js';
 import { formatEndpoint } from '../../config/endpoint.js';
 import { encodeCommand } from '../../store/resp/request.js';
 import { Refusal } from '../admin/errors.js';
-import type { Access, NodeAddress } from '../admin/node-client.js';
+import type { NodeAddress, NodeCredentials } from '../admin/node-client.js';
 import { SCAN_HINT } from './source.js';
 import { notWritten } from './spool.js';
 
@@ -30,7 +30,7 @@ export interface SyncStart extends ReplicationPosition {
 
 export class ReplicaLink {
   readonly #address: string;
-  readonly #access: Access;
+  readonly #access: NodeCredentials;
   readonly #timeoutMs: number;
   readonly #socket: Socket;
   readonly #chunks: AsyncIterator<Buffer>;
@@ -40,7 +40,7 @@ export class ReplicaLink {
   #keepalive: Buffer = Buffer.from('\n');
 
   /** `timeoutMs`: how long the primary may be silent. */
-  constructor(at: NodeAddress, access: Access, timeoutMs: number) {
+  constructor(at: NodeAddress, access: NodeCredentials, timeoutMs: number) {
     const { tls } = access;
     this.#address = formatEndpoint(at);
     this.#access = access;

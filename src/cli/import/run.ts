@@ -1,28 +1,31 @@
 // One run of `helios-cli import`: the checks that both methods share, the data, and the users.
 
-import type { Access, NodeAddress } from '../admin/node-client.js';
-import type { Session } from '../admin/session.js';
-import type { ImportReport } from './cutover.js';
+import type { NodeAddress, NodeCredentials } from '../admin/node-client.js';
+import type { CliSession } from '../admin/session.js';
+import type { CutoverReport } from './cutover.js';
 import { type ImportJob, LiveImport } from './live-import.js';
 import { Primaries } from './primaries.js';
 import { importByScan } from './scan-import.js';
-import { Target } from './target.js';
+import { ImportTarget } from './target.js';
 import { UserTransfer } from './users.js';
 
 export interface ImportRequest {
   readonly from: NodeAddress;
   /** Identifies the source across attempts: a primary behind Sentinels changes its address. */
   readonly name: string;
-  readonly access: Access;
+  readonly access: NodeCredentials;
   readonly usesScan: boolean;
   readonly copiesUsers: boolean;
   /** Polled during a live import. */
   readonly mayCutOver: () => boolean;
 }
 
-export async function runImport(session: Session, request: ImportRequest): Promise<ImportReport> {
+export async function runImport(
+  session: CliSession,
+  request: ImportRequest,
+): Promise<CutoverReport> {
   const { from, name, access, usesScan, copiesUsers, mayCutOver } = request;
-  const target = new Target(session);
+  const target = new ImportTarget(session);
   const primaries = await Primaries.discover(from, access);
   try {
     await primaries.checkStable();

@@ -6,12 +6,12 @@ import { dataCommands } from '../../store/commands/registry.js';
 import { restoreLibraries } from '../../store/storage/rdb/dump.js';
 import { Refusal } from '../admin/errors.js';
 import type { NodeClient } from '../admin/node-client.js';
-import type { ImportReport } from './cutover.js';
+import type { CutoverReport } from './cutover.js';
 import { isErrorReply, keyCounts, parseInfo, serverTime } from './info.js';
 import { decodeDump, quoteKey, valueCommands } from './large-values.js';
 import type { ImportJob } from './live-import.js';
 import type { Source } from './source.js';
-import type { KeyCommand, Target } from './target.js';
+import type { ImportTarget, KeyCommand } from './target.js';
 
 /** Keys per SCAN call. Their values are in memory at the same time. */
 const SCAN_COUNT = 100;
@@ -26,7 +26,7 @@ interface DumpedKey {
   readonly expireAt: number | null;
 }
 
-export async function importByScan(job: ImportJob): Promise<ImportReport> {
+export async function importByScan(job: ImportJob): Promise<CutoverReport> {
   const { name, primaries, target, previous, progress, onBegun } = job;
   const { sources } = primaries;
   const begun = Date.now();
@@ -85,7 +85,7 @@ async function writeCalls(sources: readonly Source[]): Promise<CallCounts | null
   return calls;
 }
 
-function refuseIfWritten(before: CallCounts, after: CallCounts, target: Target): void {
+function refuseIfWritten(before: CallCounts, after: CallCounts, target: ImportTarget): void {
   const names = [...after.keys()].filter((name) => after.get(name) !== (before.get(name) ?? 0));
   if (names.length === 0) return;
   throw new Refusal(
@@ -95,7 +95,7 @@ function refuseIfWritten(before: CallCounts, after: CallCounts, target: Target):
 }
 
 /** Returns why the functions could not be read, or null. */
-async function copyFunctions(source: Source, target: Target): Promise<string | null> {
+async function copyFunctions(source: Source, target: ImportTarget): Promise<string | null> {
   if (Number.parseInt((await source.info()).redis_version ?? '', 10) < 7) return null;
   const libraries = await source
     .withClient((client) => client.askBytes(['FUNCTION', 'DUMP']))
@@ -113,7 +113,7 @@ async function copyFunctions(source: Source, target: Target): Promise<string | n
 
 async function copyKeys(
   source: Source,
-  target: Target,
+  target: ImportTarget,
   onCopied: (keys: number) => void,
 ): Promise<void> {
   const clockOffset = serverTime(await target.info()) - Date.now();

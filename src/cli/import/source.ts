@@ -3,8 +3,13 @@
 import { setTimeout as pause } from 'node:timers/promises';
 import { formatEndpoint } from '../../config/endpoint.js';
 import { Refusal, Unreachable } from '../admin/errors.js';
-import { type Access, type NodeAddress, NodeClient, type Words } from '../admin/node-client.js';
-import { configNumber, type Info, isErrorReply, parseInfo } from './info.js';
+import {
+  type NodeAddress,
+  NodeClient,
+  type NodeCredentials,
+  type Words,
+} from '../admin/node-client.js';
+import { configNumber, isErrorReply, parseInfo, type SourceInfo } from './info.js';
 
 const CONNECT_MS = 5_000;
 /** How long the source may be busy with a script. */
@@ -15,13 +20,13 @@ export const SCAN_HINT = 'To import without replication, stop all writers and us
 
 export class Source {
   readonly at: NodeAddress;
-  readonly access: Access;
+  readonly access: NodeCredentials;
   readonly address: string;
   #client: NodeClient | null = null;
   #runId: string | undefined;
   #isClosed = false;
 
-  constructor(at: NodeAddress, access: Access) {
+  constructor(at: NodeAddress, access: NodeCredentials) {
     this.at = at;
     this.access = access;
     this.address = formatEndpoint(at);
@@ -30,7 +35,7 @@ export class Source {
   /** The master that Sentinels know under a name. */
   static async masterOf(
     sentinels: readonly NodeAddress[],
-    access: Access,
+    access: NodeCredentials,
     name: string,
   ): Promise<NodeAddress> {
     const failures: string[] = [];
@@ -80,7 +85,7 @@ export class Source {
     });
   }
 
-  async info(): Promise<Info> {
+  async info(): Promise<SourceInfo> {
     return parseInfo(await this.ask(['INFO']));
   }
 
@@ -114,7 +119,11 @@ export class Source {
 }
 
 /** Retries without credentials: Sentinels often do not have the users of the primary. */
-async function masterAt(at: NodeAddress, access: Access, name: string): Promise<NodeAddress> {
+async function masterAt(
+  at: NodeAddress,
+  access: NodeCredentials,
+  name: string,
+): Promise<NodeAddress> {
   const client = new NodeClient(at, access, CONNECT_MS);
   try {
     await client.connect();

@@ -8,8 +8,8 @@ import type { ImportStatus } from '../../store/commands/spec.js';
 import { DATABASE_COUNT } from '../../store/keyspace/keyspace.js';
 import { Refusal, Unreachable } from '../admin/errors.js';
 import type { NodeClient, Words } from '../admin/node-client.js';
-import type { Session } from '../admin/session.js';
-import { configNumber, type Info, isErrorReply, keyCounts, parseInfo } from './info.js';
+import type { CliSession } from '../admin/session.js';
+import { configNumber, isErrorReply, keyCounts, parseInfo, type SourceInfo } from './info.js';
 import { quoteKey, requestBytes, splitCommand } from './large-values.js';
 
 export type KeyCommand = readonly [db: number, args: readonly string[]];
@@ -27,19 +27,19 @@ const NO_MEMORY =
   'the target is out of memory. Raise maxmemory or add memory and repeat the command, or delete ' +
   'the partial copy with --cancel';
 
-export class Target {
+export class ImportTarget {
   /** Negative between the batches of one `apply`: an import cannot resume from there. */
   offset = 0;
   /** The databases that the import owns. */
   databases: readonly number[] = [];
-  readonly #session: Session;
+  readonly #session: CliSession;
   #id = randomUUID() as string;
   #partialBatches = 0;
   /** The defaults, for a user who may not run CONFIG GET. */
   #argumentMax = 32 * MB;
   #requestMax = 40 * MB;
 
-  constructor(session: Session) {
+  constructor(session: CliSession) {
     this.#session = session;
   }
 
@@ -52,7 +52,7 @@ export class Target {
     return JSON.parse(String(await this.ask(['IMPORT', 'STATUS']))) as ImportStatus | null;
   }
 
-  async info(): Promise<Info> {
+  async info(): Promise<SourceInfo> {
     return parseInfo(await this.ask(['INFO']));
   }
 

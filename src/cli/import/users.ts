@@ -3,7 +3,7 @@
 
 import { reasonOf } from '../../base/errors.js';
 import type { Source } from './source.js';
-import type { Target } from './target.js';
+import type { ImportTarget } from './target.js';
 
 type Rules = readonly string[];
 type UserList = Map<string, Rules>;
@@ -14,17 +14,17 @@ const OPEN_DEFAULT: Rules = ['on', 'nopass', '~*', '&*', '+@all'];
 const IMPLIED = /^(?:(?:skip-)?sanitize-payload|resetchannels|alldbs)$/;
 
 export class UserTransfer {
-  readonly #target: Target;
+  readonly #target: ImportTarget;
   /** Users that the target lacks. The default user counts as lacking while it is unrestricted. */
   readonly #missing: UserList = new Map();
   readonly #problems: string[] = [];
 
-  private constructor(target: Target) {
+  private constructor(target: ImportTarget) {
     this.#target = target;
   }
 
   /** Never rejects: users that cannot be read become a warning. */
-  static async compare(sources: readonly Source[], target: Target): Promise<UserTransfer> {
+  static async compare(sources: readonly Source[], target: ImportTarget): Promise<UserTransfer> {
     const transfer = new UserTransfer(target);
     try {
       const existing = parseUsers(await target.ask(['ACL', 'LIST']));

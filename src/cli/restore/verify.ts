@@ -6,7 +6,7 @@ import { isoTime } from '../../platform/iso-time.js';
 import { systemPlatform } from '../../platform/platform.js';
 import type { Variables } from '../../store/backup/bucket.js';
 import { catalogueOf, noBackups, type StoredBackup } from '../../store/backup/catalogue.js';
-import { openPlace } from '../../store/backup/open-target.js';
+import { openTarget } from '../../store/backup/open-target.js';
 import { type LoadedBackup, loadBackup } from '../../store/replica/boot/restore.js';
 import { allCommands } from '../../store/server/commands/registry.js';
 import { loggerTo, type Warn, withAdvice } from './messages.js';
@@ -28,7 +28,7 @@ export async function verify(
   env: Variables,
   warn: Warn,
 ): Promise<readonly Verified[]> {
-  const place = await openPlace(from, systemPlatform.disk, env);
+  const place = await openTarget(from, systemPlatform.disk, env);
   const { backups, broken } = await catalogueOf(place);
   if (backups.length + broken.length === 0) throw await noBackups(place);
   const results: Verified[] = broken.map(({ folder, problem }) => {

@@ -13,9 +13,12 @@
 import { script } from '../jobs/lua.js';
 import * as lua from './lua/texts.js';
 
-export type KeyName = 'nodes' | 'leader' | 'config' | 'wanted' | 'clock' | 'tokens';
+export type CoordinationKey = 'nodes' | 'leader' | 'config' | 'wanted' | 'clock' | 'tokens';
 
-export function keyOf(prefix: string, name: KeyName | `${'lock' | 'value' | 'done'}:${string}`) {
+export function keyOf(
+  prefix: string,
+  name: CoordinationKey | `${'lock' | 'value' | 'done'}:${string}`,
+) {
   return `${prefix}{cluster}:${name}`;
 }
 export const beat = script('cluster_beat', lua.beat);

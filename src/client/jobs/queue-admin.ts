@@ -2,11 +2,11 @@
 
 import { integer, invalid, word } from './job.js';
 import type { QueueKeys } from './keys.js';
-import { type Place, QueueView } from './queue-view.js';
+import { type JobState, QueueView } from './queue-view.js';
 import { loadStates } from './records.js';
 import { eachJob } from './repair.js';
 import { configure, hold, remove, retry } from './scripts.js';
-import type { Steps } from './steps.js';
+import type { QueueSteps } from './steps.js';
 import type { JobStore } from './store.js';
 
 export interface Limits {
@@ -27,9 +27,9 @@ const STEP_JOBS = 500;
 const PAGE_JOBS = 4 * STEP_JOBS;
 
 export class QueueAdmin<Payload = unknown> extends QueueView<Payload> {
-  readonly #steps: Steps;
+  readonly #steps: QueueSteps;
 
-  constructor(store: JobStore, keys: QueueKeys, steps: Steps) {
+  constructor(store: JobStore, keys: QueueKeys, steps: QueueSteps) {
     super(store, keys);
     this.#steps = steps;
   }
@@ -49,7 +49,7 @@ export class QueueAdmin<Payload = unknown> extends QueueView<Payload> {
    * has left the place. Resolves with their number.
    */
   async eachIn(
-    place: Place,
+    place: JobState,
     change: (ids: readonly string[]) => Promise<readonly boolean[]>,
   ): Promise<number> {
     const { [place]: total } = await this.stats();

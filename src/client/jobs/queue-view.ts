@@ -5,7 +5,7 @@ import { integer, type Job, type StoredData, word } from './job.js';
 import type { KeyName, QueueKeys } from './keys.js';
 import { HELD_UNTIL, RECENT_MINUTES } from './lua.js';
 import { type WorkerInfo, workersOf } from './presence.js';
-import { type JobState, loadData, loadStates, PAYLOAD_AT } from './records.js';
+import { type JobRecord, loadData, loadStates, PAYLOAD_AT } from './records.js';
 import { type JobStore, storeTime } from './store.js';
 
 type Commands = Pick<JobStore, 'command'>;
@@ -44,10 +44,10 @@ export const NO_STATS: QueueStats = {
 
 const REFUSED = Array.from({ length: RECENT_MINUTES }, (_, minute) => `refused:${minute}`);
 
-export type Place = 'ready' | 'delayed' | 'held' | 'leased' | 'dead';
+export type JobState = 'ready' | 'delayed' | 'held' | 'leased' | 'dead';
 
 export interface JobInfo<Payload = unknown> extends Omit<Job<Payload>, 'token'> {
-  readonly place: Place;
+  readonly place: JobState;
   /** When it is due, its lease ends, or it died, in ms; null for a ready or held job. */
   readonly at: number | null;
 }
@@ -146,13 +146,13 @@ export class QueueView<Payload = unknown> {
   }
 
   /** Jobs in one place: dead ones by their death, delayed ones by their time, ready ones by group. */
-  async list(place: Place, range: Range = {}): Promise<JobInfo<Payload>[]> {
+  async list(place: JobState, range: Range = {}): Promise<JobInfo<Payload>[]> {
     const jobs = await this.#describe(await this.ids(place, range));
     return jobs.filter((job) => job.place === place);
   }
 
   /** The same without reading large payloads. */
-  async briefs(place: Place, range: Range = {}): Promise<JobBrief[]> {
+  async briefs(place: JobState, range: Range = {}): Promise<JobBrief[]> {
     const found = (await this.#find(await this.ids(place, range))).filter(
       ([job]) => job.place === place,
     );
@@ -199,7 +199,7 @@ export class QueueView<Payload = unknown> {
   }
 
   /** Those in one place, as for list(). */
-  async ids(place: Place, range: Range): Promise<string[]> {
+  async ids(place: JobState, range: Range): Promise<string[]> {
     const { newestFirst = false } = range;
     const offset = integer('offset', range.offset ?? 0, 0, 2 ** 40);
     const limit = integer('limit', range.limit ?? 100, 1, 1_000);
@@ -290,7 +290,7 @@ export class QueueView<Payload = unknown> {
     return (await this.#find(ids)).map(([outline]) => outline);
   }
 
-  async #find(ids: readonly string[]): Promise<(readonly [JobOutline, JobState])[]> {
+  async #find(ids: readonly string[]): Promise<(readonly [JobOutline, JobRecord])[]> {
     if (ids.length === 0) return [];
     const scores = (name: KeyName, members = ids): Promise<(string | null)[]> =>
       this.store.command('zmscore', this.keys.named(name), ...members) as Promise<
@@ -305,7 +305,7 @@ export class QueueView<Payload = unknown> {
       'leased',
       ids.map((id, i) => (Number(tokens?.[i] ?? -1) < 0 ? id : ` ${tokens![i]}`)),
     );
-    return ids.flatMap((id, i): (readonly [JobOutline, JobState])[] => {
+    return ids.flatMap((id, i): (readonly [JobOutline, JobRecord])[] => {
       const state = states[i] ?? null;
       if (state === null) return [];
       const due = Number(delayed?.[i] ?? 0);

@@ -45,12 +45,12 @@ import { JobParts } from './parts.js';
 import { Presence } from './presence.js';
 import { QueueAdmin } from './queue-admin.js';
 import { queueName } from './queue-names.js';
-import { type JobState, loadData, loadStates, readStates } from './records.js';
+import { type JobRecord, loadData, loadStates, readStates } from './records.js';
 import { JobResults, type ResultOptions, resultOf, textOf } from './results.js';
 import { drop, enqueue, enqueueEvenIfFull, extend, nack, progress } from './scripts.js';
 import { SharedLeases } from './shared-leases.js';
 import { JobSlots } from './slots.js';
-import { Batch, type StepOptions, Steps } from './steps.js';
+import { Batch, QueueSteps, type StepOptions } from './steps.js';
 import { answering, type JobStore } from './store.js';
 import { WakeUps } from './wake-ups.js';
 
@@ -125,7 +125,7 @@ function partMissing(id: string): OperationalError {
 }
 
 /** Names each field, since this is several times faster than spreading the objects. */
-function leasedJob(id: string, token: string, { job }: JobState, data: StoredData): Job {
+function leasedJob(id: string, token: string, { job }: JobRecord, data: StoredData): Job {
   const { group, priority, parts, isInline, tries, attempts, reason } = job;
   const { payload, payloadText, headers, enqueuedAt, keepsResult, children } = data;
   return {
@@ -188,7 +188,7 @@ export class JobQueue<Payload = unknown, Result = unknown> {
   readonly #options: Required<QueueOptions>;
   readonly #store: JobStore;
   readonly #keys: QueueKeys;
-  readonly #steps: Steps;
+  readonly #steps: QueueSteps;
   readonly #leases: SharedLeases;
   readonly #wakeUps: WakeUps;
   readonly #results: JobResults;
@@ -207,7 +207,7 @@ export class JobQueue<Payload = unknown, Result = unknown> {
     const { prefix, clock, timeoutMs } = this.#options;
     this.#store = answering(store, timeoutMs, clock);
     this.#keys = new QueueKeys(prefix, name);
-    this.#steps = new Steps(this.#store, this.#keys, clock, this.#options);
+    this.#steps = new QueueSteps(this.#store, this.#keys, clock, this.#options);
     this.#leases = new SharedLeases(this.#steps, clock, (...found) => this.#load(...found));
     this.#wakeUps = new WakeUps(store, this.#keys.named('wake'), clock);
     this.#added = new Batch(
@@ -506,7 +506,7 @@ export class JobQueue<Payload = unknown, Result = unknown> {
     ids: readonly string[],
     texts: readonly (string | null)[] | null,
   ): Promise<Job[]> {
-    let states: readonly (JobState | null)[];
+    let states: readonly (JobRecord | null)[];
     let data: readonly (StoredData | null)[];
     try {
       states = texts ? readStates(texts) : await loadStates(this.#store, this.#keys, ids);

@@ -6,7 +6,7 @@ import type { JobStore } from './store.js';
 
 type Commands = Pick<JobStore, 'command'>;
 
-export interface JobState {
+export interface JobRecord {
   readonly isDead: boolean;
   /** Bytes of the data. */
   readonly size: number;
@@ -21,7 +21,7 @@ const BYTES_MAX = 1024 * 1024;
 const STATE = /^([wld])(\d+) (\S*) (\d)\d{14} (\d+) (\d+) (\d+) (\d+) ([^\n]*)(?:\n(.*))?$/s;
 
 /** Reads the text that lua/state.lua describes. Null if it is none. */
-export function readState(text: string): JobState | null {
+export function readState(text: string): JobRecord | null {
   const found = STATE.exec(text);
   if (found === null) return null;
   const [, place, token = '', group = '', digit, tries, attempts, size, parts, ...texts] = found;
@@ -84,12 +84,12 @@ export async function loadStates(
   store: Commands,
   keys: QueueKeys,
   ids: readonly string[],
-): Promise<(JobState | null)[]> {
+): Promise<(JobRecord | null)[]> {
   if (ids.length === 0) return [];
   return readStates((await store.command('hmget', keys.named('state'), ...ids)) as string[]);
 }
 
-export function readStates(texts: readonly (string | null)[]): (JobState | null)[] {
+export function readStates(texts: readonly (string | null)[]): (JobRecord | null)[] {
   return texts.map((text) => readState(text ?? ''));
 }
 
@@ -98,7 +98,7 @@ export async function loadData(
   store: Commands,
   keys: QueueKeys,
   ids: readonly string[],
-  states: readonly (JobState | null)[],
+  states: readonly (JobRecord | null)[],
 ): Promise<(StoredData | null)[]> {
   const texts = states.map((state) => state?.data ?? null);
   const large = [...states.keys()].filter((at) => states[at]?.data === null);

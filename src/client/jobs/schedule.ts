@@ -17,7 +17,7 @@ import type { Clock, Timer } from '../../platform/clock.js';
 import { invalid, type NewJob, type PreparedJob, prepareAll, word } from './job.js';
 import { JsonText } from './json-text.js';
 import type { JobQueue } from './queue.js';
-import type { KeptJob, ListedSlot, Plan, Slot } from './slots.js';
+import type { KeptJob, ListedSlot, SchedulePlan, ScheduleSlot } from './slots.js';
 
 export interface ScheduleOptions {
   /** `minute hour day month weekday`, with seconds before them if there are six fields. */
@@ -65,7 +65,7 @@ export class JobSchedule<Payload = unknown, Result = unknown> {
   readonly #queue: JobQueue<Payload, Result>;
   readonly #job: (at: number) => RepeatedJob<Payload>;
   readonly #times: Times;
-  readonly #plan: Plan;
+  readonly #plan: SchedulePlan;
   readonly #missed: ScheduleOptions['missed'];
   readonly #onError: (error: unknown) => void;
   readonly #clock: Clock;
@@ -83,7 +83,7 @@ export class JobSchedule<Payload = unknown, Result = unknown> {
     name: string,
     options: Partial<ScheduleOptions>,
     job: RepeatedJob<Payload> | ((at: number) => RepeatedJob<Payload>),
-    kept?: Plan,
+    kept?: SchedulePlan,
   ) {
     this.name = word('name', name);
     this.#queue = queue;
@@ -141,7 +141,7 @@ export class JobSchedule<Payload = unknown, Result = unknown> {
     return 0;
   }
 
-  #next({ now, last }: Pick<Slot, 'now' | 'last'>): number | null {
+  #next({ now, last }: Pick<ScheduleSlot, 'now' | 'last'>): number | null {
     const next = this.#times.next(last!);
     const missedUntil = now - LATE_MS;
     if (next === null || next > missedUntil || this.#missed === 'all') return next;
@@ -167,11 +167,11 @@ export function nextOf({ plan, last }: ListedSlot, now: number): number | null {
 
 /** When a schedule has jobs. */
 export type PlanTimes = {
-  readonly [K in 'cron' | 'timeZone' | 'everyMs' | 'missed']?: Plan[K] | undefined;
+  readonly [K in 'cron' | 'timeZone' | 'everyMs' | 'missed']?: SchedulePlan[K] | undefined;
 };
 
 /** A schedule that the nodes run. Throws E_JOB for one that cannot be. */
-export function keptPlan(name: string, times: PlanTimes, job: KeptJob): Plan {
+export function keptPlan(name: string, times: PlanTimes, job: KeptJob): SchedulePlan {
   const plan = checkOptions('E_JOB', times as Partial<ScheduleOptions>, KINDS);
   timesOf(plan);
   prepareAll({ ...repeatedJob(job), id: idAt(word('name', name), 0) }, 0, 1);
@@ -186,7 +186,7 @@ export function repeatedJob({ payloadText, ...job }: KeptJob): RepeatedJob {
   return { ...job, payload: new JsonText(payloadText) };
 }
 
-function timesOf({ cron, timeZone = 'UTC', everyMs }: Plan): Times {
+function timesOf({ cron, timeZone = 'UTC', everyMs }: SchedulePlan): Times {
   if ((cron === undefined) === (everyMs === undefined)) {
     throw invalid('a schedule has either cron or everyMs');
   }

@@ -3,7 +3,7 @@
 
 import type { Clock } from '../../platform/clock.js';
 import type { Job } from './job.js';
-import { Batch, type Steps } from './steps.js';
+import { Batch, type QueueSteps } from './steps.js';
 
 interface Asked {
   readonly max: number;
@@ -20,11 +20,11 @@ type Load = (
 const JOBS_MAX = 1_000;
 
 export class SharedLeases {
-  readonly #steps: Steps;
+  readonly #steps: QueueSteps;
   readonly #load: Load;
   readonly #calls: Batch<Asked, Job[] | number>;
 
-  constructor(steps: Steps, clock: Clock, load: Load) {
+  constructor(steps: QueueSteps, clock: Clock, load: Load) {
     this.#steps = steps;
     this.#load = load;
     this.#calls = new Batch(clock, (asked) => this.#share(asked));

@@ -6,12 +6,12 @@ import type { PreparedJob } from './job.js';
 import type { QueueKeys } from './keys.js';
 import * as lua from './lua/texts.js';
 import { NEW_WORK, queueScript } from './lua.js';
-import type { Steps } from './steps.js';
+import type { QueueSteps } from './steps.js';
 import type { JobStore } from './store.js';
 
 const take = queueScript('jobs_slot', lua.takeSlot, NEW_WORK);
 
-export interface Slot {
+export interface ScheduleSlot {
   /** By the clock of the store, ms. */
   readonly now: number;
   /** The last time that has a job, or the first time that somebody asked; null before that. */
@@ -30,7 +30,7 @@ export interface KeptJob {
   readonly keepResult: boolean;
 }
 
-export interface Plan {
+export interface SchedulePlan {
   readonly cron?: string;
   readonly timeZone?: string;
   readonly everyMs?: number;
@@ -41,7 +41,7 @@ export interface Plan {
 
 export interface ListedSlot {
   readonly name: string;
-  readonly plan: Plan;
+  readonly plan: SchedulePlan;
   readonly last: number | null;
 }
 
@@ -79,10 +79,10 @@ export function plansIn(settings: unknown): ListedSlot[] {
     .sort((a, b) => (a.name < b.name ? -1 : 1));
 }
 
-export function planOf(text: string): Plan | null {
+export function planOf(text: string): SchedulePlan | null {
   try {
     const plan: unknown = JSON.parse(text);
-    return typeof plan === 'object' ? (plan as Plan | null) : null;
+    return typeof plan === 'object' ? (plan as SchedulePlan | null) : null;
   } catch {
     return null;
   }
@@ -90,7 +90,7 @@ export function planOf(text: string): Plan | null {
 
 export class JobSlots {
   readonly #store: Pick<JobStore, 'command'>;
-  readonly #steps: Steps;
+  readonly #steps: QueueSteps;
   readonly #settings: string;
   readonly #keys: QueueKeys;
   readonly #list: () => Promise<unknown>;
@@ -102,7 +102,7 @@ export class JobSlots {
    */
   constructor(
     store: Pick<JobStore, 'command'>,
-    steps: Steps,
+    steps: QueueSteps,
     keys: QueueKeys,
     list: () => Promise<unknown>,
     enlist: () => Promise<unknown>,
@@ -116,7 +116,7 @@ export class JobSlots {
   }
 
   /** `plan`: what operators see of the schedule, or its whole plan if that is kept. */
-  async look(name: string, plan: Plan): Promise<Slot> {
+  async look(name: string, plan: SchedulePlan): Promise<ScheduleSlot> {
     const fields = [`slot:${name}`, PLAN + name];
     const [time, [last, known]] = await Promise.all([
       this.#store.command('time') as Promise<[string, string]>,
@@ -142,7 +142,7 @@ export class JobSlots {
   }
 
   /** From now on the nodes of Helios run this schedule, in place of the former one. */
-  async keep(name: string, plan: Plan): Promise<void> {
+  async keep(name: string, plan: SchedulePlan): Promise<void> {
     await this.#list();
     await this.#store.command('hset', this.#settings, PLAN + name, JSON.stringify(plan));
     await this.#enlist();

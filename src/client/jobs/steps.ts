@@ -41,7 +41,7 @@ interface Pending {
   readonly reject: (error: unknown) => void;
 }
 
-export class Steps {
+export class QueueSteps {
   readonly #store: JobStore;
   readonly #keys: QueueKeys;
   readonly #timeoutMs: number;

@@ -15,7 +15,7 @@ import { PasswordProofs } from './password-proofs.js';
 import { Throttle } from './throttle.js';
 import type { Token, Tokens } from './tokens.js';
 
-export interface Caller extends Login {
+export interface ApiCaller extends Login {
   /** What it showed; null for a password or nothing. */
   readonly token: Token | null;
   /** For a caller who has proven a password without showing it: what proves an answer. */
@@ -55,7 +55,7 @@ export class Authentication {
   }
 
   /** Rejects with an HttpFault if the client does not show who it is. */
-  async identify(request: HttpRequest): Promise<Caller> {
+  async identify(request: HttpRequest): Promise<ApiCaller> {
     this.refuseForeign(request);
     const header = request.header('authorization');
     const [scheme = '', value = ''] = (header ?? '').trim().split(/ +/, 2);
@@ -101,14 +101,14 @@ export class Authentication {
   }
 
   /** The user of a caller who was identified before; null if they would not be let in now. */
-  presentUser({ user: { name, number }, token, givenHash }: Caller): User | null {
+  presentUser({ user: { name, number }, token, givenHash }: ApiCaller): User | null {
     if (token !== null) return this.#tokens.userOf(token);
     const { access } = this.#server;
     const user = access.users.find(name);
     return user?.number === number && access.accepts(user, givenHash) ? user : null;
   }
 
-  async #byPassword(request: HttpRequest, value: string): Promise<Caller> {
+  async #byPassword(request: HttpRequest, value: string): Promise<ApiCaller> {
     const [name, ...password] = Buffer.from(value, 'base64').toString().split(':');
     const given = password.join(':');
     const user = await this.logIn(request, name || 'default', given);
@@ -116,7 +116,7 @@ export class Authentication {
     return { user, token: null, givenHash: isNeeded ? hashOf(latin1(given)) : '' };
   }
 
-  async #byProof(request: HttpRequest, value: string): Promise<Caller> {
+  async #byProof(request: HttpRequest, value: string): Promise<ApiCaller> {
     const [nonce = '', proof = ''] = value.split(':');
     if (!this.proofs.isNew({ nonce, proof })) throw unauthorized('the challenge is over');
     const { default: user } = this.#server.access.users;
@@ -126,7 +126,7 @@ export class Authentication {
     return { user, token: null, ...proven };
   }
 
-  async #byToken(request: HttpRequest, text: string): Promise<Caller> {
+  async #byToken(request: HttpRequest, text: string): Promise<ApiCaller> {
     const { remote } = request.connection;
     const found = await this.#upToDate(() => this.#callerOf(text));
     if (found !== null) return found;
@@ -136,14 +136,14 @@ export class Authentication {
     throw unauthorized('the token is not valid, or not any more; log in again');
   }
 
-  #callerOf(text: string): Caller | null {
+  #callerOf(text: string): ApiCaller | null {
     const found = this.#tokens.check(text);
     if (found === null) return null;
     const isNeeded = !this.#server.access.accepts(found.user, '');
     return { ...found, givenHash: isNeeded ? BY_TOKEN : '' };
   }
 
-  #byNothing(request: HttpRequest, hadCookie: boolean): Caller {
+  #byNothing(request: HttpRequest, hadCookie: boolean): ApiCaller {
     const { access, settings } = this.#server;
     if (!access.isOpen) {
       throw unauthorized(hadCookie ? 'the login has ended; log in again' : 'a login is needed');

@@ -3,7 +3,7 @@
 
 import { HttpFault } from '../../platform/http.js';
 import type { Server } from '../../store/server/server.js';
-import type { Authentication, Caller } from './authentication.js';
+import type { ApiCaller, Authentication } from './authentication.js';
 import { mayRun, nameOf } from './roles.js';
 
 /** Tokens expire without a change of the users. */
@@ -32,7 +32,7 @@ export class Rights {
    * Returns the caller with the present rights. `permission`: that of a route. Throws an HttpFault
    * if they do not suffice, or if the login has ended.
    */
-  check(caller: Caller, permission: string): Caller {
+  check(caller: ApiCaller, permission: string): ApiCaller {
     const user = this.#authentication.presentUser(caller);
     if (user === null) throw new HttpFault(401, 'the login has ended; log in again');
     if (permission !== 'login' && !mayRun(this.#server, user, permission)) {

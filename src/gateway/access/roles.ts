@@ -5,12 +5,12 @@ import type { User } from '../../store/machine/acl/users.js';
 import type { Server } from '../../store/server/server.js';
 
 export const ROLES = ['admin', 'user', 'readonly'] as const;
-export type Role = (typeof ROLES)[number];
+export type UserRole = (typeof ROLES)[number];
 
 /** Everybody may look at the state of the cluster, also with helios-cli. */
 const LOOK = ['+info', '+ping', '+time', '+raft.status', '+raft.listpeers'];
 
-export const RULES: Readonly<Record<Role, readonly string[]>> = {
+export const RULES: Readonly<Record<UserRole, readonly string[]>> = {
   admin: ['~*', '&*', '+@all'],
   user: ['~*', '&*', '+@all', '-@admin', '-@dangerous', ...LOOK],
   readonly: ['%R~*', '+@read', '-@dangerous', ...LOOK],
@@ -27,7 +27,7 @@ export function mayRun({ commands }: Server, { permissions }: User, name: string
   return command !== undefined && (permissions === null || permissions.allowsCommand(command));
 }
 
-export function roleOf(server: Server, user: User): Role {
+export function roleOf(server: Server, user: User): UserRole {
   if (mayRun(server, user, 'raft.addpeer')) return 'admin';
   return mayRun(server, user, 'set') ? 'user' : 'readonly';
 }

@@ -11,9 +11,9 @@ import { formatDate, headerOf, QUEUE_ID_HEADER } from '../message/message-head.j
 import type { NewMessage, QueuedMessage } from '../queue/queue.js';
 import { enhancedCode } from '../smtp-reply.js';
 import { isSocketPath } from './next-hop-name.js';
-import type { Refusal } from './sending.js';
+import type { RecipientRefusal } from './sending.js';
 
-export interface Notice extends Refusal {
+export interface Notice extends RecipientRefusal {
   /** Relayed: accepted by a server that does not tell the sender more. */
   readonly action: 'failed' | 'delayed' | 'relayed';
 }

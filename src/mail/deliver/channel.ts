@@ -2,12 +2,12 @@
 // open between messages, which saves a greeting, a TLS handshake and a login.
 
 import { type Feedback, NO_FEEDBACK } from './feedback.js';
-import type { MailServer } from './mx-lookup.js';
+import type { MxHost } from './mx-lookup.js';
 import type { SmtpClient } from './smtp-client.js';
 
 export interface OpenConnection {
   readonly smtp: SmtpClient;
-  readonly at: MailServer;
+  readonly at: MxHost;
   /** Only mail with the same connectionKey() may use the connection. */
   readonly key: string;
   transactions: number;

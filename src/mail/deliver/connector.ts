@@ -6,8 +6,8 @@ import { type ConnectionOptions, DEFAULT_CIPHERS, rootCertificates } from 'node:
 import type { SMTPConnectionOptions } from 'nodemailer/lib/smtp-connection';
 import { reasonOf } from '../../base/errors.js';
 import type { Signal } from './feedback.js';
-import { type Login, withoutSecret } from './logins.js';
-import { type MailServer, type MailServers, nameOf } from './mx-lookup.js';
+import { type SmarthostLogin, withoutSecret } from './logins.js';
+import { type MxHost, type MxLookup, nameOf } from './mx-lookup.js';
 import { isSocketPath } from './next-hop-name.js';
 import { type OAuthTokens, xoauth2 } from './oauth.js';
 import type { PhaseLimits } from './phase-limits.js';
@@ -28,7 +28,7 @@ export interface NextHopSettings {
 }
 
 export interface ConnectorParts {
-  readonly servers: Pick<MailServers, 'find' | 'namesOf' | 'isOurName'>;
+  readonly servers: Pick<MxLookup, 'find' | 'namesOf' | 'isOurName'>;
   readonly published: Pick<PublishedTls, 'demandOf'>;
   readonly tokens: OAuthTokens;
 }
@@ -45,7 +45,7 @@ const LEGACY_TLS: ConnectionOptions = {
 /** Replies to AUTH that refuse the connection rather than the credentials. */
 const BUSY_AT_LOGIN = /^(?:421|432[ -]4\.3\.2)\b/;
 
-export class Connector {
+export class DeliveryConnector {
   readonly #settings: NextHopSettings;
   readonly #parts: ConnectorParts;
   readonly #connecting = new Set<SmtpClient>();
@@ -57,7 +57,7 @@ export class Connector {
   }
 
   /** Rejects with SendError. */
-  async connect(to: Destination, at: MailServer): Promise<SmtpClient> {
+  async connect(to: Destination, at: MxHost): Promise<SmtpClient> {
     const server = nameOf(at);
     const demand = to.heedsDomain ? await this.#parts.published.demandOf(to.domain, at) : NO_DEMAND;
     const secret = to.login === null ? '' : await this.#secretOf(to.login);
@@ -98,7 +98,7 @@ export class Connector {
   }
 
   /** The password, or an access token. */
-  async #secretOf({ user, password, oauth }: Login): Promise<string> {
+  async #secretOf({ user, password, oauth }: SmarthostLogin): Promise<string> {
     try {
       return oauth === undefined
         ? password
@@ -109,7 +109,12 @@ export class Connector {
     }
   }
 
-  async #login(login: Login, secret: string, smtp: SmtpClient, server: string): Promise<void> {
+  async #login(
+    login: SmarthostLogin,
+    secret: string,
+    smtp: SmtpClient,
+    server: string,
+  ): Promise<void> {
     // An attacker on the path can strip opportunistic TLS.
     if (!smtp.secure && login.tls !== 'none') {
       const reason = `${server}: no TLS, without which no password is sent`;
@@ -135,7 +140,7 @@ export class Connector {
     throw new SendError(554, `5.4.6 mail for ${domain} comes back to this server`, server);
   }
 
-  #optionsOf(to: Destination, at: MailServer, demand: TlsDemand): SMTPConnectionOptions {
+  #optionsOf(to: Destination, at: MxHost, demand: TlsDemand): SMTPConnectionOptions {
     const { verify, ca, name: ownName } = this.#settings;
     const { tls, sourceAddress } = to;
     const isChecked = verify && tls !== 'opportunistic' && !demand.isDescribed;

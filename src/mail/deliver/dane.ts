@@ -4,7 +4,7 @@
 import { createHash, type X509Certificate } from 'node:crypto';
 import type { RecordType, TlsaData } from 'dns-packet';
 import { reasonOf } from '../../base/errors.js';
-import type { MailServer } from './mx-lookup.js';
+import type { MxHost } from './mx-lookup.js';
 import type { SecureAnswer, SecureDns } from './secure-dns.js';
 import { SendError } from './send-error.js';
 
@@ -34,7 +34,7 @@ export class Dane {
    * The records for a mail exchanger of `domain`; null if it has none, or none that count. Rejects
    * with SendError if that is not known: somebody may want to hide them.
    */
-  async recordsOf(domain: string, server: MailServer): Promise<TlsaRecords | null> {
+  async recordsOf(domain: string, server: MxHost): Promise<TlsaRecords | null> {
     if (!this.#dns.isUsable) return null;
     const exchangers = await this.#ask(domain, 'MX', server);
     if (!exchangers.isSecure) return null;
@@ -57,7 +57,7 @@ export class Dane {
    * Where to look for TLSA records, in order (RFC 7672, 2.2.2). Unsigned zones are skipped, because
    * some of their name servers never answer a TLSA query.
    */
-  async #baseDomainsOf(server: MailServer): Promise<string[]> {
+  async #baseDomainsOf(server: MxHost): Promise<string[]> {
     const { name } = server;
     const { isSecure, target } = await this.#ask(name, 'A', server);
     if (target === undefined) return isSecure ? [name] : [];
@@ -65,7 +65,7 @@ export class Dane {
     return (await this.#ask(name, 'CNAME', server)).isSecure ? [name] : [];
   }
 
-  async #ask(name: string, type: RecordType, at: MailServer): Promise<SecureAnswer> {
+  async #ask(name: string, type: RecordType, at: MxHost): Promise<SecureAnswer> {
     try {
       return await this.#dns.ask(name, type);
     } catch (error) {

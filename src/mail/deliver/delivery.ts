@@ -26,7 +26,7 @@ import {
 } from '../queue/queue.js';
 import { deathsBefore, type RetrySettings } from '../queue/retry.js';
 import { newQueueId } from '../receive/intake.js';
-import { type Attempt, logAttempt } from '../status/mail-log.js';
+import { type LoggedAttempt, logAttempt } from '../status/mail-log.js';
 import { joined, type SentTo } from './answers.js';
 import { composeBounce, type Notice } from './bounce.js';
 import { Dispatcher } from './dispatcher.js';
@@ -36,7 +36,7 @@ import { ANSWER_MS } from './phase-limits.js';
 import { connectionKey, type Destination, type Routing } from './routing.js';
 import type { DeliveryRequest, Scheduler, Wait } from './scheduler.js';
 import { STOPPING } from './send-error.js';
-import { allRefused, type Outgoing, type Refusal } from './sending.js';
+import { allRefused, type Outgoing, type RecipientRefusal } from './sending.js';
 
 /** `waiting`: no attempt was made, because the destination is paused or at its limit. */
 export type DeliveryResult = 'waiting' | 'delivered' | 'retried' | 'failed' | 'lost' | 'broken';
@@ -267,7 +267,7 @@ export class Delivery {
     message: QueuedMessage,
     head: Buffer,
     outcome: Outcome,
-    about: Omit<Attempt, 'recorded' | 'bounce'>,
+    about: Omit<LoggedAttempt, 'recorded' | 'bounce'>,
   ): Promise<DeliveryResult> {
     const { queue, log } = this.#options;
     const bounce = await this.#bounce(job, message, head, outcome);
@@ -329,7 +329,7 @@ export class Delivery {
     const wanted = (
       occasion: Occasion,
       action: Notice['action'],
-      about: readonly Refusal[],
+      about: readonly RecipientRefusal[],
     ): Notice[] =>
       about
         .filter(({ to }) => wantsNotice(dsn, to, occasion))

@@ -18,7 +18,7 @@ interface Credentials {
   readonly oauth?: OAuthClient;
 }
 
-export interface Login extends Credentials {
+export interface SmarthostLogin extends Credentials {
   /** The least that the connection must have: a valid certificate, any TLS, or nothing. */
   readonly tls: 'required' | 'opportunistic' | 'none';
 }
@@ -123,12 +123,12 @@ export class LoginTable {
     }
   }
 
-  ofSender(sender: string, { host }: Endpoint): Login | null {
+  ofSender(sender: string, { host }: Endpoint): SmarthostLogin | null {
     return loginAt(host, findSender(this.#bySender, sender));
   }
 
   /** An entry with the port takes precedence over an entry without a port. */
-  ofHost({ host, port }: Endpoint): Login | null {
+  ofHost({ host, port }: Endpoint): SmarthostLogin | null {
     const table = this.#byHost;
     return loginAt(host, table.get(hostKey(host, port)) ?? table.get(hostKey(host, null)));
   }
@@ -138,7 +138,7 @@ function hostKey(host: string, port: number | null): string {
   return `${host.toLowerCase()} ${port}`;
 }
 
-function loginAt(host: string, credentials: Credentials | undefined): Login | null {
+function loginAt(host: string, credentials: Credentials | undefined): SmarthostLogin | null {
   if (credentials === undefined) return null;
   return { ...credentials, tls: isLoopback(host) || isSocketPath(host) ? 'none' : 'required' };
 }

@@ -15,14 +15,14 @@ import { isSocketPath } from './next-hop-name.js';
 import type { Destination } from './routing.js';
 import { SendError } from './send-error.js';
 
-export interface MailServer {
+export interface MxHost {
   /** The name for which its certificate is valid. */
   readonly name: string;
   readonly address: string;
   readonly port: number;
 }
 
-export interface MailServersOptions {
+export interface MxLookupOptions {
   /** `address` or `address:port`; those of the system if there are none. */
   readonly dns: readonly string[];
   readonly timeoutMs: number;
@@ -51,20 +51,20 @@ const NAMES_CACHE_MS = 60_000;
 const NAMES_CACHE_MAX = 10_000;
 
 /** `host:port`, `name[address]:port`, or the path of a socket. */
-export function nameOf({ name, address, port }: MailServer): string {
+export function nameOf({ name, address, port }: MxHost): string {
   if (isSocketPath(address)) return address;
   return name === address ? formatEndpoint({ host: name, port }) : `${name}[${address}]:${port}`;
 }
 
-export class MailServers {
+export class MxLookup {
   readonly #names = new Map<
     string,
     { readonly until: number; readonly names: Promise<string[]> }
   >();
-  readonly #options: MailServersOptions;
+  readonly #options: MxLookupOptions;
   readonly #resolver: Resolver;
 
-  constructor(options: MailServersOptions) {
+  constructor(options: MxLookupOptions) {
     this.#options = options;
     const timeout = Math.ceil(Math.min(options.timeoutMs, 10_000) / DNS_TRIES);
     this.#resolver = new Resolver({ timeout, tries: DNS_TRIES });
@@ -72,7 +72,7 @@ export class MailServers {
   }
 
   /** In the order in which they are to be tried; at least one. Rejects with SendError. */
-  async find({ host, domain, sourceAddress = '' }: Destination): Promise<readonly MailServer[]> {
+  async find({ host, domain, sourceAddress = '' }: Destination): Promise<readonly MxHost[]> {
     const family = isIP(sourceAddress);
     if (host !== null) return this.#named(host.host, host.port, family);
     const literal = /^\[(?:ipv6:)?(.+)\]$/.exec(domain)?.[1];
@@ -104,7 +104,7 @@ export class MailServers {
   }
 
   /** As any program finds it, also in /etc/hosts. */
-  async #named(name: string, port: number, family: number): Promise<MailServer[]> {
+  async #named(name: string, port: number, family: number): Promise<MxHost[]> {
     if (family !== 0 && isIP(name) !== 0 && isIP(name) !== family) throw lacksFamily(name, family);
     if (isIP(name) !== 0 || isSocketPath(name)) return [{ name, address: name, port }];
     try {
@@ -115,7 +115,7 @@ export class MailServers {
     }
   }
 
-  #atAddress(address: string): MailServer[] {
+  #atAddress(address: string): MxHost[] {
     const { port } = this.#options;
     if (isIP(address) === 0) throw new SendError(550, '5.1.2 the address has no valid domain');
     if (this.#isOurs(address, [address])) throw loop(address);
@@ -123,13 +123,13 @@ export class MailServers {
   }
 
   /** `family`: 4 or 6 if only addresses of that IP version are usable, otherwise 0. */
-  async #exchangersOf(domain: string, family: number): Promise<MailServer[]> {
+  async #exchangersOf(domain: string, family: number): Promise<MxHost[]> {
     const { port, random } = this.#options;
     const exchangers = (await this.#lookUp(domain))
       // We come before our equals, who are then left out.
       .map((one) => ({ ...one, chance: this.isOurName(one.exchange) ? -1 : random() }))
       .sort((a, b) => a.priority - b.priority || a.chance - b.chance);
-    const servers: (MailServer & { readonly priority: number })[] = [];
+    const servers: (MxHost & { readonly priority: number })[] = [];
     const errors: { readonly error: SendError; readonly priority: number }[] = [];
     for (const { exchange: name, priority } of exchangers) {
       const addresses = await this.#addressesOf(name).catch((error: SendError) => {

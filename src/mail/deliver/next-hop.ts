@@ -8,9 +8,9 @@ import { formatEndpoint } from '../../config/endpoint.js';
 import { asciiDomain, isAscii } from '../address/domains.js';
 import { Answers, type SentTo } from './answers.js';
 import type { Channel, OpenConnection } from './channel.js';
-import { Connector, type ConnectorParts, type NextHopSettings } from './connector.js';
+import { type ConnectorParts, DeliveryConnector, type NextHopSettings } from './connector.js';
 import { type Feedback, isThrottling, NO_FEEDBACK, type Signal } from './feedback.js';
-import { type MailServer, nameOf } from './mx-lookup.js';
+import { type MxHost, nameOf } from './mx-lookup.js';
 import { connectionKey, type Destination } from './routing.js';
 import { SendError, STOPPING } from './send-error.js';
 import {
@@ -37,13 +37,13 @@ interface Attempt {
 
 export class NextHops {
   readonly #parts: ConnectorParts;
-  readonly #connector: Connector;
+  readonly #connector: DeliveryConnector;
   readonly #busy = new Set<SmtpClient>();
   #closed = false;
 
   constructor(settings: NextHopSettings, parts: ConnectorParts) {
     this.#parts = parts;
-    this.#connector = new Connector(settings, parts);
+    this.#connector = new DeliveryConnector(settings, parts);
   }
 
   get servers(): ConnectorParts['servers'] {
@@ -57,7 +57,7 @@ export class NextHops {
   async send(to: Destination, message: Outgoing, channel: Channel): Promise<SentTo> {
     const answers = new Answers(message.to);
     const attempt = { message, channel, answers };
-    const asked: MailServer[] = [];
+    const asked: MxHost[] = [];
     channel.feedback = NO_FEEDBACK;
     channel.isInDoubt = false;
     if (this.#closed) throw new SendError(0, STOPPING);
@@ -178,11 +178,7 @@ export class NextHops {
    * Connects to a server of `left`, and removes the servers that it has tried. A failure of all
    * servers says nothing about the message, so its code is 0.
    */
-  async #open(
-    to: Destination,
-    left: MailServer[],
-    asked: readonly MailServer[],
-  ): Promise<OpenConnection> {
+  async #open(to: Destination, left: MxHost[], asked: readonly MxHost[]): Promise<OpenConnection> {
     const failures: SendError[] = [];
     for (let at = takeNext(left, asked); at !== null; at = takeNext(left, asked)) {
       if (this.#closed) throw new SendError(0, STOPPING);
@@ -212,9 +208,9 @@ function feedbackOf({ accepted, refused }: SendResult): Feedback {
 }
 
 /** Another host if there is one, otherwise another address of the same host. */
-function takeNext(left: MailServer[], asked: readonly MailServer[]): MailServer | null {
-  const isNew = (one: MailServer): boolean => asked.every(({ name }) => name !== one.name);
-  const place = ({ address, port }: MailServer): string => formatEndpoint({ host: address, port });
+function takeNext(left: MxHost[], asked: readonly MxHost[]): MxHost | null {
+  const isNew = (one: MxHost): boolean => asked.every(({ name }) => name !== one.name);
+  const place = ({ address, port }: MxHost): string => formatEndpoint({ host: address, port });
   const rest = left.filter((one) => asked.every((other) => place(other) !== place(one)));
   const next = rest.find(isNew) ?? rest[0] ?? null;
   left.splice(0, left.length, ...rest.filter((one) => one !== next));

@@ -1,8 +1,8 @@
 // What the result of an attempt means for each recipient: delivered, deferred or failed for good.
 
 import { ATTEMPTS_MAX, type QueuedMessage } from '../queue/queue.js';
-import { afterFailure, type Progress, type RetrySettings, roundOf } from '../queue/retry.js';
-import type { Refusal, SendResult } from './sending.js';
+import { afterFailure, type RetryProgress, type RetrySettings, roundOf } from '../queue/retry.js';
+import type { RecipientRefusal, SendResult } from './sending.js';
 
 export interface Outcome {
   readonly delivered: readonly string[];
@@ -10,13 +10,13 @@ export interface Outcome {
   readonly reply: string;
   /** Whether the sender learns more from the server that has accepted the message. */
   readonly notifies: boolean;
-  readonly deferred: readonly Refusal[];
+  readonly deferred: readonly RecipientRefusal[];
   /** Whether the sender is to be told about the deferred ones, for the first time. */
   readonly isLate: boolean;
-  readonly failed: readonly Refusal[];
+  readonly failed: readonly RecipientRefusal[];
   /** Time until the next attempt for the deferred recipients. */
   readonly delayMs: number;
-  readonly progress: Progress;
+  readonly progress: RetryProgress;
   /** The last failure of this attempt; empty if there was none. */
   readonly reason: string;
 }

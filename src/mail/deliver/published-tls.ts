@@ -6,7 +6,7 @@ import type { Logger } from '../../observe/logger.js';
 import type { Clock } from '../../platform/clock.js';
 import { type Dane, isDescribed } from './dane.js';
 import { allows, type MtaSts } from './mta-sts.js';
-import type { MailServer } from './mx-lookup.js';
+import type { MxHost } from './mx-lookup.js';
 import { SendError } from './send-error.js';
 
 export interface TlsDemand {
@@ -47,7 +47,7 @@ export class PublishedTls {
   }
 
   /** Rejects with SendError if the server may not be used. */
-  async demandOf(domain: string, server: MailServer): Promise<TlsDemand> {
+  async demandOf(domain: string, server: MxHost): Promise<TlsDemand> {
     const { dane, mtaSts, clock } = this.#options;
     const [tlsa, policy] = await Promise.all([
       dane.recordsOf(domain, server),
@@ -84,7 +84,7 @@ export class PublishedTls {
     };
   }
 
-  #tell(domain: string, { name }: MailServer, reason: string): void {
+  #tell(domain: string, { name }: MxHost, reason: string): void {
     const what = 'A server does not fit the MTA-STS policy that its domain is testing';
     this.#options.log.warn(what, { domain, server: name, reason });
   }

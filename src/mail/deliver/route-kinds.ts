@@ -21,7 +21,7 @@ export type TlsRule = (typeof TLS_RULES)[number];
 /** The key is a sender, a domain, or with a leading dot all subdomains. */
 export type TableRule<T> = readonly [key: string, value: T];
 
-export interface Route {
+export interface MailRoute {
   /** Null: the MX hosts of the recipient's domain. */
   readonly host: NextHop | null;
   readonly sourceAddress?: string | undefined;
@@ -38,14 +38,14 @@ const DOMAIN = 'the domain may begin with a dot for all below it';
 const HOST = 'host is mx, host, host:port or lmtp:host:port';
 
 /** `example.org:relay.internal`, with or without a port, or `example.org:mx`. */
-export const routeKind: Kind<TableRule<Route>> = kind(
+export const routeKind: Kind<TableRule<MailRoute>> = kind(
   'domain:host',
   `domain:host, where ${DOMAIN}, and ${HOST}`,
   (text) => parseRule(text, 'domain', parseRoute),
   { itemKeys: ['domain', 'host'], optionalKeys: Object.keys(OPTIONS) },
 );
 
-export const senderRouteKind: Kind<TableRule<Route>> = kind(
+export const senderRouteKind: Kind<TableRule<MailRoute>> = kind(
   'sender:host',
   `sender:host, where the sender is an address, @domain or <>, and ${HOST}`,
   (text) => parseRule(text, 'sender', parseRoute),
@@ -76,7 +76,7 @@ function parseTls(text: string): TlsRule | Wrong {
   return rule ?? new Wrong(`${shown(text)} is not known`);
 }
 
-function parseRoute(text: string): Route | Wrong {
+function parseRoute(text: string): MailRoute | Wrong {
   const [name = ''] = text.split(/\s(?=\w+=)/);
   const found = name.trim().toLowerCase() === 'mx' ? null : parseNextHop(name);
   if (found instanceof Wrong) return found;

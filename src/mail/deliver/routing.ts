@@ -4,7 +4,7 @@
 import { isLoopback } from '../../config/endpoint.js';
 import { domainOf, findDomain } from '../address/domains.js';
 import { type LimitSettings, LimitTable } from './destination-limits.js';
-import { type Login, LoginTable, type NextHopLogin } from './logins.js';
+import { LoginTable, type NextHopLogin, type SmarthostLogin } from './logins.js';
 import {
   endpointOf,
   formatNextHop,
@@ -14,7 +14,7 @@ import {
   SMTP_PORT,
   SUBMISSIONS_PORT,
 } from './next-hop-name.js';
-import type { Route, TableRule, TlsRule } from './route-kinds.js';
+import type { MailRoute, TableRule, TlsRule } from './route-kinds.js';
 import { findSender } from './sender-table.js';
 
 export interface RoutingSettings extends LimitSettings {
@@ -27,8 +27,8 @@ export interface RoutingSettings extends LimitSettings {
   readonly nextHopLogins: readonly NextHopLogin[];
   readonly nextHopOauth: readonly NextHopLogin[];
   readonly nextHopTls: TlsRule;
-  readonly nextHopRoutes: readonly TableRule<Route>[];
-  readonly nextHopSenderRoutes: readonly TableRule<Route>[];
+  readonly nextHopRoutes: readonly TableRule<MailRoute>[];
+  readonly nextHopSenderRoutes: readonly TableRule<MailRoute>[];
   readonly nextHopTlsRules: readonly TableRule<TlsRule>[];
   readonly nextHopFallback: NextHopName | null;
   readonly nextHopSourceAddress: string | null;
@@ -45,7 +45,7 @@ export interface Destination {
   readonly tls: TlsRule;
   /** Whether DANE and MTA-STS apply. A TLS rule for the domain turns them off. */
   readonly heedsDomain: boolean;
-  readonly login: Login | null;
+  readonly login: SmarthostLogin | null;
   readonly sourceAddress?: string | undefined;
   readonly helo?: string | undefined;
   /** Gets the mail that this destination defers. */
@@ -60,9 +60,9 @@ export function connectionKey({ name, tls, login, sourceAddress, helo }: Destina
 export class Routing {
   readonly limits: LimitTable;
   readonly #settings: RoutingSettings;
-  readonly #routes: ReadonlyMap<string, Route>;
-  readonly #senderRoutes: ReadonlyMap<string, Route>;
-  readonly #defaultRoute: Route;
+  readonly #routes: ReadonlyMap<string, MailRoute>;
+  readonly #senderRoutes: ReadonlyMap<string, MailRoute>;
+  readonly #defaultRoute: MailRoute;
   readonly #tlsRules: ReadonlyMap<string, TlsRule>;
   readonly #logins: LoginTable;
   readonly #ownDomains = new Map<string, true>();
@@ -108,7 +108,7 @@ export class Routing {
     return isTlsRequired || isOwn ? null : this.#settings.nextHopFallback;
   }
 
-  #along(route: Route, domain: string, senderLogin: Login | null): Destination {
+  #along(route: MailRoute, domain: string, senderLogin: SmarthostLogin | null): Destination {
     const { nextHopTls, nextHopSourceAddress, nextHopHelo } = this.#settings;
     const { host } = route;
     const source = route.sourceAddress ?? (host?.isLmtp ? null : nextHopSourceAddress);
@@ -129,7 +129,7 @@ export class Routing {
     return { ...common, name: formatNextHop(host), tls, heedsDomain: false, login };
   }
 
-  #loginAt(host: NextHop): Login | null {
+  #loginAt(host: NextHop): SmarthostLogin | null {
     const { nextHopUser: user, nextHopPassword: password, nextHopTls } = this.#settings;
     const listed = this.#logins.ofHost(host);
     if (user === null || password === null || listed?.oauth !== undefined) return listed;
@@ -138,7 +138,7 @@ export class Routing {
     return { user, password, tls: isPlain ? 'none' : 'opportunistic' };
   }
 
-  #tlsAt({ host, port }: NextHop, login: Login | null): TlsRule {
+  #tlsAt({ host, port }: NextHop, login: SmarthostLogin | null): TlsRule {
     if (isSocketPath(host)) return 'none';
     const { nextHopTls } = this.#settings;
     const isSecret = login?.tls === 'required' && nextHopTls === 'opportunistic';

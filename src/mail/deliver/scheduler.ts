@@ -18,17 +18,17 @@ import { domainOf } from '../address/domains.js';
 import { type DestinationLimits, type LimitTable, shortened } from './destination-limits.js';
 import { GROUP_PREFIX } from './destination-status.js';
 import { NO_FEEDBACK, type Signal } from './feedback.js';
-import type { MailServers } from './mx-lookup.js';
+import type { MxLookup } from './mx-lookup.js';
 import { connectionKey, type Destination } from './routing.js';
 import { SendError } from './send-error.js';
 import { oneLine } from './sending.js';
-import { type Slot, SlotPool } from './slot-pool.js';
+import { type DeliverySlot, SlotPool } from './slot-pool.js';
 import { PAUSE_MS_MAX, type SlotReply, type SlotStore } from './slot-store.js';
 
 export interface SchedulerOptions {
   readonly store: SlotStore;
   readonly table: LimitTable;
-  readonly servers: Pick<MailServers, 'namesOf'>;
+  readonly servers: Pick<MxLookup, 'namesOf'>;
   readonly clock: Clock;
   readonly log: Logger;
   readonly leaseMs: number;
@@ -58,7 +58,7 @@ interface Plan {
 
 export interface Permit extends Plan {
   readonly is: 'permit';
-  readonly slot: Slot;
+  readonly slot: DeliverySlot;
 }
 
 /** Why a delivery cannot start now. */

@@ -24,14 +24,14 @@ export interface Outgoing {
   readonly onEnd: () => void;
 }
 
-export interface Refusal extends RecipientFailure {
+export interface RecipientRefusal extends RecipientFailure {
   /** The server that refused the recipient or failed, for the bounce. */
   readonly server?: string;
 }
 
 export interface SendResult {
   readonly accepted: readonly string[];
-  readonly refused: readonly Refusal[];
+  readonly refused: readonly RecipientRefusal[];
   /** The reply to the message; empty if every recipient was refused. */
   readonly reply: string;
   /** Whether the server has DSN, and so tells the sender about the delivery. */

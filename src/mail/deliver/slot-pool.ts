@@ -12,7 +12,7 @@ const TICK_MS = 100;
 /** A connection that is idle for less than this may only be waiting for the next lease. */
 const YIELD_MS = 500;
 
-export interface Slot extends SlotName {
+export interface DeliverySlot extends SlotName {
   readonly channel: Channel;
   /** Until this monotonic time, deliveries on the open connection need not ask the store. */
   steadyUntil: number;
@@ -29,9 +29,9 @@ export interface SlotPoolOptions {
 export class SlotPool {
   readonly #options: SlotPoolOptions;
   readonly #owner = systemEntropy.bytes(9).toString('base64url');
-  readonly #held = new Set<Slot>();
+  readonly #held = new Set<DeliverySlot>();
   /** With the time at which each became idle, oldest first. */
-  readonly #idle = new Map<Slot, number>();
+  readonly #idle = new Map<DeliverySlot, number>();
   readonly #releasing = new Set<Promise<void>>();
   /** Deliveries that are waiting for a slot, with their destination, oldest first. */
   readonly #waiters = new Map<() => void, string>();
@@ -46,14 +46,14 @@ export class SlotPool {
   }
 
   /** A slot that the store has yet to grant. */
-  create(destination: string): Slot {
+  create(destination: string): DeliverySlot {
     this.#created += 1;
     const id = `${this.#owner}.${this.#created}`;
     return { destination, id, channel: new Channel(), steadyUntil: 0 };
   }
 
   /** Renews the slot's lease from now on. */
-  hold(slot: Slot): void {
+  hold(slot: DeliverySlot): void {
     const { clock, leaseMs } = this.#options;
     this.#held.add(slot);
     if (this.#timers.length > 0) return;
@@ -64,8 +64,8 @@ export class SlotPool {
   }
 
   /** The most recently used idle slot that `fits`, so that surplus connections time out. */
-  takeIdle(destination: string, fits: (channel: Channel) => boolean): Slot | undefined {
-    let found: Slot | undefined;
+  takeIdle(destination: string, fits: (channel: Channel) => boolean): DeliverySlot | undefined {
+    let found: DeliverySlot | undefined;
     for (const slot of this.#idle.keys()) {
       if (slot.destination === destination && fits(slot.channel)) found = slot;
     }
@@ -73,7 +73,7 @@ export class SlotPool {
     return found;
   }
 
-  keepIdle(slot: Slot): void {
+  keepIdle(slot: DeliverySlot): void {
     const { clock, maxIdle } = this.#options;
     this.#idle.set(slot, clock.monotonic());
     const [oldest = slot] = this.#idle.keys();
@@ -96,7 +96,7 @@ export class SlotPool {
   }
 
   /** Closes the connection, then frees the slot in the store. */
-  release(slot: Slot): void {
+  release(slot: DeliverySlot): void {
     const { store, onError } = this.#options;
     const releasing = this.retire(slot)
       .then(() => store.renew([slot], 0))
@@ -106,7 +106,7 @@ export class SlotPool {
   }
 
   /** Closes the connection and stops renewing the slot, which the caller then frees. */
-  async retire(slot: Slot): Promise<void> {
+  async retire(slot: DeliverySlot): Promise<void> {
     this.#idle.delete(slot);
     await slot.channel.disconnect();
     this.#held.delete(slot);
@@ -135,7 +135,7 @@ export class SlotPool {
       });
   }
 
-  #idleFor(ms: number): Slot[] {
+  #idleFor(ms: number): DeliverySlot[] {
     const latest = this.#options.clock.monotonic() - ms;
     return [...this.#idle].filter(([, since]) => since <= latest).map(([slot]) => slot);
   }

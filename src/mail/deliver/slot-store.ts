@@ -13,7 +13,7 @@
 
 import { QueueKeys } from '../../client/jobs/keys.js';
 import { queueScript, type Script } from '../../client/jobs/lua.js';
-import { type StepOptions, Steps } from '../../client/jobs/steps.js';
+import { QueueSteps, type StepOptions } from '../../client/jobs/steps.js';
 import type { JobStore } from '../../client/jobs/store.js';
 import type { Clock } from '../../platform/clock.js';
 import type { DestinationLimits } from './destination-limits.js';
@@ -78,7 +78,7 @@ export type SlotReply =
   /** The message has to wait its turn in the queue. */
   | { readonly is: 'backlog' };
 
-export interface Report {
+export interface DeliveryFeedback {
   readonly limits: DestinationLimits;
   readonly slot: string;
   readonly releases: boolean;
@@ -114,19 +114,19 @@ export interface Requeue {
 export class SlotStore {
   readonly #store: JobStore;
   readonly #namespace: string;
-  readonly #steps: Steps;
+  readonly #steps: QueueSteps;
 
   constructor(store: JobStore, namespace: string, clock: Clock, options: StepOptions) {
     this.#store = store;
     this.#namespace = namespace;
-    this.#steps = new Steps(store, new QueueKeys(namespace, 'q'), clock, options);
+    this.#steps = new QueueSteps(store, new QueueKeys(namespace, 'q'), clock, options);
   }
 
   acquire(request: SlotRequest): Promise<SlotReply> {
     return this.#run(acquire, request);
   }
 
-  report(request: Report): Promise<ReportReply> {
+  report(request: DeliveryFeedback): Promise<ReportReply> {
     return this.#run(report, request);
   }
 

@@ -11,20 +11,20 @@ import type { JobStore } from '../../client/jobs/store.js';
 import { JobWorker, LEFT } from '../../client/jobs/worker.js';
 import type { Timer } from '../../platform/clock.js';
 import { settledWithin } from '../../platform/deadline.js';
-import type { Takeover } from '../legacy/migration.js';
+import type { LegacyMigration } from '../legacy/migration.js';
 import { Delivery, type DeliveryOptions, type DeliveryResult } from './delivery.js';
 import type { LimitSettings } from './destination-limits.js';
 import { Scheduler } from './scheduler.js';
 import { SlotStore } from './slot-store.js';
 
-export interface WorkerOptions extends DeliveryOptions, LimitSettings {
+export interface DeliveryWorkerOptions extends DeliveryOptions, LimitSettings {
   readonly concurrency: number;
   readonly store: JobStore;
   readonly namespace: string;
   readonly onResult: (result: DeliveryResult, ms: number, attempt: number) => void;
   readonly onRecovered: () => void;
   /** Brings mail of nodes of a former version into the queue. */
-  readonly takeover: Takeover;
+  readonly takeover: LegacyMigration;
 }
 
 const PURGE_EVERY_MS = 60_000;
@@ -35,14 +35,14 @@ const ABORT_MS = 2_000;
 const STEP_MS = 30_000;
 
 export class DeliveryWorker {
-  readonly #options: WorkerOptions;
+  readonly #options: DeliveryWorkerOptions;
   readonly #slots: SlotStore;
   readonly #scheduler: Scheduler;
   readonly #delivery: Delivery;
   #worker: JobWorker | null = null;
   #purgeTimer: Timer | null = null;
 
-  constructor(options: WorkerOptions) {
+  constructor(options: DeliveryWorkerOptions) {
     this.#options = options;
     const { store, namespace, clock, log, leaseMs, retryScheduleMs } = options;
     this.#slots = new SlotStore(store, namespace, clock, {

@@ -5,7 +5,7 @@
 import { Resolver } from 'node:dns/promises';
 import { reasonOf } from '../../base/errors.js';
 import type { LogFields, Logger } from '../../observe/logger.js';
-import { RecentAnswers } from '../../platform/answer-cache.js';
+import { AnswerCache } from '../../platform/answer-cache.js';
 import type { Clock } from '../../platform/clock.js';
 import { canonicalIp } from '../address/ip-address.js';
 import { LocalLimiter } from '../limits/local-limiter.js';
@@ -26,17 +26,17 @@ const REASON_MAX = 200;
 /** For each zone and kind of warning. */
 const WARNINGS = { max: 1, windowMs: 60_000 };
 
-export class DnsLists {
+export class Dnsbls {
   readonly #config: Pick<MailConfig, Settings>;
   readonly #log: Logger;
   readonly #clock: Clock;
   readonly #warned = new LocalLimiter();
   readonly #resolver = new Resolver({ timeout: TIMEOUT_MS, tries: TRIES });
-  readonly #recent: RecentAnswers<SmtpReply | null>;
+  readonly #recent: AnswerCache<SmtpReply | null>;
 
   constructor(config: Pick<MailConfig, Settings>, clock: Clock, log: Logger) {
     this.#config = config;
-    this.#recent = new RecentAnswers(clock, REMEMBERED_MS, REMEMBERED_MAX);
+    this.#recent = new AnswerCache(clock, REMEMBERED_MS, REMEMBERED_MAX);
     this.#log = log;
     this.#clock = clock;
     if (config.nextHopDns.length > 0) this.#resolver.setServers(config.nextHopDns);

@@ -14,7 +14,7 @@ import { type Verdict, verdictOf } from './verdict.js';
 type Settings = 'filterUrl' | 'filterAway' | 'filterTimeoutMs' | 'filterMaxBytes' | 'hostname';
 
 /** A message that is not accepted yet. */
-export interface Candidate {
+export interface ScanRequest {
   readonly id: string;
   /** Empty if DNS has none. */
   readonly clientName: string;
@@ -43,7 +43,7 @@ export class Rspamd {
   }
 
   /** Never rejects. */
-  async check(message: Candidate): Promise<Verdict> {
+  async check(message: ScanRequest): Promise<Verdict> {
     const { filterUrl: url, filterMaxBytes, filterAway } = this.#config;
     if (url === null || message.bytes > filterMaxBytes) return PASSED;
     const { id } = message;
@@ -61,7 +61,7 @@ export class Rspamd {
     }
   }
 
-  async #ask(url: string, message: Candidate): Promise<string> {
+  async #ask(url: string, message: ScanRequest): Promise<string> {
     const signal = AbortSignal.timeout(this.#config.filterTimeoutMs);
     const sent = request(new URL('checkv2', url), { method: 'POST', agent: false, signal });
     this.#describe(sent, message);
@@ -78,7 +78,7 @@ export class Rspamd {
     }
   }
 
-  #describe(sent: ClientRequest, { id, clientName, facts, bytes }: Candidate): void {
+  #describe(sent: ClientRequest, { id, clientName, facts, bytes }: ScanRequest): void {
     const { envelope, clientIp, helo, user } = facts;
     const headers: Readonly<Record<string, string | readonly string[]>> = {
       'Content-Length': String(bytes),

@@ -1,6 +1,6 @@
 // Makes settings of today of those that a configuration for version 0.1.0 has.
 
-import type { Given, Sources } from '../../config/sources.js';
+import type { SettingSource, Sources } from '../../config/sources.js';
 import { type MailSettings, mailSettings } from '../settings.js';
 import { formerSettings } from './settings.js';
 
@@ -15,7 +15,7 @@ const CHANGED_DEFAULTS: Readonly<Partial<Record<keyof MailSettings, string>>> = 
     '0.1.0 is 127.0.0.1',
 };
 
-export function takeFormerSettings(sources: MailSources): void {
+export function applyLegacySettings(sources: MailSources): void {
   takeRecipientDomains(sources);
   takeRateLimit(sources);
   if (Object.values(formerSettings).every((row) => sources.givenTo(row) === undefined)) return;
@@ -59,7 +59,12 @@ function takeRateLimit(sources: MailSources): void {
 }
 
 /** A flag or variable with the name of today wins over the file. */
-function replace(sources: MailSources, key: keyof MailSettings, given: Given, text: string): void {
+function replace(
+  sources: MailSources,
+  key: keyof MailSettings,
+  given: SettingSource,
+  text: string,
+): void {
   const row = mailSettings[key];
   const before = sources.givenTo(row);
   if (before?.source === given.source) {

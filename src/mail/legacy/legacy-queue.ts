@@ -16,12 +16,12 @@
 // An id that is only in `attempts` had a lease, which has ended.
 
 import { HELD_UNTIL } from '../../client/jobs/lua.js';
-import type { JobOutline, Place } from '../../client/jobs/queue-view.js';
+import type { JobOutline, JobState } from '../../client/jobs/queue-view.js';
 import { type JobStore, storeTime } from '../../client/jobs/store.js';
 import type { Content, MessageFacts, RecipientFailure } from '../queue/queue.js';
 import { dropMessage } from './scripts.js';
 
-export interface FormerMessage
+export interface LegacyMessage
   extends Pick<JobOutline, 'id' | 'place' | 'tries' | 'at' | 'reason'> {
   /** In `pending` or `failed`, as the store writes it; empty if the message is in neither. */
   readonly score: string;
@@ -39,7 +39,7 @@ type Change = 'retry' | 'hold' | 'release' | 'delete';
 
 /** The places that a change is for, and the new time of the next attempt; null: now. */
 const CHANGES: Readonly<
-  Record<Exclude<Change, 'delete'>, readonly [places: readonly Place[], due: number | null]>
+  Record<Exclude<Change, 'delete'>, readonly [places: readonly JobState[], due: number | null]>
 > = {
   retry: [['delayed'], null],
   hold: [['ready', 'delayed'], HELD_UNTIL],
@@ -51,7 +51,7 @@ const TIMEOUT_MS = 10_000;
 /** A node of 0.1.0 that was silent for so long has ended. */
 const SILENT_MS = 30_000;
 
-export class FormerQueue {
+export class LegacyQueue {
   readonly #store: JobStore;
   readonly #start: string;
   readonly #nodes: string;
@@ -68,7 +68,7 @@ export class FormerQueue {
   }
 
   /** The keys of a single message. */
-  keysOf({ id, parts }: Pick<FormerMessage, 'id' | 'parts'>): string[] {
+  keysOf({ id, parts }: Pick<LegacyMessage, 'id' | 'parts'>): string[] {
     const bodies = Array.from({ length: parts }, (_, part) => `${this.#start}body:${id}:${part}`);
     return [`${this.#start}msg:${id}`, ...bodies];
   }
@@ -97,7 +97,7 @@ export class FormerQueue {
   }
 
   /** All messages, in no order. One that moves meanwhile may come twice. */
-  async *pages(): AsyncGenerator<FormerMessage[]> {
+  async *pages(): AsyncGenerator<LegacyMessage[]> {
     for (const name of ['pending', 'failed'] as const) {
       for await (const ids of this.#scan('zscan', this.key(name))) yield this.load(ids);
     }
@@ -106,7 +106,7 @@ export class FormerQueue {
     }
   }
 
-  async load(ids: readonly string[]): Promise<FormerMessage[]> {
+  async load(ids: readonly string[]): Promise<LegacyMessage[]> {
     const read = (...words: [string, ...string[]]): Promise<unknown> =>
       this.#store.command(...words);
     // Before the facts: a message that has the same score and attempts later has the same facts.
@@ -135,7 +135,7 @@ export class FormerQueue {
   }
 
   /** Null if it is not there. */
-  async find(id: string): Promise<FormerMessage | null> {
+  async find(id: string): Promise<LegacyMessage | null> {
     const [found] = await this.load([id]);
     return found?.content ? found : null;
   }
@@ -146,7 +146,7 @@ export class FormerQueue {
   }
 
   /** Ends before a part that is missing. */
-  async *body({ id, parts }: FormerMessage): AsyncGenerator<Buffer> {
+  async *body({ id, parts }: LegacyMessage): AsyncGenerator<Buffer> {
     for (let at = 0; at < parts; at += 1) {
       const bytes = await this.part(id, at);
       if (bytes === null) return;
@@ -158,7 +158,7 @@ export class FormerQueue {
   async change(what: Change, ids: readonly string[]): Promise<boolean[]> {
     if (await this.isEmpty()) return ids.map(() => false);
     const now = await this.now();
-    const messages: FormerMessage[] = [];
+    const messages: LegacyMessage[] = [];
     for (let at = 0; at < ids.length; at += PAGE) {
       messages.push(...(await this.load(ids.slice(at, at + PAGE))));
     }
@@ -178,7 +178,7 @@ export class FormerQueue {
     return Number(await this.#store.command(...change)) === 1;
   }
 
-  async #remove(message: FormerMessage): Promise<boolean> {
+  async #remove(message: LegacyMessage): Promise<boolean> {
     const names = ['pending', 'failed', 'leased', 'owners', 'attempts'] as const;
     const keys = [...names.map((name) => this.key(name)), ...this.keysOf(message)];
     return (await this.#store.script(dropMessage, keys, [message.id], TIMEOUT_MS)) === 1;
@@ -207,7 +207,7 @@ function placeOf(
   due: string,
   died: string,
   ends: string,
-): Pick<FormerMessage, 'place' | 'at' | 'score'> {
+): Pick<LegacyMessage, 'place' | 'at' | 'score'> {
   if (died !== '') return { place: 'dead', at: Number(died), score: died };
   if (Number(due) >= HELD_UNTIL) return { place: 'held', at: null, score: due };
   if (Number(due) > now) return { place: 'delayed', at: Number(due), score: due };

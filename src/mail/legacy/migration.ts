@@ -21,10 +21,10 @@ import {
   RECIPIENTS_MAX,
   type RecipientFailure,
 } from '../queue/queue.js';
-import { type FormerMessage, FormerQueue } from './legacy-queue.js';
+import { type LegacyMessage, LegacyQueue } from './legacy-queue.js';
 import { takeOver } from './scripts.js';
 
-export interface TakeoverOptions {
+export interface LegacyMigrationOptions {
   readonly store: JobStore;
   /** Start of all keys. */
   readonly namespace: string;
@@ -37,7 +37,7 @@ export interface TakeoverOptions {
 
 /** What is ready to be moved in one step. */
 interface Prepared {
-  readonly message: FormerMessage;
+  readonly message: LegacyMessage;
   readonly jobs: readonly MailJob[];
   /** Whether the body is stored beside the jobs. */
   readonly isCopied: boolean;
@@ -54,9 +54,9 @@ const BODY_MS = 3_600_000;
 const BATCH_BYTES = 1024 * 1024;
 const REASON_LENGTH = 300;
 
-export class Takeover {
-  readonly #options: TakeoverOptions;
-  readonly #former: FormerQueue;
+export class LegacyMigration {
+  readonly #options: LegacyMigrationOptions;
+  readonly #former: LegacyQueue;
   readonly #queue: MailQueue;
   readonly #keys: QueueKeys;
   /** The value of the lock, and the name of this caller's steps. */
@@ -67,10 +67,10 @@ export class Takeover {
   #isStopping = false;
   #hasTold = false;
 
-  constructor(options: TakeoverOptions) {
+  constructor(options: LegacyMigrationOptions) {
     const { store, namespace, destinationOf, log } = options;
     this.#options = options;
-    this.#former = new FormerQueue(store, namespace);
+    this.#former = new LegacyQueue(store, namespace);
     this.#keys = new QueueKeys(namespace, 'q');
     this.#queue = new MailQueue(store, namespace, {
       ...{ destinationOf, commitTimeoutMs: STEP_MS, orphanTtlMs: BODY_MS, failedRetentionMs: 0 },
@@ -133,7 +133,7 @@ export class Takeover {
   }
 
   async #take(
-    messages: readonly FormerMessage[],
+    messages: readonly LegacyMessage[],
     counts: { waiting: number; failed: number },
   ): Promise<void> {
     const { log } = this.#options;
@@ -154,7 +154,7 @@ export class Takeover {
   }
 
   /** Null if it has to wait for the next look. */
-  async #prepare(message: FormerMessage): Promise<Prepared | null> {
+  async #prepare(message: LegacyMessage): Promise<Prepared | null> {
     const { id, content, place, tries, at } = message;
     if (content === null) return { message, jobs: [], isCopied: false };
     const isDeferred = place === 'delayed' && tries > 0;
@@ -184,7 +184,7 @@ export class Takeover {
   }
 
   /** The body if it has one part, otherwise the number of parts that it has now; null if it is lost. */
-  async #bodyOf(message: FormerMessage): Promise<Buffer | number | null> {
+  async #bodyOf(message: LegacyMessage): Promise<Buffer | number | null> {
     const { id, parts } = message;
     const joined = Math.ceil(parts / PARTS_MAX);
     let count = 0;
@@ -233,7 +233,7 @@ export class Takeover {
   }
 }
 
-function bytesOf({ content }: FormerMessage): number {
+function bytesOf({ content }: LegacyMessage): number {
   return Math.min(content?.facts.sizeBytes ?? 0, PART_BYTES) + 1_000;
 }
 

@@ -22,7 +22,7 @@ const IPV6_PREFIX = 64;
 
 const attempt = script('greylist', lua.greylist);
 
-export interface Envelope {
+export interface GreylistRequest {
   readonly client: string;
   /** Forward-confirmed; empty if the client has no such name. */
   readonly clientName: string;
@@ -52,7 +52,7 @@ export class Greylist {
   }
 
   /** Null if the mail passes. Rejects if the store does not answer. */
-  async refusal(envelope: Envelope): Promise<SmtpReply | null> {
+  async refusal(envelope: GreylistRequest): Promise<SmtpReply | null> {
     const { client, clientName, recipient } = envelope;
     if (!this.isEnabled || this.#exemptions.covers(client, clientName, recipient)) return null;
     const leftMs = await this.#waitMs(envelope);
@@ -61,7 +61,7 @@ export class Greylist {
     return new SmtpReply(450, text);
   }
 
-  async #waitMs({ client, clientName, sender, recipient }: Envelope): Promise<number> {
+  async #waitMs({ client, clientName, sender, recipient }: GreylistRequest): Promise<number> {
     const prefix = `${this.#settings.namespace}grey:`;
     const network = `${prefix}{${clientNetwork(client, IPV6_PREFIX).replace(/\.\d+$/, '.0')}}`;
     const pair = hashOf(stableSender(sender.toLowerCase()), recipient);

@@ -15,7 +15,7 @@ import { LocalLimiter } from './local-limiter.js';
 import type { OverrideCache } from './override-cache.js';
 import { neverFits, notKnown, reached } from './refusal.js';
 import { refundUnits, returnUnits } from './steps.js';
-import { type Answer, LATE, Taker, type UsedUnit } from './taker.js';
+import { LATE, type LimitDecision, Taker, type UsedUnit } from './taker.js';
 import { type Caller, type Use, usesOf } from './uses.js';
 
 export interface Taken {
@@ -89,7 +89,7 @@ const RETURN_MS = 60_000;
 /** How much the clocks of the members of a store may differ. */
 const CLOCKS_MS = 500;
 
-export class Limits {
+export class RateLimits {
   #options: LimitsOptions;
   readonly #leases: Leases;
   readonly #taker: Taker;
@@ -234,7 +234,7 @@ export class Limits {
     return { ...taken, giveBack: () => this.#giveBack(units) };
   }
 
-  #read(answer: Answer, units: readonly UsedUnit[]): Receipt {
+  #read(answer: LimitDecision, units: readonly UsedUnit[]): Receipt {
     const { exceeded, retryMs, pauseMs, foreign, isRepeat, time } = answer;
     const { log } = this.#options;
     if (foreign !== '') log.warn('Deleted a value that is no counter', { key: foreign });

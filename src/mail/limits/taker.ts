@@ -12,7 +12,7 @@ import type { Use } from './uses.js';
 /** A unit of a limit that an event counts for. */
 export type UsedUnit = Use & Unit;
 
-export interface Answer {
+export interface LimitDecision {
   /** The first unit whose limit is exceeded; undefined if all were taken. */
   readonly exceeded: UsedUnit | undefined;
   /** Until the limit has room. */
@@ -34,7 +34,7 @@ interface Event {
   readonly until: number;
   /** Nothing is taken after that time either. */
   readonly isStrict: boolean;
-  readonly resolve: (answer: Answer | string) => void;
+  readonly resolve: (answer: LimitDecision | string) => void;
 }
 
 export const LATE = 'it is late';
@@ -64,7 +64,7 @@ export class Taker {
     amount: number,
     withinMs: number,
     isStrict: boolean,
-  ): Promise<Answer | string> {
+  ): Promise<LimitDecision | string> {
     const until = this.#clock.monotonic() + withinMs;
     return new Promise((resolve) => {
       this.#waiting.push({ units, amount, until, isStrict, resolve });
@@ -128,7 +128,7 @@ function readAnswer(
   answer: readonly unknown[],
   units: readonly UsedUnit[],
   time: number,
-): Answer | string {
+): LimitDecision | string {
   const [exceeded = 0, retryMs = 0, pauseMs = 0] = answer.slice(0, 3).map(Number);
   if (exceeded === -1) return LATE;
   return {

@@ -11,7 +11,7 @@ import { systemProcess } from '../../platform/process.js';
 import { allowWarnings } from '../address/access-list.js';
 import { Dane } from '../deliver/dane.js';
 import { MtaSts } from '../deliver/mta-sts.js';
-import { MailServers } from '../deliver/mx-lookup.js';
+import { MxLookup } from '../deliver/mx-lookup.js';
 import { NextHops } from '../deliver/next-hop.js';
 import { SMTP_PORT } from '../deliver/next-hop-name.js';
 import { OAuthTokens } from '../deliver/oauth.js';
@@ -20,13 +20,13 @@ import { PublishedTls } from '../deliver/published-tls.js';
 import { Routing } from '../deliver/routing.js';
 import { SecureDns } from '../deliver/secure-dns.js';
 import { DeliveryWorker } from '../deliver/worker.js';
-import { DnsLists } from '../filter/dnsbl.js';
+import { Dnsbls } from '../filter/dnsbl.js';
 import { Rspamd } from '../filter/rspamd.js';
 import { limitPrefix, mailKeys } from '../keys.js';
-import { Takeover } from '../legacy/migration.js';
+import { LegacyMigration } from '../legacy/migration.js';
 import { Greylist } from '../limits/greylist.js';
 import type { GreylistExemptions } from '../limits/greylist-exemptions.js';
-import { Limits } from '../limits/limits.js';
+import { RateLimits } from '../limits/limits.js';
 import { OverrideCache } from '../limits/override-cache.js';
 import { OverrideStore } from '../limits/override-store.js';
 import { RecentRefusals } from '../limits/recent-refusals.js';
@@ -34,7 +34,7 @@ import { type DkimKey, DkimKeys } from '../message/dkim.js';
 import { QueueCapacity } from '../queue/capacity.js';
 import { MailQueue } from '../queue/queue.js';
 import { Removals } from '../queue/removals.js';
-import { Admission } from '../receive/admission.js';
+import { ClientAdmission } from '../receive/admission.js';
 import { UserList } from '../receive/auth.js';
 import { type CallbacksOptions, SmtpCallbacks } from '../receive/callbacks.js';
 import { ClientNames } from '../receive/client-names.js';
@@ -44,7 +44,7 @@ import { SenderRules } from '../receive/sender-rules.js';
 import { SessionRegistry } from '../receive/sessions.js';
 import { KnownRecipients } from '../recipients/known-recipients.js';
 import { type FileContents, RecipientFile } from '../recipients/recipient-file.js';
-import { ASK_MS, AskedRecipients, probeSenderOf } from '../recipients/verification.js';
+import { ASK_MS, probeSenderOf, RecipientVerification } from '../recipients/verification.js';
 import type { MailConfig } from '../settings.js';
 import { certificateProblem } from '../status/certificate-end.js';
 import { addDestinationMetrics } from '../status/destination-metrics.js';
@@ -96,12 +96,12 @@ export class MailService {
   readonly refusals: RecentRefusals;
   readonly store: Store;
   readonly sessions: SessionRegistry;
-  readonly limits: Limits;
+  readonly limits: RateLimits;
   relay: RelayPolicy;
   #recipients: KnownRecipients;
   #names: ClientNames;
   readonly #hiddenProxies: HiddenProxies;
-  #admission: Admission;
+  #admission: ClientAdmission;
   readonly queue: MailQueue;
   readonly capacity: QueueCapacity;
   readonly callbacks: SmtpCallbacks;
@@ -195,7 +195,7 @@ export class MailService {
       random,
       onResult: (result, ms, attempt) => this.metrics.delivery(result, ms, attempt),
       onRecovered: () => this.metrics.recovered.inc(),
-      takeover: new Takeover({
+      takeover: new LegacyMigration({
         ...config,
         ...{ store: this.store, clock, log: log.child('queue') },
         destinationOf: this.#destinationOf,
@@ -257,7 +257,7 @@ export class MailService {
 
   #openNextHops(limits: PhaseLimits): NextHops {
     const { config, random, nextHopCa } = this.#parts;
-    const servers = new MailServers({
+    const servers = new MxLookup({
       dns: config.nextHopDns,
       timeoutMs: limits.connectMs,
       // With a host, it is the port of that host.
@@ -284,7 +284,7 @@ export class MailService {
     return new KnownRecipients({
       ...{ config, relay },
       file: recipientFile && new RecipientFile(path ?? '', recipientFile, clock, log),
-      asked: new AskedRecipients({
+      asked: new RecipientVerification({
         store,
         namespace,
         clock,
@@ -311,9 +311,9 @@ export class MailService {
     });
   }
 
-  #openLimits(): Limits {
+  #openLimits(): RateLimits {
     const { config, clock, log } = this.#parts;
-    return new Limits({
+    return new RateLimits({
       limits: config.limits,
       store: this.store,
       clock,
@@ -342,18 +342,18 @@ export class MailService {
     for (const { name } of limits) this.metrics.rateLimitHits.inc({ limit: name }, 0);
   }
 
-  #openAdmission(before?: Admission): Admission {
+  #openAdmission(before?: ClientAdmission): ClientAdmission {
     const { config, clock, log } = this.#parts;
     const { limits, relay } = this;
     const options = {
       ...config,
       ...{ limits, relay, recipients: this.#recipients, clock, log: log.child('smtp') },
-      dnsLists: new DnsLists(config, clock, log.child('smtp')),
+      dnsLists: new Dnsbls(config, clock, log.child('smtp')),
       greylist: new Greylist(this.store, config, this.#parts.greylistExemptions),
       names: this.#names,
       users: new UserList(config.authUsers),
     };
-    return new Admission(options, before);
+    return new ClientAdmission(options, before);
   }
 
   #callbackParts(): CallbacksOptions {

@@ -8,7 +8,7 @@ import type { Logger } from '../../observe/logger.js';
 import type { DeliveryWorker } from '../deliver/worker.js';
 import type { SmtpListener } from '../receive/listener.js';
 
-export interface DutyOptions {
+export interface MaintenanceOptions {
   readonly listener: SmtpListener;
   readonly openWorker: () => DeliveryWorker;
   readonly drainTimeoutMs: number;
@@ -22,8 +22,8 @@ export interface DutyOptions {
 /** Longer than any delivery takes. */
 const FINISH_MS = 86_400_000;
 
-export class Duty {
-  readonly #options: DutyOptions;
+export class MaintenanceMode {
+  readonly #options: MaintenanceOptions;
   #state: NodeState = 'initializing';
   #wanted: WantedState = 'active';
   #worker: DeliveryWorker | null = null;
@@ -32,7 +32,7 @@ export class Duty {
   #changing: Promise<void> | null = null;
   #isOver = false;
 
-  constructor(options: DutyOptions) {
+  constructor(options: MaintenanceOptions) {
     this.#options = options;
   }
 

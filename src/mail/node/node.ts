@@ -36,7 +36,7 @@ import {
 import type { SmtpMetrics } from '../status/metrics.js';
 import { statusHandler } from '../status/status-server.js';
 import { type MailFiles, type MailParts, MailService } from './mail-service.js';
-import { Duty } from './maintenance-mode.js';
+import { MaintenanceMode } from './maintenance-mode.js';
 
 const FAILURES_SHOWN = 50;
 const HEARTBEAT_MS = 2_000;
@@ -50,7 +50,7 @@ export class SmtpNode {
   readonly #log: Logger;
   readonly service: MailService;
   readonly cluster: Cluster;
-  readonly #duty: Duty;
+  readonly #duty: MaintenanceMode;
   readonly #listener: SmtpListener;
   readonly #proxyPort: ProxyPort;
   readonly #status: HttpHandler;
@@ -73,7 +73,7 @@ export class SmtpNode {
       ...{ config, callbacks, sessions, clock },
       log: log.child('smtp'),
     });
-    this.#duty = new Duty({
+    this.#duty = new MaintenanceMode({
       listener: this.#listener,
       openWorker: () => service.openWorker(),
       drainTimeoutMs: config.drainTimeoutMs,

@@ -1,9 +1,9 @@
 // The configuration of helios-policy, from its command line, variables and YAML file.
 
 import {
-  type Command,
   type Invocation,
   type Loaded,
+  type ParsedInvocation,
   type Rule,
   readCommand,
 } from '../../config/sources.js';
@@ -15,7 +15,7 @@ import { POLICY, type PolicySettings } from './settings.js';
 export function loadPolicyConfig(
   invocation: Invocation,
   machineName: string,
-): Command<Loaded<PolicySettings>> {
+): ParsedInvocation<Loaded<PolicySettings>> {
   return readCommand(POLICY, invocation, (sources, options) => {
     sources.takeOptions(options);
     return sources.finish(RULES, { nodeId: () => machineName });

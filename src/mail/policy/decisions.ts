@@ -8,7 +8,7 @@ import { settledWithin } from '../../platform/deadline.js';
 import { AccessList } from '../address/access-list.js';
 import { isInNetworks } from '../address/networks.js';
 import type { Greylist } from '../limits/greylist.js';
-import type { Limits } from '../limits/limits.js';
+import type { RateLimits } from '../limits/limits.js';
 import { RecentNames } from '../limits/recent-names.js';
 import type { SmtpReply } from '../smtp-reply.js';
 import { type Mail, readMail } from './mail.js';
@@ -18,7 +18,7 @@ import type { PolicyConfig } from './settings.js';
 
 export interface DecisionsOptions {
   readonly config: Pick<PolicyConfig, 'trusted' | 'allow' | 'dryRun'>;
-  readonly limits: Limits;
+  readonly limits: RateLimits;
   readonly greylist: Greylist;
   /** The store has been away for so long that it is not asked. */
   readonly isStoreAway: () => boolean;

@@ -12,7 +12,7 @@ import { listenOn } from '../../platform/net.js';
 import { isInNetworks, type Network } from '../address/networks.js';
 import { LocalLimiter } from '../limits/local-limiter.js';
 import { formatAnswer, NoRequest, type PolicyRequest, RequestReader } from './protocol.js';
-import type { ListenAt } from './settings.js';
+import type { PolicyAddress } from './settings.js';
 
 /** Neither function rejects. */
 export interface ConnectionHandler {
@@ -22,8 +22,8 @@ export interface ConnectionHandler {
   readonly end: () => Promise<void>;
 }
 
-export interface ListenerOptions {
-  readonly listen: ListenAt;
+export interface PolicyListenerOptions {
+  readonly listen: PolicyAddress;
   /** Who may connect, unless it is a Unix socket. */
   readonly trusted: () => readonly Network[];
   /** Called once for each connection. */
@@ -42,14 +42,14 @@ const UNREAD_BYTES_MAX = 64 * 1024;
 const LINES = { max: 20, windowMs: 60_000 };
 
 export class PolicyListener {
-  readonly #options: ListenerOptions;
+  readonly #options: PolicyListenerOptions;
   readonly #server: Server;
   /** With whether a request is being answered. */
   readonly #sockets = new Map<Socket, boolean>();
   readonly #logged = new LocalLimiter();
   #isStopping = false;
 
-  constructor(options: ListenerOptions) {
+  constructor(options: PolicyListenerOptions) {
     this.#options = options;
     // Some tools send a request and nothing more, and then wait.
     const settings = { noDelay: true, keepAlive: true, allowHalfOpen: true };

@@ -4,7 +4,7 @@ import { Counter, Gauge, Histogram, Registry } from 'prom-client';
 import type { Limit } from '../limits/limit.js';
 import type { Decision } from './decisions.js';
 
-export interface MetricSources {
+export interface PolicyMetricSources {
   readonly storeUp: () => boolean;
   readonly connections: () => number;
 }
@@ -20,7 +20,7 @@ export class PolicyMetrics {
   readonly #requests: Counter<'result'>;
   readonly #seconds: Histogram;
 
-  constructor(nodeId: string, sources: MetricSources) {
+  constructor(nodeId: string, sources: PolicyMetricSources) {
     this.registry.setDefaultLabels({ node_id: nodeId });
     const registers = [this.registry];
     this.#requests = new Counter({

@@ -14,7 +14,7 @@ import { allowWarnings } from '../address/access-list.js';
 import { limitPrefix } from '../keys.js';
 import { Greylist } from '../limits/greylist.js';
 import { GreylistExemptions } from '../limits/greylist-exemptions.js';
-import { Limits } from '../limits/limits.js';
+import { RateLimits } from '../limits/limits.js';
 import { OverrideCache } from '../limits/override-cache.js';
 import { OverrideStore } from '../limits/override-store.js';
 import { RecentRefusals } from '../limits/recent-refusals.js';
@@ -51,7 +51,7 @@ export class PolicyServer {
   /** What a dry run would have refused. */
   readonly #warnings: RecentRefusals;
   readonly #metrics: PolicyMetrics;
-  readonly #limits: Limits;
+  readonly #limits: RateLimits;
   readonly #decisions: Decisions;
   readonly #listener: PolicyListener;
   readonly #cluster: Cluster;
@@ -175,9 +175,9 @@ export class PolicyServer {
     });
   }
 
-  #openLimits(): Limits {
+  #openLimits(): RateLimits {
     const { config, clock, log } = this.#parts;
-    return new Limits({
+    return new RateLimits({
       ...{ limits: config.limits, store: this.#store, clock, log: log.child('limits') },
       overrides: new OverrideCache(
         new OverrideStore(this.#store, config.namespace),

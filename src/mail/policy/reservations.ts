@@ -5,7 +5,7 @@
 // data, and moves on to another message without doing so, the client has abandoned the first one.
 // The store records each refund, so a refunded message that turns up after all is deferred.
 
-import type { Charge, Limits } from '../limits/limits.js';
+import type { Charge, RateLimits } from '../limits/limits.js';
 import type { Mail } from './mail.js';
 
 interface OpenMessage {
@@ -22,12 +22,12 @@ interface OpenMessage {
 const TRACKED_MAX = 10_000;
 
 export class Reservations {
-  readonly #limits: Limits;
+  readonly #limits: RateLimits;
   #open: OpenMessage | null = null;
   /** The kinds of clients whose end of data Postfix has reported on this connection. */
   readonly #reported = new Set<string>();
 
-  constructor(limits: Limits) {
+  constructor(limits: RateLimits) {
     this.#limits = limits;
   }
 

@@ -7,10 +7,10 @@ import { programOf, setting, type Values } from '../../config/setting.js';
 import { mailSettings } from '../settings.js';
 
 /** A port, or the path of a Unix socket. */
-export type ListenAt = Endpoint | string;
+export type PolicyAddress = Endpoint | string;
 
 /** As Postfix names it: `inet:127.0.0.1:10031` or `unix:/path`. Both words may be left out. */
-const listenAt: Kind<ListenAt> = kind(
+const listenAt: Kind<PolicyAddress> = kind(
   '[host]:port|path',
   'host:port, or the absolute path of a Unix socket',
   (value) => {

@@ -4,7 +4,7 @@ import { createHash } from 'node:crypto';
 
 export type Balance = 'least-connections' | 'round-robin' | 'client-address' | 'resources';
 
-export interface Candidate {
+export interface Backend {
   readonly id: string;
   readonly region: string;
   readonly weight: number;
@@ -18,9 +18,9 @@ export interface Candidate {
  * A way of the operator's own. Returns the id of one of the nodes; anything else leaves the choice
  * to the configured way.
  */
-export type Chooser = (nodes: readonly Omit<Candidate, 'credit'>[], client: string) => unknown;
+export type Chooser = (nodes: readonly Omit<Backend, 'credit'>[], client: string) => unknown;
 
-export function pick<T extends Candidate>(how: Balance, nodes: readonly T[], client: string) {
+export function pick<T extends Backend>(how: Balance, nodes: readonly T[], client: string) {
   if (how === 'client-address') return best(nodes, (node) => affinity(node, client));
   if (how === 'round-robin') return nextInTurn(nodes);
   // All clients for the idlest node would be too many until it has told its new load.
@@ -34,7 +34,7 @@ export function pick<T extends Candidate>(how: Balance, nodes: readonly T[], cli
  * Each node gets as many turns as its weight says, spread evenly: with 3, 1 and 2 the turns are
  * a c a b c a.
  */
-function nextInTurn<T extends Candidate>(
+function nextInTurn<T extends Backend>(
   nodes: readonly T[],
   share: (node: T) => number = () => 1,
 ): T | null {
@@ -53,7 +53,7 @@ function nextInTurn<T extends Candidate>(
  * Rendezvous hashing: if a node goes, only its own clients get another one, and they get it back
  * when it returns. All proxies decide alike, without telling each other.
  */
-function affinity({ id, weight }: Candidate, client: string): number {
+function affinity({ id, weight }: Backend, client: string): number {
   const digest = createHash('sha1').update(`${id} ${client}`).digest();
   const fraction = (digest.readUIntBE(0, 6) + 1) / (2 ** 48 + 1);
   return -weight / Math.log(fraction);

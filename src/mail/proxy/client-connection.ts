@@ -6,7 +6,7 @@ import { type SecureContext, TLSSocket } from 'node:tls';
 import { OperationalError } from '../../base/errors.js';
 import type { Clock } from '../../platform/clock.js';
 import { type Origin, readProxyHeader } from './proxy-header.js';
-import { formatReply, type Reply } from './reply.js';
+import { formatReply, type NodeReply } from './reply.js';
 
 /** The session ends with 421 and this text. */
 export class SessionOver extends OperationalError {
@@ -101,7 +101,7 @@ export class ClientConnection {
   }
 
   /** Resolves when the client takes more. Rejects with SessionOver. */
-  async send(reply: Reply): Promise<void> {
+  async send(reply: NodeReply): Promise<void> {
     if (this.#socket.write(formatReply(reply), 'latin1')) return;
     const deadline = this.#clock.monotonic() + this.#idleMs;
     while (this.#socket.writableNeedDrain && !this.#socket.destroyed) await this.#event(deadline);
@@ -137,7 +137,7 @@ export class ClientConnection {
   }
 
   /** Sends the last reply and closes. What the client still sends is dropped. */
-  end(last: Reply | null): void {
+  end(last: NodeReply | null): void {
     const socket = this.#socket;
     if (last !== null && socket.writable) socket.write(formatReply(last), 'latin1');
     socket.removeAllListeners('readable');

@@ -9,10 +9,10 @@ import type { Clock } from '../../platform/clock.js';
 import { isTooSlow, TOO_SLOW } from '../receive/intake.js';
 import type { Purpose } from '../receive/ports.js';
 import { type ClientConnection, SessionOver } from './client-connection.js';
-import { ClientGone, type Conversation, NoNode, Refused } from './conversation.js';
+import { ClientGone, type Conversation, NodeRefused, NoNode } from './conversation.js';
 import { DataEnd } from './data-end.js';
 import type { Origin } from './proxy-header.js';
-import { type Reply, replyOf } from './reply.js';
+import { type NodeReply, replyOf } from './reply.js';
 
 export interface SessionOptions {
   readonly client: ClientConnection;
@@ -45,7 +45,7 @@ export class ClientSession {
   /** Resolves when the session is over. */
   async run(): Promise<void> {
     const { client, conversation } = this.#options;
-    let last: Reply | null = null;
+    let last: NodeReply | null = null;
     try {
       last = await this.#talk();
     } catch (error) {
@@ -66,9 +66,9 @@ export class ClientSession {
     this.#options.client.interrupt(new SessionOver('4.3.2 This server is stopping'));
   }
 
-  #lastReply(error: unknown): Reply | null {
+  #lastReply(error: unknown): NodeReply | null {
     if (error instanceof ClientGone) return null;
-    if (error instanceof Refused) return error.reply;
+    if (error instanceof NodeRefused) return error.reply;
     if (error instanceof SessionOver) return replyOf(421, error.message);
     const { log } = this.#options;
     if (error instanceof NoNode) log.warn('No node for a session', { reason: error.message });
@@ -77,7 +77,7 @@ export class ClientSession {
   }
 
   /** Resolves with the last reply, or with null if the client has gone. */
-  async #talk(): Promise<Reply | null> {
+  async #talk(): Promise<NodeReply | null> {
     const { client, conversation, remote, purpose, tls } = this.#options;
     const origin = remote ?? (await client.origin());
     if (purpose === 'submissions' && tls !== null) {
@@ -112,7 +112,7 @@ export class ClientSession {
   }
 
   /** Null if there is nothing more to say. */
-  async #answer(line: string): Promise<Reply | null> {
+  async #answer(line: string): Promise<NodeReply | null> {
     const { conversation } = this.#options;
     if (conversation.isLoggingIn) return conversation.ask(line);
     const [verb = ''] = line.trim().toUpperCase().split(/\s/, 1);
@@ -122,7 +122,7 @@ export class ClientSession {
     return verb === 'EHLO' && reply.code === 250 ? this.#offer(reply) : reply;
   }
 
-  #offer({ code, lines: [greeting = '', ...offered] }: Reply): Reply {
+  #offer({ code, lines: [greeting = '', ...offered] }: NodeReply): NodeReply {
     const { client, tls } = this.#options;
     const lines = [greeting, ...offered.filter((line) => EXTENSIONS.test(line))];
     if (tls !== null && !client.isSecure) lines.push('STARTTLS');
@@ -130,7 +130,7 @@ export class ClientSession {
   }
 
   /** The client begins again after the handshake (RFC 3207). */
-  async #startTls(): Promise<Reply | null> {
+  async #startTls(): Promise<NodeReply | null> {
     const { client, conversation, tls } = this.#options;
     if (tls === null) return replyOf(502, '5.5.1 TLS is not available');
     if (client.isSecure) return replyOf(503, '5.5.1 TLS is active');
@@ -141,7 +141,7 @@ export class ClientSession {
   }
 
   /** Passes on a message. Resolves with the reply, or with null if the client has gone. */
-  async #message(): Promise<Reply | null> {
+  async #message(): Promise<NodeReply | null> {
     const { client, conversation, maxMessageBytes, isCrowded, clock } = this.#options;
     const end = new DataEnd();
     const begin = clock.monotonic();

@@ -1,11 +1,16 @@
 // The configuration of helios-proxy, from its command line, variables and YAML file.
 
-import { type Command, type Invocation, type Loaded, readCommand } from '../../config/sources.js';
+import {
+  type Invocation,
+  type Loaded,
+  type ParsedInvocation,
+  readCommand,
+} from '../../config/sources.js';
 import { SHARED_RULES } from '../config.js';
 import { PROXY, type ProxySettings } from './settings.js';
 
 /** Throws ConfigError with all problems. */
-export function loadProxyConfig(invocation: Invocation): Command<Loaded<ProxySettings>> {
+export function loadProxyConfig(invocation: Invocation): ParsedInvocation<Loaded<ProxySettings>> {
   return readCommand(PROXY, invocation, (sources, options) => {
     sources.takeOptions(options);
     return sources.finish(SHARED_RULES, {});

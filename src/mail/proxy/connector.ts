@@ -4,13 +4,13 @@ import { reasonOf } from '../../base/errors.js';
 import type { Clock } from '../../platform/clock.js';
 import { systemEntropy } from '../../platform/entropy.js';
 import type { ProxiedClient, ProxyKey } from '../receive/proxy-link.js';
-import { type LinkOptions, NodeLink } from './node-link.js';
+import { NodeLink, type NodeLinkOptions } from './node-link.js';
 import type { NodePool, ProxyNode } from './node-pool.js';
-import { isLeaving, type Reply } from './reply.js';
+import { isLeaving, type NodeReply } from './reply.js';
 
 export interface Greeted {
   readonly link: NodeLink;
-  readonly greeting: Reply;
+  readonly greeting: NodeReply;
 }
 
 export interface ConnectorOptions {
@@ -28,7 +28,7 @@ const CHECK: Omit<ProxiedClient, 'session'> = {
   ...{ connection: 0, messages: 0, repeated: 0, isCounted: true },
 };
 
-export class Connector {
+export class NodeConnector {
   readonly #options: ConnectorOptions;
 
   constructor(options: ConnectorOptions) {
@@ -47,7 +47,7 @@ export class Connector {
   #open(
     node: ProxyNode,
     hello: ProxiedClient,
-    about: Pick<LinkOptions, 'links' | 'onData'>,
+    about: Pick<NodeLinkOptions, 'links' | 'onData'>,
   ): Promise<Greeted> {
     const { key, pool, clock, replyTimeoutMs: replyMs } = this.#options;
     const { connectTimeoutMs, farTimeoutMs } = this.#options;

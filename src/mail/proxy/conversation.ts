@@ -8,17 +8,17 @@ import type { Logger } from '../../observe/logger.js';
 import type { Clock } from '../../platform/clock.js';
 import type { Purpose } from '../receive/ports.js';
 import type { Affinity } from './affinity.js';
-import type { Connector } from './connector.js';
+import type { NodeConnector } from './connector.js';
 import { KnownSession } from './known-session.js';
 import { LinkLost, type NodeLink } from './node-link.js';
 import type { NodePool, ProxyNode } from './node-pool.js';
 import type { Origin } from './proxy-header.js';
-import { isLeaving, type Reply } from './reply.js';
+import { isLeaving, type NodeReply } from './reply.js';
 
 export interface ConversationOptions {
   readonly pool: NodePool;
   readonly affinity: Affinity;
-  readonly connector: Connector;
+  readonly connector: NodeConnector;
   readonly waitTimeoutMs: number;
   readonly clock: Clock;
   readonly log: Logger;
@@ -27,7 +27,7 @@ export interface ConversationOptions {
 }
 
 /** Who has connected, and what the port is for. */
-export interface Client extends Origin {
+export interface ConversationClient extends Origin {
   readonly purpose: Purpose;
 }
 
@@ -42,10 +42,10 @@ export class NoNode extends OperationalError {
 export class ClientGone extends Error {}
 
 /** The node refuses the client, and another one would do the same. */
-export class Refused extends Error {
-  readonly reply: Reply;
+export class NodeRefused extends Error {
+  readonly reply: NodeReply;
 
-  constructor(reply: Reply) {
+  constructor(reply: NodeReply) {
     super(reply.lines.join(' '));
     this.reply = reply;
   }
@@ -61,7 +61,7 @@ export class Conversation {
   readonly #options: ConversationOptions;
   /** Unique among all sessions of all proxies. */
   readonly #session: string;
-  #client: Client = { address: '', port: 0, purpose: 'relay' };
+  #client: ConversationClient = { address: '', port: 0, purpose: 'relay' };
   #known = new KnownSession(false, 0);
   #link: NodeLink | null = null;
   #node: ProxyNode | null = null;
@@ -79,7 +79,7 @@ export class Conversation {
   }
 
   /** Resolves with the greeting. Rejects with NoNode or Refused. */
-  async open(client: Client): Promise<Reply> {
+  async open(client: ConversationClient): Promise<NodeReply> {
     this.#client = client;
     return (await this.#connect()).greeting;
   }
@@ -93,7 +93,7 @@ export class Conversation {
   }
 
   /** Resolves with the reply to a line of the client. Rejects with NoNode. */
-  async ask(line: string): Promise<Reply> {
+  async ask(line: string): Promise<NodeReply> {
     const reply = await this.#persist((link) => link.ask(line));
     this.#known.note(line, reply);
     return reply;
@@ -116,7 +116,7 @@ export class Conversation {
   }
 
   /** Sends the last part, with the end, and resolves with the reply. Rejects with NoNode. */
-  async finish(bytes: Buffer): Promise<Reply> {
+  async finish(bytes: Buffer): Promise<NodeReply> {
     const reply = await this.#persist((link) => link.finish(bytes));
     await this.#known.endMessage();
     return reply;
@@ -142,7 +142,7 @@ export class Conversation {
     void this.#known.discard();
   }
 
-  async #persist(step: (link: NodeLink) => Promise<Reply>): Promise<Reply> {
+  async #persist(step: (link: NodeLink) => Promise<NodeReply>): Promise<NodeReply> {
     for (;;) {
       const link = this.#link?.isOpen ? this.#link : (await this.#connect()).link;
       try {
@@ -173,7 +173,7 @@ export class Conversation {
   }
 
   /** Finds a node, and brings it to where the client is. */
-  async #connect(): Promise<{ readonly link: NodeLink; readonly greeting: Reply }> {
+  async #connect(): Promise<{ readonly link: NodeLink; readonly greeting: NodeReply }> {
     const { pool, affinity, clock, waitTimeoutMs } = this.#options;
     const { address } = this.#client;
     const deadline = clock.monotonic() + waitTimeoutMs;
@@ -200,9 +200,9 @@ export class Conversation {
   }
 
   /** Or why the node cannot have the session. */
-  async #try(node: ProxyNode): Promise<{ link: NodeLink; greeting: Reply } | string> {
+  async #try(node: ProxyNode): Promise<{ link: NodeLink; greeting: NodeReply } | string> {
     const { pool, connector, onMove } = this.#options;
-    let opened: Awaited<ReturnType<Connector['open']>>;
+    let opened: Awaited<ReturnType<NodeConnector['open']>>;
     try {
       opened = await connector.open(node, this.#introduction());
     } catch (error) {
@@ -229,7 +229,7 @@ export class Conversation {
     return opened;
   }
 
-  #introduction(): Parameters<Connector['open']>[1] {
+  #introduction(): Parameters<NodeConnector['open']>[1] {
     const { tls, user, messages, envelope } = this.#known;
     const connection = this.#connections;
     this.#connections += 1;
@@ -237,11 +237,11 @@ export class Conversation {
     return { session: this.#session, ...this.#client, ...facts, isCounted: this.#isGreeted };
   }
 
-  #refusedBy(link: NodeLink, greeting: Reply): string {
+  #refusedBy(link: NodeLink, greeting: NodeReply): string {
     link.close();
     const text = greeting.lines.join(' ');
     // Policy (RFC 3463: X.7.X) is the same at all nodes.
-    if (!this.#isGreeted && /^[45]\.7\./.test(text)) throw new Refused(greeting);
+    if (!this.#isGreeted && /^[45]\.7\./.test(text)) throw new NodeRefused(greeting);
     return `${greeting.code} ${text}`;
   }
 

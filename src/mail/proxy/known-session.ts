@@ -1,7 +1,7 @@
 // What a client has reached in its session. Another node gets there when the same commands are
 // repeated. A password is only kept until the login is over.
 
-import type { Reply } from './reply.js';
+import type { NodeReply } from './reply.js';
 import { SentData } from './sent-data.js';
 
 export class KnownSession {
@@ -32,7 +32,7 @@ export class KnownSession {
   }
 
   /** Takes notice of how a node has answered a line. */
-  note(line: string, { code }: Reply): void {
+  note(line: string, { code }: NodeReply): void {
     const verb = line.slice(0, 4).toUpperCase();
     if (this.login.length > 0 || verb === 'AUTH') {
       this.#noteLogin(line, code);

@@ -5,9 +5,9 @@ import { connect, type TLSSocket } from 'node:tls';
 import { OperationalError, reasonOf } from '../../base/errors.js';
 import type { Clock } from '../../platform/clock.js';
 import { PROXY_IDENTITY, PROXY_TLS, type ProxiedClient } from '../receive/proxy-link.js';
-import { isLeaving, type Reply, ReplyReader } from './reply.js';
+import { isLeaving, type NodeReply, ReplyReader } from './reply.js';
 
-export interface LinkOptions {
+export interface NodeLinkOptions {
   readonly host: string;
   readonly port: number;
   readonly key: Buffer;
@@ -34,18 +34,18 @@ export class LinkLost extends OperationalError {
 }
 
 interface Waiter {
-  readonly done: (reply: Reply | null) => void;
+  readonly done: (reply: NodeReply | null) => void;
   readonly fail: (error: LinkLost) => void;
 }
 
 export class NodeLink {
-  readonly #options: LinkOptions;
+  readonly #options: NodeLinkOptions;
   readonly #socket: TLSSocket;
   readonly #replies = new ReplyReader();
   #waiter: Waiter | null = null;
   #lost: LinkLost | null = null;
 
-  private constructor(options: LinkOptions) {
+  private constructor(options: NodeLinkOptions) {
     const { host, port, key, links } = options;
     this.#options = options;
     links.add(this);
@@ -65,9 +65,9 @@ export class NodeLink {
 
   /** Connects for the client. Resolves with the greeting. */
   static async open(
-    options: LinkOptions,
+    options: NodeLinkOptions,
     hello: ProxiedClient,
-  ): Promise<{ readonly link: NodeLink; readonly greeting: Reply }> {
+  ): Promise<{ readonly link: NodeLink; readonly greeting: NodeReply }> {
     const link = new NodeLink(options);
     link.#socket.write(`${JSON.stringify(hello)}\n`);
     return { link, greeting: await link.#reply(options.connectMs) };
@@ -78,12 +78,12 @@ export class NodeLink {
   }
 
   /** Sends a line, in latin1, and resolves with the reply. */
-  ask(line: string): Promise<Reply> {
+  ask(line: string): Promise<NodeReply> {
     return this.finish(Buffer.from(`${line}\r\n`, 'latin1'));
   }
 
   /** Sends the last part of a message, with its end, and resolves with the reply. */
-  finish(bytes: Buffer): Promise<Reply> {
+  finish(bytes: Buffer): Promise<NodeReply> {
     if (this.#lost === null) this.#socket.write(bytes);
     return this.#reply(this.#options.replyMs);
   }
@@ -117,11 +117,11 @@ export class NodeLink {
   }
 
   /** After a reply to nothing that was asked. */
-  #failAfter(reply: Reply): LinkLost {
+  #failAfter(reply: NodeReply): LinkLost {
     return this.fail(`the node said ${reply.code} ${reply.lines.join(' ')}`, isLeaving(reply));
   }
 
-  async #reply(ms: number): Promise<Reply> {
+  async #reply(ms: number): Promise<NodeReply> {
     for (;;) {
       const reply = await this.#wait(ms);
       if (reply !== null) return reply;
@@ -129,7 +129,7 @@ export class NodeLink {
   }
 
   /** Resolves with a reply, or with null when the node has taken all data. */
-  #wait(ms: number): Promise<Reply | null> {
+  #wait(ms: number): Promise<NodeReply | null> {
     if (this.#lost !== null) return Promise.reject(this.#lost);
     return new Promise((resolve, reject) => {
       const timer = this.#options.clock.after(ms, () => this.fail(`no answer within ${ms} ms`));

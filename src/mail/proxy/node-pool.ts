@@ -5,7 +5,7 @@
 // loses sessions gets none for a while, and then one to try.
 
 import type { Clock } from '../../platform/clock.js';
-import { type Balance, type Candidate, type Chooser, pick } from './balance.js';
+import { type Backend, type Balance, type Chooser, pick } from './balance.js';
 import type { NodeLink } from './node-link.js';
 
 /** What the registry says about a node. */
@@ -40,7 +40,7 @@ const REST_MS = 30_000;
 /** Sessions that begin at a node at the same time. When another node is lost, the others wait. */
 const OPENINGS_MAX = 50;
 
-export class ProxyNode implements Candidate {
+export class ProxyNode implements Backend {
   facts: NodeFacts;
   isUp = true;
   /** Results in succession that contradict `isUp`. */

@@ -8,26 +8,26 @@ import type { ClusterNode } from '../../client/coordination/view.js';
 import type { Logger } from '../../observe/logger.js';
 import type { Clock, Timer } from '../../platform/clock.js';
 import type { ProxyKey } from '../receive/proxy-link.js';
-import type { Connector } from './connector.js';
+import type { NodeConnector } from './connector.js';
 import type { NodeFacts, NodePool, ProxyNode } from './node-pool.js';
 
-export interface WatchOptions {
+export interface NodeWatchOptions {
   readonly store: Store;
   readonly namespace: string;
   readonly key: ProxyKey;
   readonly pool: NodePool;
-  readonly connector: Connector;
+  readonly connector: NodeConnector;
   readonly intervalMs: number;
   readonly clock: Clock;
   readonly log: Logger;
 }
 
 export class NodeWatch {
-  readonly #options: WatchOptions;
+  readonly #options: NodeWatchOptions;
   #timer: Timer | null = null;
   #isBusy = false;
 
-  constructor(options: WatchOptions) {
+  constructor(options: NodeWatchOptions) {
     this.#options = options;
   }
 

@@ -13,7 +13,7 @@ import type { MailPort } from '../receive/ports.js';
 import { ProxyKey } from '../receive/proxy-link.js';
 import { Affinity } from './affinity.js';
 import type { Chooser } from './balance.js';
-import { Connector } from './connector.js';
+import { NodeConnector } from './connector.js';
 import { Front } from './front.js';
 import { ProxyMetrics } from './metrics.js';
 import { NodePool, type ProxyNode } from './node-pool.js';
@@ -69,7 +69,7 @@ export class SmtpProxy {
         else log.warn('Node does not answer, or takes no mail', { node: id });
       },
     });
-    const connector = new Connector({ ...config, key, pool: this.#pool, clock });
+    const connector = new NodeConnector({ ...config, key, pool: this.#pool, clock });
     this.#watch = new NodeWatch({
       ...{ store: this.#store, namespace: config.namespace, key, pool: this.#pool, connector },
       ...{ intervalMs: config.checkMs, clock, log },

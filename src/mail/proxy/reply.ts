@@ -1,6 +1,6 @@
 // Replies of a node, as they come in.
 
-export interface Reply {
+export interface NodeReply {
   readonly code: number;
   /** The lines without their code, in latin1. */
   readonly lines: readonly string[];
@@ -15,10 +15,10 @@ export class ReplyReader {
   #lines: string[] = [];
 
   /** The replies that are complete now. Null if the bytes are no replies. */
-  add(bytes: Buffer): Reply[] | null {
+  add(bytes: Buffer): NodeReply[] | null {
     const parts = (this.#text + bytes.toString('latin1')).split('\r\n');
     this.#text = parts.pop() ?? '';
-    const replies: Reply[] = [];
+    const replies: NodeReply[] = [];
     for (const part of parts) {
       const [, code, mark, text = ''] = LINE.exec(part) ?? [];
       if (code === undefined) return null;
@@ -32,17 +32,17 @@ export class ReplyReader {
   }
 }
 
-export function formatReply({ code, lines }: Reply): string {
+export function formatReply({ code, lines }: NodeReply): string {
   const last = lines.length - 1;
   return lines.map((line, at) => `${code}${at === last ? ' ' : '-'}${line}\r\n`).join('');
 }
 
 /** `text` is one line, which begins with an enhanced code. */
-export function replyOf(code: number, text: string): Reply {
+export function replyOf(code: number, text: string): NodeReply {
   return { code, lines: [text] };
 }
 
 /** The node has not done what it was asked, since it stops. */
-export function isLeaving({ code, lines }: Reply): boolean {
+export function isLeaving({ code, lines }: NodeReply): boolean {
   return code === 421 && lines[0]?.startsWith('4.3.2 ') === true;
 }

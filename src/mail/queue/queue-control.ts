@@ -4,11 +4,11 @@
 
 import { DATA_BYTES_MAX } from '../../client/jobs/job.js';
 import { JobQueue } from '../../client/jobs/queue.js';
-import type { JobOutline, Place } from '../../client/jobs/queue-view.js';
+import type { JobOutline, JobState } from '../../client/jobs/queue-view.js';
 import type { JobStore } from '../../client/jobs/store.js';
 import type { Clock } from '../../platform/clock.js';
 import { restrictedDestinations, resumeDestinations } from '../deliver/destination-status.js';
-import { FormerQueue } from '../legacy/legacy-queue.js';
+import { LegacyQueue } from '../legacy/legacy-queue.js';
 import { headerOf } from '../message/message-head.js';
 import { Bodies, messageIdOf, PartMissing } from './bodies.js';
 import type {
@@ -28,9 +28,9 @@ const STATES = {
   delayed: 'deferred',
   held: 'hold',
   dead: 'failed',
-} as const satisfies Record<Place, MailState>;
+} as const satisfies Record<JobState, MailState>;
 
-const PLACES = Object.keys(STATES) as readonly Place[];
+const PLACES = Object.keys(STATES) as readonly JobState[];
 
 export const MAIL_STATES: readonly MailState[] = Object.values(STATES);
 
@@ -74,7 +74,7 @@ interface Found {
 export class QueueControl {
   readonly #jobs: JobQueue;
   readonly #bodies: Bodies;
-  readonly #former: FormerQueue;
+  readonly #former: LegacyQueue;
   readonly #removals: Removals;
   readonly #clock: Clock;
   readonly #resume: () => Promise<void>;
@@ -86,7 +86,7 @@ export class QueueControl {
     const options = { prefix, timeoutMs: TIMEOUT_MS, clock };
     this.#jobs = new JobQueue(store, 'q', options);
     this.#bodies = new Bodies(store, 'q', options);
-    this.#former = new FormerQueue(store, prefix);
+    this.#former = new LegacyQueue(store, prefix);
     this.#removals = new Removals(store, prefix);
     this.#clock = clock;
     this.#resume = () => resumeDestinations(store, prefix);

@@ -3,7 +3,7 @@
 // random sample of jobs, at a cost that does not grow with the queue.
 
 import { QueueKeys } from '../../client/jobs/keys.js';
-import { type JobState, readStates } from '../../client/jobs/records.js';
+import { type JobRecord, readStates } from '../../client/jobs/records.js';
 import type { JobStore } from '../../client/jobs/store.js';
 import { PART_BYTES } from './queue.js';
 
@@ -24,14 +24,14 @@ export async function queueBytes(store: Commands, namespace: string): Promise<nu
 }
 
 /** Older versions do not record the size of a body. Its last part is half full on average. */
-function bodyBytes({ data, job }: JobState): number {
+function bodyBytes({ data, job }: JobRecord): number {
   return Number(/"bytes":(\d+)/.exec(data ?? '')?.[1] ?? (job.parts - 0.5) * PART_BYTES);
 }
 
 async function sumOver(
   store: Commands,
   keys: QueueKeys,
-  bytesOf: (state: JobState) => number,
+  bytesOf: (state: JobRecord) => number,
 ): Promise<number> {
   const key = keys.named('state');
   const count = Number(await store.command('hlen', key));

@@ -9,7 +9,7 @@ import { JobQueue } from '../../client/jobs/queue.js';
 import type { JobStore } from '../../client/jobs/store.js';
 import { type DsnRequest, dsnFor } from '../message/dsn.js';
 import { Bodies, jobIdOf, type LargeBody } from './bodies.js';
-import type { Progress } from './retry.js';
+import type { RetryProgress } from './retry.js';
 
 /** Size of a body part. The jobs of a message have the body if they are not larger together. */
 export const PART_BYTES = 64 * 1024;
@@ -43,7 +43,7 @@ export interface MessageFacts {
   /** Whether the sender was told that the message is delayed. */
   readonly isDelayTold?: boolean;
   /** Where a deferred message is in the schedule. */
-  readonly progress?: Progress;
+  readonly progress?: RetryProgress;
   /** The DKIM-Signature line, which is not in the stored body. */
   readonly signature?: string;
 }

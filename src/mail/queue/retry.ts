@@ -11,7 +11,7 @@ export interface RetrySettings {
   readonly delayWarningMs: number;
 }
 
-export interface Progress {
+export interface RetryProgress {
   /** When the next attempt is due, ms. Operators can have one before. */
   readonly dueAt: number;
   /**
@@ -24,7 +24,7 @@ export interface Progress {
 }
 
 /** How many workers have died in succession before this attempt, as far as that is known. */
-export function deathsBefore(attempt: number, progress: Progress | undefined): number {
+export function deathsBefore(attempt: number, progress: RetryProgress | undefined): number {
   const last = progress === undefined ? 0 : (progress.attempt ?? attempt - 1);
   return attempt - 1 - last;
 }

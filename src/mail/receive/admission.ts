@@ -9,10 +9,10 @@ import { pause } from '../../platform/deadline.js';
 import { AccessList, type Listed } from '../address/access-list.js';
 import { domainOf } from '../address/domains.js';
 import { canonicalIp } from '../address/ip-address.js';
-import type { DnsLists } from '../filter/dnsbl.js';
+import type { Dnsbls } from '../filter/dnsbl.js';
 import type { Greylist } from '../limits/greylist.js';
 import type { Counted } from '../limits/limit.js';
-import type { Limits, Receipt, Taken, TakeOptions } from '../limits/limits.js';
+import type { RateLimits, Receipt, Taken, TakeOptions } from '../limits/limits.js';
 import type { Caller } from '../limits/uses.js';
 import type { KnownRecipients } from '../recipients/known-recipients.js';
 import { SmtpReply } from '../smtp-reply.js';
@@ -31,10 +31,10 @@ export interface AdmissionOptions {
   readonly deny: readonly Listed[];
   /** Addresses of proxies. */
   readonly proxyFrom: readonly string[];
-  readonly limits: Limits;
+  readonly limits: RateLimits;
   readonly relay: RelayPolicy;
   readonly recipients: KnownRecipients;
-  readonly dnsLists: DnsLists;
+  readonly dnsLists: Dnsbls;
   readonly greylist: Greylist;
   readonly names: ClientNames;
   readonly users: UserList;
@@ -42,7 +42,7 @@ export interface AdmissionOptions {
   readonly log: Logger;
 }
 
-export class Admission {
+export class ClientAdmission {
   readonly #options: AdmissionOptions;
   readonly #allow: AccessList;
   readonly #deny: AccessList;
@@ -53,7 +53,7 @@ export class Admission {
   readonly #logins = new Map<string, Promise<SmtpReply | null>>();
 
   /** `before`: whose open connections it takes over. */
-  constructor(options: AdmissionOptions, before?: Admission) {
+  constructor(options: AdmissionOptions, before?: ClientAdmission) {
     this.#connections = before === undefined ? new Map() : before.#connections;
     this.#options = options;
     this.#allow = new AccessList(options.allow);

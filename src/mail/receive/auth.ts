@@ -2,7 +2,7 @@
 // of the first user. Password hashes are slow on purpose, so results are cached by a keyed hash.
 
 import { createHmac } from 'node:crypto';
-import { Turns } from '../../base/semaphore.js';
+import { Semaphore } from '../../base/semaphore.js';
 import { RecentNames } from '../limits/recent-names.js';
 import { matches, type PasswordHash } from './password-hash.js';
 
@@ -25,7 +25,7 @@ export class UserList {
   /** The fingerprint of each user's last successful login. */
   readonly #correct = new Map<string, string>();
   readonly #wrong = new RecentNames(WRONG_GUESSES_CACHED);
-  readonly #checks = new Turns(CHECKS_AT_ONCE);
+  readonly #checks = new Semaphore(CHECKS_AT_ONCE);
 
   constructor(users: readonly AuthUser[]) {
     this.#users = new Map(users.map(({ name, password }) => [name, password]));

@@ -17,7 +17,7 @@ import type { QueueCapacity } from '../queue/capacity.js';
 import type { MailConfig } from '../settings.js';
 import { SmtpReply } from '../smtp-reply.js';
 import {
-  type Client,
+  type LoggedClient,
   logAccepted,
   logDropped,
   logFailedLogin,
@@ -25,7 +25,7 @@ import {
   logRefused,
 } from '../status/mail-log.js';
 import type { SmtpMetrics } from '../status/metrics.js';
-import type { Admission, Visitor } from './admission.js';
+import type { ClientAdmission, Visitor } from './admission.js';
 import type { ClientNames } from './client-names.js';
 import type { HiddenProxies } from './hidden-proxies.js';
 import { type IntakeOptions, receiveMessage } from './intake.js';
@@ -39,7 +39,7 @@ export interface CallbacksOptions {
   readonly config: MailConfig;
   readonly tls: { readonly cert: string; readonly key: string } | null;
   readonly store: Store;
-  readonly admission: Admission;
+  readonly admission: ClientAdmission;
   readonly sessions: SessionRegistry;
   readonly names: ClientNames;
   readonly capacity: QueueCapacity;
@@ -371,7 +371,7 @@ export class SmtpCallbacks {
   }
 }
 
-function clientOf({ remoteAddress, clientHostname }: SMTPServerSession): Client {
+function clientOf({ remoteAddress, clientHostname }: SMTPServerSession): LoggedClient {
   // The library has the address in brackets where there is no name.
   const name = /^\[|^$/.test(clientHostname) ? '' : clientHostname;
   return { client: canonicalIp(remoteAddress), name };

@@ -3,7 +3,7 @@
 
 import { Resolver } from 'node:dns/promises';
 import { isIPv6 } from 'node:net';
-import { RecentAnswers } from '../../platform/answer-cache.js';
+import { AnswerCache } from '../../platform/answer-cache.js';
 import type { Clock } from '../../platform/clock.js';
 import { canonicalIp } from '../address/ip-address.js';
 import { isInNetworks, type Network, parseNetwork } from '../address/networks.js';
@@ -18,11 +18,11 @@ const THIS_MACHINE = ['127.0.0.0/8', '::1'].map(parseNetwork) as Network[];
 
 export class ClientNames {
   readonly #resolver = new Resolver({ timeout: TIMEOUT_MS, tries: 1 });
-  readonly #known: RecentAnswers<string>;
+  readonly #known: AnswerCache<string>;
 
   /** `dns`: servers, as `address` or `address:port`; those of the system if there are none. */
   constructor(dns: readonly string[], clock: Clock) {
-    this.#known = new RecentAnswers(clock, KNOWN_MS, KNOWN_MAX);
+    this.#known = new AnswerCache(clock, KNOWN_MS, KNOWN_MAX);
     if (dns.length > 0) this.#resolver.setServers(dns);
   }
 

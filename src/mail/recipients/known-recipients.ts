@@ -8,13 +8,13 @@ import type { MailConfig } from '../settings.js';
 import { enhancedCode, SmtpReply } from '../smtp-reply.js';
 import type { RecipientFile } from './recipient-file.js';
 import { RecipientTable } from './recipient-table.js';
-import type { AskedRecipients } from './verification.js';
+import type { RecipientVerification } from './verification.js';
 
 export interface KnownRecipientsOptions {
   readonly config: Pick<MailConfig, 'recipients' | 'askNextHop'>;
   readonly relay: RelayPolicy;
   readonly file: RecipientFile | null;
-  readonly asked: AskedRecipients;
+  readonly asked: RecipientVerification;
 }
 
 export class KnownRecipients {

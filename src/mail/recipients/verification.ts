@@ -3,7 +3,7 @@
 // stays valid while the next hop is unavailable.
 
 import { reasonOf } from '../../base/errors.js';
-import { Turns } from '../../base/semaphore.js';
+import { Semaphore } from '../../base/semaphore.js';
 import type { Store } from '../../client/connection/store.js';
 import type { Logger } from '../../observe/logger.js';
 import type { Clock } from '../../platform/clock.js';
@@ -16,13 +16,13 @@ import type { MailConfig } from '../settings.js';
 import { type Existence, existenceOf } from './probe-reply.js';
 
 /** What is known about an address. `unsure`: the next hop does not say now. */
-export interface Answer {
+export interface VerificationResult {
   readonly is: Existence;
   /** The reply of the next hop, or why there is none. */
   readonly reason: string;
 }
 
-export interface AskedRecipientsOptions {
+export interface VerificationOptions {
   readonly store: Pick<Store, 'run'>;
   readonly namespace: string;
   /** The envelope sender of probes. It is fixed, so that a result holds for all mail. */
@@ -58,20 +58,20 @@ export function probeSenderOf({ probeSender, hostname }: MailConfig): string {
   return probeSender.includes('@') ? probeSender : `${probeSender}@${hostname}`;
 }
 
-export class AskedRecipients {
-  readonly #options: AskedRecipientsOptions;
+export class RecipientVerification {
+  readonly #options: VerificationOptions;
   /** Questions without an answer yet, by address. */
-  readonly #open = new Map<string, Promise<Answer>>();
+  readonly #open = new Map<string, Promise<VerificationResult>>();
   /** Why destinations gave no answer, and until when that counts. */
   readonly #silent = new Map<string, { readonly reason: string; readonly until: number }>();
   readonly #warned = new LocalLimiter();
-  readonly #turns = new Turns(ASKED_AT_ONCE);
+  readonly #turns = new Semaphore(ASKED_AT_ONCE);
 
-  constructor(options: AskedRecipientsOptions) {
+  constructor(options: VerificationOptions) {
     this.#options = options;
   }
 
-  async look(recipient: string): Promise<Answer> {
+  async look(recipient: string): Promise<VerificationResult> {
     const address = recipient.toLowerCase();
     const before = await this.#remembered(address);
     if (before !== null && before.ageMs < (before.is === 'known' ? RENEW_MS : UNKNOWN_MS)) {
@@ -88,13 +88,13 @@ export class AskedRecipients {
   }
 
   /** Does not reject. */
-  #begin(address: string, recipient: string): Promise<Answer> {
+  #begin(address: string, recipient: string): Promise<VerificationResult> {
     const asked = this.#ask(address, recipient).finally(() => this.#open.delete(address));
     this.#open.set(address, asked);
     return asked;
   }
 
-  async #ask(address: string, recipient: string): Promise<Answer> {
+  async #ask(address: string, recipient: string): Promise<VerificationResult> {
     const to = this.#options.destinationOf(recipient);
     if (this.#turns.waiting >= WAITING_MAX) {
       return { is: 'unsure', reason: 'too many addresses are asked for now' };
@@ -102,7 +102,7 @@ export class AskedRecipients {
     return this.#turns.take(() => this.#askAt(to, address, recipient));
   }
 
-  async #askAt(to: Destination, address: string, recipient: string): Promise<Answer> {
+  async #askAt(to: Destination, address: string, recipient: string): Promise<VerificationResult> {
     const { nextHops, sender, clock, log } = this.#options;
     const silent = this.#silent.get(to.name);
     if (silent !== undefined && clock.monotonic() < silent.until) {
@@ -131,7 +131,9 @@ export class AskedRecipients {
     }
   }
 
-  async #remembered(address: string): Promise<(Answer & { readonly ageMs: number }) | null> {
+  async #remembered(
+    address: string,
+  ): Promise<(VerificationResult & { readonly ageMs: number }) | null> {
     const { store, clock } = this.#options;
     try {
       const text = await store.run('get', (client) => client.get(this.#key(address)));
@@ -146,7 +148,7 @@ export class AskedRecipients {
     }
   }
 
-  async #remember(address: string, { is, reason }: Answer): Promise<void> {
+  async #remember(address: string, { is, reason }: VerificationResult): Promise<void> {
     const { store, clock, log } = this.#options;
     const value = `${clock.now()} ${reason}`;
     const ms = is === 'known' ? KNOWN_MS : UNKNOWN_MS;

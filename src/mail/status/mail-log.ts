@@ -11,7 +11,7 @@ import { enhancedCode } from '../smtp-reply.js';
 /** The scope of these events. */
 export const MAIL_LOG = 'mail';
 
-export interface Attempt {
+export interface LoggedAttempt {
   readonly id: string;
   readonly facts: MessageFacts;
   /** From 1. */
@@ -28,7 +28,7 @@ export interface Attempt {
 }
 
 /** Who has connected. */
-export interface Client {
+export interface LoggedClient {
   /** The address. */
   readonly client: string;
   /** The name that DNS confirms; empty if there is none. */
@@ -36,7 +36,7 @@ export interface Client {
 }
 
 /** A command, or a connection, that was refused. */
-export interface Refusal extends Client {
+export interface LoggedRefusal extends LoggedClient {
   readonly verb: string;
   readonly code: number;
   readonly text: string;
@@ -48,14 +48,14 @@ export interface Refusal extends Client {
   readonly user: string;
 }
 
-export function logRefused(log: Logger, refusal: Refusal): void {
+export function logRefused(log: Logger, refusal: LoggedRefusal): void {
   const known = Object.entries(refusal).filter(([, value]) => value !== '' && value.length !== 0);
   log.child(MAIL_LOG).info('rejected', Object.fromEntries(known));
 }
 
 export function logFailedLogin(
   log: Logger,
-  facts: Client & { readonly method: string; readonly user: string; readonly reason: string },
+  facts: LoggedClient & { readonly method: string; readonly user: string; readonly reason: string },
 ): void {
   log.child(MAIL_LOG).warn('login failed', { ...facts });
 }
@@ -86,7 +86,7 @@ export function logRemoved(log: Logger, id: string): void {
   log.child(MAIL_LOG).info('removed', { id });
 }
 
-export function logAttempt(log: Logger, attempt: Attempt, outcome: Outcome): void {
+export function logAttempt(log: Logger, attempt: LoggedAttempt, outcome: Outcome): void {
   const { id, facts, number, now, nextHop, durationMs, recorded, bounce } = attempt;
   const { delivered, reply, deferred, failed, delayMs } = outcome;
   if (!recorded) {

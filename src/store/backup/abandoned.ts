@@ -4,7 +4,7 @@
 import { reasonOf } from '../../base/errors.js';
 import type { BrokenBackup } from './catalogue.js';
 import { startOf } from './names.js';
-import type { Place } from './target.js';
+import type { BackupTarget } from './target.js';
 
 const ABANDONED_AFTER_MS = 24 * 3_600_000;
 
@@ -14,7 +14,7 @@ export function isAbandoned({ folder, isComplete }: BrokenBackup, now: number): 
 
 /** Never rejects: this needs a permission that backups themselves do not need. */
 export async function abortStaleUploads(
-  place: Place,
+  place: BackupTarget,
   now: number,
   warn: (message: string) => void,
 ): Promise<void> {

@@ -5,7 +5,7 @@ import { OperationalError } from '../../base/errors.js';
 /** The value of an environment variable. */
 export type Variables = (name: string) => string | undefined;
 
-export interface HttpReply {
+export interface AwsReply {
   readonly status: number;
   readonly headers: Headers;
   readonly body: Buffer;
@@ -23,7 +23,7 @@ export async function exchange(
   url: URL | string,
   init: RequestInit,
   objectBytes = 0,
-): Promise<HttpReply> {
+): Promise<AwsReply> {
   const signal = AbortSignal.timeout(REQUEST_MS);
   const { status, headers, body } = await fetch(url, { ...init, signal, redirect: 'manual' });
   const bytesMax = Math.max(objectBytes, XML_BYTES_MAX);

@@ -17,7 +17,7 @@ import {
   sizeOf,
   uploadIdOf,
 } from './s3-replies.js';
-import { type Place, pathIn, type StoredFile, shortened } from './target.js';
+import { type BackupTarget, pathIn, type StoredFile, shortened } from './target.js';
 
 export type { Variables };
 
@@ -41,7 +41,7 @@ export async function openBucket(
   disk: Disk,
   env: Variables,
   clock: Clock = systemClock,
-): Promise<Place> {
+): Promise<BackupTarget> {
   const [, bucket = '', rest = ''] = /^s3:\/\/([^/?#]+)\/?(.*?)\/*$/.exec(url) ?? [];
   if (!/^[a-z0-9][a-z0-9.-]{1,61}[a-z0-9]$/.test(bucket)) {
     throw bucketError(`${url} names no bucket: expected s3://bucket/prefix`);
@@ -58,7 +58,7 @@ export async function openBucket(
   return new Bucket(title, rest === '' ? '' : `${rest}/`, client);
 }
 
-class Bucket implements Place {
+class Bucket implements BackupTarget {
   readonly title: string;
   /** The key prefix: empty, or ending in a slash. */
   readonly #prefix: string;

@@ -5,10 +5,10 @@ import { isoTime } from '../../platform/iso-time.js';
 import { type Description, parseDescription } from './description.js';
 import { type InTime, isWithin, type Moment } from './moment.js';
 import { DESCRIPTION, piecesAmong, SNAPSHOT, type StoredPiece, startOf } from './names.js';
-import { type Place, pathIn, readWhole, type StoredFile } from './target.js';
+import { type BackupTarget, pathIn, readWhole, type StoredFile } from './target.js';
 
 export interface StoredBackup {
-  readonly place: Place;
+  readonly place: BackupTarget;
   /** Empty if the place is the backup itself. */
   readonly folder: string;
   /** What --from takes. */
@@ -30,7 +30,7 @@ export interface BrokenBackup {
   readonly problem: string;
 }
 
-export interface Catalogue {
+export interface BackupCatalogue {
   /**
    * By how far each led when it was made: the clock of a member may have jumped, and its snapshot
    * may be older than that of the last backup.
@@ -40,7 +40,7 @@ export interface Catalogue {
 }
 
 /** Whether there is a backup, complete or not. */
-export async function hasBackups(place: Place): Promise<boolean> {
+export async function hasBackups(place: BackupTarget): Promise<boolean> {
   return (await place.files('')).some(isOfBackup) || (await place.folders()).length > 0;
 }
 
@@ -48,7 +48,7 @@ function isOfBackup({ name }: StoredFile): boolean {
   return name === DESCRIPTION || name === SNAPSHOT;
 }
 
-export async function catalogueOf(place: Place): Promise<Catalogue> {
+export async function catalogueOf(place: BackupTarget): Promise<BackupCatalogue> {
   const own = await place.files('');
   const isBackup = own.some(isOfBackup);
   const folders = isBackup ? [''] : [...(await place.folders())].sort();
@@ -80,12 +80,12 @@ const OF_A_BACKUP: ReadonlySet<string> = new Set(['E_BACKUP', 'E_FORMAT_VERSION'
 
 const DESCRIPTION_BYTES_MAX = 2 ** 20;
 
-function titleOf(place: Place, folder: string): string {
+function titleOf(place: BackupTarget, folder: string): string {
   return folder === '' ? place.title : `${place.title}/${folder}`;
 }
 
 async function backupOf(
-  place: Place,
+  place: BackupTarget,
   folder: string,
   files: readonly StoredFile[],
 ): Promise<StoredBackup> {
@@ -130,7 +130,7 @@ function withoutGaps(
 }
 
 /** The error for a place without any. */
-export async function noBackups(place: Place): Promise<OperationalError> {
+export async function noBackups(place: BackupTarget): Promise<OperationalError> {
   const why = (await place.absence()) || 'has no backups';
   return new OperationalError('E_BACKUP', `${place.title} ${why}`);
 }
@@ -140,7 +140,7 @@ export async function noBackups(place: Place): Promise<OperationalError> {
  * with the reason. `onSkipped` is called for each newer backup that is damaged or unreadable.
  */
 export async function backupWith(
-  place: Place,
+  place: BackupTarget,
   moment: Moment | null,
   onSkipped: (problem: string) => void = () => {},
 ): Promise<StoredBackup> {

@@ -5,11 +5,11 @@ import type { Disk, FileToRead } from '../../platform/disk.js';
 import { DiskFault, isDiskFull } from '../../platform/disk-fault.js';
 import { SnapshotSink } from '../storage/snapshot-sink.js';
 import { DESCRIPTION, isBackupName, isFileOfBackup } from './names.js';
-import { type Place, pathIn, type StoredFile, shortened } from './target.js';
+import { type BackupTarget, pathIn, type StoredFile, shortened } from './target.js';
 
 const TEMPORARY = 'temp-';
 
-export class Directory implements Place {
+export class Directory implements BackupTarget {
   readonly title: string;
   readonly #disk: Disk;
 

@@ -7,10 +7,10 @@ import type { Clock } from '../../platform/clock.js';
 import { pause } from '../../platform/deadline.js';
 import type { CredentialSource } from './aws-credentials.js';
 import {
+  type AwsReply,
   bucketError,
   customEndpoint,
   exchange,
-  type HttpReply,
   networkReason,
   regionOf,
   type Variables,
@@ -61,7 +61,7 @@ export class S3Client {
    * `parse` receives a successful reply, and throws if it is malformed. Rejects with an
    * OperationalError that names the cause.
    */
-  async send<T>(request: S3Request, parse: (reply: HttpReply) => T): Promise<T> {
+  async send<T>(request: S3Request, parse: (reply: AwsReply) => T): Promise<T> {
     const { clock, title, credentials } = this.#options;
     let hasRefreshed = false;
     for (let attempt = 1; ; attempt++) {
@@ -89,7 +89,7 @@ export class S3Client {
     }
   }
 
-  async #sendOnce(request: S3Request): Promise<HttpReply> {
+  async #sendOnce(request: S3Request): Promise<AwsReply> {
     const { method, key, query = {}, headers = {}, body = null, objectBytes } = request;
     const path = key.split('/').map(encodeURIComponent).join('/');
     const words = Object.entries(query).map((pair) => pair.map(encodeURIComponent).join('='));
@@ -104,7 +104,7 @@ export class S3Client {
     return exchange(signed.url, { method, headers: signed.headers, body }, objectBytes);
   }
 
-  #refusal(reply: HttpReply, code: string): OperationalError {
+  #refusal(reply: AwsReply, code: string): OperationalError {
     const isFull = reply.status === 507 || FULL.test(code);
     const why = isFull ? 'it is full, or the quota is used up' : this.#explain(reply, code);
     return new OperationalError(
@@ -113,7 +113,7 @@ export class S3Client {
     );
   }
 
-  #explain({ status, headers, body }: HttpReply, code: string): string {
+  #explain({ status, headers, body }: AwsReply, code: string): string {
     const { bucket, credentials } = this.#options;
     const xml = body.toString();
     const region = headers.get('x-amz-bucket-region') ?? textOf(xml, 'Region');
@@ -147,7 +147,7 @@ export class S3Client {
 }
 
 /** S3 reports an error that occurs after it has sent the status line in the body of a 200. */
-function isSuccess({ objectBytes }: S3Request, { status, body }: HttpReply): boolean {
+function isSuccess({ objectBytes }: S3Request, { status, body }: AwsReply): boolean {
   return status < 300 && (objectBytes !== undefined || rootOf(body.toString()) !== 'Error');
 }
 

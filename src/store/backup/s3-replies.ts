@@ -2,7 +2,7 @@
 // 200, so each function throws unless the reply is what its request calls for.
 
 import { parseIsoTime } from '../../platform/iso-time.js';
-import type { HttpReply } from './aws-http.js';
+import type { AwsReply } from './aws-http.js';
 import type { StoredFile } from './target.js';
 import { elementsOf, rootOf, textOf } from './xml.js';
 
@@ -21,41 +21,41 @@ export interface OpenUpload {
   readonly initiated: number;
 }
 
-function notS3({ status, headers }: HttpReply): Error {
+function notS3({ status, headers }: AwsReply): Error {
   const type = headers.get('content-type') ?? 'no content type';
   return new Error(
     `the reply (${status}, ${type}) is not a valid S3 reply; check the endpoint and any proxy`,
   );
 }
 
-function xmlOf(reply: HttpReply): string {
+function xmlOf(reply: AwsReply): string {
   const xml = reply.body.toString();
   if (rootOf(xml) === '') throw notS3(reply);
   return xml;
 }
 
-export function expectNoBody(reply: HttpReply): void {
+export function expectNoBody(reply: AwsReply): void {
   if (reply.body.toString().trim() !== '') throw notS3(reply);
 }
 
-export function expectCompleted(reply: HttpReply): void {
+export function expectCompleted(reply: AwsReply): void {
   if (!rootOf(reply.body.toString()).startsWith('CompleteMultipartUpload')) throw notS3(reply);
 }
 
-export function etagOf(reply: HttpReply): string {
+export function etagOf(reply: AwsReply): string {
   expectNoBody(reply);
   const etag = reply.headers.get('etag');
   if (etag === null) throw notS3(reply);
   return etag;
 }
 
-export function uploadIdOf(reply: HttpReply): string {
+export function uploadIdOf(reply: AwsReply): string {
   const uploadId = textOf(xmlOf(reply), 'UploadId');
   if (uploadId === '') throw notS3(reply);
   return uploadId;
 }
 
-export function sizeOf(reply: HttpReply): number {
+export function sizeOf(reply: AwsReply): number {
   const length = reply.headers.get('content-length');
   if (length === null || reply.headers.get('content-type')?.startsWith('text/html'))
     throw notS3(reply);
@@ -63,14 +63,14 @@ export function sizeOf(reply: HttpReply): number {
 }
 
 /** The bytes [from, to) of an object of `size` bytes. */
-export function rangeOf({ body }: HttpReply, from: number, to: number, size: number): Buffer {
+export function rangeOf({ body }: AwsReply, from: number, to: number, size: number): Buffer {
   if (body.length === to - from) return body;
   // A store without range support sends the whole object.
   if (body.length === size) return body.subarray(from, to);
   throw new Error(`the reply has ${body.length} bytes instead of ${to - from}`);
 }
 
-export function listingPageOf(reply: HttpReply): ListingPage {
+export function listingPageOf(reply: AwsReply): ListingPage {
   const xml = reply.body.toString();
   if (!rootOf(xml).startsWith('List')) throw notS3(reply);
   const truncated = textOf(xml, 'IsTruncated');
@@ -86,7 +86,7 @@ export function listingPageOf(reply: HttpReply): ListingPage {
   return { objects, prefixes, token };
 }
 
-export function openUploadsOf(reply: HttpReply): readonly OpenUpload[] {
+export function openUploadsOf(reply: AwsReply): readonly OpenUpload[] {
   return elementsOf(xmlOf(reply), 'Upload').map((upload) => ({
     key: textOf(upload, 'Key'),
     uploadId: textOf(upload, 'UploadId'),

@@ -8,7 +8,7 @@ export interface StoredFile {
   readonly bytes: number;
 }
 
-export interface Place {
+export interface BackupTarget {
   /** As an operator names it. */
   readonly title: string;
   /** Why nothing can be in it, as the end of a sentence; empty if something could be. */
@@ -30,7 +30,7 @@ export interface Place {
 }
 
 /** Reads a whole file of a place. */
-export async function readWhole(place: Place, name: string): Promise<Buffer> {
+export async function readWhole(place: BackupTarget, name: string): Promise<Buffer> {
   const file = await place.open(name);
   try {
     const room = Buffer.allocUnsafeSlow(file.size);
@@ -40,7 +40,11 @@ export async function readWhole(place: Place, name: string): Promise<Buffer> {
   }
 }
 
-export async function writeWhole(place: Place, name: string, bytes: Uint8Array): Promise<void> {
+export async function writeWhole(
+  place: BackupTarget,
+  name: string,
+  bytes: Uint8Array,
+): Promise<void> {
   async function* chunks(): AsyncGenerator<Uint8Array> {
     yield bytes;
   }

@@ -5,7 +5,7 @@ import type { StoredBackup } from './catalogue.js';
 import type { DataCopy, LogCopy } from './copy.js';
 import { formatDescription } from './description.js';
 import { backupName, DESCRIPTION, pieceName, SNAPSHOT } from './names.js';
-import { type Place, pathIn, writeWhole } from './target.js';
+import { type BackupTarget, pathIn, writeWhole } from './target.js';
 
 export interface WriteOptions {
   /** Ms since 1970. */
@@ -21,7 +21,7 @@ export type GrowingBackup = Pick<StoredBackup, 'place' | 'folder' | 'title' | 'a
 
 /** If it rejects, nothing of it is left, or only files that nobody takes for a backup. */
 export async function writeBackup(
-  place: Place,
+  place: BackupTarget,
   copy: DataCopy,
   { now, chance, progress = () => {} }: WriteOptions,
 ): Promise<GrowingBackup> {
@@ -71,7 +71,7 @@ export async function followLog<Backup extends Pick<GrowingBackup, 'place' | 'fo
   return { ...backup, last };
 }
 
-async function removeUnfinished(place: Place, folder: string): Promise<void> {
+async function removeUnfinished(place: BackupTarget, folder: string): Promise<void> {
   try {
     await place.remove(folder, await place.files(folder));
   } catch {

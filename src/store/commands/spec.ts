@@ -12,7 +12,7 @@ import type { ClientTimes } from './client-times.js';
 import { type KeySpecification, onlyKeyOf } from './key-specifications.js';
 import type { Waits } from './key-wait.js';
 import type { MemoryBudget } from './memory-budget.js';
-import type { Script, ScriptRights } from './scripting/shebang.js';
+import type { CachedScript, ScriptRights } from './scripting/shebang.js';
 
 /** Redis' names, in the order in which COMMAND INFO prints them. */
 export const COMMAND_FLAGS = [
@@ -204,7 +204,7 @@ const DEFAULTS: OptionalFacts = {
   effects: null,
 };
 
-export interface Facts extends Partial<OptionalFacts> {
+export interface CommandFacts extends Partial<OptionalFacts> {
   readonly docs: readonly [since: string, complexity: string, summary: string];
 }
 
@@ -213,7 +213,7 @@ type MakeRow = (
   arity: number,
   flags: readonly CommandFlag[],
   run: Run,
-  facts: Facts,
+  facts: CommandFacts,
 ) => Command;
 
 /** Returns the function that makes the rows of one group. */
@@ -374,14 +374,14 @@ export interface ScriptHost {
   /** Those that scripts know, whether they may call them or not. */
   readonly commands: CommandLookup;
   readonly functions: FunctionHost;
-  find(sha: string): Script | undefined;
+  find(sha: string): CachedScript | undefined;
   has(sha: string): boolean;
-  prepare(body: string): Script;
-  keep(script: Script): void;
+  prepare(body: string): CachedScript;
+  keep(script: CachedScript): void;
   flush(): void;
   run(
     context: CommandContext,
-    script: Script,
+    script: CachedScript,
     keys: readonly string[],
     args: readonly string[],
     readOnly: boolean,

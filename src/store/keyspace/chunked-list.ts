@@ -5,7 +5,7 @@
 
 import { assert } from '../../base/assert.js';
 import { arrayFor } from '../../base/long-array.js';
-import { ownChunk } from './copy-on-write.js';
+import { copyOnWrite } from './copy-on-write.js';
 import { countReads } from './work.js';
 
 export const CHUNK_MAX = 256;
@@ -198,7 +198,7 @@ export class ChunkedList {
 
   /** A chunk that may be changed. */
   #own(number: number): string[] {
-    return ownChunk(this.#chunks, number, this.#shared, (chunk) => chunk.slice());
+    return copyOnWrite(this.#chunks, number, this.#shared, (chunk) => chunk.slice());
   }
 
   /** Sets #chunk and #offset for a position in [0, length), starting from the nearer end. */

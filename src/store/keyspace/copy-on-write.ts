@@ -5,7 +5,7 @@
  * The chunk at a position, to be changed. It is replaced by a copy if it is one of `shared`, which
  * are those that the collection had when it was last copied, or made as a copy.
  */
-export function ownChunk<C extends object>(
+export function copyOnWrite<C extends object>(
   chunks: C[],
   at: number,
   shared: WeakSet<C> | null,

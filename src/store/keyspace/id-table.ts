@@ -4,7 +4,7 @@
 // A place is the number of a chunk and of a row in it, valid until a row is inserted or removed.
 // Invariants: no chunk is empty; of two neighbours, one is more than a quarter full.
 
-import { ownChunk } from './copy-on-write.js';
+import { copyOnWrite } from './copy-on-write.js';
 import { joinHalves, lowerHalf, type StreamId, type Uint64, upperHalf } from './stream-id.js';
 
 const CHUNK_BITS = 7;
@@ -173,7 +173,7 @@ export class IdTable {
 
   /** A chunk that may be changed. */
   #own(number: number): Chunk {
-    return ownChunk(this.#chunks, number, this.#shared, copyOf);
+    return copyOnWrite(this.#chunks, number, this.#shared, copyOf);
   }
 
   /** The last chunk that does not begin behind the sought id, or the first one. */

@@ -13,8 +13,8 @@ import { KEY_BYTES } from './memory.js';
 import { DEFAULT_LIMITS, type PackingLimits } from './packing-limits.js';
 import {
   KIND,
-  type Kind,
   keyWordOf,
+  type RecordKind,
   type RecordOwner,
   RecordPages,
   roomAt,
@@ -32,14 +32,14 @@ const PACKED_BYTES_MAX = 2048;
 
 /** What a record holds: the bytes of the key and of the value, if the value has any. */
 export interface StoredKey {
-  kind: Kind;
+  kind: RecordKind;
   readonly key: Span;
   readonly value: Span;
 }
 
 type StoredObject = Exclude<Value, number>;
 /** Kinds whose bytes can come from a file. */
-export type ByteKind = Exclude<Kind, typeof KIND.number | typeof KIND.reference>;
+export type ByteKind = Exclude<RecordKind, typeof KIND.number | typeof KIND.reference>;
 
 const sought = new SoughtKey();
 
@@ -133,7 +133,7 @@ export class KeyTable implements RecordOwner {
     const head = words[word + 1]!;
     const size = words[word + 2]!;
     const start = 4 * keyWordOf(position) + (head >>> 3);
-    const kind = (head & 7) as Kind;
+    const kind = (head & 7) as RecordKind;
     if (kind === KIND.text) return latin1(bytes, start, start + size);
     if (kind === KIND.reference) return this.#objects[size];
     if (kind === KIND.number) return integerAt(bytes, start, start + size);
@@ -146,7 +146,7 @@ export class KeyTable implements RecordOwner {
     const { bytes, words } = this.#records.pageOf(position);
     const head = words[wordOf(position) + 1]!;
     const { key, value } = stored;
-    stored.kind = (head & 7) as Kind;
+    stored.kind = (head & 7) as RecordKind;
     key.bytes = bytes;
     key.start = 4 * keyWordOf(position);
     key.end = key.start + (head >>> 3);
@@ -335,7 +335,7 @@ export class KeyTable implements RecordOwner {
   }
 
   /** Makes a record with the key that is being looked for, and enters it in the index. */
-  #place(slot: number, kind: Kind, size: number): number {
+  #place(slot: number, kind: RecordKind, size: number): number {
     const { length } = sought;
     const position = this.#records.reserve(unitsOf(length, size));
     const { words } = this.#records.pageOf(position);
@@ -358,7 +358,13 @@ export class KeyTable implements RecordOwner {
     copyBytes(source.bytes, start, start + keyLength, target.bytes, 4 * keyWordOf(to));
   }
 
-  #writeValue(position: number, kind: Kind, keyLength: number, value: Value, room: number): void {
+  #writeValue(
+    position: number,
+    kind: RecordKind,
+    keyLength: number,
+    value: Value,
+    room: number,
+  ): void {
     const { bytes, words } = this.#records.pageOf(position);
     const word = wordOf(position);
     const length = valueBytes(value);
@@ -412,7 +418,7 @@ function integerAt(bytes: Buffer, start: number, end: number): number {
 }
 
 /** Bytes to reserve for a value in a record that has `room` for one. */
-function roomFor(kind: Kind, value: Value, room: number): number {
+function roomFor(kind: RecordKind, value: Value, room: number): number {
   if (kind === KIND.reference) return 0;
   const length = valueBytes(value);
   if (kind < KIND.reference || room === 0) return length;
@@ -421,7 +427,7 @@ function roomFor(kind: Kind, value: Value, room: number): number {
 }
 
 /** Small collections are packed, long strings and other values are referred to. */
-function storedKind(value: Value): Kind {
+function storedKind(value: Value): RecordKind {
   if (typeof value === 'string') {
     return value.length <= TEXT_BYTES_MAX ? KIND.text : KIND.reference;
   }

@@ -31,7 +31,7 @@ const ROOM_KEPT = 65_536;
 const entry = { bytes: Buffer.allocUnsafeSlow(ROOM_MIN), size: 0 };
 
 /** Steps from one entry to the next, or over one: the fields of a hash are every second entry. */
-export type Step = 1 | 2;
+export type Stride = 1 | 2;
 
 export class Listpack extends PackedBytes {
   /** The listpack at an offset of a buffer, which may take `room` bytes there. */
@@ -125,7 +125,7 @@ export class Listpack extends PackedBytes {
   }
 
   /** The offset of the first entry from `at` on that has the text, or -1. */
-  find(text: string, at: number, step: Step): number {
+  find(text: string, at: number, step: Stride): number {
     encode(text);
     const { bytes, start } = this;
     const first = entry.bytes[0]!;

@@ -7,7 +7,7 @@
 // CHUNK_MAX; pairs are distinct and ascending; `#tree` is null or has the current sums.
 
 import { assert } from '../../base/assert.js';
-import { ownChunk } from './copy-on-write.js';
+import { copyOnWrite } from './copy-on-write.js';
 
 const CHUNK_MAX = 256;
 
@@ -157,7 +157,7 @@ export class RankedMembers {
 
   /** A chunk that may be changed. */
   #own(at: number): Chunk {
-    return ownChunk(this.#chunks, at, this.#shared, ({ members, scores }) => ({
+    return copyOnWrite(this.#chunks, at, this.#shared, ({ members, scores }) => ({
       members: members.slice(),
       scores: scores.slice(),
     }));

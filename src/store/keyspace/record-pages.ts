@@ -26,7 +26,7 @@ export const KIND = {
   sortedSet: 7,
 } as const;
 
-export type Kind = (typeof KIND)[keyof typeof KIND];
+export type RecordKind = (typeof KIND)[keyof typeof KIND];
 
 const HEADER_BYTES = 12;
 const HEADER_WORDS = HEADER_BYTES / 4;

@@ -3,7 +3,7 @@
 // are part of the state: they are saved, loaded and copied as they are.
 
 import { ConsumerGroup, type Tally } from './consumer-group.js';
-import { ownChunk } from './copy-on-write.js';
+import { copyOnWrite } from './copy-on-write.js';
 import { MutableValue } from './memory.js';
 import { NameMap } from './name-map.js';
 import { DEFAULT_LIMITS, type PackingLimits } from './packing-limits.js';
@@ -306,7 +306,7 @@ export class StreamValue extends MutableValue {
 
   /** A node that may be changed. */
   #own(number: number): StreamNode {
-    return ownChunk(this.#nodes, number, this.#shared, (node) => node.copy());
+    return copyOnWrite(this.#nodes, number, this.#shared, (node) => node.copy());
   }
 
   /** Redis counts the bytes without what the listpack adds to them. */

@@ -2,7 +2,7 @@
 // can share them (copy-on-write.ts).
 
 import { arrayFor } from '../../base/long-array.js';
-import { ownChunk } from './copy-on-write.js';
+import { copyOnWrite } from './copy-on-write.js';
 
 const CHUNK_BITS = 10;
 const CHUNK = 2 ** CHUNK_BITS;
@@ -65,6 +65,6 @@ export class TextColumn {
   }
 
   #own(number: number): string[] {
-    return ownChunk(this.#chunks, number, this.#shared, (chunk) => chunk.slice());
+    return copyOnWrite(this.#chunks, number, this.#shared, (chunk) => chunk.slice());
   }
 }

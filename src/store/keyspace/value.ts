@@ -8,7 +8,7 @@ import { ListValue } from './list.js';
 import { Listpack } from './listpack.js';
 import type { PackingLimits } from './packing-limits.js';
 import { RawString } from './raw-string.js';
-import { KIND, type Kind } from './record-pages.js';
+import { KIND, type RecordKind } from './record-pages.js';
 import { SetValue } from './set.js';
 import { SortedSetValue } from './sorted-set.js';
 import type { StreamValue } from './stream.js';
@@ -50,7 +50,7 @@ export function valueBytes(value: Value): number {
 }
 
 /** How a packed collection is marked in its record. */
-export function kindOf(value: Value): Kind {
+export function kindOf(value: Value): RecordKind {
   if (value instanceof HashValue) return KIND.hash;
   if (value instanceof ListValue) return KIND.list;
   if (value instanceof SortedSetValue) return KIND.sortedSet;
@@ -59,7 +59,7 @@ export function kindOf(value: Value): Kind {
 
 /** The collection whose packed form is at an offset of a buffer, with `room` bytes for it there. */
 export function openPacked(
-  kind: Kind,
+  kind: RecordKind,
   limits: Readonly<PackingLimits>,
   bytes: Buffer,
   start: number,

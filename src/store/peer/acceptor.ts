@@ -10,9 +10,9 @@ import {
   decodeHello,
   encodeJson,
   encodeRefusal,
+  type HandshakeRefusal,
   type Hello,
   type MemberIdentity,
-  type Refusal,
   refusalOf,
 } from './handshake.js';
 import { PONG, PongLimiter } from './keep-alive.js';
@@ -37,7 +37,7 @@ export interface AcceptedLink {
 
 export interface AcceptorEvents {
   /** Null to accept the member, or why it is refused. */
-  checkHello(hello: Hello): Refusal | null;
+  checkHello(hello: Hello): HandshakeRefusal | null;
   onOpen(link: AcceptedLink): void;
   onFrame(link: AcceptedLink, kind: number, body: Buffer): void;
   onClose(link: AcceptedLink): void;

@@ -11,9 +11,9 @@ import {
   decodeWelcome,
   encodeHello,
   type GreetedMember,
+  type HandshakeRefusal,
   type LinkKind,
   type MemberIdentity,
-  type Refusal,
   refusalOf,
 } from './handshake.js';
 import { PING, Pinger } from './keep-alive.js';
@@ -34,7 +34,7 @@ export interface DialerEvents {
   onUp(member: GreetedMember): void;
   onDown(): void;
   /** The handshake failed. `key`: fingerprint of the key of the node that answered. */
-  onRefused(refusal: Refusal, key: string): void;
+  onRefused(refusal: HandshakeRefusal, key: string): void;
   /** The name in the member's address does not resolve now. */
   onUnknownHost?(host: string): void;
   /** The other side sent invalid frames; the connection is closed. */
@@ -43,15 +43,15 @@ export interface DialerEvents {
   onFrame(kind: number, body: Buffer): void;
 }
 
-export interface Endpoint {
+export interface PeerAddress {
   readonly host: string;
   readonly port: number;
 }
 
-export interface DialTarget extends Endpoint {
+export interface DialTarget extends PeerAddress {
   readonly nodeId: string;
   /** Tried in turn with host and port. */
-  readonly alternative?: Endpoint;
+  readonly alternative?: PeerAddress;
 }
 
 export class Dialer {
@@ -61,7 +61,7 @@ export class Dialer {
   readonly #net: PeerNet;
   readonly #clock: Clock;
   readonly #events: DialerEvents;
-  readonly #check: (member: GreetedMember) => Refusal | null;
+  readonly #check: (member: GreetedMember) => HandshakeRefusal | null;
   #connection: Connection | null = null;
   #up = false;
   #retryMs = RETRY_MS_MIN;
@@ -70,7 +70,7 @@ export class Dialer {
   #dials = 0;
   /** Of the present connection, once both ends have shown their keys. */
   #proof: LinkProof | null = null;
-  #endpoint: Endpoint;
+  #endpoint: PeerAddress;
   readonly #pinger: Pinger;
   /** Bytes sent since the start. */
   sentBytes = 0;
@@ -85,7 +85,7 @@ export class Dialer {
     clock: Clock;
     events: DialerEvents;
     /** Null if the member that answered is the expected one. */
-    check: (member: GreetedMember) => Refusal | null;
+    check: (member: GreetedMember) => HandshakeRefusal | null;
   }) {
     this.target = options.target;
     this.#endpoint = options.target;
@@ -108,7 +108,7 @@ export class Dialer {
   }
 
   /** The current or last address dialed. */
-  get endpoint(): Endpoint {
+  get endpoint(): PeerAddress {
     return this.#endpoint;
   }
 
@@ -192,7 +192,7 @@ export class Dialer {
     });
   }
 
-  #next(): Endpoint {
+  #next(): PeerAddress {
     const { host, port, alternative } = this.target;
     const second = this.#dials++ % 2 === 1;
     return second && alternative !== undefined ? alternative : { host, port };
@@ -227,7 +227,7 @@ export class Dialer {
     this.#events.onUp(member);
   }
 
-  #objection(member: GreetedMember): Refusal | null {
+  #objection(member: GreetedMember): HandshakeRefusal | null {
     const { nodeId } = this.target;
     const { host, port } = this.#endpoint;
     if (member.nodeId !== nodeId) return refusalOf(`${host}:${port} is ${member.nodeId}`);
@@ -236,7 +236,7 @@ export class Dialer {
     return objection && refusalOf(objection.reason, '', objection.cause);
   }
 
-  #refused(refusal: Refusal): void {
+  #refused(refusal: HandshakeRefusal): void {
     this.#retryMs = refusal.code === 'removed' ? RETRY_REMOVED_MS : RETRY_MS_MAX;
     this.#events.onRefused(refusal, this.#proof!.key);
     this.#connection!.destroy();

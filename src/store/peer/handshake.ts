@@ -79,7 +79,7 @@ export function encodeHello(self: Greeting, kind: LinkKind, to: string): Buffer 
 }
 
 /** The hello in a frame body, or why it is refused. */
-export function decodeHello(body: Buffer): HelloFields | Refusal {
+export function decodeHello(body: Buffer): HelloFields | HandshakeRefusal {
   const fields = parseFields(body, [...IDENTITY_FIELDS, 'kind', 'to']);
   // Check the version first: other versions may have other fields.
   const version = versionOf(body);
@@ -108,7 +108,7 @@ function versionOf(body: Buffer): number | null {
   }
 }
 
-export interface Refusal {
+export interface HandshakeRefusal {
   readonly reason: string;
   readonly code: RefusalCode;
   /** For metrics; not sent to the other side. */
@@ -119,19 +119,19 @@ export function refusalOf(
   reason: string,
   code: RefusalCode = '',
   cause: RefusalCause = 'stranger',
-): Refusal {
+): HandshakeRefusal {
   return { reason, code, cause };
 }
 
-export function unknownHost(id: string, host: string): Refusal {
+export function unknownHost(id: string, host: string): HandshakeRefusal {
   return refusalOf(`the host name ${host} in the address of ${id} is unknown`, 'again');
 }
 
-export function encodeRefusal({ reason, code }: Refusal): Buffer {
+export function encodeRefusal({ reason, code }: HandshakeRefusal): Buffer {
   return encodeJson(FrameKind.refuse, { reason, code });
 }
 
-export function decodeRefusal(body: Buffer): Refusal {
+export function decodeRefusal(body: Buffer): HandshakeRefusal {
   const fields = parseFields(body, ['reason', 'code']);
   if (typeof fields === 'string') return refusalOf('no reason given', '', 'refused');
   const code = fields.code === 'removed' || fields.code === 'again' ? fields.code : '';

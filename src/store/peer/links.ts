@@ -12,7 +12,7 @@ import {
   decodeAdminResponse,
 } from './admin-codec.js';
 import { type ClockAnswer, decodeClockAnswer, decodeClockQuestion } from './clock-codec.js';
-import { Dialer, type DialTarget, type Endpoint } from './dialer.js';
+import { Dialer, type DialTarget, type PeerAddress } from './dialer.js';
 import {
   type DigestNote,
   decodeDigest,
@@ -24,35 +24,35 @@ import { type DiskState, decodeDiskState, encodeDiskState } from './disk-codec.j
 import { FrameKind } from './frame.js';
 import {
   type GreetedMember,
+  type HandshakeRefusal,
   type Hello,
   type MemberIdentity,
-  type Refusal,
   unknownHost,
 } from './handshake.js';
-import { decodePulse } from './liveness-codec.js';
-import { PulseSender } from './liveness-sender.js';
+import { decodeLiveness } from './liveness-codec.js';
+import { LivenessSender } from './liveness-sender.js';
 import type { PeerNet } from './peer-net.js';
 import {
   decodeNack,
   decodeProposal,
   encodeNack,
   encodeProposal,
-  type Proposal,
+  type ForwardedBatch,
   type ProposeNack,
 } from './proposal-codec.js';
 import { decodeRaft, type EntryDecoder, encodeRaft, type PeerMessage } from './raft-codec.js';
 import { hostOf, PeerRefusals } from './refusals.js';
 import { decodeSubscribers, type SubscriberNote } from './subscribers-codec.js';
 
-export interface MemberAddress extends Endpoint {
+export interface MemberAddress extends PeerAddress {
   readonly id: string;
   /** A second address to try. */
-  readonly alternative?: Endpoint;
+  readonly alternative?: PeerAddress;
 }
 
 export interface LinkEvents {
   onMessage(message: PeerMessage): void;
-  onProposal(from: string, proposal: Proposal): void;
+  onProposal(from: string, proposal: ForwardedBatch): void;
   onNack(from: string, nack: ProposeNack): void;
   onDigest(from: string, note: DigestNote): void;
   /** A quarantined member needs a snapshot at `index` or later. */
@@ -72,16 +72,16 @@ export interface LinkEvents {
   onDown(nodeId: string, way: 'in' | 'out'): void;
   onUnreachable(nodeId: string): void;
   /** Null to accept the connection, or why it is refused. */
-  checkHello(hello: Hello): Refusal | null;
+  checkHello(hello: Hello): HandshakeRefusal | null;
   /** Null if the member that answered is the expected one, or why it is not. */
-  checkMember(member: GreetedMember): Refusal | null;
+  checkMember(member: GreetedMember): HandshakeRefusal | null;
   /** Whether the roster has the sender's id with the sender's UUID. */
   isKnown(member: GreetedMember): boolean;
   /**
    * A node at the member's address, with this key, refused this node's connection. Or there is no
    * such address; then the key is empty.
    */
-  onRefused(nodeId: string, refusal: Refusal, key: string): void;
+  onRefused(nodeId: string, refusal: HandshakeRefusal, key: string): void;
   /** A frame on a `bulk` connection. */
   onBulkFrame(link: AcceptedLink, kind: number, body: Buffer): void;
   onBulkClose(link: AcceptedLink): void;
@@ -124,7 +124,7 @@ export class PeerLinks {
   /** Frames to each member in this turn, written at once by flush(). */
   readonly #outbox = new Map<string, Buffer[]>();
   #hasNews = false;
-  readonly #pulse: PulseSender;
+  readonly #pulse: LivenessSender;
   /** Counts and logs refusals, also those found elsewhere. */
   readonly refusals: PeerRefusals;
 
@@ -132,7 +132,7 @@ export class PeerLinks {
     this.#options = options;
     const { events } = options;
     this.refusals = new PeerRefusals(options.clock, (text) => events.onNotice(text));
-    this.#pulse = new PulseSender(options);
+    this.#pulse = new LivenessSender(options);
     this.#acceptor = new Acceptor(options.self, options.net, options.clock, {
       checkHello: (hello) => events.checkHello(hello),
       onOpen: (link) => {
@@ -205,7 +205,7 @@ export class PeerLinks {
   }
 
   /** The address a member is connected at; null if it is not connected. */
-  endpointOf(nodeId: string): Endpoint | null {
+  endpointOf(nodeId: string): PeerAddress | null {
     const dialer = this.#dialers.get(nodeId);
     return dialer?.up ? dialer.endpoint : null;
   }
@@ -226,7 +226,7 @@ export class PeerLinks {
   }
 
   /** Queues a proposal; false if the member is not connected. */
-  sendProposal(to: string, proposal: Proposal): boolean {
+  sendProposal(to: string, proposal: ForwardedBatch): boolean {
     if (!this.isUp(to)) return false;
     this.#queue(to, encodeProposal(proposal));
     return true;
@@ -333,7 +333,7 @@ export class PeerLinks {
   #receivePulse(key: string, body: Buffer): boolean {
     const { events } = this.#options;
     const from = this.#acceptor.holderOf(key);
-    const note = decodePulse(body);
+    const note = decodeLiveness(body);
     if (from === null || typeof note === 'string' || !events.isKnown(from)) return false;
     this.#dialers.get(from.nodeId)?.pulse(note.inScript);
     this.#pulse.received();

@@ -15,7 +15,7 @@ export interface PulseNote {
   readonly inScript: boolean;
 }
 
-export function encodePulse(term: number, inScript = false): Buffer {
+export function encodeLiveness(term: number, inScript = false): Buffer {
   return crcFrame(FrameKind.pulse, PULSE_BYTES + Number(inScript), (writer) => {
     writer.number(term);
     if (inScript) writer.u8(1);
@@ -23,7 +23,7 @@ export function encodePulse(term: number, inScript = false): Buffer {
 }
 
 /** Decodes a frame body, or says what is wrong. */
-export function decodePulse(body: Buffer): PulseNote | string {
+export function decodeLiveness(body: Buffer): PulseNote | string {
   const plain = openCrcFrame('pulse', body, PULSE_BYTES);
   const inScript = typeof plain === 'string';
   const reader = inScript ? openCrcFrame('pulse', body, PULSE_BYTES + 1) : plain;

@@ -2,9 +2,9 @@
 // it is busy: pulses of the leader to all members, those of another member to the leader. Starts
 // the thread when there is another member.
 
-import type { PulseThread } from '../../platform/liveness.js';
-import type { Dialer, Endpoint } from './dialer.js';
-import { encodePulse } from './liveness-codec.js';
+import type { LivenessThread } from '../../platform/liveness.js';
+import type { Dialer, PeerAddress } from './dialer.js';
+import { encodeLiveness } from './liveness-codec.js';
 import type { PeerNet } from './peer-net.js';
 
 /**
@@ -17,28 +17,28 @@ const KEPT_EACH_TICK = 0.99;
 /** So long a pulse is answered: the messages that this member would answer are late. */
 const TICKS_TO_ANSWER = 20;
 /** In place of a thread that the system did not start. */
-const NO_THREAD: PulseThread = { tick() {}, enterScript() {}, order() {}, async stop() {} };
+const NO_THREAD: LivenessThread = { tick() {}, enterScript() {}, order() {}, async stop() {} };
 
-export interface PulseSenderParts {
+export interface LivenessSenderParts {
   readonly nodeId: string;
   readonly net: PeerNet;
   readonly tickMs: number;
   readonly events: { onNotice(text: string): void };
 }
 
-export class PulseSender {
-  readonly #parts: PulseSenderParts;
-  #thread: PulseThread | null = null;
+export class LivenessSender {
+  readonly #parts: LivenessSenderParts;
+  #thread: LivenessThread | null = null;
   /** What the thread was told last. */
   #term = 0;
-  #to: readonly Endpoint[] = [];
+  #to: readonly PeerAddress[] = [];
   /** Sent, and perhaps on the way. */
   #bytes = 0;
   #sentBytes = 0;
   #leads = false;
   #ticksToAnswer = 0;
 
-  constructor(parts: PulseSenderParts) {
+  constructor(parts: LivenessSenderParts) {
     this.#parts = parts;
   }
 
@@ -57,7 +57,11 @@ export class PulseSender {
     if (term === this.#term && isSame) return;
     this.#term = term;
     this.#to = to;
-    this.#thread.order({ frame: encodePulse(term), scriptFrame: encodePulse(term, true), to });
+    this.#thread.order({
+      frame: encodeLiveness(term),
+      scriptFrame: encodeLiveness(term, true),
+      to,
+    });
   }
 
   enterScript(): void {
@@ -86,7 +90,7 @@ export class PulseSender {
     await this.#thread?.stop();
   }
 
-  #start(): PulseThread {
+  #start(): LivenessThread {
     const { net, tickMs, events } = this.#parts;
     const failed = (error: Error): void => {
       const effect = 'other members may take this one for dead while it executes a long command';

@@ -12,7 +12,7 @@ import { crcFrame, openCrcFrame } from './crc-frame.js';
 import { FieldReader, FieldWriter } from './fields.js';
 import { BODY_AT, FrameKind, frameHead } from './frame.js';
 
-export interface Proposal {
+export interface ForwardedBatch {
   readonly incarnation: number;
   readonly runs: readonly WriteRun[];
   readonly payload: Buffer;
@@ -34,7 +34,7 @@ export interface ProposeNack {
 const RUN_BYTES = 28;
 const NACK_BYTES = 9;
 
-export function encodeProposal(proposal: Proposal): Buffer[] {
+export function encodeProposal(proposal: ForwardedBatch): Buffer[] {
   const fixed = 8 + RUN_BYTES * proposal.runs.length + 4;
   const head = frameHead(FrameKind.propose, fixed + proposal.payload.length, fixed);
   const writer = new FieldWriter(head, BODY_AT);
@@ -51,7 +51,7 @@ export function encodeProposal(proposal: Proposal): Buffer[] {
   return [head, proposal.payload];
 }
 
-export function decodeProposal(body: Buffer): Proposal | string {
+export function decodeProposal(body: Buffer): ForwardedBatch | string {
   const reader = new FieldReader(body);
   const incarnation = reader.u32();
   const count = reader.u32();

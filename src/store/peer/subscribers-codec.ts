@@ -7,10 +7,10 @@ import { FieldReader, FieldWriter } from './fields.js';
 import { BODY_AT, FrameKind, frameHead } from './frame.js';
 
 export const SUBSCRIPTION_KINDS = ['channels', 'patterns', 'shardChannels'] as const;
-export type SubscriptionKind = (typeof SUBSCRIPTION_KINDS)[number];
+export type CountedSubscription = (typeof SUBSCRIPTION_KINDS)[number];
 
 export interface SubscriberCount {
-  readonly kind: SubscriptionKind;
+  readonly kind: CountedSubscription;
   /** Latin1. */
   readonly name: string;
   /** 0 when nobody subscribes any more. */

@@ -8,7 +8,7 @@ import type { WriteBytes } from '../machine/payload.js';
 import type { AdminOutcome } from '../peer/admin-codec.js';
 import type { MemberProfile } from '../peer/handshake.js';
 import type { RefusalCounts } from '../peer/refusals.js';
-import type { SubscriptionKind } from '../peer/subscribers-codec.js';
+import type { CountedSubscription } from '../peer/subscribers-codec.js';
 import type { LeaseStatus } from '../raft/types.js';
 import type { ErrorReply, Reply } from '../resp/reply.js';
 import type { LatencySummary } from '../storage/latency-window.js';
@@ -105,7 +105,7 @@ export interface WriteStages {
  * of voters has this member's digest. differs: a majority has another one. split: all voters'
  * digests are known, and no majority has the same.
  */
-export type Verdict = 'open' | 'agreed' | 'differs' | 'split';
+export type DigestVerdict = 'open' | 'agreed' | 'differs' | 'split';
 
 export interface IntegrityStatus {
   /** Empty, or why this member is in quarantine. */
@@ -113,7 +113,7 @@ export interface IntegrityStatus {
   /** Newest checkpoint of which this member has a digest; 0 and empty for none. */
   readonly checkpoint: number;
   readonly digest: string;
-  readonly verdict: Verdict;
+  readonly verdict: DigestVerdict;
   /** Checkpoints at which this member differed from the majority, since the start. */
   readonly mismatches: number;
   /** Checkpoints at which no majority agreed, since the start. */
@@ -166,7 +166,7 @@ export interface MembershipStatus {
 
 /** This node's names of one kind, each with its subscribers. */
 export type OwnSubscribers = (
-  kind: SubscriptionKind,
+  kind: CountedSubscription,
 ) => Iterable<readonly [name: string, subscribers: { readonly size: number }]>;
 
 /** How many clients of the other members subscribe to what; it changes a moment after theirs do. */
@@ -174,12 +174,12 @@ export interface SubscribersElsewhere {
   /** Set by the server, for members that connect. */
   own: OwnSubscribers;
   /** This node has so many subscribers to `name` now. */
-  changed(kind: SubscriptionKind, name: string, count: number): void;
-  countOf(kind: SubscriptionKind, name: string): number;
+  changed(kind: CountedSubscription, name: string, count: number): void;
+  countOf(kind: CountedSubscription, name: string): number;
   /** Subscriptions to patterns that match the channel. */
   countMatching(channel: string): number;
   /** A name may come several times. */
-  names(kind: SubscriptionKind): Iterable<string>;
+  names(kind: CountedSubscription): Iterable<string>;
 }
 
 /** What each member says of itself. */

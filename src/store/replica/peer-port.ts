@@ -7,9 +7,14 @@ import type { AdminRequest, AdminResponse } from '../peer/admin-codec.js';
 import type { ClockAnswer } from '../peer/clock-codec.js';
 import type { DigestNote } from '../peer/digest-codec.js';
 import type { DiskState } from '../peer/disk-codec.js';
-import { type GreetedMember, type Hello, type Refusal, refusalOf } from '../peer/handshake.js';
+import {
+  type GreetedMember,
+  type HandshakeRefusal,
+  type Hello,
+  refusalOf,
+} from '../peer/handshake.js';
 import type { LinkEvents } from '../peer/links.js';
-import type { Proposal, ProposeNack } from '../peer/proposal-codec.js';
+import type { ForwardedBatch, ProposeNack } from '../peer/proposal-codec.js';
 import type { PeerMessage } from '../peer/raft-codec.js';
 import type { SubscriberNote } from '../peer/subscribers-codec.js';
 import { allMembers } from '../raft/membership.js';
@@ -57,7 +62,7 @@ export class PeerPort implements LinkEvents {
     else replica.schedule();
   }
 
-  onProposal(from: string, proposal: Proposal): void {
+  onProposal(from: string, proposal: ForwardedBatch): void {
     this.running?.writes.onProposal(from, proposal);
     this.running?.replica.schedule();
   }
@@ -146,7 +151,7 @@ export class PeerPort implements LinkEvents {
     this.running?.replica.schedule();
   }
 
-  onRefused(nodeId: string, { code, reason }: Refusal, key: string): void {
+  onRefused(nodeId: string, { code, reason }: HandshakeRefusal, key: string): void {
     this.#parts.peerCheck.refusals.set(nodeId, reason);
     // Anyone can answer at the address of a member that is down.
     if (code !== 'removed' || !this.#parts.peerCheck.hasKey(nodeId, key)) return;
@@ -161,11 +166,11 @@ export class PeerPort implements LinkEvents {
     return this.#parts.peerCheck.isKnown(member);
   }
 
-  checkMember(member: GreetedMember): Refusal | null {
+  checkMember(member: GreetedMember): HandshakeRefusal | null {
     return this.#parts.peerCheck.check(member);
   }
 
-  checkHello(hello: Hello): Refusal | null {
+  checkHello(hello: Hello): HandshakeRefusal | null {
     const { running } = this;
     const mayLeave = hello.trusted || !this.#parts.demandsTrust();
     if (hello.kind === 'join' && !mayLeave) return untrusted(hello.nodeId, this.#parts.nodeId);
@@ -187,7 +192,7 @@ export class PeerPort implements LinkEvents {
     return refusal;
   }
 
-  #carryOut({ refusal, leave }: JoinAnswer): Refusal | null {
+  #carryOut({ refusal, leave }: JoinAnswer): HandshakeRefusal | null {
     if (leave) this.#parts.leaveCluster();
     return refusal;
   }

@@ -6,11 +6,11 @@ import { GlobIndex } from '../../base/glob-index.js';
 import type { LoggedRecord } from '../../base/log-entry.js';
 import type { PeerLinks } from '../peer/links.js';
 import {
+  type CountedSubscription,
   encodeSubscribers,
   SUBSCRIPTION_KINDS,
   type SubscriberCount,
   type SubscriberNote,
-  type SubscriptionKind,
 } from '../peer/subscribers-codec.js';
 import type { RaftCore } from '../raft/core.js';
 import { allMembers } from '../raft/membership.js';
@@ -50,12 +50,12 @@ export class SubscriberCounts implements SubscribersElsewhere {
     this.#parts = parts;
   }
 
-  changed(kind: SubscriptionKind, name: string, count: number): void {
+  changed(kind: CountedSubscription, name: string, count: number): void {
     if (this.#changes.length === 0) this.#parts.schedule();
     this.#changes.push({ kind, name, count });
   }
 
-  countOf(kind: SubscriptionKind, name: string): number {
+  countOf(kind: CountedSubscription, name: string): number {
     let sum = 0;
     for (const member of this.#members.values()) sum += member[kind].get(name) ?? 0;
     return sum;
@@ -72,7 +72,7 @@ export class SubscriberCounts implements SubscribersElsewhere {
     return sum;
   }
 
-  *names(kind: SubscriptionKind): IterableIterator<string> {
+  *names(kind: CountedSubscription): IterableIterator<string> {
     for (const member of this.#members.values()) {
       for (const [name] of member[kind].entries()) yield name;
     }

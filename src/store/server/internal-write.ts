@@ -6,7 +6,7 @@ import type { PendingWrite } from '../replica/group.js';
 import { ErrorReply, type Reply } from '../resp/reply.js';
 import { encodeCommand } from '../resp/request.js';
 
-export class OwnWrite implements PendingWrite {
+export class InternalWrite implements PendingWrite {
   readonly chunk: Buffer;
   readonly start = 0;
   readonly end: number;
@@ -52,15 +52,15 @@ export class OwnWrite implements PendingWrite {
 }
 
 /** Commands that take effect together. `onEnd` gets the first error, or null. */
-export function ownTransaction(
+export function internalTransaction(
   commands: readonly (readonly string[])[],
   user: number,
   onEnd: (error: ErrorReply | null) => void,
-): OwnWrite {
+): InternalWrite {
   const [first = [], ...others] = commands;
   const isOne = others.length === 0;
   const write = isOne ? first : encodeTransaction(null, null, commands.map(encodeCommand));
-  return new OwnWrite(write, 0, user, (reply) => {
+  return new InternalWrite(write, 0, user, (reply) => {
     const replies = Array.isArray(reply) ? reply : [reply];
     onEnd(replies.find((each) => each instanceof ErrorReply) ?? null);
   });

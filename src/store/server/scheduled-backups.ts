@@ -14,15 +14,15 @@ import { abortStaleUploads, isAbandoned } from '../backup/abandoned.js';
 import { catalogueOf, type StoredBackup } from '../backup/catalogue.js';
 import type { LogCopy } from '../backup/copy.js';
 import { backupName, SNAPSHOT } from '../backup/names.js';
-import { type Place, pathIn, writeWhole } from '../backup/target.js';
+import { type BackupTarget, pathIn, writeWhole } from '../backup/target.js';
 import { followLog, type GrowingBackup, writeBackup } from '../backup/write-backup.js';
 import type { MemberInfo } from '../replica/group.js';
 import type { MemberReport } from './info/report.js';
 import type { BackupStatus, Server } from './server.js';
 
-export interface ScheduleOptions {
+export interface BackupScheduleOptions {
   readonly server: Pick<Server, 'clock' | 'group' | 'members'>;
-  readonly openPlace: () => Promise<Place>;
+  readonly openTarget: () => Promise<BackupTarget>;
   readonly entropy: Entropy;
   readonly logger: Logger;
   /** Between two backups, ms. */
@@ -41,7 +41,7 @@ const CLOCKS_MS_MAX = 60_000;
 
 /** What this member is adding to. */
 interface Duty {
-  readonly place: Place;
+  readonly place: BackupTarget;
   /** Null before the first backup of this cluster in the place. */
   backup: GrowingBackup | null;
   /** The log after it. */
@@ -69,13 +69,13 @@ export function backupMember(
 }
 
 export class ScheduledBackups {
-  readonly #options: ScheduleOptions;
+  readonly #options: BackupScheduleOptions;
   readonly status: BackupStatus = { madeAt: 0, loggedAt: 0, problem: '' };
   #duty: Duty | null = null;
   #stopped = false;
   readonly #running: Promise<void>;
 
-  constructor(options: ScheduleOptions) {
+  constructor(options: BackupScheduleOptions) {
     this.#options = options;
     this.#running = this.#run();
   }
@@ -156,8 +156,8 @@ export class ScheduledBackups {
 
   /** Stores a file and removes it. Rejects as long as this member cannot make backups. */
   async #tryPlace(): Promise<void> {
-    const { server, entropy, openPlace } = this.#options;
-    const place = await openPlace();
+    const { server, entropy, openTarget } = this.#options;
+    const place = await openTarget();
     const folder = backupName(server.clock.now(), entropy.bytes(3));
     await writeWhole(place, pathIn(folder, SNAPSHOT), Buffer.from('trial'));
     await place.remove(folder, await place.files(folder));
@@ -165,7 +165,7 @@ export class ScheduledBackups {
 
   /** Goes on where this or another member has stopped. */
   async #enter(): Promise<Duty> {
-    const place = await this.#options.openPlace();
+    const place = await this.#options.openTarget();
     const backup = (await this.#own(place)).at(-1) ?? null;
     return { place, backup, log: null };
   }
@@ -176,7 +176,7 @@ export class ScheduledBackups {
   }
 
   /** The complete backups of this cluster, the oldest first. */
-  async #own(place: Place): Promise<readonly StoredBackup[]> {
+  async #own(place: BackupTarget): Promise<readonly StoredBackup[]> {
     const { clusterId } = this.#options.server.group.membership();
     const { backups } = await catalogueOf(place);
     return backups.filter(({ about }) => about.cluster === clusterId);
@@ -234,7 +234,7 @@ export class ScheduledBackups {
   }
 
   /** Applies the retention limit and removes the leftovers of interrupted backups. */
-  async #removeOld(place: Place): Promise<void> {
+  async #removeOld(place: BackupTarget): Promise<void> {
     const { keep, logger, server } = this.#options;
     const own = await this.#own(place);
     for (const { folder } of own.slice(0, -keep)) {

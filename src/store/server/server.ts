@@ -9,7 +9,7 @@ import type { Group } from '../replica/group.js';
 import type { ErrorReply, Reply } from '../resp/reply.js';
 import type { Client, SubscriptionCounts } from './client.js';
 import type { Instruments } from './instruments/instruments.js';
-import type { Members } from './instruments/members.js';
+import type { MemberWatch } from './instruments/members.js';
 import type { Readiness } from './instruments/readiness.js';
 import type { ServerStats } from './instruments/stats.js';
 import type { Topology } from './instruments/topology.js';
@@ -73,7 +73,7 @@ export interface Server {
   /** Slowlog, latency events, rates, facts about the process. */
   readonly instruments: Instruments;
   readonly readiness: Readiness;
-  readonly members: Members;
+  readonly members: MemberWatch;
   readonly topology: Topology;
   /** Names with subscribers on this node (INFO stats). */
   subscriptions: SubscriptionCounts;

@@ -19,7 +19,7 @@ import {
 import type { Config } from '../settings/load.js';
 import type { Reload } from '../settings/reload.js';
 import { passwordRules, setUserCommand } from './acl/user-writes.js';
-import { ownTransaction } from './internal-write.js';
+import { internalTransaction } from './internal-write.js';
 import type { Server } from './server.js';
 import { configuredHash } from './settings/access.js';
 
@@ -101,7 +101,7 @@ export class SharedSettings {
       this.#finish();
       return;
     }
-    const write = ownTransaction(commands, NODE, (error) => {
+    const write = internalTransaction(commands, NODE, (error) => {
       if (error === null) this.#finish();
       else this.#comparison = 'due';
     });

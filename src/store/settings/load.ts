@@ -5,10 +5,10 @@ import { type Endpoint, formatEndpoint, isWildcard } from '../../config/endpoint
 import type { Peer } from '../../config/peers.js';
 import type { Setting } from '../../config/setting.js';
 import {
-  type Command,
   type Derived,
   type Invocation,
   type Loaded,
+  type ParsedInvocation,
   readCommand,
   type Sources,
 } from '../../config/sources.js';
@@ -44,7 +44,7 @@ export interface Config extends AtlasValues, Omit<RedisOptions, 'announced'> {
 }
 
 /** Throws ConfigError with all problems. */
-export function loadConfig(invocation: Invocation): Command<Config> {
+export function loadConfig(invocation: Invocation): ParsedInvocation<Config> {
   const readAgain = (): Config => {
     const command = loadConfig(invocation);
     assert(command.do === 'run', 'the command line has not changed');

@@ -1,23 +1,23 @@
 // Directives of Redis and Valkey that Helios does not follow. At start-up, each is either ignored
 // with a note or, if ignoring it would weaken security, refused with an alternative.
 
-export interface Verdict {
+export interface DirectivePolicy {
   readonly action: 'ignore' | 'refuse';
   readonly why: string;
   /** Values that describe what Helios does anyway, and need no remark. */
   readonly usual?: RegExp;
 }
 
-function ignore(why: string, names: string): [string, Verdict][] {
+function ignore(why: string, names: string): [string, DirectivePolicy][] {
   return names.split(/\s+/).map((name) => [name, { action: 'ignore', why }]);
 }
 
-function refuse(names: string, why: string, usual = /^$/): [string, Verdict][] {
+function refuse(names: string, why: string, usual = /^$/): [string, DirectivePolicy][] {
   return names.split(' ').map((name) => [name, { action: 'refuse', why, usual }]);
 }
 
 /** Directives that are not parameters of CONFIG. */
-export const OTHER_DIRECTIVES: ReadonlyMap<string, Verdict> = new Map([
+export const OTHER_DIRECTIVES: ReadonlyMap<string, DirectivePolicy> = new Map([
   ...ignore(
     'it tunes internals of Redis',
     `active-defrag-cycle-us aof-disable-auto-gc aof-load-broken aof-load-broken-max-size

@@ -8,7 +8,7 @@ import { type Endpoint, isWildcard, parseEndpoint } from '../../config/endpoint.
 import { parseBoolean } from '../../config/kinds.js';
 import { Wrong } from '../../config/problem.js';
 import type { Setting } from '../../config/setting.js';
-import type { Given, Sources } from '../../config/sources.js';
+import type { SettingSource, Sources } from '../../config/sources.js';
 import {
   bytesOfText,
   type Directive,
@@ -43,7 +43,7 @@ export interface RedisOptions {
 
 type Atlas = Sources<AtlasSettings>;
 /** Values by the names of their options. */
-type Named = Map<string, Given>;
+type Named = Map<string, SettingSource>;
 
 const FILE_NAMES = /^(?:appendonly|dbfilename|appendfilename|appenddirname)$/;
 const PATHS = /^(?:logfile|unixsocket|tls-.*-file)$/;
@@ -156,7 +156,7 @@ function takeOverrides(named: Named, options: Map<string, string>): void {
   }
 }
 
-function give(row: Setting, given: Given, sources: Atlas): void {
+function give(row: Setting, given: SettingSource, sources: Atlas): void {
   const { label, text } = given;
   const name = row.redis ?? '';
   // `--daemonize yes` stays an error: a script that passes it would wait for this process forever.
@@ -226,7 +226,10 @@ function takeListenParts(
   return addresses;
 }
 
-function addressesOf({ source, label, text }: Given, { problems }: Atlas): readonly BindAddress[] {
+function addressesOf(
+  { source, label, text }: SettingSource,
+  { problems }: Atlas,
+): readonly BindAddress[] {
   const addresses = parseBind(source === 'flag' && text === '' ? '*' : text);
   if (addresses instanceof Wrong) {
     problems.add(label, `${addresses.what}; expected addresses, or * for all interfaces`);

@@ -8,7 +8,7 @@ import { AOF_DIRECTORY } from './manifest.js';
 const FORMER_DIRECTORY = 'before-upgrade';
 const SEAL = 'stable.seal';
 
-export function formerDirectory(dataDirectory: string): string {
+export function legacyDirectory(dataDirectory: string): string {
   return `${dataDirectory}/${FORMER_DIRECTORY}`;
 }
 
@@ -20,17 +20,17 @@ export async function keepFormerLog(
 ): Promise<void> {
   const log = `${dataDirectory}/${AOF_DIRECTORY}`;
   // An earlier step of the same upgrade wrote this one.
-  if (format === DATA_FORMAT && (await hasFormerLog(disk, dataDirectory))) {
+  if (format === DATA_FORMAT && (await hasLegacyLog(disk, dataDirectory))) {
     await disk.removeDirectory(log);
     return;
   }
-  const former = `${formerDirectory(dataDirectory)}/${AOF_DIRECTORY}`;
+  const former = `${legacyDirectory(dataDirectory)}/${AOF_DIRECTORY}`;
   await disk.removeDirectory(former);
   await disk.rename(log, former);
 }
 
-export function hasFormerLog(disk: Disk, dataDirectory: string): Promise<boolean> {
-  return disk.exists(`${formerDirectory(dataDirectory)}/${AOF_DIRECTORY}`);
+export function hasLegacyLog(disk: Disk, dataDirectory: string): Promise<boolean> {
+  return disk.exists(`${legacyDirectory(dataDirectory)}/${AOF_DIRECTORY}`);
 }
 
 /** Keeps term and vote, from which the old program makes the rest of its raft directory. */
@@ -39,12 +39,12 @@ export async function keepTermAndVote(
   dataDirectory: string,
   raftDirectory: string,
 ): Promise<void> {
-  const directory = `${formerDirectory(dataDirectory)}/raft`;
+  const directory = `${legacyDirectory(dataDirectory)}/raft`;
   await disk.makeDirectory(directory);
   if (!(await disk.exists(`${raftDirectory}/${SEAL}`))) return;
   await disk.replaceFile(`${directory}/${SEAL}`, await disk.readFile(`${raftDirectory}/${SEAL}`));
 }
 
 export async function removeFormerData(disk: Disk, dataDirectory: string): Promise<void> {
-  await disk.removeDirectory(formerDirectory(dataDirectory));
+  await disk.removeDirectory(legacyDirectory(dataDirectory));
 }

@@ -8,7 +8,7 @@
 import { crc32 } from '../../platform/checksum.js';
 import { DATA_FORMAT } from './data-format.js';
 
-export interface HardState {
+export interface StoredHardState {
   readonly term: number;
   /** The node that got this node's vote in `term`; empty for none. */
   readonly vote: string;
@@ -25,7 +25,7 @@ export interface NodeIdentity {
 }
 
 export interface StableState {
-  readonly hardState: HardState;
+  readonly hardState: StoredHardState;
   /** Null until the first start has completed. */
   readonly identity: NodeIdentity | null;
   /** Number of the last start; 0 before the first. */

@@ -3,7 +3,7 @@
 import { afterAll, afterEach, beforeAll, describe, expect, it, vi } from 'vitest';
 import { Store } from '../../../src/client/connection/store.js';
 import { parseStoreUrl, type StoreAddress } from '../../../src/client/connection/store-url.js';
-import { Limits, type LimitsOptions, type Taken } from '../../../src/mail/limits/limits.js';
+import { type LimitsOptions, RateLimits, type Taken } from '../../../src/mail/limits/limits.js';
 import { takeUnits } from '../../../src/mail/limits/steps.js';
 import { silentLogger } from '../../../src/observe/logger.js';
 import { systemClock } from '../../../src/platform/clock.js';
@@ -24,7 +24,7 @@ const STORES = [
 describe.each(STORES)('limits in $name', ({ startOne }) => {
   let daemon: Daemon;
   let stores: Store[] = [];
-  let all: Limits[] = [];
+  let all: RateLimits[] = [];
 
   beforeAll(async () => {
     daemon = await startOne();
@@ -39,7 +39,7 @@ describe.each(STORES)('limits in $name', ({ startOne }) => {
   });
 
   /** Limits as a node has them. */
-  const open = async (rows: string, more: Partial<LimitsOptions> = {}): Promise<Limits> => {
+  const open = async (rows: string, more: Partial<LimitsOptions> = {}): Promise<RateLimits> => {
     const store = new Store({
       address: parseStoreUrl(urlOf(daemon)) as StoreAddress,
       cluster: false,
@@ -52,7 +52,7 @@ describe.each(STORES)('limits in $name', ({ startOne }) => {
     });
     stores.push(store);
     await store.waitUntilUp(10_000);
-    const limits = new Limits({
+    const limits = new RateLimits({
       limits: mailConfigOf(`limits: [${rows}]`).limits,
       store,
       clock: systemClock,
@@ -69,12 +69,12 @@ describe.each(STORES)('limits in $name', ({ startOne }) => {
     all.push(limits);
     return limits;
   };
-  const openThree = (rows: string): Promise<Limits[]> =>
+  const openThree = (rows: string): Promise<RateLimits[]> =>
     Promise.all([open(rows), open(rows), open(rows)]);
   const isAllowed = ({ refusal }: Taken): boolean => refusal === null;
-  const connect = (limits: Limits, from = client): Promise<Taken> =>
+  const connect = (limits: RateLimits, from = client): Promise<Taken> =>
     limits.take(['connections', 'open-connections'], { client: from });
-  const send = (limits: Limits, bytes: number): Promise<Taken> =>
+  const send = (limits: RateLimits, bytes: number): Promise<Taken> =>
     limits.take(['bytes'], { client }, bytes);
 
   it.each(['sliding-window', 'fixed-window', 'token-bucket'])(

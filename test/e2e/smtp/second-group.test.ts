@@ -6,7 +6,7 @@ import { afterAll, beforeAll, expect, it } from 'vitest';
 import { Store } from '../../../src/client/connection/store.js';
 import { parseStoreUrl, type StoreAddress } from '../../../src/client/connection/store-url.js';
 import { limitPrefix } from '../../../src/mail/keys.js';
-import { Limits } from '../../../src/mail/limits/limits.js';
+import { RateLimits } from '../../../src/mail/limits/limits.js';
 import { silentLogger } from '../../../src/observe/logger.js';
 import { systemClock } from '../../../src/platform/clock.js';
 import { type Daemon, startAlone } from '../../harness/daemon.js';
@@ -23,7 +23,7 @@ const PREFIX = 'elemta:ratelimit:';
 
 const directory = temporaryDirectory();
 const stores: Store[] = [];
-const all: Limits[] = [];
+const all: RateLimits[] = [];
 let first: Daemon;
 let second: Daemon;
 
@@ -51,7 +51,7 @@ async function openLimits(): Promise<void> {
   });
   stores.push(store);
   await store.waitUntilUp(10_000);
-  const limits = new Limits({
+  const limits = new RateLimits({
     ...common,
     ...{ limits: mailConfigOf(LIMITS).limits, store, owner: `node-${all.length}` },
     ...{ prefix: () => limitPrefix(PREFIX, store), ratePrefix: PREFIX, nodeCount: () => 2 },

@@ -1,7 +1,7 @@
 // Runs the code of helios-cli in this process, and returns what it prints.
 
 import { runCli, terminalOn } from '../../../src/cli/admin/program.js';
-import type { Output } from '../../../src/cli/admin/terminal.js';
+import type { OutputStream } from '../../../src/cli/admin/terminal.js';
 import type { Daemon } from '../../harness/daemon.js';
 import { raftInfo } from '../../harness/resp-client.js';
 import { eventually } from '../../harness/waiting.js';
@@ -23,7 +23,7 @@ export async function cli(
   return { code, out: out.text().trim(), error: error.text().trim() };
 }
 
-function outputTo(isTTY: boolean): Output & { text(): string } {
+function outputTo(isTTY: boolean): OutputStream & { text(): string } {
   const written: Buffer[] = [];
   return {
     isTTY,

@@ -4,7 +4,7 @@
 import type { Rng } from '../../../src/base/rng.js';
 import { sha256 } from '../../../src/platform/checksum.js';
 import type { Clock } from '../../../src/platform/clock.js';
-import { MainTicks, type Place, Pulse } from '../../../src/platform/liveness.js';
+import { Liveness, type LivenessTarget, MainTicks } from '../../../src/platform/liveness.js';
 import type { LinkIdentity, MemberKeys } from '../../../src/platform/member-keys.js';
 import type { LinkProof, MemberNet } from '../../../src/platform/member-net.js';
 import type { SimConnection } from './connection.js';
@@ -50,7 +50,11 @@ export interface MemberNetParts {
 export function memberNetOf(parts: MemberNetParts, identity: LinkIdentity): MemberNet {
   const { net, host, main, second } = parts;
   let key = fingerprintOf(identity.key);
-  const dial = (from: Actor, to: Place, opened: (proof: LinkProof) => void): SimConnection => {
+  const dial = (
+    from: Actor,
+    to: LivenessTarget,
+    opened: (proof: LinkProof) => void,
+  ): SimConnection => {
     const dialed = net.of(host, from).connect(to, () => {}) as SimConnection;
     dialed.key = key;
     dialed.onProof = opened;
@@ -74,7 +78,9 @@ export function memberNetOf(parts: MemberNetParts, identity: LinkIdentity): Memb
     },
     startPulse(tickMs) {
       const ticks = new MainTicks();
-      const pulse = new Pulse(ticks, tickMs, parts.clock, (to, opened) => dial(second, to, opened));
+      const pulse = new Liveness(ticks, tickMs, parts.clock, (to, opened) =>
+        dial(second, to, opened),
+      );
       return {
         tick: (delayed) => ticks.tick(delayed),
         enterScript: () => ticks.enterScript(),

@@ -6,8 +6,8 @@
 import { EVICT } from '../../../src/store/commands/eviction.js';
 import { NODE } from '../../../src/store/machine/acl/users.js';
 import { ServerPort } from '../../../src/store/replica/server-port.js';
-import { OwnWrite } from '../../../src/store/server/internal-write.js';
-import type { Groups } from '../../../src/store/server/sharding/shards.js';
+import { InternalWrite } from '../../../src/store/server/internal-write.js';
+import type { Shards } from '../../../src/store/server/sharding/shards.js';
 import type { Operation, SimClient } from './client.js';
 import { SimProcess } from './host.js';
 import { configOf, PASSWORDS, placesOf } from './node-config.js';
@@ -248,7 +248,7 @@ export class MovingSlotsRun extends Stage {
   }
 
   /** The next migration to the same target follows at once, as during a rebalance. */
-  #followUp(source: Groups): void {
+  #followUp(source: Shards): void {
     const { slots } = source;
     const slot = SLOTS.find((each) => slots.owns(each));
     const target = this.#groups.find(({ id }) => id === slots.given.at(-1)?.group);
@@ -281,7 +281,7 @@ export class MovingSlotsRun extends Stage {
   }
 
   /** An operator cancels a move and begins another, and both come before the decision in the log. */
-  #overtake(source: Groups): void {
+  #overtake(source: Shards): void {
     const { slots } = source;
     if (!this.#faults || slots.leaving === null || this.rng.below(8) > 0) return;
     const { number, group } = slots.leaving;
@@ -295,6 +295,6 @@ export class MovingSlotsRun extends Stage {
     const parts = leader?.active?.parts;
     if (!this.#faults || !parts) return;
     this.count('late write during a move');
-    new ServerPort(parts).write(new OwnWrite(command, db, NODE, () => {}));
+    new ServerPort(parts).write(new InternalWrite(command, db, NODE, () => {}));
   }
 }

@@ -7,7 +7,7 @@ import type { Keyspace } from '../../../src/store/keyspace/keyspace.js';
 import type { Value } from '../../../src/store/keyspace/value.js';
 import { Slots } from '../../../src/store/machine/sharding/slots.js';
 import { Refused } from '../../../src/store/server/sharding/link.js';
-import { Groups } from '../../../src/store/server/sharding/shards.js';
+import { Shards } from '../../../src/store/server/sharding/shards.js';
 import { RdbOutput } from '../../../src/store/storage/rdb/output.js';
 import { writeValue } from '../../../src/store/storage/rdb/value-writer.js';
 
@@ -24,8 +24,8 @@ export interface MoveListener {
   /** Called with each message to another shard. `change` begins with the name of the step. */
   told(target: string, change: readonly string[]): void;
   /** Called before and after a leader writes its decision to the log. */
-  decides(source: Groups): void;
-  decided(source: Groups): void;
+  decides(source: Shards): void;
+  decided(source: Shards): void;
   faultOf(step: string): StepFault | null;
   fail(what: string): void;
 }
@@ -42,7 +42,7 @@ export function listenToMoves(next: MoveListener): void {
   given.clear();
 }
 
-async function withFault<T>({ server }: Groups, step: string, run: () => Promise<T>): Promise<T> {
+async function withFault<T>({ server }: Shards, step: string, run: () => Promise<T>): Promise<T> {
   const fault = listener?.faultOf(step) ?? null;
   const strike = async ({ delayMs, drops }: StepFault): Promise<void> => {
     await pause(server.clock, delayMs);
@@ -54,8 +54,8 @@ async function withFault<T>({ server }: Groups, step: string, run: () => Promise
   return reply;
 }
 
-const { ask, exchangeNews, write } = Groups.prototype;
-Groups.prototype.ask = function (this: Groups, target, ...words) {
+const { ask, exchangeNews, write } = Shards.prototype;
+Shards.prototype.ask = function (this: Shards, target, ...words) {
   const [verb = '', ...args] = words;
   const change = verb === 'TELL' ? args : [verb.toLowerCase(), ...args];
   return withFault(this, change[0]!, () => {
@@ -64,11 +64,11 @@ Groups.prototype.ask = function (this: Groups, target, ...words) {
   });
 };
 
-Groups.prototype.exchangeNews = function (this: Groups, ...args) {
+Shards.prototype.exchangeNews = function (this: Shards, ...args) {
   return withFault(this, 'news', () => exchangeNews.apply(this, args));
 };
 
-Groups.prototype.write = function (this: Groups, step, ...args) {
+Shards.prototype.write = function (this: Shards, step, ...args) {
   return withFault(this, step, async () => {
     if (step === 'give') listener?.decides(this);
     const reply = await write.call(this, step, ...args);

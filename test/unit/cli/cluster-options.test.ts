@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
 import {
   CLUSTER,
-  type ClusterOptions,
+  type LocalClusterOptions,
   loadClusterOptions,
 } from '../../../src/cli/cluster-options.js';
 import { atlasSpec, planCluster, smtpSpec } from '../../../src/cli/cluster-plan.js';
@@ -18,7 +18,7 @@ import { answerText } from '../../../src/config/show.js';
 const root = mkdtempSync(join(tmpdir(), 'helios-cluster-options-'));
 afterAll(() => rmSync(root, { recursive: true }));
 
-function parse(argv: readonly string[]): ClusterOptions {
+function parse(argv: readonly string[]): LocalClusterOptions {
   const command = loadClusterOptions({ argv, env: {} });
   if (command.do !== 'run') throw new Error(command.do);
   return command.config;

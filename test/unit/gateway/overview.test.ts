@@ -2,7 +2,7 @@
 
 import { expect, it } from 'vitest';
 import type { Overview } from '../../../src/dashboard/api.js';
-import { Recent } from '../../../src/gateway/cached-value.js';
+import { CachedValue } from '../../../src/gateway/cached-value.js';
 import { clusterOverview } from '../../../src/gateway/overview.js';
 import { systemClock } from '../../../src/platform/clock.js';
 import { makeServer } from '../store/server/test-server.js';
@@ -15,7 +15,7 @@ it('many who ask at once get the same answer, and the members are asked once', a
     asked++;
     return ask();
   };
-  const overview = new Recent(server.clock, () => clusterOverview(server));
+  const overview = new CachedValue(server.clock, () => clusterOverview(server));
   const answers = await Promise.all(Array.from({ length: 100 }, () => overview.get()));
   server.close();
   expect(asked).toBe(1);
@@ -29,7 +29,7 @@ it('many who ask at once get the same answer, and the members are asked once', a
 
 it('an answer about another leader is not given again', async () => {
   let leader = 'node-1';
-  const recent = new Recent(systemClock, async () => leader, { subject: () => leader });
+  const recent = new CachedValue(systemClock, async () => leader, { subject: () => leader });
   expect(await recent.get()).toBe('node-1');
   leader = 'node-2';
   expect(await recent.get()).toBe('node-2');
@@ -43,7 +43,7 @@ it('an answer that takes long is kept for longer', async () => {
     now += 200;
     return ++made;
   };
-  const recent = new Recent(clock, make, { share: 0.1 });
+  const recent = new CachedValue(clock, make, { share: 0.1 });
   expect(await recent.get()).toBe(1);
   now = 1900;
   expect(await recent.get()).toBe(1);

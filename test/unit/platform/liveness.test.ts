@@ -2,7 +2,7 @@
 
 import { expect, it } from 'vitest';
 import { systemClock } from '../../../src/platform/clock.js';
-import { MainTicks, Pulse } from '../../../src/platform/liveness.js';
+import { Liveness, MainTicks } from '../../../src/platform/liveness.js';
 import type { Connection } from '../../../src/platform/net.js';
 
 const TICKS_PER_LOOK = 10;
@@ -22,7 +22,7 @@ function setup() {
       return { cancel: () => {} };
     },
   };
-  const pulse = new Pulse(main, TICK_MS, clock, ({ port }, opened) => {
+  const pulse = new Liveness(main, TICK_MS, clock, ({ port }, opened) => {
     let closed = (): void => {};
     const connection: Partial<Connection> = {
       pendingBytes: 0,

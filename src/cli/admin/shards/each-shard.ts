@@ -1,16 +1,16 @@
 // Runs a verb about members for each group that shares the keys, that of the asked node first.
 
-import type { Session } from '../session.js';
+import type { CliSession } from '../session.js';
 import { type Answer, STATUS } from '../subcommand.js';
 import { amountText } from '../table.js';
-import { addressOf, askOfGroups } from './shard-view.js';
+import { addressOf, askAboutShards } from './shard-view.js';
 
 /** `isFirst`: what is the same for all groups is to be shown. */
-type Run = (session: Session, isFirst: boolean) => Promise<Answer>;
+type Run = (session: CliSession, isFirst: boolean) => Promise<Answer>;
 
 /** The data of the first group, and with several groups also `groups` with the data of each. */
-export async function atEachGroup(session: Session, run: Run): Promise<Answer> {
-  const groups = await askOfGroups(session, 'LIST').catch(() => []);
+export async function atEachShard(session: CliSession, run: Run): Promise<Answer> {
+  const groups = await askAboutShards(session, 'LIST').catch(() => []);
   if (groups.length < 2) return run(session, true);
   const answers: (Answer & { readonly id: string })[] = [];
   for (const { id = '', count, members = '' } of groups) {

@@ -1,14 +1,14 @@
 // Which slots go where, so that groups have equal loads. What a single slot adds to the load of its
 // group is not known: each counts as much as the others of the group.
 
-export interface GroupLoad {
+export interface ShardLoad {
   readonly id: string;
   /** In order. */
   readonly slots: readonly number[];
   readonly load: number;
 }
 
-export interface PlannedMove {
+export interface PlannedMigration {
   readonly from: string;
   readonly to: string;
   readonly slots: readonly number[];
@@ -18,12 +18,12 @@ export interface PlannedMove {
 const TOLERANCE = 0.02;
 
 /** Moves after which all groups have about the same load. */
-export function evenMoves(groups: readonly GroupLoad[]): readonly PlannedMove[] {
+export function rebalancePlan(groups: readonly ShardLoad[]): readonly PlannedMigration[] {
   const goal = sumOf(groups.map(({ load }) => load)) / groups.length;
   const needs = groups
     .filter(({ load }) => load < goal * (1 - TOLERANCE))
     .map(({ id, load }) => ({ id, missing: goal - load }));
-  const moves: PlannedMove[] = [];
+  const moves: PlannedMigration[] = [];
   for (const { id: from, slots, load } of groups) {
     if (load <= goal * (1 + TOLERANCE)) continue;
     const each = load / slots.length;
@@ -43,10 +43,10 @@ export function evenMoves(groups: readonly GroupLoad[]): readonly PlannedMove[] 
 }
 
 /** Moves that leave a group without slots; the others get equal numbers of them. */
-export function emptyingMoves(
-  groups: readonly Omit<GroupLoad, 'load'>[],
+export function drainPlan(
+  groups: readonly Omit<ShardLoad, 'load'>[],
   emptied: string,
-): readonly PlannedMove[] {
+): readonly PlannedMigration[] {
   const others = groups.filter(({ id }) => id !== emptied);
   const slots = groups.find(({ id }) => id === emptied)?.slots ?? [];
   return others

@@ -3,12 +3,12 @@
 
 import { systemClock } from '../../../platform/clock.js';
 import { pause } from '../../../platform/deadline.js';
-import type { ClusterView } from '../cluster-view.js';
+import type { StoreView } from '../cluster-view.js';
 import type { Finding } from '../findings.js';
 import { peerFields } from '../members.js';
-import type { Session } from '../session.js';
+import type { CliSession } from '../session.js';
 import { type Answer, STATUS } from '../subcommand.js';
-import { addressOf, type Groups, type GroupView } from './shard-view.js';
+import { addressOf, type ShardClients, type ShardView } from './shard-view.js';
 
 type Fields = Readonly<Record<string, string>>;
 type Given = Readonly<Record<string, unknown>>;
@@ -29,21 +29,21 @@ export const SHARD_USER = {
 } as const;
 
 /** The AUTH option with which a shard logs in to the others. */
-export function shardLogin(session: Session, given: Given): readonly string[] {
+export function shardLogin(session: CliSession, given: Given): readonly string[] {
   const username = String(given.shardUser ?? session.access.username);
   const password = session.terminal.env.HELIOS_SHARD_PASSWORD ?? session.access.password;
   return password === '' ? [] : ['AUTH', ...(username === '' ? [] : [username]), password];
 }
 
 export async function rotateSecret(
-  session: Session,
-  groups: Groups,
-  all: readonly GroupView[],
+  session: CliSession,
+  groups: ShardClients,
+  all: readonly ShardView[],
   given: Given,
 ): Promise<Answer> {
   const command = ['GROUPS', 'ROTATESECRET', ...shardLogin(session, given)];
   const generation = Number(await session.ask(command, START_MS));
-  const isDone = async (shard: GroupView): Promise<boolean> => {
+  const isDone = async (shard: ShardView): Promise<boolean> => {
     const [state] = await statusOf(groups.ask(shard, ['GROUPS', 'STATUS']));
     return state?.secret === 'sealed' && Number(state.generation) >= generation;
   };
@@ -62,7 +62,7 @@ export async function rotateSecret(
 }
 
 /** Asks the leader of a shard, which is the member that talks to the other shards. */
-export async function shardSyncFindings(session: Session, view: ClusterView): Promise<Finding[]> {
+export async function shardSyncFindings(session: CliSession, view: StoreView): Promise<Finding[]> {
   const leader = view.members.find(({ id }) => id === view.leader);
   if (!leader?.info || leader.address === '') return [];
   const there = session.at([addressOf(leader.address)]);

@@ -7,9 +7,9 @@ import { type Info, infoOf, keysIn, numberIn } from '../cluster-view.js';
 import { Refusal, Unreachable } from '../errors.js';
 import { peerFields } from '../members.js';
 import { type NodeAddress, NodeClient, type Words } from '../node-client.js';
-import type { Session } from '../session.js';
+import type { CliSession } from '../session.js';
 
-export interface GroupView {
+export interface ShardView {
   readonly id: string;
   /** In order. */
   readonly slots: readonly number[];
@@ -18,7 +18,7 @@ export interface GroupView {
 }
 
 /** The fields of a line of GROUPS MOVES. */
-export type Move = Readonly<Record<string, string>>;
+export type MigrationStatus = Readonly<Record<string, string>>;
 
 /** Commands that use keys of several slots. */
 export interface Crossing {
@@ -30,7 +30,7 @@ export interface Crossing {
 }
 
 /** What a group has and does. */
-export interface GroupUse {
+export interface ShardUsage {
   readonly keys: number;
   /** Bytes of one member. */
   readonly memory: number;
@@ -43,8 +43,8 @@ const CONNECT_MS = 2_000;
 const ONE_GROUP = /unknown (?:sub)?command|needs feature level/;
 
 /** The fields of each line of GROUPS LIST or MOVES. */
-export async function askOfGroups(
-  session: Session,
+export async function askAboutShards(
+  session: CliSession,
   what: 'LIST' | 'MOVES',
 ): Promise<readonly Readonly<Record<string, string>>[]> {
   try {
@@ -60,7 +60,7 @@ export async function askOfGroups(
 }
 
 /** For users who may run INFO but not GROUPS, such as those with the role `readonly`. */
-async function isUnsharded(session: Session): Promise<boolean> {
+async function isUnsharded(session: CliSession): Promise<boolean> {
   const info = await session.ask(['INFO', 'cluster']).catch(() => '');
   return /^(?:cluster_enabled|helios_sharded):0/m.test(String(info));
 }
@@ -72,24 +72,24 @@ export function addressOf(text: string): NodeAddress {
   return at;
 }
 
-export class Groups {
-  readonly #session: Session;
+export class ShardClients {
+  readonly #session: CliSession;
   readonly #clients = new Map<string, NodeClient>();
 
-  constructor(session: Session) {
+  constructor(session: CliSession) {
     this.#session = session;
   }
 
   /** Empty if there is only one. The group that was asked comes first. */
-  async list(): Promise<readonly GroupView[]> {
-    return (await askOfGroups(this.#session, 'LIST')).map((fields) => {
+  async list(): Promise<readonly ShardView[]> {
+    return (await askAboutShards(this.#session, 'LIST')).map((fields) => {
       const { id = '', slots = '', members = '' } = fields;
       return { id, slots: parseSlots(slots) ?? [], members: members.split(',') };
     });
   }
 
   /** The one whose id begins with `name`, or that has a member at this address. */
-  find(groups: readonly GroupView[], name: string): GroupView {
+  find(groups: readonly ShardView[], name: string): ShardView {
     const found = groups.filter(({ id, members }) => id.startsWith(name) || members.includes(name));
     if (found.length === 1) return found[0]!;
     const why = found.length === 0 ? 'there is no group' : 'several groups are called';
@@ -97,7 +97,7 @@ export class Groups {
   }
 
   /** What the members of the only group have seen. Those that do not answer are left out. */
-  async crossings(session: Session): Promise<readonly Crossing[]> {
+  async crossings(session: CliSession): Promise<readonly Crossing[]> {
     const found = new Map<string, Crossing>();
     const peers = ((await session.ask(['RAFT.LISTPEERS'])) as readonly unknown[]).map(String);
     for (const { resp = '' } of peers.map(peerFields)) {
@@ -113,12 +113,12 @@ export class Groups {
   }
 
   /** Asks a member of the group. */
-  async ask(group: GroupView, words: Words): Promise<unknown> {
+  async ask(group: ShardView, words: Words): Promise<unknown> {
     return (await this.#clientOf(group)).ask(words);
   }
 
   /** Has `group` remove another one, if it knows that. */
-  async forget(group: GroupView, id: string, withinMs: number): Promise<void> {
+  async forget(group: ShardView, id: string, withinMs: number): Promise<void> {
     const client = await this.#clientOf(group);
     const lines = (await client.ask(['GROUPS', 'LIST'])) as readonly unknown[];
     const known = lines.map(String).map(peerFields);
@@ -128,7 +128,7 @@ export class Groups {
   }
 
   /** As the group itself knows them: the others hear of a move a moment later. */
-  async slotsOf(group: GroupView): Promise<readonly number[]> {
+  async slotsOf(group: ShardView): Promise<readonly number[]> {
     const lines = (await this.ask(group, ['GROUPS', 'LIST'])) as readonly unknown[];
     const own = lines
       .map(String)
@@ -140,13 +140,13 @@ export class Groups {
     return parseSlots(own.slots ?? '') ?? [];
   }
 
-  async movesOf(group: GroupView): Promise<readonly Move[]> {
+  async movesOf(group: ShardView): Promise<readonly MigrationStatus[]> {
     const lines = (await this.ask(group, ['GROUPS', 'MOVES'])) as readonly unknown[];
     return lines.map(String).map(peerFields);
   }
 
   /** Why a shard cancelled a migration by itself. Empty if an operator cancelled it. */
-  async cancelReason(group: GroupView, number: number): Promise<string> {
+  async cancelReason(group: ShardView, number: number): Promise<string> {
     // Only the member that led at the time knows.
     for (const member of group.members) {
       const client = await this.#clientAt(member).catch(() => null);
@@ -157,7 +157,7 @@ export class Groups {
     return '';
   }
 
-  async useOf(group: GroupView): Promise<GroupUse> {
+  async useOf(group: ShardView): Promise<ShardUsage> {
     const infos = await Promise.all(
       group.members.map(async (member) => {
         const client = await this.#clientAt(member).catch(() => null);
@@ -177,7 +177,7 @@ export class Groups {
     for (const client of this.#clients.values()) client.close();
   }
 
-  async #clientOf({ id, members }: GroupView): Promise<NodeClient> {
+  async #clientOf({ id, members }: ShardView): Promise<NodeClient> {
     const failures: string[] = [];
     for (const member of members) {
       try {

@@ -4,21 +4,31 @@ import { formatSlots, parseSlots, SLOTS } from '../../../base/key-slot.js';
 import { systemClock } from '../../../platform/clock.js';
 import { pause } from '../../../platform/deadline.js';
 import { Refusal, Unreachable } from '../errors.js';
-import type { Session } from '../session.js';
-import { type Answer, STATUS, type Verb } from '../subcommand.js';
+import type { CliSession } from '../session.js';
+import { type Answer, STATUS, type Subcommand } from '../subcommand.js';
 import { amountText, bytesText, countText, table } from '../table.js';
 import { wordsOf } from '../values.js';
-import { emptyingMoves, evenMoves, type GroupLoad, type PlannedMove } from './rebalance-plan.js';
+import {
+  drainPlan,
+  type PlannedMigration,
+  rebalancePlan,
+  type ShardLoad,
+} from './rebalance-plan.js';
 import { rotateSecret, SHARD_USER, shardLogin } from './shard-sync.js';
-import { Groups, type GroupUse, type GroupView, type Move } from './shard-view.js';
+import {
+  type MigrationStatus,
+  ShardClients,
+  type ShardUsage,
+  type ShardView,
+} from './shard-view.js';
 
 type Given = Readonly<Record<string, unknown>>;
 
 interface Known {
-  readonly session: Session;
-  readonly groups: Groups;
+  readonly session: CliSession;
+  readonly groups: ShardClients;
   /** Empty if there is only one. */
-  readonly all: readonly GroupView[];
+  readonly all: readonly ShardView[];
 }
 
 type Work = (known: Known, args: readonly string[], given: Given) => Promise<Answer>;
@@ -40,7 +50,7 @@ const SILENCE_MS = 60_000;
 
 const PREVIEW = { flags: '--preview', help: 'only say which slots would be moved' } as const;
 
-export const GROUP_VERBS: readonly Verb[] = [
+export const GROUP_VERBS: readonly Subcommand[] = [
   verb('list', '', 'show the groups that share the keys', list),
   verb('add', '<addr>', 'add the empty group that has a member at this address (host:port)', add),
   verb('even', '', 'move slots until all groups have as much', even, [
@@ -64,8 +74,8 @@ export const GROUP_VERBS: readonly Verb[] = [
 ];
 
 /** Makes the clusters of these nodes groups that share the keys evenly, unless they are. */
-export async function joinGroups(session: Session, addresses: readonly string[]): Promise<void> {
-  const groups = new Groups(session);
+export async function joinGroups(session: CliSession, addresses: readonly string[]): Promise<void> {
+  const groups = new ShardClients(session);
   try {
     const before = await groups.list();
     const known = new Set(before.flatMap(({ members }) => members));
@@ -73,7 +83,7 @@ export async function joinGroups(session: Session, addresses: readonly string[])
     for (const address of others) await addGroup(session, address);
     if (others.length === 0) return;
     const all = await groups.list();
-    await carryOut({ session, groups, all }, evenMoves(all.map(bySlots)), {});
+    await carryOut({ session, groups, all }, rebalancePlan(all.map(bySlots)), {});
   } finally {
     groups.close();
   }
@@ -84,10 +94,10 @@ function verb(
   args: string,
   help: string,
   work: Work,
-  options: Verb['options'] = [],
-): Verb {
-  const run: Verb['run'] = async (session, words, given) => {
-    const groups = new Groups(session);
+  options: Subcommand['options'] = [],
+): Subcommand {
+  const run: Subcommand['run'] = async (session, words, given) => {
+    const groups = new ShardClients(session);
     try {
       return await work({ session, groups, all: await groups.list() }, words, given);
     } finally {
@@ -126,7 +136,7 @@ async function list({ session, groups, all }: Known): Promise<Answer> {
 }
 
 /** Says which commands of clients would be refused by several groups. */
-async function alone(session: Session, groups: Groups): Promise<Answer> {
+async function alone(session: CliSession, groups: ShardClients): Promise<Answer> {
   const lines = ['There is one group, which has all keys.'];
   const crossings = await groups.crossings(session);
   const data = [{ slots: `0-${SLOTS - 1}`, crossings }];
@@ -157,7 +167,7 @@ function withProblems(answer: Answer, problems: readonly string[]): Answer {
 }
 
 /** As `512 copying to 1f2e3d4c`. */
-function moveText({ state, to, from, count }: Move): string {
+function moveText({ state, to, from, count }: MigrationStatus): string {
   const other = to === undefined ? from && ` from ${nameOf(from)}` : ` to ${nameOf(to)}`;
   return `${count} ${state}${other ?? ''}`;
 }
@@ -169,7 +179,7 @@ async function add({ session }: Known, [address = '']: readonly string[]): Promi
 }
 
 /** Resolves with its id. It gets the login of the session. */
-async function addGroup(session: Session, address: string): Promise<string> {
+async function addGroup(session: CliSession, address: string): Promise<string> {
   const { username, password } = session.access;
   const login = password === '' ? [] : ['AUTH', ...(username === '' ? [] : [username]), password];
   return String(await session.ask(['GROUPS', 'ADD', address, ...login]));
@@ -252,21 +262,21 @@ async function move(
 
 async function empty(known: Known, [name = '']: readonly string[], given: Given): Promise<Answer> {
   const { groups, all } = known;
-  return carryOut(known, emptyingMoves(all, groups.find(all, name).id), given);
+  return carryOut(known, drainPlan(all, groups.find(all, name).id), given);
 }
 
 async function even(known: Known, _args: readonly string[], given: Given): Promise<Answer> {
   const [by = 'slots'] = (given.by ?? []) as readonly Measure[];
-  return carryOut(known, evenMoves(await loadsOf(known, by)), given);
+  return carryOut(known, rebalancePlan(await loadsOf(known, by)), given);
 }
 
-function bySlots(group: GroupView): GroupLoad {
+function bySlots(group: ShardView): ShardLoad {
   return { ...group, load: group.slots.length };
 }
 
-async function loadsOf({ groups, all }: Known, by: Measure): Promise<readonly GroupLoad[]> {
+async function loadsOf({ groups, all }: Known, by: Measure): Promise<readonly ShardLoad[]> {
   if (by === 'slots') return all.map(bySlots);
-  const uses = (): Promise<readonly GroupUse[]> =>
+  const uses = (): Promise<readonly ShardUsage[]> =>
     Promise.all(all.map((group) => groups.useOf(group)));
   const before = await uses();
   if (by === 'memory') return all.map((group, at) => ({ ...group, load: before[at]!.memory }));
@@ -277,7 +287,7 @@ async function loadsOf({ groups, all }: Known, by: Measure): Promise<readonly Gr
 
 async function carryOut(
   { session, groups, all }: Known,
-  moves: readonly PlannedMove[],
+  moves: readonly PlannedMigration[],
   { preview }: Given,
 ): Promise<Answer> {
   const planned = moves.filter(({ slots }) => slots.length > 0);
@@ -305,16 +315,16 @@ async function carryOut(
 }
 
 /** Until then they count as keys and memory of the group, and their slots cannot come back. */
-async function oldKeysGone(groups: Groups, source: GroupView): Promise<void> {
+async function oldKeysGone(groups: ShardClients, source: ShardView): Promise<void> {
   while ((await groups.movesOf(source)).some(({ state }) => state === 'deleting')) {
     await pause(systemClock, LOOK_MS);
   }
 }
 
 async function moveSome(
-  session: Session,
-  groups: Groups,
-  source: GroupView,
+  session: CliSession,
+  groups: ShardClients,
+  source: ShardView,
   to: string,
   slots: readonly number[],
 ): Promise<void> {
@@ -339,13 +349,13 @@ async function moveSome(
 }
 
 /** Empty while a migration makes progress. */
-function warningAbout({ state, problem }: Move): string {
+function warningAbout({ state, problem }: MigrationStatus): string {
   if (state === 'given') return 'the target has not confirmed the handover. Run "doctor".';
   if (problem === undefined) return '';
   return `${problem}. The source keeps the slots and retries. "groups stop" cancels the migration.`;
 }
 
 /** The source may still end it. */
-function isOpen({ state }: Move): boolean {
+function isOpen({ state }: MigrationStatus): boolean {
   return state === 'copying' || state === 'deciding';
 }

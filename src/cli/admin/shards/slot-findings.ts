@@ -5,8 +5,8 @@ import { formatSlots, parseSlots, SLOTS } from '../../../base/key-slot.js';
 import { systemClock } from '../../../platform/clock.js';
 import { pause } from '../../../platform/deadline.js';
 import type { Finding } from '../findings.js';
-import type { Session } from '../session.js';
-import { Groups, type GroupView, type Move } from './shard-view.js';
+import type { CliSession } from '../session.js';
+import { type MigrationStatus, ShardClients, type ShardView } from './shard-view.js';
 
 export interface ShardReport {
   readonly id: string;
@@ -14,7 +14,7 @@ export interface ShardReport {
   /** If the shard does not answer, `slots` is what the asked node believes. */
   readonly answers: boolean;
   readonly slots: ReadonlySet<number>;
-  readonly moves: readonly Move[];
+  readonly moves: readonly MigrationStatus[];
 }
 
 type Survey = readonly ShardReport[];
@@ -23,8 +23,8 @@ type Survey = readonly ShardReport[];
 const CONFIRM_MS = 2500;
 const ALL_SLOTS = Array.from({ length: SLOTS }, (_, slot) => slot);
 
-export async function slotFindings(session: Session): Promise<Finding[]> {
-  const groups = new Groups(session);
+export async function slotFindings(session: CliSession): Promise<Finding[]> {
+  const groups = new ShardClients(session);
   try {
     // Other checks report a node that cannot answer.
     const shards = await groups.list().catch(() => []);
@@ -40,7 +40,7 @@ export async function slotFindings(session: Session): Promise<Finding[]> {
   }
 }
 
-async function reportOf(groups: Groups, shard: GroupView): Promise<ShardReport> {
+async function reportOf(groups: ShardClients, shard: ShardView): Promise<ShardReport> {
   const { id } = shard;
   const address = shard.members[0] ?? '';
   try {
@@ -79,7 +79,7 @@ function ownersOf(shards: Survey, slot: number): Survey {
   return shards.filter(({ answers, slots }) => answers && slots.has(slot));
 }
 
-function isStuck(earlier: Move, move: Move, shards: Survey): boolean {
+function isStuck(earlier: MigrationStatus, move: MigrationStatus, shards: Survey): boolean {
   if (move.state === 'deleting' || earlier.slots !== move.slots) return false;
   if (move.state === 'given') return earlier.state === 'given';
   if (move.state === 'arriving') {
@@ -92,7 +92,7 @@ function isStuck(earlier: Move, move: Move, shards: Survey): boolean {
   return wasRestarted || (earlier.problem !== undefined && move.problem !== undefined);
 }
 
-function stuckFinding(shard: ShardReport, move: Move, shards: Survey): Finding {
+function stuckFinding(shard: ShardReport, move: MigrationStatus, shards: Survey): Finding {
   const { state, slots = '', to = '', from = '' } = move;
   const route = `from shard ${nameOf(from || shard.id)} to ${nameOf(to || shard.id)}`;
   const migration = `the migration of slots ${slots} ${route}`;
@@ -125,7 +125,7 @@ function stuckFinding(shard: ShardReport, move: Move, shards: Survey): Finding {
   );
 }
 
-function hasDiscarded(target: ShardReport, { slots = '' }: Move): boolean {
+function hasDiscarded(target: ShardReport, { slots = '' }: MigrationStatus): boolean {
   const waits = target.moves.some((move) => move.state === 'arriving' && move.slots === slots);
   const serves = parseSlots(slots)?.every((slot) => target.slots.has(slot));
   return target.answers && !waits && !serves;

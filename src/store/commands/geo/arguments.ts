@@ -3,7 +3,7 @@
 
 import { DoubleReply, ErrorReply, type Reply } from '../../resp/reply.js';
 import { double } from '../arguments.js';
-import { isOnMap, type Place } from './geohash.js';
+import { type GeoPoint, isOnMap } from './geohash.js';
 
 type Args = readonly string[];
 
@@ -29,7 +29,7 @@ export function unitOf(text: string): number {
 }
 
 /** Longitude and latitude from args[at] on. */
-export function placeAt(args: Args, at: number): Place {
+export function placeAt(args: Args, at: number): GeoPoint {
   const place = { longitude: double(args[at]!), latitude: double(args[at + 1]!) };
   if (isOnMap(place)) return place;
   const pair = `${sixDigits(place.longitude)},${sixDigits(place.latitude)}`;
@@ -67,7 +67,7 @@ export function boxAt(args: Args, at: number): Size {
 }
 
 /** With up to 17 decimals, as Redis 7.2 and Valkey write them. */
-export function coordinates({ longitude, latitude }: Place): Reply {
+export function coordinates({ longitude, latitude }: GeoPoint): Reply {
   return [longitude, latitude].map(
     (value) => new DoubleReply(value, value.toFixed(17).replace(/\.?0+$/, '')),
   );

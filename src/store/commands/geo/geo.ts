@@ -8,7 +8,7 @@ import { zaddWith } from '../sorted-sets/sorted-sets.js';
 import { type Command, type CommandContext, rowsOf } from '../spec.js';
 import { readSortedSet } from '../typed-lookup.js';
 import { coordinates, placeAt, unitOf } from './arguments.js';
-import { distance, geohashText, type Place, placeOf, scoreOf } from './geohash.js';
+import { distance, type GeoPoint, geohashText, placeOf, scoreOf } from './geohash.js';
 import { geoSearchCommands } from './search.js';
 
 type Args = readonly string[];
@@ -32,7 +32,7 @@ function geoadd(context: CommandContext, args: Args): Reply {
 }
 
 /** The place of each member in args[from] and behind it; null for one that does not exist. */
-function places(set: SortedSetValue | undefined, args: Args, from: number): (Place | null)[] {
+function places(set: SortedSetValue | undefined, args: Args, from: number): (GeoPoint | null)[] {
   return args.slice(from).map((member) => {
     const score = set?.score(member);
     return score === undefined ? null : placeOf(score);

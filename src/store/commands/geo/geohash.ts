@@ -4,7 +4,7 @@
 
 import { arcSine, cosine, sine } from '../../../base/trigonometry.js';
 
-export interface Place {
+export interface GeoPoint {
   readonly longitude: number;
   readonly latitude: number;
 }
@@ -20,7 +20,7 @@ const RADIANS = Math.PI / 180;
 const MAP_MAX = 20_037_726.37;
 const ALPHABET = '0123456789bcdefghjkmnpqrstuvwxyz';
 
-export function isOnMap({ longitude, latitude }: Place): boolean {
+export function isOnMap({ longitude, latitude }: GeoPoint): boolean {
   return Math.abs(longitude) <= LONGITUDE_MAX && Math.abs(latitude) <= LATITUDE_MAX;
 }
 
@@ -54,7 +54,7 @@ function interval(value: number, max: number, bits: number): number {
   return Math.trunc(((value + max) / (max + max)) * 2 ** bits);
 }
 
-export function scoreOf({ longitude, latitude }: Place): number {
+export function scoreOf({ longitude, latitude }: GeoPoint): number {
   return join(interval(latitude, LATITUDE_MAX, BITS), interval(longitude, LONGITUDE_MAX, BITS));
 }
 
@@ -66,7 +66,7 @@ function middle(at: number, max: number): number {
 }
 
 /** The middle of the smallest cell that a score stands for; any score stands for one, as in C. */
-export function placeOf(score: number): Place {
+export function placeOf(score: number): GeoPoint {
   const isPlain = score >= 0 && score < 2 ** 53;
   const bits = isPlain ? Math.trunc(score) : Number(BigInt.asUintN(53, uint64(score)));
   const high = isPlain ? Math.floor(bits / 2 ** 32) : Number(uint64(score) >> 32n);
@@ -81,7 +81,7 @@ function uint64(score: number): bigint {
 }
 
 /** Eleven characters, as geohash.org has them; the last one is always 0. */
-export function geohashText({ longitude, latitude }: Place): string {
+export function geohashText({ longitude, latitude }: GeoPoint): string {
   const row = interval(latitude, 90, BITS);
   const column = interval(longitude, LONGITUDE_MAX, BITS);
   let bits = BigInt(join(row % 2 ** BITS, column % 2 ** BITS)) >> 2n;
@@ -95,7 +95,7 @@ function northward(latitude: number, other: number): number {
 }
 
 /** In metres, along the surface of a sphere. */
-export function distance(a: Place, b: Place): number {
+export function distance(a: GeoPoint, b: GeoPoint): number {
   const v = sine((b.longitude * RADIANS - a.longitude * RADIANS) / 2);
   if (v === 0) return northward(a.latitude, b.latitude);
   const [from, to] = [a.latitude * RADIANS, b.latitude * RADIANS];
@@ -105,13 +105,13 @@ export function distance(a: Place, b: Place): number {
 
 /** A circle (`height` null, `width` its radius) or a box, in metres. */
 export interface Area {
-  readonly centre: Place;
+  readonly centre: GeoPoint;
   readonly width: number;
   readonly height: number | null;
 }
 
 /** The distance of a place from the centre of an area; null if it is outside. */
-export function distanceWithin({ centre, width, height }: Area, place: Place): number | null {
+export function distanceWithin({ centre, width, height }: Area, place: GeoPoint): number | null {
   if (height === null) {
     const found = distance(centre, place);
     return found > width ? null : found;
@@ -204,7 +204,7 @@ export function rangesFor(area: Area): ScoreRange[] {
   return ranges;
 }
 
-function cellAt({ longitude, latitude }: Place, step: number): Cell {
+function cellAt({ longitude, latitude }: GeoPoint, step: number): Cell {
   const last = 2 ** step - 1;
   const row = Math.min(last, interval(latitude, LATITUDE_MAX, step));
   return { step, row, column: Math.min(last, interval(longitude, LONGITUDE_MAX, step)) };
@@ -217,7 +217,7 @@ function neighbour({ step, row, column }: Cell, up: number, right: number): Cell
 }
 
 /** Whether the cells around that of a place reach as far as the bounds. */
-function reaches(place: Place, { west, east, south, north }: Bounds, step: number): boolean {
+function reaches(place: GeoPoint, { west, east, south, north }: Bounds, step: number): boolean {
   const home = cellAt(place, step);
   const [above, below] = [neighbour(home, 1, 0), neighbour(home, -1, 0)];
   const [right, left] = [neighbour(home, 0, 1), neighbour(home, 0, -1)];

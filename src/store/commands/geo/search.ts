@@ -10,7 +10,7 @@ import { type KeySpecification, key, optionKey } from '../key-specifications.js'
 import { type Command, type CommandContext, type Run, rowsOf } from '../spec.js';
 import { readSortedSet } from '../typed-lookup.js';
 import { boxAt, coordinates, placeAt, radiusAt, type Size } from './arguments.js';
-import { type Area, distanceWithin, type Place, placeOf, rangesFor } from './geohash.js';
+import { type Area, distanceWithin, type GeoPoint, placeOf, rangesFor } from './geohash.js';
 
 type Args = readonly string[];
 
@@ -29,7 +29,7 @@ interface Form {
 }
 
 interface Search {
-  centre: Place | null;
+  centre: GeoPoint | null;
   size: Size | null;
   /** FROMMEMBER, FROMLONLAT, BYRADIUS and BYBOX, if they were given. */
   readonly given: Set<string>;
@@ -45,11 +45,11 @@ interface Search {
 interface Found {
   readonly member: string;
   readonly score: number;
-  readonly place: Place;
+  readonly place: GeoPoint;
   readonly distance: number;
 }
 
-function memberPlace(set: SortedSetValue, member: string): Place {
+function memberPlace(set: SortedSetValue, member: string): GeoPoint {
   const score = set.score(member);
   if (score === undefined) throw NO_MEMBER;
   return placeOf(score);

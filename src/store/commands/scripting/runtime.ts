@@ -12,15 +12,15 @@ import { FunctionLibraries } from './function-libraries.js';
 import { evalFunctions, redisLibrary } from './redis-api.js';
 import type { ScriptLimits } from './script-budget.js';
 import { checkRights, type Execute, ScriptRun } from './script-run.js';
-import { parseHeader, type Script, type ScriptRights } from './shebang.js';
+import { type CachedScript, parseHeader, type ScriptRights } from './shebang.js';
 
 const COMPILE_FAILED = 'ERR Error compiling script (new function): ';
 
 export class Scripting implements ScriptHost {
   /** As a part of the machine's state. */
   readonly name = 'scripts';
-  readonly #scripts = new Map<string, Script>();
-  readonly #byBody = new Map<string, Script>();
+  readonly #scripts = new Map<string, CachedScript>();
+  readonly #byBody = new Map<string, CachedScript>();
   readonly #interpreter: LuaInterpreter;
   readonly commands: Catalogue;
   /** The run of a script or function; there is one at a time. */
@@ -75,7 +75,7 @@ export class Scripting implements ScriptHost {
     return this.#scripts.size;
   }
 
-  find(sha: string): Script | undefined {
+  find(sha: string): CachedScript | undefined {
     return this.#scripts.get(sha.length === 40 ? sha.toLowerCase() : sha);
   }
 
@@ -84,7 +84,7 @@ export class Scripting implements ScriptHost {
   }
 
   /** Compiles a script without caching it. Throws if it does not compile. */
-  prepare(body: string): Script {
+  prepare(body: string): CachedScript {
     const known = this.#byBody.get(body);
     if (known !== undefined) return known;
     const header = parseHeader(body);
@@ -96,7 +96,7 @@ export class Scripting implements ScriptHost {
   }
 
   /** Caches a script that `prepare` returned. */
-  keep(script: Script): void {
+  keep(script: CachedScript): void {
     if (this.#scripts.has(script.sha)) return;
     this.#scripts.set(script.sha, script);
     this.#byBody.set(script.body, script);
@@ -148,7 +148,7 @@ export class Scripting implements ScriptHost {
 
   run(
     context: CommandContext,
-    script: Script,
+    script: CachedScript,
     keys: readonly string[],
     args: readonly string[],
     readOnly: boolean,

@@ -6,7 +6,7 @@ import { integer } from '../arguments.js';
 import { NOT_BUSY, TOO_MANY_KEYS } from '../errors.js';
 import { countedKeys } from '../key-specifications.js';
 import { type Command, type CommandContext, type Run, rowsOf, type ScriptHost } from '../spec.js';
-import type { Script } from './shebang.js';
+import type { CachedScript } from './shebang.js';
 
 const NO_SCRIPT = new ErrorReply('NOSCRIPT No matching script. Please use EVAL.');
 const NOT_CACHED = new ErrorReply('NOSCRIPT No matching script.');
@@ -29,7 +29,7 @@ function keyCount(args: readonly string[]): number {
   return count;
 }
 
-type ScriptFinder = (scripting: ScriptHost, argument: string) => Script;
+type ScriptFinder = (scripting: ScriptHost, argument: string) => CachedScript;
 
 const byBody: ScriptFinder = (scripting, body) => scripting.prepare(body);
 

@@ -1,7 +1,7 @@
 // The first line of a script may say how it runs: `#!lua flags=no-writes,allow-oom`. All flags that
 // Redis 7.2 knows are accepted; no-writes and allow-oom have an effect.
 
-export interface Script {
+export interface CachedScript {
   readonly sha: string;
   readonly body: string;
   readonly header: ScriptHeader;

@@ -25,13 +25,13 @@ interface ReadOptions {
   noAck: boolean;
 }
 
-export interface ReadRequest extends Readonly<ReadOptions> {
+export interface StreamReadRequest extends Readonly<ReadOptions> {
   readonly keys: readonly string[];
   /** One for each key. */
   readonly ids: readonly string[];
 }
 
-export function parseRead(args: Args, isGroup: boolean, inScript: boolean): ReadRequest {
+export function parseRead(args: Args, isGroup: boolean, inScript: boolean): StreamReadRequest {
   const options: ReadOptions = {
     count: Number.POSITIVE_INFINITY,
     block: null,

@@ -23,7 +23,7 @@ import { editStream, readStream } from '../typed-lookup.js';
 import { streamId } from './arguments.js';
 import { consumerFor } from './consumer-groups.js';
 import { xreadgroupEffects } from './effects.js';
-import { findKeys, parseRead, type ReadRequest } from './read-options.js';
+import { findKeys, parseRead, type StreamReadRequest } from './read-options.js';
 import { entryRow } from './streams.js';
 import { waitsForEntries, waitsForNew } from './waits.js';
 
@@ -109,7 +109,7 @@ function idForGroup(text: string, level: number): StreamId {
 function deliverNew(
   { stream, group }: GroupRead,
   consumer: Consumer,
-  { count, noAck }: ReadRequest,
+  { count, noAck }: StreamReadRequest,
   now: number,
 ): Reply[] | null {
   if (!isBefore(group.lastId, stream.lastEntryId)) return null;

@@ -4,7 +4,7 @@ import { formatSlots, parseSlots } from '../../../base/key-slot.js';
 import type { ArrivingValue } from '../../storage/rdb/migrated-value.js';
 import type { CommonProgress } from './common-state.js';
 import type { ShardSecretsDump } from './shard-secrets.js';
-import type { GroupPlace, Owned } from './slot-map.js';
+import type { Owned, ShardLocation } from './slot-map.js';
 
 interface Move {
   /** Counts the moves of the source. */
@@ -28,7 +28,7 @@ export interface Arriving extends Move {
 }
 
 /** A decision that the target may not know yet. */
-export interface Given extends Move {
+export interface Handover extends Move {
   readonly epoch: number;
 }
 
@@ -36,12 +36,12 @@ export interface SlotsDump {
   readonly self: string;
   readonly former?: string;
   readonly secret: string;
-  readonly groups: readonly GroupPlace[];
+  readonly groups: readonly ShardLocation[];
   readonly owned: readonly Owned[];
   readonly moves: number;
   readonly leaving: Stored<Leaving> | null;
   readonly arriving: (Omit<Stored<Arriving>, 'begun'> & { readonly begun: string }) | null;
-  readonly given: readonly Stored<Given>[];
+  readonly given: readonly Stored<Handover>[];
   readonly seen: readonly (readonly [group: string, move: number])[];
   readonly old: string;
   readonly common: number;

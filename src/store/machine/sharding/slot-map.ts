@@ -4,7 +4,7 @@
 import { formatSlots, rangesOf, SLOTS } from '../../../base/key-slot.js';
 
 /** A member of a group, as clients and other groups reach it. */
-export interface MemberPlace {
+export interface MemberLocation {
   readonly id: string;
   readonly host: string;
   readonly port: number;
@@ -14,23 +14,23 @@ export interface MemberPlace {
   readonly peerPort: number;
 }
 
-export interface GroupPlace {
+export interface ShardLocation {
   readonly id: string;
   /** The leader first. */
-  readonly members: readonly MemberPlace[];
+  readonly members: readonly MemberLocation[];
 }
 
 /** Slots from the first to the second, their group (empty for none) and its epoch. */
 export type Owned = readonly [from: number, to: number, group: string, epoch: number];
 
 export class SlotMap {
-  readonly groups = new Map<string, GroupPlace>();
+  readonly groups = new Map<string, ShardLocation>();
   readonly #owners: string[] = new Array<string>(SLOTS).fill('');
   readonly #epochs: number[] = new Array<number>(SLOTS).fill(0);
   /** Groups tell each other the map every second. Null after a change. */
   #dump: readonly Owned[] | null = null;
 
-  constructor(owned: Iterable<Owned> = [], groups: Iterable<GroupPlace> = []) {
+  constructor(owned: Iterable<Owned> = [], groups: Iterable<ShardLocation> = []) {
     for (const group of groups) this.groups.set(group.id, group);
     for (const [from, to, group, epoch] of owned) {
       for (let slot = from; slot <= to; slot++) this.set(slot, group, epoch);

@@ -20,7 +20,7 @@ import type { Part } from '../parts.js';
 import type { CommonState } from './common-state.js';
 import {
   type Arriving,
-  type Given,
+  type Handover,
   type Leaving,
   loaded,
   type SlotsDump,
@@ -28,7 +28,7 @@ import {
 } from './migration-state.js';
 import { ShardSecrets } from './shard-secrets.js';
 import { isWellFormed, MORE, type SlotChange } from './slot-arguments.js';
-import { type GroupPlace, type Owned, SlotMap } from './slot-map.js';
+import { type Owned, type ShardLocation, SlotMap } from './slot-map.js';
 
 /** The command that changes this part. It has no row: only nodes write it to the log. */
 export const SLOTS_COMMAND = 'SLOTS';
@@ -85,7 +85,7 @@ export class Slots implements Part {
   readonly secrets = new ShardSecrets();
   leaving: Leaving | null = null;
   arriving: Arriving | null = null;
-  given: readonly Given[] = [];
+  given: readonly Handover[] = [];
   /** Slots of others of which keys are still here. */
   old: ReadonlySet<number> = new Set();
   /** Moves that this group has begun. */
@@ -105,7 +105,7 @@ export class Slots implements Part {
     found: ([self, secret]) => this.#found(self!, secret!),
     join: ([facts]) => this.#join(JSON.parse(facts!) as SlotsDump),
     leave: () => this.#leaveAll(),
-    group: ([place]) => this.#place(JSON.parse(place!) as GroupPlace),
+    group: ([place]) => this.#place(JSON.parse(place!) as ShardLocation),
     forget: ([group], { level }) => this.#forget(group!, level),
     claim: ([self, epoch, slots]) => this.#claim(self!, Number(epoch), slots!),
     learn: ([owned]) => this.#learn(JSON.parse(owned!) as readonly Owned[]),
@@ -301,7 +301,7 @@ export class Slots implements Part {
     return leaving !== null || arriving !== null || given.length > 0;
   }
 
-  #place(place: GroupPlace): Reply {
+  #place(place: ShardLocation): Reply {
     if (place.id !== this.self) this.map!.groups.set(place.id, place);
     return OK;
   }
@@ -346,7 +346,7 @@ export class Slots implements Part {
 
   /** Decisions about slots that have had another owner since: their target may have ended. */
   #forgetOverruled(): void {
-    const isOpen = ({ slots, epoch }: Given): boolean =>
+    const isOpen = ({ slots, epoch }: Handover): boolean =>
       [...slots].some((slot) => this.map!.epochOf(slot) <= epoch);
     this.given = this.given.filter(isOpen);
   }

@@ -8,7 +8,7 @@ import type { Platform } from '../../../platform/platform.js';
 import type { Variables } from '../../backup/bucket.js';
 import { catalogueOf, hasBackups } from '../../backup/catalogue.js';
 import { SNAPSHOT } from '../../backup/names.js';
-import { isBucket, openPlace } from '../../backup/open-target.js';
+import { isBucket, openTarget } from '../../backup/open-target.js';
 import { pathIn, readWhole } from '../../backup/target.js';
 import type { Catalogue } from '../../commands/catalogue.js';
 import { keysOf } from '../../commands/key-specifications.js';
@@ -44,7 +44,7 @@ export async function keyHistory(
   key: string,
 ): Promise<readonly KeyEvent[]> {
   const { disk } = platform;
-  const place = await openPlace(from, disk, env);
+  const place = await openTarget(from, disk, env);
   const isStored = isBucket(from) || (await hasBackups(place));
   const { files, aux } = isStored ? await storedLog(place) : await ownLog(disk, from);
   const search = new Search(commands, key, usersIn(aux));
@@ -67,7 +67,7 @@ export async function keyHistory(
   return new KeyReplay(machine, key, times).run(steps);
 }
 
-async function storedLog(place: Awaited<ReturnType<typeof openPlace>>): Promise<LogFiles> {
+async function storedLog(place: Awaited<ReturnType<typeof openTarget>>): Promise<LogFiles> {
   const { backups } = await catalogueOf(place);
   const newest = backups.at(-1);
   if (newest === undefined) {

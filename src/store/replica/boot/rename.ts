@@ -10,7 +10,7 @@ import { atlasSettings } from '../../settings/atlas-settings.js';
 import type { Config } from '../../settings/load.js';
 import { findBackup } from '../../storage/backup.js';
 import { finishAdoption } from '../../storage/foreign-data.js';
-import { hasFormerLog, keepTermAndVote } from '../../storage/legacy-data.js';
+import { hasLegacyLog, keepTermAndVote } from '../../storage/legacy-data.js';
 import type { StableState } from '../../storage/stable-state.js';
 import type { StableStore } from '../../storage/stable-store.js';
 import { parseRoster } from '../membership/member-addresses.js';
@@ -63,7 +63,7 @@ export async function nameNode(options: RenameOptions): Promise<void> {
     } as const;
     const clusterId = entropy.uuid();
     // The log as it was is kept for a while. If this start has upgraded it, that was kept already.
-    if (!(await hasFormerLog(disk, dataDir))) {
+    if (!(await hasLegacyLog(disk, dataDir))) {
       await keepTermAndVote(disk, dataDir, config.raftDataDir);
     }
     await writeFirstSnapshot(machine, { nodeId, clusterId, store, stable, now: clock.now() });

@@ -7,7 +7,7 @@ import type { Disk } from '../../../platform/disk.js';
 import type { Variables } from '../../backup/bucket.js';
 import { backupWith, hasBackups, type StoredBackup } from '../../backup/catalogue.js';
 import type { Moment } from '../../backup/moment.js';
-import { isBucket, openPlace } from '../../backup/open-target.js';
+import { isBucket, openTarget } from '../../backup/open-target.js';
 import type { Catalogue } from '../../commands/catalogue.js';
 import { Machine } from '../../machine/machine.js';
 import { findBackup } from '../../storage/backup.js';
@@ -90,7 +90,7 @@ async function load(options: RestoreOptions, machine: Machine): Promise<Loaded> 
   const { from, env, moment, platform } = options;
   const { disk, clock } = platform;
   const own = { libraries: [], users: [], plain: null, from };
-  const place = await openPlace(from, disk, env);
+  const place = await openTarget(from, disk, env);
   if (isBucket(from) || (await hasBackups(place))) {
     const backup = await backupWith(place, moment, (problem) =>
       options.logger.warn('Skipping a newer backup', { problem }),

@@ -4,7 +4,7 @@
 import { asciiText } from '../../../base/text-encoding.js';
 import { sameText } from '../../../platform/checksum.js';
 import type { Entropy } from '../../../platform/entropy.js';
-import { askHttp, type HttpReply, type Place } from '../../../platform/http-client.js';
+import { askHttp, type HttpReply, type HttpTarget } from '../../../platform/http-client.js';
 import {
   type Challenge,
   type PasswordKeys,
@@ -21,12 +21,12 @@ const CA_BYTES_MAX = 1024 * 1024;
 type Request = readonly [method: 'GET' | 'POST', path: string, body: string];
 
 export class SeedNode {
-  readonly #place: Place;
+  readonly #place: HttpTarget;
   readonly #config: Config;
   readonly #entropy: Entropy;
   readonly #keys: PasswordKeys;
 
-  constructor(place: Place, config: Config, entropy: Entropy, keys: PasswordKeys) {
+  constructor(place: HttpTarget, config: Config, entropy: Entropy, keys: PasswordKeys) {
     this.#place = place;
     this.#config = config;
     this.#entropy = entropy;

@@ -7,7 +7,7 @@ import { formatEndpoint } from '../../../config/endpoint.js';
 import type { Logger } from '../../../observe/logger.js';
 import type { Clock, Timer } from '../../../platform/clock.js';
 import type { Entropy } from '../../../platform/entropy.js';
-import { type Place, placesOf } from '../../../platform/http-client.js';
+import { type HttpTarget, placesOf } from '../../../platform/http-client.js';
 import { PasswordKeys } from '../../../platform/password-proof.js';
 import type { MemberProfile } from '../../peer/handshake.js';
 import type { Config } from '../../settings/load.js';
@@ -78,7 +78,7 @@ export class SeedNodes {
   }
 
   /** Rejects if the cluster does not take this node in. */
-  async #askAt(place: Place): Promise<void> {
+  async #askAt(place: HttpTarget): Promise<void> {
     const { config, profile, entropy, key, invited } = this.#parts;
     const seed = new SeedNode(place, config, entropy, this.#keys);
     if (config.requirepass !== '') {

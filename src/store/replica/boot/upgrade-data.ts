@@ -11,7 +11,7 @@ import { Machine } from '../../machine/machine.js';
 import type { Config } from '../../settings/load.js';
 import { DATA_FORMAT, oldestFormatIn } from '../../storage/data-format.js';
 import { Adoption, finishAdoption } from '../../storage/foreign-data.js';
-import { formerDirectory, keepTermAndVote } from '../../storage/legacy-data.js';
+import { keepTermAndVote, legacyDirectory } from '../../storage/legacy-data.js';
 import { AOF_DIRECTORY, MANIFEST_NAME, parseManifest } from '../../storage/manifest.js';
 import { loadRdbFile } from '../../storage/rdb/reader.js';
 import { readLog } from '../../storage/read-log.js';
@@ -57,7 +57,7 @@ export async function upgradeData(options: UpgradeOptions): Promise<void> {
     await adoption.commit(snapshot, records);
     logger.info('Data of an older version taken over', {
       ...{ entries: records.length, ms: Math.round(clock.monotonic() - begun) },
-      asItWas: formerDirectory(dataDir),
+      asItWas: legacyDirectory(dataDir),
     });
   } finally {
     await lock.release();

@@ -12,7 +12,7 @@ import {
   encodeAdminResponse,
   faultOfWords,
 } from '../../peer/admin-codec.js';
-import type { GreetedMember, Refusal } from '../../peer/handshake.js';
+import type { GreetedMember, HandshakeRefusal } from '../../peer/handshake.js';
 import type { MemberAddress } from '../../peer/links.js';
 import { allMembers, isJoint } from '../../raft/membership.js';
 import { rosterMember } from '../../raft/roster.js';
@@ -23,7 +23,7 @@ import type { LeaderChanges } from './leader-changes.js';
 import { done, LeaderRequests, refused, unknown } from './leader-requests.js';
 import { formatAddress, parseAddress } from './member-addresses.js';
 import { MemberReports, REPORT } from './member-reports.js';
-import type { Facts } from './membership-plan.js';
+import type { MemberLookup } from './membership-plan.js';
 import {
   faultOf,
   type Newcomer,
@@ -301,14 +301,14 @@ export class Administration {
   /** The operator vouches for the address, but where there is a secret, the node must know it. */
   async #askToJoin(to: MemberAddress): Promise<GreetedMember | string> {
     const { members, net, clock, nodeId, capacities } = this.#parts;
-    const check = (node: GreetedMember): Refusal | null =>
+    const check = (node: GreetedMember): HandshakeRefusal | null =>
       node.trusted || !net.demandsTrust ? null : untrusted(node.nodeId, nodeId);
     const answer = await askToJoin({ to, self: () => members.invitation(to), check, net, clock });
     if (typeof answer === 'string') return answer;
     return capacities.refusal(to.id, reportedCapacity(answer)) ?? answer;
   }
 
-  async change(plan: (membership: Membership, facts: Facts) => Plan): Promise<AdminOutcome> {
+  async change(plan: (membership: Membership, facts: MemberLookup) => Plan): Promise<AdminOutcome> {
     const { core, changes, schedule, clock } = this.#parts;
     await waitUntil(clock, ALIVE_MS, () => changes.allAlive());
     if (core.role !== 'leader') return NOT_LEADER;

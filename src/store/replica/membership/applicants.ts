@@ -6,7 +6,7 @@
 import { isLoopback } from '../../../config/endpoint.js';
 import { parseNodeId } from '../../../config/peers.js';
 import { Wrong } from '../../../config/problem.js';
-import { type Hello, type Refusal, refusalOf } from '../../peer/handshake.js';
+import { type HandshakeRefusal, type Hello, refusalOf } from '../../peer/handshake.js';
 import type { MemberAddress } from '../../peer/links.js';
 import { allMembers } from '../../raft/membership.js';
 import type { GroupStatus } from '../group.js';
@@ -57,7 +57,7 @@ export class Applicants {
    * A node was refused, since it is no member. Returns what it is told instead if it is about to
    * become one; null if not.
    */
-  refused(hello: Hello): Refusal | null {
+  refused(hello: Hello): HandshakeRefusal | null {
     const { core, nodeId, clock } = this.#parts;
     const members = allMembers(core.membership);
     const applicant = applicantOf(hello);

@@ -1,7 +1,7 @@
 // What a node answers when a cluster asks it to join: yes if it has no data; it leaves a cluster of
 // one that has none; with data it refuses, and names the command that deletes the data.
 
-import type { Hello, Refusal } from '../../peer/handshake.js';
+import type { HandshakeRefusal, Hello } from '../../peer/handshake.js';
 import { refusalOf } from '../../peer/handshake.js';
 import type { Admission } from '../../raft/types.js';
 import { parseMembers } from './member-addresses.js';
@@ -21,7 +21,7 @@ export interface OwnStanding {
 
 /** `leave`: this node gives up its own cluster of one and waits to be added. */
 export interface JoinAnswer {
-  readonly refusal: Refusal | null;
+  readonly refusal: HandshakeRefusal | null;
   readonly leave: boolean;
 }
 

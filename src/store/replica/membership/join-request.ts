@@ -5,8 +5,8 @@ import type { Clock } from '../../../platform/clock.js';
 import { Dialer } from '../../peer/dialer.js';
 import {
   type GreetedMember,
+  type HandshakeRefusal,
   type MemberIdentity,
-  type Refusal,
   unknownHost,
 } from '../../peer/handshake.js';
 import type { MemberAddress } from '../../peer/links.js';
@@ -22,7 +22,7 @@ export interface JoinRequest {
   /** This node's greeting, with the new node among the members. */
   readonly self: () => MemberIdentity;
   /** Null if the node that answers may join. */
-  readonly check: (member: GreetedMember) => Refusal | null;
+  readonly check: (member: GreetedMember) => HandshakeRefusal | null;
   readonly net: PeerNet;
   readonly clock: Clock;
 }

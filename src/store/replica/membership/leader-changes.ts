@@ -8,9 +8,9 @@ import type { Capacities } from '../capacity.js';
 import { formatAddress, parseAddress } from './member-addresses.js';
 import type { Members, MembersParts } from './members.js';
 import {
-  type Facts,
   firstRoster,
   type MemberFacts,
+  type MemberLookup,
   type PlannedChange,
   planChange,
 } from './membership-plan.js';
@@ -46,7 +46,7 @@ export class LeaderChanges {
   }
 
   /** What is known of a member now. */
-  readonly facts: Facts = (id) => this.#allFacts(this.#parts.core.status().peers)(id);
+  readonly facts: MemberLookup = (id) => this.#allFacts(this.#parts.core.status().peers)(id);
 
   /** Leader: every member was heard within an election timeout. */
   allAlive(): boolean {
@@ -141,7 +141,7 @@ export class LeaderChanges {
     this.#lookedAt = clock.monotonic();
   }
 
-  #allFacts(peers: readonly PeerStatus[]): Facts {
+  #allFacts(peers: readonly PeerStatus[]): MemberLookup {
     const byId = new Map(peers.map((peer) => [peer.id, peer]));
     return (id) => this.#factsOf(id, byId.get(id));
   }

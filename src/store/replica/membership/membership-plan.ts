@@ -49,13 +49,13 @@ export interface PlannedChange {
   readonly member: string;
 }
 
-export type Facts = (id: string) => MemberFacts;
+export type MemberLookup = (id: string) => MemberFacts;
 
 /**
  * The roster in the first entry of a log, with the members that were seen. The leader was elected
  * by members with empty logs, so none of them has acknowledged anything before.
  */
-export function firstRoster(initial: Membership, facts: Facts, clusterId: string): Roster {
+export function firstRoster(initial: Membership, facts: MemberLookup, clusterId: string): Roster {
   const members = allMembers(initial).map((id): RosterMember => {
     const { seen, knownAddress } = facts(id);
     const { uuid = '', key = '', address = knownAddress } = seen ?? {};
@@ -66,7 +66,7 @@ export function firstRoster(initial: Membership, facts: Facts, clusterId: string
 }
 
 /** The next change, or null if there is none to make. */
-export function planChange(membership: Membership, facts: Facts): PlannedChange | null {
+export function planChange(membership: Membership, facts: MemberLookup): PlannedChange | null {
   if (isJoint(membership)) return null;
   return (
     planIdentity(membership, facts) ??
@@ -77,7 +77,7 @@ export function planChange(membership: Membership, facts: Facts): PlannedChange 
 }
 
 /** A member with its data has another address, or another key. */
-function planIdentity(membership: Membership, facts: Facts): PlannedChange | null {
+function planIdentity(membership: Membership, facts: MemberLookup): PlannedChange | null {
   const { voters, learners, roster } = membership;
   for (const row of roster.members) {
     const { seen, reachedAt, alive } = facts(row.id);
@@ -97,7 +97,7 @@ function planIdentity(membership: Membership, facts: Facts): PlannedChange | nul
  * A member that is new, or has a new data directory, becomes a learner with its new UUID. It has to
  * be running, the old directory must not answer, and the remaining voters must have a majority.
  */
-function planNewDirectory(membership: Membership, facts: Facts): PlannedChange | null {
+function planNewDirectory(membership: Membership, facts: MemberLookup): PlannedChange | null {
   const { voters, learners, roster } = membership;
   for (const row of roster.members) {
     const { seen, alive, tooSmall } = facts(row.id);
@@ -117,7 +117,7 @@ function planNewDirectory(membership: Membership, facts: Facts): PlannedChange |
   return null;
 }
 
-function planPromotion(membership: Membership, facts: Facts): PlannedChange | null {
+function planPromotion(membership: Membership, facts: MemberLookup): PlannedChange | null {
   const { voters, learners, roster } = membership;
   const ready = learners.find((id) => {
     const { alive, caughtUp, tooSmall } = facts(id);
@@ -134,7 +134,7 @@ function planPromotion(membership: Membership, facts: Facts): PlannedChange | nu
 }
 
 /** The feature level rises once every member, learners too, supports a higher one. */
-function planLevel(membership: Membership, facts: Facts): PlannedChange | null {
+function planLevel(membership: Membership, facts: MemberLookup): PlannedChange | null {
   const { voters, learners, roster } = membership;
   const level = commonLevel(roster.members, facts);
   if (level <= roster.level) return null;
@@ -143,7 +143,7 @@ function planLevel(membership: Membership, facts: Facts): PlannedChange | null {
 }
 
 /** 0 if a member was not seen. */
-function commonLevel(members: readonly RosterMember[], facts: Facts): number {
+function commonLevel(members: readonly RosterMember[], facts: MemberLookup): number {
   const levels = members.map(({ id, uuid }) => {
     const { seen } = facts(id);
     return seen?.uuid === uuid ? seen.level : 0;
@@ -152,7 +152,7 @@ function commonLevel(members: readonly RosterMember[], facts: Facts): number {
 }
 
 /** Whether a majority of these voters is alive. */
-function hasQuorum(voters: readonly string[], facts: Facts): boolean {
+function hasQuorum(voters: readonly string[], facts: MemberLookup): boolean {
   const alive = voters.filter((id) => facts(id).alive).length;
   return voters.length > 0 && alive >= majority(voters.length);
 }

@@ -6,7 +6,7 @@ import { allMembers } from '../../raft/membership.js';
 import { majority } from '../../raft/quorum.js';
 import { rosterMember, withMember } from '../../raft/roster.js';
 import type { Membership, Roster, RosterMember } from '../../raft/types.js';
-import type { Facts, PlannedChange } from './membership-plan.js';
+import type { MemberLookup, PlannedChange } from './membership-plan.js';
 
 /** A node that can join. */
 export interface Newcomer {
@@ -93,7 +93,7 @@ function faultOfKey({ members }: Roster, { id, key }: Newcomer): string | null {
   return `${id} has the key of ${same.id}: stop it, delete its raft/member.key, and start it again`;
 }
 
-export function planRemove(membership: Membership, facts: Facts, id: string): Plan {
+export function planRemove(membership: Membership, facts: MemberLookup, id: string): Plan {
   const { voters, learners, roster } = membership;
   if (!allMembers(membership).includes(id)) return unknown(membership, id);
   const staying = voters.filter((voter) => voter !== id);
@@ -108,7 +108,7 @@ export function planRemove(membership: Membership, facts: Facts, id: string): Pl
   };
 }
 
-export function planPromote(membership: Membership, facts: Facts, id: string): Plan {
+export function planPromote(membership: Membership, facts: MemberLookup, id: string): Plan {
   const { voters, learners, roster } = membership;
   const row = rosterMember(roster, id);
   if (row === null) return unknown(membership, id);
@@ -129,7 +129,7 @@ export function planPromote(membership: Membership, facts: Facts, id: string): P
   };
 }
 
-export function planDemote(membership: Membership, facts: Facts, id: string): Plan {
+export function planDemote(membership: Membership, facts: MemberLookup, id: string): Plan {
   const { voters, learners, roster } = membership;
   const row = rosterMember(roster, id);
   if (row === null) return unknown(membership, id);
@@ -151,7 +151,7 @@ export function planDemote(membership: Membership, facts: Facts, id: string): Pl
 }
 
 /** Takes in the node that answers for a member whose disk is new, on the operator's word. */
-export function planReadmit(membership: Membership, facts: Facts, node: Newcomer): Plan {
+export function planReadmit(membership: Membership, facts: MemberLookup, node: Newcomer): Plan {
   const { voters, learners, roster } = membership;
   const { id, uuid, key } = node;
   const row = rosterMember(roster, id);
@@ -180,7 +180,7 @@ export function planReadmit(membership: Membership, facts: Facts, node: Newcomer
 /** Replaces a member in one change, through a joint membership. */
 export function planReplace(
   membership: Membership,
-  facts: Facts,
+  facts: MemberLookup,
   old: string,
   newcomer: Newcomer,
 ): Plan {
@@ -192,7 +192,7 @@ export function planReplace(
   const wasVoter = voters.includes(old);
   const next = voters.map((voter) => (voter === old ? id : voter));
   // The new node has no data yet: the others must be a majority without it.
-  const withoutNew: Facts = (member) =>
+  const withoutNew: MemberLookup = (member) =>
     member === id ? { ...facts(member), alive: false } : facts(member);
   const lost = faultOfVoters(membership, next, withoutNew, `with ${id}, still empty, for ${old}`);
   if (lost !== null) return `${lost}. Or add ${id} first, and remove ${old} when it is a voter`;
@@ -208,7 +208,7 @@ export function planReplace(
 function faultOfVoters(
   membership: Membership,
   next: readonly string[],
-  facts: Facts,
+  facts: MemberLookup,
   how: string,
 ): string | null {
   if (next.length === 0) {

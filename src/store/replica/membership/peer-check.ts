@@ -6,7 +6,7 @@
 // not its votes and acknowledgements (isKnown). The last greeting of each member is kept, since the
 // leader changes the membership by it.
 
-import type { GreetedMember, Hello, Refusal } from '../../peer/handshake.js';
+import type { GreetedMember, HandshakeRefusal, Hello } from '../../peer/handshake.js';
 import { refusalOf } from '../../peer/handshake.js';
 import { allMembers } from '../../raft/membership.js';
 import { NO_ROSTER, rosterMember, vouchersFor } from '../../raft/roster.js';
@@ -78,7 +78,7 @@ export class PeerCheck {
     return vouchersFor(this.#orStored(this.#parts.membership()), key);
   }
 
-  checkHello(hello: Hello): Refusal | null {
+  checkHello(hello: Hello): HandshakeRefusal | null {
     const { nodeId } = this.#parts;
     if (hello.to !== nodeId) return refusalOf(`this node is ${nodeId}, not ${hello.to}`);
     if (hello.nodeId === nodeId) return refusalOf(`this node is ${nodeId} itself`);
@@ -92,7 +92,7 @@ export class PeerCheck {
   }
 
   /** Notes the greeting. Returns null if the node is accepted. */
-  check(member: GreetedMember): Refusal | null {
+  check(member: GreetedMember): HandshakeRefusal | null {
     const refusal = this.#refusalFor(member);
     // It has not proven that it is this member, or is its old directory.
     if (refusal?.cause === 'key' || refusal?.code === 'removed') return refusal;
@@ -143,7 +143,7 @@ export class PeerCheck {
     return rosterMember(this.#orStored(this.#parts.membership()), id)?.key === key;
   }
 
-  #refusalFor(member: GreetedMember): Refusal | null {
+  #refusalFor(member: GreetedMember): HandshakeRefusal | null {
     const { nodeId: id, uuid } = member;
     const roster = this.#orStored(this.#parts.membership());
     const committed = this.#orStored(this.#parts.committed());
@@ -170,7 +170,7 @@ export class PeerCheck {
   }
 
   /** The node is who it says. */
-  #refusalByData(member: GreetedMember, row: RosterMember | null): Refusal | null {
+  #refusalByData(member: GreetedMember, row: RosterMember | null): HandshakeRefusal | null {
     const { nodeId: id, uuid } = member;
     const own = this.clusterId;
     if (own !== '' && member.clusterId !== '' && member.clusterId !== own) {
@@ -244,7 +244,7 @@ function isVouchedFor({ key, vouchedBy }: GreetedMember, roster: Roster): boolea
   return false;
 }
 
-function removed(id: string): Refusal {
+function removed(id: string): HandshakeRefusal {
   return refusalOf(
     `${id} was removed from this cluster. To bring it back, empty its data directories ` +
       '(or RAFT.RESET there) and add it with RAFT.ADDPEER at a member',
@@ -253,7 +253,7 @@ function removed(id: string): Refusal {
   );
 }
 
-function uninvited(id: string): Refusal {
+function uninvited(id: string): HandshakeRefusal {
   const reason = `${id} is not a member of the cluster that this node has asked to join`;
   return refusalOf(reason, '', 'key');
 }
@@ -262,7 +262,11 @@ function uninvited(id: string): Refusal {
  * A stranger at the member's address, the member after it lost its whole disk, or another node with
  * its id. `seenAt`: another address at which the member was.
  */
-function unproven({ nodeId: id }: GreetedMember, { key }: RosterMember, seenAt: string): Refusal {
+function unproven(
+  { nodeId: id }: GreetedMember,
+  { key }: RosterMember,
+  seenAt: string,
+): HandshakeRefusal {
   const why = key === '' ? 'has never been here' : 'does not have the key of that member';
   const other = seenAt === '' ? '' : `If ${id} runs at ${seenAt}, this one needs another id. `;
   return refusalOf(
@@ -274,7 +278,7 @@ function unproven({ nodeId: id }: GreetedMember, { key }: RosterMember, seenAt: 
 }
 
 /** Each of the two may be the one that is wrong: the text is read at both. */
-export function untrusted(id: string, here: string): Refusal {
+export function untrusted(id: string, here: string): HandshakeRefusal {
   return refusalOf(
     `${id} and ${here} do not have the same secret: start the new one with the -cluster-secret ` +
       'of the cluster, or with a certificate of the same authority',

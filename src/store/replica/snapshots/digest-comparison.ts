@@ -2,7 +2,7 @@
 // that of a majority of voters.
 
 import type { Membership } from '../../raft/types.js';
-import type { Verdict } from '../group.js';
+import type { DigestVerdict } from '../group.js';
 
 /** Checkpoints remembered for each member. */
 const KEPT = 4;
@@ -41,7 +41,7 @@ export class DigestComparison {
     return Math.max(0, ...(this.#digests.get(this.#self)?.keys() ?? []));
   }
 
-  verdict(index: number, membership: Membership): Verdict {
+  verdict(index: number, membership: Membership): DigestVerdict {
     const own = this.digestOf(this.#self, index);
     if (own === null) return 'open';
     const majority = this.majorityDigest(index, membership);

@@ -6,7 +6,7 @@
 
 import type { DigestNote } from '../../peer/digest-codec.js';
 import { allMembers } from '../../raft/membership.js';
-import type { IntegrityStatus, Verdict } from '../group.js';
+import type { DigestVerdict, IntegrityStatus } from '../group.js';
 import type { GroupContext } from '../group-context.js';
 import { DigestComparison } from './digest-comparison.js';
 
@@ -37,7 +37,7 @@ export class Integrity {
   #splits = 0;
   #splitAt = 0;
   /** Called with the verdict at an index. */
-  readonly #waiting = new Map<number, (verdict: Verdict) => void>();
+  readonly #waiting = new Map<number, (verdict: DigestVerdict) => void>();
 
   constructor(parts: IntegrityParts) {
     this.#parts = parts;
@@ -65,7 +65,7 @@ export class Integrity {
    * Tells the others this member's digest at a checkpoint, which took `walkMs` to compute. Resolves
    * with the verdict, or with `open` if the other digests do not come in time.
    */
-  compare(index: number, digest: string, walkMs: number): Promise<Verdict> {
+  compare(index: number, digest: string, walkMs: number): Promise<DigestVerdict> {
     this.#comparison.note(this.#parts.nodeId, index, digest);
     for (const id of this.#others()) this.#tell(id, index);
     this.#check(index);
@@ -134,7 +134,7 @@ export class Integrity {
     return allMembers(this.#parts.core.membership).filter((id) => id !== this.#parts.nodeId);
   }
 
-  #verdict(index: number): Verdict {
+  #verdict(index: number): DigestVerdict {
     return this.#comparison.verdict(index, this.#parts.core.membership);
   }
 
@@ -152,7 +152,7 @@ export class Integrity {
     if (verdict !== 'open') this.#settled(index, verdict);
   }
 
-  #settled(index: number, verdict: Verdict): void {
+  #settled(index: number, verdict: DigestVerdict): void {
     const resolve = this.#waiting.get(index);
     this.#waiting.delete(index);
     resolve?.(verdict);

@@ -7,7 +7,7 @@ import type { Clock, Timer } from '../../../platform/clock.js';
 import { type Disk, type DiskFile, readBytes } from '../../../platform/disk.js';
 import { Dialer } from '../../peer/dialer.js';
 import { FrameKind } from '../../peer/frame.js';
-import type { GreetedMember, MemberIdentity, Refusal } from '../../peer/handshake.js';
+import type { GreetedMember, HandshakeRefusal, MemberIdentity } from '../../peer/handshake.js';
 import type { MemberAddress } from '../../peer/links.js';
 import type { PeerNet } from '../../peer/peer-net.js';
 import {
@@ -37,7 +37,7 @@ export interface SendOptions {
   readonly disk: Disk;
   readonly net: PeerNet;
   /** Null if the node that answers is this member. */
-  readonly check: (member: GreetedMember) => Refusal | null;
+  readonly check: (member: GreetedMember) => HandshakeRefusal | null;
   readonly clock: Clock;
   /** Asked about once a second: false ends the attempt. */
   readonly wanted: () => boolean;

@@ -7,7 +7,7 @@ import { MEMORY_LIMITS_LEVEL } from '../../commands/memory-budget.js';
 import type { Machine } from '../../machine/machine.js';
 import { originName } from '../../machine/origins.js';
 import { checkPayload } from '../../machine/payload.js';
-import { NackReason, type Proposal, type ProposeNack } from '../../peer/proposal-codec.js';
+import { type ForwardedBatch, NackReason, type ProposeNack } from '../../peer/proposal-codec.js';
 import type { RaftCore } from '../../raft/core.js';
 import type { ClusterTime } from '../cluster-time.js';
 import { lostWrites } from '../errors.js';
@@ -130,7 +130,7 @@ export class WritePath {
   }
 
   /** Another member's writes. */
-  onProposal(from: string, proposal: Proposal): void {
+  onProposal(from: string, proposal: ForwardedBatch): void {
     const { links } = this.#parts;
     const fault = checkPayload(proposal.payload, proposal.runs);
     if (fault !== null) {

@@ -16,7 +16,7 @@ import { FEATURE_LEVEL } from '../../commands/spec.js';
 import { NODE, Users } from '../../machine/acl/users.js';
 import { ErrorReply } from '../../resp/reply.js';
 import { type ConfiguredUser, describeRefusal } from '../../settings/redis-users.js';
-import { ownTransaction } from '../internal-write.js';
+import { internalTransaction } from '../internal-write.js';
 import type { Server } from '../server.js';
 import { deleteUsersCommand, setUserCommand } from './user-writes.js';
 
@@ -148,7 +148,7 @@ export class ConfiguredUsers {
     const commands = this.#changes(server, definitions);
     const error = await new Promise<ErrorReply | null>((resolve) => {
       if (commands.length === 0) resolve(null);
-      else group.write(ownTransaction(commands, NODE, resolve));
+      else group.write(internalTransaction(commands, NODE, resolve));
     });
     if (error !== null) {
       if (error.text !== this.#lastError)

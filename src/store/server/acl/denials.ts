@@ -3,7 +3,7 @@
 import type { Command, Denial, Permissions } from '../../commands/spec.js';
 import type { Client } from '../client.js';
 import { clientLine } from '../info/client-line.js';
-import type { Refused } from '../instruments/acl-log.js';
+import type { AclViolation } from '../instruments/acl-log.js';
 import type { Server } from '../server.js';
 
 export function noteDenial(
@@ -13,14 +13,18 @@ export function noteDenial(
   command: Command,
   args: readonly string[],
   { reason, at }: Denial,
-  context: Refused['context'],
+  context: AclViolation['context'],
 ): void {
   server.stats.denials[reason]++;
   const object = reason === 'command' ? command.name : (args[at] ?? command.name);
   noteRefused(server, client, { reason, context, object, userName });
 }
 
-export function noteRefused({ clock, instruments }: Server, client: Client, what: Refused): void {
+export function noteRefused(
+  { clock, instruments }: Server,
+  client: Client,
+  what: AclViolation,
+): void {
   const now = clock.now();
   instruments.aclLog.note(what, clientLine(client, now), now);
 }

@@ -15,11 +15,17 @@ import { Undecided } from '../../machine/sharding/slots.js';
 import { ErrorReply, NULL_ARRAY, type Reply } from '../../resp/reply.js';
 import { noteDenial } from '../acl/denials.js';
 import type { Client } from '../client.js';
-import { OwnWrite } from '../internal-write.js';
+import { InternalWrite } from '../internal-write.js';
 import { LongWork } from '../long-work.js';
 import type { Server } from '../server.js';
 import { FairTurns } from './fairness.js';
-import { type Place, ReadHold, Waiter, type WaitQueue, WaitQueues } from './wait-queues.js';
+import {
+  BlockedClient,
+  ReadHold,
+  type WaitLink,
+  type WaitQueue,
+  WaitQueues,
+} from './wait-queues.js';
 
 /** Keys that have changed: so many are looked at in a turn. */
 const SERVED_EACH_TURN = 1000;
@@ -29,7 +35,7 @@ const UNBLOCKED = new ErrorReply('UNBLOCKED client unblocked via CLIENT UNBLOCK'
 export class BlockedClients {
   readonly #server: Server;
   readonly #queues: WaitQueues;
-  readonly #waiters = new Map<Client, Waiter>();
+  readonly #waiters = new Map<Client, BlockedClient>();
   readonly #turns: FairTurns;
   readonly #work: LongWork;
   /** `serve` will be called at the end of the turn. */
@@ -121,7 +127,7 @@ export class BlockedClients {
     if (queue.turn === 'now') queue.turn = 'open';
     else if (free > 0 && !first.waiter.reads && this.#yields(queue)) return;
     let hold: ReadHold | null = null;
-    for (let place: Place | null = first; place !== null && free > 0; place = place.after) {
+    for (let place: WaitLink | null = first; place !== null && free > 0; place = place.after) {
       const { waiter } = place;
       if (waiter.ended) continue;
       if (waiter.busy) {
@@ -149,7 +155,7 @@ export class BlockedClients {
     return true;
   }
 
-  #supply({ key }: WaitQueue, { wait, db }: Waiter): number | ErrorReply | null {
+  #supply({ key }: WaitQueue, { wait, db }: BlockedClient): number | ErrorReply | null {
     const { keyspace, time } = this.#server.group.machine;
     return wait.supply(key, keyspace.database(db), time);
   }
@@ -157,7 +163,7 @@ export class BlockedClients {
   // One waiter, from its first attempt to its answer.
 
   #begin(client: Client, command: Command, args: readonly string[]): void {
-    const waiter = new Waiter(client, command, args, this.#waitOf(client, command, args));
+    const waiter = new BlockedClient(client, command, args, this.#waitOf(client, command, args));
     this.#waiters.set(client, waiter);
     client.onUnblock = (how) => this.#end(waiter, how === 'error' ? UNBLOCKED : NULL_ARRAY);
     this.#work.do(this.#queues.add(waiter), () => this.#lookFirst(waiter));
@@ -168,7 +174,7 @@ export class BlockedClients {
     return command.waits!(args, keyspace.database(db), time)!;
   }
 
-  #lookFirst(waiter: Waiter): void {
+  #lookFirst(waiter: BlockedClient): void {
     const { client, reads } = waiter;
     const { group } = this.#server;
     const nothing = (): void => this.#foundNothing(waiter);
@@ -186,7 +192,7 @@ export class BlockedClients {
   }
 
   /** The first attempt, if a key has something or the wrong type; `otherwise` if none has. */
-  #tryFirst(waiter: Waiter, otherwise: () => void): void {
+  #tryFirst(waiter: BlockedClient, otherwise: () => void): void {
     this.#work.do(this.#findSupply(waiter), (queue) => {
       if (waiter.ended) return;
       if (queue === null) otherwise();
@@ -194,7 +200,7 @@ export class BlockedClients {
     });
   }
 
-  *#findSupply(waiter: Waiter): Generator<void, WaitQueue | null> {
+  *#findSupply(waiter: BlockedClient): Generator<void, WaitQueue | null> {
     for (const { queue } of waiter.places) {
       if (waiter.ended) return null;
       const supply = this.#supply(queue, waiter);
@@ -206,7 +212,7 @@ export class BlockedClients {
     return null;
   }
 
-  #attempt(waiter: Waiter, queue: WaitQueue, args: readonly string[]): void {
+  #attempt(waiter: BlockedClient, queue: WaitQueue, args: readonly string[]): void {
     const { client, command, db } = waiter;
     const { group } = this.#server;
     if (waiter.reads) {
@@ -234,21 +240,21 @@ export class BlockedClients {
   }
 
   /** When those have begun that this attempt leads to. */
-  #endHold(waiter: Waiter): void {
+  #endHold(waiter: BlockedClient): void {
     const { hold } = waiter;
     waiter.hold = null;
     if (hold !== null) this.#server.clock.soon(() => hold.end());
   }
 
   /** Whether the result of a write leaves its waiter waiting. */
-  #goesOn(waiter: Waiter, queue: WaitQueue, reply: Reply, applied: boolean): boolean {
+  #goesOn(waiter: BlockedClient, queue: WaitQueue, reply: Reply, applied: boolean): boolean {
     if (isNothing(reply) || reply instanceof Undecided) return true;
     if (!waiter.begun || !(reply instanceof ErrorReply)) return false;
     if (!applied) return reply.code !== 'UNKNOWN';
     return this.#supply(queue, waiter) instanceof ErrorReply;
   }
 
-  #foundNothing(waiter: Waiter): void {
+  #foundNothing(waiter: BlockedClient): void {
     waiter.busy = false;
     if (waiter.missed.size > 0) {
       for (const queue of waiter.missed) this.#queues.touch(queue);
@@ -259,7 +265,7 @@ export class BlockedClients {
     else if (!waiter.begun) this.#startWaiting(waiter);
   }
 
-  #startWaiting(waiter: Waiter): void {
+  #startWaiting(waiter: BlockedClient): void {
     waiter.begun = true;
     const { timeout } = waiter.wait;
     if (timeout === 0) return;
@@ -267,12 +273,12 @@ export class BlockedClients {
   }
 
   /** Answers now, or when the attempt under way has found nothing. */
-  #end(waiter: Waiter, reply: Reply): void {
+  #end(waiter: BlockedClient, reply: Reply): void {
     if (waiter.busy) waiter.last = reply;
     else this.#answer(waiter, reply);
   }
 
-  #answer(waiter: Waiter, reply: Reply): void {
+  #answer(waiter: BlockedClient, reply: Reply): void {
     if (waiter.ended) return;
     this.#remove(waiter);
     if (reply instanceof ErrorReply && reply.code === 'NOPERM') this.#noteDenial(waiter);
@@ -280,14 +286,14 @@ export class BlockedClients {
   }
 
   /** The machine does not know for which connection an attempt was made. */
-  #noteDenial({ client, command, args }: Waiter): void {
+  #noteDenial({ client, command, args }: BlockedClient): void {
     const { permissions } = client.user;
     const denial = permissions?.denial(command, args, client.db) ?? null;
     if (denial === null) return;
     noteDenial(this.#server, client, permissions!, command, args, denial, 'toplevel');
   }
 
-  #remove(waiter: Waiter): void {
+  #remove(waiter: BlockedClient): void {
     waiter.ended = true;
     waiter.timer?.cancel();
     this.#work.do(this.#queues.remove(waiter), () => {});
@@ -296,13 +302,13 @@ export class BlockedClients {
 }
 
 /** An attempt to pop. Its client is told after the reply of what it has changed. */
-class Attempt extends OwnWrite {
+class Attempt extends InternalWrite {
   readonly #server: Server;
-  readonly #waiter: Waiter;
+  readonly #waiter: BlockedClient;
 
   constructor(
     server: Server,
-    waiter: Waiter,
+    waiter: BlockedClient,
     args: readonly string[],
     onEnd: (reply: Reply, applied: boolean) => void,
   ) {

@@ -33,7 +33,7 @@ export class ReadHold {
 }
 
 /** A command that waits until a key has something for it. */
-export class Waiter {
+export class BlockedClient {
   readonly client: Client;
   readonly command: Command;
   readonly args: readonly string[];
@@ -52,7 +52,7 @@ export class Waiter {
   timer: Timer | null = null;
   /** That of the client whose write has led to the attempt under way; null if unknown. */
   hold: ReadHold | null = null;
-  readonly places: Place[] = [];
+  readonly places: WaitLink[] = [];
   /** They could have served it while it was busy, or before others who came first. */
   readonly missed = new Set<WaitQueue>();
 
@@ -67,13 +67,13 @@ export class Waiter {
 }
 
 /** The place of a waiter in a queue. There may be a million of them. */
-export class Place {
-  readonly waiter: Waiter;
+export class WaitLink {
+  readonly waiter: BlockedClient;
   readonly queue: WaitQueue;
-  before: Place | null;
-  after: Place | null = null;
+  before: WaitLink | null;
+  after: WaitLink | null = null;
 
-  constructor(waiter: Waiter, queue: WaitQueue) {
+  constructor(waiter: BlockedClient, queue: WaitQueue) {
     this.waiter = waiter;
     this.queue = queue;
     this.before = queue.last;
@@ -88,8 +88,8 @@ export class WaitQueue {
   readonly name: string;
   /** The next queue of the same key. */
   sibling: WaitQueue | null;
-  first: Place | null = null;
-  last: Place | null = null;
+  first: WaitLink | null = null;
+  last: WaitLink | null = null;
   size = 0;
   /** Attempts under way that are made because of this key. */
   attempts = 0;
@@ -105,8 +105,8 @@ export class WaitQueue {
     this.sibling = sibling;
   }
 
-  add(waiter: Waiter): Place {
-    const place = new Place(waiter, this);
+  add(waiter: BlockedClient): WaitLink {
+    const place = new WaitLink(waiter, this);
     if (this.last === null) this.first = place;
     else this.last.after = place;
     this.last = place;
@@ -115,7 +115,7 @@ export class WaitQueue {
   }
 
   /** The place still leads to those behind it. */
-  remove({ before, after }: Place): void {
+  remove({ before, after }: WaitLink): void {
     if (before === null) this.first = after;
     else before.after = after;
     if (after === null) this.last = before;
@@ -151,7 +151,7 @@ export class WaitQueues implements KeyspaceListener {
   }
 
   /** A step for each key. */
-  *add(waiter: Waiter): Generator<void, void> {
+  *add(waiter: BlockedClient): Generator<void, void> {
     for (const key of waiter.wait.keys) {
       if (waiter.ended) return;
       const queue = this.#queueOf(waiter, key);
@@ -162,7 +162,7 @@ export class WaitQueues implements KeyspaceListener {
   }
 
   /** A step for each key. The waiter has ended. */
-  *remove({ places }: Waiter): Generator<void, void> {
+  *remove({ places }: BlockedClient): Generator<void, void> {
     for (const place of places) {
       const { queue } = place;
       queue.remove(place);
@@ -171,7 +171,7 @@ export class WaitQueues implements KeyspaceListener {
     }
   }
 
-  #queueOf({ db, wait }: Waiter, key: string): WaitQueue {
+  #queueOf({ db, wait }: BlockedClient, key: string): WaitQueue {
     const byKey = this.#byKey[db]!;
     const first = byKey.get(key) ?? null;
     for (let queue = first; queue !== null; queue = queue.sibling) {

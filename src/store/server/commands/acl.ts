@@ -13,7 +13,7 @@ import { deleteUsersCommand, setUserCommand, withHash } from '../acl/user-writes
 import type { Client } from '../client.js';
 import { LATER, type ServerCommand, type ServerResult } from '../command.js';
 import type { AclLogEntry } from '../instruments/acl-log.js';
-import { OwnWrite } from '../internal-write.js';
+import { InternalWrite } from '../internal-write.js';
 import type { Server } from '../server.js';
 import { operatorRefusal } from '../settings/access.js';
 import { ADMIN, mapOf, NO_SCRIPT, refusal, rowsOf } from './row.js';
@@ -126,7 +126,7 @@ function change(
   if (refused !== null) return refused;
   const onEnd = (reply: Reply): void =>
     client.resolve(reply instanceof ErrorReply ? present(reply) : reply);
-  group.write(new OwnWrite(command, 0, client.user.number, onEnd));
+  group.write(new InternalWrite(command, 0, client.user.number, onEnd));
   return LATER;
 }
 

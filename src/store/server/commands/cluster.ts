@@ -4,7 +4,7 @@
 import { keySlot, rangesOf, SLOTS } from '../../../base/key-slot.js';
 import { sha1Hex } from '../../../base/sha1.js';
 import { integer } from '../../commands/arguments.js';
-import type { CommandFlag, Facts } from '../../commands/spec.js';
+import type { CommandFacts, CommandFlag } from '../../commands/spec.js';
 import { MapReply, OK, type Reply, SimpleString, VerbatimReply } from '../../resp/reply.js';
 import type { Client } from '../client.js';
 import type { Serve, ServerCommand } from '../command.js';
@@ -178,7 +178,7 @@ type Answer = (server: Server, client: Client, args: readonly string[]) => Reply
 const ASKS: readonly CommandFlag[] = ['stale'];
 const ADMIN_ASKS: readonly CommandFlag[] = ['admin', 'stale'];
 const CHANGES: readonly CommandFlag[] = ['admin', 'stale', 'no_async_loading'];
-const VARIES: Partial<Facts> = { tips: ['nondeterministic_output'] };
+const VARIES: Partial<CommandFacts> = { tips: ['nondeterministic_output'] };
 
 function enabled(answer: Answer): Serve {
   return (client, args, server) =>

@@ -4,7 +4,7 @@ import { globMatches } from '../../../base/glob.js';
 import { arityMatches, categoriesOf } from '../../commands/catalogue.js';
 import { SYNTAX } from '../../commands/errors.js';
 import { keysOf } from '../../commands/key-specifications.js';
-import type { Command, CommandFlag, CommandLookup, Facts } from '../../commands/spec.js';
+import type { Command, CommandFacts, CommandFlag, CommandLookup } from '../../commands/spec.js';
 import { MapReply, type Reply } from '../../resp/reply.js';
 import type { ServerCommand } from '../command.js';
 import { docsItems, infoReply, words } from './command-reply.js';
@@ -86,7 +86,7 @@ function row(
   arity: number,
   flags: readonly CommandFlag[],
   reply: Describe,
-  facts: Facts,
+  facts: CommandFacts,
 ): ServerCommand {
   return rowsOf('server')(
     name,

@@ -10,10 +10,10 @@ import { isClusterSetting } from '../../settings/cluster-settings.js';
 import { passwordRules, setUserCommand } from '../acl/user-writes.js';
 import type { Client } from '../client.js';
 import { LATER, type ServerCommand, type ServerResult } from '../command.js';
-import { ownTransaction } from '../internal-write.js';
+import { internalTransaction } from '../internal-write.js';
 import type { Server } from '../server.js';
 import { hashOf, operatorRefusal } from '../settings/access.js';
-import type { Change } from '../settings/settings.js';
+import type { SettingChange } from '../settings/settings.js';
 import { ADMIN, refusal, rowsOf } from './row.js';
 
 const row = rowsOf('server');
@@ -31,7 +31,7 @@ function configGet(_client: Client, args: readonly string[], server: Server): Re
 }
 
 /** What changes the settings that all members share, as commands for the log. */
-function sharedChanges(changes: readonly Change[]): (readonly string[])[] {
+function sharedChanges(changes: readonly SettingChange[]): (readonly string[])[] {
   const pairs = changes
     .filter(({ row }) => isClusterSetting(row))
     .flatMap(({ row, value }) => [namesOf(row)[0]!, row.kind.formatRedis(value)]);
@@ -72,7 +72,7 @@ function configSet(client: Client, args: readonly string[], server: Server): Ser
   const refused = (changesPassword ? passwordRefusal(client, server) : null) ?? group.refusal();
   if (refused !== null) return refused;
   const onEnd = (error: ErrorReply | null): void => client.resolve(error ?? setOwn());
-  group.write(ownTransaction(shared, client.user.number, onEnd));
+  group.write(internalTransaction(shared, client.user.number, onEnd));
   return LATER;
 }
 

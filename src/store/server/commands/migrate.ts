@@ -11,10 +11,10 @@ import { ErrorReply, NULL_ARRAY, OK, type Reply, SimpleString } from '../../resp
 import { encodeCommand } from '../../resp/request.js';
 import type { Client } from '../client.js';
 import { LATER, type ServerCommand, type ServerResult } from '../command.js';
-import { OwnWrite } from '../internal-write.js';
+import { InternalWrite } from '../internal-write.js';
 import type { Server } from '../server.js';
-import { type GroupLink, Refused, sentence } from '../sharding/link.js';
-import { Groups } from '../sharding/shards.js';
+import { Refused, type ShardLink, sentence } from '../sharding/link.js';
+import { Shards } from '../sharding/shards.js';
 import { refusal, rowsOf } from './row.js';
 
 const NO_KEY = new SimpleString('NOKEY');
@@ -61,10 +61,10 @@ class Migration {
   readonly #server: Server;
   readonly #client: Client;
   readonly #options: Options;
-  readonly #link: GroupLink;
+  readonly #link: ShardLink;
   readonly #db: number;
 
-  constructor(server: Server, client: Client, options: Options, link: GroupLink) {
+  constructor(server: Server, client: Client, options: Options, link: ShardLink) {
     this.#server = server;
     this.#client = client;
     this.#options = options;
@@ -115,7 +115,7 @@ class Migration {
         const failure = reply === NULL_ARRAY ? CHANGED : reply;
         resolve(failure instanceof ErrorReply ? failure : null);
       };
-      this.#server.group.write(new OwnWrite(bytes, this.#db, NODE, onEnd, false, index));
+      this.#server.group.write(new InternalWrite(bytes, this.#db, NODE, onEnd, false, index));
     });
   }
 }
@@ -170,11 +170,11 @@ function connect(
   server: Server,
   target: { readonly host: string; readonly port: number },
   answerMs: number,
-): GroupLink | ErrorReply {
+): ShardLink | ErrorReply {
   const isAllowed = server.settings.values.migrateTo.some(
     ({ host, port }) => host.toLowerCase() === target.host.toLowerCase() && port === target.port,
   );
-  const groups = isAllowed ? Groups.of(server) : null;
+  const groups = isAllowed ? Shards.of(server) : null;
   return (
     groups?.connect(target, answerMs) ??
     refusal('keys may not be sent to this address: the setting migrate_to does not have it')

@@ -8,7 +8,7 @@ import { ErrorReply, OK, type Reply } from '../../resp/reply.js';
 import { encodeCommand } from '../../resp/request.js';
 import type { Client } from '../client.js';
 import { LATER, type ServerCommand, type ServerResult } from '../command.js';
-import { OwnWrite } from '../internal-write.js';
+import { InternalWrite } from '../internal-write.js';
 import type { Server } from '../server.js';
 import { ADMIN, refusal, rowsOf } from './row.js';
 
@@ -49,7 +49,7 @@ function populate(client: Client, args: readonly string[], server: Server): Serv
       else server.clock.endOfTurn(() => writeFrom(end));
     };
     const batch = encodeTransaction(null, null, commands);
-    server.group.write(new OwnWrite(batch, client.db, client.user.number, onEnd));
+    server.group.write(new InternalWrite(batch, client.db, client.user.number, onEnd));
   };
   server.clock.soon(() => writeFrom(0));
   return LATER;

@@ -22,7 +22,7 @@ import { pubsubCommands } from './pubsub.js';
 import { raftCommands } from './raft.js';
 import { replicationCommands } from './replication.js';
 import { sentinelCommands } from './sentinel.js';
-import { groupCommands } from './shards.js';
+import { shardCommands } from './shards.js';
 import { slowlogCommands } from './slowlog.js';
 import { trackingCommands } from './tracking.js';
 import { transactionCommands } from './transactions.js';
@@ -47,7 +47,7 @@ export const serverRows: readonly ServerCommand[] = [
   ...migrateCommands,
   ...raftCommands,
   ...clusterCommands,
-  ...groupCommands,
+  ...shardCommands,
   ...aclCommands,
   ...debugCommands,
   ...pubsubCommands,

@@ -2,10 +2,10 @@
 
 import { NOT_FROM_SCRIPTS } from '../../commands/errors.js';
 import {
+  type CommandFacts,
   type CommandFlag,
   type CommandGroup,
   rowsOf as dataRowsOf,
-  type Facts,
   type Run,
 } from '../../commands/spec.js';
 import { ErrorReply, MapReply, type Reply } from '../../resp/reply.js';
@@ -34,7 +34,7 @@ type MakeRow = (
   flags: readonly CommandFlag[],
   serve: Serve,
   /** `run` is given for a command that scripts may call. */
-  facts: Facts & Partial<ServerFacts> & { readonly run?: Run },
+  facts: CommandFacts & Partial<ServerFacts> & { readonly run?: Run },
 ) => ServerCommand;
 
 /** Returns the function that makes the rows of one group. */

@@ -10,7 +10,7 @@ import { sameText } from '../../../platform/checksum.js';
 import { NOT_IN_MULTI, SYNTAX } from '../../commands/errors.js';
 import type { CommandFlag } from '../../commands/spec.js';
 import { SEALED_SECRETS_LEVEL } from '../../machine/sharding/shard-secrets.js';
-import type { GroupPlace, MemberPlace } from '../../machine/sharding/slot-map.js';
+import type { MemberLocation, ShardLocation } from '../../machine/sharding/slot-map.js';
 import { JOINED, type Slots } from '../../machine/sharding/slots.js';
 import { ErrorReply, OK, type Reply } from '../../resp/reply.js';
 import type { Client } from '../client.js';
@@ -19,11 +19,11 @@ import { reachedBy } from '../instruments/client-port.js';
 import type { Server } from '../server.js';
 import { operatorRefusal } from '../settings/access.js';
 import { type Claim, claimSlots } from '../sharding/claim.js';
-import { type News, ownedBy } from '../sharding/host.js';
+import { type Gossip, ownedBy } from '../sharding/host.js';
 import { acceptInvitation, isShardSecret, secretsForInvitation } from '../sharding/invitation.js';
-import { type GroupLink, proofOf, Refused, sentence } from '../sharding/link.js';
+import { proofOf, Refused, type ShardLink, sentence } from '../sharding/link.js';
 import { awaitCommonState, reconnectShards } from '../sharding/reconnect.js';
-import { Groups } from '../sharding/shards.js';
+import { Shards } from '../sharding/shards.js';
 import { ADMIN, refusal, rowsOf } from './row.js';
 
 const row = rowsOf('cluster');
@@ -39,7 +39,7 @@ const NOT_AN_ADMINISTRATOR = new ErrorReply(
 );
 
 type Args = readonly string[];
-type Work = (groups: Groups, args: Args, client: Client) => Promise<Reply>;
+type Work = (groups: Shards, args: Args, client: Client) => Promise<Reply>;
 
 /** Answers when `work` is done; what it throws becomes an error reply. */
 function later(client: Client, work: Promise<Reply>): ServerResult {
@@ -57,7 +57,7 @@ function forOperators(work: Work): ServerCommand['serve'] {
     if (client.inMulti) return NOT_IN_MULTI;
     const refused = operatorRefusal(client);
     if (refused !== null) return refused;
-    const groups = Groups.of(server);
+    const groups = Shards.of(server);
     return groups === null ? NOT_HERE : later(client, work(groups, args.slice(2), client));
   };
 }
@@ -86,7 +86,7 @@ function followsAuth(at: number, args: Args): boolean {
 
 function list(client: Client, _args: Args, server: Server): Reply {
   const { slots } = server.group.machine;
-  const groups = Groups.of(server);
+  const groups = Shards.of(server);
   if (slots.map === null || groups === null) return [];
   const { map } = slots;
   const { place } = groups;
@@ -101,7 +101,7 @@ function list(client: Client, _args: Args, server: Server): Reply {
 
 function moves(_client: Client, _args: Args, server: Server): Reply {
   const { leaving, arriving, given, old } = server.group.machine.slots;
-  const problem = Groups.of(server)?.problem ?? '';
+  const problem = Shards.of(server)?.problem ?? '';
   const about = problem === '' ? '' : ` problem=${problem}`;
   const line = (
     state: string,
@@ -120,7 +120,7 @@ function moves(_client: Client, _args: Args, server: Server): Reply {
 }
 
 function status(_client: Client, _args: Args, server: Server): Reply {
-  const groups = Groups.of(server);
+  const groups = Shards.of(server);
   if (groups === null || groups.slots.map === null) return '';
   const { secrets, common } = groups.slots;
   const { users, functions } = common.versions;
@@ -134,14 +134,14 @@ function status(_client: Client, _args: Args, server: Server): Reply {
   ].join('\n');
 }
 
-function secretState({ slots: { secrets }, keyring }: Groups): string {
+function secretState({ slots: { secrets }, keyring }: Shards): string {
   if (secrets.acceptsFounding && secrets.valid.length === 0) return 'plain';
   if (keyring.newest === null) return 'missing';
   return secrets.isRotating ? 'rotating' : 'sealed';
 }
 
 /** Returns the generation of the new secret. The rotation completes in the background. */
-async function rotateSecret(groups: Groups, args: Args): Promise<Reply> {
+async function rotateSecret(groups: Shards, args: Args): Promise<Reply> {
   const login = loginIn(args);
   if (login === null) return SYNTAX;
   if (groups.slots.map === null) return NOT_HERE;
@@ -159,7 +159,7 @@ function crossings(_client: Client, _args: Args, server: Server): Reply {
 }
 
 /** `host:port [AUTH [username] password]`: of a member of an empty group. */
-async function add(groups: Groups, [address, ...auth]: Args): Promise<Reply> {
+async function add(groups: Shards, [address, ...auth]: Args): Promise<Reply> {
   const at = parseEndpoint(address!, false);
   if (at instanceof Wrong) return refusal(`the address ${at.what}`);
   const login = loginIn(auth);
@@ -185,9 +185,9 @@ async function add(groups: Groups, [address, ...auth]: Args): Promise<Reply> {
 }
 
 async function join(
-  groups: Groups,
+  groups: Shards,
   at: Endpoint,
-  link: GroupLink,
+  link: ShardLink,
   ask: (facts: string) => Promise<string>,
 ): Promise<Reply> {
   const { slots, place } = groups;
@@ -198,7 +198,7 @@ async function join(
     const secrets = await secretsForInvitation(groups, canSeal);
     const known = [place, ...slots.map!.groups.values()];
     const facts = { secret: slots.secret, secrets, groups: known, owned: slots.map!.dump() };
-    const added = JSON.parse(await ask(JSON.stringify(facts))) as GroupPlace;
+    const added = JSON.parse(await ask(JSON.stringify(facts))) as ShardLocation;
     await groups.write('group', JSON.stringify(added));
     // A rotation may have completed before the new shard was recorded here.
     const { newest } = groups.keyring;
@@ -214,7 +214,7 @@ async function join(
 }
 
 /** GROUPS STATUS has the same feature level as sealed secrets. */
-async function supportsSealing(link: GroupLink): Promise<boolean> {
+async function supportsSealing(link: ShardLink): Promise<boolean> {
   try {
     await link.ask('GROUPS', 'STATUS');
     return true;
@@ -225,7 +225,7 @@ async function supportsSealing(link: GroupLink): Promise<boolean> {
 }
 
 /** Of an empty group, which another one adds. That asks with its id first, whether it can be. */
-async function beAdded(groups: Groups, [facts = '']: Args): Promise<Reply> {
+async function beAdded(groups: Shards, [facts = '']: Args): Promise<Reply> {
   const { place, slots, server } = groups;
   if (facts === place.id) return refusal('it is a node of this group itself');
   const { size } = server.group.machine.keyspace;
@@ -240,7 +240,7 @@ async function beAdded(groups: Groups, [facts = '']: Args): Promise<Reply> {
 /** The only group whose id begins with `text`, or that has a member at this address. */
 function groupOf({ map }: Slots, text: string): string {
   const found = [...(map?.groups.values() ?? [])].filter(({ id, members }) => {
-    const isAt = ({ host, port, tlsPort }: MemberPlace): boolean =>
+    const isAt = ({ host, port, tlsPort }: MemberLocation): boolean =>
       [port, tlsPort].some((each) => formatEndpoint({ host, port: each }) === text);
     return id.startsWith(text) || members.some(isAt);
   });
@@ -249,7 +249,7 @@ function groupOf({ map }: Slots, text: string): string {
 }
 
 /** `[slots] [FORCE] [WITH host:port] [AUTH [username] password]` */
-async function claim(groups: Groups, args: Args): Promise<Reply> {
+async function claim(groups: Shards, args: Args): Promise<Reply> {
   if (groups.slots.map === null) return NOT_HERE;
   let wish: Claim = { slots: null, force: false, with: null };
   let login: Args | null = [];
@@ -279,14 +279,14 @@ async function claim(groups: Groups, args: Args): Promise<Reply> {
   return claimed;
 }
 
-async function move(groups: Groups, [slots, target]: Args): Promise<Reply> {
+async function move(groups: Shards, [slots, target]: Args): Promise<Reply> {
   if (groups.slots.map === null) return NOT_HERE;
   if (parseSlots(slots!) === null) return BAD_SLOTS;
   if (groups.server.group.machine.imports.status !== null) return IMPORTS;
   return groups.write('move', groupOf(groups.slots, target!), slots!);
 }
 
-async function cancel(groups: Groups): Promise<Reply> {
+async function cancel(groups: Shards): Promise<Reply> {
   const { leaving, arriving } = groups.slots;
   if (leaving === null && arriving !== null) return giveUp(groups, arriving);
   if (leaving === null) return NO_MOVE;
@@ -297,7 +297,7 @@ async function cancel(groups: Groups): Promise<Reply> {
 
 /** Of a move to here, whose source may never answer again. */
 async function giveUp(
-  groups: Groups,
+  groups: Shards,
   { group, number, slots }: NonNullable<Slots['arriving']>,
 ): Promise<Reply> {
   // Slots that a third group serves cannot belong here.
@@ -307,7 +307,7 @@ async function giveUp(
 
 /** Whether groups that answer now own all of the slots; `lost` is not asked. */
 async function areServed(
-  groups: Groups,
+  groups: Shards,
   slots: ReadonlySet<number>,
   lost: string,
 ): Promise<boolean> {
@@ -318,7 +318,7 @@ async function areServed(
 }
 
 /** The group must have no slots. It is a group of its own afterwards. */
-async function remove(groups: Groups, [name]: Args): Promise<Reply> {
+async function remove(groups: Shards, [name]: Args): Promise<Reply> {
   const { slots } = groups;
   if (slots.map === null) return NOT_HERE;
   const group = groupOf(slots, name!);
@@ -345,7 +345,7 @@ interface Stranger {
 const strangers = new WeakMap<Client, Stranger>();
 
 function hello(client: Client, [, , group, theirs]: Args, server: Server): Reply {
-  const groups = Groups.of(server);
+  const groups = Shards.of(server);
   const { map, secrets } = server.group.machine.slots;
   if (groups === null || map === null) return NOT_HERE;
   const { id } = groups.place;
@@ -358,7 +358,7 @@ function hello(client: Client, [, , group, theirs]: Args, server: Server): Reply
 }
 
 function prove(client: Client, [, , proof]: Args, server: Server): Reply {
-  const groups = Groups.of(server);
+  const groups = Shards.of(server);
   const stranger = strangers.get(client);
   strangers.delete(client);
   if (stranger === undefined || groups === null || groups.slots.map === null) return STRANGER;
@@ -380,28 +380,28 @@ function forGroups(work: Work): ServerCommand['serve'] {
     // Such as a full disk: the other group tells its operator.
     const refused = server.group.refusal();
     if (refused !== null) return refused;
-    const groups = Groups.of(server);
+    const groups = Shards.of(server);
     return groups === null ? NOT_HERE : later(client, work(groups, args.slice(2), client));
   };
 }
 
 /** Resolves when the state here has everything that was decided before. */
-function current({ server }: Groups): Promise<void> {
+function current({ server }: Shards): Promise<void> {
   return new Promise((resolve, reject) => {
     const onFailed = (error: ErrorReply): void => reject(new Refused(error.text));
     server.group.read({ onReadable: () => resolve(), onFailed });
   });
 }
 
-async function news(groups: Groups, [theirs]: Args): Promise<Reply> {
+async function news(groups: Shards, [theirs]: Args): Promise<Reply> {
   await current(groups);
   if (groups.slots.map === null) return NOT_HERE;
-  const asked = JSON.parse(theirs!) as News;
+  const asked = JSON.parse(theirs!) as Gossip;
   await groups.learn(asked);
   return JSON.stringify(groups.news(asked));
 }
 
-async function fate(groups: Groups, [number]: Args): Promise<Reply> {
+async function fate(groups: Shards, [number]: Args): Promise<Reply> {
   await current(groups);
   return groups.slots.fateOf(Number(number));
 }
@@ -411,13 +411,13 @@ const TOLD: ReadonlySet<string> = new Set([
   ...['begin', 'complete', 'take', 'drop', 'leave', 'adopt', 'common', 'publish'],
 ]);
 
-async function tell(groups: Groups, [change, ...args]: Args): Promise<Reply> {
+async function tell(groups: Shards, [change, ...args]: Args): Promise<Reply> {
   // The check before `begin` is proposed must see whether the previous migration is complete.
   if (change === 'begin') await current(groups);
   return TOLD.has(change!) ? groups.write(change!, ...args) : SYNTAX;
 }
 
-async function storeSecret(groups: Groups, [generation, text]: Args): Promise<Reply> {
+async function storeSecret(groups: Shards, [generation, text]: Args): Promise<Reply> {
   const secret = { generation: Number(generation), text };
   if (!isShardSecret(secret)) return SYNTAX;
   if (groups.slots.map === null) return NOT_HERE;
@@ -432,7 +432,7 @@ function acceptSecret(client: Client, args: Args, server: Server): ServerResult 
 }
 
 /** Accepts changes of shared state only. MULTI or SELECT, for example, would corrupt the entry. */
-async function log(groups: Groups, command: Args): Promise<Reply> {
+async function log(groups: Shards, command: Args): Promise<Reply> {
   const isShared = groups.server.commands.find(command)?.changesCommon === true;
   return isShared ? groups.writeToLog(command) : SYNTAX;
 }
@@ -441,7 +441,7 @@ const LEVEL = 3;
 const HANDSHAKE: readonly CommandFlag[] = ['noscript', 'no_auth', 'no_multi', 'fast'];
 const AMONG_GROUPS: readonly CommandFlag[] = ['admin', 'noscript', 'no_multi'];
 
-export const groupCommands: readonly ServerCommand[] = [
+export const shardCommands: readonly ServerCommand[] = [
   row('groups|list', 2, ADMIN, list, {
     level: LEVEL,
     docs: ['7.2.0', 'O(N) for N groups', 'Lists the groups that share the keys, and their slots.'],

@@ -12,12 +12,12 @@ import { isServerCommand, type ServerCommand, type ServerFacts } from '../comman
 import type { CommandStats } from '../instruments/stats.js';
 
 /** How dispatch treats a command: data commands go to the machine, at once or through the log. */
-export type Route = 'read' | 'write' | ServerFacts['route'];
+export type CommandRoute = 'read' | 'write' | ServerFacts['route'];
 
 export class CommandEntry {
   readonly name: string;
   readonly arity: number;
-  readonly route: Route;
+  readonly route: CommandRoute;
   readonly row: Command;
   /** The row: of a data command or of one that the server runs; the other is null. */
   readonly data: Command | null;

@@ -13,7 +13,7 @@ import { ErrorReply, QUEUED, type Reply } from '../../resp/reply.js';
 import { encodeCommand } from '../../resp/request.js';
 import { noteDenial } from '../acl/denials.js';
 import { LATER, NOTHING } from '../command.js';
-import type { CommandEntry, Route } from './command-table.js';
+import type { CommandEntry, CommandRoute } from './command-table.js';
 import { abortExec, dispatchDiscard, dispatchExec, dispatchMulti, dispatchWatch } from './exec.js';
 import { HOLD } from './hold.js';
 import { waitsForData } from './loading.js';
@@ -37,7 +37,7 @@ type Handler = (
   request: RequestDecoder,
 ) => void;
 
-const HANDLERS: Readonly<Record<Route, Handler>> = {
+const HANDLERS: Readonly<Record<CommandRoute, Handler>> = {
   read: dispatchRead,
   write: dispatchWrite,
   server: dispatchServer,
@@ -50,7 +50,7 @@ const HANDLERS: Readonly<Record<Route, Handler>> = {
 };
 
 /** These act at once inside MULTI; all others are queued. */
-const UNQUEUED: ReadonlySet<Route> = new Set(['exec', 'discard', 'multi', 'watch', 'leave']);
+const UNQUEUED: ReadonlySet<CommandRoute> = new Set(['exec', 'discard', 'multi', 'watch', 'leave']);
 
 export function dispatch(server: SessionServer, session: Session): void {
   const request = session.decoder;

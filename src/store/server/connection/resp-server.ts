@@ -13,7 +13,7 @@ import type { Client, Login, SubscriptionCounts } from '../client.js';
 import { LastHour } from '../info/last-hour.js';
 import { memberReport } from '../info/report.js';
 import { type Instruments, SAMPLE_INTERVAL_MS } from '../instruments/instruments.js';
-import { Members } from '../instruments/members.js';
+import { MemberWatch } from '../instruments/members.js';
 import { Readiness } from '../instruments/readiness.js';
 import { ReleasedMemory } from '../instruments/released-memory.js';
 import { ServerStats } from '../instruments/stats.js';
@@ -60,7 +60,7 @@ export class RespServer implements SessionServer {
   readonly access: Access;
   readonly instruments: Instruments;
   readonly readiness: Readiness;
-  readonly members: Members;
+  readonly members: MemberWatch;
   readonly topology: Topology;
   readonly clients = new Map<number, Session>();
   readonly stats: ServerStats;
@@ -116,7 +116,7 @@ export class RespServer implements SessionServer {
     this.#released = new ReleasedMemory(options.instruments.process);
     this.readiness = new Readiness(options.group, options.clock);
     this.readiness.onLoaded = () => this.setGate(this.gate);
-    this.members = new Members(options.group, options.clock);
+    this.members = new MemberWatch(options.group, options.clock);
     this.topology = new Topology(options.group, options.clock, options.settings);
     this.shutdown = options.shutdown;
     this.warn = options.warn;

@@ -13,12 +13,12 @@ import { NODE } from '../../machine/acl/users.js';
 import type { Group } from '../../replica/group.js';
 import { effectiveMaxmemory, processMemoryLimit } from '../info/memory-limit.js';
 import { GarbageLimit } from '../instruments/garbage-limit.js';
-import { OwnWrite } from '../internal-write.js';
+import { InternalWrite } from '../internal-write.js';
 import type { Server } from '../server.js';
 import type { Settings } from '../settings/settings.js';
 import { AccessStamps } from './access-stamps.js';
 import { type Victim, VictimChoice } from './victims.js';
-import { WritePace } from './write-backpressure.js';
+import { WriteBackpressure } from './write-backpressure.js';
 
 /** Eviction follows the write that needs it, so the data may exceed its limit by this share. */
 const OVERSHOOT = 1 / 16;
@@ -29,7 +29,7 @@ export class MemoryPolicy {
   readonly #settings: Settings;
   readonly #stamps: AccessStamps;
   readonly #choice: VictimChoice;
-  readonly #pace: WritePace;
+  readonly #pace: WriteBackpressure;
   readonly #garbage: GarbageLimit;
   /** Bytes of the keys whose eviction is in the log and not applied yet. */
   #leaving = 0;
@@ -43,7 +43,7 @@ export class MemoryPolicy {
     this.#settings = server.settings;
     this.#stamps = new AccessStamps(rng);
     this.#choice = new VictimChoice(rng);
-    this.#pace = new WritePace(server);
+    this.#pace = new WriteBackpressure(server);
     const { instruments, clock } = server;
     this.#garbage = new GarbageLimit(instruments.process, clock, processMemoryLimit(server));
     const { keyspace } = server.group.machine;
@@ -149,6 +149,6 @@ export class MemoryPolicy {
       this.#leaving -= bytes;
       this.#choice.release(victims);
     };
-    this.#group.write(new OwnWrite([EVICT, ...keys], index, NODE, onEnd));
+    this.#group.write(new InternalWrite([EVICT, ...keys], index, NODE, onEnd));
   }
 }

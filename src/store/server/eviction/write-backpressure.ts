@@ -19,7 +19,7 @@ const LOG_SHARE = 1 / 4;
 const TRICKLE = 2048;
 const UNGATED_BYTES = 64 * 2 ** 20;
 
-export class WritePace implements Gate {
+export class WriteBackpressure implements Gate {
   /** Writes wait no longer than for a leader: then they go on, and get an error if there is none. */
   until = 0;
   readonly #server: Server;

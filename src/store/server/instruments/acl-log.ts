@@ -5,7 +5,7 @@ import type { Settings } from '../settings/settings.js';
 import { beginningOf } from './slowlog.js';
 
 /** What was refused, in Redis' words. */
-export interface Refused {
+export interface AclViolation {
   readonly reason: 'auth' | 'command' | 'key' | 'channel' | 'database';
   readonly context: 'toplevel' | 'multi' | 'lua';
   /** The command, key or channel. */
@@ -13,7 +13,7 @@ export interface Refused {
   readonly userName: string;
 }
 
-export interface AclLogEntry extends Refused {
+export interface AclLogEntry extends AclViolation {
   readonly id: number;
   /** ms since 1970. */
   readonly createdAt: number;
@@ -38,7 +38,7 @@ export class AclLog {
   }
 
   /** `now`: ms since 1970. */
-  note({ object, userName, ...refused }: Refused, client: string, now: number): void {
+  note({ object, userName, ...refused }: AclViolation, client: string, now: number): void {
     const what = { ...refused, object: beginningOf(object), userName: beginningOf(userName) };
     const entry = this.#takeSimilar(what, now) ?? {
       ...what,
@@ -51,7 +51,7 @@ export class AclLog {
     this.trim();
   }
 
-  #takeSimilar(what: Refused, now: number): AclLogEntry | undefined {
+  #takeSimilar(what: AclViolation, now: number): AclLogEntry | undefined {
     const entries = this.#entries;
     const oldest = Math.max(0, entries.length - COMPARED);
     for (let at = entries.length - 1; at >= oldest; at--) {

@@ -8,7 +8,7 @@ import type { Group, MemberInfo } from '../../replica/group.js';
 const PAUSE_MIN = 5;
 const PAUSE_MAX = 100;
 
-export class Members {
+export class MemberWatch {
   readonly #group: Group;
   readonly #clock: Clock;
   /** Called with each answer until they return true. All share the questions. */

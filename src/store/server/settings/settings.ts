@@ -26,7 +26,7 @@ export function parameter(name: string): Setting | undefined {
   return BY_NAME.get(name.toLowerCase());
 }
 
-export interface Change {
+export interface SettingChange {
   readonly row: Setting;
   readonly value: unknown;
 }
@@ -79,13 +79,13 @@ export class Settings {
    * What CONFIG SET asks for, or the error it answers, letter for letter as Redis puts it. `pairs`
    * alternates name and text.
    */
-  check(pairs: readonly string[]): readonly Change[] | string {
+  check(pairs: readonly string[]): readonly SettingChange[] | string {
     const names = pairs.filter((_, at) => at % 2 === 0);
     const unknown = names.find((name) => parameter(name) === undefined);
     if (unknown !== undefined) {
       return `ERR Unknown option or number of arguments for CONFIG SET - '${unknown}'`;
     }
-    const changes: Change[] = [];
+    const changes: SettingChange[] = [];
     for (const [at, name] of names.entries()) {
       const row = parameter(name)!;
       const value = this.#read(row, pairs[at * 2 + 1]!, changes);
@@ -97,7 +97,7 @@ export class Settings {
     return this.#refusal(changes) ?? changes;
   }
 
-  apply(changes: readonly Change[]): void {
+  apply(changes: readonly SettingChange[]): void {
     for (const { row, value } of changes) {
       if (!KEYS.has(row)) this.#others.set(row, value);
     }
@@ -106,13 +106,13 @@ export class Settings {
     for (const run of this.#listeners) run(this.values, rows);
   }
 
-  #valuesAfter(changes: readonly Change[]): AtlasValues {
+  #valuesAfter(changes: readonly SettingChange[]): AtlasValues {
     const own = changes.filter(({ row }) => KEYS.has(row));
     const changed = Object.fromEntries(own.map(({ row, value }) => [KEYS.get(row), value]));
     return { ...this.values, ...changed };
   }
 
-  #refusal(changes: readonly Change[]): string | null {
+  #refusal(changes: readonly SettingChange[]): string | null {
     const rows = changes.map(({ row }) => row);
     try {
       for (const run of this.#checks) run(this.#valuesAfter(changes), rows);
@@ -141,7 +141,7 @@ export class Settings {
     return row.secret === true && text !== '' ? REDACTED : text;
   }
 
-  #read(row: Setting, text: string, changes: readonly Change[]): unknown {
+  #read(row: Setting, text: string, changes: readonly SettingChange[]): unknown {
     const isSame = row.secret !== true && text === this.#textOf(row);
     if (isSame && (row.set === 'start' || row.set === 'protected')) return this.#valueOf(row);
     if (row.set === 'start') return new Wrong("can't set immutable config");

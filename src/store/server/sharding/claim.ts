@@ -4,7 +4,7 @@
 import { formatSlots, SLOTS } from '../../../base/key-slot.js';
 import { type Endpoint, formatEndpoint } from '../../../config/endpoint.js';
 import { SlotMap } from '../../machine/sharding/slot-map.js';
-import type { GroupsHost, News } from './host.js';
+import type { Gossip, ShardsHost } from './host.js';
 import { Refused } from './link.js';
 
 /** More changes of owners than the others may have missed before a group ended. */
@@ -20,7 +20,7 @@ export interface Claim {
 }
 
 /** Resolves with the slots. Rejects with a sentence for the operator. */
-export async function claimSlots(groups: GroupsHost, claim: Claim): Promise<string> {
+export async function claimSlots(groups: ShardsHost, claim: Claim): Promise<string> {
   if (claim.with !== null) await groups.meet(claim.with);
   const refusals = new Map<string, Refused>();
   const answers = await askAll(groups, refusals);
@@ -67,16 +67,16 @@ export async function claimSlots(groups: GroupsHost, claim: Claim): Promise<stri
 
 /** Also the groups that only others know. Null for those that refuse, or do not answer. */
 async function askAll(
-  groups: GroupsHost,
+  groups: ShardsHost,
   refusals: Map<string, Refused>,
-): Promise<ReadonlyMap<string, News | null>> {
-  const ask = (id: string): Promise<News | null> =>
+): Promise<ReadonlyMap<string, Gossip | null>> {
+  const ask = (id: string): Promise<Gossip | null> =>
     groups.exchangeNews(id).catch((error: Error) => {
       const reason = error.cause ?? error;
       if (reason instanceof Refused) refusals.set(id, reason);
       return null;
     });
-  const answers = new Map<string, News | null>();
+  const answers = new Map<string, Gossip | null>();
   const known = groups.slots.map!.groups;
   for (let left = [...known.keys()]; left.length > 0; ) {
     const asked = await Promise.all(left.map(ask));
@@ -96,7 +96,7 @@ async function askAll(
  */
 function missingBackup(
   former: string,
-  answers: ReadonlyMap<string, News | null>,
+  answers: ReadonlyMap<string, Gossip | null>,
 ): string | undefined {
   const restored = [
     former,
@@ -110,7 +110,7 @@ function missingBackup(
  * The latest known owner of each slot. A restored shard counts as the owner of the slots in its
  * backup even before it claims them, so the newer copy of a slot wins in any order of claims.
  */
-function latestOf(own: SlotMap, answers: Iterable<News | null>): SlotMap {
+function latestOf(own: SlotMap, answers: Iterable<Gossip | null>): SlotMap {
   const latest = new SlotMap(own.dump());
   for (const news of answers) {
     if (news === null) continue;

@@ -9,7 +9,7 @@ import {
   type Section,
 } from '../../machine/sharding/common-state.js';
 import { COMMON_SLOT } from '../../machine/sharding/slots.js';
-import type { GroupsHost, News } from './host.js';
+import type { Gossip, ShardsHost } from './host.js';
 import type { ShardTasks } from './tasks.js';
 
 /** Well below the smallest proto-max-bulk-len and client-query-buffer-limit. */
@@ -19,21 +19,21 @@ const RELAY_AFTER_MS = 1000;
 /** A shard that has not been level with the owner for this long asks the owner why. */
 const CHECK_AFTER_MS = 3000;
 
-export function versionIn({ sections, common }: News, section: Section): number {
+export function versionIn({ sections, common }: Gossip, section: Section): number {
   return sections?.versions[section] ?? common[0];
 }
 
 export class CommonSync {
-  readonly #host: GroupsHost;
+  readonly #host: ShardsHost;
   readonly #tasks: ShardTasks;
-  readonly #heard: ReadonlyMap<string, News>;
+  readonly #heard: ReadonlyMap<string, Gossip>;
   /** By shard: since when it has been behind this one, in monotonic ms. */
   readonly #behindSince = new Map<string, number>();
   /** The owner's version that this shard has to reach next, and when it was announced. */
-  #goal: { readonly news: News | undefined; readonly at: number } | null = null;
+  #goal: { readonly news: Gossip | undefined; readonly at: number } | null = null;
 
   /** `heard`: the latest news of each shard. */
-  constructor(host: GroupsHost, tasks: ShardTasks, heard: ReadonlyMap<string, News>) {
+  constructor(host: ShardsHost, tasks: ShardTasks, heard: ReadonlyMap<string, Gossip>) {
     this.#host = host;
     this.#tasks = tasks;
     this.#heard = heard;
@@ -55,7 +55,7 @@ export class CommonSync {
   }
 
   /** True if this shard has everything that the sender of `news` had. */
-  hasReached(news: News): boolean {
+  hasReached(news: Gossip): boolean {
     const { versions } = this.#host.slots.common;
     return SECTIONS.every((section) => versions[section] >= versionIn(news, section));
   }
@@ -109,7 +109,7 @@ export class CommonSync {
    * After a restore, another shard can have a higher version than the new owner of slot 0. It would
    * ignore the owner's changes, so the owner continues above that version.
    */
-  #overtake(news: News): void {
+  #overtake(news: Gossip): void {
     const host = this.#host;
     const isRecognised = news.map.some(
       ([from, , id]) => from === COMMON_SLOT && id === host.slots.self,

@@ -3,14 +3,14 @@
 import type { Endpoint } from '../../../config/endpoint.js';
 import type { Logger } from '../../../observe/logger.js';
 import type { SectionVersions } from '../../machine/sharding/common-state.js';
-import type { GroupPlace, Owned } from '../../machine/sharding/slot-map.js';
+import type { Owned, ShardLocation } from '../../machine/sharding/slot-map.js';
 import type { Slots } from '../../machine/sharding/slots.js';
 import type { Reply } from '../../resp/reply.js';
 import type { Server } from '../server.js';
 
 /** What a group tells another one, and is told by it. */
-export interface News {
-  readonly place: GroupPlace;
+export interface Gossip {
+  readonly place: ShardLocation;
   /** The leader says it, who knows all members. */
   readonly isSure: boolean;
   /** The shard from whose backup it was restored; empty if none. 0.3.0 does not send this. */
@@ -20,7 +20,7 @@ export interface News {
   /** Who owns the slots, as far as it knows. Only of its own it is sure. */
   readonly map: readonly Owned[];
   /** The other groups that it knows. */
-  readonly others: readonly GroupPlace[];
+  readonly others: readonly ShardLocation[];
   /** The version of users, functions and settings, and these if the other group lacks them. */
   readonly common: readonly [version: number, dump?: string];
   /** Missing below feature level 4. Shards that both send it exchange no dump in `common`. */
@@ -31,12 +31,12 @@ export interface News {
   readonly now: number;
 }
 
-export interface GroupsHost {
+export interface ShardsHost {
   readonly server: Server;
   readonly slots: Slots;
   readonly logger: Logger;
   /** Where this group is, as its log has to say it. */
-  readonly place: GroupPlace;
+  readonly place: ShardLocation;
   /** Why the move from here does not go on at present; empty if it does. */
   problem: string;
   /** The last migration that this node cancelled by itself. */
@@ -51,7 +51,7 @@ export interface GroupsHost {
   tell(group: string, change: string, ...args: readonly string[]): Promise<string>;
   /** Sends users, functions and settings. */
   tellCommon(group: string): Promise<void>;
-  exchangeNews(group: string): Promise<News>;
+  exchangeNews(group: string): Promise<Gossip>;
   /** The same with the group of a node, which is known afterwards. */
   meet(at: Endpoint): Promise<void>;
   /** The others serve the slots that they were given from then on. */
@@ -59,6 +59,6 @@ export interface GroupsHost {
 }
 
 /** The slots of the group that tells the news. */
-export function ownedBy({ map, place }: News): readonly Owned[] {
+export function ownedBy({ map, place }: Gossip): readonly Owned[] {
   return map.filter(([, , group]) => group === place.id);
 }

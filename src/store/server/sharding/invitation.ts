@@ -3,7 +3,7 @@
 import { isHex256 } from '../../machine/sharding/shard-secrets.js';
 import type { ShardSecret } from './keyring.js';
 import { Refused } from './link.js';
-import type { Groups } from './shards.js';
+import type { Shards } from './shards.js';
 
 /** Sent along with GROUPS JOIN. It must never enter a log. */
 export interface InvitationSecrets {
@@ -15,7 +15,7 @@ export interface InvitationSecrets {
  * `canSeal`: the new shard has the feature level. Undefined if the founding secret is all it needs.
  */
 export async function secretsForInvitation(
-  groups: Groups,
+  groups: Shards,
   canSeal: boolean,
 ): Promise<InvitationSecrets | undefined> {
   const { keyring } = groups;
@@ -44,7 +44,7 @@ function areSecrets(value: unknown): value is InvitationSecrets {
 }
 
 /** Makes this empty shard part of the cluster that has sent `invitation`, a JSON object. */
-export async function acceptInvitation(groups: Groups, invitation: string): Promise<void> {
+export async function acceptInvitation(groups: Shards, invitation: string): Promise<void> {
   const { secrets, ...facts } = JSON.parse(invitation) as Record<string, unknown>;
   if (secrets !== undefined && !(areSecrets(secrets) && groups.keyring.isSupported)) {
     throw new Refused('ERR this shard cannot use the secrets of the invitation');

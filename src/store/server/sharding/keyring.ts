@@ -10,7 +10,7 @@ import {
   type SealedSecret,
   type ShardSecrets,
 } from '../../machine/sharding/shard-secrets.js';
-import type { GroupsHost } from './host.js';
+import type { ShardsHost } from './host.js';
 import type { LinkSecrets } from './link.js';
 
 /** How long `store` waits for a quorum. Another shard may be waiting for the reply meanwhile. */
@@ -22,7 +22,7 @@ export interface ShardSecret {
 }
 
 export class Keyring {
-  readonly #host: GroupsHost;
+  readonly #host: ShardsHost;
   readonly #state: ShardSecrets;
   readonly #entropy: Entropy;
   readonly #loadKey: () => Promise<SealingKey>;
@@ -30,7 +30,7 @@ export class Keyring {
   #loading: Promise<SealingKey> | null = null;
   #key: SealingKey | null = null;
 
-  constructor(host: GroupsHost, entropy: Entropy, loadKey: () => Promise<SealingKey>) {
+  constructor(host: ShardsHost, entropy: Entropy, loadKey: () => Promise<SealingKey>) {
     this.#host = host;
     this.#state = host.slots.secrets;
     this.#entropy = entropy;

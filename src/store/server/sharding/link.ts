@@ -46,7 +46,7 @@ interface Question {
   readonly timer: Timer;
 }
 
-export class GroupLink {
+export class ShardLink {
   closed = false;
   #onEnd: () => void = () => {};
   #take = (chunk: Buffer): void => {

@@ -3,13 +3,13 @@
 
 import { formatSlots, keySlot } from '../../../base/key-slot.js';
 import { pause } from '../../../platform/deadline.js';
-import type { GroupsHost } from './host.js';
+import type { ShardsHost } from './host.js';
 
 /** Keys looked at, and keys deleted by an entry, before others have their turn. */
 const LOOKED_AT = 2000;
 const DELETED = 200;
 
-export async function deleteOldKeys(groups: GroupsHost): Promise<void> {
+export async function deleteOldKeys(groups: ShardsHost): Promise<void> {
   const { server, slots } = groups;
   const old = slots.old;
   const stamp = slots.arrivalStamp(old);

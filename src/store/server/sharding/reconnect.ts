@@ -4,11 +4,11 @@
 
 import { type Endpoint, formatEndpoint } from '../../../config/endpoint.js';
 import { waitUntil } from '../../../platform/wait-until.js';
-import type { GroupPlace } from '../../machine/sharding/slot-map.js';
+import type { ShardLocation } from '../../machine/sharding/slot-map.js';
 import { COMMON_SLOT } from '../../machine/sharding/slots.js';
-import type { News } from './host.js';
-import { type GroupLink, NoSharedSecret, Refused, sentence } from './link.js';
-import type { Groups } from './shards.js';
+import type { Gossip } from './host.js';
+import { NoSharedSecret, Refused, type ShardLink, sentence } from './link.js';
+import type { Shards } from './shards.js';
 
 const CATCH_UP_MS = 30_000;
 
@@ -20,10 +20,10 @@ type Login = readonly string[];
  * Rejects if a shard refuses the login: a claim must not mistake that shard for a lost one.
  */
 export async function reconnectShards(
-  groups: Groups,
+  groups: Shards,
   login: Login,
   seed: Endpoint | null,
-): Promise<readonly News[]> {
+): Promise<readonly Gossip[]> {
   const first = seed === null ? null : await visit(groups, seed, null, login);
   const answers = first === null ? [] : [first];
   const visited = new Set([groups.place.id, first?.place.id]);
@@ -45,7 +45,7 @@ export async function reconnectShards(
 }
 
 /** A restored shard must not serve, or hand out, the outdated users of its backup. */
-export async function awaitCommonState(groups: Groups, answers: readonly News[]): Promise<void> {
+export async function awaitCommonState(groups: Shards, answers: readonly Gossip[]): Promise<void> {
   const isCurrent = (): boolean =>
     groups.slots.owns(COMMON_SLOT) || answers.every((news) => groups.commonSync.hasReached(news));
   if (await waitUntil(groups.server.clock, CATCH_UP_MS, isCurrent)) return;
@@ -56,7 +56,10 @@ export async function awaitCommonState(groups: Groups, answers: readonly News[])
 }
 
 /** The address of a member that answers, preferably one that needs no login. */
-async function findMember(groups: Groups, { id, members }: GroupPlace): Promise<Endpoint | null> {
+async function findMember(
+  groups: Shards,
+  { id, members }: ShardLocation,
+): Promise<Endpoint | null> {
   let needsLogin: Endpoint | null = null;
   for (const at of members.map((member) => groups.endpointOf(member))) {
     const link = groups.connect(at);
@@ -74,11 +77,11 @@ async function findMember(groups: Groups, { id, members }: GroupPlace): Promise<
 
 /** Null if no shard of this cluster answers there. */
 async function visit(
-  groups: Groups,
+  groups: Shards,
   at: Endpoint,
   shard: string | null,
   login: Login,
-): Promise<News | null> {
+): Promise<Gossip | null> {
   const link = groups.connect(at);
   try {
     try {
@@ -101,8 +104,8 @@ async function visit(
 }
 
 async function shareSecret(
-  groups: Groups,
-  link: GroupLink,
+  groups: Shards,
+  link: ShardLink,
   peer: NoSharedSecret,
   login: Login,
 ): Promise<void> {
@@ -119,7 +122,7 @@ async function shareSecret(
   await groups.prove(link, peer.shard);
 }
 
-async function logIn(link: GroupLink, login: Login): Promise<void> {
+async function logIn(link: ShardLink, login: Login): Promise<void> {
   // With a user name, AUTH also succeeds at a shard that has no password.
   await link.ask('AUTH', ...(login.length === 1 ? ['default', ...login] : login));
 }

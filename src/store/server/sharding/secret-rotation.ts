@@ -4,25 +4,25 @@
 
 import { sha256 } from '../../../platform/checksum.js';
 import { COMMON_SLOT } from '../../machine/sharding/slots.js';
-import type { GroupsHost, News } from './host.js';
+import type { Gossip, ShardsHost } from './host.js';
 import type { Keyring } from './keyring.js';
 import type { ShardTasks } from './tasks.js';
 
 export class SecretRotation {
-  readonly #host: GroupsHost;
+  readonly #host: ShardsHost;
   readonly #keyring: Keyring;
   readonly #tasks: ShardTasks;
   /** By shard: the last secret that it has confirmed. */
   readonly #confirmed = new Map<string, string>();
 
-  constructor(host: GroupsHost, keyring: Keyring, tasks: ShardTasks) {
+  constructor(host: ShardsHost, keyring: Keyring, tasks: ShardTasks) {
     this.#host = host;
     this.#keyring = keyring;
     this.#tasks = tasks;
   }
 
   /** The leader calls it regularly. `heard`: the latest news of each shard. */
-  tick(heard: ReadonlyMap<string, News>): void {
+  tick(heard: ReadonlyMap<string, Gossip>): void {
     const { slots } = this.#host;
     const shards = [...slots.map!.groups.keys()];
     if (slots.secrets.isRotating) {

@@ -11,23 +11,23 @@ import type { Entropy } from '../../../platform/entropy.js';
 import type { SealingKey } from '../../../platform/sealed-box.js';
 import { NODE } from '../../machine/acl/users.js';
 import { COMMON_SECTIONS_LEVEL } from '../../machine/sharding/common-state.js';
-import type { GroupPlace, MemberPlace } from '../../machine/sharding/slot-map.js';
+import type { MemberLocation, ShardLocation } from '../../machine/sharding/slot-map.js';
 import { COMMON_SLOT, SLOTS_COMMAND, type Slots } from '../../machine/sharding/slots.js';
 import { ErrorReply, type Reply } from '../../resp/reply.js';
-import { OwnWrite } from '../internal-write.js';
+import { InternalWrite } from '../internal-write.js';
 import type { Server } from '../server.js';
 import { CommonSync } from './common-sync.js';
-import { type GroupsHost, type News, ownedBy } from './host.js';
+import { type Gossip, ownedBy, type ShardsHost } from './host.js';
 import { InboundLinks } from './inbound-links.js';
 import { Keyring } from './keyring.js';
-import { type Connector, GroupLink, Refused, sentence } from './link.js';
+import { type Connector, Refused, ShardLink, sentence } from './link.js';
 import { deleteOldKeys } from './old-keys.js';
 import { SecretRotation } from './secret-rotation.js';
-import { SlotMove } from './slot-migration.js';
+import { SlotMigration } from './slot-migration.js';
 import { roomForMigration } from './target-memory.js';
 import { ShardTasks } from './tasks.js';
 
-export interface GroupsParts {
+export interface ShardsParts {
   readonly server: Server;
   /** To the ports for clients of other groups. */
   readonly net: Connector;
@@ -45,9 +45,9 @@ const NEWS_MS = 1000;
 /** Further messages are lost for the other groups until these have arrived. */
 const RELAYED_MAX = 10_000;
 
-const byServer = new WeakMap<Server, Groups>();
+const byServer = new WeakMap<Server, Shards>();
 
-export class Groups implements GroupsHost {
+export class Shards implements ShardsHost {
   readonly logger: Logger;
   readonly server: Server;
   readonly slots: Slots;
@@ -56,16 +56,16 @@ export class Groups implements GroupsHost {
   readonly tasks: ShardTasks;
   readonly commonSync: CommonSync;
   problem = '';
-  cancelled: GroupsHost['cancelled'] = null;
+  cancelled: ShardsHost['cancelled'] = null;
   readonly #rotation: SecretRotation;
-  readonly #parts: GroupsParts;
+  readonly #parts: ShardsParts;
   /** By group. */
-  readonly #links = new Map<string, Promise<GroupLink>>();
+  readonly #links = new Map<string, Promise<ShardLink>>();
   readonly #toldAt = new Map<string, number>();
   /** Names of the work that is under way. */
   readonly #running = new Set<string>();
   /** By shard: its latest news. */
-  readonly #heard = new Map<string, News>();
+  readonly #heard = new Map<string, Gossip>();
   /** ShardSecrets.oldestId when the links were opened. */
   #oldestSecret = '';
   /** When the keyring is checked next, in monotonic ms. */
@@ -76,11 +76,11 @@ export class Groups implements GroupsHost {
   #stopped = false;
 
   /** Null where there is no network: in tests of single commands. */
-  static of(server: Server): Groups | null {
+  static of(server: Server): Shards | null {
     return byServer.get(server) ?? null;
   }
 
-  constructor(parts: GroupsParts) {
+  constructor(parts: ShardsParts) {
     this.#parts = parts;
     this.logger = parts.logger;
     this.server = parts.server;
@@ -164,7 +164,7 @@ export class Groups implements GroupsHost {
     if (this.keyring.isSupported) this.#rotation.tick(this.#heard);
     this.tellDecisions();
     if (slots.arriving !== null) this.#askForDecision(slots.arriving);
-    if (slots.leaving !== null) this.#do('move', () => new SlotMove(this).run());
+    if (slots.leaving !== null) this.#do('move', () => new SlotMigration(this).run());
     if (slots.old.size > 0) this.#do('old keys', () => deleteOldKeys(this));
   }
 
@@ -226,7 +226,7 @@ export class Groups implements GroupsHost {
 
   // This group.
 
-  get place(): GroupPlace {
+  get place(): ShardLocation {
     const { group, topology } = this.server;
     const { leader, members } = topology;
     const others = members.filter(({ id }) => id !== leader.id);
@@ -236,7 +236,7 @@ export class Groups implements GroupsHost {
   }
 
   /** `asked`: the news that it answers. */
-  news(asked?: News): News {
+  news(asked?: Gossip): Gossip {
     const { map, common } = this.slots;
     const { place, server } = this;
     const { versions, functionsDigest, completeVersion: version } = common;
@@ -271,7 +271,7 @@ export class Groups implements GroupsHost {
       const [name, change = '', ...args] = command;
       const refused = name === SLOTS_COMMAND ? this.slots.refusalToPropose(change, args) : null;
       if (refused !== null) onEnd(refused);
-      else this.server.group.write(new OwnWrite(command, 0, NODE, onEnd));
+      else this.server.group.write(new InternalWrite(command, 0, NODE, onEnd));
     });
   }
 
@@ -286,7 +286,7 @@ export class Groups implements GroupsHost {
     return this.ask(group, 'TELL', change, ...args);
   }
 
-  async exchangeNews(group: string): Promise<News> {
+  async exchangeNews(group: string): Promise<Gossip> {
     return this.exchangeOn(await this.#linkTo(group));
   }
 
@@ -302,14 +302,16 @@ export class Groups implements GroupsHost {
     }
   }
 
-  async exchangeOn(link: GroupLink): Promise<News> {
-    const news = JSON.parse(await link.ask('GROUPS', 'NEWS', JSON.stringify(this.news()))) as News;
+  async exchangeOn(link: ShardLink): Promise<Gossip> {
+    const news = JSON.parse(
+      await link.ask('GROUPS', 'NEWS', JSON.stringify(this.news())),
+    ) as Gossip;
     await this.learn(news);
     return news;
   }
 
   /** Records what another group says of itself, if that is new. */
-  async learn(news: News): Promise<void> {
+  async learn(news: Gossip): Promise<void> {
     const { place, isSure } = news;
     if (place.id === this.place.id) throw new Error('it is a node of this group itself');
     const { sections } = news;
@@ -334,7 +336,7 @@ export class Groups implements GroupsHost {
     await this.write('adopt', String(version), dump);
   }
 
-  #linkTo(group: string): Promise<GroupLink> {
+  #linkTo(group: string): Promise<ShardLink> {
     const known = this.#links.get(group);
     if (known !== undefined) return known;
     const link = this.openLink(group);
@@ -347,7 +349,7 @@ export class Groups implements GroupsHost {
   }
 
   /** The first member that answers. */
-  async openLink(group: string): Promise<GroupLink> {
+  async openLink(group: string): Promise<ShardLink> {
     const { map } = this.slots;
     let failure = new Error('no member of the group is known');
     for (const member of map?.groups.get(group)?.members ?? []) {
@@ -364,18 +366,18 @@ export class Groups implements GroupsHost {
   }
 
   /** Authenticates both ends of a link. `shard`: the expected id, or null for any. */
-  async prove(link: GroupLink, shard: string | null): Promise<void> {
+  async prove(link: ShardLink, shard: string | null): Promise<void> {
     if (this.slots.secrets.valid.length > 0) await this.keyring.unlock();
     await link.prove(this.place.id, shard, this.keyring.forLinks, this.randomText());
   }
 
-  endpointOf({ host, port, tlsPort }: MemberPlace): Endpoint {
+  endpointOf({ host, port, tlsPort }: MemberLocation): Endpoint {
     return { host, port: this.#parts.tls ? tlsPort : port };
   }
 
   /** `answerMs`: how long an answer may take. */
-  connect(to: { host: string; port: number }, answerMs?: number): GroupLink {
-    return new GroupLink(this.#parts.net, this.server.clock, to, answerMs);
+  connect(to: { host: string; port: number }, answerMs?: number): ShardLink {
+    return new ShardLink(this.#parts.net, this.server.clock, to, answerMs);
   }
 
   randomText(): string {
@@ -383,7 +385,7 @@ export class Groups implements GroupsHost {
   }
 }
 
-function placeOf({ id, host, port, tlsPort, peerPort }: MemberPlace): MemberPlace {
+function placeOf({ id, host, port, tlsPort, peerPort }: MemberLocation): MemberLocation {
   return { id, host, port, tlsPort, peerPort };
 }
 

@@ -13,7 +13,7 @@ import { MORE } from '../../machine/sharding/slot-arguments.js';
 import { COMMON_SLOT } from '../../machine/sharding/slots.js';
 import { movedParts } from '../../storage/rdb/migrated-value.js';
 import { ClockOffset, type ClockSample } from './clock-offset.js';
-import type { GroupsHost } from './host.js';
+import type { ShardsHost } from './host.js';
 import { Refused, sentence } from './link.js';
 import { checkRoom } from './target-memory.js';
 
@@ -52,8 +52,8 @@ interface ChangedKey {
   readonly key: string;
 }
 
-export class SlotMove {
-  readonly #groups: GroupsHost;
+export class SlotMigration {
+  readonly #groups: ShardsHost;
   readonly #slots: ReadonlySet<number>;
   readonly #target: string;
   #number: number;
@@ -69,7 +69,7 @@ export class SlotMove {
   #lost = false;
   #patience = PATIENCE_MS;
 
-  constructor(groups: GroupsHost) {
+  constructor(groups: ShardsHost) {
     const { number, slots, group } = groups.slots.leaving!;
     this.#groups = groups;
     this.#number = number;

@@ -51,7 +51,7 @@ export function dumpValue(value: Value): string | null {
   return body.latin1Slice() + footerOf(body, version);
 }
 
-export interface RestoreOptions {
+export interface RestoreValueOptions {
   readonly limits: Readonly<PackingLimits>;
   /** Ms since 1970. Fields of a hash that have expired by then are left out. */
   readonly now: number;
@@ -59,7 +59,7 @@ export interface RestoreOptions {
   readonly onlyShared: boolean;
 }
 
-const ANY_VERSION: RestoreOptions = {
+const ANY_VERSION: RestoreValueOptions = {
   limits: DEFAULT_LIMITS,
   now: 0,
   onlyShared: false,

@@ -1,7 +1,7 @@
 // What doctor finds where a test cannot cause it: a machine without memory, two versions, damage.
 
 import { describe, expect, it } from 'vitest';
-import type { ClusterView, MemberView } from '../../../../src/cli/admin/cluster-view.js';
+import type { MemberView, StoreView } from '../../../../src/cli/admin/cluster-view.js';
 import { findingsIn } from '../../../../src/cli/admin/findings.js';
 import { summary } from '../../../../src/cli/admin/status.js';
 
@@ -22,7 +22,7 @@ function member(id: string, info: Readonly<Record<string, string | number>>): Me
 /** What is found if the second of three members says this of itself. */
 function found(info: Readonly<Record<string, string | number>>): string[] {
   const members = [member('a', {}), member('b', info), member('c', {})];
-  const view: ClusterView = { members, leader: 'a', term: 1, at: 0 };
+  const view: StoreView = { members, leader: 'a', term: 1, at: 0 };
   return findingsIn(view).map(({ level, member: id, what }) => `${level} ${id}: ${what}`);
 }
 
@@ -140,7 +140,7 @@ describe('findingsIn', () => {
     const versions = ['1.0', '1.1', '1.0'].map((version, i) =>
       member(`node-${i}`, { helios_version: version }),
     );
-    const view: ClusterView = { members: versions, leader: 'node-0', term: 1, at: 0 };
+    const view: StoreView = { members: versions, leader: 'node-0', term: 1, at: 0 };
     expect(findingsIn(view).map(({ what }) => what)).toEqual([
       'members run 1.0 (node-0, node-2) and 1.1 (node-1)',
     ]);

@@ -2,7 +2,7 @@
 
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { mailFindings } from '../../../../src/cli/admin/mail-findings.js';
-import type { Session } from '../../../../src/cli/admin/session.js';
+import type { CliSession } from '../../../../src/cli/admin/session.js';
 import { JobQueue } from '../../../../src/client/jobs/jobs.js';
 import { SERVERS, type TestServer } from '../../client/jobs/test-store.js';
 
@@ -15,7 +15,7 @@ beforeAll(async () => {
 afterAll(() => server.close());
 
 async function found(): Promise<string[]> {
-  const session = { store: async () => server.store } as unknown as Session;
+  const session = { store: async () => server.store } as unknown as CliSession;
   return (await mailFindings(session, PREFIX)).map(({ what, advice }) => `${what}. ${advice}`);
 }
 

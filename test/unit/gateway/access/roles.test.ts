@@ -3,13 +3,13 @@
 
 import { readFile } from 'node:fs/promises';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { mayRun, ROLES, type Role, RULES } from '../../../../src/gateway/access/roles.js';
+import { mayRun, ROLES, RULES, type UserRole } from '../../../../src/gateway/access/roles.js';
 import type { Route } from '../../../../src/gateway/route.js';
 import { allRoutes } from '../../../../src/gateway/routes/all-routes.js';
 import { type Headers, startGateway, type TestGateway } from '../test-gateway.js';
 
 let gateway: TestGateway;
-const logins = {} as Record<Role, Headers>;
+const logins = {} as Record<UserRole, Headers>;
 beforeAll(async () => {
   gateway = await startGateway();
   for (const role of ROLES) logins[role] = gateway.user(role, ...RULES[role]);
@@ -17,7 +17,7 @@ beforeAll(async () => {
 });
 afterAll(() => gateway.close());
 
-function isFor({ permission }: Route, role: Role): boolean {
+function isFor({ permission }: Route, role: UserRole): boolean {
   const user = gateway.server.access.users.find(role)!;
   const isForAll = permission === 'public' || permission === 'login';
   return isForAll || mayRun(gateway.server, user, permission);

@@ -1,7 +1,7 @@
 // Which servers a domain has, asked of a real DNS server.
 
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { MailServers } from '../../../../src/mail/deliver/mx-lookup.js';
+import { MxLookup } from '../../../../src/mail/deliver/mx-lookup.js';
 import { Routing } from '../../../../src/mail/deliver/routing.js';
 import { SendError } from '../../../../src/mail/deliver/send-error.js';
 import { DnsServer } from '../../../harness/dns-server.js';
@@ -27,7 +27,7 @@ describe('the servers of a domain', () => {
     const own = { ownNames: () => ['mx.us.test', 'mx2.us.test'], ownPort: () => ownPort };
     const options = { ...own, dns: [dns.address], timeoutMs: 2_000, port: 25, random };
     const destination = new Routing(SETTINGS).destinationOf(`a@${domain}`);
-    const servers = await new MailServers(options).find(destination);
+    const servers = await new MxLookup(options).find(destination);
     return servers.map(({ name, address }) => `${name} ${address}`);
   };
   const failure = async (domain: string, ownPort = 0): Promise<string> => {
@@ -166,7 +166,7 @@ describe('the servers of a domain', () => {
     const { address } = dns;
     dns.close();
     const own = { ownNames: () => ['us'], ownPort: () => 0, random: Math.random };
-    const servers = new MailServers({ ...own, dns: [address], timeoutMs: 200, port: 25 });
+    const servers = new MxLookup({ ...own, dns: [address], timeoutMs: 200, port: 25 });
     const destination = new Routing(SETTINGS).destinationOf('a@x.test');
     const error = await servers.find(destination).catch((reason: unknown) => reason);
     expect(error).toMatchObject({ code: 0, message: expect.stringMatching(/^4\.4\.3 MX of x/) });

@@ -7,8 +7,8 @@ import { SMTPServer, type SMTPServerOptions } from 'smtp-server';
 import { afterAll, afterEach, describe, expect, it } from 'vitest';
 import { Channel } from '../../../../src/mail/deliver/channel.js';
 import type { NextHopSettings } from '../../../../src/mail/deliver/connector.js';
-import type { Login } from '../../../../src/mail/deliver/logins.js';
-import { MailServers } from '../../../../src/mail/deliver/mx-lookup.js';
+import type { SmarthostLogin } from '../../../../src/mail/deliver/logins.js';
+import { MxLookup } from '../../../../src/mail/deliver/mx-lookup.js';
 import { NextHops } from '../../../../src/mail/deliver/next-hop.js';
 import { OAuthTokens } from '../../../../src/mail/deliver/oauth.js';
 import { type PhaseLimits, phaseLimits } from '../../../../src/mail/deliver/phase-limits.js';
@@ -98,7 +98,7 @@ const UNUSABLE: SMTPServerOptions = { ciphers: 'PSK-AES128-CBC-SHA', maxVersion:
 const LOGIN: SMTPServerOptions = {
   onAuth: ({ username }, _, done) => done(null, { user: username }),
 };
-const ANN: Login = { user: 'ann', password: 's3cret', tls: 'opportunistic' };
+const ANN: SmarthostLogin = { user: 'ann', password: 's3cret', tls: 'opportunistic' };
 const GREETING = { '': '220 hop ESMTP' };
 
 interface Hop {
@@ -109,7 +109,7 @@ interface Hop {
   readonly timeoutMs?: number;
   /** Instead of those that follow from `timeoutMs`. */
   readonly limits?: Partial<PhaseLimits>;
-  readonly login?: Login;
+  readonly login?: SmarthostLogin;
 }
 
 const TIMEOUT_MS = 400;
@@ -130,7 +130,7 @@ function nextHop(hop: Hop): { send(message: Outgoing): Promise<SendResult> } {
   const { host = '127.0.0.1', port = 25, tls = 'none', timeoutMs = TIMEOUT_MS } = hop;
   const { login = null } = hop;
   const own = { ownNames: () => ['mx.test'], ownPort: () => 0 };
-  const servers = new MailServers({ ...own, dns: [], timeoutMs, port, random: () => 0.5 });
+  const servers = new MxLookup({ ...own, dns: [], timeoutMs, port, random: () => 0.5 });
   const hops = new NextHops(settingsOf(hop), { ...PARTS, servers });
   const channel = new Channel();
   opened.push(hops, { close: () => channel.disconnect() });
@@ -454,7 +454,7 @@ describe('TLS', () => {
 describe('a password', () => {
   const replies = { ...GREETING, EHLO: '250-hop\r\n250 AUTH PLAIN', DATA: '354 go' };
 
-  it.each<[Login['tls'], boolean]>([
+  it.each<[SmarthostLogin['tls'], boolean]>([
     ['required', false],
     ['opportunistic', false],
     ['none', true],

@@ -10,7 +10,7 @@ import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from
 import { Channel } from '../../../../src/mail/deliver/channel.js';
 import { Dane } from '../../../../src/mail/deliver/dane.js';
 import { MtaSts, parsePolicy } from '../../../../src/mail/deliver/mta-sts.js';
-import { MailServers } from '../../../../src/mail/deliver/mx-lookup.js';
+import { MxLookup } from '../../../../src/mail/deliver/mx-lookup.js';
 import { NextHops } from '../../../../src/mail/deliver/next-hop.js';
 import { OAuthTokens } from '../../../../src/mail/deliver/oauth.js';
 import { phaseLimits } from '../../../../src/mail/deliver/phase-limits.js';
@@ -171,7 +171,7 @@ function nodeFor(port: number): NextHops {
   const settings = { verify: true, ca, limits, name: 'us.test' };
   const published = new PublishedTls({ dane, mtaSts, clock, log });
   return new NextHops(settings, {
-    servers: new MailServers({ ...at, ...own }),
+    servers: new MxLookup({ ...at, ...own }),
     published,
     tokens: new OAuthTokens(clock),
   });

@@ -3,7 +3,7 @@
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { Wrong } from '../../../../src/config/problem.js';
 import { dnsZone } from '../../../../src/mail/filter/dns-zone.js';
-import { DnsLists } from '../../../../src/mail/filter/dnsbl.js';
+import { Dnsbls } from '../../../../src/mail/filter/dnsbl.js';
 import { systemClock } from '../../../../src/platform/clock.js';
 import { type LogLine, recordingLogger } from '../../../e2e/smtp/node.js';
 import { DnsServer } from '../../../harness/dns-server.js';
@@ -42,7 +42,7 @@ async function ask(zones: string, client = '192.0.2.9', threshold = 1, log: LogL
     `smtp: { dns_lists: [${zones}], dns_lists_threshold: ${threshold} }
 next_hop: { dns: ["${dns.address}"] }`,
   );
-  const lists = new DnsLists(config, systemClock, recordingLogger(log));
+  const lists = new Dnsbls(config, systemClock, recordingLogger(log));
   return (await lists.refusal(client))?.message ?? null;
 }
 

@@ -4,7 +4,7 @@ import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { StoreUnavailable } from '../../../../src/client/connection/store.js';
 import { JobQueue } from '../../../../src/client/jobs/queue.js';
 import type { JobStore } from '../../../../src/client/jobs/store.js';
-import { Takeover } from '../../../../src/mail/legacy/migration.js';
+import { LegacyMigration } from '../../../../src/mail/legacy/migration.js';
 import { Bodies } from '../../../../src/mail/queue/bodies.js';
 import type { MailEntry } from '../../../../src/mail/queue/mail-entry.js';
 import { MAIL_STATES, QueueControl } from '../../../../src/mail/queue/queue-control.js';
@@ -62,7 +62,7 @@ describe.each(SERVERS)('mail of version 0.1.0 in %s', (_, start) => {
   /** Looks once, and resolves with the log. */
   const takeOver = async (from: JobStore = store, nextHopHost = 'relay'): Promise<LogLine[]> => {
     const lines: LogLine[] = [];
-    const takeover = new Takeover({
+    const takeover = new LegacyMigration({
       ...{ store: from, namespace: NAMESPACE, nextHopHost: nextHopHost || null },
       destinationOf: (recipient) => recipient.split('@')[1] ?? '',
       clock: systemClock,

@@ -1,9 +1,9 @@
 // Which node a client gets.
 
 import { describe, expect, it } from 'vitest';
-import { type Balance, type Candidate, pick } from '../../../../src/mail/proxy/balance.js';
+import { type Backend, type Balance, pick } from '../../../../src/mail/proxy/balance.js';
 
-type Node = { -readonly [K in keyof Candidate]: Candidate[K] };
+type Node = { -readonly [K in keyof Backend]: Backend[K] };
 
 function nodesOf(weights: Readonly<Record<string, number>>): Node[] {
   const usual = { region: '', sessions: 0, load: 0, credit: 0 };

@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import { createServer } from 'node:net';
 import * as tls from 'node:tls';
 import { expect, it } from 'vitest';
-import { Connector } from '../../../../src/mail/proxy/connector.js';
+import { NodeConnector } from '../../../../src/mail/proxy/connector.js';
 import { NodePool } from '../../../../src/mail/proxy/node-pool.js';
 import { PROXY_TLS } from '../../../../src/mail/receive/proxy-link.js';
 import { type Clock, systemClock } from '../../../../src/platform/clock.js';
@@ -22,7 +22,7 @@ it('Z18: gives a node of another region 10 s to accept a session, and others 2 s
   const node = { host: '127.0.0.1', port, weight: 1, load: 0, start: '1', isLeaving: false };
   pool.update(['eu', 'us'].map((region) => ({ ...node, id: region, region })));
   const key = { bytes: Buffer.alloc(32) };
-  const connector = new Connector({ ...proxyConfigOf(), key, pool, clock });
+  const connector = new NodeConnector({ ...proxyConfigOf(), key, pool, clock });
   const problems = await Promise.all(pool.nodes.map((one) => connector.check(one)));
   expect(problems).toEqual(['no answer within 2000 ms', 'no answer within 10000 ms']);
   silent.close();

@@ -7,7 +7,7 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import type { Outcome } from '../../../../src/mail/deliver/outcome.js';
 import type { MessageFacts } from '../../../../src/mail/queue/queue.js';
 import {
-  type Attempt,
+  type LoggedAttempt,
   logAccepted,
   logAttempt,
   logFailedLogin,
@@ -48,7 +48,7 @@ function logged(format: 'text' | 'json', write: (log: ReturnType<typeof createLo
   return { file, lines: readFileSync(file, 'utf8').trimEnd().split('\n') };
 }
 
-const attempt: Omit<Attempt, 'facts'> = {
+const attempt: Omit<LoggedAttempt, 'facts'> = {
   ...{ id: 'm1', number: 2, now: 1_012_345, nextHop: 'mx.example.net:25', durationMs: 345 },
   ...{ recorded: true, bounce: null },
 };

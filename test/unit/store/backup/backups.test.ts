@@ -22,8 +22,8 @@ import {
   type StoredBackup,
 } from '../../../../src/store/backup/catalogue.js';
 import type { Moment } from '../../../../src/store/backup/moment.js';
-import { openPlace } from '../../../../src/store/backup/open-target.js';
-import type { Place } from '../../../../src/store/backup/target.js';
+import { openTarget } from '../../../../src/store/backup/open-target.js';
+import type { BackupTarget } from '../../../../src/store/backup/target.js';
 import { followLog, writeBackup } from '../../../../src/store/backup/write-backup.js';
 import { Machine } from '../../../../src/store/machine/machine.js';
 import { keyHistory } from '../../../../src/store/replica/boot/key-history.js';
@@ -46,9 +46,9 @@ let store: ObjectStore;
 let group: NodeGroup;
 /** When the keys were whole, ms since 1970. */
 let before: Moment;
-const places = new Map<string, Place>();
+const places = new Map<string, BackupTarget>();
 
-async function backUp(place: Place) {
+async function backUp(place: BackupTarget) {
   const copy = await group.nodes[0]!.parts.copies.begin();
   try {
     return await writeBackup(place, copy, { now: Date.now, chance: randomBytes });
@@ -78,11 +78,11 @@ beforeAll(async () => {
   group = await NodeGroup.start(1);
   const { client, parts } = group.nodes[0]!;
   const env: Variables = (name) => store.env[name];
-  places.set('a directory', await openPlace(join(directory, 'place/'), disk, env));
-  places.set('a bucket', await openPlace('s3://bucket/of & me/', disk, env));
+  places.set('a directory', await openTarget(join(directory, 'place/'), disk, env));
+  places.set('a bucket', await openTarget('s3://bucket/of & me/', disk, env));
   await client.set('a', '1');
   await client.set('large', LARGE);
-  const begun = new Map<Place, Awaited<ReturnType<typeof backUp>>>();
+  const begun = new Map<BackupTarget, Awaited<ReturnType<typeof backUp>>>();
   for (const place of places.values()) begun.set(place, await backUp(place));
   await client.set('b', '2');
   before = { index: parts.machine.appliedIndex };
@@ -186,11 +186,11 @@ it('the log says when a key and fields of a hash have expired', async () => {
 
 describe('a place', () => {
   /** A copy of the directory that was changed. */
-  async function changed(change: (path: string, folders: string[]) => void): Promise<Place> {
+  async function changed(change: (path: string, folders: string[]) => void): Promise<BackupTarget> {
     const path = join(directory, `changed-${randomBytes(4).toString('hex')}`);
     cpSync(join(directory, 'place'), path, { recursive: true });
     change(path, readdirSync(path).sort());
-    return openPlace(path, disk, NO_VARIABLES);
+    return openTarget(path, disk, NO_VARIABLES);
   }
 
   it.each<[string, (path: string, folders: string[]) => void, RegExp]>([
@@ -275,7 +275,7 @@ describe('a place', () => {
     const path = join(directory, 'full');
     mkdirSync(path);
     full.refusals = 1;
-    const place = await openPlace(path, full.disk as Disk, NO_VARIABLES);
+    const place = await openTarget(path, full.disk as Disk, NO_VARIABLES);
     await expect(backUp(place)).rejects.toThrow(`the disk of ${path} is full`);
     expect(readdirSync(path)).toEqual([]);
   });
@@ -327,7 +327,7 @@ describe('an object store', () => {
     ['a wrong address', 's3://bucket', { AWS_ENDPOINT_URL: 'store' }, /store is not an http/],
   ])('with %s is refused', async (_, title, variables, message) => {
     const env: Variables = (name) => ({ ...store.env, ...variables })[name];
-    const asked = openPlace(title, disk, env).then((place) => place.folders());
+    const asked = openTarget(title, disk, env).then((place) => place.folders());
     await expect(asked).rejects.toThrow(message);
   });
 });

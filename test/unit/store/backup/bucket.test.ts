@@ -9,7 +9,7 @@ import { type Clock, systemClock } from '../../../../src/platform/clock.js';
 import { systemDisk } from '../../../../src/platform/disk.js';
 import { abortStaleUploads } from '../../../../src/store/backup/abandoned.js';
 import { openBucket } from '../../../../src/store/backup/bucket.js';
-import { type Place, readWhole, writeWhole } from '../../../../src/store/backup/target.js';
+import { type BackupTarget, readWhole, writeWhole } from '../../../../src/store/backup/target.js';
 import { ObjectStore } from '../../../harness/object-store.js';
 import { temporaryDirectory } from '../../../harness/temporary-directory.js';
 
@@ -18,7 +18,7 @@ const MULTIPART = randomBytes(8 * 2 ** 20 + 1);
 const HOUR_MS = 3_600_000;
 
 let store: ObjectStore;
-let place: Place;
+let place: BackupTarget;
 let home: string;
 let now: number;
 
@@ -30,7 +30,7 @@ const clock: Clock = {
 };
 
 /** Sees no variable of this process, and only the mock as the endpoint of S3 and STS. */
-function open(variables: Readonly<Record<string, string>> = {}): Promise<Place> {
+function open(variables: Readonly<Record<string, string>> = {}): Promise<BackupTarget> {
   const env: Record<string, string> = {
     HOME: home,
     AWS_ENDPOINT_URL: store.env.AWS_ENDPOINT_URL!,

@@ -150,7 +150,7 @@ function scheduleOf({ id, parts }: TestNode, to: Directory, intervalMs = 100): S
   const members = { list: async () => [member(id, { leader: true })] };
   return new ScheduledBackups({
     server: { clock, group: new ServerPort(parts), members } as never,
-    ...{ openPlace: async () => to, entropy, logger: silentLogger },
+    ...{ openTarget: async () => to, entropy, logger: silentLogger },
     ...{ intervalMs, keep: 3, logIntervalMs: 5 },
   });
 }

@@ -2,16 +2,16 @@
 
 import { expect, it } from 'vitest';
 import type { Dialer } from '../../../../src/store/peer/dialer.js';
-import { PulseSender } from '../../../../src/store/peer/liveness-sender.js';
+import { LivenessSender } from '../../../../src/store/peer/liveness-sender.js';
 import type { PeerNet } from '../../../../src/store/peer/peer-net.js';
 
 const MIB = 2 ** 20;
 
-function sender(nodeId: string): { pulse: PulseSender; delayed: () => boolean; link: Dialer } {
+function sender(nodeId: string): { pulse: LivenessSender; delayed: () => boolean; link: Dialer } {
   let delayed = false;
   const thread = { tick: (late: boolean) => (delayed = late), order: () => {}, stop: () => {} };
   const net = { startPulse: () => thread } as unknown as PeerNet;
-  const pulse = new PulseSender({ nodeId, net, tickMs: 10, events: { onNotice: () => {} } });
+  const pulse = new LivenessSender({ nodeId, net, tickMs: 10, events: { onNotice: () => {} } });
   const target = { nodeId: 'b', host: 'b', port: 1 };
   const link = { target, endpoint: target, sentBytes: 0, pendingBytes: 0 } as unknown as Dialer;
   return { pulse, delayed: () => delayed, link };

@@ -4,10 +4,10 @@ import { describe, expect, it } from 'vitest';
 import {
   decodeProposal,
   encodeProposal,
-  type Proposal,
+  type ForwardedBatch,
 } from '../../../../src/store/peer/proposal-codec.js';
 
-const PROPOSAL: Proposal = {
+const PROPOSAL: ForwardedBatch = {
   incarnation: 7,
   runs: [
     { firstSeq: 1, count: 3, watchIndex: 0, user: 0 },
@@ -16,7 +16,7 @@ const PROPOSAL: Proposal = {
   payload: Buffer.from('*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$1\r\nv\r\n'),
 };
 
-function bodyOf(proposal: Proposal): Buffer {
+function bodyOf(proposal: ForwardedBatch): Buffer {
   return Buffer.concat(encodeProposal(proposal)).subarray(5);
 }
 

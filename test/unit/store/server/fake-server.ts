@@ -8,7 +8,7 @@ import type { Client, SubscriptionCounts } from '../../../../src/store/server/cl
 import { isServerCommand, type ServerResult } from '../../../../src/store/server/command.js';
 import { allCommands } from '../../../../src/store/server/commands/registry.js';
 import { Instruments } from '../../../../src/store/server/instruments/instruments.js';
-import { Members } from '../../../../src/store/server/instruments/members.js';
+import { MemberWatch } from '../../../../src/store/server/instruments/members.js';
 import { Readiness } from '../../../../src/store/server/instruments/readiness.js';
 import { ServerStats } from '../../../../src/store/server/instruments/stats.js';
 import { Topology } from '../../../../src/store/server/instruments/topology.js';
@@ -198,7 +198,7 @@ export class FakeServer implements Server {
     configFile: '',
   });
   readonly readiness = new Readiness(this.group, this.clock);
-  readonly members = new Members(this.group, this.clock);
+  readonly members = new MemberWatch(this.group, this.clock);
   readonly topology = new Topology(this.group, this.clock, this.settings);
   subscriptions: SubscriptionCounts;
   replication: Server['replication'] = null;

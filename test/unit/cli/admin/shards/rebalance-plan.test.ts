@@ -1,7 +1,7 @@
 // Which slots move so that groups are even or empty.
 
 import { describe, expect, it } from 'vitest';
-import { emptyingMoves, evenMoves } from '../../../../../src/cli/admin/shards/rebalance-plan.js';
+import { drainPlan, rebalancePlan } from '../../../../../src/cli/admin/shards/rebalance-plan.js';
 
 const range = (from: number, to: number): number[] =>
   Array.from({ length: to - from + 1 }, (_, at) => from + at);
@@ -13,7 +13,7 @@ describe('evenMoves', () => {
       { id: 'b', slots: range(6000, 11_999), load: 6000 },
       { id: 'c', slots: [], load: 0 },
     ];
-    expect(evenMoves(groups)).toEqual([
+    expect(rebalancePlan(groups)).toEqual([
       { from: 'a', to: 'c', slots: range(4000, 5999) },
       { from: 'b', to: 'c', slots: range(10_000, 11_999) },
     ]);
@@ -24,14 +24,14 @@ describe('evenMoves', () => {
       { id: 'a', slots: range(0, 99), load: 30 },
       { id: 'b', slots: range(100, 199), load: 10 },
     ];
-    expect(evenMoves(groups)).toEqual([{ from: 'a', to: 'b', slots: range(67, 99) }]);
+    expect(rebalancePlan(groups)).toEqual([{ from: 'a', to: 'b', slots: range(67, 99) }]);
   });
 
   it('moves nothing for a small difference, or without any load', () => {
     const groups = (loads: readonly number[]) =>
       loads.map((load, at) => ({ id: String(at), slots: range(at * 10, at * 10 + 9), load }));
-    expect(evenMoves(groups([100, 101]))).toEqual([]);
-    expect(evenMoves(groups([0, 0]))).toEqual([]);
+    expect(rebalancePlan(groups([100, 101]))).toEqual([]);
+    expect(rebalancePlan(groups([0, 0]))).toEqual([]);
   });
 });
 
@@ -42,14 +42,14 @@ describe('emptyingMoves', () => {
       { id: 'b', slots: range(10, 14) },
       { id: 'c', slots: [] },
     ];
-    expect(emptyingMoves(groups, 'b')).toEqual([
+    expect(drainPlan(groups, 'b')).toEqual([
       { from: 'b', to: 'a', slots: [10, 11, 12] },
       { from: 'b', to: 'c', slots: [13, 14] },
     ]);
-    expect(emptyingMoves(groups, 'c')).toEqual([]);
+    expect(drainPlan(groups, 'c')).toEqual([]);
   });
 
   it('has nowhere to move the slots of the only group', () => {
-    expect(emptyingMoves([{ id: 'a', slots: [1] }], 'a')).toEqual([]);
+    expect(drainPlan([{ id: 'a', slots: [1] }], 'a')).toEqual([]);
   });
 });

@@ -2,7 +2,7 @@
 
 import { describe, expect, it } from 'vitest';
 import type { Membership } from '../../../../../src/store/raft/types.js';
-import type { Verdict } from '../../../../../src/store/replica/group.js';
+import type { DigestVerdict } from '../../../../../src/store/replica/group.js';
 import { DigestComparison } from '../../../../../src/store/replica/snapshots/digest-comparison.js';
 
 function membership(voters: string, outgoing = '', learners = ''): Membership {
@@ -15,7 +15,7 @@ function membership(voters: string, outgoing = '', learners = ''): Membership {
 }
 
 /** `digests`: member and digest, one letter each. This member is a. */
-const TABLE: readonly [who: Membership, digests: string, Verdict][] = [
+const TABLE: readonly [who: Membership, digests: string, DigestVerdict][] = [
   [membership('a'), 'ax', 'agreed'],
   [membership('a'), '', 'open'],
   [membership('abc'), 'ax', 'open'],

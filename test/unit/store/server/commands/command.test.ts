@@ -10,7 +10,7 @@ import {
   keysOf,
   optionKeys,
 } from '../../../../../src/store/commands/key-specifications.js';
-import { type Command, type Facts, rowsOf } from '../../../../../src/store/commands/spec.js';
+import { type Command, type CommandFacts, rowsOf } from '../../../../../src/store/commands/spec.js';
 import { allCommands } from '../../../../../src/store/server/commands/registry.js';
 import { plain } from '../../../../harness/plain-reply.js';
 import { FakeServer } from '../fake-server.js';
@@ -21,7 +21,11 @@ const ours = (...args: string[]): unknown => plain(server.run(me, ...args));
 
 const DOCS = ['1.0.0', 'O(1)', 'A test.'] as const;
 
-function row(name: string, flags: Command['flags'] = [], facts: Omit<Facts, 'docs'> = {}): Command {
+function row(
+  name: string,
+  flags: Command['flags'] = [],
+  facts: Omit<CommandFacts, 'docs'> = {},
+): Command {
   return rowsOf('generic')(name, -2, flags, () => null, { ...facts, docs: DOCS });
 }
 

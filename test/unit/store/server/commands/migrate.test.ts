@@ -5,7 +5,7 @@ import { afterAll, beforeAll, beforeEach, expect, it } from 'vitest';
 import { silentLogger } from '../../../../../src/observe/logger.js';
 import { systemEntropy } from '../../../../../src/platform/entropy.js';
 import { tcp } from '../../../../../src/platform/net.js';
-import { Groups } from '../../../../../src/store/server/sharding/shards.js';
+import { Shards } from '../../../../../src/store/server/sharding/shards.js';
 import { RespClient } from '../../../../harness/resp-client.js';
 import { settingsOf } from '../../../../harness/settings.js';
 import { startServer, type TestServer } from '../test-server.js';
@@ -19,7 +19,7 @@ let there: RespClient;
 beforeAll(async () => {
   [source, target] = await Promise.all([startServer(), startServer()]);
   const { server } = source;
-  new Groups({
+  new Shards({
     server,
     net: tcp,
     tls: false,

@@ -6,7 +6,7 @@ import { ErrorReply } from '../../../../../src/store/resp/reply.js';
 import type { Client } from '../../../../../src/store/server/client.js';
 import { LATER, type ServerResult } from '../../../../../src/store/server/command.js';
 import { rowsOf } from '../../../../../src/store/server/commands/row.js';
-import { OwnWrite } from '../../../../../src/store/server/internal-write.js';
+import { InternalWrite } from '../../../../../src/store/server/internal-write.js';
 import type { Server } from '../../../../../src/store/server/server.js';
 import { RawClient } from '../../../../harness/raw-client.js';
 import { startServer, type TestServer } from '../test-server.js';
@@ -17,7 +17,7 @@ const retries: (() => void)[] = [];
 /** Pops an element of a list; when an attempt gets nothing, another one follows. */
 function take(client: Client, args: readonly string[], server: Server): ServerResult {
   const attempt = (): void => {
-    const write = new OwnWrite(['LPOP', args[2]!], client.db, client.user.number, (reply) => {
+    const write = new InternalWrite(['LPOP', args[2]!], client.db, client.user.number, (reply) => {
       if (reply === null) {
         retries.push(attempt);
         return;

@@ -3,7 +3,7 @@
 import { expect, it } from 'vitest';
 import { SlotMap } from '../../../../../src/store/machine/sharding/slot-map.js';
 import { claimSlots } from '../../../../../src/store/server/sharding/claim.js';
-import type { GroupsHost } from '../../../../../src/store/server/sharding/host.js';
+import type { ShardsHost } from '../../../../../src/store/server/sharding/host.js';
 import { Refused } from '../../../../../src/store/server/sharding/link.js';
 
 it.each([
@@ -15,5 +15,5 @@ it.each([
   const map = new SlotMap([], [{ id: 'B', members: [member] }]);
   const host = { slots: { map, former: '' }, exchangeNews: () => Promise.reject(error) };
   const claim = { slots: null, force: false, with: null };
-  await expect(claimSlots(host as unknown as GroupsHost, claim)).rejects.toThrow(told);
+  await expect(claimSlots(host as unknown as ShardsHost, claim)).rejects.toThrow(told);
 });

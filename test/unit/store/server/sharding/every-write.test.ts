@@ -5,7 +5,7 @@ import { expect, it } from 'vitest';
 import { keySlot } from '../../../../../src/base/key-slot.js';
 import { Rng } from '../../../../../src/base/rng.js';
 import { type Command, FEATURE_LEVEL } from '../../../../../src/store/commands/spec.js';
-import { SlotMove } from '../../../../../src/store/server/sharding/slot-migration.js';
+import { SlotMigration } from '../../../../../src/store/server/sharding/slot-migration.js';
 import { fixtureFor, randomCall, WRITE_COMMANDS } from '../../../../harness/every-write.js';
 import { LoneMachine } from '../../../../harness/lone-machine.js';
 import { dumpExactly } from '../../storage/rdb/contents.js';
@@ -40,7 +40,7 @@ async function migrateDuring(command: Command): Promise<void> {
     for (const tag of tags) write(randomCall(command, tag, rng));
   });
   await host.write('move', 'B', tags.map(keySlot).join());
-  await new SlotMove(host).run();
+  await new SlotMigration(host).run();
 
   expect(source.machine.slots.given).toHaveLength(1);
   const expected = contentsOf(reference);

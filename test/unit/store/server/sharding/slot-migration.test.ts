@@ -7,10 +7,10 @@ import { Rng } from '../../../../../src/base/rng.js';
 import { type Clock, systemClock } from '../../../../../src/platform/clock.js';
 import { SLOTS_COMMAND } from '../../../../../src/store/machine/sharding/slots.js';
 import { ErrorReply } from '../../../../../src/store/resp/reply.js';
-import type { GroupsHost } from '../../../../../src/store/server/sharding/host.js';
+import type { ShardsHost } from '../../../../../src/store/server/sharding/host.js';
 import { Refused } from '../../../../../src/store/server/sharding/link.js';
 import { deleteOldKeys } from '../../../../../src/store/server/sharding/old-keys.js';
-import { SlotMove } from '../../../../../src/store/server/sharding/slot-migration.js';
+import { SlotMigration } from '../../../../../src/store/server/sharding/slot-migration.js';
 import type { LoneMachine } from '../../../../harness/lone-machine.js';
 import { dumpExactly, fillKeyspace } from '../../storage/rdb/contents.js';
 import { hostOf, twoShards } from './two-shards.js';
@@ -43,7 +43,7 @@ it('takes along every key, however many are written meanwhile', async () => {
     write(`old:${turn}`, String(turn));
   });
   expect(await host.write('move', 'B', MOVED)).toBe(1);
-  await new SlotMove(host).run();
+  await new SlotMigration(host).run();
   const [given] = source.machine.slots.given;
   expect(given).toMatchObject({ number: 1, epoch: 2 });
   target.writeOwn(0, SLOTS_COMMAND, 'take', '1', 'A', '2', MOVED);
@@ -68,7 +68,7 @@ it('changes nothing of a value', async () => {
   const before = [0, 5].map((db) => [...dumpExactly(keyspace, db)].sort());
   const host = hostOf(source, target, () => {});
   await host.write('move', 'B', `0-${SLOTS - 1}`);
-  await new SlotMove(host).run();
+  await new SlotMigration(host).run();
   const after = [0, 5].map((db) => [...dumpExactly(target.machine.keyspace, db)].sort());
   expect(after).toEqual(before);
 });
@@ -93,14 +93,14 @@ it('moves the times in values by the difference between the clocks', async () =>
     ].map((words) => group.read(...words));
   const before = about(source);
   await host.write('move', 'B', `0-${SLOTS - 1}`);
-  await new SlotMove(host).run();
+  await new SlotMigration(host).run();
   target.writeOwn(0, SLOTS_COMMAND, 'take', '1', 'A', '2', `0-${SLOTS - 1}`);
   expect(about(target)).toEqual(before);
   expect(JSON.stringify(before)).toContain('5000');
 });
 
 /** Each write to a log takes a second, in which the time of the target goes on by `targetMs`. */
-async function moveSlowly(targetMs: (turn: number) => number): Promise<GroupsHost> {
+async function moveSlowly(targetMs: (turn: number) => number): Promise<ShardsHost> {
   for (let i = 0; i < KEYS; i++) source.write('SET', `old:${i}`, 'x');
   source.write('SET', 'last', 'x', 'PX', '60000');
   let turns = 0;
@@ -112,7 +112,7 @@ async function moveSlowly(targetMs: (turn: number) => number): Promise<GroupsHos
   const clock: Clock = Object.create(systemClock, { monotonic: { value: () => 1000 * turns } });
   Object.assign(host.server, { clock });
   await host.write('move', 'B', `0-${SLOTS - 1}`);
-  await new SlotMove(host).run();
+  await new SlotMigration(host).run();
   return host;
 }
 
@@ -139,7 +139,7 @@ it('delivers the previous decision before a target at level 3 begins the next mi
   for (const key of ['first', 'second']) {
     source.write('SET', key, 'precious');
     await host.write('move', 'B', String(keySlot(key)));
-    await new SlotMove(host).run();
+    await new SlotMigration(host).run();
   }
   expect(target.read('GET', 'first')).toBe('precious');
 });
@@ -150,7 +150,7 @@ it('cancels the migration if the target runs out of memory during the copy', asy
     if (step === 'piece') throw new Refused('OOM command not allowed');
   });
   await host.write('move', 'B', String(keySlot('key')));
-  await new SlotMove(host).run();
+  await new SlotMigration(host).run();
   expect(host.cancelled?.reason).toContain('not enough memory at the target');
   expect([source.machine.slots.leaving, target.machine.slots.arriving]).toEqual([null, null]);
   expect(source.read('GET', 'key')).toBe('value');

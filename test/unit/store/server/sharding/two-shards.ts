@@ -4,7 +4,7 @@ import { silentLogger } from '../../../../../src/observe/logger.js';
 import { systemClock } from '../../../../../src/platform/clock.js';
 import { SLOTS_COMMAND } from '../../../../../src/store/machine/sharding/slots.js';
 import { ErrorReply, type Reply } from '../../../../../src/store/resp/reply.js';
-import type { GroupsHost } from '../../../../../src/store/server/sharding/host.js';
+import type { ShardsHost } from '../../../../../src/store/server/sharding/host.js';
 import { Refused } from '../../../../../src/store/server/sharding/link.js';
 import { LoneMachine } from '../../../../harness/lone-machine.js';
 
@@ -25,7 +25,7 @@ export function hostOf(
   source: LoneMachine,
   target: LoneMachine,
   meanwhile: (step: string) => void,
-): GroupsHost {
+): ShardsHost {
   const change = async (shard: LoneMachine, args: readonly string[]): Promise<Reply> => {
     meanwhile(args[0]!);
     const reply = shard.writeOwn(0, SLOTS_COMMAND, ...args);
@@ -45,5 +45,5 @@ export function hostOf(
     tellDecisions: () => {},
     tellCommon: async () => {},
   };
-  return host as unknown as GroupsHost;
+  return host as unknown as ShardsHost;
 }
