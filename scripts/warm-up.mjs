@@ -45,8 +45,13 @@ function ask(port, line) {
 const [port, ...ports] = [await freePort(), await freePort(), await freePort(), await freePort()];
 const peers = `-raft-peers=one:127.0.0.1:${ports[0]},two:127.0.0.1:${ports[1]}`;
 const flagsOf = (id, at, raftPort) => [
-  ...[`-data-dir=${directory}/${id}`, `-log-file=${directory}/${id}.log`, '-disk-reserve=0'],
-  ...[`-listen=127.0.0.1:${at}`, '-raft=true', `-raft-node-id=${id}`, peers],
+  `-data-dir=${directory}/${id}`,
+  `-log-file=${directory}/${id}.log`,
+  '-disk-reserve=0',
+  `-listen=127.0.0.1:${at}`,
+  '-raft=true',
+  `-raft-node-id=${id}`,
+  peers,
   `-raft-addr=127.0.0.1:${raftPort}`,
 ];
 const file = fileURLToPath(new URL('../bin/helios-atlasd', import.meta.url));

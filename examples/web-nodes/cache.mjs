@@ -14,7 +14,9 @@ export class Cache {
   }
 
   async get(name, seconds, compute) {
-    const [key, lock, mine] = [`web:cache:${name}`, `web:lock:${name}`, randomUUID()];
+    const key = `web:cache:${name}`;
+    const lock = `web:lock:${name}`;
+    const mine = randomUUID();
     for (;;) {
       const found = await this.redis.get(key);
       if (found !== null) return JSON.parse(found);

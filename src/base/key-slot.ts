@@ -108,7 +108,8 @@ export function parseSlots(text: string): readonly number[] | null {
   const slots = new Set<number>();
   for (const part of text.split(',')) {
     const [, first, last = first] = RANGE.exec(part) ?? [];
-    const [from, to] = [Number(first), Number(last)];
+    const from = Number(first);
+    const to = Number(last);
     if (!(from <= to && to < SLOTS)) return null;
     for (let slot = from; slot <= to; slot++) slots.add(slot);
   }

@@ -1,4 +1,5 @@
-// Types of a log entry, used by all folders that handle entries. store/storage/record.ts encodes them.
+// Types of a log entry, used by all folders that handle entries. store/storage/record.ts encodes
+// them.
 
 /**
  * `batch` has writes of clients. `noop` starts a leader's term. `config` has a membership. `tick`
@@ -58,8 +59,8 @@ export interface LogRecord {
   readonly memoryLimits?: MemoryLimits | undefined;
   readonly runs: readonly OriginRun[];
   /**
-   * For `batch`, the writes counted by `runs`, as RESP (store/machine/payload.ts). For `config`, the
-   * membership as JSON. Otherwise empty.
+   * For `batch`, the writes counted by `runs`, as RESP (store/machine/payload.ts). For `config`,
+   * the membership as JSON. Otherwise empty.
    */
   readonly payload: Uint8Array;
 }

@@ -52,7 +52,9 @@ export const aSignal: OptionKind = {
 
 const warned = new Set<string>();
 
-/** What was given, without what is undefined. Throws `code` for the first value that does not fit. */
+/**
+ * What was given, without what is undefined. Throws `code` for the first value that does not fit.
+ */
 export function checkOptions<T extends object>(
   code: string,
   given: Partial<T>,

@@ -104,7 +104,8 @@ export async function planCluster(options: LocalClusterOptions): Promise<Cluster
   const ports = await reservePorts(options.host, wanted);
   const take = (count: number): number[] => ports.splice(0, count);
   const [resp, raft, metrics, http] = Array.from({ length: 4 }, () => take(options.ports.length));
-  const [smtp, smtpMetrics] = [take(options.smtp), take(options.smtp)];
+  const smtp = take(options.smtp);
+  const smtpMetrics = take(options.smtp);
   const sinkPort = needsMailbox ? (ports[0] ?? 0) : 0;
   const directory = (name: string): string => join(options.dataDir, name);
   return {

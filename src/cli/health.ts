@@ -1,7 +1,7 @@
 // Health check of the container image: exit status 0 if the atlasd serves clients, whatever its
-// password is. Usage: `node dist/cli/health.js [[rediss://]host:port | unix:path]`. In the image the
-// default is the address that the node has published. Elsewhere it is HELIOS_LISTEN or port 6379,
-// and if that has port 0, TLS at HELIOS_TLS_PORT.
+// password is. Usage: `node dist/cli/health.js [[rediss://]host:port | unix:path]`. In the image
+// the default is the address that the node has published. Elsewhere it is HELIOS_LISTEN or port
+// 6379, and if that has port 0, TLS at HELIOS_TLS_PORT.
 
 import { existsSync, readFileSync } from 'node:fs';
 import { asciiText } from '../base/text-encoding.js';

@@ -25,7 +25,9 @@ export interface Kind<T> {
   readonly itemKeys: readonly string[];
   /** Keys that such a map may omit. Their text is `key=value`, after the text of the item. */
   readonly optionalKeys: readonly string[];
-  /** The text of such an item, from the values of its keys; they are joined by colons by default. */
+  /**
+   * The text of such an item, from the values of its keys; they are joined by colons by default.
+   */
   readonly joinItem: (values: readonly string[]) => string;
   /** An item may be a map whose text is `key=value key=value`. */
   readonly hasFields: boolean;
@@ -149,7 +151,8 @@ export function integer(least: number, most = INT32_MAX): Kind<number> {
 
 /** Bytes. `zero` says what 0 means where it is allowed below `least`. */
 export function size(least = '0', most = '', zero = ''): Kind<number> {
-  const [leastBytes, mostBytes] = [parseSize(least) ?? 0, parseSize(most) ?? ANY];
+  const leastBytes = parseSize(least) ?? 0;
+  const mostBytes = parseSize(most) ?? ANY;
   const range = `of ${least}${most === '' ? ' or more' : ` to ${most}`}`;
   const orZero = zero === '' ? '' : ` or 0 (${zero})`;
   const expected = `an amount ${range}${orZero}, as in 100000, 64kb, 512mb or 2gb`;
@@ -162,9 +165,13 @@ export function size(least = '0', most = '', zero = ''): Kind<number> {
   });
 }
 
-/** Milliseconds; CONFIG shows whole ones, and takes them without a unit. `zero` says what 0 means where it is allowed. */
+/**
+ * Milliseconds; CONFIG shows whole ones, and takes them without a unit. `zero` says what 0 means
+ * where it is allowed.
+ */
 export function duration(least: string, most: string, zero = ''): Kind<number> {
-  const [leastMs, mostMs] = [parseDuration(least) ?? 0, parseDuration(most) ?? 0];
+  const leastMs = parseDuration(least) ?? 0;
+  const mostMs = parseDuration(most) ?? 0;
   const range = `a duration from ${least} to ${most}${zero === '' ? '' : ` or 0 (${zero})`}`;
   const parse = (value: string): number | Wrong => {
     const ms = parseDuration(value);

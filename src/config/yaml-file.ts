@@ -227,7 +227,10 @@ function suggestion(reading: Reading, section: string, name: string): string {
   return didYouMean(name, childrenOf(reading, section), section === '' ? '' : `${section}.`);
 }
 
-/** The keys that may stand in `section`; none when it is not one. Those of others are not advertised. */
+/**
+ * The keys that may stand in `section`; none when it is not one. Those of others are not
+ * advertised.
+ */
 function childrenOf(reading: Reading, section: string): string[] {
   const prefix = section === '' ? '' : `${section}.`;
   const all = [...reading.byPath].filter(([path]) => path.startsWith(prefix));

@@ -46,11 +46,15 @@ function partLine(label: string, color: string, name: WritePart): Line {
 
 export const OPERATIONS: readonly Line[] = [
   {
-    ...{ label: 'Writes', color: '--line-1', past: ({ writes }) => writes },
+    label: 'Writes',
+    color: '--line-1',
+    past: ({ writes }) => writes,
     value: ({ members }) => sum(members, 'writes_per_second'),
   },
   {
-    ...{ label: 'Reads', color: '--line-2', past: ({ reads }) => reads },
+    label: 'Reads',
+    color: '--line-2',
+    past: ({ reads }) => reads,
     value: ({ members }) => sum(members, 'reads_per_second'),
   },
 ];

@@ -52,8 +52,13 @@ export class JobsPanel {
     this.#say = say;
     this.#queues = queues;
     this.#list = new WorkList(byId('jobs'), {
-      ...{ what: 'job', states: STATES, columns: this.#columns(), key: ({ id }) => id, say },
-      ...{ open: (id) => this.#open(id), actions: this.#actions() },
+      what: 'job',
+      states: STATES,
+      columns: this.#columns(),
+      key: ({ id }) => id,
+      say,
+      open: (id) => this.#open(id),
+      actions: this.#actions(),
       onChange: () => void this.refresh().catch(() => {}),
     });
     byId('jobs-actions').append(...Object.values(this.#buttons));
@@ -110,7 +115,9 @@ export class JobsPanel {
     if (name === '') return;
     const { state, limit } = this.#list;
     const query = new URLSearchParams({
-      ...{ place: state, brief: 'true', newest: String(state === 'dead') },
+      place: state,
+      brief: 'true',
+      newest: String(state === 'dead'),
       limit: String(limit),
     });
     const path = pathOf(name);
@@ -183,29 +190,47 @@ export class JobsPanel {
         this.#change(name, chosen, values);
     return [
       {
-        ...{ verb: 'Retry', states: ['dead'], done: 'run again', run: change('runJobs') },
+        verb: 'Retry',
+        states: ['dead'],
+        done: 'run again',
+        run: change('runJobs'),
         text: 'They get all their attempts again and run as soon as a worker is free. Mend first what made them fail.',
       },
       {
-        ...{ verb: 'Run now', states: ['delayed'], done: 'run now', run: change('runJobs') },
+        verb: 'Run now',
+        states: ['delayed'],
+        done: 'run now',
+        run: change('runJobs'),
         text: 'They do not wait for their time, but run as soon as a worker is free.',
       },
       {
-        ...{ verb: 'Release', states: ['held'], done: 'released', run: change('releaseJobs') },
+        verb: 'Release',
+        states: ['held'],
+        done: 'released',
+        run: change('releaseJobs'),
         text: 'They run as soon as a worker is free.',
       },
       {
-        ...{ verb: 'Hold', states: ['ready', 'delayed'], done: 'on hold', run: change('holdJobs') },
+        verb: 'Hold',
+        states: ['ready', 'delayed'],
+        done: 'on hold',
+        run: change('holdJobs'),
         text: 'Workers do not get them until somebody releases them.',
       },
       {
-        ...{ verb: 'Move', states: ['dead', 'ready', 'delayed', 'held'], run: change('moveJobs') },
-        ...{ text: 'They begin anew in another queue.', done: 'moved' },
+        verb: 'Move',
+        states: ['dead', 'ready', 'delayed', 'held'],
+        run: change('moveJobs'),
+        text: 'They begin anew in another queue.',
+        done: 'moved',
         fields: [{ name: 'to', label: 'Queue', known: this.#queues }],
       },
       {
-        ...{ verb: 'Delete', states: STATES.map(([state]) => state), run: change('deleteJobs') },
-        ...{ text: 'They are lost. A worker that has one now is not stopped.', done: 'deleted' },
+        verb: 'Delete',
+        states: STATES.map(([state]) => state),
+        run: change('deleteJobs'),
+        text: 'They are lost. A worker that has one now is not stopped.',
+        done: 'deleted',
       },
     ];
   }

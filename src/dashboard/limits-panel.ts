@@ -17,7 +17,8 @@ const columns: readonly TableColumn<Refusals>[] = [
 export class LimitsPanel {
   readonly #connection: ApiConnection;
   readonly #table = new ItemTable(byId('limits'), {
-    ...{ columns, key: ({ of, name }: Refusals) => `${of} ${name}` },
+    columns,
+    key: ({ of, name }: Refusals) => `${of} ${name}`,
   });
 
   constructor(connection: ApiConnection) {

@@ -48,7 +48,9 @@ export class MailPanel {
     this.#connection = connection;
     this.#say = say;
     this.#table = new ItemTable(byId('mail'), {
-      ...{ columns, key: ({ node_id }) => node_id, buttons: (id) => this.#buttons(id) },
+      columns,
+      key: ({ node_id }) => node_id,
+      buttons: (id) => this.#buttons(id),
     });
   }
 

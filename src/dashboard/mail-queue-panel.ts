@@ -94,14 +94,19 @@ export class MailQueuePanel {
     this.#connection = connection;
     this.#say = say;
     this.#list = new WorkList(byId('mail-queue'), {
-      ...{ what: 'message', states: STATES, columns, key: ({ id }) => id, say },
+      what: 'message',
+      states: STATES,
+      columns,
+      key: ({ id }) => id,
+      say,
       open: (id) => this.#open(id),
       actions: this.#actions(),
       sought: () => this.#sought,
       onChange: () => void this.refresh().catch(() => {}),
     });
     this.#domains = new ItemTable(byId('mail-domains-table'), {
-      ...{ columns: domainColumns, key: ({ domain }) => domain },
+      columns: domainColumns,
+      key: ({ domain }) => domain,
       open: (domain) => {
         this.#side.value = 'to';
         this.#wanted.value = domain;
@@ -152,20 +157,32 @@ export class MailQueuePanel {
     const change = (name: ActionName) => (chosen: Chosen) => this.#change(name, chosen);
     return [
       {
-        ...{ verb: 'Retry', states: [WAITING, 'deferred'], run: change('retryMail') },
-        ...{ text: 'Deferred messages are delivered now.', done: 'to be delivered now' },
+        verb: 'Retry',
+        states: [WAITING, 'deferred'],
+        run: change('retryMail'),
+        text: 'Deferred messages are delivered now.',
+        done: 'to be delivered now',
       },
       {
-        ...{ verb: 'Hold', states: [WAITING, 'deferred'], run: change('holdMail') },
-        ...{ text: 'They stay until somebody releases them.', done: 'on hold' },
+        verb: 'Hold',
+        states: [WAITING, 'deferred'],
+        run: change('holdMail'),
+        text: 'They stay until somebody releases them.',
+        done: 'on hold',
       },
       {
-        ...{ verb: 'Release', states: ['hold'], run: change('releaseMail') },
-        ...{ text: 'They are delivered now.', done: 'released' },
+        verb: 'Release',
+        states: ['hold'],
+        run: change('releaseMail'),
+        text: 'They are delivered now.',
+        done: 'released',
       },
       {
-        ...{ verb: 'Delete', states: [WAITING, 'deferred', 'hold', 'failed'], done: 'deleted' },
-        ...{ text: 'They are lost, and no sender is told.', run: change('deleteMail') },
+        verb: 'Delete',
+        states: [WAITING, 'deferred', 'hold', 'failed'],
+        done: 'deleted',
+        text: 'They are lost, and no sender is told.',
+        run: change('deleteMail'),
       },
     ];
   }

@@ -59,7 +59,9 @@ export class NodesPanel {
     // For those who hear a button without seeing its column.
     for (const each of [lead, save, remove]) each.ariaDescription = id;
     const column: Column = {
-      ...{ lead, save, remove },
+      lead,
+      save,
+      remove,
       heading: element('th', { scope: 'col' }, id),
       cells: this.#facts.map(() => element('td')),
       actions: element('td', {}, lead, save, remove),

@@ -61,7 +61,9 @@ export class QueuesPanel {
     this.#say = say;
     this.#jobs = jobs;
     this.#table = new ItemTable(byId('queues'), {
-      ...{ columns, key: ({ name }) => name, buttons: (name) => this.#buttons(name) },
+      columns,
+      key: ({ name }) => name,
+      buttons: (name) => this.#buttons(name),
       open: (name) => jobs().open(name),
     });
     this.#wanted.oninput = () => void this.refresh().catch(() => {});

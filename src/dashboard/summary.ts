@@ -16,7 +16,8 @@ export function summaryOf(
   const gone = members.filter(({ status }) => status !== 'alive');
   const namesOf = (stopped: boolean): string[] =>
     gone.filter((member) => member.stopped === stopped).map(({ id }) => id);
-  const [down, stopped] = [namesOf(false), namesOf(true)];
+  const down = namesOf(false);
+  const stopped = namesOf(true);
   const missing = [
     ...(down.length === 0 ? [] : [`${list(down)} ${down.length === 1 ? 'does' : 'do'} not answer`]),
     ...(stopped.length === 0

@@ -73,7 +73,10 @@ export class WorkList<Item> {
     const { states, actions, columns, key, open } = options;
     this.state = states[0]![0];
     this.#table = new ItemTable(this.#lines, {
-      ...{ columns, key, open, onSelect: () => this.#update() },
+      columns,
+      key,
+      open,
+      onSelect: () => this.#update(),
     });
     this.#buttons = actions.map((action) => [action, button('', () => this.#begin(action))]);
     for (const [state] of states)
@@ -85,7 +88,9 @@ export class WorkList<Item> {
     place.append(
       element('div', { className: 'tabs' }, ...this.#tabs.values()),
       element('div', { className: 'actions' }, ...this.#buttons.map(([, each]) => each)),
-      ...[this.#none, element('div', { className: 'scroll' }, this.#lines), this.#more],
+      this.#none,
+      element('div', { className: 'scroll' }, this.#lines),
+      this.#more,
     );
   }
 
@@ -168,7 +173,10 @@ export class WorkList<Item> {
     const sought = 'sought' in chosen ? Object.entries(chosen.sought).flat() : [];
     const title = [verb, amount(many, what), ...sought].join(' ');
     return ask({
-      ...{ title, text, verb, fields },
+      title,
+      text,
+      verb,
+      fields,
       run: async (values) => this.#tell(await action.run(chosen, values), done),
     });
   }

@@ -1,6 +1,6 @@
 // The audit log: who changed the cluster, a node, users or settings, from where, and with what
-// result, over HTTP or the Redis protocol. All nodes share it (store/machine/audit-log.ts), and it is also
-// a line in the log of the node.
+// result, over HTTP or the Redis protocol. All nodes share it (store/machine/audit-log.ts), and it
+// is also a line in the log of the node.
 
 import type { Logger } from '../observe/logger.js';
 import { formatId, type StreamId } from '../store/keyspace/stream-id.js';

@@ -74,7 +74,11 @@ class Gateway {
     const audit = new Audit(server, logger);
     this.#server = server;
     this.#services = {
-      ...{ authentication, tokens, audit, logger, reload },
+      authentication,
+      tokens,
+      audit,
+      logger,
+      reload,
       rights: new Rights(server, authentication),
       events: new Events(server, audit),
       overview: new CachedValue(server.clock, () => clusterOverview(server), {

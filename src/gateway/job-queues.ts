@@ -1,6 +1,6 @@
-// The queues of src/client/jobs/ for the HTTP API. Requests of the same turn share one step of their
-// queue, whoever sends them. So the steps run as the node, and the rights of the caller are checked
-// first: using a queue takes the right to read or to write its keys.
+// The queues of src/client/jobs/ for the HTTP API. Requests of the same turn share one step of
+// their queue, whoever sends them. So the steps run as the node, and the rights of the caller are
+// checked first: using a queue takes the right to read or to write its keys.
 
 import { QueueKeys } from '../client/jobs/keys.js';
 import { JobQueue } from '../client/jobs/queue.js';
@@ -69,12 +69,17 @@ export class JobQueues {
     this.#store = new RedisJobStore(this.#client, server.clock);
     this.#localReads = new LocalReads(server);
     this.#stats = new CachedValue(server.clock, () => this.#allStats(), {
-      ...{ share: STATS_SHARE, keptMax: STATS_MS_MAX },
+      share: STATS_SHARE,
+      keptMax: STATS_MS_MAX,
     });
     const open = (name: string): JobQueue => this.#open(name);
     const { clock } = server;
     this.#scheduled = new ScheduledJobs({
-      ...{ reads: () => this.#reads, prefix: PREFIX, open, clock, logger },
+      reads: () => this.#reads,
+      prefix: PREFIX,
+      open,
+      clock,
+      logger,
     });
   }
 
@@ -125,8 +130,12 @@ export class JobQueues {
     );
     const jobs = failed.reduce((sum, [, { dead }]) => sum + dead, 0);
     return {
-      ...{ time, queues, oldest: await Promise.all(oldest) },
-      ...{ total: all.length, found: found.length, failed: { queues: failed.length, jobs } },
+      time,
+      queues,
+      oldest: await Promise.all(oldest),
+      total: all.length,
+      found: found.length,
+      failed: { queues: failed.length, jobs },
     };
   }
 

@@ -50,7 +50,8 @@ export class MailQueues {
     return this.#control(call, {
       command: (name, ...args) => local.command(name, ...args),
       bytes: (key) => local.bytes(key),
-      ...{ script: refuse, openWaiter: refuse },
+      script: refuse,
+      openWaiter: refuse,
     });
   }
 
@@ -91,7 +92,9 @@ export class MailQueues {
     const list =
       this.#lists.get(question) ??
       new CachedValue(this.#server.clock, make, {
-        ...{ share: SHARE, keptMax: KEPT_MS_MAX, subject: () => this.#changes },
+        share: SHARE,
+        keptMax: KEPT_MS_MAX,
+        subject: () => this.#changes,
       });
     this.#lists.delete(question);
     this.#lists.set(question, list);

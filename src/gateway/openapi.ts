@@ -58,7 +58,9 @@ function operation(route: Route): Json {
   const required = schema.required ?? [];
   const parameters = (hasBody ? properties.filter(([name]) => isInPath(name)) : properties).map(
     ([name, type]) => ({
-      ...{ name, in: isInPath(name) ? 'path' : 'query', schema: type },
+      name,
+      in: isInPath(name) ? 'path' : 'query',
+      schema: type,
       required: required.includes(name),
     }),
   );
@@ -81,7 +83,8 @@ function bodyOf(
 ): Json {
   const names = fields.map(([name]) => name).filter((name) => required.includes(name));
   const schema = {
-    ...{ type: 'object', properties: Object.fromEntries(fields) },
+    type: 'object',
+    properties: Object.fromEntries(fields),
     ...(names.length === 0 ? {} : { required: names }),
   };
   return { required: names.length > 0, content: { 'application/json': { schema } } };

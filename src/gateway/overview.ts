@@ -43,11 +43,18 @@ export async function clusterOverview(server: Server): Promise<ClusterOverview> 
   const { clusterId, pending, transferee } = group.membership();
   const lags = reports.get(leaderId)?.lags ?? {};
   return {
-    ...{ time: clock.now(), answered_by: nodeId },
+    time: clock.now(),
+    answered_by: nodeId,
     cluster: {
-      ...{ id: clusterId, health: healthOf(server), leader: leaderId, term },
-      ...{ commit_index: commitIndex, voters, quorum: Math.floor(voters / 2) + 1 },
-      ...{ change: pending, transferring_to: transferee },
+      id: clusterId,
+      health: healthOf(server),
+      leader: leaderId,
+      term,
+      commit_index: commitIndex,
+      voters,
+      quorum: Math.floor(voters / 2) + 1,
+      change: pending,
+      transferring_to: transferee,
     },
     members: membersOf(server).map((member) => {
       const lag = member.is_leader ? 0 : (lags[member.id] ?? null);

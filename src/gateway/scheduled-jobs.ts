@@ -1,5 +1,5 @@
-// Runs the schedules that are kept in the store (src/client/jobs/slots.ts), at every node with the HTTP
-// API. Each time has one job, whichever node is first.
+// Runs the schedules that are kept in the store (src/client/jobs/slots.ts), at every node with the
+// HTTP API. Each time has one job, whichever node is first.
 
 import { reasonOf } from '../base/errors.js';
 import type { JobQueue } from '../client/jobs/queue.js';

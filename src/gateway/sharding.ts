@@ -40,7 +40,9 @@ export function groupsOf(server: Server): readonly ApiShard[] {
   const { map } = server.group.machine.slots;
   if (groups === null || map === null) return [];
   return [groups.place, ...map.groups.values()].map((group) => ({
-    ...{ id: group.id, slots: map.slotsOf(group.id).length, nodes: idsOf(group) },
+    id: group.id,
+    slots: map.slotsOf(group.id).length,
+    nodes: idsOf(group),
     addresses: group.members.map(formatEndpoint),
   }));
 }

@@ -43,7 +43,10 @@ export class SharedMail {
     }
     this.#hasHttp = origins.metricsPort.source !== 'default';
     this.#node = new SmtpNode({
-      ...{ config, ...readFiles(config), clock: systemClock, log },
+      config,
+      ...readFiles(config),
+      clock: systemClock,
+      log,
       random: () => systemEntropy.seed48() / 2 ** 48,
     });
   }

@@ -29,7 +29,8 @@ export function hmac(secret: string, text: string): string {
 
 /** Compares in a time that depends on the lengths only. */
 export function sameText(a: string, b: string): boolean {
-  const [one, other] = [Buffer.from(a), Buffer.from(b)];
+  const one = Buffer.from(a);
+  const other = Buffer.from(b);
   return one.length === other.length && timingSafeEqual(one, other);
 }
 

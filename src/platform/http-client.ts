@@ -40,7 +40,7 @@ export function askHttp({ host, port, name, tls, body, ...call }: HttpCall): Pro
   const headers = { 'content-type': 'application/json', ...call.headers };
   const signal = AbortSignal.timeout(call.timeoutMs);
   // A connection of its own: one that was open before may be gone.
-  const options = { ...{ host, port, method, path, headers, signal }, agent: false };
+  const options = { host, port, method, path, headers, signal, agent: false };
   const servername = isIP(name) === 0 ? name : '';
   return new Promise((resolve, reject) => {
     const receive = (reply: IncomingMessage): void => {

@@ -112,8 +112,11 @@ const CLOSE_MS_MAX = 5000;
 export function listenHttp(options: HttpOptions, handler: HttpHandler): Promise<HttpListener> {
   const connections = new Connections(options.connectionsMax ?? CONNECTIONS_MAX_DEFAULT);
   const limits = {
-    ...{ requestTimeout: REQUEST_MS_MAX, headersTimeout: HEAD_MS_MAX },
-    ...{ connectionsCheckingInterval: CHECK_MS, keepAliveTimeout: IDLE_MS_MAX, noDelay: true },
+    requestTimeout: REQUEST_MS_MAX,
+    headersTimeout: HEAD_MS_MAX,
+    connectionsCheckingInterval: CHECK_MS,
+    keepAliveTimeout: IDLE_MS_MAX,
+    noDelay: true,
   };
   const server = createServer(limits, (incoming, outgoing) => {
     const request = requestOf(incoming, outgoing, connections.of(incoming.socket));
@@ -317,7 +320,9 @@ function fail(outgoing: ServerResponse, error: unknown): void {
     error instanceof HttpFault ? error : new HttpFault(500, 'internal error');
   const body = errorBody(message);
   outgoing.writeHead(status, {
-    ...{ ...headers, ...JSON_TYPE, 'content-length': Buffer.byteLength(body) },
+    ...headers,
+    ...JSON_TYPE,
+    'content-length': Buffer.byteLength(body),
     // The rest of the body is not read.
     ...(outgoing.req.complete ? {} : { connection: 'close' }),
   });

@@ -113,8 +113,11 @@ export class TlsMemberNet implements MemberNet {
   ): Promise<Listener> {
     const server = createServer({
       ...contextOf(this.#identity),
-      ...{ requestCert: true, rejectUnauthorized: false, handshakeTimeout: HANDSHAKE_MS_MAX },
-      ...{ noDelay: true, keepAlive: true },
+      requestCert: true,
+      rejectUnauthorized: false,
+      handshakeTimeout: HANDSHAKE_MS_MAX,
+      noDelay: true,
+      keepAlive: true,
     });
     const shaking = new Map<string, Socket>();
     server.on('connection', (socket) => {
@@ -156,7 +159,8 @@ export class TlsMemberNet implements MemberNet {
   connect(to: { host: string; port: number }, opened: (proof: LinkProof) => void): Connection {
     this.#context ??= createSecureContext(contextOf(this.#identity));
     const socket = connectTls({
-      ...{ host: to.host, port: to.port },
+      host: to.host,
+      port: to.port,
       secureContext: this.#context,
       rejectUnauthorized: false,
       checkServerIdentity: () => undefined,
@@ -193,7 +197,10 @@ export class TlsMemberNet implements MemberNet {
 
 function contextOf({ key, authorities }: LinkIdentity): object {
   return {
-    ...{ key, cert: key, minVersion: 'TLSv1.3', secureOptions: constants.SSL_OP_NO_TICKET },
+    key,
+    cert: key,
+    minVersion: 'TLSv1.3',
+    secureOptions: constants.SSL_OP_NO_TICKET,
     // Without this Node would read the authorities of the Web, which takes a tenth of a start.
     ca: authorities === '' ? [] : authorities,
   };

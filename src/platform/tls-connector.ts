@@ -15,7 +15,10 @@ export function tlsConnector(
     connect({ host, port }, opened) {
       const { cert, key, ca } = files();
       const socket = connect({
-        ...{ host, port, cert: readFileSync(cert), key: readFileSync(key) },
+        host,
+        port,
+        cert: readFileSync(cert),
+        key: readFileSync(key),
         ...(ca === '' ? {} : { ca: readFileSync(ca) }),
         ...(isIP(host) > 0 ? {} : { servername: host }),
       });

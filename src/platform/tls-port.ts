@@ -115,7 +115,9 @@ export function openTls(files: TlsFiles): { server: TlsServer; expiresAt: number
   const ca = files.ca === '' ? {} : { ca: read(files.ca) };
   try {
     const server = createTlsServer({
-      ...{ cert, key, ...ca },
+      cert,
+      key,
+      ...ca,
       requestCert: files.clientCertificates !== 'no',
       rejectUnauthorized: files.clientCertificates === 'yes',
     });

@@ -247,8 +247,12 @@ export class NodeLifecycle {
     // Loaded only where it is used: it takes time and memory.
     const { openGateway } = await import('../gateway/gateway.js');
     const options = {
-      ...{ server, signer: this.#member.parts!.net, entropy: platform.entropy },
-      ...{ logger: logger.child('http'), tls: this.#tls, reload },
+      server,
+      signer: this.#member.parts!.net,
+      entropy: platform.entropy,
+      logger: logger.child('http'),
+      tls: this.#tls,
+      reload,
     };
     this.#gateway = await listenOrExplain(at, '-gateway-listen', (each) =>
       openGateway(each, options),
@@ -264,7 +268,9 @@ export class NodeLifecycle {
       import('./backup/open-target.js'),
     ]);
     this.#backups = new ScheduledBackups({
-      ...{ server, entropy: platform.entropy, logger: logger.child('backup') },
+      server,
+      entropy: platform.entropy,
+      logger: logger.child('backup'),
       openTarget: () => openTarget(to, platform.disk, environment),
       intervalMs: config.backupInterval,
       keep: config.backupKeep,
@@ -358,7 +364,11 @@ export class NodeLifecycle {
     const settings = new Settings(config);
     const identity = { version, runId, replicationId, configFile };
     return new RespServer({
-      ...{ clock, group, settings, commands: allCommands, seed: entropy.seed48() },
+      clock,
+      group,
+      settings,
+      commands: allCommands,
+      seed: entropy.seed48(),
       instruments: new Instruments(settings, process, identity),
       shutdown: ({ save }) => shutdown(save),
       warn: (message) => logger.child('server').warn(message),
@@ -383,7 +393,10 @@ export class NodeLifecycle {
     announceLeaders(server);
     this.#maintenance = new MaintenanceNews(server);
     this.#groups = new Shards({
-      ...{ server, entropy, logger: logger.child('groups'), tls: config.tlsPort !== 0 },
+      server,
+      entropy,
+      logger: logger.child('groups'),
+      tls: config.tlsPort !== 0,
       net: config.tlsPort !== 0 ? tlsConnector(() => tlsFilesOf(settings.values)) : platform.net,
       loadKey: () => loadSealingKey(config.raftDataDir, platform),
     });

@@ -1,6 +1,6 @@
 // A running node for its whole time as a process: one life on its directories after another
-// (node-lifecycle.ts). A life ends and the next begins when the data in the directories must not be used
-// any more: the log is lost or damaged, or the node leaves its own cluster to join another.
+// (node-lifecycle.ts). A life ends and the next begins when the data in the directories must not be
+// used any more: the log is lost or damaged, or the node leaves its own cluster to join another.
 
 import { systemPlatform } from '../platform/platform.js';
 import { FEATURE_LEVEL } from './commands/spec.js';
@@ -26,7 +26,10 @@ export class Node {
 
   constructor(options: NodeOptions) {
     this.#options = {
-      ...{ platform: systemPlatform, limits: REPLICATION_LIMITS, level: FEATURE_LEVEL, ...options },
+      platform: systemPlatform,
+      limits: REPLICATION_LIMITS,
+      level: FEATURE_LEVEL,
+      ...options,
       shutdown: (save) => this.onShutdown(save),
       restart: (order) => this.restart(order),
       reload: () => this.reload(),

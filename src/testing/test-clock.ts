@@ -11,7 +11,9 @@ interface Alarm {
   cancelled: boolean;
 }
 
-/** So many turns without a new alarm or turn: what has begun waits for the time, or for the test. */
+/**
+ * So many turns without a new alarm or turn: what has begun waits for the time, or for the test.
+ */
 const QUIET_TURNS = 6;
 
 export class TestClock implements Clock {

@@ -95,10 +95,8 @@ async function openSite(adapter: Adapter, room: string): Promise<Site> {
 async function expectConnected(sites: readonly Site[]): Promise<void> {
   for (const { server } of sites) {
     await eventually('the server sees all clients', async () => {
-      const [sockets, inRoom] = [
-        await server.fetchSockets(),
-        await server.in('even').fetchSockets(),
-      ];
+      const sockets = await server.fetchSockets();
+      const inRoom = await server.in('even').fetchSockets();
       return sockets.length === 3 && inRoom.length === 2;
     });
   }

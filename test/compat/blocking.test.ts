@@ -30,7 +30,8 @@ const key = fc.constantFrom('a', 'b', 'c');
  * Where SORT and ZUNIONSTORE replace a value of another type, Redis lets clients wait beside the
  * new elements. So they have keys of their own.
  */
-const [sorted, union] = ['d', 'e'];
+const sorted = 'd';
+const union = 'e';
 const keys = command(key, some(2, fc.constantFrom('a', 'b', sorted, union)));
 const value = fc.constantFrom('x', 'y', 'z');
 const score = fc.constantFrom('1', '2.5', '-1');
@@ -121,7 +122,8 @@ describe.skipIf(!HAS_REDIS)('blocked clients against redis-server', () => {
   });
 
   async function converse(steps: readonly Step[]): Promise<void> {
-    const [redis, helios] = [new Party(theirs.port), new Party(ours.port)];
+    const redis = new Party(theirs.port);
+    const helios = new Party(ours.port);
     try {
       await Promise.all([redis.start(), helios.start()]);
       const waits = new Set<number>();

@@ -14,8 +14,14 @@ const isOurs = ({ name, since }: Command) =>
   /^(?:debug\||import\||cl.throttle$)/.test(name) || since.slice(0, 3) > REDIS_VERSION!;
 /** Rows that Redis 7.2 changed. */
 const CHANGED = [
-  ...['zrank', 'zrevrank'],
-  ...['blpop', 'brpop', 'blmove', 'brpoplpush', 'bzpopmin', 'bzpopmax'],
+  'zrank',
+  'zrevrank',
+  'blpop',
+  'brpop',
+  'blmove',
+  'brpoplpush',
+  'bzpopmin',
+  'bzpopmax',
 ];
 
 function facts(tree: Tree) {

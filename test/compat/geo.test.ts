@@ -41,7 +41,14 @@ describe.skipIf(!HAS_REDIS)('geo commands against redis-server', () => {
   );
   const options = some(
     5,
-    ...['withdist', 'WITHCOORD', 'withhash', 'asc', 'desc', 'any', 'store', 'x'],
+    'withdist',
+    'WITHCOORD',
+    'withhash',
+    'asc',
+    'desc',
+    'any',
+    'store',
+    'x',
     command('count', integerText),
   );
   /** Ties and large results have no defined order. */
@@ -98,7 +105,17 @@ describe.skipIf(!HAS_REDIS)('geo commands against redis-server', () => {
         'n6',
       ],
       ...['geopos', 'geohash'].map((name) => [
-        ...[name, 'a', 'm1', 'm2', 'm3', 'n1', 'n2', 'n3', 'n4', 'n5', 'n6'],
+        name,
+        'a',
+        'm1',
+        'm2',
+        'm3',
+        'n1',
+        'n2',
+        'n3',
+        'n4',
+        'n5',
+        'n6',
       ]),
     ]));
 

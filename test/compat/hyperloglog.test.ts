@@ -19,8 +19,12 @@ describe.skipIf(!HAS_REDIS)('HyperLogLogs against redis-server', () => {
       .map(([from, count]) => Array.from({ length: count }, (_, i) => `element ${from + i}`));
   /** Nothing can be added to these: Redis keeps what it has added before it sees the damage. */
   const damaged = fc.constantFrom(
-    ...['HYLL', `HYLL\x01${'\x00'.repeat(11)}`, `HYLL\x00${'\x00'.repeat(11)}`, 'x'.repeat(16)],
-    ...[`HYLL\x02${'\x00'.repeat(20)}`, `HYLL\x01${'\x00'.repeat(10)}\x80\x7f\xff`],
+    'HYLL',
+    `HYLL\x01${'\x00'.repeat(11)}`,
+    `HYLL\x00${'\x00'.repeat(11)}`,
+    'x'.repeat(16),
+    `HYLL\x02${'\x00'.repeat(20)}`,
+    `HYLL\x01${'\x00'.repeat(10)}\x80\x7f\xff`,
     `HYLL\x01${'\x00'.repeat(10)}\x80\x88\x84\x7f\xfd`,
   );
   const generators = [

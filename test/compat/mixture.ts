@@ -134,7 +134,11 @@ const INFINITE = [
   command(fc.constantFrom('zcount', 'zrangebyscore', 'zremrangebyscore'), edgeKey, anyScore, 'inf'),
   command('zrevrangebyscore', edgeKey, anyScore, anyScore, some(1, 'withscores')),
   command(
-    ...[fc.constantFrom('zunionstore', 'zinterstore'), edgeKey, '2', edgeKey, key],
+    fc.constantFrom('zunionstore', 'zinterstore'),
+    edgeKey,
+    '2',
+    edgeKey,
+    key,
     some(1, command('weights', fc.constantFrom('0', '-1', 'inf'), '1')),
     some(1, command('aggregate', fc.constantFrom('sum', 'min', 'max'))),
   ),
@@ -226,8 +230,20 @@ export function commandNames(): string[] {
 
 /** A user for whom some commands and keys are denied. Sent once to both servers. */
 export const LIMITED = [
-  ...['acl', 'setuser', 'limited', 'on', 'nopass', '+@all', '~a', '~b', '%R~h', '%W~z'],
-  ...['-@geo', '-get', '-pfadd', '-xadd'],
+  'acl',
+  'setuser',
+  'limited',
+  'on',
+  'nopass',
+  '+@all',
+  '~a',
+  '~b',
+  '%R~h',
+  '%W~z',
+  '-@geo',
+  '-get',
+  '-pfadd',
+  '-xadd',
 ];
 
 /** A function that calls the command in its arguments. */

@@ -14,8 +14,16 @@ import { type Order, type Protocol, render, type Tree } from './resp-tree.js';
 
 /** Replies without a promised order. */
 const UNORDERED: Readonly<Record<string, Order>> = {
-  ...{ keys: 'items', smembers: 'items', sinter: 'items', sunion: 'items', sdiff: 'items' },
-  ...{ hkeys: 'items', hvals: 'items', hgetall: 'pairs', geosearch: 'items', georadius: 'items' },
+  keys: 'items',
+  smembers: 'items',
+  sinter: 'items',
+  sunion: 'items',
+  sdiff: 'items',
+  hkeys: 'items',
+  hvals: 'items',
+  hgetall: 'pairs',
+  geosearch: 'items',
+  georadius: 'items',
 };
 /** Replies that depend on the clock, which both servers read at different times. */
 const TIMES = /^(?:h?p?ttl|h?p?expiretime)$/;
@@ -80,7 +88,8 @@ export class Pair {
     const all = [...commands, ...end];
     const queued: Command[] = [];
     for (const [i, args] of all.entries()) {
-      const [theirs, own] = [real[i]!, ours[i]!];
+      const theirs = real[i]!;
+      const own = ours[i]!;
       const agree =
         args[0] === 'exec' && theirs.kind === '*'
           ? theirs.items.every((tree, at) => same(queued[at]!, tree, own.items[at]))
@@ -121,7 +130,8 @@ function isClose(theirs: Tree, own: Tree): boolean {
       theirs.text === own.text && theirs.items.every((item, i) => isClose(item, own.items[i]!))
     );
   }
-  const [a, b] = [Number(theirs.text), Number(own.text)];
+  const a = Number(theirs.text);
+  const b = Number(own.text);
   return a < 0 || b < 0 ? a === b : Math.abs(a - b) <= TIME_DIFFERENCE_MAX;
 }
 

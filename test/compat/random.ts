@@ -46,7 +46,9 @@ async function shortest(
 
 async function main(): Promise<number> {
   const pair = await Pair.start();
-  let [sent, differences, reported] = [0, 0, 0];
+  let sent = 0;
+  let differences = 0;
+  let reported = 0;
   try {
     const one = steps({ newer: values.newer, known: await pair.prepare() });
     for (let seed = Number(values.seed); sent < Number(values.commands); seed++) {

@@ -197,7 +197,11 @@ describe.skipIf(!CAN_RUN)('a directory of redis-server', () => {
       await oracle.kill();
       const copy = join(directory, 'restored');
       const restored = await run(join(REPOSITORY, 'bin/helios-cli'), [
-        ...['restore', '--from', dataDir, '--data-dir', copy],
+        'restore',
+        '--from',
+        dataDir,
+        '--data-dir',
+        copy,
       ]);
       expect(restored.output).toMatch(
         /^Restored 1 keys at index 1 from .*\nLeft out the function library large: ERR Error reg/,

@@ -131,7 +131,8 @@ describe.skipIf(!HAS_REDIS)('server commands against redis-server', () => {
       const a = factsOf(mine[i]!);
       const b = factsOf(other);
       for (const key of Object.keys(a) as (keyof Facts)[]) {
-        const [x, y] = [JSON.stringify(a[key]), JSON.stringify(b[key])];
+        const x = JSON.stringify(a[key]);
+        const y = JSON.stringify(b[key]);
         if (x !== y && !isIntended(names[i]!, key))
           found.push(`${names[i]} ${key}: ${x}, Redis ${y}`);
       }
@@ -170,12 +171,30 @@ describe.skipIf(!HAS_REDIS)('server commands against redis-server', () => {
 
   it('COMMAND DOCS describes arguments so that redis-cli shows the same', async () => {
     const names = [
-      ...['getex', 'copy', 'restore', 'sort', 'mset', 'bitfield', 'hset', 'blmpop', 'eval'],
-      ...['zadd', 'zrange', 'zunion', 'geosearch', 'xadd', 'xpending', 'xreadgroup', 'xautoclaim'],
-      ...['config|set', 'client|tracking', 'object|encoding'],
+      'getex',
+      'copy',
+      'restore',
+      'sort',
+      'mset',
+      'bitfield',
+      'hset',
+      'blmpop',
+      'eval',
+      'zadd',
+      'zrange',
+      'zunion',
+      'geosearch',
+      'xadd',
+      'xpending',
+      'xreadgroup',
+      'xautoclaim',
+      'config|set',
+      'client|tracking',
+      'object|encoding',
     ];
     for (const name of names) {
-      const [theirs, mine] = [await redis('command', 'docs', name), ours('command', 'docs', name)];
+      const theirs = await redis('command', 'docs', name);
+      const mine = ours('command', 'docs', name);
       const sinceRedis8 = ' [KEEPREF|DELREF|ACKED]';
       expect(syntaxIn(mine).replace(sinceRedis8, ''), name).toBe(
         syntaxIn(theirs).replace(sinceRedis8, ''),

@@ -20,13 +20,26 @@ const id = fc.oneof(
   {
     weight: 1,
     arbitrary: fc.constantFrom(
-      ...['$', '>', '-', '0-0', '0', '', 'x', '1-', '-1', '1--1', '01-02', ' 3', '+3-1', '1-2-3'],
-      ...[
-        '18446744073709551615-18446744073709551615',
-        '18446744073709551615',
-        '5-18446744073709551615',
-      ],
-      ...['18446744073709551616-1', '9007199254740993-9007199254740995', '9223372036854775808-3'],
+      '$',
+      '>',
+      '-',
+      '0-0',
+      '0',
+      '',
+      'x',
+      '1-',
+      '-1',
+      '1--1',
+      '01-02',
+      ' 3',
+      '+3-1',
+      '1-2-3',
+      '18446744073709551615-18446744073709551615',
+      '18446744073709551615',
+      '5-18446744073709551615',
+      '18446744073709551616-1',
+      '9007199254740993-9007199254740995',
+      '9223372036854775808-3',
     ),
   },
 );
@@ -65,7 +78,10 @@ const items = fc
 const add = command('xadd', key, some(1, 'nomkstream'), some(1, trimming), newId, items);
 
 const WRITES: readonly fc.Arbitrary<Command>[] = [
-  ...[add, add, add, add],
+  add,
+  add,
+  add,
+  add,
   command('xadd', key, '*', 'f', field),
   command('xadd', key, some(3, 'nomkstream', trimming, id), newId, field, field),
   command('xdel', key, id, some(3, id)),
@@ -128,11 +144,21 @@ const GROUPS: readonly fc.Arbitrary<Command>[] = [
     some(1, consumer),
   ),
   command(
-    ...['xclaim', key, group, consumer, idle, id, some(2, id)],
+    'xclaim',
+    key,
+    group,
+    consumer,
+    idle,
+    id,
+    some(2, id),
     some(
       3,
-      ...['force', 'justid', command('idle', idle), command('time', count)],
-      ...[command('retrycount', counter), command('lastid', id)],
+      'force',
+      'justid',
+      command('idle', idle),
+      command('time', count),
+      command('retrycount', counter),
+      command('lastid', id),
     ),
   ),
   command(
@@ -174,7 +200,10 @@ describe.skipIf(!HAS_REDIS)('streams against redis-server', () => {
   it('agree for entries', () =>
     bench.differential({
       generators: [
-        ...[...WRITES, ...READS, ...COMMON, anyWriter[0]!],
+        ...WRITES,
+        ...READS,
+        ...COMMON,
+        anyWriter[0]!,
         ...(bench.oracle.isCurrent ? [SETID] : []),
       ],
       runs: 200,
@@ -186,7 +215,11 @@ describe.skipIf(!HAS_REDIS)('streams against redis-server', () => {
   it('agree for consumer groups', () =>
     bench.differential({
       generators: [
-        ...[...WRITES, ...GROUPS, ...GROUPS, ...READS, ...COMMON],
+        ...WRITES,
+        ...GROUPS,
+        ...GROUPS,
+        ...READS,
+        ...COMMON,
         ...(bench.oracle.isCurrent ? [SETID, ...MEMBERS] : []),
       ],
       // The clock of Redis 7.0 runs on, and this shows the time since a delivery.

@@ -50,11 +50,41 @@ const TYPES = ['string', 'incr', 'hash', 'list', 'list-2', 'list-3', 'set', 'zse
 const UNITS = [
   ...[...TYPES, 'stream-cgroups'].map((type) => `unit/type/${type}`),
   ...[
-    ...['pubsub', 'pubsubshard', 'tracking', 'keyspace', 'expire', 'scan', 'sort', 'bitops'],
-    ...['bitfield', 'multi', 'info', 'auth', 'info-command', 'protocol', 'querybuf', 'dump'],
-    ...['other', 'introspection', 'quit', 'pause', 'introspection-2', 'maxmemory', 'slowlog'],
-    ...['latency-monitor', 'limits', 'lazyfree', 'obuf-limits', 'violations', 'replybufsize'],
-    ...['scripting', 'geo', 'hyperloglog', 'functions', 'acl', 'acl-v2'],
+    'pubsub',
+    'pubsubshard',
+    'tracking',
+    'keyspace',
+    'expire',
+    'scan',
+    'sort',
+    'bitops',
+    'bitfield',
+    'multi',
+    'info',
+    'auth',
+    'info-command',
+    'protocol',
+    'querybuf',
+    'dump',
+    'other',
+    'introspection',
+    'quit',
+    'pause',
+    'introspection-2',
+    'maxmemory',
+    'slowlog',
+    'latency-monitor',
+    'limits',
+    'lazyfree',
+    'obuf-limits',
+    'violations',
+    'replybufsize',
+    'scripting',
+    'geo',
+    'hyperloglog',
+    'functions',
+    'acl',
+    'acl-v2',
   ].map((unit) => `unit/${unit}`),
   'integration/replication-buffer',
 ];
@@ -199,7 +229,8 @@ function report({ unit, counts: { ok, err, skip, ignore }, ended, failures }: Re
 /** Prints how much of what the real server passes has passed here, in the units that were run. */
 function compare(file: string, results: readonly Result[]): void {
   const passedHere = new Map(results.map(({ unit, passed }) => [unit, passed]));
-  let [all, missing] = [0, 0];
+  let all = 0;
+  let missing = 0;
   console.log(`Passed by the server of ${file} and not here:`);
   for (const [unit, names] of readPassed(file)) {
     if (values.units && !passedHere.has(unit)) continue;

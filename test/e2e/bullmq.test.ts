@@ -65,10 +65,13 @@ it('completes every job once, also when the leader is killed', async () => {
         return job.name === 'parent' ? Object.keys(await job.getChildrenValues()).length : at;
       },
       {
-        ...{ connection: { ...connection, port: at }, concurrency: 4 },
+        connection: { ...connection, port: at },
+        concurrency: 4,
         limiter: { max: 100, duration: 100 },
         // Jobs whose worker has lost its node are soon given to another one.
-        ...{ lockDuration: 2000, stalledInterval: 1000, maxStalledCount: 5 },
+        lockDuration: 2000,
+        stalledInterval: 1000,
+        maxStalledCount: 5,
       },
     );
     tracked(worker);
@@ -89,7 +92,8 @@ it('completes every job once, also when the leader is killed', async () => {
   const parents = await Promise.all(
     Array.from({ length: FLOWS }, () =>
       flows.add({
-        ...{ name: 'parent', queueName: NAME },
+        name: 'parent',
+        queueName: NAME,
         children: Array.from({ length: CHILDREN }, () => ({ name: 'child', queueName: NAME })),
       }),
     ),

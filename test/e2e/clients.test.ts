@@ -131,12 +131,37 @@ it.skipIf(!HAS_BENCHMARK).each([
   ['follower', 1, 100],
 ] as const)('redis-benchmark at the %s, pipeline %i', async (place, pipeline, requests) => {
   const tests = [
-    ...['ping_inline', 'ping_mbulk', 'set', 'get', 'incr', 'lpush', 'rpush', 'lpop', 'rpop'],
-    ...['sadd', 'hset', 'spop', 'zadd', 'zpopmin', 'lrange', 'mset'],
+    'ping_inline',
+    'ping_mbulk',
+    'set',
+    'get',
+    'incr',
+    'lpush',
+    'rpush',
+    'lpop',
+    'rpop',
+    'sadd',
+    'hset',
+    'spop',
+    'zadd',
+    'zpopmin',
+    'lrange',
+    'mset',
   ];
   const { code, output } = await run('redis-benchmark', [
-    ...['-p', String(portOf(place)), '-t', tests.join(','), '-n', String(requests)],
-    ...['-c', '20', '-P', String(pipeline), '-r', '1000', '--csv'],
+    '-p',
+    String(portOf(place)),
+    '-t',
+    tests.join(','),
+    '-n',
+    String(requests),
+    '-c',
+    '20',
+    '-P',
+    String(pipeline),
+    '-r',
+    '1000',
+    '--csv',
   ]);
   expect(code).toBe(0);
   expect(output).not.toMatch(/error/i);

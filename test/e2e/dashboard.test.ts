@@ -55,7 +55,9 @@ describe.skipIf(!HAS_BROWSER)('the dashboard', () => {
     const leader = await cluster.leader();
     await says(page, `${leader.id} leads. All 3 nodes answer.`);
     expect(await page.locator('#nodes thead th').allTextContents()).toEqual([
-      ...['node-1', 'node-2', 'node-3'],
+      'node-1',
+      'node-2',
+      'node-3',
     ]);
     const writes = rowOf(page, 'Writes a second');
     await eventually('the writes are counted', async () => {
@@ -234,7 +236,9 @@ describe.skipIf(!HAS_BROWSER)('the dashboard', () => {
 
   it('takes a mail node out of service and back, and shows what its limits refuse', async () => {
     const node = await startNode({
-      ...{ id: 'smtp-1', storeUrl: `valkey://127.0.0.1:${cluster.ports[0]}`, nextHopPort: 1 },
+      id: 'smtp-1',
+      storeUrl: `valkey://127.0.0.1:${cluster.ports[0]}`,
+      nextHopPort: 1,
       yaml: testYaml({ limits: perClient(1, 'of: connections, per: 1h') }),
     });
     for (const code of ['220', '421']) {

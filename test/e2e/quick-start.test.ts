@@ -17,8 +17,12 @@ async function quickStart(): Promise<Cluster> {
   const daemons = places.map((place) => {
     const { id, port, raftPort, dataDir } = place;
     const flags = [
-      ...[`-data-dir=${dataDir}`, `-listen=:${port}`, '-raft=true', `-raft-node-id=${id}`],
-      ...[`-raft-addr=127.0.0.1:${raftPort}`, `-raft-data-dir=${dataDir}/raft`],
+      `-data-dir=${dataDir}`,
+      `-listen=:${port}`,
+      '-raft=true',
+      `-raft-node-id=${id}`,
+      `-raft-addr=127.0.0.1:${raftPort}`,
+      `-raft-data-dir=${dataDir}/raft`,
     ];
     const peers = peerList(places.filter((other) => other !== place));
     return new Daemon(place, flags, { env: { HELIOS_RAFT_PEERS: peers } });

@@ -56,8 +56,16 @@ describe('wrong settings', () => {
 
   it('are not those that redis-server has as well', async () => {
     const { port } = await start(
-      ...['--appendonly', 'yes', '--appendfsync', 'everysec', '--maxmemory', '512mb'],
-      ...['--maxmemory-policy', 'allkeys-lru', '--requirepass', 'pw'],
+      '--appendonly',
+      'yes',
+      '--appendfsync',
+      'everysec',
+      '--maxmemory',
+      '512mb',
+      '--maxmemory-policy',
+      'allkeys-lru',
+      '--requirepass',
+      'pw',
     );
     expect(await ask(port, 'GET a')).toMatch(/^NOAUTH/);
     expect(await ask(port, 'AUTH pw')).toBe('OK');
@@ -103,7 +111,9 @@ it('the last line is in the log file and on standard error, in the format of the
   writeFileSync(path, '');
   const stderr = await failedStart(
     1,
-    ...['-log-format=json', `-log-file=${logFile}`, `-data-dir=${path}`],
+    '-log-format=json',
+    `-log-file=${logFile}`,
+    `-data-dir=${path}`,
   );
   const last = readFileSync(logFile, 'utf8').trimEnd().split('\n').at(-1)!;
   expect(stderr).toBe(`${last}\n`);

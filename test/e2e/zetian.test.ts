@@ -55,7 +55,7 @@ it('Z2: all parts of a message are saved or none, at every member', async () => 
   await expect(broken.exec()).rejects.toThrow('EXECABORT');
   const parts = ['smtp:meta:m1', 'smtp:msg:m1', 'smtp:index', 'smtp:msg:m2'];
   expect(await everywhere((one) => Promise.all(parts.map((key) => one.exists(key))))).toEqual([
-    ...[1, 1, 1, 0],
+    1, 1, 1, 0,
   ]);
 });
 

@@ -38,8 +38,11 @@ export interface Place {
 export function memberFlags({ id, port, raftPort, dataDir }: Place, host = '127.0.0.1'): string[] {
   const password = passwordAt(host);
   return [
-    ...[`-data-dir=${dataDir}`, `-listen=${host}:${port}`, '-raft=true'],
-    ...[`-raft-node-id=${id}`, `-raft-addr=${host}:${raftPort}`],
+    `-data-dir=${dataDir}`,
+    `-listen=${host}:${port}`,
+    '-raft=true',
+    `-raft-node-id=${id}`,
+    `-raft-addr=${host}:${raftPort}`,
     ...(password === null ? [] : [`-requirepass=${password}`]),
   ];
 }

@@ -4,7 +4,9 @@
 import { createServer } from 'node:net';
 
 const FIRST = 10_000;
-/** Each worker of a test run has a part of its own: a server that is started again needs its port. */
+/**
+ * Each worker of a test run has a part of its own: a server that is started again needs its port.
+ */
 const PARTS = 8;
 const COUNT = 2750;
 const part = Number(process.env.VITEST_POOL_ID ?? process.pid) % PARTS;

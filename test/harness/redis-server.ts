@@ -46,8 +46,17 @@ export class RedisServer extends Daemon {
   static async start(directory: string, ...options: string[]): Promise<RedisServer> {
     const port = await freePort();
     const flags = [
-      ...['--port', String(port), '--bind', '127.0.0.1', '--dir', directory, '--save', ''],
-      ...['--enable-debug-command', 'yes', ...options],
+      '--port',
+      String(port),
+      '--bind',
+      '127.0.0.1',
+      '--dir',
+      directory,
+      '--save',
+      '',
+      '--enable-debug-command',
+      'yes',
+      ...options,
     ];
     const place = { id: 'redis-server', port, raftPort: 0, dataDir: directory };
     const logFile = join(directory, 'redis-server.log');

@@ -33,7 +33,8 @@ export function configured(
   argv: readonly string[],
   env: Readonly<Record<string, string>> = {},
 ): Configured {
-  let [out, err] = ['', ''];
+  let out = '';
+  let err = '';
   const { exitCode } = configure(
     { argv, env },
     { out: (text) => void (out += text), err: (text) => void (err += text) },

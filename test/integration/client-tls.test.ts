@@ -47,7 +47,9 @@ afterEach(async () => {
 async function start(...flags: string[]): Promise<void> {
   port = await freePort();
   daemon = await startAlone(join(directory, 'data'), [
-    ...[`-tls-port=${port}`, `-tls-cert-file=${server.cert}`, `-tls-key-file=${server.key}`],
+    `-tls-port=${port}`,
+    `-tls-cert-file=${server.cert}`,
+    `-tls-key-file=${server.key}`,
     ...flags,
   ]);
 }
@@ -129,7 +131,10 @@ describe.skipIf(!CAN_RUN)('TLS for clients', () => {
     const env = {
       VALKEY_URL: `valkeys://:p%40ss@127.0.0.1:${port}`,
       STORE_TLS_CA: authority.cert,
-      ...{ SMTP_HOST: '127.0.0.1', SMTP_PORT: '0', METRICS_HOST: '127.0.0.1', METRICS_PORT: '0' },
+      SMTP_HOST: '127.0.0.1',
+      SMTP_PORT: '0',
+      METRICS_HOST: '127.0.0.1',
+      METRICS_PORT: '0',
     };
     const node = spawn('bin/helios-smtp', [], { env: { ...process.env, ...env } });
     let output = '';

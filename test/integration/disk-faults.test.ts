@@ -53,7 +53,8 @@ it.each([
 it('a key that a node without others has shown as expired does not come back', async () => {
   const cluster = await start(1);
   const [daemon] = cluster.daemons as [Daemon];
-  const [holder, other] = [connect(daemon), connect(daemon)];
+  const holder = connect(daemon);
+  const other = connect(daemon);
   const isPast = async (at: number): Promise<boolean> => Number((await other.time())[0]) > at;
   const inSeconds = async (): Promise<number> => Number((await other.time())[0]) + 2;
   const end = await inSeconds();

@@ -62,7 +62,9 @@ describe('a single node with a full disk', () => {
     if (disk === null) return skip('no small file system can be mounted');
     disk.fill(40_000_000);
     const daemon = await start(disk, [
-      ...['-disk-free-min=16mb', '-disk-reserve=2mb', '-log-segment-size=2mb'],
+      '-disk-free-min=16mb',
+      '-disk-reserve=2mb',
+      '-log-segment-size=2mb',
       '-snapshot-interval-cmds=0',
     ]);
     const client = connect(daemon.port);

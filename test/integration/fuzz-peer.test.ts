@@ -164,7 +164,9 @@ describe('a connection before its greeting', () => {
       'another version',
       () =>
         encodeJson(FrameKind.hello, {
-          ...{ version: 99, kind: 'raft', to: target.id },
+          version: 99,
+          kind: 'raft',
+          to: target.id,
           ...identity(memberName()),
         }),
       /version 99/,
@@ -252,9 +254,17 @@ describe('a connection of a member', () => {
   it('executes no proposal with an invalid payload', async () => {
     const leader = await cluster.leader();
     const payloads = [
-      ...['', '*', '*1\r\n', '*0\r\n', '$3\r\nSET\r\n', '*1\r\n$-1\r\n', '*1\r\n$99999999999\r\n'],
-      ...['*2\r\n$3\r\nDEL\r\n$1\r\na\r\n*1\r\n$4\r\nPING\r\n', '*1\r\n$4\r\nEXEC\r\n'],
-      ...['*1\r\n$5\r\nMULTI\r\n', '*2\r\n$6\r\nSELECT\r\n$2\r\n99\r\n*1\r\n$1\r\na\r\n'],
+      '',
+      '*',
+      '*1\r\n',
+      '*0\r\n',
+      '$3\r\nSET\r\n',
+      '*1\r\n$-1\r\n',
+      '*1\r\n$99999999999\r\n',
+      '*2\r\n$3\r\nDEL\r\n$1\r\na\r\n*1\r\n$4\r\nPING\r\n',
+      '*1\r\n$4\r\nEXEC\r\n',
+      '*1\r\n$5\r\nMULTI\r\n',
+      '*2\r\n$6\r\nSELECT\r\n$2\r\n99\r\n*1\r\n$1\r\na\r\n',
     ];
     const client = connect(leader, keyOf(target));
     const hello = encodeHello(identity(target.id), 'raft', leader.id);
@@ -399,8 +409,12 @@ function stale(): PeerMessage {
     { type: 'heartbeatResponse', ...base, readRound: any(), promised: true, admitted: true },
     { type: 'append', ...base, prevIndex: any(), prevTerm: 0, commitIndex: any(), entries: [] },
     {
-      ...{ type: 'appendResponse' as const, ...base, accepted: random.below(2) === 0 },
-      ...{ index: any(), hintIndex: any(), hintTerm: any() },
+      type: 'appendResponse' as const,
+      ...base,
+      accepted: random.below(2) === 0,
+      index: any(),
+      hintIndex: any(),
+      hintTerm: any(),
     },
     {
       type: 'vote',

@@ -38,8 +38,11 @@ beforeAll(async () => {
   const { cert, key } = certificate(directory, 'server');
   tlsPort = await freePort();
   daemon = await startAlone(join(directory, 'data'), [
-    ...['-requirepass=pw', `-tls-port=${tlsPort}`, '-tls-auth-clients=no'],
-    ...[`-tls-cert-file=${cert}`, `-tls-key-file=${key}`],
+    '-requirepass=pw',
+    `-tls-port=${tlsPort}`,
+    '-tls-auth-clients=no',
+    `-tls-cert-file=${cert}`,
+    `-tls-key-file=${key}`,
   ]);
   friend = new Redis(daemon.port, '127.0.0.1', { password: 'pw' });
   await friend.set('a', '1');

@@ -19,7 +19,8 @@ it('a token of one node is valid on all, also when that node is dead, until the 
   const [first, second, third] = cluster.daemons;
   await ask(first!.port, 'ACL SETUSER ann on >secret ~* +@all');
   const login = await http(first!, 'POST', '/api/v1/auth/login', {
-    ...{ username: 'ann', password: 'secret' },
+    username: 'ann',
+    password: 'secret',
   });
   const { token } = login.body as { token: string };
   const nameAt = (daemon = first!): Promise<unknown> =>
@@ -118,8 +119,11 @@ it('a change at one node is in the events and the audit log of all, and so is a 
   expect(body).toMatchObject({
     actions: [
       {
-        ...{ node: second!.id, user: 'default', from: expect.stringContaining('127.0.0.1:') },
-        ...{ action: `raft.transfer ${first!.id}`, result: 'OK' },
+        node: second!.id,
+        user: 'default',
+        from: expect.stringContaining('127.0.0.1:'),
+        action: `raft.transfer ${first!.id}`,
+        result: 'OK',
       },
     ],
   });

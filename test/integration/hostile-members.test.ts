@@ -41,7 +41,11 @@ async function greetAs(member: Daemon, to: Daemon, kind: LinkKind, holder?: Daem
   return new Promise<string>((resolve, reject) => {
     const connection = net.connect({ host: '127.0.0.1', port: to.raftPort }, (proof) => {
       const identity = {
-        ...{ nodeId: member.id, uuid, clusterId: info.raft_cluster_id!, level: 1, members: '' },
+        nodeId: member.id,
+        uuid,
+        clusterId: info.raft_cluster_id!,
+        level: 1,
+        members: '',
         ...({
           standing: 'admitted',
           respAddress: '127.0.0.1:1',

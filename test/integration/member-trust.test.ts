@@ -88,7 +88,8 @@ describe.skipIf(!hasPrograms('openssl'))('certificates of an own authority', () 
   function flags(id: string, directory: string, signer = authority): string[] {
     const own = certificate(directory, id, signer);
     return [
-      ...[`-raft-tls-key-file=${own.key}`, `-raft-tls-cert-file=${own.cert}`],
+      `-raft-tls-key-file=${own.key}`,
+      `-raft-tls-cert-file=${own.cert}`,
       `-raft-tls-ca-file=${signer.cert}`,
     ];
   }

@@ -48,9 +48,12 @@ beforeAll(async () => {
   }
   client.close();
   mail = await startNode({
-    ...{ id: 'mx', storeUrl: `valkey://127.0.0.1:${daemon.port}`, nextHopPort: 1 },
+    id: 'mx',
+    storeUrl: `valkey://127.0.0.1:${daemon.port}`,
+    nextHopPort: 1,
     yaml: testYaml({
-      ...{ queue: '{ retry_schedule: [1h] }', metrics: '{ host: 127.0.0.1, token: secret }' },
+      queue: '{ retry_schedule: [1h] }',
+      metrics: '{ host: 127.0.0.1, token: secret }',
     }),
   });
 });
@@ -154,51 +157,76 @@ async function deadNode(): Promise<string> {
 const some = (id: string) => ({ queue: QUEUE, job_ids: [id] });
 const queue = () => ({ queue: QUEUE });
 const changeMail = (what: string, given: () => Promise<string>): Row => ({
-  ...{ users: BY_USER, given, input: (id) => ({ ids: [id] }), cli: (id) => ['queue', what, id] },
+  users: BY_USER,
+  given,
+  input: (id) => ({ ids: [id] }),
+  cli: (id) => ['queue', what, id],
   atMailNode: (id) => (what === 'delete' ? `DELETE messages/${id}` : `POST messages/${id}/${what}`),
   seen: what === 'hold' || what === 'delete' ? mailState : triesOf,
 });
 const changeJob = (verb: string, given: () => Promise<string>): Row => ({
-  ...{ users: BY_USER, given, input: some, cli: (id) => ['jobs', verb, QUEUE, id], seen: placeOf },
+  users: BY_USER,
+  given,
+  input: some,
+  cli: (id) => ['jobs', verb, QUEUE, id],
+  seen: placeOf,
 });
 /** One verb does all the steps of a test job. */
 const testJob = (input: Row['input'], given?: Row['given']): Row => ({
-  ...{ users: BY_USER, input, cli: () => ['jobs', 'test'] },
+  users: BY_USER,
+  input,
+  cli: () => ['jobs', 'test'],
   ...(given === undefined ? {} : { given }),
 });
 
 const ROWS: Readonly<Record<ActionName, Row>> = {
   makeLeader: { users: BY_ADMIN, input: () => ({ id: 'other' }), cli: () => ['transfer', 'other'] },
   writeSnapshot: {
-    ...{ users: BY_ADMIN, given: noSnapshot, input: () => ({}), cli: () => ['snapshot'] },
+    users: BY_ADMIN,
+    given: noSnapshot,
+    input: () => ({}),
+    cli: () => ['snapshot'],
   },
   addNode: {
-    ...{ users: BY_ADMIN, input: () => ({ id: 'node-1', address: '127.0.0.1:1' }) },
+    users: BY_ADMIN,
+    input: () => ({ id: 'node-1', address: '127.0.0.1:1' }),
     cli: () => ['addpeer', 'node-1', '127.0.0.1:1'],
   },
   removeNode: {
-    ...{ users: BY_ADMIN, input: () => ({ id: 'other' }), cli: () => ['removepeer', 'other'] },
+    users: BY_ADMIN,
+    input: () => ({ id: 'other' }),
+    cli: () => ['removepeer', 'other'],
   },
   leaveService: {
-    ...{ users: BY_USER, given: duty('return'), input: (node) => ({ node }) },
-    ...{ cli: (id) => ['smtp', 'leave', id], seen: becomes('maintenance') },
+    users: BY_USER,
+    given: duty('return'),
+    input: (node) => ({ node }),
+    cli: (id) => ['smtp', 'leave', id],
+    seen: becomes('maintenance'),
     atMailNode: () => 'POST /maintenance/enter',
   },
   returnToService: {
-    ...{ users: BY_USER, given: duty('leave'), input: (node) => ({ node }) },
-    ...{ cli: (id) => ['smtp', 'return', id], seen: becomes('active') },
+    users: BY_USER,
+    given: duty('leave'),
+    input: (node) => ({ node }),
+    cli: (id) => ['smtp', 'return', id],
+    seen: becomes('active'),
     atMailNode: () => 'POST /maintenance/exit',
   },
   removeMailNode: {
-    ...{ users: BY_USER, given: deadNode, input: (node) => ({ node }) },
-    ...{ cli: (id) => ['smtp', 'remove', id], seen: nodeStates },
+    users: BY_USER,
+    given: deadNode,
+    input: (node) => ({ node }),
+    cli: (id) => ['smtp', 'remove', id],
+    seen: nodeStates,
   },
   retryMail: changeMail('retry', deferredMail),
   holdMail: changeMail('hold', deferredMail),
   releaseMail: changeMail('release', heldMail),
   deleteMail: changeMail('delete', deferredMail),
   addJob: {
-    ...{ users: BY_USER, input: () => ({ queue: QUEUE, payload: 1 }) },
+    users: BY_USER,
+    input: () => ({ queue: QUEUE, payload: 1 }),
     cli: () => ['jobs', 'add', QUEUE, '1'],
   },
   leaseJobs: testJob(queue),
@@ -216,22 +244,30 @@ const ROWS: Readonly<Record<ActionName, Row>> = {
   holdJobs: changeJob('hold', addJob),
   releaseJobs: changeJob('release', heldJob),
   moveJobs: {
-    ...{ ...changeJob('move', addJob), input: (id) => ({ ...some(id), to: 'elsewhere' }) },
+    ...changeJob('move', addJob),
+    input: (id) => ({ ...some(id), to: 'elsewhere' }),
     cli: (id) => ['jobs', 'move', QUEUE, 'elsewhere', id],
   },
   deleteJobs: changeJob('delete', addJob),
   pauseQueue: {
-    ...{ users: BY_USER, input: queue, cli: () => ['jobs', 'pause', QUEUE] },
+    users: BY_USER,
+    input: queue,
+    cli: () => ['jobs', 'pause', QUEUE],
     given: () => addJob().then(() => queueIs('resume')),
     seen: isPaused,
   },
   resumeQueue: {
-    ...{ users: BY_USER, input: queue, cli: () => ['jobs', 'resume', QUEUE] },
+    users: BY_USER,
+    input: queue,
+    cli: () => ['jobs', 'resume', QUEUE],
     given: () => addJob().then(() => queueIs('pause')),
     seen: isPaused,
   },
   deleteQueue: {
-    ...{ users: BY_USER, given: addJob, input: queue, cli: () => ['jobs', 'drop', QUEUE] },
+    users: BY_USER,
+    given: addJob,
+    input: queue,
+    cli: () => ['jobs', 'drop', QUEUE],
     seen: placeOf,
   },
 };
@@ -273,8 +309,15 @@ it.each(Object.keys(ACTIONS) as ActionName[])('%s', async (name) => {
 it('a user who may only read sees as much with helios-cli', async () => {
   const id = await addJob();
   for (const words of [
-    ...[['status'], ['doctor'], ['smtp'], ['smtp', 'limits'], ['queue'], ['queue', 'summary']],
-    ...[['jobs'], ['jobs', 'stats', QUEUE], ['jobs', 'show', QUEUE, id]],
+    ['status'],
+    ['doctor'],
+    ['smtp'],
+    ['smtp', 'limits'],
+    ['queue'],
+    ['queue', 'summary'],
+    ['jobs'],
+    ['jobs', 'stats', QUEUE],
+    ['jobs', 'show', QUEUE, id],
   ]) {
     const login = ['-p', String(daemon.port), '--user', 'readonly', '-a', PASSWORD];
     const { out, error } = await cli([...login, ...words]);

@@ -62,7 +62,9 @@ it('H9: all nodes can be killed at once, with and without a snapshot', async () 
 
 it('H12: a member that was away catches up by snapshot, or by log when little is missing', async () => {
   cluster = await Cluster.start(3, [
-    ...['-snapshot-interval-cmds=200', '-snapshot-min-interval=0s', '-log-history-size=0'],
+    '-snapshot-interval-cmds=200',
+    '-snapshot-min-interval=0s',
+    '-log-history-size=0',
     '-raft-snapshot-threshold=20',
   ]);
   const leader = await cluster.leader();

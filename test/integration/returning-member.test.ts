@@ -14,8 +14,11 @@ const BIG = 'x'.repeat(1_000_000);
 const KEYS = 20;
 /** Members compact their logs at every turn, and keep nothing for those that are away. */
 const FORGETFUL = [
-  ...['-snapshot-interval-cmds=20', '-snapshot-min-interval=0s', '-log-history-size=0'],
-  ...['-raft-snapshot-threshold=1', '-write-timeout=1s'],
+  '-snapshot-interval-cmds=20',
+  '-snapshot-min-interval=0s',
+  '-log-history-size=0',
+  '-raft-snapshot-threshold=1',
+  '-write-timeout=1s',
 ];
 
 let cluster: Cluster;

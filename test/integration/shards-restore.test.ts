@@ -14,7 +14,9 @@ interface Shown {
 }
 
 /** Keys of the first group, which has 0-8191, and of the second. */
-const [LOW, MIDDLE, HIGH] = [keyIn(0, 99), keyIn(100, 199), keyIn(16000, 16383)];
+const LOW = keyIn(0, 99);
+const MIDDLE = keyIn(100, 199);
+const HIGH = keyIn(16000, 16383);
 
 let nodes: GroupNodes;
 let first: Daemon;

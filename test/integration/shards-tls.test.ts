@@ -27,7 +27,9 @@ beforeAll(async () => {
   node = certificate(directory, 'node', authority);
   ports = await freePorts(3);
   const flags = (at: number): string[] => [
-    ...[`-tls-port=${ports[at]}`, `-tls-cert-file=${node.cert}`, `-tls-key-file=${node.key}`],
+    `-tls-port=${ports[at]}`,
+    `-tls-cert-file=${node.cert}`,
+    `-tls-key-file=${node.key}`,
     `-tls-ca-cert-file=${authority.cert}`,
   ];
   const both = [1, 2];

@@ -30,7 +30,9 @@ function ends({ errorLines }: Daemon): number {
   return errorLines.filter((line) => REFUSED.test(line)).length;
 }
 
-/** Restarts the daemons as a supervisor does until each has ended at the entry. Returns its mark. */
+/**
+ * Restarts the daemons as a supervisor does until each has ended at the entry. Returns its mark.
+ */
 async function endAll(daemons: readonly Daemon[]): Promise<string> {
   const marks = new Set<string>();
   const before = daemons.map(ends);

@@ -79,7 +79,10 @@ beforeAll(async () => {
   // Opened and closed several times, so that there are tables as well as a log.
   for (let term = 39; term <= VOTE.term; term++) {
     const store = await openStableStore({
-      ...{ directory: image, disk: systemDisk, clock: systemClock, openKeyValue: openLevel },
+      directory: image,
+      disk: systemDisk,
+      clock: systemClock,
+      openKeyValue: openLevel,
       notice: () => {},
     });
     await store.saveMembership(`node-1=a:1,node-2=b:2,node-3=c:${term}`);

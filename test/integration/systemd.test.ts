@@ -38,7 +38,8 @@ it.skipIf(!hasPrograms('systemd-analyze'))('systemd accepts the units', async ()
   const env = { SYSTEMD_UNIT_PATH: `${units}:/lib/systemd/system` };
   const files = names.map((name) => join(units, name));
   expect(await run('systemd-analyze', ['verify', ...files], { env })).toMatchObject({
-    ...{ code: 0, output: '' },
+    code: 0,
+    output: '',
   });
 });
 

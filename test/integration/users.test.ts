@@ -72,7 +72,9 @@ it('members stay equal while users are narrowed and deleted under load', async (
 
 it('a member that lost its disk gets the users in a snapshot, and has them when it goes on alone', async () => {
   cluster = await Cluster.start(3, [
-    ...['-snapshot-interval-cmds=20', '-snapshot-min-interval=0s', '-log-history-size=0'],
+    '-snapshot-interval-cmds=20',
+    '-snapshot-min-interval=0s',
+    '-log-history-size=0',
     '-raft-snapshot-threshold=1',
   ]);
   const [one, two, three] = cluster.daemons as [Daemon, Daemon, Daemon];

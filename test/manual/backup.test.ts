@@ -70,7 +70,8 @@ describe.skipIf(reason !== null || !WITH_SLOW)('the page about backups', () => {
       WEED === undefined
         ? {}
         : {
-            ...{ AWS_ACCESS_KEY_ID: 'key', AWS_SECRET_ACCESS_KEY: 'secret' },
+            AWS_ACCESS_KEY_ID: 'key',
+            AWS_SECRET_ACCESS_KEY: 'secret',
             AWS_ENDPOINT_URL: 'http://127.0.0.1:8333',
           };
     box = new Box(installPackage(directory), env);
@@ -110,7 +111,9 @@ describe.skipIf(reason !== null || !WITH_SLOW)('the page about backups', () => {
     for (const add of peers) await run(add);
     await box.until('redis-cli -p 6381 GET mykey', /^hello$/m);
     expect((await run('redis-cli -p 6380 SMEMBERS friends')).split('\n').sort()).toEqual([
-      ...['', 'ann', 'bob'],
+      '',
+      'ann',
+      'bob',
     ]);
   });
 });

@@ -13,8 +13,15 @@ import { Box, FAULT, whyNoBox } from './box.js';
 
 /** Pages about the cluster that `npm start` of README.md has started. */
 const WITH_CLUSTER = [
-  ...['README', 'docs/configuration', 'docs/operations', 'docs/security', 'docs/http-api'],
-  ...['docs/jobs', 'docs/mail', 'docs/mail-proxy', 'docs/mail-postfix-policy'],
+  'README',
+  'docs/configuration',
+  'docs/operations',
+  'docs/security',
+  'docs/http-api',
+  'docs/jobs',
+  'docs/mail',
+  'docs/mail-proxy',
+  'docs/mail-postfix-policy',
   'docs/mail-delivery',
 ].map((name) => `${name}.md`);
 /** Pages whose commands start the nodes themselves. */

@@ -72,7 +72,9 @@ async function sceneOffers(root: string): Promise<Offer[]> {
     const gateway = gatewayPort === 0 ? [] : await gatewayOffers(scene);
     const cli = await cliOffers(await cliOf(root, scene), jsonVerbs(scene));
     return [
-      ...[...gateway, ...cli, ...(await redisOffers(client))],
+      ...gateway,
+      ...cli,
+      ...(await redisOffers(client)),
       ...(await portOffers(at('atlasd-metrics', metricsPort), METRICS_ROUTES)),
       ...(proxy === null ? [] : await portOffers(at('proxy', proxy.httpPort), METRICS_ROUTES)),
       ...(await portOffers(at('smtp', node.httpPort, TOKEN), mailRoutes(scene))),
@@ -225,7 +227,9 @@ async function cliOf(root: string, { cluster }: Scene): Promise<Cli> {
       out: (line: string) => lines.push(line),
       error: (line: string) => process.stderr.write(`${args.join(' ')}: ${line}\n`),
       write: () => true,
-      ...{ isScreen: false, env: {}, password: '' },
+      isScreen: false,
+      env: {},
+      password: '',
     });
     return lines;
   };
@@ -233,25 +237,19 @@ async function cliOf(root: string, { cluster }: Scene): Promise<Cli> {
 
 function jsonVerbs({ messages: [id] }: Scene): string[][] {
   return [
-    ...[
-      ['status'],
-      ['doctor'],
-      ['listpeers'],
-      ['listnodes'],
-      ['clusterstats'],
-      ['smtp', 'list'],
-      ['smtp', 'limits'],
-    ],
-    ...[
-      ['queue', 'list'],
-      ['queue', 'summary'],
-      ['queue', 'show', id],
-      ['jobs', 'list'],
-    ],
-    ...[
-      ['jobs', 'stats', 'work'],
-      ['jobs', 'show', 'work'],
-      ['jobs', 'dead', 'work'],
-    ],
+    ['status'],
+    ['doctor'],
+    ['listpeers'],
+    ['listnodes'],
+    ['clusterstats'],
+    ['smtp', 'list'],
+    ['smtp', 'limits'],
+    ['queue', 'list'],
+    ['queue', 'summary'],
+    ['queue', 'show', id],
+    ['jobs', 'list'],
+    ['jobs', 'stats', 'work'],
+    ['jobs', 'show', 'work'],
+    ['jobs', 'dead', 'work'],
   ];
 }

@@ -90,7 +90,9 @@ function isPartOf(field: string, empty: string): boolean {
   return path !== '' && field.startsWith(path) && /^[.:[]/.test(field.slice(path.length));
 }
 
-/** The bounds of ranges such as `10ms..1h` and `0..`, and of single numbers; none for other words. */
+/**
+ * The bounds of ranges such as `10ms..1h` and `0..`, and of single numbers; none for other words.
+ */
 function numbersIn(ranges: readonly string[]): number[] {
   const bounds = ranges.flatMap((range) => {
     const [least = '', most = least] = range.split('..');

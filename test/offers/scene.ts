@@ -39,7 +39,8 @@ export function daemonOf(root: string): DaemonOptions {
 export async function openScene(root: string): Promise<Scene> {
   const metricsPort = await freePort();
   const flags = (node: number): string[] => [
-    ...['-snapshot-interval-time=1h', FREE_HTTP_PORT],
+    '-snapshot-interval-time=1h',
+    FREE_HTTP_PORT,
     ...(node === 0 ? [`-metrics-port=127.0.0.1:${metricsPort}`] : []),
   ];
   // The defaults are among the offers.
@@ -68,7 +69,12 @@ export async function openScene(root: string): Promise<Scene> {
   await fillMetrics(node);
   const client = new Redis(first.port, '127.0.0.1');
   return {
-    ...{ cluster, client, metricsPort, node, proxy, messages },
+    cluster,
+    client,
+    metricsPort,
+    node,
+    proxy,
+    messages,
     gatewayPort: first.output.includes('HTTP API') ? httpPort(first) : 0,
     async close() {
       sender.end();

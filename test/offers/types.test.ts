@@ -31,7 +31,10 @@ const CHANGED_IN_0_3_0: readonly Edit[] = [
   ['type Consistency =', "$& 'two' | 'three' |"],
 ];
 
-/** The compiler checks the parameters of methods in both directions, and those of functions strictly. */
+/**
+ * The compiler checks the parameters of methods in both directions, and those of functions
+ * strictly.
+ */
 const PRELUDE = [
   'type Call<F> = F extends (...args: infer A) => infer R ? (...args: A) => R : F;',
   'type Strict<T> = { [K in keyof T]: Call<T[K]> };',

@@ -1,6 +1,6 @@
-// One node of a scenario: a core, its disk, and the driver's work (see Ready in store/raft/ready.ts).
-// Each step happens only when a verb asks for it. A crash keeps what was flushed and, of the rest,
-// as many records as the scenario says.
+// One node of a scenario: a core, its disk, and the driver's work (see Ready in
+// store/raft/ready.ts). Each step happens only when a verb asks for it. A crash keeps what was
+// flushed and, of the rest, as many records as the scenario says.
 
 import { Rng } from '../../src/base/rng.js';
 import { RaftCore } from '../../src/store/raft/core.js';

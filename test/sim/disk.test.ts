@@ -93,7 +93,8 @@ describe('a power cut', () => {
 
   it('frees the locks of the process that died, and no others', async () => {
     const disk = make();
-    const [first, second] = [actor(), actor()];
+    const first = actor();
+    const second = actor();
     await disk.of(first).lock('/lock');
     await expect(disk.of(second).lock('/lock')).rejects.toMatchObject({ code: 'E_LOCKED' });
     first.alive = false;

@@ -13,7 +13,9 @@ export function completionVerb(
 ): Subcommand {
   const shown = verbs.filter(({ isHidden }) => isHidden !== true);
   return {
-    ...{ name: 'completion', args: '<shell>', help: 'print a script for bash, zsh or fish' },
+    name: 'completion',
+    args: '<shell>',
+    help: 'print a script for bash, zsh or fish',
     run: async (_, [shell]) => {
       const known = SHELLS.find((name) => name === shell);
       if (known === undefined) throw new Refusal(`${shell}: expected ${SHELLS.join(', ')}`);

@@ -12,7 +12,10 @@ export function isUp({ info, isConnected }: MemberView): boolean {
 
 /** What keeps a member that runs from writing down what the leader sends. */
 const HINDRANCES = [
-  ...['raft_quarantined', 'raft_behind', 'helios_disk_full', 'helios_disk_stalled'],
+  'raft_quarantined',
+  'raft_behind',
+  'helios_disk_full',
+  'helios_disk_stalled',
 ] as const;
 
 /** Whether writes could go on with this member in the place of one that fails. */

@@ -79,7 +79,8 @@ function textsIn({ members }: StoreView, name: string): Map<string, string> {
 
 function applicants(view: StoreView): Finding[] {
   return [...textsIn(view, 'raft_applicant')].map(([id, address]) => ({
-    ...{ level: 'problem', member: '' },
+    level: 'problem',
+    member: '',
     what: `${id} asks to join. To take it in: helios-cli addpeer ${id} ${address}`,
     advice: 'It has members as its peers, which do not have it as theirs, and waits for them.',
   }));
@@ -318,7 +319,8 @@ function eviction({ members }: StoreView): Finding[] {
 }
 
 function connections(info: Info): Found {
-  const [clients, most] = [numberIn(info, 'connected_clients'), numberIn(info, 'maxclients')];
+  const clients = numberIn(info, 'connected_clients');
+  const most = numberIn(info, 'maxclients');
   if (most === 0 || clients <= most * FULL) return null;
   const what = `has ${countText(clients)} of at most ${countText(most)} clients`;
   return ['warning', what, 'Find who opens so many (CLIENT LIST), or raise maxclients.'];

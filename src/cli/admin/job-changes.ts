@@ -27,7 +27,9 @@ export const JOB_CHANGE_VERBS: readonly Subcommand[] = [
   change('release', 'release', 'released', 'give held jobs to workers'),
   change('delete', 'remove', 'deleted', 'delete jobs, also those that somebody works on'),
   {
-    ...{ name: 'jobs move', args: '<queue> <to> [id...]', options: [PREFIX, STATE] },
+    name: 'jobs move',
+    args: '<queue> <to> [id...]',
+    options: [PREFIX, STATE],
     help: 'move jobs to another queue, where they begin anew',
     run: async (session, [name = '', to = '', ...ids], given) => {
       if (name === to) throw new Refusal('expected another queue');
@@ -37,15 +39,24 @@ export const JOB_CHANGE_VERBS: readonly Subcommand[] = [
     },
   },
   {
-    ...{ name: 'jobs drop', args: '<queue>', help: 'delete a queue with its jobs and settings' },
-    ...{ options: [PREFIX], run: drop },
+    name: 'jobs drop',
+    args: '<queue>',
+    help: 'delete a queue with its jobs and settings',
+    options: [PREFIX],
+    run: drop,
   },
   {
-    ...{ name: 'jobs add', args: '<queue> <payload>', options: [PREFIX], run: add },
+    name: 'jobs add',
+    args: '<queue> <payload>',
+    options: [PREFIX],
+    run: add,
     help: 'add a job; the payload is JSON',
   },
   {
-    ...{ name: 'jobs test', args: '', options: [PREFIX], run: test },
+    name: 'jobs test',
+    args: '',
+    options: [PREFIX],
+    run: test,
     help: 'add a job, take it as a worker does, and end it',
   },
 ];
@@ -57,7 +68,10 @@ function change(
   help: string,
 ): Subcommand {
   return {
-    ...{ name: `jobs ${word}`, args: '<queue> [id...]', help, options: [PREFIX, STATE] },
+    name: `jobs ${word}`,
+    args: '<queue> [id...]',
+    help,
+    options: [PREFIX, STATE],
     run: async (session, [name = '', ...ids], given) => {
       const queue = await queueNamed(session, name, given);
       return changed(queue, ids, given, done, (some) => queue.admin[verb](some));

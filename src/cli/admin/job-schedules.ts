@@ -15,15 +15,16 @@ type Given = Readonly<Record<string, unknown>>;
 
 export const JOB_SCHEDULE_VERBS: readonly Subcommand[] = [
   {
-    ...{
-      name: 'jobs schedules',
-      args: '<queue>',
-      help: 'list repeated jobs, and when they are due',
-    },
-    ...{ options: [PREFIX], run: list },
+    name: 'jobs schedules',
+    args: '<queue>',
+    help: 'list repeated jobs, and when they are due',
+    options: [PREFIX],
+    run: list,
   },
   {
-    ...{ name: 'jobs schedule', args: '<queue> <name> <payload>', run: schedule },
+    name: 'jobs schedule',
+    args: '<queue> <name> <payload>',
+    run: schedule,
     help: 'add a job again and again; the payload is JSON',
     options: [
       PREFIX,
@@ -34,11 +35,16 @@ export const JOB_SCHEDULE_VERBS: readonly Subcommand[] = [
     ],
   },
   {
-    ...{ name: 'jobs unschedule', args: '<queue> <name>', help: 'end repeated jobs' },
-    ...{ options: [PREFIX], run: unschedule },
+    name: 'jobs unschedule',
+    args: '<queue> <name>',
+    help: 'end repeated jobs',
+    options: [PREFIX],
+    run: unschedule,
   },
   {
-    ...{ name: 'jobs result', args: '<queue> <id>', run: result },
+    name: 'jobs result',
+    args: '<queue> <id>',
+    run: result,
     help: 'print the result of a job that keeps it, or its progress',
     options: [PREFIX, { flags: '--wait <time>', help: 'until it is done, as 30s', read: span }],
   },
@@ -50,7 +56,8 @@ async function list(
   given: Given,
 ): Promise<Answer> {
   const queue = await queueNamed(session, name, given);
-  const [all, now] = [await queue.slots.all(), await queue.admin.now()];
+  const all = await queue.slots.all();
+  const now = await queue.admin.now();
   const found = all.map((each) => ({ ...each, next: nextOf(each, now) }));
   if (found.length === 0) return { lines: [`${name} has no repeated jobs.`], data: [] };
   const timeText = (ms: number | null): string => (ms === null ? 'never' : isoOf(ms));

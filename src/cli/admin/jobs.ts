@@ -22,19 +22,23 @@ const NAMED = 10;
 
 export const JOB_VERBS: readonly Subcommand[] = [
   {
-    ...{ name: 'jobs list', args: '', help: 'list all queues, those with most dead jobs first' },
-    ...{ options: [PREFIX], run: list },
+    name: 'jobs list',
+    args: '',
+    help: 'list all queues, those with most dead jobs first',
+    options: [PREFIX],
+    run: list,
   },
   {
-    ...{
-      name: 'jobs stats',
-      args: '<queue>',
-      help: 'print the numbers of a queue, and who works on it',
-    },
-    ...{ options: [PREFIX], run: stats },
+    name: 'jobs stats',
+    args: '<queue>',
+    help: 'print the numbers of a queue, and who works on it',
+    options: [PREFIX],
+    run: stats,
   },
   {
-    ...{ name: 'jobs show', args: '<queue> [id]', help: 'show a job, or the first ones' },
+    name: 'jobs show',
+    args: '<queue> [id]',
+    help: 'show a job, or the first ones',
     options: [
       PREFIX,
       { flags: '--state <state>', help: `one of ${PLACES.join(', ')}`, read: wordsOf(PLACES) },
@@ -43,29 +47,39 @@ export const JOB_VERBS: readonly Subcommand[] = [
     run: show,
   },
   {
-    ...{ name: 'jobs dead', args: '<queue>', help: 'show the jobs that have failed for good' },
+    name: 'jobs dead',
+    args: '<queue>',
+    help: 'show the jobs that have failed for good',
     options: [PREFIX, { flags: '--limit <n>', help: 'most jobs', read: wholeNumber }],
     run: (session, args, given) => show(session, args, { ...given, state: ['dead'] }),
   },
   {
-    ...{
-      name: 'jobs replay',
-      args: '<queue> [id...]',
-      help: 'run dead jobs again, by default all',
-    },
-    ...{ options: [PREFIX], run: replay },
+    name: 'jobs replay',
+    args: '<queue> [id...]',
+    help: 'run dead jobs again, by default all',
+    options: [PREFIX],
+    run: replay,
   },
   {
-    ...{ name: 'jobs purge', args: '<queue> [id...]', help: 'delete dead jobs, by default all' },
-    ...{ options: [PREFIX], run: purge },
+    name: 'jobs purge',
+    args: '<queue> [id...]',
+    help: 'delete dead jobs, by default all',
+    options: [PREFIX],
+    run: purge,
   },
   {
-    ...{ name: 'jobs pause', args: '<queue>', help: 'give no jobs to workers' },
-    ...{ options: [PREFIX], run: pauseWith('pause') },
+    name: 'jobs pause',
+    args: '<queue>',
+    help: 'give no jobs to workers',
+    options: [PREFIX],
+    run: pauseWith('pause'),
   },
   {
-    ...{ name: 'jobs resume', args: '<queue>', help: 'give jobs to workers again' },
-    ...{ options: [PREFIX], run: pauseWith('resume') },
+    name: 'jobs resume',
+    args: '<queue>',
+    help: 'give jobs to workers again',
+    options: [PREFIX],
+    run: pauseWith('resume'),
   },
 ];
 
@@ -124,7 +138,8 @@ async function stats(
   const [oldest, workers] = await Promise.all([admin.oldest(), admin.workers()]);
   const limits = { queue: await admin.limits('queue'), groups: await admin.limits('groups') };
   const rows = Object.entries({ ...now, ...prefixed('total ', totals) }).map(([key, value]) => [
-    ...[key, typeof value === 'number' ? countText(value) : value ? 'yes' : 'no'],
+    key,
+    typeof value === 'number' ? countText(value) : value ? 'yes' : 'no',
   ]);
   const age = oldest === null ? [] : [`The oldest job waits for ${spanText(Date.now() - oldest)}.`];
   const names = workers.map(
@@ -171,7 +186,11 @@ function asSent({ payloadText, ...job }: JobInfo): object {
 function jobTable(jobs: readonly JobInfo[]): string[] {
   const now = Date.now();
   const rows = jobs.map(({ id, place, tries, enqueuedAt, reason }) => [
-    ...[id, place, String(tries), spanText(now - enqueuedAt), reason.slice(0, 60)],
+    id,
+    place,
+    String(tries),
+    spanText(now - enqueuedAt),
+    reason.slice(0, 60),
   ]);
   return table(['JOB', 'STATE', ' TRIES', ' AGE', 'LAST ERROR'], rows);
 }

@@ -52,7 +52,8 @@ function ownProblems({ id, facts: { problems } }: ClusterNode): Finding[] {
 /** `isServed`: another node delivers mail. */
 function failure({ id, until }: ClusterNode, isServed: boolean): Finding {
   return {
-    ...{ level: 'problem', member: '' },
+    level: 'problem',
+    member: '',
     what: `SMTP node ${id} has failed: silent for ${spanText(Math.max(0, Date.now() - until))}`,
     advice:
       'Start it again; the last lines of its log say why it ended. ' +

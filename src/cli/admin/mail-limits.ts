@@ -11,7 +11,10 @@ import type { Answer, Subcommand } from './subcommand.js';
 import { amountText, countText, table } from './table.js';
 
 export const MAIL_LIMITS_VERB: Subcommand = {
-  ...{ name: 'smtp limits', args: '', options: [NAMESPACE], run: show },
+  name: 'smtp limits',
+  args: '',
+  options: [NAMESPACE],
+  run: show,
   help: 'show what limits refused in ten minutes, also of Postfix',
 };
 
@@ -31,7 +34,10 @@ async function show(
   );
   const isDry = refusals.some(({ wouldRefuse }) => wouldRefuse > 0);
   const rows = refusals.map(({ limit, at, of, refused, wouldRefuse }) => [
-    ...[limit, at, of, countText(refused)],
+    limit,
+    at,
+    of,
+    countText(refused),
     ...(isDry ? [countText(wouldRefuse)] : []),
   ]);
   const heading = [
@@ -65,9 +71,12 @@ interface Refusal {
 
 function refusalsAt(of: Refusal['of'], nodes: readonly ClusterNode[]): Refusal[] {
   return nodes.flatMap((node) => {
-    const [refused, warned] = [refusalsOf([node]), refusalsOf([node], 'would_refuse')];
+    const refused = refusalsOf([node]);
+    const warned = refusalsOf([node], 'would_refuse');
     return [...new Set([...refused.keys(), ...warned.keys()])].map((limit) => ({
-      ...{ limit, at: node.id, of },
+      limit,
+      at: node.id,
+      of,
       refused: refused.get(limit) ?? 0,
       wouldRefuse: warned.get(limit) ?? 0,
     }));

@@ -26,20 +26,29 @@ const LOOK_MS = 250;
 
 export const MAIL_NODE_VERBS: readonly Subcommand[] = [
   {
-    ...{ name: 'smtp list', args: '', help: 'show the SMTP nodes' },
-    ...{ options: [NAMESPACE], run: show },
+    name: 'smtp list',
+    args: '',
+    help: 'show the SMTP nodes',
+    options: [NAMESPACE],
+    run: show,
   },
   change('leave', 'maintenance', 'take an SMTP node out of service, and wait until it is idle'),
   change('return', 'active', 'put an SMTP node back into service'),
   {
-    ...{ name: 'smtp remove', args: '<node>', options: [NAMESPACE], run: remove },
+    name: 'smtp remove',
+    args: '<node>',
+    options: [NAMESPACE],
+    run: remove,
     help: 'remove an SMTP node from the list that is gone for good',
   },
 ];
 
 function change(word: string, state: WantedState, help: string): Subcommand {
   return {
-    ...{ name: `smtp ${word}`, args: '<node>', help, options: [NAMESPACE] },
+    name: `smtp ${word}`,
+    args: '<node>',
+    help,
+    options: [NAMESPACE],
     run: async (session, [id = ''], given) => {
       const store = await session.store();
       const prefix = prefixOf(given);
@@ -96,7 +105,8 @@ async function show(session: CliSession, _args: readonly string[], given: Given)
     const { id, isRunning, facts } = node;
     const load = isRunning ? [facts.connections, facts.deliveries] : ['-', '-'];
     return [
-      ...[id, id === view.leader?.id ? `${stateText(node)}, leads` : stateText(node)],
+      id,
+      id === view.leader?.id ? `${stateText(node)}, leads` : stateText(node),
       ...[...load, facts.region].map((fact) => String(fact ?? '')),
       `${String(facts.proxy_address)}:${String(facts.smtp_port)}`,
     ];

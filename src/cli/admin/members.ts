@@ -28,7 +28,9 @@ export const MEMBER_VERBS: readonly Subcommand[] = [
   raft('recover', '<id>', 'go on with the data of this node: the other voters are lost for good'),
   raft('rotatekey', '<id>', 'give the node at --host and --port a new key'),
   {
-    ...{ name: 'snapshot', args: '', help: 'write a snapshot on the node at --host and --port' },
+    name: 'snapshot',
+    args: '',
+    help: 'write a snapshot on the node at --host and --port',
     run: async (session) => shown(await session.ask(['BGSAVE'])),
   },
   { name: 'listpeers', args: '', help: 'list the members as the asked node sees them', run: list },
@@ -37,7 +39,9 @@ export const MEMBER_VERBS: readonly Subcommand[] = [
 function raft(name: string, args: string, help: string): Subcommand {
   const command = `RAFT.${name.toUpperCase()}`;
   return {
-    ...{ name, args, help },
+    name,
+    args,
+    help,
     run: async (session, given) => shown(await session.ask([command, ...given])),
   };
 }

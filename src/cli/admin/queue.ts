@@ -44,11 +44,16 @@ const LIMIT: SubcommandOption = {
 
 export const QUEUE_VERBS: readonly Subcommand[] = [
   {
-    ...{ name: 'queue list', args: '', help: 'list messages, the oldest first' },
-    ...{ options: [...FILTER, LIMIT], run: list },
+    name: 'queue list',
+    args: '',
+    help: 'list messages, the oldest first',
+    options: [...FILTER, LIMIT],
+    run: list,
   },
   {
-    ...{ name: 'queue summary', args: '', help: 'count messages by domain and age in minutes' },
+    name: 'queue summary',
+    args: '',
+    help: 'count messages by domain and age in minutes',
     options: [...FILTER, { flags: '--senders', help: 'by the domain of the sender' }],
     run: summary,
   },
@@ -60,19 +65,27 @@ export const QUEUE_VERBS: readonly Subcommand[] = [
     run: destinations,
   },
   {
-    ...{ name: 'queue show', args: '<id>', help: 'show envelope, header and last reply' },
-    ...{ options: [NAMESPACE], run: show },
+    name: 'queue show',
+    args: '<id>',
+    help: 'show envelope, header and last reply',
+    options: [NAMESPACE],
+    run: show,
   },
   {
-    ...{ name: 'queue cat', args: '<id>', help: 'print a message as it was received' },
-    ...{ options: [NAMESPACE], run: cat },
+    name: 'queue cat',
+    args: '<id>',
+    help: 'print a message as it was received',
+    options: [NAMESPACE],
+    run: cat,
   },
   change('retry', 'deliver deferred messages now', 'to be delivered now'),
   change('hold', 'keep messages from being delivered', 'on hold'),
   change('release', 'deliver messages that are on hold', 'released'),
   change('delete', 'delete messages; no sender is told', 'deleted'),
   {
-    ...{ name: 'queue flush', args: '', help: 'deliver all deferred messages now' },
+    name: 'queue flush',
+    args: '',
+    help: 'deliver all deferred messages now',
     options: [NAMESPACE],
     run: (session, _, given) => changeAll(session, 'retry', 'to be delivered now', given),
   },
@@ -80,7 +93,9 @@ export const QUEUE_VERBS: readonly Subcommand[] = [
 
 function change(what: MailChange, help: string, done: string): Subcommand {
   return {
-    ...{ name: `queue ${what}`, args: '[id...]', help },
+    name: `queue ${what}`,
+    args: '[id...]',
+    help,
     options: [...FILTER, ALL],
     run: async (session, ids, given) => {
       const isChosen = ['state', 'from', 'to', 'older', 'all'].some((name) => name in given);
@@ -157,7 +172,9 @@ async function summary(
   const last = `${AGES_MINUTES.at(-1)}+`;
   const heading = ['DOMAIN', ' TOTAL', ...[...AGES_MINUTES, last].map((limit) => ` ${limit}`)];
   const rows = domains.map(({ domain, total: all, ages }) => [
-    ...[domain || '(bounces)', String(all), ...ages.map(String)],
+    domain || '(bounces)',
+    String(all),
+    ...ages.map(String),
   ]);
   return { lines: [...table(heading, rows), ...below], data: domains };
 }

@@ -98,7 +98,9 @@ export class CliSession {
       cluster,
       commandTimeoutMs: CONNECT_MS,
       tls: {
-        ...{ ca: pem(tls?.ca), cert: pem(tls?.cert), key: pem(tls?.key) },
+        ca: pem(tls?.ca),
+        cert: pem(tls?.cert),
+        key: pem(tls?.key),
         verify: tls?.rejectUnauthorized ?? true,
       },
       clientName: 'helios-cli',

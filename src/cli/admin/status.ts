@@ -25,7 +25,15 @@ export const STATUS_VERB: Subcommand = {
 };
 
 const HEADING = [
-  ...['', 'MEMBER', 'STATE', 'CLIENTS', ' LAG', ' TERM', 'VERSION', ' MEMORY', ' KEYS'],
+  '',
+  'MEMBER',
+  'STATE',
+  'CLIENTS',
+  ' LAG',
+  ' TERM',
+  'VERSION',
+  ' MEMORY',
+  ' KEYS',
 ] as const;
 
 function status(
@@ -54,7 +62,9 @@ async function show(session: CliSession, namespace: string | null): Promise<Answ
   }
 }
 
-/** What the asked node knows of the cluster, `raft_term` and so on; nothing if it is gone meanwhile. */
+/**
+ * What the asked node knows of the cluster, `raft_term` and so on; nothing if it is gone meanwhile.
+ */
 async function ownStatus(session: CliSession): Promise<Record<string, string>> {
   return Object.fromEntries(infoOf(await session.ask(['RAFT.STATUS']).catch(() => '')));
 }

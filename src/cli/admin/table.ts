@@ -1,6 +1,8 @@
 // Text in columns.
 
-/** Columns whose heading begins with a space are aligned to the right. The last one is not filled. */
+/**
+ * Columns whose heading begins with a space are aligned to the right. The last one is not filled.
+ */
 export function table(heading: readonly string[], rows: readonly (readonly string[])[]): string[] {
   const all = [heading.map((word) => word.trim()), ...rows];
   const widths = heading.map((_, at) => Math.max(...all.map((row) => (row[at] ?? '').length)));

@@ -87,24 +87,38 @@ function screen(before: StoreView, now: StoreView): { lines: string[]; data: unk
     '',
     ...table(
       [
-        ...['MEMBER', 'STATE', ' CMD/S', ' CLIENTS', ' CPU', ' MEMORY', ' LAG', ' FSYNC'],
-        ...[' IN/S', ' OUT/S'],
+        'MEMBER',
+        'STATE',
+        ' CMD/S',
+        ' CLIENTS',
+        ' CPU',
+        ' MEMORY',
+        ' LAG',
+        ' FSYNC',
+        ' IN/S',
+        ' OUT/S',
       ],
       members.map((one) => [
-        ...[one.member, one.state, countText(one.commands), countText(one.clients)],
-        ...[
-          `${Math.round(one.cpu)}%`,
-          bytesText(one.memory),
-          one.lag === null ? '-' : countText(one.lag),
-        ],
-        ...[`${one.syncMs.toFixed(1)} ms`, bytesText(one.bytesIn), bytesText(one.bytesOut)],
+        one.member,
+        one.state,
+        countText(one.commands),
+        countText(one.clients),
+        `${Math.round(one.cpu)}%`,
+        bytesText(one.memory),
+        one.lag === null ? '-' : countText(one.lag),
+        `${one.syncMs.toFixed(1)} ms`,
+        bytesText(one.bytesIn),
+        bytesText(one.bytesOut),
       ]),
     ),
     '',
     ...table(
       ['COMMAND', ' CALLS/S', ' USEC/CALL', ' CPU'],
       commands.map(({ command, calls, usecPerCall, cpu }) => [
-        ...[command, countText(calls), usecPerCall.toFixed(1), `${cpu.toFixed(1)}%`],
+        command,
+        countText(calls),
+        usecPerCall.toFixed(1),
+        `${cpu.toFixed(1)}%`,
       ]),
     ),
   ];
@@ -141,7 +155,8 @@ function commandLoads(
     if (info === null || old === null) continue;
     for (const [field, value] of info) {
       if (!field.startsWith('cmdstat_')) continue;
-      const [now, then] = [callsIn(value), callsIn(old.get(field) ?? '')];
+      const now = callsIn(value);
+      const then = callsIn(old.get(field) ?? '');
       const sum = sums.get(field.slice(8)) ?? { calls: 0, usec: 0 };
       sums.set(field.slice(8), {
         calls: sum.calls + Math.max(0, now.calls - then.calls),

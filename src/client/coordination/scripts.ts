@@ -1,4 +1,5 @@
-// The steps of a cluster; their KEYS and ARGV are in lua/. All keys begin with `<prefix>{cluster}:`:
+// The steps of a cluster; their KEYS and ARGV are in lua/. All keys begin with
+// `<prefix>{cluster}:`:
 //
 //   nodes       hash id -> `<end of the lease> <state> <start> <facts as JSON>`
 //   leader      string, `<term> <end of the lease> <start> <id>`

@@ -117,6 +117,7 @@ export function changes(before: ClusterView, after: ClusterView): ClusterEvent<n
   }
   const { leader } = after;
   if (leader?.term !== before.leader?.term) events.push({ event: 'leaderChanged', leader });
-  const [from, to] = [before.state, after.state];
+  const from = before.state;
+  const to = after.state;
   return from === to ? events : [...events, { event: 'stateChanged', from, to }];
 }

@@ -1,4 +1,5 @@
-// Reads the stream of events of a queue (lua/following.lua) from now on, on a connection of its own.
+// Reads the stream of events of a queue (lua/following.lua) from now on, on a connection of its
+// own.
 
 import type { Clock } from '../../platform/clock.js';
 import { pause } from '../../platform/deadline.js';

@@ -10,8 +10,13 @@ import { resultOf } from './results.js';
 import type { JobStore } from './store.js';
 
 const EVENTS = [
-  ...['added', 'started', 'progressed', 'completed'],
-  ...['failed', 'died', 'removed'],
+  'added',
+  'started',
+  'progressed',
+  'completed',
+  'failed',
+  'died',
+  'removed',
 ] as const;
 
 export type JobEventName =

@@ -76,7 +76,8 @@ const STEP_BYTES = 1024 * 1024;
 /** Splits jobs with their children into steps. Those who wait for each other stay together. */
 export function stepsOf(families: readonly PreparedJob[][]): PreparedJob[][][] {
   const steps: PreparedJob[][][] = [];
-  let [jobs, bytes] = [STEP_JOBS, 0];
+  let jobs = STEP_JOBS;
+  let bytes = 0;
   for (const family of families) {
     const size = family.reduce((sum, job) => sum + job.size, 0);
     if (jobs + family.length > STEP_JOBS || bytes + size > STEP_BYTES) {
@@ -194,7 +195,8 @@ export function prepare(
   const hasKeys = !isInline || parts > 0 || idempotencyKey !== undefined || link !== '';
   const keys = `${isInline ? 0 : 1} ${parts} ${idempotencyKey === undefined ? 0 : 1}`;
   const args = [
-    ...[id, 9 - integer('priority', priority, 0, 9)],
+    id,
+    9 - integer('priority', priority, 0, 9),
     job.group === undefined || job.group === '' ? '' : word('group', job.group),
     delayMs,
     hasKeys ? (link === '' ? keys : `${keys} ${link}`) : '',

@@ -30,11 +30,24 @@
 // `<prefix>queues` is a set with the names of all queues, `<prefix>schedules` one with those whose
 // schedules the nodes of Helios run.
 
-/** The types of the keys that every script has, in the order of KEYS. All further ones are strings. */
+/**
+ * The types of the keys that every script has, in the order of KEYS. All further ones are strings.
+ */
 const TYPES = {
-  ...{ seq: 'string', state: 'hash', ready: 'zset', turns: 'zset', held: 'zset' },
-  ...{ delayed: 'zset', tokens: 'zset', leased: 'zset', dead: 'zset', active: 'hash' },
-  ...{ rates: 'zset', settings: 'hash', counts: 'hash', wake: 'zset' },
+  seq: 'string',
+  state: 'hash',
+  ready: 'zset',
+  turns: 'zset',
+  held: 'zset',
+  delayed: 'zset',
+  tokens: 'zset',
+  leased: 'zset',
+  dead: 'zset',
+  active: 'hash',
+  rates: 'zset',
+  settings: 'hash',
+  counts: 'hash',
+  wake: 'zset',
 } as const;
 
 /** Keys that steps name themselves, since most do without: each one that is sent costs time. */

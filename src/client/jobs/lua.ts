@@ -1,6 +1,6 @@
-// The steps of a queue are Lua scripts, lua/*.lua, which the build makes into strings (scripts/embed-lua.mjs). A
-// script reads `state` before it writes, and writes what leads to a job before the job itself. So a
-// key with foreign data, which ends a script, loses no job.
+// The steps of a queue are Lua scripts, lua/*.lua, which the build makes into strings
+// (scripts/embed-lua.mjs). A script reads `state` before it writes, and writes what leads to a job
+// before the job itself. So a key with foreign data, which ends a script, loses no job.
 
 import { createHash } from 'node:crypto';
 import { KEY_NAMES } from './keys.js';

@@ -53,7 +53,8 @@ export class QueueAdmin<Payload = unknown> extends QueueView<Payload> {
     change: (ids: readonly string[]) => Promise<readonly boolean[]>,
   ): Promise<number> {
     const { [place]: total } = await this.stats();
-    let [count, left] = [0, 0];
+    let count = 0;
+    let left = 0;
     while (count + left < total) {
       const limit = Math.min(STEP_JOBS, total - count - left);
       const ids = await this.ids(place, { offset: left, limit });
@@ -169,7 +170,8 @@ export class QueueAdmin<Payload = unknown> extends QueueView<Payload> {
   ): Promise<number> {
     const dead = this.keys.named('dead');
     const until = (await this.now()) - olderThanMs;
-    let [count, left] = [0, 0];
+    let count = 0;
+    let left = 0;
     for (;;) {
       const range = ['-inf', until, 'LIMIT', left, PAGE_JOBS];
       const ids = (await this.store.command('zrangebyscore', dead, ...range)) as string[];

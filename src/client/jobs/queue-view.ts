@@ -38,7 +38,13 @@ const TOTALS = [
 type Total = (typeof TOTALS)[number];
 
 export const NO_STATS: QueueStats = {
-  ...{ ready: 0, delayed: 0, held: 0, leased: 0, dead: 0, paused: false, refused: 0 },
+  ready: 0,
+  delayed: 0,
+  held: 0,
+  leased: 0,
+  dead: 0,
+  paused: false,
+  refused: 0,
   totals: Object.fromEntries(TOTALS.map((name) => [name, 0])) as QueueStats['totals'],
 };
 
@@ -73,8 +79,12 @@ export interface JobBrief extends JobOutline {
 }
 
 const NO_DATA: StoredData = {
-  ...{ payload: null, payloadText: 'null', headers: {}, enqueuedAt: 0 },
-  ...{ keepsResult: false, children: 0 },
+  payload: null,
+  payloadText: 'null',
+  headers: {},
+  enqueuedAt: 0,
+  keepsResult: false,
+  children: 0,
 };
 const PAGE_JOBS = 500;
 const START_LENGTH = 200;
@@ -145,7 +155,9 @@ export class QueueView<Payload = unknown> {
     return (await this.#describe([word('id', id)]))[0] ?? null;
   }
 
-  /** Jobs in one place: dead ones by their death, delayed ones by their time, ready ones by group. */
+  /**
+   * Jobs in one place: dead ones by their death, delayed ones by their time, ready ones by group.
+   */
   async list(place: JobState, range: Range = {}): Promise<JobInfo<Payload>[]> {
     const jobs = await this.#describe(await this.ids(place, range));
     return jobs.filter((job) => job.place === place);
@@ -207,8 +219,11 @@ export class QueueView<Payload = unknown> {
     const from = place === 'delayed' ? `(${await this.now()}` : least;
     const members = (await this.store.command(
       newestFirst ? 'zrevrangebyscore' : 'zrangebyscore',
-      ...[this.keys.named(key), ...(newestFirst ? [most, from] : [from, most])],
-      ...['LIMIT', offset, limit],
+      this.keys.named(key),
+      ...(newestFirst ? [most, from] : [from, most]),
+      'LIMIT',
+      offset,
+      limit,
     )) as string[];
     if (place !== 'ready') return members;
     const ids = members.map((member) => member.split(' ')[2] ?? '');
@@ -298,7 +313,9 @@ export class QueueView<Payload = unknown> {
       >;
     const [states, delayed, tokens, dead] = await Promise.all([
       loadStates(this.store, this.keys, ids),
-      ...[scores('delayed'), scores('tokens'), scores('dead')],
+      scores('delayed'),
+      scores('tokens'),
+      scores('dead'),
     ]);
     const now = await this.now();
     const ends = await scores(

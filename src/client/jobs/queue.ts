@@ -518,7 +518,8 @@ export class JobQueue<Payload = unknown, Result = unknown> {
     }
     const jobs: Job[] = [];
     for (const [at, id] of ids.entries()) {
-      const [state, found] = [states[at], data[at]];
+      const state = states[at];
+      const found = data[at];
       if (state && found) jobs.push(leasedJob(id, token, state, found));
       else await this.#setAside({ id, token });
     }

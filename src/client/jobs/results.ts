@@ -87,7 +87,9 @@ export class JobResults {
         settle();
       };
       const wait: Wait = {
-        ...{ id, onProgress, progress: '' },
+        id,
+        onProgress,
+        progress: '',
         resolve: (result) => end(() => resolve(result)),
         reject: (error) => end(() => reject(error)),
       };
@@ -145,7 +147,8 @@ export class JobResults {
       read('mget', ...ids.map((id) => this.#keys.result(id))),
     ]);
     for (const [at, id] of ids.entries()) {
-      const [state, text] = [readState(states[at] ?? ''), texts[at] ?? ''];
+      const state = readState(states[at] ?? '');
+      const text = texts[at] ?? '';
       if (text !== '') this.#tell(id, text);
       if (text !== '' && !text.startsWith('~')) continue;
       if (state === null) this.#gone(id);

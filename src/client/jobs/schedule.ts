@@ -75,8 +75,8 @@ export class JobSchedule<Payload = unknown, Result = unknown> {
   readonly #onAbort = (): void => this.stop();
 
   /**
-   * Begins at once. `job` may be a function, which gets the time of the job in ms. `kept`: the plan in
-   * the store that this follows; it ends with it.
+   * Begins at once. `job` may be a function, which gets the time of the job in ms. `kept`: the plan
+   * in the store that this follows; it ends with it.
    */
   constructor(
     queue: JobQueue<Payload, Result>,

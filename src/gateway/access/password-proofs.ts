@@ -1,6 +1,7 @@
 // Checks requests that prove the password of the default user without showing it, as those of new
-// nodes that look for their cluster (store/replica/boot/seed-node.ts). The log has only the hash of that
-// password, which backups have too. So it has to be `requirepass` in this node's configuration.
+// nodes that look for their cluster (store/replica/boot/seed-node.ts). The log has only the hash of
+// that password, which backups have too. So it has to be `requirepass` in this node's
+// configuration.
 
 import { sameText, sha256 } from '../../platform/checksum.js';
 import type { Entropy } from '../../platform/entropy.js';

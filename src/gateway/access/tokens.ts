@@ -61,7 +61,10 @@ export class Tokens {
     const token: Token = {
       id: this.#entropy.bytes(16).toString('hex'),
       generation: endedLogins.generation,
-      ...{ user, name, passwordSince, cluster: this.#cluster },
+      user,
+      name,
+      passwordSince,
+      cluster: this.#cluster,
       expires: Math.ceil(this.#server.group.now()) + TOKEN_MS,
     };
     const text = Buffer.from(JSON.stringify(token)).toString('base64url');

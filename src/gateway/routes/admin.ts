@@ -12,7 +12,10 @@ const id = z.string().min(1);
 const changes: readonly Route[] = [
   route(
     {
-      ...{ method: 'POST', path, permission: 'raft.addpeer', success: 201 },
+      method: 'POST',
+      path,
+      permission: 'raft.addpeer',
+      success: 201,
       summary: 'Adds a node, which becomes a voter when it has caught up',
       input: z.object({ id, address: z.string().min(1).describe('Where the members reach it') }),
     },
@@ -23,7 +26,10 @@ const changes: readonly Route[] = [
   ),
   route(
     {
-      ...{ method: 'DELETE', path, permission: 'raft.removepeer', summary: 'Removes a member' },
+      method: 'DELETE',
+      path,
+      permission: 'raft.removepeer',
+      summary: 'Removes a member',
       input: z.object({ id }),
     },
     async ({ data, input }) => {
@@ -33,7 +39,9 @@ const changes: readonly Route[] = [
   ),
   route(
     {
-      ...{ method: 'POST', path: '/admin/cluster/transfer', permission: 'raft.transfer' },
+      method: 'POST',
+      path: '/admin/cluster/transfer',
+      permission: 'raft.transfer',
       summary: 'Transfers leadership to a voter, by default the most up to date',
       input: z.object({ id: id.optional() }),
     },
@@ -43,7 +51,9 @@ const changes: readonly Route[] = [
   ),
   route(
     {
-      ...{ method: 'POST', path: '/admin/cluster/snapshot', permission: 'bgsave' },
+      method: 'POST',
+      path: '/admin/cluster/snapshot',
+      permission: 'bgsave',
       summary: 'Starts a snapshot on this node; an event tells when it has ended',
       input: z.object({}),
     },
@@ -53,7 +63,9 @@ const changes: readonly Route[] = [
 
 const reload = route(
   {
-    ...{ method: 'POST', path: '/admin/config/reload', permission: 'config|set' },
+    method: 'POST',
+    path: '/admin/config/reload',
+    permission: 'config|set',
     summary: 'Reads the configuration of this node again, and tells what it did not change',
     input: z.object({}),
   },
@@ -74,14 +86,19 @@ const reload = route(
 const reads: readonly Route[] = [
   route(
     {
-      ...{ method: 'GET', path, permission: 'raft.listpeers', summary: 'The members' },
+      method: 'GET',
+      path,
+      permission: 'raft.listpeers',
+      summary: 'The members',
       input: z.object({}),
     },
     ({ server }) => ({ peers: membersOf(server) }),
   ),
   route(
     {
-      ...{ method: 'GET', path: '/admin/audit', permission: 'acl|log' },
+      method: 'GET',
+      path: '/admin/audit',
+      permission: 'acl|log',
       summary: 'Administrative actions at all nodes, the newest first',
       input: z.object({
         count: z.coerce.number().int().min(1).max(1000).default(100),
@@ -98,7 +115,9 @@ const reads: readonly Route[] = [
   ),
   route(
     {
-      ...{ method: 'GET', path: '/admin/cluster/status', permission: 'raft.status' },
+      method: 'GET',
+      path: '/admin/cluster/status',
+      permission: 'raft.status',
       summary: 'This node, the leader, and how far each member is',
       input: z.object({}),
     },
@@ -135,7 +154,9 @@ const reads: readonly Route[] = [
         uptime: Math.floor(upMs / 1000),
         cluster_health: healthOf(server),
         snapshot: {
-          ...{ running: snapshotRunning, last_ok: lastSnapshotOk, bytes: disk.snapshotBytes },
+          running: snapshotRunning,
+          last_ok: lastSnapshotOk,
+          bytes: disk.snapshotBytes,
           last_unix: Math.floor(lastSnapshotAt / 1000),
         },
       };

@@ -11,7 +11,9 @@ import { json, type Route, route } from '../route.js';
 export const authRoutes: readonly Route[] = [
   route(
     {
-      ...{ method: 'POST', path: '/api/v1/auth/login', permission: 'public' },
+      method: 'POST',
+      path: '/api/v1/auth/login',
+      permission: 'public',
       summary: 'Gives a token for a user name and a password, also as a cookie',
       input: z
         .object({
@@ -40,7 +42,9 @@ export const authRoutes: readonly Route[] = [
   ),
   route(
     {
-      ...{ method: 'GET', path: '/api/v1/auth/challenge', permission: 'public' },
+      method: 'GET',
+      path: '/api/v1/auth/challenge',
+      permission: 'public',
       summary: 'What a new node needs to prove the password without sending it',
       input: z.object({}),
     },
@@ -48,7 +52,10 @@ export const authRoutes: readonly Route[] = [
   ),
   route(
     {
-      ...{ method: 'POST', path: '/api/v1/auth/code', permission: 'login', input: z.object({}) },
+      method: 'POST',
+      path: '/api/v1/auth/code',
+      permission: 'login',
+      input: z.object({}),
       summary: 'Gives a code that logs this user in once, at this node',
     },
     ({ caller, services: { authentication } }) => ({
@@ -58,7 +65,9 @@ export const authRoutes: readonly Route[] = [
   ),
   route(
     {
-      ...{ method: 'POST', path: '/api/v1/auth/logout', permission: 'login' },
+      method: 'POST',
+      path: '/api/v1/auth/logout',
+      permission: 'login',
       summary: 'Ends the token of this request on all nodes',
       input: z.object({}),
     },
@@ -70,7 +79,9 @@ export const authRoutes: readonly Route[] = [
   ),
   route(
     {
-      ...{ method: 'GET', path: '/api/v1/auth/me', permission: 'login' },
+      method: 'GET',
+      path: '/api/v1/auth/me',
+      permission: 'login',
       summary: 'Who this request comes from, and what they may do',
       input: z.object({}),
     },

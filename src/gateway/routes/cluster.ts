@@ -27,7 +27,8 @@ const reads: readonly Route[] = [
   ),
   route(
     {
-      ...{ ...read, path: '/v1/cluster/sharding' },
+      ...read,
+      path: '/v1/cluster/sharding',
       summary: 'Which nodes have a queue: all of its group. Their order is a preference',
       input: z.object({ queue: z.string().optional() }),
     },
@@ -35,21 +36,24 @@ const reads: readonly Route[] = [
   ),
   route(
     {
-      ...{ ...read, path: '/v1/overview' },
+      ...read,
+      path: '/v1/overview',
       summary: 'All members with their load, memory, disk and latencies; at most a second old',
     },
     ({ services }) => services.overview.get(),
   ),
   route(
     {
-      ...{ ...read, path: '/v1/history' },
+      ...read,
+      path: '/v1/history',
       summary: 'Operations a second and latencies of the last hour, in steps of ten seconds',
     },
     ({ services }) => services.history.get(),
   ),
   route(
     {
-      ...{ ...read, path: '/v1/events' },
+      ...read,
+      path: '/v1/events',
       summary: 'A stream of events (SSE): leader, member, snapshot, action',
     },
     ({ caller, server, services: { authentication, events, rights } }) => {
@@ -71,7 +75,9 @@ const change = { method: 'POST', permission: 'raft.addpeer' } as const;
 const changes: readonly Route[] = [
   route(
     {
-      ...{ ...change, path: '/v1/cluster/join', summary: 'Adds a node as a member' },
+      ...change,
+      path: '/v1/cluster/join',
+      summary: 'Adds a node as a member',
       input: z.object({
         node_id: z.string().min(1),
         addr: z.string().default('').describe('Its HTTP address'),
@@ -88,7 +94,9 @@ const changes: readonly Route[] = [
   ),
   route(
     {
-      ...{ ...change, path: '/v1/cluster/leave', summary: 'Removes a member' },
+      ...change,
+      path: '/v1/cluster/leave',
+      summary: 'Removes a member',
       permission: 'raft.removepeer',
       input: z.object({ node_id: z.string().min(1) }),
     },

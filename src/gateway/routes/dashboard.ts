@@ -16,7 +16,10 @@ export const dashboardRoutes: readonly Route[] = [
   ...['/', '/cluster'].map((path) =>
     route(
       {
-        ...{ method: 'GET', path, permission: 'public', input: z.object({}) },
+        method: 'GET',
+        path,
+        permission: 'public',
+        input: z.object({}),
         summary: 'The dashboard',
       },
       (call) => send('page.html', call, { 'content-security-policy': policyOf(call.server) }),
@@ -24,7 +27,9 @@ export const dashboardRoutes: readonly Route[] = [
   ),
   route(
     {
-      ...{ method: 'GET', path: '/dashboard/{file}', permission: 'public' },
+      method: 'GET',
+      path: '/dashboard/{file}',
+      permission: 'public',
       summary: 'The files of the dashboard',
       input: z.object({ file: z.string() }),
     },
@@ -38,9 +43,12 @@ function send(name: string, { request }: Call, more: Record<string, string> = {}
   if (file === undefined) throw new HttpFault(404, `the dashboard has no file ${name}`);
   const headers = {
     ...more,
-    ...{ 'content-type': file.type, 'x-content-type-options': 'nosniff' },
+    'content-type': file.type,
+    'x-content-type-options': 'nosniff',
     // A browser asks each time whether a file is still the same.
-    ...{ 'cache-control': 'no-cache', etag: file.tag, vary: 'accept-encoding' },
+    'cache-control': 'no-cache',
+    etag: file.tag,
+    vary: 'accept-encoding',
   };
   if (request.header('if-none-match') === file.tag) return new Response(304, '', headers);
   // curl shows what it gets.

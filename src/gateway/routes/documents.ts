@@ -12,7 +12,10 @@ const nothing = z.object({});
 export function documentRoutes(described: readonly Route[]): readonly Route[] {
   const health = route(
     {
-      ...{ method: 'GET', path: '/healthz', permission: 'public', input: nothing },
+      method: 'GET',
+      path: '/healthz',
+      permission: 'public',
+      input: nothing,
       summary: 'Whether this node accepts writes and answers reads',
     },
     async ({ server }) => {
@@ -23,7 +26,10 @@ export function documentRoutes(described: readonly Route[]): readonly Route[] {
   );
   const metrics = route(
     {
-      ...{ method: 'GET', path: '/metrics', permission: 'info', input: nothing },
+      method: 'GET',
+      path: '/metrics',
+      permission: 'info',
+      input: nothing,
       summary: 'The metrics of this node for Prometheus',
     },
     async ({ services: { metrics: all } }) =>
@@ -31,7 +37,10 @@ export function documentRoutes(described: readonly Route[]): readonly Route[] {
   );
   const document: Route = route(
     {
-      ...{ method: 'GET', path: '/openapi.json', permission: 'public', input: nothing },
+      method: 'GET',
+      path: '/openapi.json',
+      permission: 'public',
+      input: nothing,
       summary: 'This document',
     },
     ({ server }) =>

@@ -93,8 +93,11 @@ const change = { method: 'POST', permission: 'evalsha' } as const;
 export const jobRoutes: readonly Route[] = [
   route(
     {
-      ...{ ...change, path: '/v1/queues/{queue}/enqueue', summary: 'Adds a job' },
-      ...{ bodyMax: JOB_BYTES_MAX, input: newJob.extend({ queue }) },
+      ...change,
+      path: '/v1/queues/{queue}/enqueue',
+      summary: 'Adds a job',
+      bodyMax: JOB_BYTES_MAX,
+      input: newJob.extend({ queue }),
     },
     async ({ caller, input, services, text }) => ({
       job_id: await services.queues.of(caller!, input.queue, 'write').enqueue(jobOf(input, text)),
@@ -102,7 +105,8 @@ export const jobRoutes: readonly Route[] = [
   ),
   route(
     {
-      ...{ ...change, path: '/v1/queues/{queue}/enqueue_batch' },
+      ...change,
+      path: '/v1/queues/{queue}/enqueue_batch',
       summary: 'Adds jobs; the answer has the id of each, or why it was not added',
       bodyMax: BATCH_BYTES_MAX,
       input: z.object({ queue, jobs: z.array(newJob).min(1).max(BATCH_MAX) }),
@@ -116,7 +120,9 @@ export const jobRoutes: readonly Route[] = [
   ),
   route(
     {
-      ...{ ...change, path: '/v1/queues/{queue}/lease', summary: 'Takes jobs for some time' },
+      ...change,
+      path: '/v1/queues/{queue}/lease',
+      summary: 'Takes jobs for some time',
       input: z.object({
         queue,
         max_jobs: z.int().min(1).max(BATCH_MAX).default(1),
@@ -152,7 +158,10 @@ export const jobRoutes: readonly Route[] = [
   ),
   route(
     {
-      ...{ ...change, path: '/v1/ack', summary: 'A job is done', bodyMax: JOB_BYTES_MAX },
+      ...change,
+      path: '/v1/ack',
+      summary: 'A job is done',
+      bodyMax: JOB_BYTES_MAX,
       input: lease.extend({
         result: z
           .any()
@@ -167,7 +176,9 @@ export const jobRoutes: readonly Route[] = [
   ),
   route(
     {
-      ...{ ...change, path: '/v1/ack_batch', bodyMax: BATCH_BYTES_MAX },
+      ...change,
+      path: '/v1/ack_batch',
+      bodyMax: BATCH_BYTES_MAX,
       summary: 'Jobs are done; the answer says for each whether its lease was still valid',
       input: z.object({ leases: z.array(lease).min(1).max(BATCH_MAX) }),
     },
@@ -188,7 +199,8 @@ export const jobRoutes: readonly Route[] = [
   ),
   route(
     {
-      ...{ ...change, path: '/v1/nack' },
+      ...change,
+      path: '/v1/nack',
       summary: 'A job has failed: it is tried again later, or is dead after the last time',
       input: lease.extend({
         reason: z.string().default(''),
@@ -204,7 +216,9 @@ export const jobRoutes: readonly Route[] = [
   ),
   route(
     {
-      ...{ ...change, path: '/v1/progress', bodyMax: JOB_BYTES_MAX },
+      ...change,
+      path: '/v1/progress',
+      bodyMax: JOB_BYTES_MAX,
       summary: 'Tells those who wait for the result of a job how far it is',
       input: lease.extend({
         progress: z.any().refine((value) => value !== undefined, 'is missing'),
@@ -217,10 +231,13 @@ export const jobRoutes: readonly Route[] = [
   ),
   route(
     {
-      ...{ method: 'GET', path: '/v1/queues/{queue}/jobs/{id}/result', permission: 'hget' },
+      method: 'GET',
+      path: '/v1/queues/{queue}/jobs/{id}/result',
+      permission: 'hget',
       summary: 'The result of a job that keeps it, or its progress until then',
       input: z.object({
-        ...{ queue, id: z.string() },
+        queue,
+        id: z.string(),
         wait_ms: z.coerce.number().int().min(0).max(WAIT_MS_MAX).default(0),
       }),
     },
@@ -228,7 +245,9 @@ export const jobRoutes: readonly Route[] = [
   ),
   route(
     {
-      ...{ ...change, path: '/v1/extend', summary: 'Keeps a leased job for longer' },
+      ...change,
+      path: '/v1/extend',
+      summary: 'Keeps a leased job for longer',
       input: lease.extend({ visibility_ms: z.int().min(1).describe('From now') }),
     },
     async (call) => {

@@ -10,7 +10,10 @@ const key = z.string().min(1);
 const VALUE_BYTES_MAX = 1024 * 1024;
 
 const set = {
-  ...{ path, permission: 'set', summary: 'Sets a value', bodyMax: VALUE_BYTES_MAX },
+  path,
+  permission: 'set',
+  summary: 'Sets a value',
+  bodyMax: VALUE_BYTES_MAX,
   input: z
     .object({
       key,
@@ -36,7 +39,10 @@ const setValue: Parameters<typeof route<typeof set.input>>[1] = async ({ input, 
 export const kvRoutes: readonly Route[] = [
   route(
     {
-      ...{ method: 'GET', path, permission: 'get', summary: 'Returns a value' },
+      method: 'GET',
+      path,
+      permission: 'get',
+      summary: 'Returns a value',
       input: z.object({ key }),
     },
     async ({ input, data }) => {
@@ -56,7 +62,10 @@ export const kvRoutes: readonly Route[] = [
   route({ ...set, method: 'POST' }, setValue),
   route(
     {
-      ...{ method: 'DELETE', path, permission: 'del', summary: 'Deletes a key' },
+      method: 'DELETE',
+      path,
+      permission: 'del',
+      summary: 'Deletes a key',
       input: z.object({ key }),
     },
     async ({ input, data }) => {

@@ -62,7 +62,9 @@ const reads: readonly Route[] = [
   ),
   route(
     {
-      ...{ ...read, path, summary: 'The mail that waits, the oldest first' },
+      ...read,
+      path,
+      summary: 'The mail that waits, the oldest first',
       input: z.object({
         ...filter,
         limit: z.coerce.number().int().min(1).max(10_000).default(100),
@@ -72,7 +74,9 @@ const reads: readonly Route[] = [
   ),
   route(
     {
-      ...{ ...read, path: '/v1/mail/summary', summary: 'Queued mail by domain and age' },
+      ...read,
+      path: '/v1/mail/summary',
+      summary: 'Queued mail by domain and age',
       input: z.object({ ...filter, by: z.enum(['from', 'to']).default('to') }),
     },
     async (call) => ({
@@ -83,12 +87,10 @@ const reads: readonly Route[] = [
   ),
   route(
     {
-      ...{
-        ...read,
-        path: `${path}/{id}`,
-        summary: 'Envelope, header and last reply',
-        input: about,
-      },
+      ...read,
+      path: `${path}/{id}`,
+      summary: 'Envelope, header and last reply',
+      input: about,
     },
     async (call) => {
       const found = await (await call.services.mail.read(call)).show(call.input.id);
@@ -98,7 +100,9 @@ const reads: readonly Route[] = [
   ),
   route(
     {
-      ...{ ...read, path: `${path}/{id}/body`, summary: 'A message as it was received' },
+      ...read,
+      path: `${path}/{id}/body`,
+      summary: 'A message as it was received',
       input: about,
     },
     async (call) => {
@@ -107,9 +111,11 @@ const reads: readonly Route[] = [
       const bytes: Buffer[] = [];
       for await (const part of parts) bytes.push(part);
       return new Response(200, Buffer.concat(bytes), {
-        ...{ 'content-type': 'message/rfc822', 'cache-control': 'no-store' },
+        'content-type': 'message/rfc822',
+        'cache-control': 'no-store',
         // A browser shows no page that a sender wrote.
-        ...{ 'content-disposition': 'attachment', 'x-content-type-options': 'nosniff' },
+        'content-disposition': 'attachment',
+        'x-content-type-options': 'nosniff',
       });
     },
   ),
@@ -125,7 +131,9 @@ const SUMMARIES: Readonly<Record<MailChange, string>> = {
 function change(what: MailChange): Route {
   return route(
     {
-      ...{ method: 'POST', path: `${path}/${what}`, permission: 'evalsha' },
+      method: 'POST',
+      path: `${path}/${what}`,
+      permission: 'evalsha',
       summary: SUMMARIES[what],
       input: z.object({
         ...filter,

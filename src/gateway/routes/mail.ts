@@ -55,7 +55,9 @@ function note({ caller, request, services }: Call, action: string): void {
 function maintenance(verb: 'enter' | 'exit', state: WantedState, summary: string): Route {
   return route(
     {
-      ...{ method: 'POST', path: `/v1/mail/nodes/{node}/maintenance/${verb}`, summary },
+      method: 'POST',
+      path: `/v1/mail/nodes/{node}/maintenance/${verb}`,
+      summary,
       permission: 'evalsha',
       input: z.object({ node: z.string(), namespace }),
     },
@@ -75,13 +77,16 @@ function maintenance(verb: 'enter' | 'exit', state: WantedState, summary: string
 export const mailRoutes: readonly Route[] = [
   route(
     {
-      ...{ method: 'GET', path: '/v1/mail/nodes', permission: 'get' },
+      method: 'GET',
+      path: '/v1/mail/nodes',
+      permission: 'get',
       summary: 'The mail nodes, also those that have failed',
       input: z.object({ namespace }),
     },
     async (call) => ({
       nodes: (await mailNodes(call)).map(({ id, state, isRunning, until, facts }) => ({
-        ...{ node_id: id, state },
+        node_id: id,
+        state,
         ...(isRunning ? {} : { silent_since: until }),
         ...facts,
       })),
@@ -89,7 +94,9 @@ export const mailRoutes: readonly Route[] = [
   ),
   route(
     {
-      ...{ method: 'DELETE', path: '/v1/mail/nodes/{node}', permission: 'evalsha' },
+      method: 'DELETE',
+      path: '/v1/mail/nodes/{node}',
+      permission: 'evalsha',
       summary: 'Removes a mail node from the list that is gone for good',
       input: z.object({ node: z.string(), namespace }),
     },
@@ -107,7 +114,10 @@ export const mailRoutes: readonly Route[] = [
   maintenance('exit', 'active', 'Puts a mail node back into service'),
   route(
     {
-      ...{ method: 'GET', path: '/v1/limits', permission: 'get', input: z.object({ namespace }) },
+      method: 'GET',
+      path: '/v1/limits',
+      permission: 'get',
+      input: z.object({ namespace }),
       summary:
         'How often limits of mail nodes, Postfix and job queues refused something in ten minutes',
     },

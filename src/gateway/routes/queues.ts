@@ -46,7 +46,8 @@ function listed(job: JobInfo): string {
 const reads: readonly Route[] = [
   route(
     {
-      ...{ ...read, path: '/v1/queues/' },
+      ...read,
+      path: '/v1/queues/',
       summary: 'The names of the queues, or their statistics',
       input: z.object({
         stats: z.enum(['true', 'false']).default('false'),
@@ -76,7 +77,9 @@ const reads: readonly Route[] = [
   ),
   route(
     {
-      ...{ ...read, path: '/v1/queues/{queue}/stats', summary: 'How many jobs are where' },
+      ...read,
+      path: '/v1/queues/{queue}/stats',
+      summary: 'How many jobs are where',
       input: z.object({ queue }),
     },
     async (call) => {
@@ -87,16 +90,21 @@ const reads: readonly Route[] = [
   ),
   route(
     {
-      ...{ ...read, path: '/v1/queues/{queue}/workers' },
-      ...{ summary: 'Who has jobs of a queue now', input: z.object({ queue }) },
+      ...read,
+      path: '/v1/queues/{queue}/workers',
+      summary: 'Who has jobs of a queue now',
+      input: z.object({ queue }),
     },
     async (call) => ({ workers: await reading(call).admin.workers() }),
   ),
   route(
     {
-      ...{ ...read, path: '/v1/queues/{queue}/jobs', summary: 'The jobs in one place' },
+      ...read,
+      path: '/v1/queues/{queue}/jobs',
+      summary: 'The jobs in one place',
       input: z.object({
-        ...{ queue, ...page },
+        queue,
+        ...page,
         place: place.default('ready'),
         newest: flag.describe('Newest first'),
         brief: flag.describe('Only the beginnings of the payloads'),
@@ -110,7 +118,10 @@ const reads: readonly Route[] = [
       return {
         jobs: (await admin.briefs(from, range)).map(
           ({ attempts, enqueuedAt, start, parts: _, isInline: __, ...job }) => ({
-            ...{ ...job, max_retries: attempts, enqueued_at: enqueuedAt, payload_start: start },
+            ...job,
+            max_retries: attempts,
+            enqueued_at: enqueuedAt,
+            payload_start: start,
           }),
         ),
       };
@@ -118,7 +129,9 @@ const reads: readonly Route[] = [
   ),
   route(
     {
-      ...{ ...read, path: '/v1/queues/{queue}/jobs/{id}', summary: 'A job that is not done' },
+      ...read,
+      path: '/v1/queues/{queue}/jobs/{id}',
+      summary: 'A job that is not done',
       input: z.object({ queue, id: z.string() }),
     },
     async (call) => {
@@ -129,7 +142,9 @@ const reads: readonly Route[] = [
   ),
   route(
     {
-      ...{ ...read, path: '/v1/queues/{queue}/dlq', summary: 'Dead jobs, the newest first' },
+      ...read,
+      path: '/v1/queues/{queue}/dlq',
+      summary: 'Dead jobs, the newest first',
       input: z.object({ queue, ...page }),
     },
     async (call) => {
@@ -140,8 +155,10 @@ const reads: readonly Route[] = [
   ),
   route(
     {
-      ...{ ...read, path: '/v1/queues/{queue}/rate_limit' },
-      ...{ summary: 'How many jobs may be added', input: z.object({ queue }) },
+      ...read,
+      path: '/v1/queues/{queue}/rate_limit',
+      summary: 'How many jobs may be added',
+      input: z.object({ queue }),
     },
     async (call) => {
       const rate = (await reading(call).admin.limits('enqueue'))?.rate;
@@ -154,7 +171,9 @@ const reads: readonly Route[] = [
 const changes: readonly Route[] = [
   route(
     {
-      ...{ method: 'DELETE', path: '/v1/queues/{queue}', permission: 'evalsha' },
+      method: 'DELETE',
+      path: '/v1/queues/{queue}',
+      permission: 'evalsha',
       summary: 'Deletes a queue with its jobs and settings',
       input: z.object({ queue, only_empty: flag.describe('Not if it has jobs') }),
     },
@@ -168,8 +187,10 @@ const changes: readonly Route[] = [
   ),
   route(
     {
-      ...{ method: 'DELETE', path: '/v1/queues/{queue}/jobs/{id}', permission: 'evalsha' },
-      ...{ summary: 'Cancels a job, also a leased one' },
+      method: 'DELETE',
+      path: '/v1/queues/{queue}/jobs/{id}',
+      permission: 'evalsha',
+      summary: 'Cancels a job, also a leased one',
       input: z.object({ queue, id: z.string() }),
     },
     async (call) => {
@@ -180,7 +201,8 @@ const changes: readonly Route[] = [
   ),
   route(
     {
-      ...{ ...change, path: '/v1/queues/{queue}/dlq/replay' },
+      ...change,
+      path: '/v1/queues/{queue}/dlq/replay',
       summary: 'Makes dead jobs ready, with all their attempts',
       input: z.object({ queue, job_ids: ids }),
     },
@@ -192,7 +214,9 @@ const changes: readonly Route[] = [
   ),
   route(
     {
-      ...{ ...change, path: '/v1/queues/{queue}/dlq/purge', summary: 'Deletes dead jobs' },
+      ...change,
+      path: '/v1/queues/{queue}/dlq/purge',
+      summary: 'Deletes dead jobs',
       input: z.object({ queue, older_than_ms: z.int().min(0).default(0) }),
     },
     async (call) => ({
@@ -201,21 +225,26 @@ const changes: readonly Route[] = [
   ),
   route(
     {
-      ...{ ...change, path: '/v1/queues/{queue}/pause', input: z.object({ queue }) },
+      ...change,
+      path: '/v1/queues/{queue}/pause',
+      input: z.object({ queue }),
       summary: 'Jobs are still added, but not leased',
     },
     (call) => changing(call).admin.pause().then(success),
   ),
   route(
     {
-      ...{ ...change, path: '/v1/queues/{queue}/resume', input: z.object({ queue }) },
+      ...change,
+      path: '/v1/queues/{queue}/resume',
+      input: z.object({ queue }),
       summary: 'Ends a pause',
     },
     (call) => changing(call).admin.resume().then(success),
   ),
   route(
     {
-      ...{ ...change, path: '/v1/queues/{queue}/rate_limit' },
+      ...change,
+      path: '/v1/queues/{queue}/rate_limit',
       summary: 'Limits how many jobs may be added: so many at once, and then so many a second',
       input: z.object({
         queue,
@@ -259,13 +288,14 @@ const JOB_CHANGES = {
 
 const jobChanges: readonly Route[] = [
   ...Object.entries(JOB_CHANGES).map(([word, [verb, summary]]) =>
-    route({ ...{ ...change, path: `/v1/queues/{queue}/${word}`, summary, input: some } }, (call) =>
+    route({ ...change, path: `/v1/queues/{queue}/${word}`, summary, input: some }, (call) =>
       changeJobs(call, (named) => changing(call).admin[verb](named)),
     ),
   ),
   route(
     {
-      ...{ ...change, path: '/v1/queues/{queue}/move' },
+      ...change,
+      path: '/v1/queues/{queue}/move',
       summary: 'Moves jobs that nobody has leased to another queue, where they begin anew',
       input: some.extend({ to: z.string().describe('Name of the other queue') }),
     },

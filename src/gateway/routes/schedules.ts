@@ -38,7 +38,9 @@ function listed(slot: ListedSlot, now: number): string {
 export const scheduleRoutes: readonly Route[] = [
   route(
     {
-      ...{ method: 'GET', path: '/v1/queues/{queue}/schedules', permission: 'hget' },
+      method: 'GET',
+      path: '/v1/queues/{queue}/schedules',
+      permission: 'hget',
       summary: 'Repeated jobs; those without a payload are added by programs',
       input: z.object({ queue }),
     },
@@ -50,8 +52,12 @@ export const scheduleRoutes: readonly Route[] = [
   ),
   route(
     {
-      ...{ ...change, method: 'PUT', path, summary: 'Adds a job again and again' },
-      ...{ bodyMax: JOB_BYTES_MAX, input: schedule },
+      ...change,
+      method: 'PUT',
+      path,
+      summary: 'Adds a job again and again',
+      bodyMax: JOB_BYTES_MAX,
+      input: schedule,
     },
     async ({ caller, input, services, text }) => {
       const { name, cron, time_zone: timeZone, every_ms: everyMs, missed } = input;
@@ -66,7 +72,10 @@ export const scheduleRoutes: readonly Route[] = [
   ),
   route(
     {
-      ...{ ...change, method: 'DELETE', path, summary: 'Ends repeated jobs' },
+      ...change,
+      method: 'DELETE',
+      path,
+      summary: 'Ends repeated jobs',
       input: z.object({ queue, name: z.string() }),
     },
     async ({ caller, input, services }) => {

@@ -10,20 +10,26 @@ const username = z.string().regex(/^[^\s\0]+$/, 'expected a name without spaces'
 export const userRoutes: readonly Route[] = [
   route(
     {
-      ...{ method: 'GET', path: '/api/v1/users', permission: 'acl|list' },
+      method: 'GET',
+      path: '/api/v1/users',
+      permission: 'acl|list',
       summary: 'The users and their roles',
       input: z.object({}),
     },
     ({ server }) => ({
       users: server.access.users.all.map((user) => ({
         username: nameOf(user),
-        ...{ role: roleOf(server, user), enabled: user.rules.enabled },
+        role: roleOf(server, user),
+        enabled: user.rules.enabled,
       })),
     }),
   ),
   route(
     {
-      ...{ method: 'POST', path: '/api/v1/auth/register', permission: 'acl|setuser', success: 201 },
+      method: 'POST',
+      path: '/api/v1/auth/register',
+      permission: 'acl|setuser',
+      success: 201,
       summary: 'Makes a user',
       input: z.object({
         username,
@@ -42,7 +48,9 @@ export const userRoutes: readonly Route[] = [
   ),
   route(
     {
-      ...{ method: 'DELETE', path: '/api/v1/users/{username}', permission: 'acl|deluser' },
+      method: 'DELETE',
+      path: '/api/v1/users/{username}',
+      permission: 'acl|deluser',
       summary: 'Deletes a user, whose logins end',
       input: z.object({ username }),
     },

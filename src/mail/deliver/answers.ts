@@ -30,7 +30,9 @@ export class Answers {
     return this.#last === null;
   }
 
-  /** An answer about each open recipient. Refusals of `unconfirmed` recipients are not permanent. */
+  /**
+   * An answer about each open recipient. Refusals of `unconfirmed` recipients are not permanent.
+   */
   add(answer: SentTo, unconfirmed: readonly string[] = []): void {
     const all = answer.refused.map((refusal) => ({
       ...refusal,

@@ -35,7 +35,9 @@ export interface ConnectorParts {
 
 const PLAIN_HINT = ' (TLS failed; a rule in next_hop.tls_rules can allow to send without)';
 
-/** Where plain text would be acceptable, an obsolete TLS version is the better choice (RFC 7435). */
+/**
+ * Where plain text would be acceptable, an obsolete TLS version is the better choice (RFC 7435).
+ */
 const LEGACY_TLS: ConnectionOptions = {
   minVersion: 'TLSv1',
   ciphers: `${DEFAULT_CIPHERS}:@SECLEVEL=0`,

@@ -110,7 +110,12 @@ export class MtaSts {
     const name = `mta-sts.${domain}`;
     const host = await this.#addressOf(name);
     const reply = await askHttp({
-      ...{ host, port, name, method: 'GET', path: '/.well-known/mta-sts.txt', body: '' },
+      host,
+      port,
+      name,
+      method: 'GET',
+      path: '/.well-known/mta-sts.txt',
+      body: '',
       headers: { host: name },
       tls: { ca: ca === undefined ? '' : [...rootCertificates, ca].join('\n') },
       timeoutMs: FETCH_MS,

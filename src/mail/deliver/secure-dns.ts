@@ -74,7 +74,9 @@ export class SecureDns {
     const id = randomInt(65_536);
     const size = { type: 'OPT', name: '.', udpPayloadSize: UDP_BYTES } as Answer;
     const question = encode({
-      ...{ type: 'query', id, flags: RECURSION_DESIRED | AUTHENTIC_DATA },
+      type: 'query',
+      id,
+      flags: RECURSION_DESIRED | AUTHENTIC_DATA,
       questions: [{ type, name }],
       additionals: [size],
     } satisfies Packet);

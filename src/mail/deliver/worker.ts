@@ -114,7 +114,9 @@ export class DeliveryWorker {
     this.#options.nextHops.close();
   }
 
-  /** After stop(): waits up to `answerMs` for these answers, and leaves the others to their leases. */
+  /**
+   * After stop(): waits up to `answerMs` for these answers, and leaves the others to their leases.
+   */
   async end(answerMs: number): Promise<void> {
     await this.#worker?.stop(answerMs);
     this.#options.nextHops.end();

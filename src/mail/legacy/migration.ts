@@ -73,7 +73,10 @@ export class LegacyMigration {
     this.#former = new LegacyQueue(store, namespace);
     this.#keys = new QueueKeys(namespace, 'q');
     this.#queue = new MailQueue(store, namespace, {
-      ...{ destinationOf, commitTimeoutMs: STEP_MS, orphanTtlMs: BODY_MS, failedRetentionMs: 0 },
+      destinationOf,
+      commitTimeoutMs: STEP_MS,
+      orphanTtlMs: BODY_MS,
+      failedRetentionMs: 0,
       onDamage: (id, reason) => log.error('Foreign data in the store', { id, reason }),
     });
   }
@@ -183,7 +186,9 @@ export class LegacyMigration {
     );
   }
 
-  /** The body if it has one part, otherwise the number of parts that it has now; null if it is lost. */
+  /**
+   * The body if it has one part, otherwise the number of parts that it has now; null if it is lost.
+   */
   async #bodyOf(message: LegacyMessage): Promise<Buffer | number | null> {
     const { id, parts } = message;
     const joined = Math.ceil(parts / PARTS_MAX);

@@ -9,7 +9,10 @@ export const QUEUE_ID_HEADER = 'X-Helios-Queue-Id';
 
 /** Of mail that a user or a device submits: others must not see them, or add them later. */
 export const NOT_SUBMITTED: ReadonlySet<string> = new Set([
-  ...['bcc', 'resent-bcc', 'return-path', 'content-length'],
+  'bcc',
+  'resent-bcc',
+  'return-path',
+  'content-length',
 ]);
 
 /** The header of a message that begins with `first`, without the line break at its end. */

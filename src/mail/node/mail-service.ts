@@ -117,7 +117,9 @@ export class MailService {
     this.store = this.#openStore();
     addDestinationMetrics(this.metrics.registry, this.store, config.namespace);
     this.sessions = new SessionRegistry({
-      ...{ store: this.store, keys: mailKeys(config.namespace), clock },
+      store: this.store,
+      keys: mailKeys(config.namespace),
+      clock,
       log: log.child('sessions'),
       ttlMs: config.sessionTtlMs,
     });
@@ -197,7 +199,9 @@ export class MailService {
       onRecovered: () => this.metrics.recovered.inc(),
       takeover: new LegacyMigration({
         ...config,
-        ...{ store: this.store, clock, log: log.child('queue') },
+        store: this.store,
+        clock,
+        log: log.child('queue'),
         destinationOf: this.#destinationOf,
       }),
     });
@@ -282,7 +286,8 @@ export class MailService {
     const { recipientFile: path, namespace, nextHopTimeoutMs } = config;
     const limits = phaseLimits(Math.min(nextHopTimeoutMs || ASK_MS, ASK_MS));
     return new KnownRecipients({
-      ...{ config, relay },
+      config,
+      relay,
       file: recipientFile && new RecipientFile(path ?? '', recipientFile, clock, log),
       asked: new RecipientVerification({
         store,
@@ -347,7 +352,11 @@ export class MailService {
     const { limits, relay } = this;
     const options = {
       ...config,
-      ...{ limits, relay, recipients: this.#recipients, clock, log: log.child('smtp') },
+      limits,
+      relay,
+      recipients: this.#recipients,
+      clock,
+      log: log.child('smtp'),
       dnsLists: new Dnsbls(config, clock, log.child('smtp')),
       greylist: new Greylist(this.store, config, this.#parts.greylistExemptions),
       names: this.#names,
@@ -362,13 +371,25 @@ export class MailService {
     const log = this.#parts.log.child('smtp');
     const { hostname, maxMessageBytes } = config;
     return {
-      ...{ config, tls, store, sessions, metrics, clock, log, admission: this.#admission },
+      config,
+      tls,
+      store,
+      sessions,
+      metrics,
+      clock,
+      log,
+      admission: this.#admission,
       capacity: this.capacity,
       names: this.#names,
       senders: new SenderRules(config.authSenders, config.authUsers),
       hiddenProxies: this.#hiddenProxies,
       intake: {
-        ...{ queue, clock, log, hostname, maxMessageBytes, dkim: new DkimKeys(dkimKeys) },
+        queue,
+        clock,
+        log,
+        hostname,
+        maxMessageBytes,
+        dkim: new DkimKeys(dkimKeys),
         defaultDomain: config.relayDomains.find((one) => !one.startsWith('.')) ?? hostname,
         isCrowded: () => sessions.size > config.maxClients / 2,
         filter: new Rspamd(config, this.#parts.log.child('filter')),

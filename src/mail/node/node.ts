@@ -70,7 +70,10 @@ export class SmtpNode {
     this.cluster = this.#openCluster(parts);
     const { callbacks, sessions, store } = service;
     this.#listener = new SmtpListener({
-      ...{ config, callbacks, sessions, clock },
+      config,
+      callbacks,
+      sessions,
+      clock,
       log: log.child('smtp'),
     });
     this.#duty = new MaintenanceMode({
@@ -230,7 +233,10 @@ export class SmtpNode {
     const load = loadMeter();
     const { capacity } = this.service;
     return new Cluster(this.service.store, config.nodeId, {
-      ...{ prefix: config.namespace, heartbeatMs: HEARTBEAT_MS, failureMs: FAILURE_MS, clock },
+      prefix: config.namespace,
+      heartbeatMs: HEARTBEAT_MS,
+      failureMs: FAILURE_MS,
+      clock,
       forgetMs: FORGET_MS,
       facts: () => ({
         hostname: config.hostname,

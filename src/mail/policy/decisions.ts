@@ -75,7 +75,10 @@ export class Decisions {
     const { client, user } = mail.caller;
     const queueId = request.get('queue_id') ?? '';
     log.info(config.dryRun ? 'Would be refused' : 'Refused', {
-      ...{ client, user, from: mail.sender, to: mail.recipient },
+      client,
+      user,
+      from: mail.sender,
+      to: mail.recipient,
       // Postfix names a message when it has accepted a recipient.
       ...(queueId === '' ? {} : { queueId }),
       answer: decision.action,

@@ -33,7 +33,8 @@ export interface Mail {
 export function readMail(request: PolicyRequest, unique: () => string): Mail {
   const read = (name: string): string => request.get(name) ?? '';
   const client = canonicalIp(read('client_address'));
-  const [sender, recipient] = [read('sender'), read('recipient')];
+  const sender = read('sender');
+  const recipient = read('recipient');
   const stage = read('protocol_state').toUpperCase();
   const instance = read('instance') || unique();
   const message = hash(instance);

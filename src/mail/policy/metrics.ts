@@ -49,7 +49,9 @@ export class PolicyMetrics {
     });
     const gauge = (name: string, help: string, read: () => number): void => {
       new Gauge({
-        ...{ name, help, registers },
+        name,
+        help,
+        registers,
         collect() {
           this.set(read());
         },

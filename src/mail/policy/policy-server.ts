@@ -73,12 +73,17 @@ export class PolicyServer {
     this.#metrics.list(config.limits);
     this.#limits = this.#openLimits();
     this.#decisions = new Decisions({
-      ...{ config, limits: this.#limits, clock, log },
+      config,
+      limits: this.#limits,
+      clock,
+      log,
       greylist: new Greylist(this.#store, config, exemptions),
       isStoreAway: () => this.#store.downForMs > config.commandTimeoutMs,
     });
     this.#listener = new PolicyListener({
-      ...{ listen: config.listen, clock, log },
+      listen: config.listen,
+      clock,
+      log,
       trusted: () => this.#parts.config.trusted,
       accept: () => {
         const reservations = new Reservations(this.#limits);
@@ -171,14 +176,19 @@ export class PolicyServer {
       tls: storeTls,
       clientName: `helios-policy-${config.nodeId}`,
       whenLost: 'Store lost: each limit does what its when_store_is_away says',
-      ...{ clock, log: log.child('store'), observe: () => {} },
+      clock,
+      log: log.child('store'),
+      observe: () => {},
     });
   }
 
   #openLimits(): RateLimits {
     const { config, clock, log } = this.#parts;
     return new RateLimits({
-      ...{ limits: config.limits, store: this.#store, clock, log: log.child('limits') },
+      limits: config.limits,
+      store: this.#store,
+      clock,
+      log: log.child('limits'),
       overrides: new OverrideCache(
         new OverrideStore(this.#store, config.namespace),
         clock,
@@ -203,7 +213,9 @@ export class PolicyServer {
     const { config, clock, log } = this.#parts;
     const startedAt = clock.now();
     return new Cluster(this.#store, config.nodeId, {
-      ...{ prefix: policyPrefix(config.namespace), heartbeatMs: HEARTBEAT_MS, clock },
+      prefix: policyPrefix(config.namespace),
+      heartbeatMs: HEARTBEAT_MS,
+      clock,
       failureMs: FAILURE_MS,
       facts: () => ({
         started_at: startedAt,

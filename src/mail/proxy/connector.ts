@@ -24,8 +24,15 @@ export interface ConnectorOptions {
 
 /** The proxy as a client. */
 const CHECK: Omit<ProxiedClient, 'session'> = {
-  ...{ address: '127.0.0.1', port: 0, tls: false, user: '', isCheck: true },
-  ...{ connection: 0, messages: 0, repeated: 0, isCounted: true },
+  address: '127.0.0.1',
+  port: 0,
+  tls: false,
+  user: '',
+  isCheck: true,
+  connection: 0,
+  messages: 0,
+  repeated: 0,
+  isCounted: true,
 };
 
 export class NodeConnector {

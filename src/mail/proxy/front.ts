@@ -114,8 +114,15 @@ export class Front {
     const client = new ClientConnection(socket, clock, idleTimeoutMs, () => conversation.close());
     const isCrowded = (): boolean => this.#sessions.size > config.maxClients / 2;
     const parts = {
-      ...{ client, remote, conversation, purpose, tls: this.tls },
-      ...{ maxMessageBytes, isCrowded, clock, log },
+      client,
+      remote,
+      conversation,
+      purpose,
+      tls: this.tls,
+      maxMessageBytes,
+      isCrowded,
+      clock,
+      log,
     };
     const session = new ClientSession(parts);
     this.#sessions.add(session);

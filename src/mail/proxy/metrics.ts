@@ -24,7 +24,9 @@ export class ProxyMetrics {
     });
     const perNode = (name: string, help: string, read: (at: NodePool['nodes'][0]) => number) =>
       new Gauge({
-        ...{ name, help, registers },
+        name,
+        help,
+        registers,
         labelNames: ['node'],
         collect() {
           this.reset();

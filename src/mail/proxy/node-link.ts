@@ -1,5 +1,5 @@
-// A session's connection to a node (mail/receive/proxy-link.ts). One command is under way at a time. Every
-// failure is LinkLost, after which the connection is closed.
+// A session's connection to a node (mail/receive/proxy-link.ts). One command is under way at a
+// time. Every failure is LinkLost, after which the connection is closed.
 
 import { connect, type TLSSocket } from 'node:tls';
 import { OperationalError, reasonOf } from '../../base/errors.js';
@@ -51,7 +51,8 @@ export class NodeLink {
     links.add(this);
     this.#socket = connect({
       ...PROXY_TLS,
-      ...{ host, port },
+      host,
+      port,
       pskCallback: () => ({ psk: key, identity: PROXY_IDENTITY }),
       // There is no certificate: the key proves who the node is.
       checkServerIdentity: () => undefined,

@@ -75,7 +75,10 @@ function readFacts({ id, state, isRunning, start, facts }: ClusterNode): NodeFac
   if (port < 1 || port > 65_535) return [];
   return [
     {
-      ...{ id, host, port, start },
+      id,
+      host,
+      port,
+      start,
       region: String(region ?? ''),
       load: typeof load === 'number' ? load : 0,
       weight: typeof weight === 'number' && weight > 0 ? weight : 1,

@@ -53,7 +53,9 @@ export class SmtpProxy {
       commandTimeoutMs: config.commandTimeoutMs,
       tls: storeTls,
       clientName: 'helios-proxy',
-      ...{ clock, log: log.child('store'), observe: () => {} },
+      clock,
+      log: log.child('store'),
+      observe: () => {},
     });
     const key = new ProxyKey(this.#store, mailKeys(config.namespace));
     this.#pool = new NodePool({
@@ -71,11 +73,22 @@ export class SmtpProxy {
     });
     const connector = new NodeConnector({ ...config, key, pool: this.#pool, clock });
     this.#watch = new NodeWatch({
-      ...{ store: this.#store, namespace: config.namespace, key, pool: this.#pool, connector },
-      ...{ intervalMs: config.checkMs, clock, log },
+      store: this.#store,
+      namespace: config.namespace,
+      key,
+      pool: this.#pool,
+      connector,
+      intervalMs: config.checkMs,
+      clock,
+      log,
     });
     this.#front = new Front({
-      ...{ config, tls, clock, log, connector, pool: this.#pool },
+      config,
+      tls,
+      clock,
+      log,
+      connector,
+      pool: this.#pool,
       affinity: new Affinity({ ...config, store: this.#store, log }),
       waitTimeoutMs: config.waitTimeoutMs,
       onMove: () => this.#metrics.moves.inc(),

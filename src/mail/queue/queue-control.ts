@@ -335,7 +335,8 @@ function matches(entry: MailEntry, filter: MailFilter, now: number): boolean {
 }
 
 function isAt(address: string, wanted: string): boolean {
-  const [one, other] = [address.toLowerCase(), wanted.toLowerCase()];
+  const one = address.toLowerCase();
+  const other = wanted.toLowerCase();
   return one === other || domainOf(one) === other.replace(/^@/, '');
 }
 

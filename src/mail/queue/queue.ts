@@ -1,5 +1,6 @@
-// The mail queue. A message is a job (src/client/jobs) for each destination, so that they do not hold up
-// each other. A small message is stored with its jobs, a larger one beside them (bodies.ts).
+// The mail queue. A message is a job (src/client/jobs) for each destination, so that they do not
+// hold up each other. A small message is stored with its jobs, a larger one beside them
+// (bodies.ts).
 //
 // Workers lease messages. If a worker dies, its lease expires and another node delivers the
 // message, so messages are delivered at least once.

@@ -361,7 +361,9 @@ export class SmtpCallbacks {
     const to = session.envelope.rcptTo.map((one) => one.address);
     logRefused(this.#options.log, {
       ...clientOf(session),
-      ...{ verb, code, text },
+      verb,
+      code,
+      text,
       from: verb === 'MAIL' ? address : senderOf(session),
       to: verb === 'RCPT' ? [address].filter(Boolean) : to,
       protocol: session.transmissionType,

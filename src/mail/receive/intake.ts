@@ -63,7 +63,8 @@ const SIGNED_HEADER_MAX = PART_BYTES - 4 * 1024;
  * 100 bytes a second are enough.
  */
 const BYTE_MS = 10;
-const [MESSAGE_MS, CROWDED_MS] = [1_800_000, 60_000];
+const MESSAGE_MS = 1_800_000;
+const CROWDED_MS = 60_000;
 export const TOO_SLOW = '4.4.2 The message comes too slowly';
 
 /**
@@ -169,7 +170,10 @@ class MessageWriter {
     const { id } = this;
     const { clientName } = this.#origin;
     const verdict = await filter.check({
-      ...{ id, clientName, facts: this.#facts(), bytes: parts * PART_BYTES + rest.length },
+      id,
+      clientName,
+      facts: this.#facts(),
+      bytes: parts * PART_BYTES + rest.length,
       async *body() {
         for (let part = 0; part < parts; part += 1) yield await queue.part(id, part);
         yield rest;

@@ -81,7 +81,9 @@ export class SmtpListener {
     this.#proxied = { relay: server, submission: server };
   }
 
-  /** The one for other servers, or the first; 0 before it listens. Without a server, as configured. */
+  /**
+   * The one for other servers, or the first; 0 before it listens. Without a server, as configured.
+   */
   get port(): number {
     const relay = this.#ports.find(({ purpose }) => purpose === 'relay');
     return (relay ?? this.#ports[0])?.opened.port ?? this.#options.config.smtpPort;

@@ -50,7 +50,9 @@ export class ProxiedSessions {
     if (user !== '') session.user = resolve(user);
   }
 
-  /** Call it for each MAIL and RCPT. True if another node has accepted, and counted, the command. */
+  /**
+   * Call it for each MAIL and RCPT. True if another node has accepted, and counted, the command.
+   */
   isRepeated(id: string): boolean {
     const session = this.#sessions.get(id);
     if (session === undefined || session.repeated === 0) return false;

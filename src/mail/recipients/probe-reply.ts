@@ -10,7 +10,9 @@ export type Existence = 'known' | 'unknown' | 'unsure';
 const MAILBOX_CODE = /^5\.(?:1\.(?:1|2|3|6|10)|2\.1)$/;
 /** Bad sender address or domain, full mailbox. */
 const OTHER_CODE = /^5\.(?:1\.[78]|2\.2)$/;
-/** Servers also send the codes of a bad mailbox with these reasons, so the text takes precedence. */
+/**
+ * Servers also send the codes of a bad mailbox with these reasons, so the text takes precedence.
+ */
 const OTHER_REASONS = [
   /\b(?:sender|mail from|from address|return.path|helo|ehlo|client host|spf)\b/,
   /\b(?:full|(?:over)?quota|storage|authenticat\w+|starttls|b(?:lock|lack)list\w*|blocked)\b/,

@@ -35,7 +35,10 @@ const EVENTS = {
 
 export function nodeList({ nodes }: ClusterView): Record<string, unknown>[] {
   return nodes.map(({ id, state, start, facts }) => ({
-    ...{ node_id: id, state, owner: `${id}.${start}`, draining: state === 'draining' },
+    node_id: id,
+    state,
+    owner: `${id}.${start}`,
+    draining: state === 'draining',
     ...facts,
   }));
 }
@@ -57,7 +60,10 @@ export function clusterStatus({ state, nodes, leader }: ClusterView): Record<str
     leader: leader?.id ?? null,
     term: leader?.term ?? null,
     nodes: nodes.map(({ id, state: of, facts }) => ({
-      ...{ id, state: of, connections: facts.connections, deliveries: facts.deliveries },
+      id,
+      state: of,
+      connections: facts.connections,
+      deliveries: facts.deliveries,
     })),
   };
 }
@@ -65,7 +71,9 @@ export function clusterStatus({ state, nodes, leader }: ClusterView): Record<str
 export function addClusterMetrics(registry: Registry, view: () => ClusterView): void {
   const gauge = (name: string, help: string, read: (from: ClusterView) => number): void => {
     new Gauge({
-      ...{ name: `zetian_cluster_${name}`, help, registers: [registry] },
+      name: `zetian_cluster_${name}`,
+      help,
+      registers: [registry],
       collect() {
         this.set(read(view()));
       },
@@ -78,8 +86,10 @@ export function addClusterMetrics(registry: Registry, view: () => ClusterView): 
   gauge('messages_total', 'Messages accepted since the nodes were started', sum('accepted'));
   gauge('leader_elections_total', 'Leaders until now', ({ leader }) => leader?.term ?? 0);
   new Gauge({
-    ...{ name: 'zetian_cluster_node_health', help: '1 if the node is active' },
-    ...{ labelNames: ['node'], registers: [registry] },
+    name: 'zetian_cluster_node_health',
+    help: '1 if the node is active',
+    labelNames: ['node'],
+    registers: [registry],
     collect() {
       this.reset();
       for (const node of view().nodes) this.set({ node: node.id }, isHealthy(node) ? 1 : 0);

@@ -1,5 +1,5 @@
-// The data of a member while it is copied. The member itself has it (replica/snapshots/data-copies),
-// or a connection to it (cli/admin/remote-copy).
+// The data of a member while it is copied. The member itself has it
+// (replica/snapshots/data-copies), or a connection to it (cli/admin/remote-copy).
 
 import type { Position } from './moment.js';
 import type { Piece } from './names.js';

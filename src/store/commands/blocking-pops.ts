@@ -50,7 +50,8 @@ const SORTED_SETS: Supplier = {
 /** `key [key ...] timeout` */
 function waitsForAny(supplier: Supplier): Waits {
   return (args) => {
-    const [name, timeout] = [args[0]!, args.at(-1)!];
+    const name = args[0]!;
+    const timeout = args.at(-1)!;
     return {
       ...supplier,
       keys: args.slice(1, -1),

@@ -67,7 +67,8 @@ function hostOf({ imports }: CommandContext): ImportHost {
 function commandsIn(words: readonly string[]): readonly ForeignCommand[] {
   const commands: ForeignCommand[] = [];
   for (let at = 0; at < words.length; ) {
-    const [db, count] = [integer(words[at]!), integer(words[at + 1] ?? '')];
+    const db = integer(words[at]!);
+    const count = integer(words[at + 1] ?? '');
     const args = words.slice(at + 2, at + 2 + count);
     if (count < 1 || args.length < count) throw SYNTAX;
     commands.push({ db, args });

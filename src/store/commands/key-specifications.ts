@@ -176,7 +176,8 @@ export interface KeyRange {
 /** The range that the specifications at fixed places cover together; zeros when there is none. */
 export function keyRange(keys: readonly KeySpecification[]): KeyRange {
   const ranges = keys.map(({ place }) => place).filter((place) => place.type === 'range');
-  const [first, last] = [ranges[0], ranges.at(-1)];
+  const first = ranges[0];
+  const last = ranges.at(-1);
   if (first === undefined || last === undefined) return { first: 0, last: 0, step: 0 };
   const end = last.lastKey < 0 ? last.lastKey : last.begin + last.lastKey;
   return { first: first.begin, last: end, step: first.step };

@@ -83,7 +83,9 @@ export const CATEGORIES = [
 
 export type Category = (typeof CATEGORIES)[number];
 
-/** Works on the keyspace only: parses its arguments, checks, changes, replies. args[0] is the name. */
+/**
+ * Works on the keyspace only: parses its arguments, checks, changes, replies. args[0] is the name.
+ */
 export type Run = (context: CommandContext, args: readonly string[]) => Reply;
 
 /** The arguments of a command that are channels. */
@@ -105,13 +107,16 @@ interface OptionalFacts {
   readonly tips: readonly string[];
   /** Goes through the log although it is not flagged `write`. */
   readonly logged: boolean;
-  /** It changes what all groups that share the keys have in common (machine/sharding/common-state.ts). */
+  /**
+   * It changes what all groups that share the keys have in common
+   * (machine/sharding/common-state.ts).
+   */
   readonly changesCommon: boolean;
   /** What it waits for when it finds nothing; null if it never waits. */
   readonly waits: Waits | null;
   /**
-   * Whether argument `at` is a secret, which SLOWLOG and MONITOR do not show; `isSecret` tells it of
-   * a parameter of CONFIG SET.
+   * Whether argument `at` is a secret, which SLOWLOG and MONITOR do not show; `isSecret` tells it
+   * of a parameter of CONFIG SET.
    */
   readonly hides: (
     at: number,
@@ -164,10 +169,10 @@ export type Effects = (change: Change, tell: Tell) => void;
  * The highest feature level of this program. What an older member would apply in another way (a new
  * command, another result of an old one, a new setting of the cluster) needs a new level. Level 2:
  * users remember ended logins, and the keys that WATCH has to know have a limit in bytes. Level 3:
- * the audit log is no key, scripts of users with `~*` cannot use the keys of reserved-keys.ts, RESTORE
- * takes what Redis 7.4 and 8 and Valkey 9 dump, and scripts have another budget and cannot change
- * the metatables of read-only tables. Level 4: each change has a named gate, a constant that ends
- * in `_LEVEL`, next to the code that it guards.
+ * the audit log is no key, scripts of users with `~*` cannot use the keys of reserved-keys.ts,
+ * RESTORE takes what Redis 7.4 and 8 and Valkey 9 dump, and scripts have another budget and cannot
+ * change the metatables of read-only tables. Level 4: each change has a named gate, a constant that
+ * ends in `_LEVEL`, next to the code that it guards.
  */
 export const FEATURE_LEVEL = 4;
 

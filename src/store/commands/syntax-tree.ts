@@ -2,7 +2,9 @@
 
 import { assert } from '../../base/assert.js';
 
-/** `oneof`: one of `parts`; `block`: all of them; else a word, typed as it stands or for a value. */
+/**
+ * `oneof`: one of `parts`; `block`: all of them; else a word, typed as it stands or for a value.
+ */
 export type SyntaxType =
   | 'oneof'
   | 'block'

@@ -108,7 +108,10 @@ export class FieldTable {
     else if (queue.size === 0) this.#expiry = null;
   }
 
-  /** Before the last field moves to a position: forgets the expiries of both, returns that of the last. */
+  /**
+   * Before the last field moves to a position: forgets the expiries of both, returns that of the
+   * last.
+   */
   #removeExpiries(position: number): number {
     const last = this.size - 1;
     this.setExpireAt(position, 0);

@@ -164,7 +164,9 @@ export class HashValue extends MutableValue {
     return end > 0 && end <= now;
   }
 
-  /** The hash as it is at a time: itself, or a copy without the fields that have expired by then. */
+  /**
+   * The hash as it is at a time: itself, or a copy without the fields that have expired by then.
+   */
   liveAt(now: number): HashValue {
     if (this.nextExpiry > now) return this;
     const known = this.#live;

@@ -168,7 +168,8 @@ export class KeyTable implements RecordOwner {
     const b = this.#slots.get(2 * other);
     const pageA = this.#records.pageOf(a);
     const pageB = this.#records.pageOf(b);
-    const [startA, startB] = [4 * keyWordOf(a), 4 * keyWordOf(b)];
+    const startA = 4 * keyWordOf(a);
+    const startB = 4 * keyWordOf(b);
     const lengthA = pageA.words[wordOf(a) + 1]! >>> 3;
     const lengthB = pageB.words[wordOf(b) + 1]! >>> 3;
     for (let i = 0; i < lengthA && i < lengthB; i++) {

@@ -166,7 +166,8 @@ export class ListValue extends MutableValue {
 
   /** The elements in [start, end), limited to the list. */
   slice(start: number, end: number): string[] {
-    const [from, to] = [Math.max(0, start), Math.min(end, this.length)];
+    const from = Math.max(0, start);
+    const to = Math.min(end, this.length);
     const pack = this.#pack;
     if (pack === null) return this.#items.slice(from, to);
     const values: string[] = [];

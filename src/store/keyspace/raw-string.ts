@@ -25,7 +25,9 @@ export class RawString extends MutableValue {
     return raw;
   }
 
-  /** Excludes spare capacity: a member that loaded this value from a snapshot must count the same. */
+  /**
+   * Excludes spare capacity: a member that loaded this value from a snapshot must count the same.
+   */
   get bytes(): number {
     return this.#length;
   }

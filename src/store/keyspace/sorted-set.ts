@@ -99,7 +99,8 @@ export class SortedSetValue extends MutableValue {
 
   /** Removes the members at ranks [start, end), limited to the size. Returns their number. */
   removeRange(start: number, end: number): number {
-    const [from, to] = [Math.max(0, start), Math.min(end, this.size)];
+    const from = Math.max(0, start);
+    const to = Math.min(end, this.size);
     if (from >= to) return 0;
     // Earlier versions count this as work (work.ts), and all have to count alike.
     this.packed?.seek(2 * from);
@@ -109,7 +110,8 @@ export class SortedSetValue extends MutableValue {
 
   /** As removeRange, and appends the members and their scores to the arrays in ascending order. */
   take(start: number, end: number, members: string[], scores: number[]): void {
-    const [from, to] = [Math.max(0, start), Math.min(end, this.size)];
+    const from = Math.max(0, start);
+    const to = Math.min(end, this.size);
     if (from >= to) return;
     this.#members.collect(from, to, members, scores);
     this.#members.removeRange(from, to);
@@ -154,7 +156,8 @@ export class SortedSetValue extends MutableValue {
    * ascending order.
    */
   collect(start: number, end: number, members: string[], scores: number[]): void {
-    const [from, to] = [Math.max(0, start), Math.min(end, this.size)];
+    const from = Math.max(0, start);
+    const to = Math.min(end, this.size);
     if (from < to) this.#members.collect(from, to, members, scores);
   }
 

@@ -120,7 +120,9 @@ export class StreamNode {
     return items;
   }
 
-  /** The first entry from `from` on with this id or a later one, also if it is deleted, or `end`. */
+  /**
+   * The first entry from `from` on with this id or a later one, also if it is deleted, or `end`.
+   */
   seek({ ms, seq }: StreamId, from = this.#first): number {
     const { pack } = this;
     let at = from;

@@ -233,8 +233,8 @@ export class StreamValue extends MutableValue {
   }
 
   /**
-   * Like `trim`, but removes only the entries that `mayRemove` accepts, and returns their ids. Nodes
-   * that begin after `last` are not examined. As in Redis, this trims inside a node even if
+   * Like `trim`, but removes only the entries that `mayRemove` accepts, and returns their ids.
+   * Nodes that begin after `last` are not examined. As in Redis, this trims inside a node even if
    * `approximate` is set, and stops after the first node that could not have been removed whole.
    */
   trimSelected(

@@ -105,7 +105,9 @@ export class LuaEngine {
     }
   }
 
-  /** Starts from an image. `prepare` pushes a function and its arguments, and returns their number. */
+  /**
+   * Starts from an image. `prepare` pushes a function and its arguments, and returns their number.
+   */
   protected call<T>(
     image: Image,
     fuel: number,

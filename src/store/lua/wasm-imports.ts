@@ -53,8 +53,8 @@ function refusing(names: readonly string[]): Record<string, unknown> {
 }
 
 /**
- * Creates an instance with at most `memoryMax` bytes of memory. A Lua error costs `errorFuel` besides
- * its steps.
+ * Creates an instance with at most `memoryMax` bytes of memory. A Lua error costs `errorFuel`
+ * besides its steps.
  */
 export function instantiate(
   module: WebAssembly.Module,

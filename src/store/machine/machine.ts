@@ -198,8 +198,15 @@ export class Machine {
       load: (value) => this.#setLevel(Number(value)),
     };
     this.#parts = [
-      ...[level, settings, users, this.#origins],
-      ...[this.keyspace.touches, ...scripts, this.audit, imports, this.slots],
+      level,
+      settings,
+      users,
+      this.#origins,
+      this.keyspace.touches,
+      ...scripts,
+      this.audit,
+      imports,
+      this.slots,
     ];
   }
 

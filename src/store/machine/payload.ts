@@ -199,7 +199,9 @@ export function checkPayload(
 class Checker {
   readonly #bytes: Buffer;
   #at = 0;
-  /** Lower-case name of the command just read, when it is short, and its first argument if SELECT. */
+  /**
+   * Lower-case name of the command just read, when it is short, and its first argument if SELECT.
+   */
   #word = '';
   #argument = '';
   #db = '0';

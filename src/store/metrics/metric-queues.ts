@@ -1,5 +1,5 @@
-// Metrics of the job queues (src/client/jobs), under the names that RivetQ gives them. They are read from
-// the data of this node, which is that of all members.
+// Metrics of the job queues (src/client/jobs), under the names that RivetQ gives them. They are
+// read from the data of this node, which is that of all members.
 
 import type { Server } from '../server/server.js';
 import type { MetricRow } from './metric-row.js';

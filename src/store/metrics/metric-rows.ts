@@ -13,7 +13,9 @@ const MICROS = 1e-6;
 /** `count` is of all samples, the quantiles are of the last ones. */
 function latency(name: string, what: string, stage: keyof Latencies): MetricRow {
   return {
-    ...{ name, help: `${what}, in seconds`, kind: 'summary' },
+    name,
+    help: `${what}, in seconds`,
+    kind: 'summary',
     read({ latencies }, emit) {
       const { p50, p99, max, count } = latencies[stage];
       emit(p50 * MICROS, { quantile: '0.5' });
@@ -120,14 +122,16 @@ const SERVER_ROWS: readonly MetricRow[] = [
     },
   },
   {
-    ...{ name: 'helios_certificate_days_left', help: 'Until the TLS certificate expires' },
+    name: 'helios_certificate_days_left',
+    help: 'Until the TLS certificate expires',
     kind: 'gauge',
     read({ server }, emit) {
       if (server.instruments.certificateExpiresAt !== 0) emit(daysLeft(server));
     },
   },
   {
-    ...{ name: 'helios_certificate_expiry_timestamp_seconds', help: 'End of the TLS certificate' },
+    name: 'helios_certificate_expiry_timestamp_seconds',
+    help: 'End of the TLS certificate',
     kind: 'gauge',
     read({ server }, emit) {
       const { certificateExpiresAt: end } = server.instruments;
@@ -333,8 +337,13 @@ const RIVETQ_ROWS: readonly MetricRow[] = [
 /** All metrics of a node. */
 export function metricRows(server: Server): MetricRow[] {
   return [
-    ...[...SERVER_ROWS, ...databaseRows(server), ...RAFT_ROWS, ...MEMBERSHIP_ROWS, ...DISK_ROWS],
-    ...[...RIVETQ_ROWS, ...REDIS_ROWS],
+    ...SERVER_ROWS,
+    ...databaseRows(server),
+    ...RAFT_ROWS,
+    ...MEMBERSHIP_ROWS,
+    ...DISK_ROWS,
+    ...RIVETQ_ROWS,
+    ...REDIS_ROWS,
   ];
 }
 

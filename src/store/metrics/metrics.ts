@@ -36,7 +36,8 @@ export class Metrics {
   /** The current metrics in the text format of Prometheus. */
   async text(): Promise<string> {
     const { server } = this;
-    const [status, latencies] = [server.group.status(), server.group.latencies()];
+    const status = server.group.status();
+    const latencies = server.group.latencies();
     const sample: Sample = { server, status, latencies, info: infoFields(server) };
     return (
       this.#rows.map((row) => textOf(row, sample)).join('') + (await metricsText(this.#registry))

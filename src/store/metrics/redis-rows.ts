@@ -155,12 +155,14 @@ const NODE_ROWS: readonly MetricRow[] = [
     return Math.floor((clock.now() - clock.monotonic() + stats.startedAt) / 1000);
   }),
   {
-    ...{ name: 'redis_instance_info', help: '1, with facts about this node as labels' },
+    name: 'redis_instance_info',
+    help: '1, with facts about this node as labels',
     kind: 'gauge',
     read: (sample, emit) => emit(1, labelsFrom(sample, [...ROLE, ...IDENTITY])),
   },
   {
-    ...{ name: 'redis_slave_info', help: '1 on a follower, with the leader as labels' },
+    name: 'redis_slave_info',
+    help: '1 on a follower, with the leader as labels',
     kind: 'gauge',
     read(sample, emit) {
       const readOnly = String(sample.info.get('slave_read_only'));
@@ -196,7 +198,9 @@ const NODE_ROWS: readonly MetricRow[] = [
 /** A number of the fields `slave0` and so on of a leader. */
 function slaveRow(name: string, help: string, part: 'offset' | 'lag'): MetricRow {
   return {
-    ...{ name, help, kind: 'gauge' },
+    name,
+    help,
+    kind: 'gauge',
     read({ info }, emit) {
       for (let at = 0; info.has(`slave${at}`); at++) {
         const text = String(info.get(`slave${at}`));
@@ -214,7 +218,9 @@ type Database = Server['group']['machine']['keyspace']['databases'][number];
 
 function databaseRow(name: string, help: string, read: (database: Database) => number): MetricRow {
   return {
-    ...{ name, help, kind: 'gauge' },
+    name,
+    help,
+    kind: 'gauge',
     read({ server }, emit) {
       const { databases } = server.group.machine.keyspace;
       for (const database of databases) emit(read(database), { db: `db${database.index}` });
@@ -226,7 +232,8 @@ const DATABASE_ROWS: readonly MetricRow[] = [
   databaseRow('redis_db_keys', 'Keys in a database', ({ size }) => size),
   databaseRow('redis_db_keys_expiring', 'Keys with an expiry', (one) => one.volatileSize),
   {
-    ...{ name: 'redis_db_avg_ttl_seconds', help: 'Mean time to live of keys with an expiry' },
+    name: 'redis_db_avg_ttl_seconds',
+    help: 'Mean time to live of keys with an expiry',
     kind: 'gauge',
     read({ info }, emit) {
       for (const [field, value] of info) {
@@ -246,7 +253,9 @@ function commandRow(
   read: (stats: CommandStats, emit: Emit, cmd: string) => void,
 ): MetricRow {
   return {
-    ...{ name, help, kind },
+    name,
+    help,
+    kind,
     read({ server }, emit) {
       for (const [cmd, stats] of server.stats.commands) {
         if (stats.calls + stats.rejected + stats.failed > 0) read(stats, emit, cmd);
@@ -279,7 +288,9 @@ const COMMAND_ROWS: readonly MetricRow[] = [
     },
   ),
   {
-    ...{ name: 'redis_errors_total', help: 'Error replies by their first word', kind: 'counter' },
+    name: 'redis_errors_total',
+    help: 'Error replies by their first word',
+    kind: 'counter',
     read({ server }, emit) {
       for (const [err, count] of server.stats.errors) emit(count, { err });
     },
@@ -287,6 +298,9 @@ const COMMAND_ROWS: readonly MetricRow[] = [
 ];
 
 export const REDIS_ROWS: readonly MetricRow[] = [
-  ...[...NODE_ROWS, ...DATABASE_ROWS, ...COMMAND_ROWS],
-  ...[...fieldRows(GAUGES, 'gauge'), ...fieldRows(COUNTERS, 'counter')],
+  ...NODE_ROWS,
+  ...DATABASE_ROWS,
+  ...COMMAND_ROWS,
+  ...fieldRows(GAUGES, 'gauge'),
+  ...fieldRows(COUNTERS, 'counter'),
 ];

@@ -186,7 +186,8 @@ export class Acceptor {
 }
 
 function isSameSender(one: AcceptedLink, other: AcceptedLink): boolean {
-  const [a, b] = [one.hello, other.hello];
+  const a = one.hello;
+  const b = other.hello;
   return a.kind === 'raft' && b.kind === 'raft' && a.nodeId === b.nodeId;
 }
 

@@ -37,7 +37,8 @@ export function decodeClockQuestion(body: Buffer): number | string {
 export function decodeClockAnswer(body: Buffer): ClockAnswer | string {
   const reader = openCrcFrame('clock', body, ANSWER_BYTES);
   if (typeof reader === 'string') return reader;
-  const [askedAt, clock] = [reader.number(), reader.number()];
+  const askedAt = reader.number();
+  const clock = reader.number();
   const answer = { askedAt, clock, time: reader.number(), goal: reader.number() };
   return reader.ok && askedAt >= 0 && clock >= 0 ? answer : 'clock with a time out of range';
 }

@@ -139,8 +139,16 @@ export function decodeRefusal(body: Buffer): HandshakeRefusal {
 }
 
 const IDENTITY_FIELDS = [
-  ...['nodeId', 'uuid', 'clusterId', 'standing', 'respAddress', 'raftAddress', 'members', 'level'],
-  ...['proofs', 'vouchers'],
+  'nodeId',
+  'uuid',
+  'clusterId',
+  'standing',
+  'respAddress',
+  'raftAddress',
+  'members',
+  'level',
+  'proofs',
+  'vouchers',
 ] as const;
 const PROFILE_FIELDS = ['httpUrl', 'program', 'tlsPort', 'capacity'] as const;
 /** Members refuse a greeting with a longer text. */

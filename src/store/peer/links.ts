@@ -112,7 +112,9 @@ const ACCEPTED_FROM_UNKNOWN: ReadonlySet<MessageType> = new Set<MessageType>([
 
 /** Other frames that are accepted from it. */
 const KINDS_FROM_UNKNOWN: ReadonlySet<number> = new Set([
-  ...[FrameKind.proposeNack, FrameKind.adminResponse, FrameKind.subscribers],
+  FrameKind.proposeNack,
+  FrameKind.adminResponse,
+  FrameKind.subscribers,
 ]);
 
 export class PeerLinks {
@@ -414,7 +416,8 @@ function pass<T extends object | number>(value: T | string, to: (value: T) => vo
 }
 
 function isSameTarget(a: MemberAddress, b: DialTarget): boolean {
-  const [one, other] = [a.alternative, b.alternative];
+  const one = a.alternative;
+  const other = b.alternative;
   return (
     a.host === b.host && a.port === b.port && one?.host === other?.host && one?.port === other?.port
   );

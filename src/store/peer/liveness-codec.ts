@@ -1,5 +1,5 @@
-// A pulse: number term, with a CRC. The sender is alive and in this term (platform/liveness.ts). It is
-// the only frame on its connection: the key that the connection has shown says who sends it.
+// A pulse: number term, with a CRC. The sender is alive and in this term (platform/liveness.ts). It
+// is the only frame on its connection: the key that the connection has shown says who sends it.
 // From feature level 4 on, a further byte says that the sender is running a script.
 
 import { crcFrame, openCrcFrame } from './crc-frame.js';

@@ -1,6 +1,6 @@
-// Tells the second thread (platform/liveness.ts) how the main thread is doing, and what to send while
-// it is busy: pulses of the leader to all members, those of another member to the leader. Starts
-// the thread when there is another member.
+// Tells the second thread (platform/liveness.ts) how the main thread is doing, and what to send
+// while it is busy: pulses of the leader to all members, those of another member to the leader.
+// Starts the thread when there is another member.
 
 import type { LivenessThread } from '../../platform/liveness.js';
 import type { Dialer, PeerAddress } from './dialer.js';
@@ -74,7 +74,8 @@ export class LivenessSender {
   }
 
   #hasBacklog(dialers: readonly Dialer[]): boolean {
-    let [sent, pending] = [0, 0];
+    let sent = 0;
+    let pending = 0;
     for (const { sentBytes, pendingBytes } of dialers) {
       sent += sentBytes;
       pending += pendingBytes;

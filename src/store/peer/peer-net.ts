@@ -137,7 +137,8 @@ export class PeerNet {
   get ownVoucher(): Voucher | null {
     const { endorsement: proof } = this.#own;
     if (proof === '') return null;
-    const [id, key] = [this.#nodeId, this.key];
+    const id = this.#nodeId;
+    const key = this.key;
     return { id, key, by: this.#keys.endorserOf(proof, voucherText(id, key)), proof };
   }
 

@@ -47,7 +47,9 @@ const LAYOUTS: { readonly [type in SentType]: Layout<MessageOf<LoggedRecord, typ
     code: 5,
     fields: (m) => [m.prevIndex, m.prevTerm, m.commitIndex],
     read(r, from, to, term) {
-      const [prevIndex, prevTerm, commitIndex] = [r.number(), r.number(), r.number()];
+      const prevIndex = r.number();
+      const prevTerm = r.number();
+      const commitIndex = r.number();
       return { type: 'append', from, to, term, prevIndex, prevTerm, commitIndex, entries: [] };
     },
   },
@@ -55,7 +57,10 @@ const LAYOUTS: { readonly [type in SentType]: Layout<MessageOf<LoggedRecord, typ
     code: 6,
     fields: (m) => [m.index, m.hintIndex, m.hintTerm, m.accepted],
     read(r, from, to, term) {
-      const [index, hintIndex, hintTerm, accepted] = [r.number(), r.number(), r.number(), r.flag()];
+      const index = r.number();
+      const hintIndex = r.number();
+      const hintTerm = r.number();
+      const accepted = r.flag();
       return { type: 'appendResponse', from, to, term, index, hintIndex, hintTerm, accepted };
     },
   },
@@ -70,7 +75,9 @@ const LAYOUTS: { readonly [type in SentType]: Layout<MessageOf<LoggedRecord, typ
     code: 8,
     fields: (m) => [m.readRound, m.promised, m.admitted],
     read(r, from, to, term) {
-      const [readRound, promised, admitted] = [r.number(), r.flag(), r.flag()];
+      const readRound = r.number();
+      const promised = r.flag();
+      const admitted = r.flag();
       return { type: 'heartbeatResponse', from, to, term, readRound, promised, admitted };
     },
   },
@@ -103,7 +110,8 @@ function voteLayout<T extends VoteRequest['type']>(
     code,
     fields: (m) => [m.lastIndex, m.lastTerm, m.transfer, m.voterUuid],
     read(r, from, to, term) {
-      const [lastIndex, lastTerm] = [r.number(), r.number()];
+      const lastIndex = r.number();
+      const lastTerm = r.number();
       return { type, from, to, term, lastIndex, lastTerm, transfer: r.flag(), voterUuid: r.word() };
     },
   };

@@ -22,8 +22,12 @@ export function rosterFrom(value: unknown): Roster | null {
   const rows = members.map(memberFrom);
   if (rows.some((row) => row === null) || !vouchers.every(isVoucher)) return null;
   return {
-    ...{ clusterId, members: rows as RosterMember[], removed, removedKeys },
-    ...{ level: Number(level), vouchers },
+    clusterId,
+    members: rows as RosterMember[],
+    removed,
+    removedKeys,
+    level: Number(level),
+    vouchers,
   };
 }
 

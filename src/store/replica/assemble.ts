@@ -97,8 +97,17 @@ export function assemble(options: AssemblyOptions): GroupParts {
   const core = startCore({ ...options, maker, firstRoster });
   const schedule = (): void => replica.schedule();
   const context = {
-    ...{ nodeId, core, machine, store, links, clock, disk, net },
-    ...{ logger, schedule, fatal },
+    nodeId,
+    core,
+    machine,
+    store,
+    links,
+    clock,
+    disk,
+    net,
+    logger,
+    schedule,
+    fatal,
   };
   followCommands(context);
   const membership = makeMembership(options, context);
@@ -127,7 +136,15 @@ export function assemble(options: AssemblyOptions): GroupParts {
   };
   const administration = new Administration({ ...options, ...context, ...membership });
   const parts = {
-    ...{ ...context, ...membership, stable, space, time, clocks, writes, reads, durable },
+    ...context,
+    ...membership,
+    stable,
+    space,
+    time,
+    clocks,
+    writes,
+    reads,
+    durable,
     lag: new LagMonitor({ ...context, onBehind }),
     applier: new Applier(core, machine, entries, writes.proposals, clock),
     integrity: new Integrity({ ...context, onQuarantine }),
@@ -135,7 +152,9 @@ export function assemble(options: AssemblyOptions): GroupParts {
     applicants: new Applicants({ ...context, administration, members }),
     ownCluster: new OwnCluster({ ...options, ...context, administration }),
     formation: new Formation({
-      ...{ ...options, ...context, known: options.settled.members },
+      ...options,
+      ...context,
+      known: options.settled.members,
       without: config.raftFormWithout,
     }),
     diskMonitor: new DiskMonitor({
@@ -147,10 +166,15 @@ export function assemble(options: AssemblyOptions): GroupParts {
       tellPeer: (to, state) => links.sendDiskState(to, state),
     }),
     subscribers: new SubscriberCounts(context),
-    ...{ onTurnStart: options.onTurnStart, onTurnEnd: options.onTurnEnd, onGap: options.onGap },
-    ...{ tickMs: tickMsOf(config), requestTimeoutMs: config.writeTimeout },
-    ...{ leaseReads: config.raftLeaseReads, raftEnabled: config.raftEnabled },
-    ...{ respAddress: members.identity().respAddress, known: options.settled.members },
+    onTurnStart: options.onTurnStart,
+    onTurnEnd: options.onTurnEnd,
+    onGap: options.onGap,
+    tickMs: tickMsOf(config),
+    requestTimeoutMs: config.writeTimeout,
+    leaseReads: config.raftLeaseReads,
+    raftEnabled: config.raftEnabled,
+    respAddress: members.identity().respAddress,
+    known: options.settled.members,
   };
   const all = { ...parts, ...makeSnapshots(parts, options) };
   const replica = new Replica(all);
@@ -186,7 +210,8 @@ function makeMembership(
   const { config, platform, opened, settled } = options;
   const { advertiseAddr, raftAdvertiseAddr } = config;
   const parts = {
-    ...{ ...options, ...context },
+    ...options,
+    ...context,
     uuid: opened.uuid,
     respAddress: formatAddress(advertiseAddr.host, advertiseAddr.port),
     raftAddress: formatAddress(raftAdvertiseAddr.host, raftAdvertiseAddr.port),
@@ -212,11 +237,17 @@ function makeSnapshots(
   const base = new SnapshotBase(opened.snapshot);
   const due = new SnapshotSchedule(policy, clock, machine, store, parts.capacities);
   const own = new OwnSnapshots({
-    ...{ ...parts, base, due, entriesKept },
+    ...parts,
+    base,
+    due,
+    entriesKept,
     appendCheckpoint: () => writes.proposeEmpty('checkpoint'),
   });
   const served = new ServedSnapshots({
-    ...{ ...parts, base, own, chunkBytes: limits.snapshotChunkBytes },
+    ...parts,
+    base,
+    own,
+    chunkBytes: limits.snapshotChunkBytes,
     self: () => members.identity(),
     addressOf: (id) => {
       const at = links.endpointOf(id);

@@ -265,7 +265,12 @@ export class GroupMember {
     const { clock, entropy } = platform;
     const { key } = this.#net!;
     return new SeedNodes({
-      ...{ config, profile, clock, entropy, logger, key },
+      config,
+      profile,
+      clock,
+      entropy,
+      logger,
+      key,
       invited: (keys) => {
         this.#peerCheck.invitedBy = keys;
       },
@@ -286,13 +291,20 @@ export class GroupMember {
     if (isNew && seeksCluster(config) && config.requirepass !== '') this.#peerCheck.invitedBy = [];
     const security = await readSecurity(config, platform, logger);
     const net = new PeerNet({
-      ...{ nodeId: config.raftNodeId, open: memberNet, keys, known: this.#peerCheck },
+      nodeId: config.raftNodeId,
+      open: memberNet,
+      keys,
+      known: this.#peerCheck,
       ...security,
     });
     this.#security = security;
     this.#net = net;
     this.#links = new PeerLinks({
-      ...{ nodeId: config.raftNodeId, net, clock, decodeEntry, events: this.#peers },
+      nodeId: config.raftNodeId,
+      net,
+      clock,
+      decodeEntry,
+      events: this.#peers,
       tickMs: tickMsOf(config),
       self: () => this.#identity(),
     });
@@ -320,7 +332,11 @@ export class GroupMember {
     const nodeId = config.raftNodeId;
     return assemble({
       ...this.#options,
-      ...{ opened, settled, links: this.#links!, net: this.#net!, peerCheck: this.#peerCheck },
+      opened,
+      settled,
+      links: this.#links!,
+      net: this.#net!,
+      peerCheck: this.#peerCheck,
       logger: logger.child('raft'),
       onCommitted: (roster) => {
         const { clusterId } = roster;
@@ -362,7 +378,14 @@ export class GroupMember {
     // This answer may be the last that another new node hears, and it compares the lists.
     const members = formatMembers(configuredMembers(config));
     return {
-      ...{ nodeId, uuid, clusterId, standing, level, respAddress, raftAddress, members },
+      nodeId,
+      uuid,
+      clusterId,
+      standing,
+      level,
+      respAddress,
+      raftAddress,
+      members,
       ...profile,
     };
   }

@@ -85,15 +85,32 @@ export class LoadingGroup implements Group {
 
   status(): GroupStatus {
     return {
-      ...{ enabled: true, nodeId: this.#nodeId, role: 'Follower', leaderId: '', leaderAddress: '' },
-      ...{ term: 0, commitIndex: 0, appliedIndex: 0, lastIndex: 0, firstIndex: 0 },
-      ...{ behind: true, unsure: true, voters: 0, peers: [], elections: 0 },
+      enabled: true,
+      nodeId: this.#nodeId,
+      role: 'Follower',
+      leaderId: '',
+      leaderAddress: '',
+      term: 0,
+      commitIndex: 0,
+      appliedIndex: 0,
+      lastIndex: 0,
+      firstIndex: 0,
+      behind: true,
+      unsure: true,
+      voters: 0,
+      peers: [],
+      elections: 0,
       forwarded: new Map(),
       lease: { state: 'off', msLeft: 0 },
       peerRefusals: new PeerRefusals(this.#clock, () => {}).counts,
-      ...{ applicants: [], refusedBy: new Map() },
+      applicants: [],
+      refusedBy: new Map(),
       integrity: {
-        ...{ quarantine: '', checkpoint: 0, digest: '', mismatches: 0, splits: 0 },
+        quarantine: '',
+        checkpoint: 0,
+        digest: '',
+        mismatches: 0,
+        splits: 0,
         verdict: 'open',
       },
       disk: { full: false, stalled: false, stalls: 0, refusing: false, freeBytes: Infinity },
@@ -131,9 +148,16 @@ export class LoadingGroup implements Group {
 
   persistence(): PersistenceStatus {
     return {
-      ...{ snapshotRunning: false, lastSnapshotAt: 0, lastSnapshotOk: true, lastSnapshotMs: 0 },
-      ...{ snapshotFailures: 0, logBytes: 0, historyBytes: 0, snapshotBytes: 0 },
-      ...{ fsync: 'every', pendingFsync: 0 },
+      snapshotRunning: false,
+      lastSnapshotAt: 0,
+      lastSnapshotOk: true,
+      lastSnapshotMs: 0,
+      snapshotFailures: 0,
+      logBytes: 0,
+      historyBytes: 0,
+      snapshotBytes: 0,
+      fsync: 'every',
+      pendingFsync: 0,
     };
   }
 }

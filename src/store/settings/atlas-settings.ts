@@ -527,12 +527,15 @@ export type AtlasValues = Values<AtlasSettings>;
 /** A setting of RivetQ that has no effect. */
 const RIVETQ_SETTINGS: readonly Setting[] = [
   setting('', integer(1), '3', '', {
-    ...{ rivetq: 'cluster.replication', noEffect: 'every member has all data' },
+    rivetq: 'cluster.replication',
+    noEffect: 'every member has all data',
   }),
 ];
 
 const grpcAddr = setting('', text('text', 'a line of text', /^/), '', '', {
-  ...{ rivetq: 'server.grpc_addr', flag: 'grpc-addr', isFormer: true },
+  rivetq: 'server.grpc_addr',
+  flag: 'grpc-addr',
+  isFormer: true,
   noEffect: 'there is no gRPC; the HTTP API has the same calls',
 });
 

@@ -50,7 +50,10 @@ export function percentiles(): Kind<readonly number[]> {
 /** What `A` stands for: every class but key misses and new keys. */
 const COMMON_EVENTS = 'g$lshzxetd';
 
-/** Class letters of notify-keyspace-events, printed in the order of Redis, which leaves out `n` behind `A`. */
+/**
+ * Class letters of notify-keyspace-events, printed in the order of Redis, which leaves out `n`
+ * behind `A`.
+ */
 export function eventClasses(): Kind<string> {
   const parse = (text: string): string | Wrong => {
     if (!/^[Ag$lshzxeKEtmdn]*$/.test(text)) {

@@ -22,7 +22,8 @@ export async function discardLog(disk: Disk, dataDirectory: string): Promise<str
     await disk.syncDirectory(dataDirectory);
   }
   const names = await disk.list(from);
-  const [manifest, rest] = [names.filter(isManifest), names.filter((name) => !isManifest(name))];
+  const manifest = names.filter(isManifest);
+  const rest = names.filter((name) => !isManifest(name));
   for (const name of [...manifest, ...rest]) {
     await disk.rename(`${from}/${name}`, `${to}/${name}`);
     if (isManifest(name)) await disk.syncDirectory(from);

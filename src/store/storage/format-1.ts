@@ -21,9 +21,14 @@ const NEW_PARTS: Fields = {
     next: 2,
     users: [
       {
-        ...{ number: 0, name: 'default', passwordSince: 0 },
+        number: 0,
+        name: 'default',
+        passwordSince: 0,
         rules: {
-          ...{ enabled: true, noPassword: true, sanitizes: true, passwords: [] },
+          enabled: true,
+          noPassword: true,
+          sanitizes: true,
+          passwords: [],
           selectors: [{ allCommands: true, commands: [], keys: null, channels: null }],
         },
       },

@@ -162,8 +162,11 @@ describe('a node with ports for servers and users', () => {
   ])('at the port %s of %s', (purpose, at) => {
     const connect = async (): Promise<SMTPConnection> => {
       const connection = new SMTPConnection({
-        ...{ host: '127.0.0.1', port: portFor(purpose, at), secure: purpose === 'submissions' },
-        ...{ requireTLS: true, tls: { ca, servername: 'localhost' } },
+        host: '127.0.0.1',
+        port: portFor(purpose, at),
+        secure: purpose === 'submissions',
+        requireTLS: true,
+        tls: { ca, servername: 'localhost' },
       });
       await new Promise<void>((resolve, reject) => {
         connection.once('error', reject);

@@ -203,8 +203,17 @@ it('E12: when a node is killed, the others go on and no counter is lost', async 
 it('E13, E14, E15: a member takes the options of its Valkey, its URL, and has its metrics', async () => {
   const metrics = await freePort();
   const flags = [
-    ...['--appendonly', 'yes', '--appendfsync', 'everysec', '--maxmemory', '512mb'],
-    ...['--maxmemory-policy', 'allkeys-lru', '--requirepass', 'pw', `-metrics-port=${metrics}`],
+    '--appendonly',
+    'yes',
+    '--appendfsync',
+    'everysec',
+    '--maxmemory',
+    '512mb',
+    '--maxmemory-policy',
+    'allkeys-lru',
+    '--requirepass',
+    'pw',
+    `-metrics-port=${metrics}`,
   ];
   const daemon = await startAlone(join(cluster.directory, 'alone'), flags);
   try {

@@ -60,7 +60,10 @@ afterEach(async () => {
 async function start(filter: string, log: LogLine[] = []): Promise<number> {
   const { port } = rspamd.address() as AddressInfo;
   const node = await startNode({
-    ...{ id: 'node-1', storeUrl: urlOf(store), nextHopPort: sink.port, log: recordingLogger(log) },
+    id: 'node-1',
+    storeUrl: urlOf(store),
+    nextHopPort: sink.port,
+    log: recordingLogger(log),
     yaml: testYaml({
       filter: `{ url: "http://127.0.0.1:${port}", ${filter} }`,
       store: '{ command_timeout: 30s }',
@@ -95,8 +98,11 @@ it('refuses, marks and drops what the filter says', async () => {
     whole.text.slice(whole.text.indexOf('\r\n\r\n')),
   );
   expect(whole.headers).toMatchObject({
-    ...{ from: '<sender@example.org>', rcpt: '<one@example.net>', ip: '127.0.0.1' },
-    ...{ helo: 'client.test', 'content-length': String(whole.text.length) },
+    from: '<sender@example.org>',
+    rcpt: '<one@example.net>',
+    ip: '127.0.0.1',
+    helo: 'client.test',
+    'content-length': String(whole.text.length),
   });
 });
 

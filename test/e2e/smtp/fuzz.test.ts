@@ -31,19 +31,24 @@ const MORE_VERBS = [
   '',
 ];
 const WORDS = [
-  ...['<>', '<a@b>', '<a@b', '<@c:a@b>', '<postmaster>', 'SIZE=-1', 'SIZE=1e9', 'BODY=8BITMIME'],
-  ...[
-    'SMTPUTF8',
-    'x'.repeat(2_000),
-    '\0',
-    '\r',
-    '\n',
-    '+0D+0A',
-    'ENVID=+0A',
-    '127.0.0.1',
-    '=',
-    ' ',
-  ],
+  '<>',
+  '<a@b>',
+  '<a@b',
+  '<@c:a@b>',
+  '<postmaster>',
+  'SIZE=-1',
+  'SIZE=1e9',
+  'BODY=8BITMIME',
+  'SMTPUTF8',
+  'x'.repeat(2_000),
+  '\0',
+  '\r',
+  '\n',
+  '+0D+0A',
+  'ENVID=+0A',
+  '127.0.0.1',
+  '=',
+  ' ',
 ];
 
 describe('the ports of a mail node', () => {

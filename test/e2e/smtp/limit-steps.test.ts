@@ -181,7 +181,8 @@ describe.each(STORES)('limits in $name', ({ startOne }) => {
 
   it('frees the places of closed connections, and those of a node that died', async () => {
     const row = '{ name: open, of: open-connections, by: client, max: 2 }';
-    const [first, second] = [await open(row), await open(row)];
+    const first = await open(row);
+    const second = await open(row);
     const taken = [await connect(first), await connect(second), await connect(first)];
     expect(taken.map(isAllowed)).toEqual([true, true, false]);
     taken[0]?.giveBack();

@@ -188,7 +188,7 @@ describe('limits of SMTP nodes', () => {
     await eventually('the node has noticed', () => !node.storeUp);
     const replies: string[] = [];
     for (let at = 0; at < 5; at += 1) replies.push((await sendOne(portOf(0))).slice(0, 9));
-    expect(replies).toEqual([...['451 4.3.0', '451 4.3.0', '451 4.3.0', '421 4.7.0', '421 4.7.0']]);
+    expect(replies).toEqual(['451 4.3.0', '451 4.3.0', '451 4.3.0', '421 4.7.0', '421 4.7.0']);
     const text = await node.metrics.registry.metrics();
     expect(text).toMatch(/rate_limit_local_fallback_total\{node_id="node-1"\} 5/);
     expect(text).toMatch(/valkey_up\{node_id="node-1"\} 0/);

@@ -34,7 +34,8 @@ describe('mail over three stores and three SMTP nodes', () => {
     nodes = [0, 1, 2].map((at) => {
       const ports = [0, 1, 2].map((step) => cluster.ports[(at + step) % 3]);
       const storeUrl = `valkey://${ports.map((port) => `127.0.0.1:${port}`).join(',')}`;
-      const [smtp, http] = [own[at * 2]!, own[at * 2 + 1]!];
+      const smtp = own[at * 2]!;
+      const http = own[at * 2 + 1]!;
       const flags = [`--smtp-port=${smtp}`, `--metrics-port=${http}`];
       const plan = { id: `smtp-${at + 1}`, storeUrl, nextHopPort: sink.port, flags };
       return { child: spawnNode(plan, yamlFile), smtp, http };

@@ -66,7 +66,8 @@ describe('maintenance', () => {
     const id = queueIdOf(await sendOne(first.smtpPort));
     await eventually('it is being delivered', () => !holds);
     const second = await start('b');
-    const [idle, busy] = [SmtpClient.open(first.smtpPort), SmtpClient.open(first.smtpPort)];
+    const idle = SmtpClient.open(first.smtpPort);
+    const busy = SmtpClient.open(first.smtpPort);
     for (const client of [idle, busy]) await client.reply();
     await busy.say('EHLO client.test');
     await busy.say('MAIL FROM:<a@b.test>');

@@ -66,7 +66,9 @@ export interface NodeTls {
 export async function startNode(plan: NodePlan, tls: NodeTls | null = null): Promise<SmtpNode> {
   const config = mailConfigOf(plan.yaml ?? TEST_YAML, flagsOf(plan));
   const node = new SmtpNode({
-    ...{ config, ...readFiles(config), tls },
+    config,
+    ...readFiles(config),
+    tls,
     clock: plan.clock ?? systemClock,
     log: plan.log ?? silentLogger,
     random: Math.random,

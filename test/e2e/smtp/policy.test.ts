@@ -34,8 +34,12 @@ describe('helios-policy', () => {
   const start = async (...flags: string[]): Promise<PolicyClient> => {
     const id = `mx${servers.length + 1}`;
     const config = policyConfigOf(
-      ...[`-valkey-url=${urlOf(store)}`, `-store-cluster=${IS_CLUSTER}`, `-node-id=${id}`],
-      ...['-policy-listen=127.0.0.1:0', '-metrics-port=0', ...flags],
+      `-valkey-url=${urlOf(store)}`,
+      `-store-cluster=${IS_CLUSTER}`,
+      `-node-id=${id}`,
+      '-policy-listen=127.0.0.1:0',
+      '-metrics-port=0',
+      ...flags,
     );
     const storeTls = { ca: undefined, cert: undefined, key: undefined, verify: true };
     const log = recordingLogger(lines);
@@ -81,7 +85,10 @@ describe('helios-policy', () => {
     for (const answer of refused) expect(answer).toMatch(TOO_MANY);
     expect(lines.filter(({ event }) => event === 'Refused')).toHaveLength(count - LIMIT);
     expect(lines.find(({ event }) => event === 'Refused')).toMatchObject({
-      ...{ user: 'ann', client: '192.0.2.1', from: 'ann@sender.test', to: 'bob@ours.test' },
+      user: 'ann',
+      client: '192.0.2.1',
+      from: 'ann@sender.test',
+      to: 'bob@ours.test',
     });
     expect(await all[0]!.ask(next({ sasl_username: 'bob' }))).toBe('DUNNO');
     expect(await all[0]!.ask(next({ sasl_username: 'ANN' }))).toMatch(TOO_MANY);
@@ -143,7 +150,8 @@ describe('helios-policy', () => {
 
   it('counts a message once also if another server is asked about it', async () => {
     const row = limit('of=messages by=user max=2');
-    const [first, second] = [await start(row), await start(row)];
+    const first = await start(row);
+    const second = await start(row);
     const message = next();
     expect(await first.ask({ ...message, recipient: 'a@ours.test' })).toBe('DUNNO');
     expect(await second.ask({ ...message, recipient: 'b@ours.test' })).toBe('DUNNO');
@@ -164,7 +172,8 @@ describe('helios-policy', () => {
 
   it('greylists strangers on all servers, and counts only what passes', async () => {
     const flags = ['-smtp-greylist=1s', limit('of=messages by=client max=1')];
-    const [first, second] = [await start(...flags), await start(...flags)];
+    const first = await start(...flags);
+    const second = await start(...flags);
     const stranger = (): Attributes => next({ sasl_username: '' });
     const early = /^DEFER_IF_PERMIT 4\.7\.1 192\.0\.2\.1 is not known yet, try again in 1 s$/;
     expect(await first.ask(stranger())).toMatch(early);

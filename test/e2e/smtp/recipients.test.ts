@@ -48,9 +48,13 @@ async function start(recipients: string, nextHopPort = mailboxes.port, own = '')
   const smtp = `{ host: 127.0.0.1, drain_timeout: 1s, mynetworks: [${own}],
     relay_domains: [ours.test, other.test] }`;
   const node = await startNode({
-    ...{ id: `node-${nodes.length}`, storeUrl: urlOf(store), nextHopPort },
+    id: `node-${nodes.length}`,
+    storeUrl: urlOf(store),
+    nextHopPort,
     yaml: testYaml({
-      ...{ smtp, recipients, queue: '{ concurrency: 0 }' },
+      smtp,
+      recipients,
+      queue: '{ concurrency: 0 }',
       store: '{ command_timeout: 30s }',
     }),
   });

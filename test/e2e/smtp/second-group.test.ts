@@ -53,9 +53,14 @@ async function openLimits(): Promise<void> {
   await store.waitUntilUp(10_000);
   const limits = new RateLimits({
     ...common,
-    ...{ limits: mailConfigOf(LIMITS).limits, store, owner: `node-${all.length}` },
-    ...{ prefix: () => limitPrefix(PREFIX, store), ratePrefix: PREFIX, nodeCount: () => 2 },
-    ...{ onReached: () => undefined, onAlone: () => undefined },
+    limits: mailConfigOf(LIMITS).limits,
+    store,
+    owner: `node-${all.length}`,
+    prefix: () => limitPrefix(PREFIX, store),
+    ratePrefix: PREFIX,
+    nodeCount: () => 2,
+    onReached: () => undefined,
+    onAlone: () => undefined,
   });
   all.push(limits);
 }

@@ -120,7 +120,8 @@ it('share limits with helios-smtp, and have health checks and metrics', async ()
 
 it('keep the port at which they listen already', async () => {
   const mail = new SharedMail({
-    ...{ node_id: 'own-4', store: { url: urlOf(store), cluster: IS_CLUSTER } },
+    node_id: 'own-4',
+    store: { url: urlOf(store), cluster: IS_CLUSTER },
     log: { level: 'silent' },
   });
   running.push(mail);

@@ -144,7 +144,8 @@ export function doctorTests(members: () => readonly Daemon[]): void {
     });
 
     it('finds a member that is behind', async () => {
-      const [node, leader] = [await follower(), await leading()];
+      const node = await follower();
+      const leader = await leading();
       await playFault(node, 'stall');
       const client = await RespClient.connect('127.0.0.1', leader.port, 10_000);
       for (let i = 0; i < 1_100; i++) await client.call(['SET', 'written', String(i)]);

@@ -18,7 +18,8 @@ export async function cli(
   env: Readonly<Record<string, string>> = {},
   isTTY = false,
 ): Promise<Ended> {
-  const [out, error] = [outputTo(isTTY), outputTo(isTTY)];
+  const out = outputTo(isTTY);
+  const error = outputTo(isTTY);
   const code = await runCli(args, terminalOn(out, error, env));
   return { code, out: out.text().trim(), error: error.text().trim() };
 }

@@ -76,8 +76,8 @@ export class SimDisk {
   }
 
   /**
-   * Calls `run` when the operation's time has passed, if the process still runs. `bytes`: how many a
-   * sync has to write.
+   * Calls `run` when the operation's time has passed, if the process still runs. `bytes`: how many
+   * a sync has to write.
    */
   later(actor: Actor, operation: string, run: () => void, bytes = 0): void {
     const { troubles, options, events, rng } = this;

@@ -310,7 +310,8 @@ function loseFiles(simulation: Simulation, host: SimHost, lose: () => void): boo
 /** A sector written to one file ends up in another. */
 function misdirect(simulation: Simulation, host: SimHost): void {
   const { rng } = simulation;
-  const [from, to] = [anyFile(simulation, host), anyFile(simulation, host)];
+  const from = anyFile(simulation, host);
+  const to = anyFile(simulation, host);
   if (from === undefined || to === undefined || from === to) return;
   const source = host.disk.inode(from)!;
   const target = host.disk.inode(to)!;

@@ -108,7 +108,10 @@ export class FormationRun extends Stage {
     const places = this.#candidates.map(({ place }) => place.address);
     const first = this.rng.below(places.length);
     const writer = this.makeClient({
-      ...{ number, history: this.#written, thinkMs: 300, replyTimeoutMs: 3000 },
+      number,
+      history: this.#written,
+      thinkMs: 300,
+      replyTimeoutMs: 3000,
       targets: [...places.slice(first), ...places.slice(0, first)],
       nextPlan: () => {
         const key = `w${number}:${++count}`;
@@ -134,7 +137,8 @@ export class FormationRun extends Stage {
     const plan: Plan = { commands: [['SET', id, '1']], kind: 'write', key: id, next: () => [] };
     const client = this.makeClient({
       number: 1000 + Number(id.slice(1)),
-      ...{ thinkMs: 50, replyTimeoutMs: 5000 },
+      thinkMs: 50,
+      replyTimeoutMs: 5000,
       targets: [address],
       nextPlan: () => {
         if (written) client.stop();
@@ -180,7 +184,8 @@ export class FormationRun extends Stage {
   }
 
   #checkPair(one: GroupParts, other: GroupParts): void {
-    const [a, b] = [one.core.membership, other.core.membership];
+    const a = one.core.membership;
+    const b = other.core.membership;
     if (a.roster.clusterId === b.roster.clusterId) return;
     const common = allMembers(a).filter((id) => allMembers(b).includes(id));
     if (this.#lists !== 'same' && common.length === 0) return;

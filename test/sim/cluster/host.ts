@@ -1,6 +1,7 @@
 // One simulated host: its disk, its key-value store, the faults of its clock, and the processes
-// that run on it one after another. Each process is a whole node (src/store/node.ts) on a platform of its
-// own. Once a process has ended, its code has no effect, even if it still runs in that event.
+// that run on it one after another. Each process is a whole node (src/store/node.ts) on a platform
+// of its own. Once a process has ended, its code has no effect, even if it still runs in that
+// event.
 
 import { Rng } from '../../../src/base/rng.js';
 import type { LogFields, LogOutput } from '../../../src/observe/logger.js';
@@ -36,7 +37,9 @@ export const CORRUPT_KEY = 'corrupt';
 /** Thrown where a real process would exit. */
 export class ProcessEnded {}
 
-/** The second thread of a process (platform/liveness.ts). It goes on while the main thread is busy. */
+/**
+ * The second thread of a process (platform/liveness.ts). It goes on while the main thread is busy.
+ */
 class SecondThread implements Actor {
   readonly backlog: SimEvent[] = [];
   paused = false;
@@ -290,7 +293,10 @@ export class SimHost {
     });
     const fatal = (error: unknown): never => this.#fatal(process, error);
     const node = new Node({
-      ...{ config: this.#config, version: 'simulated', logger, fatal },
+      config: this.#config,
+      version: 'simulated',
+      logger,
+      fatal,
       platform: this.platformOf(process),
       limits: this.#options.limits,
     });
@@ -301,7 +307,10 @@ export class SimHost {
   platformOf(process: SimProcess): Platform {
     const { second } = process;
     const links = {
-      ...{ net: this.#net, host: this.address, main: process, second },
+      net: this.#net,
+      host: this.address,
+      main: process,
+      second,
       clock: new SimClock(this.#events, second, this.clockFaults),
     };
     return {

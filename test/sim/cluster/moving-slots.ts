@@ -147,9 +147,13 @@ export class MovingSlotsRun extends Stage {
 
   #startClient(number: number, work: SlotClients): SimClient {
     const client = this.makeClient({
-      ...{ number, history: work.history, thinkMs: this.pick(5, 50), watchMs: this.pick(0, 400) },
+      number,
+      history: work.history,
+      thinkMs: this.pick(5, 50),
+      watchMs: this.pick(0, 400),
       targets: this.#groups[number % this.#groups.length]!.hosts.map(({ address }) => address),
-      ...{ replyTimeoutMs: 20_000, nextPlan: () => work.next() },
+      replyTimeoutMs: 20_000,
+      nextPlan: () => work.next(),
     });
     client.start();
     return client;
@@ -159,7 +163,10 @@ export class MovingSlotsRun extends Stage {
   #ask({ hosts }: SlotGroup, command: Command): void {
     const history: Operation[] = [];
     const client = this.makeClient({
-      ...{ number: 100 + this.rng.below(100), history, thinkMs: 1, replyTimeoutMs: 20_000 },
+      number: 100 + this.rng.below(100),
+      history,
+      thinkMs: 1,
+      replyTimeoutMs: 20_000,
       targets: [this.pick(...hosts).address],
       nextPlan: () => {
         if (history.length > 0) client.stop();
@@ -280,7 +287,9 @@ export class MovingSlotsRun extends Stage {
     writeLate(0, [EVICT, ...TAGS.map(spareKey)], SPARE_DATABASE);
   }
 
-  /** An operator cancels a move and begins another, and both come before the decision in the log. */
+  /**
+   * An operator cancels a move and begins another, and both come before the decision in the log.
+   */
   #overtake(source: Shards): void {
     const { slots } = source;
     if (!this.#faults || slots.leaving === null || this.rng.below(8) > 0) return;

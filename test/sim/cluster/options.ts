@@ -158,7 +158,8 @@ export function drawSwarm(rng: Rng): Omit<Options, 'durationMs'> {
   const electionMs = pick(rng, 300, 500, 1000);
   return {
     nodes: pick(rng, 1, 2, 3, 3, 3, 4, 5),
-    ...{ spares: 0, strangers: false },
+    spares: 0,
+    strangers: false,
     lastCut: rng.below(4) === 0,
     electionMs,
     heartbeatMs: electionMs / pick(rng, 3, 4, 5),

@@ -166,7 +166,9 @@ const PROFILES = {
   /** A conflicting tail reaches the new leader's only snapshot, before which the log is on disk. */
   tails: (options, rng) => ({
     nodes: 3,
-    ...{ snapshotWrites: 0, entriesKept: 0, historyBytes: 10_000_000 },
+    snapshotWrites: 0,
+    entriesKept: 0,
+    historyBytes: 10_000_000,
     limits: { ...options.limits, uncommittedBytesMax: 2 ** 30 },
     workload: { ...options.workload, clientsPerNode: 2, thinkMs: 800, burstMax: 1 },
     faults: ['deposeAndSave'],

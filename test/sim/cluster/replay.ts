@@ -101,7 +101,8 @@ export class Replay {
   /** Whether the keys, the settings and the users of a member are these. */
   isStateOf(machine: Machine): boolean {
     const { parts } = machine.dumpState();
-    const [settings, users] = [parts['helios-part-settings'], parts['helios-part-users']];
+    const settings = parts['helios-part-settings'];
+    const users = parts['helios-part-users'];
     const shared = JSON.stringify([settings, users]);
     const isSame = shared === JSON.stringify([[...this.settings], this.users.dump()]);
     return isSame && digestOf(machine.keyspace) === digestOf(this.keyspace);

@@ -117,7 +117,8 @@ export class Simulation {
     let verdict: Verdict | null = null;
     if (this.#failure === '') verdict = this.#judge();
     return {
-      ...{ seed: this.seed, failure: this.#failure },
+      seed: this.seed,
+      failure: this.#failure,
       trace: this.events.trace >>> 0,
       events: this.events.count,
       simulatedMs: Math.round(this.events.now / 1000),
@@ -332,9 +333,12 @@ export class Simulation {
     }
   }
 
-  /** Whether all follow one leader, maybe another host, and have applied the log it had at first. */
+  /**
+   * Whether all follow one leader, maybe another host, and have applied the log it had at first.
+   */
   #settling(all: readonly SimHost[]): () => boolean {
-    let [term, index] = [0, 0];
+    let term = 0;
+    let index = 0;
     return () => {
       const hosts = all.filter((host) => this.#isMember(host));
       const cores = hosts.map((host) => host.active?.parts?.core);

@@ -68,7 +68,8 @@ export class SlotClients {
         ['WATCH', key],
         ['GET', key],
       ],
-      ...{ kind: 'watch', key },
+      kind: 'watch',
+      key,
       next: (value) => [['MULTI'], ['SET', key, `${value}${token}`], ['EXEC']],
     };
   }
@@ -179,7 +180,9 @@ export class SlotClients {
   }
 }
 
-/** What an operation has written, and how long the text was then; null if it was not carried out. */
+/**
+ * What an operation has written, and how long the text was then; null if it was not carried out.
+ */
 function resultOf(
   { plan, reply, identity }: Operation,
   value: string,

@@ -53,8 +53,12 @@ async function moveAwayAndBack(scene: Scene): Promise<void> {
   const { source, target, rng } = scene;
   const host = source.hosts[rng.below(source.hosts.length)]!;
   const at = (where: SimHost): Caller => new Caller(scene, where);
-  const [operator, watcher, cache, waiter] = [at(host), at(host), at(host), at(host)];
-  const [other, subscriber] = [at(target.hosts[0]!), at(target.hosts[0]!)];
+  const operator = at(host);
+  const watcher = at(host);
+  const cache = at(host);
+  const waiter = at(host);
+  const other = at(target.hosts[0]!);
+  const subscriber = at(target.hosts[0]!);
   await operator.call('CONFIG SET notify-keyspace-events Ex');
   await subscriber.call('SUBSCRIBE __keyevent@0__:expired');
   await watcher.call('WATCH {e}absent');
@@ -82,7 +86,8 @@ async function moveAwayAndBack(scene: Scene): Promise<void> {
 /** Writes to the frozen slot wait, others do not, and the source goes on alone. */
 async function cutWhileFrozen(scene: Scene, host: SimHost): Promise<void> {
   const { source, target, net } = scene;
-  const [held, free] = [new Caller(scene, host), new Caller(scene, host)];
+  const held = new Caller(scene, host);
+  const free = new Caller(scene, host);
   for (const caller of [held, free]) await caller.call('PING');
   await new Caller(scene, host).send(`GROUPS MOVE ${MOVING} ${target.address}`);
   await until(scene, 'no freeze', () => source.best!.machine.slots.isFrozen(MOVING));
@@ -134,14 +139,14 @@ async function restoreSource(scene: Scene): Promise<void> {
   await scene.runFor(options.snapshotMinMs + THAW_MS, () => false);
   scene.events.schedule(1, process, () => {
     void restoreBackup({
-      ...{
-        from: DATA_DIRECTORY,
-        dataDir: RESTORED,
-        nodeId: host.id,
-        env: () => undefined,
-        moment: null,
-      },
-      ...{ platform: host.platformOf(process), commands: allCommands, skipEntry: [] },
+      from: DATA_DIRECTORY,
+      dataDir: RESTORED,
+      nodeId: host.id,
+      env: () => undefined,
+      moment: null,
+      platform: host.platformOf(process),
+      commands: allCommands,
+      skipEntry: [],
       logger: silent,
     })
       .catch((error: unknown) => error)

@@ -53,7 +53,10 @@ export abstract class Stage {
     Object.assign(globalThis, { simProbe: (name: string) => this.count(`probe ${name}`) });
     await this.play();
     return {
-      ...{ seed: this.#seed, failure: this.failure, verdict: null, counts: this.counts },
+      seed: this.#seed,
+      failure: this.failure,
+      verdict: null,
+      counts: this.counts,
       trace: this.events.trace >>> 0,
       events: this.events.count,
       simulatedMs: Math.round(this.events.now / 1000),
@@ -64,8 +67,13 @@ export abstract class Stage {
   protected makeHost(place: NodePlace, name = place.id): SimHost {
     const { options } = this;
     return new SimHost({
-      ...{ ...place, events: this.events, net: this.net, options },
-      ...{ config: configOf(place, [], options), seed: this.rng.uint32(), stranger: false },
+      ...place,
+      events: this.events,
+      net: this.net,
+      options,
+      config: configOf(place, [], options),
+      seed: this.rng.uint32(),
+      stranger: false,
       hooks: {
         onFatal: (_process, error) => {
           this.fail(`${name} ended: ${(error as Error).stack ?? String(error)}`);
@@ -82,7 +90,10 @@ export abstract class Stage {
 
   protected makeClient({ watchMs = 0, thinkMs, replyTimeoutMs, ...parts }: Writing): SimClient {
     return new SimClient({
-      ...{ ...parts, user: DEFAULT_USER, events: this.events, net: this.net },
+      ...parts,
+      user: DEFAULT_USER,
+      events: this.events,
+      net: this.net,
       rng: new Rng(this.rng.uint32()),
       options: { thinkMs, burstMax: 1, watchMs, replyTimeoutMs, port: RESP_PORT },
     });

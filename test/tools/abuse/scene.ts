@@ -43,7 +43,8 @@ export class Scene {
 
   /** Writes so many megabytes a second at a node until the end of the row. */
   write({ port }: Daemon, megabytes: number): void {
-    const [value, perSecond] = ['v'.repeat(100_000), megabytes * 10];
+    const value = 'v'.repeat(100_000);
+    const perSecond = megabytes * 10;
     const socket = createConnection({ port, host: '127.0.0.1' });
     socket.on('error', () => {});
     socket.resume();

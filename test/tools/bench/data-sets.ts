@@ -17,8 +17,22 @@ const eight = (element: (n: number) => readonly string[]): string[] =>
   Array.from({ length: 8 }, (_, n) => element(n)).flat();
 
 const SESSION = [
-  ...['id', '#', 'user', 'user#', 'ip', '192.0.2.17', 'port', '49152'],
-  ...['helo', 'mx.example.org', 'tls', '1.3', 'state', 'data', 'since', '1734#'],
+  'id',
+  '#',
+  'user',
+  'user#',
+  'ip',
+  '192.0.2.17',
+  'port',
+  '49152',
+  'helo',
+  'mx.example.org',
+  'tls',
+  '1.3',
+  'state',
+  'data',
+  'since',
+  '1734#',
 ];
 
 export const DATA_SETS: readonly DataSet[] = [

@@ -15,7 +15,9 @@ import { heliosForGrowth, processorSeconds, redis, type Target } from './targets
 const TIMES = 10;
 /** How much faster than the work the cost may grow. */
 const GROWTH_MAX = 1.3;
-/** Processor time is counted in hundredths of a second: less than this has no growth to speak of. */
+/**
+ * Processor time is counted in hundredths of a second: less than this has no growth to speak of.
+ */
 const SECONDS_MIN = 0.1;
 /** How much longer than before another client may wait while a snapshot is written, ms. */
 const LONGER_MAX = 50;
@@ -44,13 +46,17 @@ export async function* growth({ load, part }: Bench): AsyncGenerator<Figure> {
       const what = `${name}, ${(TIMES * row.size).toLocaleString('en')}: ${step.what}`;
       yield { what, unit: 's', ours: large.seconds, base: theirs?.[1].seconds ?? 0 };
       yield {
-        ...{ what: '  growth, for each of the work', unit: 'x', ours: growthOf(small, large) },
+        what: '  growth, for each of the work',
+        unit: 'x',
+        ours: growthOf(small, large),
         base: theirs === undefined ? 0 : growthOf(...theirs),
         goal: goalOf(step.reason),
       };
       yield {
         what: `  another client waits, ${Math.round(small.wait)} ms at a tenth`,
-        ...{ unit: 'ms', ours: large.wait, base: theirs?.[1].wait ?? 0 },
+        unit: 'ms',
+        ours: large.wait,
+        base: theirs?.[1].wait ?? 0,
         goal: step.isSnapshot ? longerThan(large.quiet) : undefined,
       };
     }

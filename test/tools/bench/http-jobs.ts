@@ -53,7 +53,8 @@ export async function* httpJobs({ rounds }: Bench): AsyncGenerator<Figure> {
       const samples: Record<Step, Sample>[] = [];
       for (let round = 0; round < rounds; round++) samples.push(await measure(way, post, cluster));
       for (const step of STEPS) {
-        const [ours, base] = [median(samples.map((sample) => sample[step].rate)), CLAIMS[step]];
+        const ours = median(samples.map((sample) => sample[step].rate));
+        const base = CLAIMS[step];
         const goal = { text: `>= ${way.goal * base}`, met: () => ours >= way.goal * base };
         yield { what: `${step}, ${way.name}`, unit: '/s', ours, base, goal };
         const cost = median(samples.map((sample) => sample[step].cost));
@@ -123,7 +124,8 @@ async function timed(
       await run();
     }
   };
-  const [before, started] = [processorSeconds(nodes), performance.now()];
+  const before = processorSeconds(nodes);
+  const started = performance.now();
   await Promise.all(Array.from({ length: parallel }, work));
   const seconds = (performance.now() - started) / 1000;
   return { rate: jobs / seconds, cost: ((processorSeconds(nodes) - before) / jobs) * 1e6 };

@@ -38,7 +38,8 @@ export async function* jobs({ rounds }: Bench): AsyncGenerator<Figure> {
     const middle = (i: number, key: keyof Sample): number =>
       median(samples[i]!.map((sample) => sample[step][key]));
     const goal = { text: `>= ${GOALS[step]}`, met: (ours: number) => ours >= GOALS[step] };
-    const [ours, base] = [middle(0, 'rate'), middle(1, 'rate')];
+    const ours = middle(0, 'rate');
+    const base = middle(1, 'rate');
     yield { what: `${step}, three nodes`, unit: '/s', ours, base, goal };
     const what = '  processor time for one';
     yield { what, unit: 'us', ours: middle(0, 'cost'), base: middle(1, 'cost') };
@@ -82,7 +83,8 @@ async function inTurns(step: (count: number) => Promise<unknown>): Promise<void>
 }
 
 async function timed(target: Target, run: () => Promise<void>): Promise<Sample> {
-  const [before, started] = [processorSeconds(target), performance.now()];
+  const before = processorSeconds(target);
+  const started = performance.now();
   await run();
   const seconds = (performance.now() - started) / 1_000;
   return { rate: JOBS / seconds, cost: ((processorSeconds(target) - before) / JOBS) * 1e6 };

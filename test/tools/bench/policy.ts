@@ -29,7 +29,8 @@ const limits = ['of=messages by=user', 'of=recipients by=client'].map(
 );
 const policy = await startPolicy([
   `-valkey-url=valkey://${cluster.ports.map((port) => `127.0.0.1:${port}`).join()}`,
-  ...[`-limits=${limits.join()}`, `-smtp-greylist=${values.greylist ? '1s' : 0}`],
+  `-limits=${limits.join()}`,
+  `-smtp-greylist=${values.greylist ? '1s' : 0}`,
 ]);
 
 const idle: PolicyClient[] = [];

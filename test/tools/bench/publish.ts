@@ -43,7 +43,8 @@ export async function* publish({ load, rounds }: Bench): AsyncGenerator<Figure> 
     }
     const middle = (i: number, key: keyof Sample) => median(samples[i]!.map((s) => s[key]));
     yield { what, unit: '/s', ours: middle(0, 'rate'), base: middle(1, 'rate') };
-    const [ours, base] = [middle(0, 'cost'), middle(1, 'cost')];
+    const ours = middle(0, 'cost');
+    const base = middle(1, 'cost');
     yield { what: '  processor time for one', unit: 'us', ours, base };
   }
   for (const crowd of crowds) crowd.close();

@@ -8,9 +8,7 @@ import { heliosOne, processorSeconds, redis, type Target } from './targets.js';
 const ENTRIES = 50_000;
 const COMMANDS = {
   XADD: ['XADD', 's', '*', 'job', 'j:#', 'data', 'v:#ab'],
-  'XREADGROUP of an entry': [
-    ...['XREADGROUP', 'GROUP', 'g', 'c:#', 'COUNT', '1', 'STREAMS', 's', '>'],
-  ],
+  'XREADGROUP of an entry': ['XREADGROUP', 'GROUP', 'g', 'c:#', 'COUNT', '1', 'STREAMS', 's', '>'],
 } as const;
 
 interface Sample {

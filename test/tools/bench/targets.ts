@@ -48,7 +48,10 @@ export async function stopTargets(): Promise<void> {
 function alone(name: string, server: Daemon, directory: string): Target {
   const { port } = server;
   return add({
-    ...{ name, port, ports: [port], daemons: [server] },
+    name,
+    port,
+    ports: [port],
+    daemons: [server],
     async stop() {
       await server.kill();
       rmSync(directory, { recursive: true, force: true });

@@ -20,7 +20,16 @@ function numberAfter(name: string, output: string): number {
 describe('npm run chaos', () => {
   it('finds nothing wrong while nodes and links fail', { timeout: RUN_MS_MAX }, async () => {
     const { code, output } = await chaos(
-      ...['--minutes', '0.15', '--epoch', '9', '--faults', 'fast', '--hold', '2', '--seed', '11'],
+      '--minutes',
+      '0.15',
+      '--epoch',
+      '9',
+      '--faults',
+      'fast',
+      '--hold',
+      '2',
+      '--seed',
+      '11',
     );
     expect(code, output).toBe(0);
     expect(numberAfter('acknowledged', output)).toBeGreaterThan(50);

@@ -20,8 +20,11 @@ import { Recorder } from './workload/recorder.js';
  * out.
  */
 const FLAGS: readonly string[] = [
-  ...['-snapshot-interval-cmds=500', '-snapshot-min-interval=0', '-raft-snapshot-threshold=50'],
-  ...['-write-timeout=4s', '-log-level=info'],
+  '-snapshot-interval-cmds=500',
+  '-snapshot-min-interval=0',
+  '-raft-snapshot-threshold=50',
+  '-write-timeout=4s',
+  '-log-level=info',
 ];
 const WORKERS_PER_NODE = 4;
 /** Clocks of two nodes may be off in opposite directions, and some ms are the machine's. */
@@ -86,13 +89,11 @@ export class Run implements BoxedWork {
       const seconds = Math.min(left, epochSeconds);
       left -= seconds;
       const { history, failure } = await runEpoch({
-        ...{
-          number,
-          seconds,
-          seed: seed + number,
-          cluster: this.#cluster!,
-          recorder: this.#recorder,
-        },
+        number,
+        seconds,
+        seed: seed + number,
+        cluster: this.#cluster!,
+        recorder: this.#recorder,
         workersPerNode: WORKERS_PER_NODE,
         nemesis: {
           faults: this.#faults,

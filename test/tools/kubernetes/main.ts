@@ -40,7 +40,10 @@ class Run implements BoxedWork {
     mkdirSync(directory, { recursive: true });
     const sink = await startSink({ at: { host: HERE, port: 25 } });
     const play = await Play.start({
-      ...{ directory, network, address: HERE, names: { [MAILBOXES]: { addresses: [HERE] } } },
+      directory,
+      network,
+      address: HERE,
+      names: { [MAILBOXES]: { addresses: [HERE] } },
       manifests: [...manifestsOf('store.yaml'), ...manifestsOf('mail.yaml')],
       secret: { password: passwordAt(HERE)!, 'cluster-secret': 'a secret of this run' },
     });

@@ -1,5 +1,5 @@
-// Plays Kubernetes with the manifests of examples/kubernetes: it starts their pods, gives them names
-// in DNS, and replaces them as a StatefulSet or a Deployment does.
+// Plays Kubernetes with the manifests of examples/kubernetes: it starts their pods, gives them
+// names in DNS, and replaces them as a StatefulSet or a Deployment does.
 
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -84,7 +84,9 @@ export class Play {
     );
   }
 
-  /** Deletes a pod and starts another of its name, with its volume. False if it had to be killed. */
+  /**
+   * Deletes a pod and starts another of its name, with its volume. False if it had to be killed.
+   */
   async replace(pod: Pod): Promise<boolean> {
     const { name, workload } = pod.plan;
     const isGraceful = await pod.remove();
@@ -110,8 +112,12 @@ export class Play {
     const data = join(directory, name);
     mkdirSync(data, { recursive: true });
     const pod = new Pod({
-      ...{ name, workload, secret, logFile: join(directory, `${name}.log`) },
-      ...{ address: network.addressOf(number), prefix: network.prefix(number) },
+      name,
+      workload,
+      secret,
+      logFile: join(directory, `${name}.log`),
+      address: network.addressOf(number),
+      prefix: network.prefix(number),
       volumes: { '/data': data, '/etc/helios': join(directory, 'etc') },
       onChange: () => this.#publish(),
     });

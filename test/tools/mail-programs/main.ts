@@ -26,8 +26,14 @@ import { REAL_SERVERS } from './servers.js';
 import { compare } from './speed.js';
 
 const PACKAGES = [
-  ...['postfix', 'exim4-base', 'exim4-daemon-light', 'libidn12', 'opensmtpd'],
-  ...['swaks', 'libnet-ssleay-perl', ...RSPAMD_PACKAGES],
+  'postfix',
+  'exim4-base',
+  'exim4-daemon-light',
+  'libidn12',
+  'opensmtpd',
+  'swaks',
+  'libnet-ssleay-perl',
+  ...RSPAMD_PACKAGES,
 ];
 const ARRIVAL_MS = 120_000;
 /** What every server takes at once (RFC 5321 section 4.5.3.1.8). */
@@ -59,7 +65,8 @@ if (skipped !== null) {
 
 const directory = temporaryDirectory();
 const running: ChildProcess[] = [];
-const [cert, key] = [join(directory, 'own.pem'), join(directory, 'own.key')];
+const cert = join(directory, 'own.pem');
+const key = join(directory, 'own.key');
 // OpenSMTPD of Debian 12 cannot use other keys than RSA.
 const made = ['req', '-x509', '-newkey', 'rsa:2048', '-nodes', '-days', '9', '-subj', '/CN=own'];
 execFileSync('openssl', [...made, '-keyout', key, '-out', cert], { stdio: 'ignore' });

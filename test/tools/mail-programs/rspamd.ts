@@ -6,7 +6,10 @@ import { eventually } from '../../harness/waiting.js';
 import type { RootPlan } from './private-root.js';
 
 export const RSPAMD_PACKAGES = [
-  ...['rspamd', 'libhyperscan5', 'libluajit-5.1-2', 'libluajit-5.1-common'],
+  'rspamd',
+  'libhyperscan5',
+  'libluajit-5.1-2',
+  'libluajit-5.1-common',
 ];
 
 export function rspamdPlan(port: number): RootPlan {

@@ -27,8 +27,19 @@ const KEY = '/etc/trial/own.key';
 const SIZE_MAX = 50_000_000;
 
 const POSTFIX_SERVICES = [
-  ...['cleanup', 'qmgr', 'tlsmgr', 'bounce', 'smtp', 'error', 'anvil', 'scache', 'proxymap'],
-  ...['rewrite:trivial-rewrite', 'defer:bounce', 'trace:bounce', 'retry:error'],
+  'cleanup',
+  'qmgr',
+  'tlsmgr',
+  'bounce',
+  'smtp',
+  'error',
+  'anvil',
+  'scache',
+  'proxymap',
+  'rewrite:trivial-rewrite',
+  'defer:bounce',
+  'trace:bounce',
+  'retry:error',
 ];
 
 const postfix: RealServer = {

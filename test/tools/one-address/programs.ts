@@ -52,7 +52,9 @@ function phpWork(scene: Scene, ini: string, script: string): Work {
 }
 
 const python: MailProgram = {
-  ...{ name: 'Python', marker: 'redis.Redis(', needs: '/usr/bin/python3 -c "import redis"' },
+  name: 'Python',
+  marker: 'redis.Redis(',
+  needs: '/usr/bin/python3 -c "import redis"',
   async start({ settings }) {
     const script = `
 import sys
@@ -72,7 +74,9 @@ for line in sys.stdin:
 };
 
 const php: MailProgram = {
-  ...{ name: 'PHP', marker: 'session.save_handler', needs: 'php -m | grep -qx redis' },
+  name: 'PHP',
+  marker: 'session.save_handler',
+  needs: 'php -m | grep -qx redis',
   async start(scene) {
     // Each process counts on in the session of the one before.
     const script = `
@@ -90,7 +94,9 @@ echo $count == $argv[1] ? 'ok' : "the session has $count";
 const ROUNDCUBE = '/usr/share/roundcube/program/lib/Roundcube/bootstrap.php';
 
 const roundcube: MailProgram = {
-  ...{ name: 'Roundcube', marker: 'redis_hosts', needs: `test -e ${ROUNDCUBE}` },
+  name: 'Roundcube',
+  marker: 'redis_hosts',
+  needs: `test -e ${ROUNDCUBE}`,
   async start(scene) {
     mkdirSync(join(scene.directory, 'config'));
     const config = `<?php\n$config = [];\n${scene.settings}$config['log_driver'] = 'stdout';\n`;
@@ -111,7 +117,9 @@ echo $before === $argv[1] - 1 ? 'ok' : 'the cache has ' . json_encode($before);
 };
 
 const spamassassin: MailProgram = {
-  ...{ name: 'SpamAssassin', marker: 'bayes_store_module', needs: 'command -v spamassassin' },
+  name: 'SpamAssassin',
+  marker: 'bayes_store_module',
+  needs: 'command -v spamassassin',
   async start({ directory, settings }) {
     cpSync('/etc/spamassassin', directory, { recursive: true });
     writeFileSync(join(directory, 'local.cf'), `${settings}use_bayes 1\nbayes_auto_learn 0\n`);
@@ -135,7 +143,9 @@ while (my $number = <STDIN>) {
 };
 
 const dovecot: MailProgram = {
-  ...{ name: 'Dovecot', marker: 'quota = redis:', needs: 'command -v doveadm' },
+  name: 'Dovecot',
+  marker: 'quota = redis:',
+  needs: 'command -v doveadm',
   async start({ directory, settings }) {
     const file = join(directory, 'dovecot.conf');
     const rest = `
@@ -171,7 +181,9 @@ service anvil {
 };
 
 const haraka: MailProgram = {
-  ...{ name: 'Haraka', marker: '[opts]', needs: 'test -e "$HARAKA/node_modules/Haraka"' },
+  name: 'Haraka',
+  marker: '[opts]',
+  needs: 'test -e "$HARAKA/node_modules/Haraka"',
   async start({ directory, settings }) {
     for (const name of ['config', 'plugins']) mkdirSync(join(directory, name));
     const files = {
@@ -205,7 +217,9 @@ exports.hook_queue = (next) => next(OK);
 };
 
 const rspamd: MailProgram = {
-  ...{ name: 'rspamd', marker: 'servers = ', needs: 'command -v rspamd' },
+  name: 'rspamd',
+  marker: 'servers = ',
+  needs: 'command -v rspamd',
   async start({ directory, settings }) {
     // Only the greylist, which takes all mail: other modules ask servers elsewhere.
     const config = `
@@ -247,5 +261,11 @@ ${settings}}
 };
 
 export const PROGRAMS: readonly MailProgram[] = [
-  ...[rspamd, dovecot, spamassassin, haraka, roundcube, php, python],
+  rspamd,
+  dovecot,
+  spamassassin,
+  haraka,
+  roundcube,
+  php,
+  python,
 ];

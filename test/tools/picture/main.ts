@@ -66,7 +66,9 @@ const launcher = spawn(
   process.execPath,
   [
     join(REPOSITORY, 'bin/helios-cluster'),
-    ...['--ports-from=0', '--smtp=2', `--data-dir=${directory}/data`],
+    '--ports-from=0',
+    '--smtp=2',
+    `--data-dir=${directory}/data`,
     // Nobody listens there.
     '--next-hop=127.0.0.1:9',
   ],
@@ -87,10 +89,11 @@ try {
   const [, smtpPort] = /smtp {2}127\.0\.0\.1:(\d+)/.exec(output) ?? [];
   const loads = [
     ...ports.map((port) => load(port, done.signal)),
-    ...[work(address, done.signal), sendMail(Number(smtpPort))],
+    work(address, done.signal),
+    sendMail(Number(smtpPort)),
   ];
   const { page } = await openPage(browser, address, {
-    ...{ viewport: { width: 1180, height: 1568 } },
+    viewport: { width: 1180, height: 1568 },
   });
   await sleep(SECONDS * 1000);
   await page.screenshot({ path: FILE });

@@ -8,7 +8,10 @@ import { readyScreen } from '../../../src/cli/screen.js';
 function screenOf(plan: Partial<ClusterPlan>): string {
   const ports = { port: 1, raftPort: 2, metricsPort: 3, httpPort: 4 };
   const all = {
-    ...{ host: '127.0.0.1', dataDir: 'data', password: '', nextHop: { host: 'mx', port: 25 } },
+    host: '127.0.0.1',
+    dataDir: 'data',
+    password: '',
+    nextHop: { host: 'mx', port: 25 },
     atlas: [{ id: 'node-1', group: 0, directory: 'data/node1', ...ports }],
     smtp: [{ id: 'smtp-1', directory: 'data/smtp1', port: 5, metricsPort: 6 }],
     mailbox: { port: 7, directory: 'data/mailbox' },

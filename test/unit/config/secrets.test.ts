@@ -34,9 +34,28 @@ function fileWith(content: string | Buffer): string {
 const inYaml = (line: string) => load([`-config=${fileWith(`atlas:\n  ${line}\n`)}`]);
 
 it.each([
-  ...['0123', '1_000', '1e999', '0x1F', '0o17', '.5', '+1', '12345678901234567890', '12:30:45'],
-  ...['true', 'No', 'on', '.inf', '2026-01-02', "it's", 'a:b', 'a#b', '$a{b}', 'pass word', '=x'],
-  ...['"!a"', "'&a'"],
+  '0123',
+  '1_000',
+  '1e999',
+  '0x1F',
+  '0o17',
+  '.5',
+  '+1',
+  '12345678901234567890',
+  '12:30:45',
+  'true',
+  'No',
+  'on',
+  '.inf',
+  '2026-01-02',
+  "it's",
+  'a:b',
+  'a#b',
+  '$a{b}',
+  'pass word',
+  '=x',
+  '"!a"',
+  "'&a'",
 ])('%s in a YAML file is a password', (typed) => {
   const { config, told } = inYaml(`requirepass: ${typed}`);
   expect(config?.requirepass).toBe(typed.replace(/^(["'])(.*)\1$/, '$2'));

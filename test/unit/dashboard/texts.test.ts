@@ -37,7 +37,9 @@ describe('the odd one', () => {
   it('has a value far above the median', () => {
     const limits = { factor: 4, floor: 20 };
     expect([5, 6, 90].map((value, _, all) => isHigh(value, all, limits))).toEqual([
-      ...[false, false, true],
+      false,
+      false,
+      true,
     ]);
     expect(isHigh(19, [1, 1, 19], limits)).toBe(false);
   });
@@ -45,9 +47,17 @@ describe('the odd one', () => {
 
 function member(id: string, more: Partial<Member> = {}): Member {
   return {
-    ...{ id, url: '', redis_addr: '', raft_addr: '', status: 'alive', is_leader: id === 'a' },
+    id,
+    url: '',
+    redis_addr: '',
+    raft_addr: '',
+    status: 'alive',
+    is_leader: id === 'a',
     stopped: false,
-    ...{ role: 'voter', version: '1', lag: 0, report: null },
+    role: 'voter',
+    version: '1',
+    lag: 0,
+    report: null,
     ...more,
   };
 }
@@ -82,7 +92,8 @@ it('the summary names the leader and who does not answer', () => {
     'a leads. c was stopped.',
   );
   expect(summaryOf(overview(all, 'healthy'), ['mx1', 'mx2'])).toEqual({
-    ...{ tone: 'odd', text: 'a leads. All 3 nodes answer. Mail nodes mx1 and mx2 have failed.' },
+    tone: 'odd',
+    text: 'a leads. All 3 nodes answer. Mail nodes mx1 and mx2 have failed.',
   });
 });
 

@@ -29,7 +29,8 @@ async function statusOf(headers: Headers, path = ME): Promise<number> {
 /** Logs in and returns the headers with the token. */
 async function logIn(username: string): Promise<{ authorization: string }> {
   const { body } = await gateway.call('POST', '/api/v1/auth/login', {
-    ...{ username, password: PASSWORD },
+    username,
+    password: PASSWORD,
   });
   return { authorization: `Bearer ${body.token}` };
 }
@@ -103,7 +104,8 @@ describe('with a password', () => {
   });
 
   it('a token ends with a logout, for good', async () => {
-    const [first, second] = [await logIn('ann'), await logIn('ann')];
+    const first = await logIn('ann');
+    const second = await logIn('ann');
     expect((await gateway.call('POST', '/api/v1/auth/logout', undefined, first)).status).toBe(200);
     expect(await statusOf(first)).toBe(401);
     gateway.group.foreign('FLUSHALL');
@@ -116,7 +118,9 @@ describe('with a password', () => {
     const { users } = gateway.group.machine;
     users.level = 1;
     gateway.user('bob', ...EVERYTHING);
-    const [first, second, other] = [await logIn('ann'), await logIn('ann'), await logIn('bob')];
+    const first = await logIn('ann');
+    const second = await logIn('ann');
+    const other = await logIn('bob');
     expect((await gateway.call('POST', '/api/v1/auth/logout', undefined, first)).status).toBe(200);
     expect([await statusOf(first), await statusOf(second)]).toEqual([401, 401]);
     expect(await statusOf(other)).toBe(200);
@@ -151,7 +155,8 @@ describe('with a password', () => {
     const other = await startGateway();
     other.user('ann', ...EVERYTHING);
     const { body } = await other.call('POST', '/api/v1/auth/login', {
-      ...{ username: 'ann', password: PASSWORD },
+      username: 'ann',
+      password: PASSWORD,
     });
     await other.close();
     expect(await statusOf({ authorization: `Bearer ${body.token}` })).toBe(401);

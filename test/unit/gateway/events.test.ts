@@ -61,7 +61,8 @@ it('a stream begins with what has happened, but only some see the audit log', ()
   events.emit('leader', LEADER);
   const action = { id: '1-1', time: 1, node: 'a', user: 'b', from: 'c', action: 'd', result: 'e' };
   events.emit('action', action);
-  const [viewer, admin] = [new Reader(), new Reader(true)];
+  const viewer = new Reader();
+  const admin = new Reader(true);
   expect(viewer.text).toMatch(
     /event: leader\ndata: \{"time":\d+,"leader":"node-2","term":7\}\n\n$/,
   );

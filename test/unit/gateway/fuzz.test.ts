@@ -18,8 +18,28 @@ beforeAll(async () => {
 afterAll(() => gateway.close());
 
 const ODD: readonly unknown[] = [
-  ...[null, true, '', ' ', '\0', 'a b', '\ud800', '__proto__', 'constructor', '../..', 'é\r\nx: y'],
-  ...[0, -1, 1.5, 2 ** 53, 1e308, '9'.repeat(400), 'x'.repeat(70_000), [], [[]], {}, { a: [1] }],
+  null,
+  true,
+  '',
+  ' ',
+  '\0',
+  'a b',
+  '\ud800',
+  '__proto__',
+  'constructor',
+  '../..',
+  'é\r\nx: y',
+  0,
+  -1,
+  1.5,
+  2 ** 53,
+  1e308,
+  '9'.repeat(400),
+  'x'.repeat(70_000),
+  [],
+  [[]],
+  {},
+  { a: [1] },
 ];
 
 /** Texts of earlier answers, such as the ids of jobs and leases. */

@@ -32,9 +32,19 @@ const read = async (path: string): Promise<string> => (await fetch(gateway.url +
 describe('a payload', () => {
   const NESTED = `${'['.repeat(30_000)}${']'.repeat(30_000)}`;
   const PAYLOADS = [
-    ...['12345678901234567890', '1e400', '-0', '1.10', 'null', '"\\ud800 \\u00e9"', '"é\u2028"'],
-    ...['{"b": 1, "a": 2, "1": 3, "a": 4}', '{"payload":[1 , "]}"],"headers":{"x":"\\""}}'],
-    ...['[{"__proto__":{"headers":{}}}]', '"\\\\"', '"\\\\\\""', NESTED],
+    '12345678901234567890',
+    '1e400',
+    '-0',
+    '1.10',
+    'null',
+    '"\\ud800 \\u00e9"',
+    '"é\u2028"',
+    '{"b": 1, "a": 2, "1": 3, "a": 4}',
+    '{"payload":[1 , "]}"],"headers":{"x":"\\""}}',
+    '[{"__proto__":{"headers":{}}}]',
+    '"\\\\"',
+    '"\\\\\\""',
+    NESTED,
   ];
 
   it.each(PAYLOADS)('%.40s reaches workers and lists as it was sent', async (payload) => {

@@ -35,7 +35,10 @@ export async function startGateway(): Promise<TestGateway> {
   const listener = await openGateway(
     { host: '127.0.0.1', port: 0 },
     {
-      ...{ server, entropy: systemEntropy, logger: silentLogger, tls: null },
+      server,
+      entropy: systemEntropy,
+      logger: silentLogger,
+      tls: null,
       reload: () => ({ changed: [], kept: [] }),
       signer: {
         key: systemKeys.fingerprintOf(key),
@@ -46,7 +49,9 @@ export async function startGateway(): Promise<TestGateway> {
   );
   const url = `http://127.0.0.1:${listener.port}`;
   return {
-    ...{ group, server, url },
+    group,
+    server,
+    url,
     async call(method, path, body, headers = {}) {
       const text = body === undefined || typeof body === 'string' ? body : JSON.stringify(body);
       const response = await fetch(url + path, { method, headers, body: text ?? null });

@@ -54,7 +54,8 @@ describe('queues of jobs', () => {
     ]);
     const path = '/v1/queues/some';
     expect((await post(`${path}/run`, { job_ids: [first, second] })).body).toEqual({
-      ...{ count: 1, unchanged: [second] },
+      count: 1,
+      unchanged: [second],
     });
     // Somebody else has pressed the same button.
     expect((await post(`${path}/run`, { job_ids: [first] })).body.unchanged).toEqual([first]);
@@ -153,7 +154,12 @@ describe('the mail queue', () => {
   const add = async (id: string, to: string, more: object = {}): Promise<void> => {
     const facts = {
       envelope: { from: 'a@b.test', to: [to], eightBit: false, smtpUtf8: false },
-      ...{ sizeBytes: 9, receivedAt: 1_000, node: 'mx1', clientIp: '', helo: '', user: '' },
+      sizeBytes: 9,
+      receivedAt: 1_000,
+      node: 'mx1',
+      clientIp: '',
+      helo: '',
+      user: '',
     };
     const body = Buffer.from('Subject: <i>x</i>\r\n\r\nbody').toString('base64');
     const queue = new JobQueue(store(), 'q', { prefix: 'helios:mail:' });
@@ -167,7 +173,9 @@ describe('the mail queue', () => {
     await add('m2', 'bob@example.com');
     const list = await get(`${path}?limit=1`);
     expect(list).toMatchObject({
-      ...{ total: 2, is_partial: false, messages: [{ from: 'a@b.test', receivedAt: 1_000 }] },
+      total: 2,
+      is_partial: false,
+      messages: [{ from: 'a@b.test', receivedAt: 1_000 }],
       counts: { incoming: 1, active: 0, deferred: 1, hold: 0, failed: 0 },
     });
     expect(await get(`${path}?to=example.net`)).toMatchObject({
@@ -177,10 +185,12 @@ describe('the mail queue', () => {
     expect(await get(`${path}/m1`)).toMatchObject({ header: 'Subject: <i>x</i>' });
     const raw = await fetch(`${gateway.url}${path}/m1/body`);
     expect([raw.headers.get('content-type'), await raw.text()]).toEqual([
-      ...['message/rfc822', 'Subject: <i>x</i>\r\n\r\nbody'],
+      'message/rfc822',
+      'Subject: <i>x</i>\r\n\r\nbody',
     ]);
     expect((await post(`${path}/hold`, { ids: ['m1', 'gone'] })).body).toEqual({
-      ...{ changed: 1, unchanged: ['gone'] },
+      changed: 1,
+      unchanged: ['gone'],
     });
     // At once, although lists are kept for a moment.
     expect(await get(`${path}?state=hold`)).toMatchObject({ total: 1, messages: [{ id: 'm1' }] });

@@ -118,7 +118,11 @@ next_hop: { host: "[smtp.provider.test]:587" }
   auth: { users: ["${user}"], allow_without_tls: true }
 `);
     expect(config.smtpPorts.map(({ port, purpose }) => `${purpose} ${port}`)).toEqual([
-      ...['relay 25', 'submission 587', 'submission 2587', 'relay 465', 'relay 2525'],
+      'relay 25',
+      'submission 587',
+      'submission 2587',
+      'relay 465',
+      'relay 2525',
       'submission 26',
     ]);
   });

@@ -18,7 +18,9 @@ import { FakeServer } from '../store/server/fake-server.js';
 function mail(): Promise<string> {
   const metrics = new SmtpMetrics('mail-1');
   metrics.watch({
-    ...{ storeUp: () => false, activeConnections: () => 1, activeDeliveries: () => 1 },
+    storeUp: () => false,
+    activeConnections: () => 1,
+    activeDeliveries: () => 1,
     depth: () => Promise.reject(new Error('not connected')),
   });
   addCapacityMetrics(metrics.registry, () => ({ bytes: 0, maxBytes: 0, refusal: '' }));
@@ -40,7 +42,8 @@ describe.skipIf(!hasPrograms('promtool'))('promtool', () => {
   it.each(Object.keys(PROGRAMS))('accepts the metrics of %s', async (program) => {
     const input = await PROGRAMS[program]!();
     expect(await run('promtool', ['check', 'metrics'], { input })).toMatchObject({
-      ...{ output: '', code: 0 },
+      output: '',
+      code: 0,
     });
   });
 

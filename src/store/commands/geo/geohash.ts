@@ -98,7 +98,8 @@ function northward(latitude: number, other: number): number {
 export function distance(a: GeoPoint, b: GeoPoint): number {
   const v = sine((b.longitude * RADIANS - a.longitude * RADIANS) / 2);
   if (v === 0) return northward(a.latitude, b.latitude);
-  const [from, to] = [a.latitude * RADIANS, b.latitude * RADIANS];
+  const from = a.latitude * RADIANS;
+  const to = b.latitude * RADIANS;
   const u = sine((to - from) / 2);
   return 2 * EARTH_RADIUS * arcSine(Math.sqrt(u * u + cosine(from) * cosine(to) * v * v));
 }
@@ -162,8 +163,10 @@ function boundsOf({ centre, width, height }: Area): Bounds {
   const edge = latitude < 0 ? latitude - up : latitude + up;
   const across = halfWidth / EARTH_RADIUS / cosine(edge * RADIANS) / RADIANS;
   return {
-    ...{ west: longitude - across, east: longitude + across },
-    ...{ south: latitude - up, north: latitude + up },
+    west: longitude - across,
+    east: longitude + across,
+    south: latitude - up,
+    north: latitude + up,
   };
 }
 
@@ -172,10 +175,19 @@ function edges(at: number, max: number, step: number): readonly [from: number, t
   return [-max + (at / size) * 2 * max, -max + ((at + 1) / size) * 2 * max];
 }
 
-/** North, south, east, west and the four between them, in the order in which Redis looks at them. */
+/**
+ * North, south, east, west and the four between them, in the order in which Redis looks at them.
+ */
 const DIRECTIONS = [
-  ...[[0, 0] as const, [1, 0] as const, [-1, 0] as const, [0, 1] as const, [0, -1] as const],
-  ...[[1, 1] as const, [1, -1] as const, [-1, 1] as const, [-1, -1] as const],
+  [0, 0] as const,
+  [1, 0] as const,
+  [-1, 0] as const,
+  [0, 1] as const,
+  [0, -1] as const,
+  [1, 1] as const,
+  [1, -1] as const,
+  [-1, 1] as const,
+  [-1, -1] as const,
 ];
 
 /** Cells that cover an area: that of its centre and those around it that the area reaches. */
@@ -219,8 +231,10 @@ function neighbour({ step, row, column }: Cell, up: number, right: number): Cell
 /** Whether the cells around that of a place reach as far as the bounds. */
 function reaches(place: GeoPoint, { west, east, south, north }: Bounds, step: number): boolean {
   const home = cellAt(place, step);
-  const [above, below] = [neighbour(home, 1, 0), neighbour(home, -1, 0)];
-  const [right, left] = [neighbour(home, 0, 1), neighbour(home, 0, -1)];
+  const above = neighbour(home, 1, 0);
+  const below = neighbour(home, -1, 0);
+  const right = neighbour(home, 0, 1);
+  const left = neighbour(home, 0, -1);
   return (
     edges(above.row, LATITUDE_MAX, step)[1] >= north &&
     edges(below.row, LATITUDE_MAX, step)[0] <= south &&

@@ -96,7 +96,13 @@ const OPTIONS: Readonly<
   },
 };
 const ARGUMENTS: Readonly<Record<string, number>> = {
-  ...{ count: 1, frommember: 1, fromlonlat: 2, byradius: 2, bybox: 3, store: 1, storedist: 1 },
+  count: 1,
+  frommember: 1,
+  fromlonlat: 2,
+  byradius: 2,
+  bybox: 3,
+  store: 1,
+  storedist: 1,
 };
 const FLAGS = new Set(['withdist', 'withhash', 'withcoord']);
 
@@ -129,8 +135,15 @@ function readOption(
 
 function parse(args: Args, form: Form, set: SortedSetValue | undefined): Search {
   const search: Search = {
-    ...{ centre: null, size: null, given: new Set(), with: new Set(), any: false, order: '' },
-    ...{ count: 0, destination: null, savesDistance: false },
+    centre: null,
+    size: null,
+    given: new Set(),
+    with: new Set(),
+    any: false,
+    order: '',
+    count: 0,
+    destination: null,
+    savesDistance: false,
   };
   let at = form.keyAt + 1;
   if (form.centre === 'place') {

@@ -32,7 +32,10 @@ export interface FieldSyntax {
   readonly step: 1 | 2;
   /** What is thrown if the number of fields is none. */
   readonly badCount: ErrorReply;
-  /** Takes an option, whose argument is args[at + 1]; returns how many arguments it has, -1 if unknown. */
+  /**
+   * Takes an option, whose argument is args[at + 1]; returns how many arguments it has, -1 if
+   * unknown.
+   */
   readonly option: (word: string, at: number) => number;
 }
 

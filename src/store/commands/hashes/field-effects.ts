@@ -48,7 +48,8 @@ function tellFields(
 export function tellHash(key: string, hash: HashValue, tell: Tell): void {
   const items = hash.toArray();
   for (let at = 0; at < items.length; at += 2) {
-    const [field, value] = [items[at]!, items[at + 1]!];
+    const field = items[at]!;
+    const value = items[at + 1]!;
     tell(['HSET', key, field, value]);
     const expireAt = hash.expireAt(field);
     if (expireAt > 0) tell(['HPEXPIREAT', key, String(expireAt), 'FIELDS', '1', field]);

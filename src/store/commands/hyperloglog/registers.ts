@@ -256,7 +256,9 @@ export function estimate(registers: Uint8Array): number {
 
 function sigma(start: number): number {
   if (start === 1) return Number.POSITIVE_INFINITY;
-  let [x, weight, sum] = [start, 1, start];
+  let x = start;
+  let weight = 1;
+  let sum = start;
   for (let before = -1; before !== sum; weight *= 2) {
     x *= x;
     before = sum;
@@ -267,7 +269,9 @@ function sigma(start: number): number {
 
 function tau(start: number): number {
   if (start === 0 || start === 1) return 0;
-  let [x, weight, sum] = [start, 1, 1 - start];
+  let x = start;
+  let weight = 1;
+  let sum = 1 - start;
   for (let before = -1; before !== sum; ) {
     x = Math.sqrt(x);
     before = sum;

@@ -54,7 +54,8 @@ function swapdb(context: CommandContext, args: Args): Reply {
   const beyond = (index: number): boolean => index < 0 || index >= DATABASE_COUNT;
   if (beyond(first) || beyond(second)) throw DATABASE_OUT_OF_RANGE;
   const { keyspace } = context;
-  const [a, b] = [keyspace.database(first), keyspace.database(second)];
+  const a = keyspace.database(first);
+  const b = keyspace.database(second);
   if (a.takesImport || b.takesImport) throw TAKES_IMPORT;
   if (a !== b) keyspace.swap(a, b);
   return OK;

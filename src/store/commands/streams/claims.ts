@@ -28,7 +28,8 @@ const COUNT_MAX = 2n ** 59n - 1n;
 type Args = readonly string[];
 
 function noGroup(args: Args): ErrorReply {
-  const [key, group] = [printable(args[1]!), printable(args[2]!)];
+  const key = printable(args[1]!);
+  const group = printable(args[2]!);
   return new ErrorReply(`NOGROUP No such key '${key}' or consumer group '${group}'`);
 }
 
@@ -139,8 +140,12 @@ function xclaimOptions(args: Args, now: number): XclaimOptions {
     ids.push(id);
   }
   const options: XclaimOptions = {
-    ...{ ids, deliveredAt: now, deliveries: null },
-    ...{ force: false, justId: false, lastId: ID_MIN },
+    ids,
+    deliveredAt: now,
+    deliveries: null,
+    force: false,
+    justId: false,
+    lastId: ID_MIN,
   };
   for (let at = 5 + ids.length; at < args.length; at++) {
     const word = args[at]!.toLowerCase();

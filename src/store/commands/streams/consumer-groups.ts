@@ -96,7 +96,8 @@ function groupFor(stream: StreamValue, args: Args): ConsumerGroup {
 
 /** For `name subcommand key group`. */
 export function noSuchGroup(args: Args): ErrorReply {
-  const [key, group] = [printable(args[2]!), printable(args[3]!)];
+  const key = printable(args[2]!);
+  const group = printable(args[3]!);
   return new ErrorReply(`NOGROUP No such consumer group '${group}' for key name '${key}'`);
 }
 

@@ -32,9 +32,18 @@ function groups(context: CommandContext, args: Args): Reply {
   return stream.groups.map((group) => {
     const { name, consumers, pending, lastId, entriesRead } = group;
     return new MapReply([
-      ...['name', name, 'consumers', consumers.length, 'pending', pending.size],
-      ...['last-delivered-id', formatId(lastId), 'entries-read', entriesRead],
-      ...['lag', lagOf(group, stream)],
+      'name',
+      name,
+      'consumers',
+      consumers.length,
+      'pending',
+      pending.size,
+      'last-delivered-id',
+      formatId(lastId),
+      'entries-read',
+      entriesRead,
+      'lag',
+      lagOf(group, stream),
     ]);
   });
 }
@@ -46,7 +55,14 @@ function consumers(context: CommandContext, args: Args): Reply {
     const idle = Math.max(0, context.clock - seenAt);
     const inactive = activeAt < 0 ? -1 : context.clock - activeAt;
     return new MapReply([
-      ...['name', name, 'pending', pending.size, 'idle', idle, 'inactive', inactive],
+      'name',
+      name,
+      'pending',
+      pending.size,
+      'idle',
+      idle,
+      'inactive',
+      inactive,
     ]);
   });
 }
@@ -55,12 +71,21 @@ function stream(context: CommandContext, args: Args): Reply {
   const found = streamFor(context, args);
   const count = args.length === 3 ? null : countShown(args);
   return new MapReply([
-    ...['length', found.size, 'radix-tree-keys', found.nodes.length],
+    'length',
+    found.size,
+    'radix-tree-keys',
+    found.nodes.length,
     // DIVERGES: nodes are in an array.
-    ...['radix-tree-nodes', found.nodes.length + 1],
-    ...['last-generated-id', formatId(found.lastId)],
-    ...['max-deleted-entry-id', formatId(found.maxDeletedId), 'entries-added', found.added],
-    ...['recorded-first-entry-id', formatId(found.firstId)],
+    'radix-tree-nodes',
+    found.nodes.length + 1,
+    'last-generated-id',
+    formatId(found.lastId),
+    'max-deleted-entry-id',
+    formatId(found.maxDeletedId),
+    'entries-added',
+    found.added,
+    'recorded-first-entry-id',
+    formatId(found.firstId),
     ...(count === null ? summaryOf(found) : fullOf(found, { count, inScript: context.inScript })),
   ]);
 }
@@ -106,10 +131,20 @@ function fullGroup(found: StreamValue, group: ConsumerGroup, shown: Shown): Repl
   const { name, lastId, entriesRead, pending } = group;
   const owned = (place: number): Row[] => [group.ownerAt(place).name];
   return new MapReply([
-    ...['name', name, 'last-delivered-id', formatId(lastId), 'entries-read', entriesRead],
-    ...['lag', lagOf(group, found), 'pel-count', pending.size],
-    ...['pending', pendingOf(group, pending, shown, owned)],
-    ...['consumers', group.consumers.map((consumer) => fullConsumer(group, consumer, shown))],
+    'name',
+    name,
+    'last-delivered-id',
+    formatId(lastId),
+    'entries-read',
+    entriesRead,
+    'lag',
+    lagOf(group, found),
+    'pel-count',
+    pending.size,
+    'pending',
+    pendingOf(group, pending, shown, owned),
+    'consumers',
+    group.consumers.map((consumer) => fullConsumer(group, consumer, shown)),
   ]);
 }
 
@@ -119,8 +154,16 @@ function fullConsumer(
   shown: Shown,
 ): Reply {
   return new MapReply([
-    ...['name', name, 'seen-time', seenAt, 'active-time', activeAt, 'pel-count', pending.size],
-    ...['pending', pendingOf(group, pending, shown, () => [])],
+    'name',
+    name,
+    'seen-time',
+    seenAt,
+    'active-time',
+    activeAt,
+    'pel-count',
+    pending.size,
+    'pending',
+    pendingOf(group, pending, shown, () => []),
   ]);
 }
 

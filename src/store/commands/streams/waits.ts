@@ -18,7 +18,10 @@ export const waitsForEntries: Waits = (args, db, now) => {
     return i >= idsAt && text === '$' ? lastIdOf(keys[i - idsAt]!, db, now) : text;
   });
   return {
-    ...{ keys, timeout: block, queue: 'stream', retry: () => resolved },
+    keys,
+    timeout: block,
+    queue: 'stream',
+    retry: () => resolved,
     supply(key, db, now) {
       const value = db.peek(key, now);
       if (value === undefined) return 0;
@@ -41,7 +44,10 @@ export const waitsForNew: Waits = (args) => {
   const { block, keys, ids, group, count } = parseRead(args, true, false);
   if (block === null || ids.some((id) => id !== '>')) return null;
   return {
-    ...{ keys, timeout: block, queue: `group ${group}`, retry: () => args },
+    keys,
+    timeout: block,
+    queue: `group ${group}`,
+    retry: () => args,
     supply(key, db, now) {
       const stream = db.peek(key, now);
       const found = stream instanceof StreamValue ? stream.group(group!) : undefined;

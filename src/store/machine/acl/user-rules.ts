@@ -63,7 +63,10 @@ export class UserRules {
     return [this.#own, ...this.#others];
   }
 
-  /** Null if everything is allowed. `guardsOwnKeys`: those of commands/reserved-keys.ts must be named. */
+  /**
+   * Null if everything is allowed. `guardsOwnKeys`: those of commands/reserved-keys.ts must be
+   * named.
+   */
   permissionsOf(userName: string, guardsOwnKeys = true): Permissions | null {
     const { selectors } = this;
     if (selectors.some((each) => each.allowsAll)) return null;

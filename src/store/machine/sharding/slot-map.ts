@@ -78,7 +78,8 @@ export class SlotMap {
     const owned: [number, number, string, number][] = [];
     for (let slot = 0; slot < SLOTS; slot++) {
       const last = owned.at(-1);
-      const [group, epoch] = [this.#owners[slot]!, this.#epochs[slot]!];
+      const group = this.#owners[slot]!;
+      const epoch = this.#epochs[slot]!;
       if (last?.[2] === group && last[3] === epoch) last[1] = slot;
       else owned.push([slot, slot, group, epoch]);
     }

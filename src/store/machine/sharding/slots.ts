@@ -600,8 +600,14 @@ export class Slots implements Part {
     const { map, self, secret, leaving, arriving, given, old } = this;
     if (map === null) return null;
     return {
-      ...{ self, former: this.former, secret, groups: [...map.groups.values()], owned: map.dump() },
-      ...{ moves: this.#moves, seen: [...this.#seen], old: formatSlots(old) },
+      self,
+      former: this.former,
+      secret,
+      groups: [...map.groups.values()],
+      owned: map.dump(),
+      moves: this.#moves,
+      seen: [...this.#seen],
+      old: formatSlots(old),
       common: this.common.version,
       leaving: leaving && stored(leaving),
       arriving: arriving && { ...stored(arriving), begun: arriving.begun?.text ?? '' },

@@ -166,7 +166,11 @@ async function openStable(options: OpenOptions, space: DiskSpace): Promise<Stabl
     return allMembers(membership).every((id) => id === config.raftNodeId);
   };
   const stableOptions = {
-    ...{ directory: config.raftDataDir, space, disk, clock, openKeyValue },
+    directory: config.raftDataDir,
+    space,
+    disk,
+    clock,
+    openKeyValue,
     notice: (event: string, fields: LogFields) => logger.warn(event, fields),
   };
   let stable: StableStore | null = null;
@@ -184,7 +188,8 @@ async function openStable(options: OpenOptions, space: DiskSpace): Promise<Stabl
   // Also if an earlier start ended here: the log still belongs to what was set aside.
   if (identity === null && (await stableWasSetAside(stableOptions)) && !(await alone())) {
     logger.error('Term and vote are damaged: set aside, rejoining as a learner', found);
-    const [nodeId, uuid] = [config.raftNodeId, entropy.uuid()];
+    const nodeId = config.raftNodeId;
+    const uuid = entropy.uuid();
     // A node of no cluster could form a new one with others that are as empty.
     const clusterId = (await logged())?.roster.clusterId ?? '';
     await stable.saveIdentity({ clusterId, nodeId, uuid });
@@ -361,7 +366,10 @@ function openSpace({ config, platform, logger }: OpenOptions): DiskSpace {
   const { disk, clock } = platform;
   const { dataDir, raftDataDir } = config;
   return new DiskSpace({
-    ...{ disk, clock, directory: dataDir, others: [raftDataDir] },
+    disk,
+    clock,
+    directory: dataDir,
+    others: [raftDataDir],
     reserveBytes: config.diskReserve,
     freeBytesMin: config.diskFreeMin,
     notice: (event, fields) => logger.warn(event, fields),

@@ -148,7 +148,10 @@ async function writeDirectory(options: RestoreOptions, machine: Machine): Promis
   try {
     const uuid = entropy.uuid();
     const stable = await openStableStore({
-      ...{ disk, clock, openKeyValue, directory: `${directory}/raft` },
+      disk,
+      clock,
+      openKeyValue,
+      directory: `${directory}/raft`,
       notice: (event, fields) => logger.warn(event, fields),
     });
     try {

@@ -53,7 +53,11 @@ export class SeedNode {
     const file = tlsCaCertFile === '' ? null : readSmallFile(tlsCaCertFile, CA_BYTES_MAX);
     const ca = file === null ? '' : asciiText(file);
     const reply = await askHttp({
-      ...{ ...this.#place, method, path, body, timeoutMs: ANSWER_MS_MAX },
+      ...this.#place,
+      method,
+      path,
+      body,
+      timeoutMs: ANSWER_MS_MAX,
       headers: authorization === '' ? {} : { authorization },
       tls: tlsCertFile === '' ? null : { ca },
     });

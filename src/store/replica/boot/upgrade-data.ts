@@ -44,8 +44,13 @@ export async function upgradeData(options: UpgradeOptions): Promise<void> {
     const manifest = parseManifest(await disk.readFile(path), path);
     const { snapshot, records, owner } = await readLog(disk, aof, manifest, null);
     const adoption = await Adoption.begin({
-      ...{ disk, clock, owner, directory: dataDir, segmentBytesMax: config.logSegmentSize },
-      ...{ fsync: 'every', onFatal: options.fatal },
+      disk,
+      clock,
+      owner,
+      directory: dataDir,
+      segmentBytesMax: config.logSegmentSize,
+      fsync: 'every',
+      onFatal: options.fatal,
     });
     if (snapshot !== null) {
       const machine = new Machine({ node: '', incarnation: 0 }, null, commands, level);
@@ -56,7 +61,8 @@ export async function upgradeData(options: UpgradeOptions): Promise<void> {
     await keepTermAndVote(disk, dataDir, raftDataDir);
     await adoption.commit(snapshot, records);
     logger.info('Data of an older version taken over', {
-      ...{ entries: records.length, ms: Math.round(clock.monotonic() - begun) },
+      entries: records.length,
+      ms: Math.round(clock.monotonic() - begun),
       asItWas: legacyDirectory(dataDir),
     });
   } finally {

@@ -63,7 +63,14 @@ export class LeaderRequests {
         this.#end(request, unknown(`${request.to || request.first} did not answer in time`));
       });
       const request: Request = {
-        ...{ words, resolve, limit, to, first: to, id: 0, doubtful: false, since: 0 },
+        words,
+        resolve,
+        limit,
+        to,
+        first: to,
+        id: 0,
+        doubtful: false,
+        since: 0,
       };
       this.#waiting.add(request);
       this.#send(request);

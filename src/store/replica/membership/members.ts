@@ -68,7 +68,14 @@ export class Members {
     const members = formatMembers(this.#addresses(core.membership));
     const standing = core.admission;
     return {
-      ...{ nodeId, uuid, clusterId, standing, level, respAddress, raftAddress, members },
+      nodeId,
+      uuid,
+      clusterId,
+      standing,
+      level,
+      respAddress,
+      raftAddress,
+      members,
       ...profile,
     };
   }

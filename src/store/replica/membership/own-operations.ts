@@ -15,7 +15,9 @@ export interface OwnOperationsParts extends GroupContext {
   readonly members: Members;
   /** This node deletes its data and starts again. */
   readonly reset: (reason: string) => void;
-  /** Gives this node another key. Resolves with its fingerprint. Null if the operator made its key. */
+  /**
+   * Gives this node another key. Resolves with its fingerprint. Null if the operator made its key.
+   */
   readonly replaceKey: (() => Promise<string>) | null;
 }
 

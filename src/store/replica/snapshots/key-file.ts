@@ -17,8 +17,8 @@ interface Ports {
 }
 
 /**
- * `begun` is called at the moment whose state the file has, and `onSlice` often: it may throw to end
- * the work. Rejects, with no file, if anything fails.
+ * `begun` is called at the moment whose state the file has, and `onSlice` often: it may throw to
+ * end the work. Rejects, with no file, if anything fails.
  */
 export async function writeKeyFile(
   { machine, disk, clock }: Ports,

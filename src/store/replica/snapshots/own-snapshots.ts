@@ -130,7 +130,9 @@ export class OwnSnapshots {
     if (this.#parts.core.isAlone) this.trimMemory();
   }
 
-  /** Called often. While a snapshot is compared, the state may have to be replaced by an older one. */
+  /**
+   * Called often. While a snapshot is compared, the state may have to be replaced by an older one.
+   */
   trimMemory(): void {
     const { base, integrity } = this.#parts;
     if (!base.adopting && !integrity.quarantined) this.#memory.trim(this.#running);

@@ -97,7 +97,15 @@ export class ServedSnapshots {
     const stream = (this.#streams.get(peer) ?? 0) + 1;
     this.#streams.set(peer, stream);
     const fault = await sendSnapshot({
-      ...{ to, self, check, begin, path: file.path, chunkBytes, disk, net, clock },
+      to,
+      self,
+      check,
+      begin,
+      path: file.path,
+      chunkBytes,
+      disk,
+      net,
+      clock,
       wanted: () => !base.closed && wanted() && this.#streams.get(peer) === stream,
     });
     if (fault === '') {

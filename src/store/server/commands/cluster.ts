@@ -22,7 +22,10 @@ const FIXED = refusal(
 const BAD_SLOT = refusal('Invalid slot');
 const BAD_COUNT = refusal('Invalid slot or number of keys');
 
-/** A group, its members with the leader first, and its slots from the first to the last of each range. */
+/**
+ * A group, its members with the leader first, and its slots from the first to the last of each
+ * range.
+ */
 interface Shard {
   readonly members: readonly ShardMember[];
   readonly ranges: readonly (readonly [number, number])[];
@@ -56,7 +59,10 @@ function shardsSeen(server: Server, client: Client): readonly Shard[] {
       ranges: rangesOf(map.slotsOf(group.id)),
       members: group.members.map((member) => ({
         ...reachedBy(client, server.settings, member),
-        ...{ name: nameOf(group.id, member.id), match: 0, connected: true, isSelf: false },
+        name: nameOf(group.id, member.id),
+        match: 0,
+        connected: true,
+        isSelf: false,
       })),
     };
   });
@@ -76,8 +82,13 @@ function shards(server: Server, client: Client): Reply {
   return shardsSeen(server, client).map(({ members, ranges }) => {
     const nodes = members.map(({ name, host, port, match, connected }, i) =>
       mapOf({
-        ...{ id: name, port, ip: host, endpoint: host, role: i === 0 ? 'master' : 'replica' },
-        ...{ 'replication-offset': match, health: connected ? 'online' : 'fail' },
+        id: name,
+        port,
+        ip: host,
+        endpoint: host,
+        role: i === 0 ? 'master' : 'replica',
+        'replication-offset': match,
+        health: connected ? 'online' : 'fail',
       }),
     );
     return mapOf({ slots: ranges.flat(), nodes });
@@ -95,8 +106,14 @@ function linesOf({ members, ranges }: Shard, epoch: number): string[] {
       ? ranges.map(([from, to]) => (from === to ? `${from}` : `${from}-${to}`))
       : [];
     return [
-      ...[name, `${host}:${port}@${peerPort}`, flags.filter((flag) => flag).join(',')],
-      ...[leads ? '-' : leader!.name, 0, 0, epoch, connected ? 'connected' : 'disconnected'],
+      name,
+      `${host}:${port}@${peerPort}`,
+      flags.filter((flag) => flag).join(','),
+      leads ? '-' : leader!.name,
+      0,
+      0,
+      epoch,
+      connected ? 'connected' : 'disconnected',
       ...owned,
     ].join(' ');
   });

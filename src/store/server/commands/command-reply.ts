@@ -72,7 +72,10 @@ export function docsItems(command: Command, commands: CommandLookup): readonly R
   const children = commands.childrenOf(command).flatMap((child) => docsItems(child, commands));
   const nodes = syntaxTree(syntaxOf(command));
   const fields = mapOf({
-    ...{ summary, since, group, complexity },
+    summary,
+    since,
+    group,
+    complexity,
     ...(nodes.length === 0 ? {} : { arguments: argumentReplies(nodes, command.keys.length) }),
     ...(children.length === 0 ? {} : { subcommands: new MapReply(children) }),
   });

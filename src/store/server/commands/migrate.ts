@@ -40,7 +40,8 @@ interface Options {
 
 /** Null for a syntax error. */
 function optionsIn(args: readonly string[]): Options | null {
-  let [copy, replace] = [false, false];
+  let copy = false;
+  let replace = false;
   let login: readonly string[] = [];
   const secrets = new Set<number>();
   for (let at = OPTIONS; at < args.length; at++) {

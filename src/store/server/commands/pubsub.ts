@@ -76,7 +76,8 @@ function listNames(kind: SubscriptionKind): Serve {
   return (_client, args, server) => {
     const [, , pattern, extra] = args;
     if (extra !== undefined) {
-      const [parent, name] = [args[0]!.toUpperCase(), args[1]!];
+      const parent = args[0]!.toUpperCase();
+      const name = args[1]!;
       return refusal(
         `unknown subcommand or wrong number of arguments for '${name}'. Try ${parent} HELP.`,
       );

@@ -42,7 +42,8 @@ function failover(client: Client, args: readonly string[], server: Server): Serv
     if (word === 'timeout' && at + 1 < args.length) {
       at++;
     } else if (word === 'to' && at + 2 < args.length) {
-      const [host, port] = [args[++at]!, Number(args[++at])];
+      const host = args[++at]!;
+      const port = Number(args[++at]);
       const found = server.topology.members.find((one) => one.host === host && one.port === port);
       if (found === undefined) return NO_TARGET;
       target = [found.id];
@@ -63,7 +64,8 @@ function replconf(client: Client, args: Args, server: Server): ServerResult {
   const replicas = RedisReplicas.of(server);
   const options = replicas.optionsOf(client);
   for (let at = 1; at < args.length; at += 2) {
-    const [name, value] = [args[at]!.toLowerCase(), args[at + 1]!];
+    const name = args[at]!.toLowerCase();
+    const value = args[at + 1]!;
     if (name === 'ack') {
       replicas.acknowledged(client, Number(value));
       return NOTHING;

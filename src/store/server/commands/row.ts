@@ -18,14 +18,13 @@ export const NO_SCRIPT: readonly CommandFlag[] = ['noscript', 'loading', 'stale'
 export const ALWAYS: readonly CommandFlag[] = ['loading', 'stale'];
 
 const DEFAULTS: ServerFacts = {
-  ...{ route: 'server', immediate: false },
-  ...{
-    audited: false,
-    auditHides: null,
-    throughLog: false,
-    withoutGroup: false,
-    whileSubscribed: false,
-  },
+  route: 'server',
+  immediate: false,
+  audited: false,
+  auditHides: null,
+  throughLog: false,
+  withoutGroup: false,
+  whileSubscribed: false,
 };
 
 type MakeRow = (

@@ -408,7 +408,14 @@ async function fate(groups: Shards, [number]: Args): Promise<Reply> {
 
 /** What another group may have written to this one's log. */
 const TOLD: ReadonlySet<string> = new Set([
-  ...['begin', 'complete', 'take', 'drop', 'leave', 'adopt', 'common', 'publish'],
+  'begin',
+  'complete',
+  'take',
+  'drop',
+  'leave',
+  'adopt',
+  'common',
+  'publish',
 ]);
 
 async function tell(groups: Shards, [change, ...args]: Args): Promise<Reply> {

@@ -119,7 +119,8 @@ function caching(client: Client, args: Args): Reply {
   if (word !== 'yes' && word !== 'no') return SYNTAX;
   const mode = word === 'yes' ? 'optin' : 'optout';
   if (tracking.mode !== mode) {
-    const [given, needed] = [word.toUpperCase(), mode.toUpperCase()];
+    const given = word.toUpperCase();
+    const needed = mode.toUpperCase();
     return refusal(
       `CLIENT CACHING ${given} is only valid when tracking is enabled in ${needed} mode.`,
     );

@@ -24,7 +24,9 @@ export class Intake {
   readonly #owner: IntakeOwner;
   readonly #connection: Connection;
   #paused = false;
-  /** Bytes that the client had not taken at the last check, and ms since 1970 of the last change. */
+  /**
+   * Bytes that the client had not taken at the last check, and ms since 1970 of the last change.
+   */
   #unsent = 0;
   #movedAt = 0;
 
@@ -37,7 +39,9 @@ export class Intake {
     return this.#paused;
   }
 
-  /** To be called when input has arrived that cannot be used yet, and when that may have changed. */
+  /**
+   * To be called when input has arrived that cannot be used yet, and when that may have changed.
+   */
   steer(): void {
     const reads = this.#owner.runs || this.#readsAhead;
     if (reads !== this.#paused) return;

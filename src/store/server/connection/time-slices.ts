@@ -130,7 +130,9 @@ export class TimeSlices {
     if (this.#waiting.length > 0) this.#schedule(0);
   }
 
-  /** `session` goes on in the next slice that has time for it. Those with less `micros` are first. */
+  /**
+   * `session` goes on in the next slice that has time for it. Those with less `micros` are first.
+   */
   wait(session: Sharer, micros: number, writes: boolean): void {
     this.#waiting.push({ session, micros, writes, place: this.#nextPlace++ });
   }

@@ -1,7 +1,8 @@
 // Recognizes the keys that are never evicted: those of job queues, the mail queue and cluster
 // coordination. Clients choose their own key prefix and register nothing, so a queue is recognized
-// by its layout (client/jobs/keys.ts). All keys of a queue share a hash tag, which keeps the layout intact
-// in a slot migration. A name alone is not enough: a cache may well have a key `{ann}:state`.
+// by its layout (client/jobs/keys.ts). All keys of a queue share a hash tag, which keeps the layout
+// intact in a slot migration. A name alone is not enough: a cache may well have a key
+// `{ann}:state`.
 
 import { isOwnKey } from '../../commands/reserved-keys.js';
 import { HashValue } from '../../keyspace/hash.js';

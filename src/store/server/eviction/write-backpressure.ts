@@ -15,12 +15,16 @@ const GROWTH_MAX = 8;
 const BACKLOG_MIN = 16 * 2 ** 20;
 const COPIED_SHARE = 1 / 16;
 const LOG_SHARE = 1 / 4;
-/** The backlog may still grow by this many bytes per ms, so that writes slow down but never stop. */
+/**
+ * The backlog may still grow by this many bytes per ms, so that writes slow down but never stop.
+ */
 const TRICKLE = 2048;
 const UNGATED_BYTES = 64 * 2 ** 20;
 
 export class WriteBackpressure implements Gate {
-  /** Writes wait no longer than for a leader: then they go on, and get an error if there is none. */
+  /**
+   * Writes wait no longer than for a leader: then they go on, and get an error if there is none.
+   */
   until = 0;
   readonly #server: Server;
   /** Bytes of this node's writes that may be on their way. */

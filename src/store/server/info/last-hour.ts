@@ -71,7 +71,8 @@ export class LastHour {
   #end(): void {
     const now = this.#clock.monotonic();
     const seconds = Math.max(1, (now - this.#since) / 1000);
-    const [writes, reads] = [this.#stats.callsOn('write'), this.#stats.callsOn('read')];
+    const writes = this.#stats.callsOn('write');
+    const reads = this.#stats.callsOn('read');
     this.#note('writes', Math.max(0, writes - this.#writes) / seconds);
     this.#note('reads', Math.max(0, reads - this.#reads) / seconds);
     [this.#writes, this.#reads, this.#since] = [writes, reads, now];

@@ -179,7 +179,8 @@ function scriptFields({ group }: Server): InfoField[] {
   const functions = scripting?.functions;
   const engines = [scripting?.engineBytes ?? 0, functions?.engineBytes ?? 0] as const;
   const code = [scripting?.codeBytes ?? 0, functions?.codeBytes ?? 0] as const;
-  const [engineTotal, codeTotal] = [engines[0] + engines[1], code[0] + code[1]];
+  const engineTotal = engines[0] + engines[1];
+  const codeTotal = code[0] + code[1];
   return [
     ['used_memory_lua', engines[0]],
     ['used_memory_lua_human', humanBytes(engines[0])],

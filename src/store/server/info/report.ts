@@ -50,20 +50,26 @@ export function memberReport(server: Server): MemberReport {
   // After an election the leader does not know yet what the others have.
   const heard = status.peers.filter(({ match }) => match > 0);
   return {
-    ...{ state: status.role, term: status.term },
-    ...{ commit_index: status.commitIndex, applied_index: status.appliedIndex },
+    state: status.role,
+    term: status.term,
+    commit_index: status.commitIndex,
+    applied_index: status.appliedIndex,
     uptime: Math.floor((clock.monotonic() - stats.startedAt) / 1000),
     problem: group.refusal()?.text ?? '',
-    ...{ clients: clients.size, keys: group.machine.keyspace.size },
+    clients: clients.size,
+    keys: group.machine.keyspace.size,
     reads_per_second: Math.round(instruments.readRate.perSecond),
     writes_per_second: Math.round(instruments.writeRate.perSecond),
     memory: { used, rss, data: dataset, limit: settings.values.maxmemory },
     disk: {
       free: Number.isFinite(freeBytes) ? freeBytes : null,
-      ...{ log: disk.logBytes, snapshot: disk.snapshotBytes, full },
+      log: disk.logBytes,
+      snapshot: disk.snapshotBytes,
+      full,
     },
     snapshot: {
-      ...{ running: disk.snapshotRunning, last_ok: disk.lastSnapshotOk },
+      running: disk.snapshotRunning,
+      last_ok: disk.lastSnapshotOk,
       last_unix: Math.floor(disk.lastSnapshotAt / 1000),
     },
     latency_us: group.latencies(),

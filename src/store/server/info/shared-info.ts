@@ -10,22 +10,30 @@ interface SharedSection extends SectionTitle {
 
 const SECTIONS: readonly SharedSection[] = [
   {
-    ...{ name: 'server', title: 'Server', in: 'default' },
+    name: 'server',
+    title: 'Server',
+    in: 'default',
     fields: () => [['redis_version', REDIS_VERSION]],
   },
   {
-    ...{ name: 'memory', title: 'Memory', in: 'default' },
+    name: 'memory',
+    title: 'Memory',
+    in: 'default',
     fields: ({ bytes }) => [
       ['used_memory', bytes],
       ['used_memory_human', humanBytes(bytes)],
     ],
   },
   {
-    ...{ name: 'replication', title: 'Replication', in: 'default' },
+    name: 'replication',
+    title: 'Replication',
+    in: 'default',
     fields: () => [['role', 'master']],
   },
   {
-    ...{ name: 'keyspace', title: 'Keyspace', in: 'default' },
+    name: 'keyspace',
+    title: 'Keyspace',
+    in: 'default',
     fields: ({ databases }) =>
       databases
         .filter(({ size }) => size > 0)

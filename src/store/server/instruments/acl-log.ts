@@ -42,7 +42,11 @@ export class AclLog {
     const what = { ...refused, object: beginningOf(object), userName: beginningOf(userName) };
     const entry = this.#takeSimilar(what, now) ?? {
       ...what,
-      ...{ id: this.#nextId++, createdAt: now, updatedAt: now, count: 0, client },
+      id: this.#nextId++,
+      createdAt: now,
+      updatedAt: now,
+      count: 0,
+      client,
     };
     entry.count++;
     entry.updatedAt = now;

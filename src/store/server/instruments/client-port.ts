@@ -22,7 +22,10 @@ export function reachedBy<M extends { readonly port: number; readonly tlsPort: n
   return { ...member, port: member.tlsPort || member.port };
 }
 
-/** For HELLO and INFO. `hasGroups`: this is one of several groups. StackExchange.Redis takes only a node that says `sentinel` for a Sentinel. */
+/**
+ * For HELLO and INFO. `hasGroups`: this is one of several groups. StackExchange.Redis takes only a
+ * node that says `sentinel` for a Sentinel.
+ */
 export function modeFor(client: Connected, { values }: Settings, hasGroups: boolean): string {
   if (cameThrough(client, values.sentinelPort)) return 'sentinel';
   return values.clusterEnabled || hasGroups ? 'cluster' : 'standalone';

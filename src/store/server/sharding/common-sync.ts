@@ -1,6 +1,6 @@
-// Propagates users, settings and functions (machine/sharding/common-state.ts) to the other shards. The owner
-// of slot 0 sends each change at once. Any other shard steps in if a shard stays behind it, because
-// the owner may be unreachable or lost.
+// Propagates users, settings and functions (machine/sharding/common-state.ts) to the other shards.
+// The owner of slot 0 sends each change at once. Any other shard steps in if a shard stays behind
+// it, because the owner may be unreachable or lost.
 
 import { sha256 } from '../../../platform/checksum.js';
 import {

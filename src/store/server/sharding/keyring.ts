@@ -1,5 +1,6 @@
-// This node's access to the shard secrets (machine/sharding/shard-secrets.ts). Each member publishes a
-// public key through the log, and any member that can open a secret seals it for those that cannot.
+// This node's access to the shard secrets (machine/sharding/shard-secrets.ts). Each member
+// publishes a public key through the log, and any member that can open a secret seals it for those
+// that cannot.
 
 import { sha256 } from '../../../platform/checksum.js';
 import type { Entropy } from '../../../platform/entropy.js';

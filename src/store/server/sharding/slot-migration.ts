@@ -1,7 +1,7 @@
 // Migrates slots to another shard while clients use them. The leader of the source sends all keys,
 // then the dirty ones, until few are left. Then it freezes the slots, sends the rest, and decides
-// (machine/sharding/slots.ts). After a failure or a failover before the decision, the migration restarts
-// under a new number, which lifts the freeze.
+// (machine/sharding/slots.ts). After a failure or a failover before the decision, the migration
+// restarts under a new number, which lifts the freeze.
 
 import { assert } from '../../../base/assert.js';
 import { formatSlots, keySlot } from '../../../base/key-slot.js';

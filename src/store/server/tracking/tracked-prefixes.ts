@@ -3,7 +3,9 @@
 
 import type { Client } from '../client.js';
 
-/** Keys that change in a turn; if there are more, clients are told that any key may have changed. */
+/**
+ * Keys that change in a turn; if there are more, clients are told that any key may have changed.
+ */
 const CHANGED_MAX = 100_000;
 
 /** Memory for a prefix of a client besides its text. */

@@ -9,7 +9,9 @@ export const RDB_VERSION = 10;
 export const RDB_VERSION_EXPIRING = 12;
 /** The last version that Redis and Valkey have in common. */
 export const RDB_VERSION_SHARED = 11;
-/** The first version of Valkey's own. A later one of either is read as long as all of it is known. */
+/**
+ * The first version of Valkey's own. A later one of either is read as long as all of it is known.
+ */
 export const RDB_VERSION_VALKEY = 80;
 
 export const OPCODE = {

@@ -35,7 +35,8 @@ function addDataEdges(graph: Graph<Dependency>, history: ListHistory): void {
     value === undefined ? undefined : history.appends.get(value)?.transaction;
   for (const order of history.orders.values()) {
     for (let i = 1; i < order.length; i++) {
-      const [before, after] = [writer(order[i - 1]), writer(order[i])];
+      const before = writer(order[i - 1]);
+      const after = writer(order[i]);
       if (before !== undefined && after !== undefined) graph.add(before, after, 'ww');
     }
   }

@@ -27,7 +27,13 @@ function op(
   const commands: Command[] = text.split('; ').map((command) => command.split(' '));
   const known = replies !== undefined;
   return {
-    ...{ worker: 0, node: 'n', commands, guards: [], settled: false, call, ...extra },
+    worker: 0,
+    node: 'n',
+    commands,
+    guards: [],
+    settled: false,
+    call,
+    ...extra,
     return: known ? end : Number.POSITIVE_INFINITY,
     outcome: known ? 'ok' : 'unknown',
     replies: replies ?? [],

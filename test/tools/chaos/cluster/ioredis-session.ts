@@ -36,10 +36,17 @@ export class IoredisSession implements Session {
   /** Rejects with NoAnswer if there is no connection in time. */
   static async connect(host: string, port: number, timeoutMs: number): Promise<IoredisSession> {
     const client = new Redis({
-      ...{ host, port, lazyConnect: true, connectTimeout: 2000, commandTimeout: timeoutMs },
+      host,
+      port,
+      lazyConnect: true,
+      connectTimeout: 2000,
+      commandTimeout: timeoutMs,
       password: passwordAt(host) ?? undefined,
-      ...{ retryStrategy: () => null, autoResendUnfulfilledCommands: false },
-      ...{ maxRetriesPerRequest: 0, enableReadyCheck: false, enableOfflineQueue: false },
+      retryStrategy: () => null,
+      autoResendUnfulfilledCommands: false,
+      maxRetriesPerRequest: 0,
+      enableReadyCheck: false,
+      enableOfflineQueue: false,
     });
     client.on('error', () => {});
     try {

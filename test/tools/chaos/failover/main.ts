@@ -131,7 +131,9 @@ class FailoverBench implements BoxedWork {
       errors += failed;
     }
     if (gaps.length === 0) return;
-    const [p50, p99, max] = [percentile(gaps, 0.5), percentile(gaps, 0.99), Math.max(...gaps)];
+    const p50 = percentile(gaps, 0.5);
+    const p99 = percentile(gaps, 0.99);
+    const max = Math.max(...gaps);
     const goal = event.goal === null ? '' : `goal p99 <= ${event.goal} ms: `;
     const missed = event.goal !== null && p99 > event.goal;
     if (missed) this.#missed++;

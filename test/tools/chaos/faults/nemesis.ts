@@ -57,7 +57,10 @@ export class Nemesis {
     const { faults, seed, cluster, holdMsMax, calmMsMax, note } = this.#options;
     const rng = new Rng(seed * 10 + lane);
     const context: FaultContext = {
-      ...{ cluster, rng, holdMsMax, note },
+      cluster,
+      rng,
+      holdMsMax,
+      note,
       sleep: (ms) => this.#sleep(ms),
       over: (ms) => this.#sleep(ms).then(() => !this.#running),
     };

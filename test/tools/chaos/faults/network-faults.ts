@@ -18,7 +18,8 @@ async function held(context: FaultContext, what: string): Promise<void> {
 
 function cut(context: FaultContext, a: ChaosNode, b: ChaosNode, direction: Direction): void {
   const { network } = context.cluster;
-  const [from, to] = [a.number, b.number];
+  const from = a.number;
+  const to = b.number;
   if (direction !== 'in') network.thin(from, to, 1);
   if (direction !== 'out') network.thin(to, from, 1);
 }

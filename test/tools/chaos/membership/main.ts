@@ -36,7 +36,9 @@ const WORKERS_PER_NODE = 3;
 const KILLS: readonly string[] = ['kill', 'kill-leader'];
 /** Frequent snapshots, so that a new node receives one and the log after it. */
 const FLAGS: readonly string[] = [
-  ...['-snapshot-interval-cmds=500', '-snapshot-min-interval=0', '-raft-snapshot-threshold=50'],
+  '-snapshot-interval-cmds=500',
+  '-snapshot-min-interval=0',
+  '-raft-snapshot-threshold=50',
   '-write-timeout=4s',
 ];
 
@@ -60,11 +62,20 @@ class MembershipRun implements BoxedWork {
     this.#cluster = await ChaosCluster.start({ directory, network, size: SIZE, flags: FLAGS });
     const { seed, kills } = this.#options;
     const end = await runEpoch({
-      ...{ number: 1, seconds: 0, seed, clockError: 20, workersPerNode: WORKERS_PER_NODE },
-      ...{ cluster: this.#cluster, recorder: this.#recorder, faultCounts: this.#faultCounts },
+      number: 1,
+      seconds: 0,
+      seed,
+      clockError: 20,
+      workersPerNode: WORKERS_PER_NODE,
+      cluster: this.#cluster,
+      recorder: this.#recorder,
+      faultCounts: this.#faultCounts,
       nemesis: {
         faults: kills ? allFaults.filter(({ name }) => KILLS.includes(name)) : [],
-        ...{ gentle: true, holdMsMax: 2000, calmMsMax: 3000, note: () => {} },
+        gentle: true,
+        holdMsMax: 2000,
+        calmMsMax: 3000,
+        note: () => {},
       },
       meanwhile: (load) => this.#steps(load),
     });
@@ -144,7 +155,8 @@ function parse(args: readonly string[]): Options {
       keep: { type: 'boolean', default: false },
     },
   });
-  const [seed, restSeconds] = [Number(values.seed), Number(values.rest)];
+  const seed = Number(values.seed);
+  const restSeconds = Number(values.rest);
   if (!Number.isSafeInteger(seed))
     throw new Error(`--seed takes a whole number, not ${values.seed}`);
   if (!(restSeconds >= 0 && restSeconds <= 600)) {

@@ -215,5 +215,12 @@ export const appends: Family = {
 };
 
 export const families: readonly Family[] = [
-  ...[registers, pairs, counters, lists, hashes, sets, expiring, appends],
+  registers,
+  pairs,
+  counters,
+  lists,
+  hashes,
+  sets,
+  expiring,
+  appends,
 ];

@@ -26,7 +26,12 @@ export async function readEverything(
         part.map(({ family, key }) => {
           const isTransaction = family === appends;
           const scene: Scene = {
-            ...{ worker: -1 - i, node: node.id, session, recorder, isTransaction, settled: true },
+            worker: -1 - i,
+            node: node.id,
+            session,
+            recorder,
+            isTransaction,
+            settled: true,
           };
           return perform(scene, family.finalRead(key));
         }),

@@ -59,7 +59,8 @@ describe('findingsIn', () => {
   });
 
   it('promises no failure that the others could not make up for', () => {
-    const [a, b] = [member('a', {}), member('b', {})];
+    const a = member('a', {});
+    const b = member('b', {});
     const said = (c: MemberView): string[] => {
       const view = { members: [a, b, c], leader: 'a', term: 1, at: 0 };
       return [summary(view).replace(/^.*run: /, ''), ...findingsIn(view).map(({ what }) => what)];

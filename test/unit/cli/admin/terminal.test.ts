@@ -15,7 +15,9 @@ const range = (from: number, to: number): number[] =>
   Array.from({ length: to - from + 1 }, (_, at) => from + at);
 /** Other controls, marks of direction, and separators of lines. */
 const MORE = [...range(0x7f, 0x9f), ...range(0x2028, 0x202e), ...range(0x2066, 0x2069)].concat(
-  ...[0x61c, 0x200e, 0x200f],
+  0x61c,
+  0x200e,
+  0x200f,
 );
 const HIDDEN = new Map([
   ...[...range(0, 8), ...range(11, 31)].map(

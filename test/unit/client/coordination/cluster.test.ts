@@ -208,7 +208,9 @@ describe.each(SERVERS)('a cluster on %s', (_, startServer) => {
     const [b] = await join('b');
     const states = async (): Promise<unknown[]> =>
       (await lookAtCluster(store, PREFIX)).nodes.map(({ id, state, isRunning }) => [
-        ...[id, state, isRunning],
+        id,
+        state,
+        isRunning,
       ]);
     await b.announce('maintenance');
     await b.leave();

@@ -72,7 +72,11 @@ describe.each(SERVERS)('an operator on %s', (_, start) => {
     expect(await queue.admin.get('one')).toBeNull();
     const [job] = await other.lease();
     expect(job).toMatchObject({
-      ...{ id: 'one', payloadText: payload.text, headers: { a: 'b' }, priority: 7, attempts: 5 },
+      id: 'one',
+      payloadText: payload.text,
+      headers: { a: 'b' },
+      priority: 7,
+      attempts: 5,
     });
     expect(await other.admin.get('parts')).toMatchObject({ place: 'delayed', at: START + 60_000 });
     expect(await other.parts.get('parts', 0)).toEqual(Buffer.from([1, 2]));
@@ -82,7 +86,8 @@ describe.each(SERVERS)('an operator on %s', (_, start) => {
     await other.admin.limit('enqueue', { rate: { capacity: 1, perSecond: 0.001 } });
     for (const id of ['1', '2']) await queue.enqueue({ id, payload: id });
     await expect(moveJobs(queue, other, ['1', '2'])).rejects.toThrow('1 job stays in a');
-    const [left, moved] = [await queue.admin.stats(), await other.admin.stats()];
+    const left = await queue.admin.stats();
+    const moved = await other.admin.stats();
     expect([left.ready, left.held, moved.ready]).toEqual([1, 0, 1]);
   });
 

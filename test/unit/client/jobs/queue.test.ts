@@ -59,11 +59,20 @@ describe.each(SERVERS)('a queue on %s', (_, start) => {
     await add('second', { priority: 9, group: 'a.example' });
     const jobs = await lease();
     expect(jobs.map((job) => job.payload)).toEqual([
-      ...['first', 'second', { text: 'zwei\n"Wörter"' }, 'low'],
+      'first',
+      'second',
+      { text: 'zwei\n"Wörter"' },
+      'low',
     ]);
     expect(jobs[0]).toMatchObject({
-      ...{ priority: 9, headers: { from: 'test' }, attempts: 7, tries: 0, reason: '' },
-      ...{ group: 'a.example', parts: 0, enqueuedAt: expect.any(Number) },
+      priority: 9,
+      headers: { from: 'test' },
+      attempts: 7,
+      tries: 0,
+      reason: '',
+      group: 'a.example',
+      parts: 0,
+      enqueuedAt: expect.any(Number),
     });
     expect(await Promise.all(jobs.map((job) => queue.ack(job)))).toEqual(Array(4).fill(true));
     expect(await queue.ack(jobs[0]!)).toBe(false);
@@ -98,7 +107,8 @@ describe.each(SERVERS)('a queue on %s', (_, start) => {
     expect(ids[1]).toBe(ids[0]);
     expect(await add(3, { idempotencyKey: 'k', id: 'other' })).toBe(ids[0]);
     expect(await Promise.all([add(4, { id: 'mine' }), add(5, { id: 'mine' })])).toEqual([
-      ...['mine', 'mine'],
+      'mine',
+      'mine',
     ]);
     const jobs = await lease();
     expect(jobs.map((job) => job.payload)).toEqual([1, 4]);
@@ -183,7 +193,9 @@ describe.each(SERVERS)('a queue on %s', (_, start) => {
   it('varies the delay by a tenth, and has a longest one', async () => {
     const delayOf = async (random: number, tries: number): Promise<number> => {
       const slow = new JobQueue(store, 'slow', {
-        ...{ random: () => random, backoffMs: 1_000, backoffMaxMs: 5_000 },
+        random: () => random,
+        backoffMs: 1_000,
+        backoffMaxMs: 5_000,
       });
       const id = await slow.enqueue({ payload: 1, attempts: 100 });
       for (let i = 0; i < tries; i++) {
@@ -195,7 +207,7 @@ describe.each(SERVERS)('a queue on %s', (_, start) => {
       return delay;
     };
     expect([await delayOf(0, 1), await delayOf(0.5, 2), await delayOf(1, 9)]).toEqual([
-      ...[900, 2_000, 5_500],
+      900, 2_000, 5_500,
     ]);
   });
 
@@ -263,7 +275,8 @@ describe.each(SERVERS)('a queue on %s', (_, start) => {
     const [leased] = await lease(1);
     await queue.nack(leased!, { reason: 'no', dead: true });
     const seen = new Map<string, string>();
-    let [next, pages] = ['0', 0];
+    let next = '0';
+    let pages = 0;
     do {
       const page = await queue.admin.scan(next);
       for (const { id, place } of page.jobs) seen.set(id, place);
@@ -284,7 +297,14 @@ describe.each(SERVERS)('a queue on %s', (_, start) => {
     const order: unknown[] = [];
     for (let n = 0; n < 8; n++) order.push(...(await payloads(1)));
     expect(order).toEqual([
-      ...['urgent', 'few 0', 'many 0', 'few 1', 'many 1', 'many 2', 'many 3', 'many 4'],
+      'urgent',
+      'few 0',
+      'many 0',
+      'few 1',
+      'many 1',
+      'many 2',
+      'many 3',
+      'many 4',
     ]);
   });
 
@@ -352,7 +372,8 @@ describe.each(SERVERS)('a queue on %s', (_, start) => {
 
   it('keeps small data with the state of a job, and large data in a key of their own', async () => {
     const key = 'helios:jobs:{emails}:job:a';
-    const [small, large] = ['é', 'é'.repeat(600)];
+    const small = 'é';
+    const large = 'é'.repeat(600);
     await add(small, { id: 'a', attempts: 4 });
     for (const payload of [small, large, small]) {
       expect(await store.redis.exists(key)).toBe(payload === large ? 1 : 0);
@@ -422,8 +443,12 @@ describe.each(SERVERS)('a queue on %s', (_, start) => {
     expect(told).toEqual(['no-data', 'odd-data', 'no-state', 'odd-state', '']);
     const dead = await queue.admin.list('dead');
     expect(dead.map(({ id, reason }) => `${id}: ${reason.slice(0, 7)}`).sort()).toEqual([
-      ...[': damaged', 'foreign: damaged', 'no-data: damaged', 'no-state: damaged'],
-      ...['odd-data: damaged', 'odd-state: damaged'],
+      ': damaged',
+      'foreign: damaged',
+      'no-data: damaged',
+      'no-state: damaged',
+      'odd-data: damaged',
+      'odd-state: damaged',
     ]);
     expect(await store.redis.zscore('helios:jobs:{emails}:leased', 'former')).toBeNull();
   });
@@ -453,13 +478,17 @@ describe.each(SERVERS)('a queue on %s', (_, start) => {
   it('refuses what is not valid', async () => {
     const deep: unknown = JSON.parse(`${'['.repeat(100_000)}${']'.repeat(100_000)}`);
     const wrong: Partial<NewJob>[] = [
-      ...[{ payload: undefined }, { priority: 10 }, { priority: 1.5 }, { delayMs: -1 }],
-      ...[{ attempts: 0 }, { group: 'a b' }, { id: '' }, { idempotencyKey: 'ü' }],
-      ...[
-        { payload: 'x'.repeat(300_000) },
-        { payload: deep },
-        { headers: { a: 1 as unknown as string } },
-      ],
+      { payload: undefined },
+      { priority: 10 },
+      { priority: 1.5 },
+      { delayMs: -1 },
+      { attempts: 0 },
+      { group: 'a b' },
+      { id: '' },
+      { idempotencyKey: 'ü' },
+      { payload: 'x'.repeat(300_000) },
+      { payload: deep },
+      { headers: { a: 1 as unknown as string } },
     ];
     for (const more of wrong) {
       await expect(add('x', more)).rejects.toMatchObject({ code: 'E_JOB' });

@@ -195,9 +195,12 @@ class Trial {
     const later = (place: 'leased' | 'delayed'): number =>
       this.#model.in(place).filter((job) => job.until > now).length;
     expect(stats).toMatchObject({
-      ...{ ready: this.#model.in('ready').length + due, dead: this.#model.in('dead').length },
+      ready: this.#model.in('ready').length + due,
+      dead: this.#model.in('dead').length,
       held: this.#model.in('held').length,
-      ...{ delayed: later('delayed'), leased: later('leased'), paused: this.#model.paused },
+      delayed: later('delayed'),
+      leased: later('leased'),
+      paused: this.#model.paused,
       totals: { enqueued: this.#enqueued, acked: this.#acked, damaged: 0 },
     });
   }

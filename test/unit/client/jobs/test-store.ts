@@ -49,7 +49,8 @@ export class TestStore implements JobStore {
     const reply = this.losesReply() ? await run() : first;
     // Only the first text of a reply is recorded.
     const textOf = (each: unknown): string => String(Array.isArray(each) ? each[0] : each);
-    const [text, again] = [textOf(first), textOf(reply)];
+    const text = textOf(first);
+    const again = textOf(reply);
     if (again !== text) throw new Error(`${script.name}: ${text}, then ${again}`);
     this.onStep(script, again);
     return reply;

@@ -91,7 +91,8 @@ describe('a stream of events', () => {
   };
 
   it('has no more of the audit log once its user may not read it', async () => {
-    const [ann, admin] = [await open(token), await open()];
+    const ann = await open(token);
+    const admin = await open();
     const actions = ({ text }: typeof ann): number => text.split('event: action').length - 1;
     const act = async (count: number): Promise<void> => {
       await gateway.call('POST', '/admin/config/reload', {});

@@ -32,9 +32,23 @@ it.each([
 });
 
 it.each([
-  ...['', '<', '<a@example.org', '<a b@example.org>', '<a@example.org>x', '<a@>', '<@example.org>'],
-  ...['<a@b@c>', '<a@.example.org>', '<a@b..c>', '<a@b c>', '<a@[300.1.1.1]>', '<a@[::1]>'],
-  ...['<a\u0000@b>', '<a\u200b@b>', '<a@b/c>', `<${'a'.repeat(250)}@b.test>`],
+  '',
+  '<',
+  '<a@example.org',
+  '<a b@example.org>',
+  '<a@example.org>x',
+  '<a@>',
+  '<@example.org>',
+  '<a@b@c>',
+  '<a@.example.org>',
+  '<a@b..c>',
+  '<a@b c>',
+  '<a@[300.1.1.1]>',
+  '<a@[::1]>',
+  '<a\u0000@b>',
+  '<a\u200b@b>',
+  '<a@b/c>',
+  `<${'a'.repeat(250)}@b.test>`,
 ])('%j is no address', (text) => {
   expect(readPath(text)).toBeNull();
 });

@@ -141,7 +141,9 @@ function nextHop(hop: Hop): { send(message: Outgoing): Promise<SendResult> } {
 function settingsOf(hop: Hop): NextHopSettings {
   const { timeoutMs = TIMEOUT_MS, limits, ca } = hop;
   return {
-    ...{ verify: true, ca, name: 'mx.test' },
+    verify: true,
+    ca,
+    name: 'mx.test',
     limits: { ...phaseLimits(timeoutMs), ...limits },
   };
 }
@@ -153,7 +155,11 @@ function message(...to: string[]) {
   return {
     from: 'a@x.test',
     to,
-    ...{ eightBit: false, hasUtf8Header: false, sizeBytes: 20, dsn: {}, body },
+    eightBit: false,
+    hasUtf8Header: false,
+    sizeBytes: 20,
+    dsn: {},
+    body,
     onEnd: () => undefined,
   };
 }
@@ -306,7 +312,8 @@ describe('a second server', () => {
   ) => {
     const found = await Promise.all(
       hosts.map(async ([name, answers]) => ({
-        ...{ name, address: '127.0.0.1' },
+        name,
+        address: '127.0.0.1',
         port: await serve({ ...replies, ...answers }),
       })),
     );
@@ -494,7 +501,8 @@ describe('a message', () => {
     const commands: string[] = [];
     const port = await serve({ ...GREETING, EHLO: '250-hop\r\n250 DSN', DATA: '354 go' }, commands);
     const dsn: DsnRequest = {
-      ...{ full: true, envid: 'a+b' },
+      full: true,
+      envid: 'a+b',
       recipients: {
         'a@x.test': { notify: ['SUCCESS', 'DELAY'], orcpt: 'rfc822;ö=a@y.test' },
         'c@x.test': { notify: ['NEVER'] },

@@ -8,14 +8,21 @@ import { mailConfigOf } from '../../../harness/settings.js';
 
 const MINUTE = 60_000;
 
-/** The outcomes of all attempts for `count` recipients, of whom a server takes `taken` each time. */
+/**
+ * The outcomes of all attempts for `count` recipients, of whom a server takes `taken` each time.
+ */
 function outcomesOf(yaml: string, count: number, taken: (attempt: number) => number): Outcome[] {
   const settings = mailConfigOf(yaml);
   const outcomes: Outcome[] = [];
   let to = Array.from({ length: count }, (_, at) => `${at}@x.test`);
   let facts: MessageFacts = {
     envelope: { from: 'a@x.test', to, eightBit: false, smtpUtf8: false },
-    ...{ sizeBytes: 1, receivedAt: 0, node: 'n', clientIp: '::1', helo: 'h', user: '' },
+    sizeBytes: 1,
+    receivedAt: 0,
+    node: 'n',
+    clientIp: '::1',
+    helo: 'h',
+    user: '',
   };
   let now = 0;
   for (let number = 1; to.length > 0; number += 1) {

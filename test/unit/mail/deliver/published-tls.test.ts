@@ -151,7 +151,11 @@ async function send(chain: keyof typeof CHAINS | null, nextHop = ''): Promise<st
     .send(
       new Routing(config).destinationOf('c@x.test'),
       {
-        ...{ ...message, sizeBytes: 20, dsn: {}, body, onEnd: () => undefined },
+        ...message,
+        sizeBytes: 20,
+        dsn: {},
+        body,
+        onEnd: () => undefined,
       },
       channel,
     )
@@ -162,8 +166,11 @@ async function send(chain: keyof typeof CHAINS | null, nextHop = ''): Promise<st
 }
 
 function nodeFor(port: number): NextHops {
-  const [clock, log, ca] = [systemClock, recordingLogger(lines), pem(authority.cert)];
-  const [limits, own] = [phaseLimits(3_000), { ownNames: () => ['us.test'], ownPort: () => 0 }];
+  const clock = systemClock;
+  const log = recordingLogger(lines);
+  const ca = pem(authority.cert);
+  const limits = phaseLimits(3_000);
+  const own = { ownNames: () => ['us.test'], ownPort: () => 0 };
   const at = { dns: [dns.address], port, timeoutMs: 2_000, random: Math.random };
   const dane = new Dane(new SecureDns(at.dns, 300));
   const keyOf = (domain: string): string => domain;

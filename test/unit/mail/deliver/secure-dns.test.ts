@@ -9,13 +9,14 @@ import { SecureDns } from '../../../../src/mail/deliver/secure-dns.js';
 const AUTHENTIC = 1 << 5;
 const TRUNCATED = 1 << 9;
 const answers = Array.from({ length: 80 }, (_, at) => ({
-  ...{ type: 'MX', name: 'x.test' },
+  type: 'MX',
+  name: 'x.test',
   data: { preference: at, exchange: `a-rather-long-name-${at}.x.test` },
 })) as NonNullable<Packet['answers']>;
 
 function replyTo(question: Buffer, packet: Packet): Buffer {
   const { id, questions } = decode(question);
-  return encode({ type: 'response', ...{ id, questions }, ...packet });
+  return encode({ type: 'response', id, questions, ...packet });
 }
 
 /** Answers over TCP, to which each question over UDP is referred after a wrong answer. */

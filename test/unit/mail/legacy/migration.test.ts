@@ -63,7 +63,9 @@ describe.each(SERVERS)('mail of version 0.1.0 in %s', (_, start) => {
   const takeOver = async (from: JobStore = store, nextHopHost = 'relay'): Promise<LogLine[]> => {
     const lines: LogLine[] = [];
     const takeover = new LegacyMigration({
-      ...{ store: from, namespace: NAMESPACE, nextHopHost: nextHopHost || null },
+      store: from,
+      namespace: NAMESPACE,
+      nextHopHost: nextHopHost || null,
       destinationOf: (recipient) => recipient.split('@')[1] ?? '',
       clock: systemClock,
       log: recordingLogger(lines),

@@ -26,8 +26,16 @@ describe('a limit', () => {
     ].join('\n');
     const [users, volume] = mailConfigOf(yaml).limits;
     expect(users).toEqual({
-      ...{ name: 'users', of: 'messages', by: 'user', max: 500, perMs: 3_600_000, burst: 500 },
-      ...{ algorithm: 'sliding-window', lockoutMs: 0, ipv6Prefix: 64, whenStoreIsAway: 'closed' },
+      name: 'users',
+      of: 'messages',
+      by: 'user',
+      max: 500,
+      perMs: 3_600_000,
+      burst: 500,
+      algorithm: 'sliding-window',
+      lockoutMs: 0,
+      ipv6Prefix: 64,
+      whenStoreIsAway: 'closed',
     });
     expect(volume).toMatchObject({ algorithm: 'token-bucket', max: 104857600, burst: 209715200 });
     const rows =
@@ -88,10 +96,17 @@ describe('a limit', () => {
     const keysOf = (client: string, more = {}): string[] =>
       usesOf(limits, 'p:', ['recipients'], { client, ...more }).map(({ key }) => key);
     expect(keysOf('::ffff:192.0.2.1', { user: 'ann', senderDomain: 'A.test' })).toEqual([
-      ...['p:c:192.0.2.1:count', 'p:wide:192.0.2.1', 'p:u:ann', 'p:s:a.test', 'p:all:all'],
+      'p:c:192.0.2.1:count',
+      'p:wide:192.0.2.1',
+      'p:u:ann',
+      'p:s:a.test',
+      'p:all:all',
     ]);
     expect(keysOf('2001:db8:1:2:3:4:5:6', { recipientDomain: 'b.test' })).toEqual([
-      ...['p:c:2001:db8:1:2::/64:count', 'p:wide:2001:db8:1::/48', 'p:r:b.test', 'p:all:all'],
+      'p:c:2001:db8:1:2::/64:count',
+      'p:wide:2001:db8:1::/48',
+      'p:r:b.test',
+      'p:all:all',
     ]);
     // Addresses that are not from a network of one subscriber.
     expect(keysOf('::1')[1]).toBe('p:wide:::1');

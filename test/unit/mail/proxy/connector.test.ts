@@ -16,8 +16,14 @@ it('Z18: gives a node of another region 10 s to accept a session, and others 2 s
   const { port } = silent.address() as { port: number };
   const clock: Clock = { ...systemClock, after: (_, run) => systemClock.after(20, run) };
   const pool = new NodePool({
-    ...{ balance: 'round-robin', chooser: null, region: 'eu', fall: 3, rise: 2 },
-    ...{ slowStartMs: 0, clock, onChange: () => undefined },
+    balance: 'round-robin',
+    chooser: null,
+    region: 'eu',
+    fall: 3,
+    rise: 2,
+    slowStartMs: 0,
+    clock,
+    onChange: () => undefined,
   });
   const node = { host: '127.0.0.1', port, weight: 1, load: 0, start: '1', isLeaving: false };
   pool.update(['eu', 'us'].map((region) => ({ ...node, id: region, region })));

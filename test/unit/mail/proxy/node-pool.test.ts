@@ -20,8 +20,15 @@ function facts(id: string, more: Partial<NodeFacts> = {}): NodeFacts {
 
 function poolOf(nodes: readonly NodeFacts[], options = {}): NodePool {
   const pool = new NodePool({
-    ...{ balance: 'round-robin', chooser: null, region: '', fall: 3, rise: 2 },
-    ...{ slowStartMs: 10_000, clock, onChange: () => undefined, ...options },
+    balance: 'round-robin',
+    chooser: null,
+    region: '',
+    fall: 3,
+    rise: 2,
+    slowStartMs: 10_000,
+    clock,
+    onChange: () => undefined,
+    ...options,
   });
   pool.update(nodes);
   return pool;

@@ -161,7 +161,8 @@ describe('MailQueue', () => {
     }
     const recipients = [{ to: 'c@d', code: 550, reason: 'no such user' }];
     expect(await queue.failures(5)).toMatchObject([
-      ...[{ id: 'n', reason: 'no such user', recipients }, { id: 'm' }],
+      { id: 'n', reason: 'no such user', recipients },
+      { id: 'm' },
     ]);
     expect(await redis.exists('t:{bodies}:job:m:0')).toBe(0);
     expect(await redis.hget('t:{q}:state', 'n')).not.toContain(BODY.toString('base64'));

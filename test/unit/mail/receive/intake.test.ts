@@ -19,15 +19,25 @@ it.each([
 ])('the text %j needs BODY=8BITMIME, whatever the client has said: %s', async (text, expected) => {
   const config = mailConfigOf('');
   const options = {
-    ...{ ...config, queue, clock: systemClock, log: silentLogger, dkim: new DkimKeys([]) },
+    ...config,
+    queue,
+    clock: systemClock,
+    log: silentLogger,
+    dkim: new DkimKeys([]),
     filter: new Rspamd(config, silentLogger),
     defaultDomain: 'x.test',
     isCrowded: () => false,
   };
   const origin = {
     envelope: { from: 'a@x.test', to: ['b@x.test'], eightBit: false, smtpUtf8: false },
-    ...{ node: 'n', clientIp: '::1', clientName: '', helo: 'h', user: '', protocol: 'ESMTP' },
-    ...{ isOwn: false, refuseAuthors: () => null },
+    node: 'n',
+    clientIp: '::1',
+    clientName: '',
+    helo: 'h',
+    user: '',
+    protocol: 'ESMTP',
+    isOwn: false,
+    refuseAuthors: () => null,
   };
   const stream = Readable.from(text.map((part) => Buffer.from(part, 'latin1')));
   const { facts } = await receiveMessage(options, stream, origin, async () => null);

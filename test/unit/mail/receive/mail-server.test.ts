@@ -40,7 +40,10 @@ it('each reply has one enhanced code, as EHLO promises', async () => {
   const replies: string[] = [];
   for (const line of said) replies.push((await client.say(line)).split(' ', 3).join(' '));
   expect(replies).toEqual([
-    ...['250 2.0.0 OK\r\n', '500 5.5.2 Error:', '503 5.5.1 Error:', '501 5.1.7 Error:'],
+    '250 2.0.0 OK\r\n',
+    '500 5.5.2 Error:',
+    '503 5.5.1 Error:',
+    '501 5.1.7 Error:',
     '450 4.7.1 Later\r\n',
   ]);
 });

@@ -22,8 +22,15 @@ import { temporaryDirectory } from '../../../harness/temporary-directory.js';
 const HAS_PFLOGSUMM = spawnSync('pflogsumm', ['--help']).error === undefined;
 
 const NOTHING: Outcome = {
-  ...{ delivered: [], reply: '', notifies: false, deferred: [], isLate: false, failed: [] },
-  ...{ delayMs: 0, progress: { dueAt: 0, early: 0 }, reason: '' },
+  delivered: [],
+  reply: '',
+  notifies: false,
+  deferred: [],
+  isLate: false,
+  failed: [],
+  delayMs: 0,
+  progress: { dueAt: 0, early: 0 },
+  reason: '',
 };
 
 function factsOf(from: string, to: readonly string[], more: Partial<MessageFacts> = {}) {
@@ -49,8 +56,13 @@ function logged(format: 'text' | 'json', write: (log: ReturnType<typeof createLo
 }
 
 const attempt: Omit<LoggedAttempt, 'facts'> = {
-  ...{ id: 'm1', number: 2, now: 1_012_345, nextHop: 'mx.example.net:25', durationMs: 345 },
-  ...{ recorded: true, bounce: null },
+  id: 'm1',
+  number: 2,
+  now: 1_012_345,
+  nextHop: 'mx.example.net:25',
+  durationMs: 345,
+  recorded: true,
+  bounce: null,
 };
 
 function oneDay(log: ReturnType<typeof createLogger>): void {
@@ -63,7 +75,9 @@ function oneDay(log: ReturnType<typeof createLogger>): void {
     { ...attempt, facts, bounce: { ...bounce, body: Buffer.alloc(0) } },
     {
       ...NOTHING,
-      ...{ delivered: ['b@example.net'], reply: '250 2.0.0 Ok: queued as 77', delayMs: 60_000 },
+      delivered: ['b@example.net'],
+      reply: '250 2.0.0 Ok: queued as 77',
+      delayMs: 60_000,
       deferred: [{ to: 'c@example.net', code: 452, reason: '452 4.2.2 mailbox full' }],
       failed: [{ to: 'd@example.net', code: 550, reason: '550 no such user' }],
     },
@@ -72,8 +86,15 @@ function oneDay(log: ReturnType<typeof createLogger>): void {
 
 const CLIENT = { client: '192.0.2.7', name: 'pc.test' };
 const REFUSED = {
-  ...{ ...CLIENT, verb: 'RCPT', code: 554, text: '5.7.1 Denied; never' },
-  ...{ from: 'a@example.org', to: ['b@x.test'], protocol: 'SMTP', helo: 'pc', user: '' },
+  ...CLIENT,
+  verb: 'RCPT',
+  code: 554,
+  text: '5.7.1 Denied; never',
+  from: 'a@example.org',
+  to: ['b@x.test'],
+  protocol: 'SMTP',
+  helo: 'pc',
+  user: '',
 };
 
 function refusals(log: ReturnType<typeof createLogger>): void {
@@ -123,8 +144,15 @@ describe('the mail log', () => {
       'accepted sent deferred bounced notified accepted',
     );
     expect(events[2]).toMatchObject({
-      ...{ level: 'info', scope: 'mail', id: 'm1', from: 'a@example.org', to: 'c@example.net' },
-      ...{ relay: 'mx.example.net:25', attempt: 2, dsn: '4.2.2', retryInMs: 60_000 },
+      level: 'info',
+      scope: 'mail',
+      id: 'm1',
+      from: 'a@example.org',
+      to: 'c@example.net',
+      relay: 'mx.example.net:25',
+      attempt: 2,
+      dsn: '4.2.2',
+      retryInMs: 60_000,
     });
   });
 
@@ -153,7 +181,12 @@ describe('the mail log', () => {
     });
     const { stdout } = spawnSync('pflogsumm', ['--syslog-name=helios', file], { encoding: 'utf8' });
     for (const line of [
-      ...['1 received', '1 delivered', '1 deferred', '1 bounced', '3 rejected', '1 senders'],
+      '1 received',
+      '1 delivered',
+      '1 deferred',
+      '1 bounced',
+      '3 rejected',
+      '1 senders',
     ]) {
       expect(stdout).toMatch(new RegExp(`^ +${line.replace(' ', ' +')}\\b`, 'm'));
     }

@@ -29,7 +29,9 @@ beforeAll(async () => {
   directory = temporaryDirectory();
   place = new Directory(disk, join(directory, 'place'));
   const args = [
-    ...[`-backup-to=${place.title}`, '-backup-interval=1s', '-backup-keep=2'],
+    `-backup-to=${place.title}`,
+    '-backup-interval=1s',
+    '-backup-keep=2',
     '-backup-log-interval=20ms',
   ];
   group = await NodeGroup.start(3, args, (id) => ({ ...systemPlatform, disk: diskOf(id) }));
@@ -150,8 +152,12 @@ function scheduleOf({ id, parts }: TestNode, to: Directory, intervalMs = 100): S
   const members = { list: async () => [member(id, { leader: true })] };
   return new ScheduledBackups({
     server: { clock, group: new ServerPort(parts), members } as never,
-    ...{ openTarget: async () => to, entropy, logger: silentLogger },
-    ...{ intervalMs, keep: 3, logIntervalMs: 5 },
+    openTarget: async () => to,
+    entropy,
+    logger: silentLogger,
+    intervalMs,
+    keep: 3,
+    logIntervalMs: 5,
   });
 }
 

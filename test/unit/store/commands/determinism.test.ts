@@ -140,7 +140,8 @@ describe('commands', () => {
     const sequence = fc.array(fc.oneof(...generators), { maxLength: 60, size: 'max' });
     fc.assert(
       fc.property(sequence, sequence, (before, after) => {
-        const [veteran, recruit] = [new Member(), new Member()];
+        const veteran = new Member();
+        const recruit = new Member();
         let index = 1;
         for (const args of before) {
           veteran.run(args, index);

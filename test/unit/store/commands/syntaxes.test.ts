@@ -37,8 +37,12 @@ function lengthOf(node: SyntaxNode): Length {
 
 /** The arity of their rows, which is that of Redis, allows more or fewer than they take. */
 const OTHER_ARITY = [
-  ...['quit', 'psync'],
-  ...['sentinel|config', 'sentinel|monitor', 'sentinel|remove', 'sentinel|set'],
+  'quit',
+  'psync',
+  'sentinel|config',
+  'sentinel|monitor',
+  'sentinel|remove',
+  'sentinel|set',
 ];
 
 it('the syntax of each command fits the number of its arguments', () => {

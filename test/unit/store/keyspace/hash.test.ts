@@ -84,7 +84,8 @@ describe('HashValue', () => {
       for (let i = 0; i < 3000; i++) step(original, history, fields);
       const restored = HashValue.restore([...original], original.encoding);
       expect(restored.bytes).toBe(original.bytes);
-      const [a, b] = [new Rng(7), new Rng(7)];
+      const a = new Rng(7);
+      const b = new Rng(7);
       for (let i = 0; i < 3000; i++) same(step(restored, b, fields), step(original, a, fields));
       expect([...restored]).toEqual([...original]);
       expect(restored.encoding).toBe(original.encoding);

@@ -50,7 +50,8 @@ describe('ListValue', () => {
     const rng = new Rng(3);
     for (let i = 0; i < 300; i++) {
       const model = Array.from({ length: rng.below(1500) }, () => `v${rng.below(1000)}`);
-      const [list, popped] = [new ListValue(), new ListValue()];
+      const list = new ListValue();
+      const popped = new ListValue();
       for (const each of [list, popped]) each.pushAll(model, 0, 'tail');
       const start = rng.below(model.length + 1);
       const end = start + rng.below(model.length - start + 1);
@@ -59,7 +60,9 @@ describe('ListValue', () => {
       for (let excess = start; excess > 0; excess--) popped.popHead();
       expect([...list]).toEqual(model.slice(start, end));
       expect([list.length, list.bytes, list.encoding]).toEqual([
-        ...[popped.length, popped.bytes, popped.encoding],
+        popped.length,
+        popped.bytes,
+        popped.encoding,
       ]);
       list.pushTail('after');
       expect(list.get(list.length - 1)).toBe('after');
@@ -154,7 +157,8 @@ describe('ListValue', () => {
       for (let i = 0; i < 3000; i++) edit(original, model, rng, limit);
       const restored = ListValue.restore([...original], original.encoding);
       const copy = [...model];
-      const [a, b] = [new Rng(7), new Rng(7)];
+      const a = new Rng(7);
+      const b = new Rng(7);
       for (let i = 0; i < 3000; i++) {
         edit(original, model, a, limit);
         edit(restored, copy, b, limit);

@@ -21,7 +21,8 @@ describe('RecentTouches', () => {
   });
 
   it('gives the answers of the one whose dump it has loaded', () => {
-    const [first, second] = [new RecentTouches(), new RecentTouches()];
+    const first = new RecentTouches();
+    const second = new RecentTouches();
     for (const each of [first, second]) each.limitLength();
     const record = (each: RecentTouches, index: number): void => {
       each.record(0, `${index}`.padEnd(index % 7 === 0 ? MEGABYTE : 10), index);

@@ -92,7 +92,8 @@ describe('SetValue', () => {
         const restored = SetValue.restore([...original], original.encoding);
         expect(restored.encoding).toBe(original.encoding);
         expect(restored.bytes).toBe(original.bytes);
-        const [a, b] = [new Rng(7), new Rng(7)];
+        const a = new Rng(7);
+        const b = new Rng(7);
         for (let i = 0; i < 2000; i++) {
           same(step(restored, b, make, range), step(original, a, make, range));
         }

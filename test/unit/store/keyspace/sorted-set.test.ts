@@ -54,10 +54,12 @@ describe('SortedSetValue', () => {
   it('gives up ranges of ranks, as if member by member', () => {
     const rng = new Rng(2);
     for (const size of [3, 128, 700, 5000]) {
-      const [whole, single] = [new SortedSetValue(), new SortedSetValue()];
+      const whole = new SortedSetValue();
+      const single = new SortedSetValue();
       for (const each of [whole, single]) each.scan(0, 1);
       for (let i = 0; i < size; i++) {
-        const [member, score] = [`m${i}`, rng.below(size)];
+        const member = `m${i}`;
+        const score = rng.below(size);
         for (const each of [whole, single]) each.set(member, score);
       }
       while (whole.size > 0) {
@@ -180,7 +182,8 @@ describe('SortedSetValue', () => {
       const original = new SortedSetValue();
       for (let i = 0; i < 4000; i++) step(original, history, range);
       const restored = SortedSetValue.restore([...original], original.encoding);
-      const [a, b] = [new Rng(7), new Rng(7)];
+      const a = new Rng(7);
+      const b = new Rng(7);
       for (let i = 0; i < 4000; i++) same(step(restored, b, range), step(original, a, range));
       expect([...restored]).toEqual([...original]);
       expect(restored.encoding).toBe(original.encoding);

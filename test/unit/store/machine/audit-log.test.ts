@@ -69,7 +69,8 @@ it('has a limit in entries and in bytes', () => {
   for (let i = 0; i < 10_050; i++) log.add(auditCommand(['action', String(i)]), 5);
   const entries = log.newest(20_000, null);
   expect([entries.length, entries.at(-1)!.items[1], entries[0]!.id]).toEqual([
-    ...[10_000, '50'],
+    10_000,
+    '50',
     { ms: 5, seq: 10_049 },
   ]);
   for (let i = 0; i < 500; i++) log.add(auditCommand(['action', 'x'.repeat(30_000)]), 5);

@@ -24,7 +24,10 @@ function told(deletion: Deletion, ...commands: (readonly string[])[]): readonly 
     const run = { ...SELF, firstSeq: at + 1, count: 1, watchIndex: 0, user: 0 };
     const head = { index: at + 1, term: 1, kind: 'batch', time: NOW + at, seed: 1 } as const;
     const record: LogRecord = {
-      ...{ ...head, outOfMemory: false, runs: [run], payload: encodeCommand(command) },
+      ...head,
+      outOfMemory: false,
+      runs: [run],
+      payload: encodeCommand(command),
     };
     machine.apply(record, { beforeApply: () => {}, applied: () => {} });
   }

@@ -188,7 +188,8 @@ describe.each([3, FEATURE_LEVEL])('malformed arguments at feature level %i', (le
     subject.write('flushall');
     for (const step of steps) {
       const { machine } = subject;
-      const [slots, common] = [machine.slots.dump(), machine.slots.common.dump()];
+      const slots = machine.slots.dump();
+      const common = machine.slots.common.dump();
       const rounds = step.some((arg) => arg.length > 64) ? 100 : 15;
       for (let round = 0; round < rounds * SCALE; round++) {
         subject.attempt(step[1]!, damaged(rng, step, round === 0 ? 1 : 2));

@@ -153,7 +153,8 @@ describe('members', () => {
 
   it.each(seeds)('count and reply the same with and without snapshots: seed %i', async (seed) => {
     const rng = new Rng(seed);
-    const [veteran, recruit] = [new LoneMachine(), new LoneMachine()];
+    const veteran = new LoneMachine();
+    const recruit = new LoneMachine();
     for (const member of [veteran, recruit]) {
       member.raise(FEATURE_LEVEL);
       member.write('config', 'set', 'busy-reply-threshold', '1');

@@ -227,7 +227,8 @@ describe('the configuration of the cluster', () => {
 
   it('has a password, which a node can only set first, and a client always', () => {
     const d = begun();
-    const [first, other] = ['a'.repeat(64), 'b'.repeat(64)];
+    const first = 'a'.repeat(64);
+    const other = 'b'.repeat(64);
     let seq = 0;
     const set = (...rules: string[]): string | null => {
       d.apply([run(++seq, 1)], payload(`ACL SETUSER default ${rules.join(' ')}`));

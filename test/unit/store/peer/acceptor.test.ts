@@ -10,7 +10,13 @@ import { encodeHello, type LinkKind } from '../../../../src/store/peer/handshake
 import type { PeerNet } from '../../../../src/store/peer/peer-net.js';
 
 const IDENTITY = {
-  ...{ nodeId: 'b', uuid: 'u', clusterId: 'c', members: '', level: 1, proofs: '', vouchers: '' },
+  nodeId: 'b',
+  uuid: 'u',
+  clusterId: 'c',
+  members: '',
+  level: 1,
+  proofs: '',
+  vouchers: '',
   ...({ standing: 'admitted', respAddress: 'b:1', raftAddress: 'b:2' } as const),
 };
 
@@ -29,14 +35,21 @@ it.each<[LinkKind, string[]]>([
   } as unknown as PeerNet;
   const faults: string[] = [];
   const acceptor = new Acceptor(() => IDENTITY, net, systemClock, {
-    ...{ checkHello: () => null, onOpen: () => {}, onFrame: () => {}, onClose: () => {} },
-    ...{ onPulse: () => false, onFault: (_remote, _cause, reason) => faults.push(reason) },
+    checkHello: () => null,
+    onOpen: () => {},
+    onFrame: () => {},
+    onClose: () => {},
+    onPulse: () => false,
+    onFault: (_remote, _cause, reason) => faults.push(reason),
   });
   await acceptor.listen({ host: 'a', port: 0 });
   let receive = (_chunk: Buffer): void => {};
   let close = (): void => {};
   const connection = {
-    ...{ remote: 'b:3', write: () => true, end: () => {}, destroy: () => close() },
+    remote: 'b:3',
+    write: () => true,
+    end: () => {},
+    destroy: () => close(),
     onData: (run: typeof receive) => (receive = run),
     onClose: (run: typeof close) => (close = run),
   } as unknown as Connection;

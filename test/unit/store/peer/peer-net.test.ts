@@ -12,7 +12,10 @@ const keyOf = (pem: string) => systemKeys.fingerprintOf(pem);
 
 function netOf(nodeId: string, own: OwnKey, vouchers: Voucher[] = [], secrets: string[] = []) {
   return new PeerNet({
-    ...{ nodeId, own, keys: systemKeys, trust: { secrets, authorities: '' } },
+    nodeId,
+    own,
+    keys: systemKeys,
+    trust: { secrets, authorities: '' },
     open: (identity) => new TlsMemberNet(identity),
     known: { vouchersFor: (key) => vouchers.filter((each) => each.key === key) },
   });
@@ -75,7 +78,10 @@ it('the own key is read once, since its fingerprint is asked for many times a se
   };
   const own = { pem: a!, endorsement: '' };
   const net = new PeerNet({
-    ...{ nodeId: 'a', own, keys, trust: { secrets: [], authorities: '' } },
+    nodeId: 'a',
+    own,
+    keys,
+    trust: { secrets: [], authorities: '' },
     open: (identity) => new TlsMemberNet(identity),
     known: { vouchersFor: () => [] },
   });

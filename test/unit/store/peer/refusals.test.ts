@@ -70,8 +70,16 @@ describe('the source of a connection', () => {
 
 describe('a hello', () => {
   const self = {
-    ...{ nodeId: 'a', uuid: 'u', clusterId: 'c', standing: 'admitted' as const, level: 1 },
-    ...{ respAddress: 'h:1', raftAddress: 'h:2', members: '', proofs: '', vouchers: '' },
+    nodeId: 'a',
+    uuid: 'u',
+    clusterId: 'c',
+    standing: 'admitted' as const,
+    level: 1,
+    respAddress: 'h:1',
+    raftAddress: 'h:2',
+    members: '',
+    proofs: '',
+    vouchers: '',
   };
   const body = encodeHello(self, 'raft', 'b').subarray(5);
   const changed = (fields: object): Buffer =>

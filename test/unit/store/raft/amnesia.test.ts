@@ -127,8 +127,14 @@ describe('a node that lost its disk', () => {
     const member = newMember('c', 'c-2');
     const group = new Group(member);
     member.core.step({
-      ...{ type: 'vote', from: 'a', to: 'c', term: 1 },
-      ...{ lastIndex: 0, lastTerm: 0, transfer: false, voterUuid: '' },
+      type: 'vote',
+      from: 'a',
+      to: 'c',
+      term: 1,
+      lastIndex: 0,
+      lastTerm: 0,
+      transfer: false,
+      voterUuid: '',
     });
     group.collect();
     expect(group.sentOf('voteResponse')).toMatchObject([{ granted: true }]);
@@ -170,8 +176,14 @@ describe('a node that lost its disk', () => {
     const member = newMember('c', 'c-2', 'joining');
     const group = new Group(member);
     member.core.step({
-      ...{ type: 'vote', from: 'a', to: 'c', term: 1 },
-      ...{ lastIndex: 0, lastTerm: 0, transfer: false, voterUuid: '' },
+      type: 'vote',
+      from: 'a',
+      to: 'c',
+      term: 1,
+      lastIndex: 0,
+      lastTerm: 0,
+      transfer: false,
+      voterUuid: '',
     });
     group.collect();
     expect(group.sentOf('voteResponse')).toMatchObject([{ granted: false }]);

@@ -22,7 +22,8 @@ it.each([1, 3])('hides an expired key before the log does only if alone: %i', as
 it('does not wake up for each tick', async () => {
   const timers = new Set<{ readonly ms: number }>();
   const every: Clock['every'] = (ms, run) => {
-    const [period, timer] = [{ ms }, systemPlatform.clock.every(ms, run)];
+    const period = { ms };
+    const timer = systemPlatform.clock.every(ms, run);
     timers.add(period);
     return {
       cancel() {

@@ -67,7 +67,8 @@ export class NodeGroup {
   }
 
   /**
-   * `platformOf`: the platform of the node with this id. `argsOf`: its own arguments besides `args`.
+   * `platformOf`: the platform of the node with this id. `argsOf`: its own arguments besides
+   * `args`.
    */
   static async start(
     size: number,
@@ -105,14 +106,22 @@ export class NodeGroup {
       throw error;
     };
     const node = new Node({
-      ...{ config, version: 'test', logger: log, fatal, level },
+      config,
+      version: 'test',
+      logger: log,
+      fatal,
+      level,
       platform: this.#platformOf(id),
     });
     await node.start();
     const client = new Redis(config.listen.port, '127.0.0.1', { protocol: 2 });
     client.on('error', () => {});
     const running: TestNode = {
-      ...{ id, node, log, client, dataDir: config.dataDir },
+      id,
+      node,
+      log,
+      client,
+      dataDir: config.dataDir,
       get parts() {
         return node.parts!;
       },

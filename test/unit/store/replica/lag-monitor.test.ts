@@ -38,7 +38,9 @@ beforeEach(() => {
   now = 0;
   refusals = 0;
   lag = new LagMonitor({
-    ...{ core, machine, clock: { monotonic: () => now } },
+    core,
+    machine,
+    clock: { monotonic: () => now },
     logger: { info: () => {}, warn: () => {} },
     onBehind: () => refusals++,
     schedule: () => {},
@@ -51,8 +53,12 @@ describe('a member', () => {
   it('is unsure at its start until it has what the leader had committed', () => {
     expect(state()).toBe('level');
     const started = new LagMonitor({
-      ...{ core, machine, clock: { monotonic: () => now } },
-      ...{ logger: { info: () => {}, warn: () => {} }, onBehind: () => {}, schedule: () => {} },
+      core,
+      machine,
+      clock: { monotonic: () => now },
+      logger: { info: () => {}, warn: () => {} },
+      onBehind: () => {},
+      schedule: () => {},
     });
     expect(started.unsure).toBe(true);
   });

@@ -70,7 +70,10 @@ it('stops while it waits for a member to contact it, and waits again at the next
   const [{ dataDir }] = group.nodes as [TestNode];
   const opened = await openMember({
     config: memberConfig(dataDir, true),
-    ...{ commands: allCommands, platform: systemPlatform, logger: silentLogger, fatal: () => {} },
+    commands: allCommands,
+    platform: systemPlatform,
+    logger: silentLogger,
+    fatal: () => {},
     level: FEATURE_LEVEL,
   });
   expect(opened.members).toEqual([]);

@@ -17,7 +17,9 @@ const HOUR = 3_600_000;
 /** A leader with the id `a`. The others are asked, and answer when a test says so. */
 class Leader {
   readonly clock = {
-    ...{ wall: NOW, passed: 1, sleep: 0 },
+    wall: NOW,
+    passed: 1,
+    sleep: 0,
     now: () => this.clock.wall,
     monotonic: () => this.clock.passed,
     slept: () => this.clock.sleep,

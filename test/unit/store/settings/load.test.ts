@@ -487,7 +487,9 @@ describe('wrong files', () => {
     ['invisible spaces', GOOD.replaceAll(/(?=\n)/g, '\u200b')],
   ])('are none with %s', (_, text) => {
     expect(load([`-config=${yaml(text)}`])).toMatchObject({
-      ...{ maxclients: 7, requirepass: 'ä b', listen: { port: 1 } },
+      maxclients: 7,
+      requirepass: 'ä b',
+      listen: { port: 1 },
     });
   });
 

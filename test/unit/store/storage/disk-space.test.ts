@@ -33,7 +33,12 @@ function setup(over: { reserveBytes?: number; freeBytesMin?: number } = {}) {
   const directory = temporaryDirectory();
   const notices: string[] = [];
   const space = new DiskSpace({
-    ...{ disk: full.disk, clock, directory, others: [], reserveBytes: 0, freeBytesMin: 0 },
+    disk: full.disk,
+    clock,
+    directory,
+    others: [],
+    reserveBytes: 0,
+    freeBytesMin: 0,
     notice: (event) => notices.push(event),
     ...over,
   });
@@ -195,7 +200,9 @@ describe('term and vote', () => {
     const notices: unknown[] = [];
     const again = await openStableStore({
       ...options,
-      ...{ disk: full.disk, openKeyValue: openLevel, notice: (event) => notices.push(event) },
+      disk: full.disk,
+      openKeyValue: openLevel,
+      notice: (event) => notices.push(event),
     });
     expect((await again.load()).hardState).toEqual({ term: 3, vote: 'c' });
     expect(notices).toEqual([]);
@@ -250,7 +257,12 @@ describe('the reserve', () => {
     await until(() => existsSync(`${directory}/helios.reserve`));
     space.stop();
     const next = new DiskSpace({
-      ...{ disk: full.disk, clock, directory, others: [], reserveBytes: 1000, freeBytesMin: 0 },
+      disk: full.disk,
+      clock,
+      directory,
+      others: [],
+      reserveBytes: 1000,
+      freeBytesMin: 0,
       notice: () => {},
     });
     full.refusals = 1;

@@ -31,7 +31,10 @@ afterEach(() => notices.splice(0));
 
 function open(directory: string, over: { disk?: Disk; clock?: Clock } = {}): Promise<StableStore> {
   return openStableStore({
-    ...{ directory, disk: systemDisk, clock: systemClock, openKeyValue: openLevel },
+    directory,
+    disk: systemDisk,
+    clock: systemClock,
+    openKeyValue: openLevel,
     notice: (event, fields) => notices.push({ event, ...fields }),
     ...over,
   });
@@ -107,7 +110,9 @@ describe('stable store', () => {
     await again.beginRejoin('node-1', 'u2');
     expect(await again.load()).toEqual({
       ...found,
-      ...{ identity: { ...IDENTITY, uuid: 'u2' }, admitted: false, rejoining: true },
+      identity: { ...IDENTITY, uuid: 'u2' },
+      admitted: false,
+      rejoining: true,
     });
     await again.close();
     expect(notices).toEqual([]);

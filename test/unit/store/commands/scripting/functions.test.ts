@@ -38,12 +38,10 @@ describe('a library', () => {
   it('that fails in any way leaves the others as they were', () => {
     const first = library('a', 'f', 'g');
     expect(member.write('function', 'load', first)).toBe('a');
-    const [bad, loop, eater, greedy] = [
-      `${library('a', 'h')} error()`,
-      `${library('a', 'h')} while true do end`,
-      `${library('a', 'h')} local s = 'x' while true do s = s .. s end`,
-      `${library('a', 'h')} t = {}`,
-    ];
+    const bad = `${library('a', 'h')} error()`;
+    const loop = `${library('a', 'h')} while true do end`;
+    const eater = `${library('a', 'h')} local s = 'x' while true do s = s .. s end`;
+    const greedy = `${library('a', 'h')} t = {}`;
     for (const code of [bad, loop, eater, greedy, library('a'), library('b', 'F')]) {
       const replaced = member.write('function', 'load', 'replace', code!);
       expect(errorOf(replaced)).toMatch(

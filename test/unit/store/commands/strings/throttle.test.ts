@@ -84,7 +84,9 @@ describe('CL.THROTTLE', () => {
     let compared = 0;
     for (let limits = 0; limits < 1000 * SCALE; limits++) {
       run('del', 'k');
-      const [burst, count, period] = [anyNumber(rng), anyNumber(rng) + 1n, anyNumber(rng) + 1n];
+      const burst = anyNumber(rng);
+      const count = anyNumber(rng) + 1n;
+      const period = anyNumber(rng) + 1n;
       const bucket = new Bucket(burst + 1n, count, period);
       if (bucket.seconds(bucket.size) > 99_999n * 31_536_000n) continue;
       const [ours, exact]: string[][] = [[], []];

@@ -43,7 +43,8 @@ describe('a snapshot of the users', () => {
 
   it('keeps the objects of users that stay, and marks the others as deleted', () => {
     const users = make('ann +get', 'late +get');
-    const [ann, late] = [users.find('ann')!, users.find('late')!];
+    const ann = users.find('ann')!;
+    const late = users.find('late')!;
     const snapshot = make('ann +@all ~* &*', 'other on').dump();
     users.load(snapshot);
     expect(users.find('ann')).toBe(ann);

@@ -85,7 +85,11 @@ async function open(directory: string, kind: Kind): Promise<Found> {
   });
   const { hardState, uuid, admission, machine, snapshot, entries } = opened;
   const found = {
-    ...{ ...hardState, uuid, admission, snapshot: JSON.stringify(snapshot), cut },
+    ...hardState,
+    uuid,
+    admission,
+    snapshot: JSON.stringify(snapshot),
+    cut,
     digest: Buffer.from(keyspaceDigest(machine.keyspace)).toString('hex'),
     entries: entries.map(({ body }) => body.bytes.toString('latin1')),
   };

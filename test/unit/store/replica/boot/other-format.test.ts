@@ -87,7 +87,8 @@ const KINDS: readonly [string, (directory: string, format: number) => void, stri
     (dir, format) =>
       edit(nameEnding(join(dir, 'appendonlydir'), '.base.rdb'), (bytes) => {
         const at = bytes.indexOf('helios-format') + 'helios-format'.length;
-        const [length, digit] = [bytes[at], String.fromCharCode(bytes[at + 1]!)];
+        const length = bytes[at];
+        const digit = String.fromCharCode(bytes[at + 1]!);
         expect([length, digit]).toEqual([1, String(DATA_FORMAT)]);
         bytes[at + 1] = String(format).charCodeAt(0);
         // Without this field only the checksum at the end counts.
@@ -117,8 +118,11 @@ const KINDS: readonly [string, (directory: string, format: number) => void, stri
 function openIn(directory: string, alone: boolean): Promise<unknown> {
   return openMember({
     config: memberConfig(directory, alone),
-    ...{ commands: dataCommands, level: 1, platform: systemPlatform },
-    ...{ logger: silentLogger, fatal: () => {} },
+    commands: dataCommands,
+    level: 1,
+    platform: systemPlatform,
+    logger: silentLogger,
+    fatal: () => {},
   });
 }
 

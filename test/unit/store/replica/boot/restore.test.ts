@@ -63,16 +63,15 @@ const newDirectory = (): string => join(root, `new-${made++}`);
 function restore(from: string, dataDir: string, disk?: Disk): Promise<RestoreReport> {
   const platform = disk === undefined ? systemPlatform : { ...systemPlatform, disk };
   return restoreBackup({
-    ...{
-      from,
-      dataDir,
-      platform,
-      nodeId: 'node-1',
-      skipEntry: [],
-      env: () => undefined,
-      moment: null,
-    },
-    ...{ commands: allCommands, logger: silentLogger },
+    from,
+    dataDir,
+    platform,
+    nodeId: 'node-1',
+    skipEntry: [],
+    env: () => undefined,
+    moment: null,
+    commands: allCommands,
+    logger: silentLogger,
   });
 }
 
@@ -80,15 +79,22 @@ function restore(from: string, dataDir: string, disk?: Disk): Promise<RestoreRep
 async function contentsOf(dataDir: string) {
   const opened = await openMember({
     config: memberConfig(dataDir, true),
-    ...{ commands: allCommands, level: FEATURE_LEVEL, platform: systemPlatform },
-    ...{ logger: silentLogger, fatal: () => {} },
+    commands: allCommands,
+    level: FEATURE_LEVEL,
+    platform: systemPlatform,
+    logger: silentLogger,
+    fatal: () => {},
   });
   const { machine, snapshot } = opened;
   const [database] = machine.keyspace.databases;
   const value = (key: string): string => String(database!.peek(key, machine.time) ?? '');
   const found = {
-    ...{ uuid: opened.uuid, membership: snapshot?.membership, index: machine.appliedIndex },
-    ...{ parts: machine.dumpState().parts, keys: machine.keyspace.size, value },
+    uuid: opened.uuid,
+    membership: snapshot?.membership,
+    index: machine.appliedIndex,
+    parts: machine.dumpState().parts,
+    keys: machine.keyspace.size,
+    value,
   };
   await opened.store.close();
   await opened.stable.close();

@@ -13,7 +13,9 @@ async function membersOf(hasLeft: boolean): Promise<string> {
   const stable = { saveMembership: async () => {} };
   const nothing = { members: [], entries: [], snapshot: null, admission: 'new', stable };
   const config = {
-    ...{ raftNodeId: 'a', raftEnabled: true, raftAdvertiseAddr: SELF },
+    raftNodeId: 'a',
+    raftEnabled: true,
+    raftAdvertiseAddr: SELF,
     raftMembers: [{ id: 'a', address: SELF }],
   };
   const settled = await settleMembers(

@@ -11,8 +11,14 @@ import {
 } from '../../../../../src/store/replica/membership/applicants.js';
 
 const HELLO = {
-  ...{ kind: 'raft', to: 'b', nodeId: 'a', uuid: 'a-1', clusterId: '', standing: 'new' },
-  ...{ raftAddress: '127.0.0.1:1', members: 'a=127.0.0.1:1,b=127.0.0.1:2,c=127.0.0.1:3' },
+  kind: 'raft',
+  to: 'b',
+  nodeId: 'a',
+  uuid: 'a-1',
+  clusterId: '',
+  standing: 'new',
+  raftAddress: '127.0.0.1:1',
+  members: 'a=127.0.0.1:1,b=127.0.0.1:2,c=127.0.0.1:3',
   trusted: false,
 } as const;
 const ROSTER = unseenRoster([
@@ -34,7 +40,8 @@ function ask({ hello = {}, keys = 0, host = '127.0.0.1', leader = 'b', roster = 
   const applicants = new Applicants({
     nodeId: 'b',
     core: {
-      ...{ leader, tailFrom: () => [] },
+      leader,
+      tailFrom: () => [],
       membership: membershipOf(roster.members.length === 1 ? ['b'] : ['b', 'c'], [], roster),
     },
     machine: { keyspace: { size: keys }, users: { all: ['default'] }, appliedIndex: 0 },

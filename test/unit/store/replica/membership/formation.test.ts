@@ -18,7 +18,11 @@ function mayForm(
   const lastGreeting = (id: string) =>
     id in greetings ? { standing: greetings[id], clusterId: '', members } : null;
   new Formation({
-    ...{ nodeId: 'a', core, known, without, peerCheck: { lastGreeting } },
+    nodeId: 'a',
+    core,
+    known,
+    without,
+    peerCheck: { lastGreeting },
     clock: { monotonic: () => 0 },
   } as unknown as FormationParts);
   return core.mayBootstrap;
@@ -46,7 +50,9 @@ it('says at once that another member has data, and does not repeat itself', () =
   let greeting: object | null = null;
   const formation = new Formation({
     core: { admission: 'new', lastIndex: 0 },
-    ...{ nodeId: 'a', without: [], known: ['a', 'b'].map((id) => ({ id, host: id, port: 1 })) },
+    nodeId: 'a',
+    without: [],
+    known: ['a', 'b'].map((id) => ({ id, host: id, port: 1 })),
     peerCheck: { lastGreeting: () => greeting, refusals: new Map() },
     clock: { monotonic: () => now },
     logger: { warn: (event: string) => said.push(event.split(':')[0]!) },

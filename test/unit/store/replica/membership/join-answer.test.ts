@@ -10,18 +10,26 @@ import {
 } from '../../../../../src/store/replica/membership/join-answer.js';
 
 const HELLO: Hello = {
-  ...{ kind: 'join', to: 'd', nodeId: 'a', uuid: 'a-1', clusterId: 'C' },
-  ...{ key: 'a-key', vouchedBy: [], trusted: false },
-  ...{
-    standing: 'admitted',
-    level: 1,
-    respAddress: '',
-    raftAddress: 'a:1',
-    members: 'a=a:1,d=d:1',
-  },
+  kind: 'join',
+  to: 'd',
+  nodeId: 'a',
+  uuid: 'a-1',
+  clusterId: 'C',
+  key: 'a-key',
+  vouchedBy: [],
+  trusted: false,
+  standing: 'admitted',
+  level: 1,
+  respAddress: '',
+  raftAddress: 'a:1',
+  members: 'a=a:1,d=d:1',
 } as const;
 const ALONE: OwnStanding = {
-  ...{ nodeId: 'd', clusterId: 'D', admission: 'admitted', alone: true, hasData: false },
+  nodeId: 'd',
+  clusterId: 'D',
+  admission: 'admitted',
+  alone: true,
+  hasData: false,
   awaits: () => false,
 } as const;
 

@@ -39,9 +39,19 @@ function checkBy(
 
 function hello(nodeId: string, uuid: string, more: Partial<Hello> = {}): Hello {
   return {
-    ...{ kind: 'raft', to: 'a', nodeId, uuid, clusterId: 'C', standing: 'admitted' },
-    ...{ key: `${nodeId}-key`, vouchedBy: [], trusted: false },
-    ...{ respAddress: '', raftAddress: `${nodeId}:9`, members: '', ...more },
+    kind: 'raft',
+    to: 'a',
+    nodeId,
+    uuid,
+    clusterId: 'C',
+    standing: 'admitted',
+    key: `${nodeId}-key`,
+    vouchedBy: [],
+    trusted: false,
+    respAddress: '',
+    raftAddress: `${nodeId}:9`,
+    members: '',
+    ...more,
   } as Hello;
 }
 

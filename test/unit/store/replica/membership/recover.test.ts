@@ -26,8 +26,13 @@ function nodeA(polls: number, stopping: readonly string[]) {
     recover: (lost: readonly string[]) => recovered.push(...lost) > 0,
   };
   const parts = {
-    ...{ nodeId: 'a', clock, core, members: { stopping: new Set(stopping) } },
-    ...{ links: { isUp: () => polls > 0 }, logger: { warn: () => {} }, schedule: () => {} },
+    nodeId: 'a',
+    clock,
+    core,
+    members: { stopping: new Set(stopping) },
+    links: { isUp: () => polls > 0 },
+    logger: { warn: () => {} },
+    schedule: () => {},
   } as unknown as AdministrationParts;
   return { recovered, recover: () => new Administration(parts).run(['recover', 'a']) };
 }

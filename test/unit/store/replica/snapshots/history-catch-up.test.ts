@@ -16,7 +16,9 @@ afterEach(async () => {
 });
 
 const OFTEN = [
-  ...['-snapshot-interval-cmds=30', '-snapshot-min-interval=0s', '-raft-snapshot-threshold=5'],
+  '-snapshot-interval-cmds=30',
+  '-snapshot-min-interval=0s',
+  '-raft-snapshot-threshold=5',
 ];
 
 const NEVER = ['-snapshot-interval-cmds=0'];

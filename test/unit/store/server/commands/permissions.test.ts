@@ -73,7 +73,13 @@ describe('nothing is reachable without the permission', () => {
     const isParent = (name: string): boolean => names.some((each) => each.startsWith(`${name}|`));
     const others = names.filter((name) => !covered.has(name) && !isParent(name));
     expect(others.sort()).toEqual([
-      ...['auth', 'groups|hello', 'groups|prove', 'hello', 'quit', 'raft.ready', 'reset'],
+      'auth',
+      'groups|hello',
+      'groups|prove',
+      'hello',
+      'quit',
+      'raft.ready',
+      'reset',
     ]);
     expect(roles.length).toBeGreaterThan(1000);
   });

@@ -223,7 +223,12 @@ describe('MONITOR', () => {
       '3 "SELECT" "3"',
       String.raw`3 "SET" "a" "\x00\"\\\n~"`,
       '3 "AUTH" "(redacted)" "(redacted)"',
-      ...['3 "MULTI"', '3 "GET" "a"', '3 "SET" "b" "c"', '3 "EXEC"', '3 "MULTI"', '3 "EXEC"'],
+      '3 "MULTI"',
+      '3 "GET" "a"',
+      '3 "SET" "b" "c"',
+      '3 "EXEC"',
+      '3 "MULTI"',
+      '3 "EXEC"',
     ]);
   });
 

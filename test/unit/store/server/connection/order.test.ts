@@ -52,8 +52,15 @@ const TEXT: Readonly<Record<Op, string>> = {
 };
 /** Replies of each; the last one has the number. */
 const REPLIES: Readonly<Record<Op, number>> = {
-  ...{ incr: 1, get: 1, getrange: 1, ping: 1, select: 1 },
-  ...{ multi: 3, multiget: 3, watch: 4, skip: 0 },
+  incr: 1,
+  get: 1,
+  getrange: 1,
+  ping: 1,
+  select: 1,
+  multi: 3,
+  multiget: 3,
+  watch: 4,
+  skip: 0,
 };
 const WORDS: Readonly<Partial<Record<Op, string>>> = { ping: 'PONG', select: 'OK' };
 const WRITES: ReadonlySet<Op> = new Set<Op>(['incr', 'multi', 'watch']);

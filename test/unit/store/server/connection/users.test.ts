@@ -70,7 +70,8 @@ describe('a user', () => {
   });
 
   it('is closed when deleted, also by itself, after the reply', async () => {
-    const [ann, bob] = [await logIn('ann', '+@all'), await logIn('bob')];
+    const ann = await logIn('ann', '+@all');
+    const bob = await logIn('bob');
     expect(await ask(ann, 'ACL DELUSER ann bob carl')).toBe('2');
     await sleep(5);
     expect(await ask(admin, 'ACL USERS')).toBe('default');
@@ -120,7 +121,13 @@ describe('rules are checked', () => {
     const ann = await logIn('ann', '+get', '+set', '+config|get', '~a*', '%R~r*');
     const replies = await askAll(
       ann,
-      ...['GET abc', 'GET b', 'GET r', 'SET r 1', 'DEL abc', 'CONFIG GET port', 'CONFIG RESETSTAT'],
+      'GET abc',
+      'GET b',
+      'GET r',
+      'SET r 1',
+      'DEL abc',
+      'CONFIG GET port',
+      'CONFIG RESETSTAT',
     );
     expect(replies.map(String)).toEqual([
       'null',
@@ -167,7 +174,9 @@ describe('rules are checked', () => {
     made.server.flushOutputs();
     expect(ann.replies.slice(1).map(String)).toEqual([
       'ReplyError: NOPERM No permissions to access a key',
-      ...['OK', 'OK', 'QUEUED'],
+      'OK',
+      'OK',
+      'QUEUED',
       'ReplyError: NOPERM The user of this connection no longer exists',
     ]);
     expect(made.group.keyspace.database(0).size).toBe(1);

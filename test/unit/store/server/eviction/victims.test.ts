@@ -18,7 +18,9 @@ const OLDEST_FIRST: VictimRules = {
   score: (table, slot) => -table.accessAt(slot),
 };
 
-/** A keyspace with the keys `0` to `count - 1` in database 0; the stamp of a key is its number + 1. */
+/**
+ * A keyspace with the keys `0` to `count - 1` in database 0; the stamp of a key is its number + 1.
+ */
 function keysByAge(count: number): Keyspace {
   const keyspace = new Keyspace();
   const names = Array.from({ length: count }, (_, i) => i);
@@ -68,7 +70,8 @@ test('of many keys old ones are chosen', () => {
 
 test('keys of several databases are compared', () => {
   const keyspace = keysByAge(50);
-  const [one, other] = [keyspace.database(0), keyspace.database(7)];
+  const one = keyspace.database(0);
+  const other = keyspace.database(7);
   keyspace.markAccess = () => 0;
   other.set('older', 'value');
   other.set('as old', 'value');

@@ -225,8 +225,10 @@ describe('too many keys', () => {
 describe('valkey-go', () => {
   const commands = (...lines: string[]) => lines.map((line) => resp(...line.split(' '))).join('');
   const connect = [
-    ...['HELLO 3', 'CLIENT TRACKING ON OPTIN'],
-    ...['CLIENT SETINFO LIB-NAME valkey', 'CLIENT SETINFO LIB-VER 1.0.76'],
+    'HELLO 3',
+    'CLIENT TRACKING ON OPTIN',
+    'CLIENT SETINFO LIB-NAME valkey',
+    'CLIENT SETINFO LIB-VER 1.0.76',
   ];
 
   test('connects with one pipeline, and takes the node for a server without cluster', async () => {

@@ -89,7 +89,10 @@ function streamFacts(stream: StreamValue): unknown {
   const { added, lastId, maxDeletedId, firstId, groups } = stream;
   return [
     [...stream].map(({ id, items }) => [formatId(id), items]),
-    ...[added, formatId(lastId), formatId(maxDeletedId), formatId(firstId)],
+    added,
+    formatId(lastId),
+    formatId(maxDeletedId),
+    formatId(firstId),
     groups.map((group) => {
       const pending: unknown[] = [];
       for (let at = 0; at < group.pending.end; at = group.pending.next(at)) {

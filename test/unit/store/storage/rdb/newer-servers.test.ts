@@ -14,7 +14,10 @@ interface Server {
   readonly name: string;
   /** Base64. */
   readonly file: string;
-  /** A file with hashes whose fields expire in 2100; that of Redis 8.8 has values without a place here. */
+  /**
+   * A file with hashes whose fields expire in 2100; that of Redis 8.8 has values without a place
+   * here.
+   */
   readonly expiring: string;
 }
 
@@ -117,11 +120,14 @@ it.each(SERVERS)('a file of $name is read', async ({ name, file }) => {
   const pending = isNewest ? GIVEN_BACK : '["3-1","bob",TIME,1]';
   const consumers = isNewest ? '"","alice","bob"' : '"alice","bob"';
   expect(Object.fromEntries(facts)).toEqual({
-    ...{ text: 'string 0 hello', number: 'string 0 12345', packed: `string 0 ${'ab'.repeat(60)}` },
+    text: 'string 0 hello',
+    number: 'string 0 12345',
+    packed: `string 0 ${'ab'.repeat(60)}`,
     until: `string ${LATER} 2100`,
     list: 'list 0 ["a","b","7"]',
     long: 'list 0 ["1","2","3","4","5","6","7","8"]',
-    ...{ integers: 'set 0 ["1","2","3"]', words: 'set 0 ["x","y"]' },
+    integers: 'set 0 ["1","2","3"]',
+    words: 'set 0 ["x","y"]',
     many: 'set 0 ["a","b","c","d","e","f"]',
     hash: 'hash 0 [["a","1"],["b","2"]]',
     table: 'hash 0 [["a","1"],["b","2"],["c","3"],["d","4"],["e","5"]]',
