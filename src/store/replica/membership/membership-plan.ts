@@ -121,7 +121,8 @@ function planPromotion(membership: Membership, facts: MemberLookup): PlannedChan
   const { voters, learners, roster } = membership;
   const ready = learners.find((id) => {
     const { alive, caughtUp, tooSmall } = facts(id);
-    return (rosterMember(roster, id)?.promote ?? false) && alive && caughtUp && !tooSmall;
+    if (tooSmall) return false;
+    return (rosterMember(roster, id)?.promote ?? false) && alive && caughtUp;
   });
   if (ready === undefined) return null;
   return {
