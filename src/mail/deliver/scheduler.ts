@@ -72,9 +72,8 @@ export interface Wait {
 
 /** How long a worker waits for a slot or for a probe's result before it requeues its message. */
 const WAIT_MS = 5_000;
-const FIRST_POLL_MS = 100;
-const POLL_MS_MAX = 400;
-const STEADY_MS = 1_000;
+const POLL_MS = 250;
+const STEADY_MS = 3_000;
 /** Under a rate limit, a grant that took longer than this to arrive is requested again. */
 const STALE_GRANT_MS = 500;
 const FAILURES_TO_PAUSE = 5;
@@ -88,6 +87,8 @@ export class Scheduler {
   readonly #pool: SlotPool;
   /** No pause delays mail for longer than the retry schedule would. */
   readonly #longestRetryMs: number;
+  /** Destinations that had no free slot a moment ago. Asking again would only load the store. */
+  readonly #recentlyFull = new Set<string>();
   #isClosed = false;
 
   constructor(options: SchedulerOptions) {
@@ -104,7 +105,7 @@ export class Scheduler {
     const key = connectionKey(request.to);
     const deadline = clock.monotonic() + WAIT_MS;
     let wasFull = false;
-    for (let pollMs = FIRST_POLL_MS; ; pollMs = Math.min(2 * pollMs, POLL_MS_MAX)) {
+    for (;;) {
       const idle =
         this.#pool.takeIdle(name, (channel) => channel.isOpenFor(key)) ??
         this.#pool.takeIdle(name, (channel) => wasFull || channel.connection === null);
@@ -120,7 +121,9 @@ export class Scheduler {
       if (!mayEndSoon || this.#isClosed || clock.monotonic() >= deadline) {
         return 'reason' in reply ? pausedWait(name, reply) : turnWait(name);
       }
-      await this.#pool.untilIdle(name, pollMs);
+      // A slot may have become idle while the store was answering.
+      if (wasFull && this.#pool.hasIdle(name)) continue;
+      await this.#pool.untilIdle(name, POLL_MS);
     }
   }
 
@@ -180,8 +183,13 @@ export class Scheduler {
   async #acquire(request: DeliveryRequest, permit: Permit, isHeld: boolean): Promise<SlotReply> {
     const { clock } = this.#options;
     const { slot, limits } = permit;
+    if (!isHeld && this.#recentlyFull.has(limits.name)) return { is: 'full' };
     const askedAt = clock.monotonic();
     let reply = await this.#ask(request, permit);
+    if (reply.is === 'full' && !this.#recentlyFull.has(limits.name)) {
+      this.#recentlyFull.add(limits.name);
+      clock.after(POLL_MS, () => this.#recentlyFull.delete(limits.name));
+    }
     // Grants that a failover held up would otherwise all start at once.
     const isStale =
       reply.is === 'granted' && limits.rate > 0 && clock.monotonic() - askedAt > STALE_GRANT_MS;

@@ -73,6 +73,10 @@ export class SlotPool {
     return found;
   }
 
+  hasIdle(destination: string): boolean {
+    return [...this.#idle.keys()].some((slot) => slot.destination === destination);
+  }
+
   keepIdle(slot: DeliverySlot): void {
     const { clock, maxIdle } = this.#options;
     this.#idle.set(slot, clock.monotonic());
