@@ -6,7 +6,7 @@ import fc from 'fast-check';
 import { afterAll, beforeAll, describe, it } from 'vitest';
 import { type Daemon, startAlone } from '../harness/daemon.js';
 import { RawClient, resp } from '../harness/raw-client.js';
-import { HAS_REDIS, RedisServer } from '../harness/redis-server.js';
+import { IS_REDIS_7, RedisServer } from '../harness/redis-server.js';
 import { SCALE, tries } from '../harness/scale.js';
 import { temporaryDirectory } from '../harness/temporary-directory.js';
 import { sleep, until } from '../harness/waiting.js';
@@ -104,7 +104,7 @@ class Party {
   }
 }
 
-describe.skipIf(!HAS_REDIS)('blocked clients against redis-server', () => {
+describe.skipIf(!IS_REDIS_7)('blocked clients against redis-server', () => {
   let ours: Daemon;
   let theirs: RedisServer;
 

@@ -5,13 +5,13 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { keyRange, keysOf } from '../../src/store/commands/key-specifications.js';
 import { dataCommands, dataRows } from '../../src/store/commands/registry.js';
 import type { Command } from '../../src/store/commands/spec.js';
-import { HAS_REDIS, REDIS_VERSION } from '../harness/redis-server.js';
+import { IS_REDIS_7, isRedisAtLeast } from '../harness/redis-server.js';
 import { Bench } from './comparison.js';
 import type { Tree } from './resp-tree.js';
 
 /** What redis-server does not list: it treats all of DEBUG as one command. */
 const isOurs = ({ name, since }: Command) =>
-  /^(?:debug\||import\||cl.throttle$)/.test(name) || since.slice(0, 3) > REDIS_VERSION!;
+  /^(?:debug\||import\||cl.throttle$)/.test(name) || !isRedisAtLeast(since.split('.', 2).join('.'));
 /** Rows that Redis 7.2 changed. */
 const CHANGED = [
   'zrank',
@@ -40,7 +40,7 @@ function origin(tree: Tree): string {
   return `${value('group')} since ${value('since')}`;
 }
 
-describe.skipIf(!HAS_REDIS)('command table against COMMAND INFO', () => {
+describe.skipIf(!IS_REDIS_7)('command table against COMMAND INFO', () => {
   let bench: Bench;
   beforeAll(async () => {
     bench = await Bench.start();

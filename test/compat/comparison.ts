@@ -8,10 +8,13 @@
 // Arguments are byte strings (latin1). Bench.stop() in afterAll.
 
 import fc from 'fast-check';
+import { dataCommands } from '../../src/store/commands/registry.js';
+import { IS_VALKEY } from '../harness/redis-server.js';
 import { SCALE, tries } from '../harness/scale.js';
 import { Oracle } from './oracle.js';
 import { type Order, type Protocol, render, type Tree, treeOfReply } from './resp-tree.js';
 import { Subject } from './subject.js';
+import { isRejectedDifferently, isStoredDifferently } from './valkey-differences.js';
 
 export type Command = readonly string[];
 
@@ -46,6 +49,8 @@ export interface DifferentialOptions extends CompareOptions {
 
 /** Commands shown before the one that differs. */
 const SHOWN_MAX = 60;
+/** A known difference has ended the comparison of a sequence. */
+const DIVERGED = 'diverged';
 const CLOCK_KEY = '__clock__';
 
 const UNORDERED: Readonly<Record<string, Order>> = {
@@ -63,7 +68,7 @@ const UNORDERED: Readonly<Record<string, Order>> = {
 
 const NODES = /\$radix-tree-nodes\W+\d+/g;
 const NODES_AND_TIMES =
-  / ?\$(?:radix-tree-nodes|seen-time|active-time|idle|inactive)\W+\d+|\d{13}(-\d+)?/g;
+  / ?\$(?:radix-tree-nodes|seen-time|active-time|idle|inactive|lag)\W+(?:\d+|_)|\d{13}(-\d+)?/g;
 
 /** Commands that read the whole value of a key, by type. */
 const READERS: Readonly<Record<string, (key: string) => Command>> = {
@@ -130,7 +135,7 @@ export class Bench {
     if (!options.keep) await this.reset();
     await this.#speak(options.protocol ?? 3);
     const found = await this.#run(commands, options);
-    if (found !== null) return found;
+    if (found !== null) return found === DIVERGED ? null : found;
     const readers = [['select', '0'], ['keys', '*'], ...this.#readers()];
     const left = await this.#run(readers, { ...options, frozen: false });
     return left === null ? null : `${listing(commands)}\nthen the data differ:\n${left}`;
@@ -142,6 +147,11 @@ export class Bench {
       const args = commands[i]!;
       const actual = treeOfReply(this.subject.execute(args), this.#protocol);
       if (options.ignore?.(args) || this.#agree(args, expected[i]!, actual, options)) continue;
+      if (IS_VALKEY && isStoredDifferently(args, expected[i]!, actual)) continue;
+      if (IS_VALKEY && isRejectedDifferently(args[0]!, expected[i]!, actual)) {
+        if (dataCommands.find(args)?.flags.includes('write')) return DIVERGED;
+        continue;
+      }
       const order = orderOf(args, options);
       return (
         `${listing(commands.slice(Math.max(0, i - SHOWN_MAX), i + 1))}\n` +
@@ -180,7 +190,7 @@ export class Bench {
 
   /**
    * Streams of Helios are no radix trees, so the number of nodes differs. Redis 7.0 knows less of
-   * consumers, and its clock runs on in a transaction.
+   * consumers, counts trimmed entries as lag, and its clock runs on in a transaction.
    */
   #comparable(tree: Tree, order: Order): string {
     const hidden = this.oracle.isCurrent ? NODES : NODES_AND_TIMES;

@@ -4,7 +4,7 @@
 import { rmSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { RawClient, resp } from '../harness/raw-client.js';
-import { HAS_REDIS, RedisServer } from '../harness/redis-server.js';
+import { IS_REDIS_7, RedisServer } from '../harness/redis-server.js';
 import { setConfig } from '../harness/settings.js';
 import { temporaryDirectory } from '../harness/temporary-directory.js';
 import { sleep } from '../harness/waiting.js';
@@ -15,13 +15,13 @@ let ours: TestServer;
 let theirs: RedisServer;
 
 beforeAll(async () => {
-  if (!HAS_REDIS) return;
+  if (!IS_REDIS_7) return;
   ours = await startServer();
   theirs = await RedisServer.start(temporaryDirectory());
 });
 
 afterAll(async () => {
-  if (!HAS_REDIS) return;
+  if (!IS_REDIS_7) return;
   await ours.close();
   await noteCompared(theirs.port);
   await theirs.kill();
@@ -235,7 +235,7 @@ const CONVERSATIONS: Readonly<Record<string, Conversation>> = {
   ],
 };
 
-describe.skipIf(!HAS_REDIS)('same bytes as redis-server', () => {
+describe.skipIf(!IS_REDIS_7)('same bytes as redis-server', () => {
   test.each(Object.entries(CONVERSATIONS))('%s', async (_name, talk) => {
     const expected = await transcript(theirs.port, talk);
     expect(await transcript(ours.port, talk)).toEqual(expected);

@@ -5,7 +5,7 @@ import fc from 'fast-check';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { EVENTS } from '../../src/store/keyspace/events.js';
 import { dumpValue } from '../../src/store/storage/rdb/dump.js';
-import { HAS_REDIS } from '../harness/redis-server.js';
+import { IS_REDIS_7 } from '../harness/redis-server.js';
 import { Bench, type Command } from './comparison.js';
 import { anyWriter, command, key, some } from './generators.js';
 
@@ -83,7 +83,7 @@ const EVERY_EVENT: readonly Command[] = `
   .map((line) => line.trim().split(' '))
   .map((args) => args.map((arg) => (arg === 'PAYLOAD' ? PAYLOAD : arg)));
 
-describe.skipIf(!HAS_REDIS)('keyspace events', () => {
+describe.skipIf(!IS_REDIS_7)('keyspace events', () => {
   let bench: Bench;
   let notifications: KeyEvent[] = [];
   let last = (): void => {};

@@ -4,13 +4,14 @@
 
 import fc from 'fast-check';
 import { afterAll, beforeAll, describe, it } from 'vitest';
-import { HAS_FIELD_TIMES, isRedisAtLeast } from '../harness/redis-server.js';
+import { IS_VALKEY, isRedisAtLeast } from '../harness/redis-server.js';
 import { Bench, type Command } from './comparison.js';
 import { anyWriter, command, key, some, text } from './generators.js';
 
 const field = fc.constantFrom('f', 'g', 'h', '', 'exat');
 
-const CAN_RUN = HAS_FIELD_TIMES && isRedisAtLeast('8.0');
+/** Redis had these commands first, so Helios follows it. */
+const CAN_RUN = !IS_VALKEY && isRedisAtLeast('8.0');
 
 describe.skipIf(!CAN_RUN)('fields that expire against redis-server', () => {
   let bench: Bench;

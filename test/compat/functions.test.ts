@@ -8,7 +8,7 @@ import { wrongArity } from '../../src/store/commands/errors.js';
 import { dataCommands } from '../../src/store/commands/registry.js';
 import type { Reply } from '../../src/store/resp/reply.js';
 import { LoneMachine } from '../harness/lone-machine.js';
-import { HAS_REDIS } from '../harness/redis-server.js';
+import { IS_REDIS_7 } from '../harness/redis-server.js';
 import { tries } from '../harness/scale.js';
 import type { Command } from './comparison.js';
 import { command } from './generators.js';
@@ -133,7 +133,7 @@ function comparable(tree: Tree): string {
   return render(tree, 'deep').replace(/Function \w already exists/, 'Function exists');
 }
 
-describe.skipIf(!HAS_REDIS)('functions against redis-server', () => {
+describe.skipIf(!IS_REDIS_7)('functions against redis-server', () => {
   let oracle: Oracle;
   const member = new LoneMachine();
   const other = new LoneMachine();

@@ -2,7 +2,7 @@
 
 import fc from 'fast-check';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { HAS_REDIS, HAS_REDIS_7_2 } from '../harness/redis-server.js';
+import { HAS_REDIS, HAS_REDIS_7_2, IS_REDIS_7 } from '../harness/redis-server.js';
 import { Bench } from './comparison.js';
 import { anyWriter, command, key, some, text } from './generators.js';
 
@@ -62,13 +62,14 @@ describe.skipIf(!HAS_REDIS)('keys against redis-server', () => {
 
   it('agree on random sequences', () => bench.differential({ ...settings, runs: 1500, seed: 31 }));
 
-  it('agree on reference counts of values just set', () =>
+  it.skipIf(!IS_REDIS_7)('agree on reference counts of values just set', () =>
     bench.compare(
       ['0', '9999', '10000', '-1', 'x', '', 'y'.repeat(50)].flatMap((value) => [
         ['set', 'a', value],
         ['object', 'refcount', 'a'],
       ]),
-    ));
+    ),
+  );
 
   it('agree with RESP2', () =>
     bench.differential({ ...settings, runs: 300, seed: 32, protocol: 2 }));

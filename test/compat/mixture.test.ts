@@ -3,12 +3,12 @@
 
 import fc from 'fast-check';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { HAS_REDIS } from '../harness/redis-server.js';
+import { IS_REDIS_7 } from '../harness/redis-server.js';
 import { tries } from '../harness/scale.js';
 import { type Mixture, steps } from './mixture.js';
 import { Pair } from './pair.js';
 
-describe.skipIf(!HAS_REDIS)('a node and a real server', () => {
+describe.skipIf(!IS_REDIS_7)('a node and a real server', () => {
   let pair: Pair;
   let known: Mixture['known'];
   beforeAll(async () => {

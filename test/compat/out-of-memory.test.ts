@@ -4,7 +4,7 @@ import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { type Daemon, startAlone } from '../harness/daemon.js';
-import { HAS_REDIS, RedisServer } from '../harness/redis-server.js';
+import { IS_REDIS_7, RedisServer } from '../harness/redis-server.js';
 import { type Command, type Reply, RespClient } from '../harness/resp-client.js';
 import { temporaryDirectory } from '../harness/temporary-directory.js';
 import { noteCompared } from './compared.js';
@@ -55,7 +55,7 @@ const CASES: readonly (readonly Command[])[] = [
   [UNLIMITED, ['multi'], ['get', 'a'], ['del', 'a'], LIMITED, ['exec'], ['get', 'a']],
 ];
 
-describe.skipIf(!HAS_REDIS)('above maxmemory', () => {
+describe.skipIf(!IS_REDIS_7)('above maxmemory', () => {
   const directory = temporaryDirectory();
   let redis: RedisServer;
   let helios: Daemon;

@@ -5,7 +5,7 @@
 import fc from 'fast-check';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { packingLimits } from '../../src/store/keyspace/packing-limits.js';
-import { HAS_REDIS } from '../harness/redis-server.js';
+import { IS_REDIS_7 } from '../harness/redis-server.js';
 import { Bench, type Command } from './comparison.js';
 import { command, some } from './generators.js';
 
@@ -17,8 +17,11 @@ const LIMITS: Readonly<Record<string, number>> = {
   'set-max-intset-entries': 6,
   'list-max-listpack-size': 6,
 };
-/** Redis 7.0 packs only sets of integers. */
-const SET_LIMITS = { 'set-max-listpack-entries': 6, 'set-max-listpack-value': 12 };
+/**
+ * Redis 7.0 packs only sets of integers. Every integer below fits this limit: for longer ones
+ * docs/commands.md lists a difference in OBJECT ENCODING.
+ */
+const SET_LIMITS = { 'set-max-listpack-entries': 6, 'set-max-listpack-value': 13 };
 
 const key = fc.constantFrom('a', 'b');
 const place = fc.integer({ min: -9, max: 9 }).map(String);
@@ -27,7 +30,10 @@ const score = fc.constantFrom('1', '-2', '2.5', '1734400000123', '1e20', 'inf', 
 const name = fc.oneof(
   { weight: 12, arbitrary: fc.nat(9).map((n) => `n${n}`) },
   { weight: 6, arbitrary: fc.constantFrom('7', '-8', '300', '70000', '1734400000123') },
-  { weight: 1, arbitrary: fc.constantFrom('x'.repeat(12), 'x'.repeat(13), 'x'.repeat(3000)) },
+  {
+    weight: 1,
+    arbitrary: fc.constantFrom('x'.repeat(12), 'x'.repeat(13), 'x'.repeat(14), 'x'.repeat(3000)),
+  },
 );
 
 const FAMILIES: Readonly<Record<string, readonly fc.Arbitrary<Command>[]>> = {
@@ -77,7 +83,7 @@ const FAMILIES: Readonly<Record<string, readonly fc.Arbitrary<Command>[]>> = {
 
 const FOR_ALL = [command('rename', key, key), command('copy', key, key, 'replace')];
 
-describe.skipIf(!HAS_REDIS)('packed collections against redis-server', () => {
+describe.skipIf(!IS_REDIS_7)('packed collections against redis-server', () => {
   let bench: Bench;
   beforeAll(async () => {
     bench = await Bench.start();

@@ -9,7 +9,7 @@ import { rmSync } from 'node:fs';
 import fc from 'fast-check';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { RawClient } from '../harness/raw-client.js';
-import { HAS_REDIS, RedisServer } from '../harness/redis-server.js';
+import { IS_REDIS_7, RedisServer } from '../harness/redis-server.js';
 import { ask } from '../harness/resp-client.js';
 import { tries } from '../harness/scale.js';
 import { temporaryDirectory } from '../harness/temporary-directory.js';
@@ -145,7 +145,7 @@ const lines = fc.oneof(
 );
 const steps = fc.array(fc.tuple(fc.nat(CLIENTS - 1), lines), { minLength: 3, maxLength: 14 });
 
-describe.skipIf(!HAS_REDIS)('pub/sub as in redis-server', () => {
+describe.skipIf(!IS_REDIS_7)('pub/sub as in redis-server', () => {
   let ours: TestServer;
   let theirs: RedisServer;
 

@@ -7,7 +7,7 @@ import { dataCommands } from '../../src/store/commands/registry.js';
 import { Machine } from '../../src/store/machine/machine.js';
 import type { Reply } from '../../src/store/resp/reply.js';
 import { allCommands } from '../../src/store/server/commands/registry.js';
-import { HAS_REDIS } from '../harness/redis-server.js';
+import { IS_REDIS_7 } from '../harness/redis-server.js';
 import { interpreter } from '../unit/store/lua/interpreter.js';
 import { Oracle } from './oracle.js';
 import { type Protocol, render, treeOfReply } from './resp-tree.js';
@@ -18,6 +18,10 @@ const DIFFERENT: ReadonlySet<string> = new Set([
   // Redis reports '?' instead of the function's name when it is called through pcall.
   'return {pcall(load,1)}',
   'return {pcall(loadstring,nil)}',
+  // Patch releases of Redis removed these functions. Helios keeps them for existing scripts.
+  'return type(newproxy)',
+  'return getfenv(1) == _G',
+  'local f=function() return zzz end setfenv(f,{zzz=5}) return f()',
   // SUBSCRIBE does not exist yet.
   "return redis.call('subscribe','a')",
   // The same missing argument is reported as 'got nil' or 'got no value'.
@@ -26,9 +30,6 @@ const DIFFERENT: ReadonlySet<string> = new Set([
 
 /** Scripts for which Redis 7.0 and 7.2 differ. */
 const SINCE_7_2: ReadonlySet<string> = new Set([
-  'return type(newproxy)',
-  'return getfenv(1) == _G',
-  'local f=function() return zzz end setfenv(f,{zzz=5}) return f()',
   'redis.set_repl()',
   "return redis.call('set','n',-0) and redis.call('get','n')",
   "return redis.call('set','n',123456789012345678) and redis.call('get','n')",
@@ -36,7 +37,7 @@ const SINCE_7_2: ReadonlySet<string> = new Set([
 
 const OPERANDS = ['1', 'k\x00\xff', 'a1', '2'];
 
-describe.skipIf(!HAS_REDIS)('scripts against redis-server', () => {
+describe.skipIf(!IS_REDIS_7)('scripts against redis-server', () => {
   let oracle: Oracle;
   let machine: Machine;
   beforeAll(async () => {

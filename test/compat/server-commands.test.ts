@@ -9,6 +9,7 @@ import { infoText } from '../../src/store/server/info/sections.js';
 import { callPlain, plain } from '../harness/plain-reply.js';
 import {
   HAS_REDIS,
+  IS_REDIS_7,
   IS_VALKEY,
   isRedisAtLeast,
   REDIS_VERSION,
@@ -18,6 +19,7 @@ import { temporaryDirectory } from '../harness/temporary-directory.js';
 import { FakeServer } from '../unit/store/server/fake-server.js';
 import { noteCompared } from './compared.js';
 
+const onRedis7 = it.skipIf(!IS_REDIS_7);
 const is72 = REDIS_VERSION === '7.2';
 
 interface Facts {
@@ -111,7 +113,7 @@ describe.skipIf(!HAS_REDIS)('server commands against redis-server', () => {
     rmSync(reference.dataDir, { recursive: true });
   });
 
-  it('COMMAND INFO gives the same for every command', async () => {
+  onRedis7('COMMAND INFO gives the same for every command', async () => {
     // One that gives keys to another server does not run in MULTI here, and says so.
     const rows = server.commands.rows.filter(
       ({ flags }) => !(flags.includes('write') && flags.includes('no_multi')),
@@ -154,7 +156,7 @@ describe.skipIf(!HAS_REDIS)('server commands against redis-server', () => {
     expect(names.filter((name) => !isThere(name))).toEqual([]);
   });
 
-  it('COMMAND DOCS and INFO have the shape of Redis', async () => {
+  onRedis7('COMMAND DOCS and INFO have the shape of Redis', async () => {
     const keysOf = (items: unknown): string[] =>
       (items as unknown[]).filter((_, i) => i % 2 === 0) as string[];
     for (const name of ['time', 'config', 'config|get', 'command']) {
@@ -169,7 +171,7 @@ describe.skipIf(!HAS_REDIS)('server commands against redis-server', () => {
     expect(ours('command', 'info', 'nosuch')).toEqual(await redis('command', 'info', 'nosuch'));
   });
 
-  it('COMMAND DOCS describes arguments so that redis-cli shows the same', async () => {
+  onRedis7('COMMAND DOCS describes arguments so that redis-cli shows the same', async () => {
     const names = [
       'getex',
       'copy',
@@ -202,7 +204,7 @@ describe.skipIf(!HAS_REDIS)('server commands against redis-server', () => {
     }
   });
 
-  it.each([
+  onRedis7.each([
     'command getkeys nosuch a',
     'command getkeys ping x',
     'command list filterby foo x',
@@ -268,7 +270,7 @@ describe.skipIf(!HAS_REDIS)('server commands against redis-server', () => {
     expect(ours(...args)).toEqual(await redis(...args));
   });
 
-  it('CONFIG GET knows the parameters of Redis, with values of the same kind', async () => {
+  onRedis7('CONFIG GET knows the parameters of Redis, with values of the same kind', async () => {
     const theirs = toMap(await redis('config', 'get', '*'));
     const mine = toMap(ours('config', 'get', '*'));
     const missing = [...theirs.keys()].filter((name) => !mine.has(name) && !isOmitted(name));
@@ -283,7 +285,7 @@ describe.skipIf(!HAS_REDIS)('server commands against redis-server', () => {
     expect(odd).toEqual([]);
   });
 
-  it('INFO has the fields of Redis, except for the intended differences', async () => {
+  onRedis7('INFO has the fields of Redis, except for the intended differences', async () => {
     const theirs = fieldsOf(String(await redis('info', 'default')));
     const mine = fieldsOf(infoText(server, { local: '' }, []));
     const missing = [...theirs].filter((name) => !mine.has(name) && !INFO_OMITTED.has(name));
@@ -292,7 +294,7 @@ describe.skipIf(!HAS_REDIS)('server commands against redis-server', () => {
     expect(needless).toEqual([]);
   });
 
-  it('CLIENT LIST has the fields of Redis 7.2', async () => {
+  onRedis7('CLIENT LIST has the fields of Redis 7.2', async () => {
     const names = (text: unknown): string[] =>
       [...String(text).matchAll(/(\S+?)=/g)].map((m) => m[1]!);
     const theirs = names(await redis('client', 'info'));
@@ -301,7 +303,7 @@ describe.skipIf(!HAS_REDIS)('server commands against redis-server', () => {
     expect(mine.slice(0, theirs.length)).toEqual(theirs);
   });
 
-  it('MEMORY STATS has the fields of Redis', async () => {
+  onRedis7('MEMORY STATS has the fields of Redis', async () => {
     const theirs = [...toMap(await redis('memory', 'stats')).keys()];
     const mine = toMap(ours('memory', 'stats'));
     expect(theirs.filter((name) => !mine.has(name))).toEqual([]);

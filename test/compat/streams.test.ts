@@ -4,7 +4,7 @@
 import fc from 'fast-check';
 import { afterAll, beforeAll, describe, it } from 'vitest';
 import { packingLimits } from '../../src/store/keyspace/packing-limits.js';
-import { HAS_REDIS } from '../harness/redis-server.js';
+import { HAS_REDIS, IS_REDIS_7 } from '../harness/redis-server.js';
 import { Bench, type Command } from './comparison.js';
 import { anyWriter, command, integerText, some } from './generators.js';
 
@@ -212,7 +212,8 @@ describe.skipIf(!HAS_REDIS)('streams against redis-server', () => {
       frozen: true,
     }));
 
-  it('agree for consumer groups', () =>
+  // Valkey computes the lag of a group differently.
+  it.skipIf(!IS_REDIS_7)('agree for consumer groups', () =>
     bench.differential({
       generators: [
         ...WRITES,
@@ -232,5 +233,6 @@ describe.skipIf(!HAS_REDIS)('streams against redis-server', () => {
       length: 60,
       seed: 6,
       frozen: true,
-    }));
+    }),
+  );
 });

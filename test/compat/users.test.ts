@@ -9,7 +9,7 @@ import { Users } from '../../src/store/machine/acl/users.js';
 import { ErrorReply } from '../../src/store/resp/reply.js';
 import { allCommands } from '../../src/store/server/commands/registry.js';
 import { commandSamples } from '../harness/command-samples.js';
-import { HAS_REDIS } from '../harness/redis-server.js';
+import { IS_REDIS_7 } from '../harness/redis-server.js';
 import { SCALE, tries } from '../harness/scale.js';
 import { Oracle } from './oracle.js';
 
@@ -57,7 +57,7 @@ const own = fc.oneof(
 );
 const setUser = fc.array(fc.oneof({ weight: 3, arbitrary: rights }, own), { maxLength: 5 });
 
-describe.skipIf(!HAS_REDIS)('the rules of users', () => {
+describe.skipIf(!IS_REDIS_7)('the rules of users', () => {
   let oracle: Oracle;
   const samples: (readonly string[])[] = [];
   beforeAll(async () => {

@@ -20,6 +20,8 @@ export const IS_VALKEY = product === 'Valkey';
 export const HAS_FIELD_TIMES = isRedisAtLeast(IS_VALKEY ? '9.0' : '7.4');
 /** Helios follows Redis 7.2. Debian's Redis 7.0 differs from it in a few known places. */
 export const HAS_REDIS_7_2 = isRedisAtLeast('7.2');
+/** For comparisons of error texts, introspection and internals, which later servers changed. */
+export const IS_REDIS_7 = HAS_REDIS && !isRedisAtLeast('8.0');
 
 /** Compares `major.minor` as numbers, so that 10.0 is later than 9.1. False without a server. */
 export function isRedisAtLeast(least: string): boolean {

@@ -38,3 +38,9 @@ export function lagOf(group: ConsumerGroup, stream: StreamValue): number | null 
   const read = isCounted ? group.entriesRead : entriesUpTo(stream, group.lastId);
   return read === null ? null : stream.added - read;
 }
+
+/** True if the group has read none of the remaining entries, and there is no gap between them. */
+export function isAllUnread(group: ConsumerGroup, stream: StreamValue): boolean {
+  const { size, firstId, maxDeletedId } = stream;
+  return size === 0 || (isBefore(group.lastId, firstId) && isBefore(maxDeletedId, firstId));
+}

@@ -108,6 +108,8 @@ export const objectCommands: readonly Command[] = [
     keys: [key(2, 'RO')],
     tips: ['nondeterministic_output'],
     docs: ['2.2.3', 'O(1)', 'Returns the encoding of a value.'],
+    differs:
+      'An intset becomes a listpack even if an integer is longer than `set-max-listpack-value`.',
   }),
   row('object|freq', 3, ['readonly'], freq, {
     keys: [key(2, 'RO')],

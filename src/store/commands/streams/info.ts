@@ -4,7 +4,7 @@ import type { Consumer, ConsumerGroup } from '../../keyspace/consumer-group.js';
 import type { IdTable } from '../../keyspace/id-table.js';
 import type { StreamValue } from '../../keyspace/stream.js';
 import { formatId, ID_MAX, ID_MIN } from '../../keyspace/stream-id.js';
-import { lagOf } from '../../keyspace/stream-progress.js';
+import { isAllUnread, lagOf } from '../../keyspace/stream-progress.js';
 import { countLookups } from '../../keyspace/work.js';
 import { MapReply, type Reply } from '../../resp/reply.js';
 import { newRows, type Row } from '../../resp/rows-reply.js';
@@ -18,6 +18,8 @@ import { entryRow } from './streams.js';
 
 /** Entries that FULL shows of each list without COUNT. */
 const SHOWN = 10;
+/** From this level on, entries that were trimmed unread no longer count as lag. */
+const TRIMMED_LAG_LEVEL = 4;
 
 type Args = readonly string[];
 
@@ -25,6 +27,11 @@ function streamFor(context: CommandContext, args: Args): StreamValue {
   const stream = readStream(context, args[2]!);
   if (stream === undefined) throw NO_SUCH_KEY;
   return stream;
+}
+
+function reportedLag(group: ConsumerGroup, stream: StreamValue, level: number): number | null {
+  if (level >= TRIMMED_LAG_LEVEL && isAllUnread(group, stream)) return stream.size;
+  return lagOf(group, stream);
 }
 
 function groups(context: CommandContext, args: Args): Reply {
@@ -43,7 +50,7 @@ function groups(context: CommandContext, args: Args): Reply {
       'entries-read',
       entriesRead,
       'lag',
-      lagOf(group, stream),
+      reportedLag(group, stream, context.level),
     ]);
   });
 }
@@ -70,6 +77,7 @@ function consumers(context: CommandContext, args: Args): Reply {
 function stream(context: CommandContext, args: Args): Reply {
   const found = streamFor(context, args);
   const count = args.length === 3 ? null : countShown(args);
+  const { inScript, level } = context;
   return new MapReply([
     'length',
     found.size,
@@ -86,7 +94,7 @@ function stream(context: CommandContext, args: Args): Reply {
     found.added,
     'recorded-first-entry-id',
     formatId(found.firstId),
-    ...(count === null ? summaryOf(found) : fullOf(found, { count, inScript: context.inScript })),
+    ...(count === null ? summaryOf(found) : fullOf(found, { count, inScript, level })),
   ]);
 }
 
@@ -113,6 +121,7 @@ function summaryOf(found: StreamValue): Reply[] {
 interface Shown {
   readonly count: number;
   readonly inScript: boolean;
+  readonly level: number;
 }
 
 function fullOf(found: StreamValue, shown: Shown): Reply[] {
@@ -138,7 +147,7 @@ function fullGroup(found: StreamValue, group: ConsumerGroup, shown: Shown): Repl
     'entries-read',
     entriesRead,
     'lag',
-    lagOf(group, found),
+    reportedLag(group, found, shown.level),
     'pel-count',
     pending.size,
     'pending',
