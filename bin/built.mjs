@@ -10,7 +10,7 @@ import { dropPrivileges } from './container.mjs';
 
 dropPrivileges();
 
-/** Where scripts/rolldown.config.mjs puts the programs. */
+/** Where scripts/bundle.mjs puts the programs. */
 const PROGRAMS = fileURLToPath(new URL('../dist/platform/', import.meta.url));
 
 // V8 refuses code that it compiled with other flags. These have had their effect.
@@ -38,7 +38,9 @@ export function built(path) {
 /** What one of the programs exports. */
 export function program(name) {
   requireBuild();
-  return load(`program-${name}.cjs`);
+  const file = `program-${name}.cjs`;
+  // Node applies source maps only to modules that its own loader has loaded.
+  return process.sourceMapsEnabled ? createRequire(PROGRAMS)(`./${file}`) : load(file);
 }
 
 /** The last step of the build: stores what V8 compiles, so that starts need not compile it again. */

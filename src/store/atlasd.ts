@@ -1,6 +1,6 @@
 // What bin/helios-atlasd runs, and what programs need that run it with a part replaced, such as
 // test/harness/fault-daemon.mjs. The build puts it and all that it imports into few files
-// (scripts/rolldown.config.mjs). What is imported later is in files of its own.
+// (scripts/bundle.mjs). What is imported later is in files of its own.
 
 export { AssertionError } from '../base/assert.js';
 export { configure } from '../cli/atlasd.js';

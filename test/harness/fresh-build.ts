@@ -24,8 +24,7 @@ const BUILD_INPUTS = [
   'package-lock.json',
   'tsconfig.json',
   'tsconfig.build.json',
-  'scripts/embed-lua.mjs',
-  'scripts/rolldown.config.mjs',
+  'scripts',
 ];
 
 /** The ways in which a test reaches dist/. */

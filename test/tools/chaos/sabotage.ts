@@ -56,7 +56,7 @@ export function programDirectory(name: string, directory: string): string {
   if (patches.length === 0) return REPOSITORY;
   const copy = join(directory, 'program');
   mkdirSync(copy, { recursive: true });
-  for (const part of ['bin', 'dist', 'package.json', 'scripts/rolldown.config.mjs']) {
+  for (const part of ['bin', 'dist', 'package.json', 'scripts']) {
     cpSync(join(REPOSITORY, part), join(copy, part), { recursive: true });
   }
   symlinkSync(join(REPOSITORY, 'node_modules'), join(copy, 'node_modules'));

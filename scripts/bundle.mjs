@@ -1,8 +1,24 @@
-// Each program as one file, and what they share. bin/built.mjs loads them, with the code that V8 has
-// made of them: a start then takes a third of the processor time. They are in dist/platform/, since
-// modules find the files of the package from there.
+// Bundles each program. bin/built.mjs loads the bundles with V8's code cache, which cuts the CPU time
+// of a start to a third. They go to dist/platform/, because modules locate the package from there.
 
-const output = { dir: 'dist/platform', format: 'cjs' };
+import { existsSync, readFileSync } from 'node:fs';
+import { build } from 'rolldown';
+
+const output = {
+  dir: 'dist/platform',
+  format: 'cjs',
+  sourcemap: true,
+  sourcemapExcludeSources: true,
+};
+
+/** Chains the source maps of tsc, so that those of the bundles point into src/. */
+const compilerMaps = {
+  name: 'compiler maps',
+  load(path) {
+    if (!existsSync(`${path}.map`)) return null;
+    return { code: readFileSync(path, 'utf8'), map: readFileSync(`${path}.map`, 'utf8') };
+  },
+};
 
 /** The binary of `level` stays in the package classic-level, which finds the one for this machine. */
 const nativeModule = {
@@ -13,7 +29,7 @@ const nativeModule = {
       : null,
 };
 
-export default [
+await build([
   {
     input: {
       atlasd: 'dist/store/atlasd.js',
@@ -23,7 +39,7 @@ export default [
       cli: 'dist/cli/admin/program.js',
     },
     platform: 'node',
-    plugins: [nativeModule],
+    plugins: [nativeModule, compilerMaps],
     output: {
       ...output,
       entryFileNames: 'program-[name].cjs',
@@ -33,13 +49,15 @@ export default [
   // The thread that verifies password hashes (src/platform/crypt-thread.ts).
   {
     input: 'dist/platform/crypt-worker.js',
+    plugins: [compilerMaps],
     platform: 'node',
     output: { ...output, entryFileNames: '[name].cjs' },
   },
   // The second thread of each member (src/platform/liveness.ts).
   {
     input: 'dist/platform/liveness-worker.js',
+    plugins: [compilerMaps],
     platform: 'node',
     output: { ...output, entryFileNames: '[name].cjs' },
   },
-];
+]);

@@ -1,0 +1,46 @@
+// `npm run build`: turns src/ into dist/. With step names as arguments, it runs only those steps.
+
+import { spawnSync } from 'node:child_process';
+import { copyFileSync, mkdirSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+
+function run(program, ...args) {
+  const { status, error } = spawnSync(program, args, { stdio: 'inherit' });
+  if (error !== undefined) throw error;
+  if (status !== 0) process.exit(status ?? 1);
+}
+
+function compile() {
+  run(process.execPath, 'scripts/embed-lua.mjs');
+  run('tsc', '-p', 'tsconfig.build.json');
+  run(process.execPath, 'scripts/write-commit.mjs');
+}
+
+function bundle() {
+  for (const name of readdirSync('dist/platform')) {
+    if (name.startsWith('program-')) rmSync(`dist/platform/${name}`);
+  }
+  run(process.execPath, 'scripts/bundle.mjs');
+  run(process.execPath, '-e', "import('./bin/built.mjs').then((built) => built.storeCode())");
+}
+
+function dashboard() {
+  run('tsc', '-p', 'src/dashboard');
+  for (const name of ['page.html', 'style.css', 'icon.svg']) {
+    copyFileSync(`src/dashboard/${name}`, `dist/dashboard/${name}`);
+  }
+  copyFileSync('node_modules/uplot/dist/uPlot.esm.js', 'dist/dashboard/uplot.js');
+  copyFileSync('node_modules/uplot/dist/uPlot.min.css', 'dist/dashboard/uplot.css');
+}
+
+const STEPS = { compile, bundle, dashboard };
+const selected = process.argv.slice(2);
+
+if (selected.length > 0) {
+  for (const name of selected) STEPS[name]();
+} else {
+  // Tests compare the source with the time at which the last successful build began.
+  mkdirSync('dist', { recursive: true });
+  writeFileSync('dist/.building', '');
+  for (const step of Object.values(STEPS)) step();
+  renameSync('dist/.building', 'dist/.built');
+}
