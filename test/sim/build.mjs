@@ -8,6 +8,7 @@ import { createHash } from 'node:crypto';
 import {
   cpSync,
   existsSync,
+  linkSync,
   mkdirSync,
   mkdtempSync,
   readdirSync,
@@ -26,7 +27,7 @@ const ROOT = join(dirname(fileURLToPath(import.meta.url)), '../..');
 const FOLDERS = ['src', 'test/sim', 'test/harness'];
 const CACHE = join(ROOT, 'node_modules/.cache/helios-sim');
 /** Builds kept in the cache; older ones are deleted. */
-const KEPT_MAX = 80;
+const KEPT_MAX = 160;
 
 /** Replaces a text in one file. `from` must occur there exactly once. */
 /** @typedef {{ file: string, from: string, to: string }} Patch */
@@ -42,8 +43,10 @@ export function build(name, patches) {
   mkdirSync(CACHE, { recursive: true });
   const work = mkdtempSync(join(CACHE, 'making-'));
   try {
-    for (const folder of FOLDERS) {
-      cpSync(join(ROOT, folder), join(work, folder), { recursive: true });
+    // A mutant changes one file, so the rest is linked from the unpatched build.
+    const isMutant = patches.length === 1;
+    for (const path of isMutant ? [patches[0].file] : FOLDERS) {
+      cpSync(join(ROOT, path), join(work, path), { recursive: true });
     }
     for (const patch of patches) apply(work, patch);
     for (const file of ['tsconfig.json', 'package.json']) {
@@ -51,6 +54,7 @@ export function build(name, patches) {
     }
     symlinkSync(join(ROOT, 'node_modules'), join(work, 'node_modules'));
     compile(work);
+    if (isMutant) linkMissing(build('plain', []), join(work, 'out'));
     // Another run may have built the same meanwhile.
     if (!existsSync(target)) renameSync(join(work, 'out'), target);
   } finally {
@@ -58,6 +62,16 @@ export function build(name, patches) {
   }
   removeOld();
   return target;
+}
+
+/** @param {string} from @param {string} to */
+function linkMissing(from, to) {
+  mkdirSync(to, { recursive: true });
+  for (const entry of readdirSync(from, { withFileTypes: true })) {
+    const target = join(to, entry.name);
+    if (entry.isDirectory()) linkMissing(join(from, entry.name), target);
+    else if (!existsSync(target)) linkSync(join(from, entry.name), target);
+  }
 }
 
 /** @param {string} work @param {Patch} patch */
