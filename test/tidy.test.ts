@@ -271,6 +271,25 @@ describe('every file', () => {
     expect(marked.map((source) => source.path)).toEqual([]);
   });
 
+  it('has no literal spreads or tuple constants', () => {
+    const current = all.filter(({ path }) => !path.startsWith('test/released/'));
+    // A spread of `[a, b].map(...)` is not a literal one.
+    const array = String.raw`\[(?:[^[\]]|\[[^[\]]*\])*\]`;
+    const spread = new RegExp(String.raw`\.\.\.(?:\{|${array}\s*[,)\]])`, 'g');
+    const tuple = new RegExp(String.raw`const \[\w+(?:, \w+)+\] = ${array}(?: as const)?;`, 'g');
+    expect(matches(current, spread, 'literal spread')).toEqual([]);
+    expect(matches(current, tuple, 'tuple constant')).toEqual([]);
+  });
+
+  it('exports no type whose name another file exports', () => {
+    const names = src.flatMap(({ code }) =>
+      [...code.matchAll(/^export (?:abstract )?(?:class|interface|type) (\w+)/gm)].map(
+        ([, name]) => name,
+      ),
+    );
+    expect(names.filter((name, at) => names.indexOf(name) < at)).toEqual([]);
+  });
+
   it('has a name that says what it contains', () => {
     const empty = /(?:^|\/)(?:utils?|helpers?|common|misc|shared|lib|index)(?:\/|\.ts$)/;
     const odd = /^(?:src|test)\/(?:[a-z0-9-]+\/)*[a-z0-9-]+(?:\.test|\.bench|\.d)?\.ts$/;

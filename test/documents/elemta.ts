@@ -75,7 +75,7 @@ VALKEY_URL=valkey://elemta-valkey:6379 VALKEY_KEY_PREFIX="elemta:ratelimit:" bin
   },
   {
     fact: 'the nodes accept the settings of the compose file',
-    tests: [['e2e/deploy-files.test.ts', 'H8: starts node']],
+    tests: [['e2e/deploy-files.test.ts', 'starts node']],
     change: ['docs/installation.md', 'docker compose up --build'],
   },
   {
@@ -120,7 +120,7 @@ VALKEY_URL=valkey://elemta-valkey:6379 VALKEY_KEY_PREFIX="elemta:ratelimit:" bin
   { command: `${EXEC} SLOWLOG GET 10` },
   {
     fact: 'the sliding window of the limiter',
-    tests: [['e2e/smtp/elemta.test.ts', 'E5: the commands of its limiter']],
+    tests: [['e2e/smtp/elemta.test.ts', 'the commands of its limiter']],
   },
   { fact: 'python3 tests/test-multinode-valkey.py', notMet: 'Helios has no such script' },
   {
@@ -129,11 +129,11 @@ VALKEY_URL=valkey://elemta-valkey:6379 VALKEY_KEY_PREFIX="elemta:ratelimit:" bin
   },
   {
     fact: 'the nodes that are left go on when one fails, and no counter is lost',
-    tests: [['e2e/smtp/elemta.test.ts', 'E12: when a node is killed']],
+    tests: [['e2e/smtp/elemta.test.ts', 'when a node is killed']],
   },
   {
     fact: '10 KB for 1000 tracked addresses',
-    notMet: 'the key names alone need more; test E16 allows 150 KB',
+    notMet: 'the key names alone need more; the test allows 150 KB',
   },
   {
     fact: 'less than 1 ms for a rate limit check',
@@ -161,7 +161,7 @@ bin/helios-smtp`,
       ],
     ],
   },
-  { fact: 'Valkey AUTH', tests: [['process/passwords.test.ts', 'ask for the password']] },
+  { fact: 'Valkey AUTH', tests: [['integration/passwords.test.ts', 'ask for the password']] },
   {
     fact: 'mail nodes can use a store in cluster mode',
     tests: [['e2e/smtp/redis-cluster.test.ts', 'limits, queues, delivers']],

@@ -35,7 +35,7 @@ export const CLUSTER: readonly Line[] = [
     prints: /healthy.*healthy/s,
   },
   {
-    fact: 'H7: metrics_port of all nodes has the metrics of a Valkey, and the term',
+    fact: 'metrics_port of all nodes has the metrics of a Valkey, and the term',
     command:
       'curl -s http://localhost:909[0-2]/metrics | grep -cE "^(valkey_up 1|valkey_db0_keys|valkey_used_memory_bytes|helios_raft_term) ?"',
     prints: /^12$/m,
@@ -59,7 +59,7 @@ export const CLUSTER: readonly Line[] = [
   },
   {
     fact: 'the leader is stopped: another node leads and accepts writes',
-    tests: [['e2e/quick-start.test.ts', 'H5: accepts writes at once']],
+    tests: [['e2e/quick-start.test.ts', 'accepts writes at once']],
   },
   {
     fact: 'failover takes at most two seconds',
@@ -88,24 +88,24 @@ export const CLUSTER: readonly Line[] = [
   },
   {
     fact: 'no split brain: no write is lost and no read is stale while nodes and links fail',
-    tests: [['chaos/chaos.test.ts', 'finds nothing wrong while nodes']],
+    tests: [['tools/chaos/chaos.test.ts', 'finds nothing wrong while nodes']],
   },
   {
     fact: 'members are added and removed while the cluster runs',
-    tests: [['process/cli.test.ts', 'H13: addpeer, demote, promote and removepeer']],
+    tests: [['integration/cli.test.ts', 'addpeer, demote, promote and removepeer']],
   },
   {
     fact: 'TLS between members',
     tests: [
-      ['process/member-trust.test.ts', 'H17: of another authority'],
-      ['process/member-trust.test.ts', 'make members known to each other'],
+      ['integration/member-trust.test.ts', 'of another authority'],
+      ['integration/member-trust.test.ts', 'make members known to each other'],
     ],
   },
   {
     fact: 'the configuration is reloaded',
-    tests: [['process/reload.test.ts', 'H19: SIGHUP changes']],
+    tests: [['integration/reload.test.ts', 'SIGHUP changes']],
   },
-  { fact: 'Redis AUTH', tests: [['process/passwords.test.ts', 'ask for the password']] },
+  { fact: 'Redis AUTH', tests: [['integration/passwords.test.ts', 'ask for the password']] },
 ];
 
 /** The three command lines, with the variable as the document sets it in each terminal. */
@@ -113,7 +113,7 @@ export const FLAGS: readonly Line[] = [
   {
     fact: 'nodes that were started without peers get them afterwards',
     tests: [
-      ['process/formation.test.ts', 'are one cluster with the data of the one that has some'],
+      ['integration/formation.test.ts', 'are one cluster with the data of the one that has some'],
     ],
   },
   { fact: 'the nodes are stopped', command: 'kill $(jobs -p); wait; rm -r data' },

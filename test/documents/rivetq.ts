@@ -113,7 +113,9 @@ export const QUEUES: readonly Line[] = [
   {
     fact: 'queues are distributed over the nodes',
     change: ['docs/jobs.md', 'the route says which nodes have a queue'],
-    tests: [['process/groups-cli.test.ts', 'has the queues of both groups over HTTP, at any node']],
+    tests: [
+      ['integration/shards-cli.test.ts', 'has the queues of both groups over HTTP, at any node'],
+    ],
   },
   {
     fact: 'replication: 3, 5 or 1',
@@ -127,17 +129,17 @@ export const QUEUES: readonly Line[] = [
   {
     fact: 'alive, suspect and dead nodes',
     tests: [
-      ['process/gateway.test.ts', 'R11: all nodes name the same leader, and tell who is dead'],
+      ['integration/gateway.test.ts', 'all nodes name the same leader, and tell who is dead'],
       ['unit/gateway/events.test.ts', 'does not call the others silent'],
     ],
   },
   {
     fact: 'the leader fails: another one is elected, and clients go on',
-    tests: [['process/rivetq.test.ts', 'R13, R14: no acknowledged job is lost']],
+    tests: [['integration/rivetq.test.ts', 'no acknowledged job is lost']],
   },
   {
     fact: 'a minority can only be read',
-    tests: [['process/quorum.test.ts', 'before) refuses writes, allows local reads']],
+    tests: [['integration/quorum.test.ts', 'before) refuses writes, allows local reads']],
     change: ['docs/clients.md', 'what this node has'],
   },
   {
@@ -146,7 +148,7 @@ export const QUEUES: readonly Line[] = [
   },
   {
     fact: 'rm -rf data/raft, and a new cluster with one node',
-    tests: [['process/formation.test.ts', 'go on with the data of the third']],
+    tests: [['integration/formation.test.ts', 'go on with the data of the third']],
     change: ['docs/jobs.md', 'a cluster does not split'],
   },
   {

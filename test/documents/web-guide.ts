@@ -52,24 +52,24 @@ done`,
   },
   {
     fact: '100 requests, ten at a time, all succeed',
-    tests: [['e2e/web-nodes.test.ts', 'W4: 100 requests, ten at a time']],
+    tests: [['e2e/web-nodes.test.ts', '100 requests, ten at a time']],
   },
   {
     fact: 'a server is stopped: the others serve its clients',
-    tests: [['e2e/web-nodes.test.ts', 'W5, W14: the balancer passes over a node']],
+    tests: [['e2e/web-nodes.test.ts', 'the balancer passes over a node']],
   },
   {
     fact: 'background jobs are done once, by any server',
-    tests: [['e2e/web-nodes.test.ts', 'W12, W13, W14: jobs are done once each']],
+    tests: [['e2e/web-nodes.test.ts', 'jobs are done once each']],
   },
   {
     fact: 'cached values are the same at every server',
-    tests: [['e2e/web-nodes.test.ts', 'W8, W9: cached values']],
+    tests: [['e2e/web-nodes.test.ts', 'cached values']],
   },
   {
     fact: 'three servers can lose one',
-    tests: [['e2e/quick-start.test.ts', 'H5: accepts writes at once']],
+    tests: [['e2e/quick-start.test.ts', 'accepts writes at once']],
     change: ['docs/members.md', '3, 5 or 7 members tolerate the loss of 1, 2 or 3'],
   },
-  { fact: 'four servers need three', tests: [['e2e/web-nodes.test.ts', 'W16: four members']] },
+  { fact: 'four servers need three', tests: [['e2e/web-nodes.test.ts', 'four members']] },
 ];

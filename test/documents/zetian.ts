@@ -4,7 +4,7 @@
 import type { Change, Line } from './line.js';
 
 const LIBRARY: Change = ['docs/libraries.md', 'The library `helios-atlas/cluster`'];
-const CLUSTER = 'unit/coordination/cluster.test.ts';
+const CLUSTER = 'unit/client/coordination/cluster.test.ts';
 const PROXY: Change = ['docs/mail-proxy.md', '`-nodes-balance`'];
 const REGION: Change = ['docs/mail-proxy.md', '`-nodes-region`'];
 const MAINTENANCE: Change = ['docs/mail.md', 'maintenance/enter'];
@@ -25,7 +25,7 @@ export const ZETIAN: readonly Line[] = [
   {
     fact: 'EnableClusteringAsync with NodeId, IsLeader, LeaderChanged, MinNodes, Nodes, NodeCount',
     tests: [
-      [CLUSTER, 'Z6: tells its members who joins, leads, fails and leaves'],
+      [CLUSTER, 'tells its members who joins, leads, fails and leaves'],
       [CLUSTER, 'has no leader before enough nodes are active'],
     ],
     change: LIBRARY,
@@ -38,40 +38,40 @@ export const ZETIAN: readonly Line[] = [
   {
     fact: 'RoundRobin, LeastConnections, WeightedRoundRobin',
     tests: [
-      ['unit/proxy/balance.test.ts', 'Z16: weights of 3, 1 and 2'],
-      ['unit/proxy/balance.test.ts', 'prefers the node with the fewest sessions'],
+      ['unit/mail/proxy/balance.test.ts', 'weights of 3, 1 and 2'],
+      ['unit/mail/proxy/balance.test.ts', 'prefers the node with the fewest sessions'],
     ],
     change: PROXY,
   },
   {
     fact: 'IpHash, ConfigureAffinity with SourceIp and SessionTimeout',
     tests: [
-      ['e2e/smtp/proxy.test.ts', 'Z14: a client that comes back'],
-      ['unit/proxy/balance.test.ts', 'Z14: a client keeps its node'],
+      ['e2e/smtp/proxy.test.ts', 'a client that comes back'],
+      ['unit/mail/proxy/balance.test.ts', 'a client keeps its node'],
     ],
     change: ['docs/mail-proxy.md', '`-nodes-affinity=30m`'],
   },
   {
     fact: 'SetAffinityResolver',
-    tests: [['unit/proxy/node-pool.test.ts', "lets the operator's function choose"]],
+    tests: [['unit/mail/proxy/node-pool.test.ts', "lets the operator's function choose"]],
     change: ['docs/mail-proxy.md', '`-nodes-chooser`'],
   },
   {
     fact: 'ReplicateStateAsync with Ttl, ConsistencyLevel One, Quorum and All',
     tests: [
-      [SHARED, 'Z10: with one of three members away quorum succeeds'],
-      [CLUSTER, 'Z8: of two nodes'],
+      [SHARED, 'with one of three members away quorum succeeds'],
+      [CLUSTER, 'of two nodes'],
     ],
     change: ['docs/libraries.md', "consistency: 'quorum'"],
   },
   {
     fact: 'EnableDistributedRateLimiting with TokenBucket and GlobalLimit, CheckRateLimitAsync',
-    tests: [['e2e/smtp/limit-steps.test.ts', 'E6, Z9: a token-bucket lets exactly 100']],
+    tests: [['e2e/smtp/limit-steps.test.ts', 'a token-bucket lets exactly 100']],
     change: ['docs/mail-limits.md', 'by: cluster, max: 10000, per: 1m, algorithm: token-bucket'],
   },
   {
     fact: 'ConfigureHealthChecks with FailureThreshold 3 and SuccessThreshold 2',
-    tests: [['unit/proxy/node-pool.test.ts', 'Z11: a node is down after 3 failures']],
+    tests: [['unit/mail/proxy/node-pool.test.ts', 'a node is down after 3 failures']],
     change: ['docs/mail-configuration.md', '`nodes.check.fall`'],
   },
   {
@@ -95,8 +95,8 @@ export const ZETIAN: readonly Line[] = [
   {
     fact: 'ConfigureRegions with PreferLocalRegion and CrossRegionTimeout',
     tests: [
-      ['unit/proxy/node-pool.test.ts', 'Z18: prefers nodes of its region'],
-      ['unit/proxy/connector.test.ts', 'Z18: gives a node of another region'],
+      ['unit/mail/proxy/node-pool.test.ts', 'prefers nodes of its region'],
+      ['unit/mail/proxy/connector.test.ts', 'gives a node of another region'],
     ],
     change: REGION,
   },
@@ -108,8 +108,8 @@ export const ZETIAN: readonly Line[] = [
   {
     fact: 'EnableEncryption, a shared secret or certificates between nodes',
     tests: [
-      [SHARED, 'Z17: a node with another secret does not join'],
-      ['process/member-trust.test.ts', 'make members known to each other'],
+      [SHARED, 'a node with another secret does not join'],
+      ['integration/member-trust.test.ts', 'make members known to each other'],
     ],
     change: ['docs/members.md', 'Connections between members are encrypted'],
   },
@@ -122,14 +122,14 @@ export const ZETIAN: readonly Line[] = [
   },
   {
     fact: 'cluster secrets are rotated',
-    tests: [['process/member-trust.test.ts', 'a secret is changed under load']],
+    tests: [['integration/member-trust.test.ts', 'a secret is changed under load']],
     change: ['docs/members.md', 'To change the secret'],
   },
   { fact: 'an audit of all operations', notMet: 'reads and writes of keys are not audited' },
   {
     fact: 'separate credentials, access rules, an audit of administration',
     tests: [
-      ['process/gateway.test.ts', 'in the events and the audit log of all'],
+      ['integration/gateway.test.ts', 'in the events and the audit log of all'],
       ['unit/gateway/access.test.ts', 'a user is refused what the rules'],
     ],
     change: ['docs/http-api.md', '/admin/audit'],

@@ -104,7 +104,7 @@ describe('docker-compose.yml', () => {
   const source = readFileSync('docker-compose.yml', 'utf8');
   const { services } = parse(source, { merge: true }) as { services: Record<string, Service> };
 
-  it.each([1, 2, 3])('H8: starts node %i with settings that helios-atlasd accepts', (n) => {
+  it.each([1, 2, 3])('starts node %i with settings that helios-atlasd accepts', (n) => {
     const { command = [], environment = {}, ports } = services[`helios-node${n}`] ?? {};
     const loaded = loadConfig({ argv: command, env: environment });
     if (loaded.do !== 'run') throw new Error(loaded.do);

@@ -43,7 +43,7 @@ describe.skipIf(!CAN_RUN)('the quick start', () => {
 
   const followers = async (): Promise<Daemon[]> => cluster.others(await cluster.leader());
 
-  it('H1, H2: gives one leader and two followers that name it', async () => {
+  it('gives one leader and two followers that name it', async () => {
     const states = await Promise.all(
       ports.map((port) => shell(`redis-cli -p ${port} INFO | tr -d '\\r' | grep raft_state`)),
     );
@@ -67,18 +67,18 @@ describe.skipIf(!CAN_RUN)('the quick start', () => {
     }
   });
 
-  it('H10: answers PING at every port', async () => {
+  it('answers PING at every port', async () => {
     for (const port of ports) expect(await cli(port, 'PING')).toBe('PONG');
   });
 
-  it('H6: logs the election', async () => {
+  it('logs the election', async () => {
     const { output } = await cluster.leader();
     expect(output).toMatch(/\[INFO\] raft: Starting election \[term \d+\]/);
     expect(output).toMatch(/\[INFO\] raft: Won election \[votes [23] term \d+\]/);
     expect(output).toMatch(/\[INFO\] raft: Entering leader state \[term \d+\]/);
   });
 
-  it('H3, H4, H18: reads at one node what was written at another', async () => {
+  it('reads at one node what was written at another', async () => {
     expect(await cli(ports[0]!, 'SET', 'mykey', 'hello cluster')).toBe('OK');
     expect(await cli(ports[1]!, 'GET', 'mykey')).toBe('hello cluster');
     const [follower, other] = await followers();
@@ -88,7 +88,7 @@ describe.skipIf(!CAN_RUN)('the quick start', () => {
   });
 
   it.each(['SIGTERM', 'SIGKILL'] as const)(
-    'H5: accepts writes at once after %s of the leader',
+    'accepts writes at once after %s of the leader',
     async (signal) => {
       const leader = await cluster.leader();
       const [follower] = await followers();
@@ -181,7 +181,7 @@ describe.skipIf(!CAN_RUN)('the quick start', () => {
     }
   });
 
-  it('H16: has equal data everywhere after 200 pipelined writes at each node', async () => {
+  it('has equal data everywhere after 200 pipelined writes at each node', async () => {
     const lines = Array.from({ length: 200 }, (_, i) => `APPEND log:${i % 7} ${i},`).join('\n');
     await Promise.all(ports.map((port) => shell(`printf '${lines}\\n' | redis-cli -p ${port}`)));
     expect(new Set(await cluster.digests()).size).toBe(1);

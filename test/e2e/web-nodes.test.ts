@@ -1,5 +1,5 @@
 // examples/web-nodes: three application nodes behind nginx, which share everything through three
-// Helios nodes. W1 to W16 are the acceptance scenarios of such an application.
+// Helios nodes. These are the acceptance scenarios of such an application.
 
 import { type ChildProcess, spawn } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
@@ -113,7 +113,7 @@ describe.skipIf(!hasPrograms('nginx', 'redis-cli', 'curl'))('three web nodes', (
     await cluster.stop();
   });
 
-  it('W1: all become healthy', async () => {
+  it('all become healthy', async () => {
     for (const port of cluster.ports) expect(await cli(port, 'ping')).toBe('PONG');
     for (const port of ports) {
       const ready = (): Promise<Answer> => call(`http://127.0.0.1:${port}/api/health/ready`);
@@ -122,7 +122,7 @@ describe.skipIf(!hasPrograms('nginx', 'redis-cli', 'curl'))('three web nodes', (
     await eventually('nginx is ready', nodeName);
   });
 
-  it('W2, W3: health through the balancer comes from different nodes', async () => {
+  it('health through the balancer comes from different nodes', async () => {
     const { content } = await call('health');
     expect(content).toMatchObject({ status: 'ok', version: '1.0.0' });
     expect(Date.parse(content.timestamp)).toBeGreaterThan(0);
@@ -132,7 +132,7 @@ describe.skipIf(!hasPrograms('nginx', 'redis-cli', 'curl'))('three web nodes', (
     expect([...names].sort()).toEqual(['web1', 'web2', 'web3']);
   });
 
-  it('W4: 100 requests, ten at a time, all succeed', async () => {
+  it('100 requests, ten at a time, all succeed', async () => {
     for (let i = 0; i < 10; i++) {
       const answers = await Promise.all(Array.from({ length: 10 }, () => call('health')));
       expect(answers.every(({ status }) => status === 200)).toBe(true);
@@ -153,7 +153,7 @@ describe.skipIf(!hasPrograms('nginx', 'redis-cli', 'curl'))('three web nodes', (
     await forgetLimit();
   });
 
-  it('W5, W14: the balancer passes over a node that stopped or was killed', async () => {
+  it('the balancer passes over a node that stopped or was killed', async () => {
     await eventually('web3 is back', async () => (await nodeName()) === 'web3');
     for (const signal of ['SIGTERM', 'SIGKILL'] as const) {
       await endProcess(web[0]!, signal);
@@ -163,7 +163,7 @@ describe.skipIf(!hasPrograms('nginx', 'redis-cli', 'curl'))('three web nodes', (
     }
   });
 
-  it('W7: a session that began at one node holds at all', async () => {
+  it('a session that began at one node holds at all', async () => {
     expect((await call('users', { body: USER })).status).toBe(201);
     expect((await call('users', { body: USER })).status).toBe(409);
     const token = await login();
@@ -178,7 +178,7 @@ describe.skipIf(!hasPrograms('nginx', 'redis-cli', 'curl'))('three web nodes', (
     }
   });
 
-  it('W8, W9: cached values are the same at every node', async () => {
+  it('cached values are the same at every node', async () => {
     const [first] = clients;
     await first!.setex('ledger_cache:user:1', 300, '{"id":1}');
     await first!.set('ledger_cache:user:1:meta', '{}');
@@ -191,7 +191,7 @@ describe.skipIf(!hasPrograms('nginx', 'redis-cli', 'curl'))('three web nodes', (
     for (const client of clients) expect(await client.keys('ledger_cache:*')).toEqual([]);
   });
 
-  it('W10: one node computes what all ask for', async () => {
+  it('one node computes what all ask for', async () => {
     const locks = clients.map((client, at) => client.set('lock:x', at, 'PX', 5000, 'NX'));
     expect((await Promise.all(locks)).filter((reply) => reply === 'OK')).toHaveLength(1);
     await clients[0]!.del('web:cache:report');
@@ -199,7 +199,7 @@ describe.skipIf(!hasPrograms('nginx', 'redis-cli', 'curl'))('three web nodes', (
     expect(new Set(reports.map(({ content }) => content.data.at)).size).toBe(1);
   });
 
-  it('W11: one limit over all nodes', async () => {
+  it('one limit over all nodes', async () => {
     await forgetLimit();
     const answers = await Promise.all(Array.from({ length: 130 }, () => call('report')));
     const refused = answers.filter(({ status }) => status === 429);
@@ -212,7 +212,7 @@ describe.skipIf(!hasPrograms('nginx', 'redis-cli', 'curl'))('three web nodes', (
     await forgetLimit();
   });
 
-  it('W12, W13, W14: jobs are done once each while the store restarts and a leader is killed', async () => {
+  it('jobs are done once each while the store restarts and a leader is killed', async () => {
     const token = await login();
     const ids = new Set<string>();
     const order = async (count: number): Promise<void> => {
@@ -247,7 +247,7 @@ describe.skipIf(!hasPrograms('nginx', 'redis-cli', 'curl'))('three web nodes', (
     expect(new Set(settled.map((payment) => payment.settled_by)).size).toBeGreaterThan(1);
   });
 
-  it('W15: a client that only speaks RESP2 and sends AUTH and SELECT is served', async () => {
+  it('a client that only speaks RESP2 and sends AUTH and SELECT is served', async () => {
     const port = cluster.ports[1]!;
     await clients[0]!.acl('SETUSER', 'web', 'on', '>pw', '~*', '+@all');
     const client = await RespClient.connect('127.0.0.1', port, 5000);
@@ -258,7 +258,7 @@ describe.skipIf(!hasPrograms('nginx', 'redis-cli', 'curl'))('three web nodes', (
     client.close();
   });
 
-  it('W16: four members need three', async () => {
+  it('four members need three', async () => {
     const [place] = await freePlaces(join(cluster.directory, 'fourth'), 1);
     const env = { HELIOS_CLUSTER_SECRET: 'secret of the tests' };
     const named = { ...place!, id: 'node-4' };
@@ -272,7 +272,7 @@ describe.skipIf(!hasPrograms('nginx', 'redis-cli', 'curl'))('three web nodes', (
     await fourth.kill();
   });
 
-  it('W6: a web node whose store has no majority is alive but not ready', async () => {
+  it('a web node whose store has no majority is alive but not ready', async () => {
     const [first, ...others] = cluster.daemons;
     await Promise.all(others.map((daemon) => daemon.kill()));
     const ready = await eventually('not ready', async () => {

@@ -46,7 +46,7 @@ it('runs the example of the manual', async () => {
   expect(stdout).toContain('writes report 1');
 });
 
-it('Z2: all parts of a message are saved or none, at every member', async () => {
+it('all parts of a message are saved or none, at every member', async () => {
   const [client] = clients;
   const fields = Object.fromEntries(Array.from({ length: 10 }, (_, at) => [`Field${at}`, at]));
   const save = client!.multi().hset('smtp:meta:m1', fields).expire('smtp:meta:m1', 3_600);
@@ -59,7 +59,7 @@ it('Z2: all parts of a message are saved or none, at every member', async () => 
   ]);
 });
 
-it('Z3: a stream has the same ids at every member, also after it was trimmed', async () => {
+it('a stream has the same ids at every member, also after it was trimmed', async () => {
   const [client] = clients;
   const add = (at: number) => client!.xadd('smtp:stream', '*', 'MessageId', `m${at}`);
   await Promise.all(Array.from({ length: 1_500 }, (_, at) => add(at)));
@@ -71,7 +71,7 @@ it('Z3: a stream has the same ids at every member, also after it was trimmed', a
   expect(entries.at(-1)![1]).toEqual(['MessageId', 'm1499']);
 });
 
-it('Z4: what is published at one member arrives at another', async () => {
+it('what is published at one member arrives at another', async () => {
   const subscriber = clients[2]!.duplicate();
   const message = '{"Event":"MessageStored","MessageId":"m1"}';
   const arrived = new Promise((resolve) => subscriber.on('message', (_, text) => resolve(text)));
@@ -81,14 +81,14 @@ it('Z4: what is published at one member arrives at another', async () => {
   subscriber.disconnect();
 });
 
-it('Z5: scores beyond 2^53 are rounded as in Redis, and found by range', async () => {
+it('scores beyond 2^53 are rounded as in Redis, and found by range', async () => {
   const ticks = '638676096000000001';
   await clients[0]!.zadd('smtp:ticks', ticks, 'id');
   expect(await everywhere((one) => one.zscore('smtp:ticks', 'id'))).toBe('638676096000000000');
   expect(await clients[1]!.zremrangebyscore('smtp:ticks', 0, ticks)).toBe(1);
 });
 
-it('Z1: one member is the master, and after its death another one, which takes writes', async () => {
+it('one member is the master, and after its death another one, which takes writes', async () => {
   const masters = async (): Promise<Redis[]> => {
     const roles = clients.map((client) => client.info('replication').catch(() => ''));
     const texts = await Promise.all(roles);
@@ -108,7 +108,7 @@ it('Z1: one member is the master, and after its death another one, which takes w
   expect(await masters()).toEqual([next]);
 });
 
-it('Z17: a node with another secret does not join', async () => {
+it('a node with another secret does not join', async () => {
   const [free] = await freePlaces(join(cluster.directory, 'more'), 1);
   const place = { ...free!, id: 'node-4' };
   const flags = [...memberFlags(place), '-raft-bootstrap-grace=1s', '-cluster-secret=another one'];
@@ -119,7 +119,7 @@ it('Z17: a node with another secret does not join', async () => {
   expect(answer).toContain('do not have the same secret');
 });
 
-it('Z10: with one of three members away quorum succeeds and all fails, with two both', async () => {
+it('with one of three members away quorum succeeds and all fails, with two both', async () => {
   const leader = await cluster.leader();
   const redis = new Redis(leader.port, '127.0.0.1');
   const shared = new SharedState(new RedisJobStore(redis), 'test:', null, systemClock);

@@ -93,7 +93,7 @@ describe('a command that succeeds', () => {
     expect(event.event).toMatch(/^leader/);
   });
 
-  it('H13: addpeer, demote, promote and removepeer change the membership', async () => {
+  it('addpeer, demote, promote and removepeer change the membership', async () => {
     const four = daemons[3]!;
     const added = await at(await follower(), 'addpeer', 'node-4', addressOf(four));
     expect(added).toMatchObject({ code: 0, error: '' });

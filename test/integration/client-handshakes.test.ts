@@ -47,7 +47,7 @@ const ADDRESS = /\*2\r\n\$9\r\n127\.0\.0\.1\r\n\$\d\r\n\d+\r\n/;
 const PLAIN: Record<string, Recorded> = {
   'go-redis 9.22.0': { sends: [...GO_REDIS, 'set k v'], needs: /:3\r\n[\s\S]*(?:\+OK\r\n){4}/ },
   'go-redis 9.22.0, Cluster': { sends: [...GO_REDIS, 'cluster slots'], needs: OWNS_ALL_SLOTS },
-  'E7: valkey-go 1.0.76': {
+  'valkey-go 1.0.76': {
     sends: [...VALKEY_GO, 'SET k v', 'CLIENT CACHING YES', 'MULTI', 'PTTL k', 'GET k', 'EXEC'],
     needs: /\*2\r\n:-1\r\n\$1\r\nv\r\n/,
   },
@@ -87,7 +87,7 @@ const SENTINEL: Record<string, Recorded> = {
     ],
     needs: ADDRESS,
   },
-  'E7: valkey-go 1.0.76': {
+  'valkey-go 1.0.76': {
     sends: [
       ...VALKEY_GO,
       `UNSUBSCRIBE ${SENTINEL_EVENTS}`,

@@ -45,7 +45,7 @@ it('a token of one node is valid on all, also when that node is dead, until the 
   });
 });
 
-it('R11: all nodes name the same leader, and tell who is dead', async () => {
+it('all nodes name the same leader, and tell who is dead', async () => {
   const [first, ...others] = cluster.daemons;
   interface Info {
     readonly leader: string;
@@ -129,7 +129,7 @@ it('a change at one node is in the events and the audit log of all, and so is a 
   });
 });
 
-it('R12, H14: nodes that join over HTTP become voters, and leave again', async () => {
+it('nodes that join over HTTP become voters, and leave again', async () => {
   const trio = await Cluster.prepare([[], [], []], [FREE_HTTP_PORT]);
   try {
     const [first, second, third] = trio.daemons as [Daemon, Daemon, Daemon];

@@ -101,7 +101,7 @@ describe.skipIf(!hasPrograms('openssl'))('certificates of an own authority', () 
     }),
   );
 
-  it('H17: of another authority are refused', async () => {
+  it('of another authority are refused', async () => {
     const { directory } = cluster;
     const other = certificate(directory, 'other-authority');
     expect(await newcomer(flags('node-4', directory, other))).toContain(UNTRUSTED);

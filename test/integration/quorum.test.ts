@@ -30,7 +30,7 @@ describe('a node without a majority', () => {
   afterAll(() => cluster?.stop());
 
   it.each(['leader', 'follower'] as const)(
-    'H15: (a %s before) refuses writes, allows local reads, and recovers',
+    '(a %s before) refuses writes, allows local reads, and recovers',
     async (survivor) => {
       const leader = await cluster.leader();
       const alone = survivor === 'leader' ? leader : cluster.others(leader)[0]!;
@@ -101,7 +101,7 @@ describe('three nodes', () => {
     expect(new Set(await cluster.digests()).size).toBe(1);
   });
 
-  it('H11: expire a key at the same place of the log, and it stays expired after a restart', async () => {
+  it('expire a key at the same place of the log, and it stays expired after a restart', async () => {
     const client = connect((await cluster.leader()).port);
     const names = Array.from({ length: 20 }, (_, i) => `short:${i}`);
     for (const [i, name] of names.entries()) await client.set(name, 'x', 'PX', 100 + i * 20);

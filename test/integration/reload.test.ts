@@ -35,7 +35,7 @@ function reload(): Promise<HttpAnswer> {
   return http(daemon, 'POST', '/admin/config/reload');
 }
 
-it('H19: SIGHUP changes the log level and the election timeout', async () => {
+it('SIGHUP changes the log level and the election timeout', async () => {
   write('raft: { election_timeout: 1s }, write_timeout: 5s', 'log_level: debug');
   process.kill(daemon.pid, 'SIGHUP');
   await daemon.prints('Configuration read again');

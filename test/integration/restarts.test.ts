@@ -33,7 +33,7 @@ it('the leader can be killed or stopped again and again while clients write', as
   for (const port of cluster.ports) expect(await judge(port, tally)).toEqual(NOTHING_WRONG);
 });
 
-it('H9: all nodes can be killed at once, with and without a snapshot', async () => {
+it('all nodes can be killed at once, with and without a snapshot', async () => {
   cluster = await Cluster.start(3, ['-aof-fsync=every', '-snapshot-min-interval=0s']);
   for (const snapshot of [false, true]) {
     // Each round starts empty, since data of an earlier one could hide a loss.
@@ -60,7 +60,7 @@ it('H9: all nodes can be killed at once, with and without a snapshot', async () 
   }
 });
 
-it('H12: a member that was away catches up by snapshot, or by log when little is missing', async () => {
+it('a member that was away catches up by snapshot, or by log when little is missing', async () => {
   cluster = await Cluster.start(3, [
     '-snapshot-interval-cmds=200',
     '-snapshot-min-interval=0s',

@@ -1,4 +1,4 @@
-// What RivetQ promises of its queues (R1 to R18 of the research notes), over HTTP on three nodes.
+// What RivetQ promises of its queues, over HTTP on three nodes.
 // test/README.md says where the others are.
 
 import { afterAll, beforeAll, expect, it } from 'vitest';
@@ -51,7 +51,7 @@ async function metric(line: string, at = nodes[0]): Promise<number> {
   return Number(found?.slice(line.length));
 }
 
-it('R1, R2, R3, R4: a job that one node took is leased at another and acknowledged at the third', async () => {
+it('a job that one node took is leased at another and acknowledged at the third', async () => {
   const payload = { to: 'user@example.com', subject: 'Hello' };
   const id = await enqueue('emails', { payload, priority: 7, delay_ms: 0, max_retries: 3 });
   expect(id).toMatch(/^[0-9a-f-]{36}$/);
@@ -67,7 +67,7 @@ it('R1, R2, R3, R4: a job that one node took is leased at another and acknowledg
   expect(body).toMatchObject({ queues: [{ name: 'emails', totals: { acked: 1 } }] });
 });
 
-it('R5: jobs come by priority, and those of the same by age', async () => {
+it('jobs come by priority, and those of the same by age', async () => {
   for (const [payload, priority] of Object.entries([2, 9, 5, 9])) {
     await enqueue('order', { payload, priority });
   }
@@ -75,7 +75,7 @@ it('R5: jobs come by priority, and those of the same by age', async () => {
   expect(jobs.map(({ payload }) => payload)).toEqual(['1', '3', '2', '0']);
 });
 
-it('R6: a delayed job holds up no other, and ends a wait when it is due', async () => {
+it('a delayed job holds up no other, and ends a wait when it is due', async () => {
   await enqueue('delayed', { payload: 'later', priority: 9, delay_ms: 300 });
   await enqueue('delayed', { payload: 'now', priority: 1 });
   expect(await lease('delayed', { max_jobs: 2 })).toMatchObject([{ payload: 'now' }]);
@@ -83,7 +83,7 @@ it('R6: a delayed job holds up no other, and ends a wait when it is due', async 
   expect(later).toMatchObject([{ payload: 'later' }]);
 });
 
-it('R7: a job whose lease has ended goes to somebody else, unless it was extended', async () => {
+it('a job whose lease has ended goes to somebody else, unless it was extended', async () => {
   await enqueue('expiring', { payload: 1 });
   const [first] = await lease('expiring', { visibility_ms: 50 });
   const [second] = await lease('expiring', { wait_ms: 20_000, visibility_ms: 20_000 });
@@ -97,7 +97,7 @@ it('R7: a job whose lease has ended goes to somebody else, unless it was extende
   await post('/v1/ack', proof(second!));
 });
 
-it('R8: a job that fails too often is dead; dead jobs are listed, tried again and deleted', async () => {
+it('a job that fails too often is dead; dead jobs are listed, tried again and deleted', async () => {
   const id = await enqueue('failing', { payload: 1, max_retries: 2 });
   for (const reason of ['first', 'no such host']) {
     const [job] = await lease('failing', { wait_ms: 20_000 });
@@ -116,14 +116,14 @@ it('R8: a job that fails too often is dead; dead jobs are listed, tried again an
   expect(await stats('failing')).toMatchObject({ ready: 0, inflight: 0, dlq: 0 });
 });
 
-it('R9: jobs with the same idempotency key are one, also from several nodes at once', async () => {
+it('jobs with the same idempotency key are one, also from several nodes at once', async () => {
   const job = { payload: 1, idempotency_key: 'order-7' };
   const ids = await Promise.all(nodes.map((node) => enqueue('once', job, node)));
   expect(new Set(ids).size).toBe(1);
   expect(await stats('once')).toMatchObject({ ready: 1 });
 });
 
-it('R10: beyond the rate limit jobs are refused with 429 and counted', async () => {
+it('beyond the rate limit jobs are refused with 429 and counted', async () => {
   const at = '/v1/queues/limited/rate_limit';
   const unlimited = { capacity: 0, refill_rate: 0, exists: false };
   expect((await http(nodes[0], 'GET', at)).body).toEqual(unlimited);
@@ -165,7 +165,7 @@ it('a job can be looked at and cancelled, and a queue paused', async () => {
   expect(await http(nodes[2], 'GET', at)).toMatchObject({ status: 404 });
 });
 
-it('R16: the metrics of RivetQ tell of three nodes and one leader', async () => {
+it('the metrics of RivetQ tell of three nodes and one leader', async () => {
   const of = (name: string): Promise<number[]> =>
     Promise.all(nodes.map((node) => metric(name, node)));
   expect(await of('rivetq_cluster_nodes')).toEqual([3, 3, 3]);
@@ -175,7 +175,7 @@ it('R16: the metrics of RivetQ tell of three nodes and one leader', async () => 
   expect(await metric('rivetq_raft_committed_index')).toBeGreaterThan(before);
 });
 
-it('R13, R14: no acknowledged job is lost or comes back when the leader or all nodes are killed', async () => {
+it('no acknowledged job is lost or comes back when the leader or all nodes are killed', async () => {
   const leader = await cluster.leader();
   const [other] = cluster.others(leader);
   const jobs = Array.from({ length: 1000 }, (_, payload) => ({ payload }));
@@ -195,7 +195,7 @@ it('R13, R14: no acknowledged job is lost or comes back when the leader or all n
   expect((await http(nodes[1], 'GET', '/v1/queues/limited/rate_limit')).body).toEqual(limit);
 });
 
-it('R15: a node without a majority refuses jobs, and takes them again when there is one', async () => {
+it('a node without a majority refuses jobs, and takes them again when there is one', async () => {
   const [alone, ...others] = nodes;
   await Promise.all(others.map((node) => node.kill()));
   const job = { payload: 1 };

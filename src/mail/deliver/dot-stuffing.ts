@@ -5,7 +5,9 @@
 import type { Transform } from 'node:stream';
 import { strayIn } from '../message/line-ends.js';
 
-const [LF, CR, DOT] = [10, 13, 46] as const;
+const LF = 10;
+const CR = 13;
+const DOT = 46;
 const LINE_WITH_DOT = Buffer.from('\n.');
 const ONE_DOT = Buffer.from('.');
 

@@ -4,7 +4,8 @@
 
 import { SmtpReply } from '../smtp-reply.js';
 
-const [LF, CR] = [10, 13] as const;
+const LF = 10;
+const CR = 13;
 const NOTHING: Buffer = Buffer.alloc(0);
 
 export class LineEnds {

@@ -3,7 +3,10 @@
 // changes nothing.
 
 const LINE_BYTES = 998;
-const [TAB, LF, CR, SPACE] = [9, 10, 13, 32] as const;
+const TAB = 9;
+const LF = 10;
+const CR = 13;
+const SPACE = 32;
 const BREAK = Buffer.from('\r\n');
 const FOLD = Buffer.from('\r\n ');
 

@@ -1,6 +1,4 @@
-// What nodes of Elemta and their operators do with Valkey, on three members. Each test begins with
-// the name of the scenario. E1 to E3 are in documents/elemta.ts, E6 in limit-steps.test.ts, and E7
-// in process/client-handshakes.test.ts.
+// What Elemta expects of its Valkey. documents/elemta.ts and limit-steps.test.ts cover the rest.
 
 import { join } from 'node:path';
 import { Redis } from 'ioredis';
@@ -22,7 +20,7 @@ let sink: Sink;
 beforeAll(async () => {
   cluster = await Cluster.start(3);
   members = cluster.ports.map((port) => new Redis(port, '127.0.0.1'));
-  // E12 kills one of them.
+  // One test kills one of them.
   for (const member of members) member.on('error', () => {});
   sink = await startSink();
 });
@@ -39,7 +37,7 @@ async function same<T>(ask: (member: Redis) => Promise<T>): Promise<T> {
   return first!;
 }
 
-it('E4: all members list the same counters, also that of ::1', async () => {
+it('all members list the same counters, also that of ::1', async () => {
   const smtp = '{ host: "::", hostname: mx.test, drain_timeout: 1s }';
   const limits = '[{ name: ip, of: connections, by: client, max: 100, per: 1m }]';
   const yaml = testYaml({ smtp, limits, store: '{ command_timeout: 10s }' });
@@ -70,7 +68,7 @@ it('E4: all members list the same counters, also that of ::1', async () => {
 });
 
 // The client speaks RESP3, where a member and its score are a pair.
-it('E5: the commands of its limiter have the replies of Valkey', async () => {
+it('the commands of its limiter have the replies of Valkey', async () => {
   const key = 'elemta:ratelimit:ip:1.2.3.4';
   const now = 1_800_000_000;
   const hit = (member: Redis, at: number, number: string): Promise<unknown[]> =>
@@ -88,7 +86,7 @@ it('E5: the commands of its limiter have the replies of Valkey', async () => {
   expect(await same((member) => member.zcard(key))).toBe(1);
 });
 
-it('E8: one node leads until its time is up, then another one', async () => {
+it('one node leads until its time is up, then another one', async () => {
   const lead = (at: number): Promise<unknown> =>
     members[at]!.set('elemta:cluster:leader', `node${at}`, 'EX', 30, 'NX');
   const answers = await Promise.all([0, 1, 2].map(lead));
@@ -105,7 +103,7 @@ it('E8: one node leads until its time is up, then another one', async () => {
   expect(await lead(leader)).toBe(null);
 });
 
-it('E9: a node that is silent disappears for all at the same moment', async () => {
+it('a node that is silent disappears for all at the same moment', async () => {
   const key = 'elemta:cluster:nodes:n1';
   const facts = JSON.stringify({ id: 'n1', role: 'worker' });
   await members[0]!.set(key, facts, 'EX', 30);
@@ -118,7 +116,7 @@ it('E9: a node that is silent disappears for all at the same moment', async () =
   expect(await same((member) => member.keys('elemta:cluster:nodes:*'))).toEqual([]);
 });
 
-it('E10: messages move through its queue', async () => {
+it('messages move through its queue', async () => {
   const [first, second] = members as [Redis, Redis];
   expect(await first.zadd('q:queue:pending', 1, 'a')).toBe(1);
   expect(await second.zpopmin('q:queue:pending', 1)).toEqual(['a', '1']);
@@ -129,7 +127,7 @@ it('E10: messages move through its queue', async () => {
   expect(await same((member) => member.zcard('q:queue:processing'))).toBe(0);
 });
 
-it('E11: its counters and last errors are kept', async () => {
+it('its counters and last errors are kept', async () => {
   const [first] = members as [Redis];
   await Promise.all(members.map((member) => member.incr('elemta:metrics:delivered')));
   expect(await first.expire('elemta:metrics:delivered', 86_400)).toBe(1);
@@ -142,7 +140,7 @@ it('E11: its counters and last errors are kept', async () => {
   expect(newest).toEqual(errors.slice(-10).reverse());
 });
 
-it('E16: what a thousand tracked addresses take', async () => {
+it('what a thousand tracked addresses take', async () => {
   const keys = Array.from({ length: 1000 }, (_, i) => `track:ip:10.0.${i >> 8}.${i & 255}`);
   await Promise.all(keys.map((key) => members[0]!.zadd(key, 1_800_000_000, 'req_1800000000_001')));
   const sizes = await Promise.all(keys.map((key) => members[0]!.memory('USAGE', key)));
@@ -151,7 +149,7 @@ it('E16: what a thousand tracked addresses take', async () => {
   expect(total).toBeLessThan(150_000);
 });
 
-it('E17: its test with go-redis gets the same answers', async () => {
+it('its test with go-redis gets the same answers', async () => {
   const [first, second, third] = members as [Redis, Redis, Redis];
   expect(await first.set('test:key', 'value', 'EX', 60)).toBe('OK');
   expect(await second.get('test:key')).toBe('value');
@@ -164,7 +162,7 @@ it('E17: its test with go-redis gets the same answers', async () => {
   expect(await third.decrby('test:counter', 2)).toBe(6);
 });
 
-it('E18: the tokens of its buckets are kept as they were written', async () => {
+it('the tokens of its buckets are kept as they were written', async () => {
   expect(await members[0]!.setex('elemta:ratelimit:k:tokens', 60, '19.000000')).toBe('OK');
   expect(await same((member) => member.get('elemta:ratelimit:k:tokens'))).toBe('19.000000');
   const ttl = await members[2]!.ttl('elemta:ratelimit:k:tokens');
@@ -172,7 +170,7 @@ it('E18: the tokens of its buckets are kept as they were written', async () => {
   expect(ttl).toBeLessThanOrEqual(60);
 });
 
-it('E12: when a node is killed, the others go on and no counter is lost', async () => {
+it('when a node is killed, the others go on and no counter is lost', async () => {
   const [killed, ...left] = [await cluster.leader()].flatMap((each) => [
     each,
     ...cluster.others(each),
@@ -200,7 +198,7 @@ it('E12: when a node is killed, the others go on and no counter is lost', async 
   await cluster.ready();
 });
 
-it('E13, E14, E15: a member takes the options of its Valkey, its URL, and has its metrics', async () => {
+it('a member takes the options of its Valkey, its URL, and has its metrics', async () => {
   const metrics = await freePort();
   const flags = [
     '--appendonly',

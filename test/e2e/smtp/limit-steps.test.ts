@@ -78,7 +78,7 @@ describe.each(STORES)('limits in $name', ({ startOne }) => {
     limits.take(['bytes'], { client }, bytes);
 
   it.each(['sliding-window', 'fixed-window', 'token-bucket'])(
-    'E6, Z9: a %s lets exactly 100 of 300 hits of 30 clients over three nodes through',
+    'a %s lets exactly 100 of 300 hits of 30 clients over three nodes through',
     async (algorithm) => {
       // Longer than the test, so that no unit becomes free again.
       const per = 'per: 720h';

@@ -60,7 +60,7 @@ describe('maintenance', () => {
   const stateOf = async ({ httpPort }: SmtpNode): Promise<number> =>
     (await fetch(`http://127.0.0.1:${httpPort}/health/readyz`)).status;
 
-  it('Z13: a node finishes its transactions, gives back its leases, and comes back', async () => {
+  it('a node finishes its transactions, gives back its leases, and comes back', async () => {
     const first = await start('a');
     holds = true;
     const id = queueIdOf(await sendOne(first.smtpPort));
@@ -124,7 +124,7 @@ describe('maintenance', () => {
     expect(await statusAt(outside ?? '', '/metrics')).toBe(200);
   });
 
-  it('Z12: the addresses that probes know answer', async () => {
+  it('the addresses that probes know answer', async () => {
     const { httpPort, smtpPort } = await start('a');
     expect(await sendOne(smtpPort)).toMatch(/^250 /);
     for (const path of ['/health', '/health/livez', '/cluster/status', '/cluster/nodes']) {

@@ -209,7 +209,7 @@ describe('helios-proxy', () => {
     }
   });
 
-  it('Z14: a client that comes back gets the same node, until that is gone', async () => {
+  it('a client that comes back gets the same node, until that is gone', async () => {
     const running = new Map([
       ['a', await start('a')],
       ['b', await start('b')],

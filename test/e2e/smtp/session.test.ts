@@ -254,7 +254,7 @@ describe('SMTP node', () => {
     ]);
   });
 
-  it('Z15: another node lists the sessions of a node that has failed', async () => {
+  it('another node lists the sessions of a node that has failed', async () => {
     const child = launch('doomed', testYaml({}));
     const { smtp_port } = await registeredPorts('doomed', store);
     const client = await greet(smtp_port);

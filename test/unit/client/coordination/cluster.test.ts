@@ -62,7 +62,7 @@ describe.each(SERVERS)('a cluster on %s', (_, startServer) => {
     return store.setTime(now);
   };
 
-  it('Z6: tells its members who joins, leads, fails and leaves', async () => {
+  it('tells its members who joins, leads, fails and leaves', async () => {
     const [a, events] = await join('a');
     const seen = (): string[] => events.splice(0);
     expect(seen()).toEqual(['nodeJoined a', 'leaderChanged a 1', 'stateChanged healthy']);
@@ -236,7 +236,7 @@ describe.each(SERVERS)('a cluster on %s', (_, startServer) => {
     await a.leave();
   });
 
-  it('Z7: a lock has one owner, who alone can extend and release it; tokens grow', async () => {
+  it('a lock has one owner, who alone can extend and release it; tokens grow', async () => {
     const [{ locks }] = await join('a');
     const [{ locks: others }] = await join('b');
     store.losesReply = () => true;
@@ -276,7 +276,7 @@ describe.each(SERVERS)('a cluster on %s', (_, startServer) => {
     expect((await locks.acquire('x', 60_000))!.token).toBeGreaterThan(lock!.token);
   });
 
-  it('Z8: of two nodes that compare and swap, one wins; increments count once', async () => {
+  it('of two nodes that compare and swap, one wins; increments count once', async () => {
     const [{ shared }] = await join('a');
     const [{ shared: others }] = await join('b');
     store.losesReply = () => true;

@@ -20,7 +20,7 @@ function turns(how: Balance, nodes: readonly Node[], count: number): string {
 }
 
 describe('balancing', () => {
-  it('Z16: weights of 3, 1 and 2 give exactly 3, 1 and 2 of 6 turns, evenly spread', () => {
+  it('weights of 3, 1 and 2 give exactly 3, 1 and 2 of 6 turns, evenly spread', () => {
     const nodes = nodesOf({ a: 3, b: 1, c: 2 });
     expect(turns('round-robin', nodes, 12)).toBe('acabcaacabca');
   });
@@ -32,7 +32,7 @@ describe('balancing', () => {
     expect(nodes.map(({ sessions }) => sessions)).toEqual([3, 3, 6]);
   });
 
-  it('Z14: a client keeps its node, and only those of a lost node get others', () => {
+  it('a client keeps its node, and only those of a lost node get others', () => {
     const nodes = nodesOf({ a: 1, b: 1, c: 2 });
     const clients = Array.from({ length: 4_000 }, (_, at) => `10.0.${at >> 8}.${at & 255}`);
     const map = (among: readonly Node[]) =>

@@ -10,7 +10,7 @@ import { PROXY_TLS } from '../../../../src/mail/receive/proxy-link.js';
 import { type Clock, systemClock } from '../../../../src/platform/clock.js';
 import { proxyConfigOf } from '../../../harness/settings.js';
 
-it('Z18: gives a node of another region 10 s to accept a session, and others 2 s', async () => {
+it('gives a node of another region 10 s to accept a session, and others 2 s', async () => {
   const silent = createServer().listen(0, '127.0.0.1');
   await once(silent, 'listening');
   const { port } = silent.address() as { port: number };

@@ -47,7 +47,7 @@ it('gives a node that has come back few sessions at first', () => {
   expect(turns(pool, 10).replaceAll('a', '')).toHaveLength(5);
 });
 
-it('Z11: a node is down after 3 failures in succession, and up after 2 successes', () => {
+it('a node is down after 3 failures in succession, and up after 2 successes', () => {
   const pool = poolOf([facts('a')]);
   const [a] = pool.nodes;
   const report = (...results: readonly boolean[]): boolean => {
@@ -111,7 +111,7 @@ it('gives no sessions to a node that loses them, then one to try', () => {
   expect(turns(pool, 4).replaceAll('a', '')).toBe('bb');
 });
 
-it('Z18: prefers nodes of its region, and takes others when those are gone', () => {
+it('prefers nodes of its region, and takes others when those are gone', () => {
   const near = facts('a', { region: 'eu' });
   const pool = poolOf([near, facts('b', { region: 'us' })], { region: 'eu' });
   expect(turns(pool, 3)).toBe('aaa');
