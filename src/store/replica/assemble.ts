@@ -1,4 +1,4 @@
-// Puts the parts of one group together, in the order in which they need each other.
+// Constructs the parts of one Raft group in dependency order and wires them together.
 
 import type { Logger } from '../../observe/logger.js';
 import type { Platform } from '../../platform/platform.js';
@@ -58,9 +58,9 @@ export interface AssemblyOptions {
   readonly links: PeerLinks;
   readonly net: PeerNet;
   readonly peerCheck: PeerCheck;
-  /** This roster is committed. */
+  /** Called when a roster is committed. */
   readonly onCommitted: (roster: Roster) => void;
-  /** RAFT.RESET: this node starts again and belongs to no cluster. */
+  /** RAFT.RESET: restarts this node without a cluster. */
   readonly reset: (reason: string) => void;
   /** See OwnOperationsParts. */
   readonly replaceKey: (() => Promise<string>) | null;
@@ -70,6 +70,11 @@ export interface AssemblyOptions {
   readonly fatal: (error: unknown) => void;
 }
 
+type MembershipParts = Pick<GroupParts, 'members' | 'changes' | 'capacities'>;
+type DataPathParts = Pick<
+  GroupParts,
+  'clocks' | 'writes' | 'reads' | 'durable' | 'lag' | 'applier' | 'integrity' | 'diskMonitor'
+>;
 type SnapshotParts = Pick<GroupParts, 'base' | 'own' | 'served' | 'transfer' | 'copies'>;
 
 export interface GroupParts extends ReplicaParts {
@@ -77,7 +82,7 @@ export interface GroupParts extends ReplicaParts {
   readonly base: SnapshotBase;
   readonly copies: DataCopies;
   readonly space: DiskSpace;
-  /** False for -raft=false: a group of one that says so. */
+  /** False with -raft=false: the node runs a group of one and reports Raft as disabled. */
   readonly raftEnabled: boolean;
   readonly applicants: Applicants;
   /** Where clients reach this node, `host:port`. */
@@ -109,13 +114,52 @@ export function assemble(options: AssemblyOptions): GroupParts {
     schedule,
     fatal,
   };
-  followCommands(context);
+  installMachineHooks(context);
   const membership = makeMembership(options, context);
   const { members, changes } = membership;
+  const parts = {
+    ...context,
+    ...membership,
+    ...makeDataPath(options, context, time, maker),
+    ...makeAdministration(options, context, membership),
+    stable,
+    space,
+    time,
+    subscribers: new SubscriberCounts(context),
+    onTurnStart: options.onTurnStart,
+    onTurnEnd: options.onTurnEnd,
+    onGap: options.onGap,
+    tickMs: tickMsOf(config),
+    requestTimeoutMs: config.writeTimeout,
+    leaseReads: config.raftLeaseReads,
+    raftEnabled: config.raftEnabled,
+    respAddress: members.identity().respAddress,
+    known: options.settled.members,
+  };
+  const all = { ...parts, ...makeSnapshots(parts, options) };
+  const replica = new Replica(all);
+  return { ...all, replica };
+}
+
+function makeDataPath(
+  options: AssemblyOptions,
+  context: GroupContext,
+  time: ClusterTime,
+  maker: EntryMaker,
+): DataPathParts {
+  const { config, opened } = options;
+  const { stable, space } = opened;
+  const { nodeId, core, machine, store, links, clock, logger, schedule, fatal } = context;
   const origin = originName(nodeId, opened.uuid);
   const clocks = new VoterClocks({ ...context, time });
-  const writing = { origin, incarnation: opened.incarnation, maker, time, clocks };
-  const writes = new WritePath({ ...context, ...writing });
+  const writes = new WritePath({
+    ...context,
+    origin,
+    incarnation: opened.incarnation,
+    maker,
+    time,
+    clocks,
+  });
   const reads = new Reads((id) => core.readIndex(id));
   writes.proposals.onFirstApply = () => reads.becomeCurrent();
   const durable = new DurableStream({
@@ -134,13 +178,7 @@ export function assemble(options: AssemblyOptions): GroupParts {
     writes.proposals.refuseQueued(BEHIND);
     reads.failAll(BEHIND);
   };
-  const administration = new Administration({ ...options, ...context, ...membership });
-  const parts = {
-    ...context,
-    ...membership,
-    stable,
-    space,
-    time,
+  return {
     clocks,
     writes,
     reads,
@@ -148,15 +186,6 @@ export function assemble(options: AssemblyOptions): GroupParts {
     lag: new LagMonitor({ ...context, onBehind }),
     applier: new Applier(core, machine, entries, writes.proposals, clock),
     integrity: new Integrity({ ...context, onQuarantine }),
-    administration,
-    applicants: new Applicants({ ...context, administration, members }),
-    ownCluster: new OwnCluster({ ...options, ...context, administration }),
-    formation: new Formation({
-      ...options,
-      ...context,
-      known: options.settled.members,
-      without: config.raftFormWithout,
-    }),
     diskMonitor: new DiskMonitor({
       ...context,
       space,
@@ -165,23 +194,30 @@ export function assemble(options: AssemblyOptions): GroupParts {
       isUp: (id) => links.isUp(id),
       tellPeer: (to, state) => links.sendDiskState(to, state),
     }),
-    subscribers: new SubscriberCounts(context),
-    onTurnStart: options.onTurnStart,
-    onTurnEnd: options.onTurnEnd,
-    onGap: options.onGap,
-    tickMs: tickMsOf(config),
-    requestTimeoutMs: config.writeTimeout,
-    leaseReads: config.raftLeaseReads,
-    raftEnabled: config.raftEnabled,
-    respAddress: members.identity().respAddress,
-    known: options.settled.members,
   };
-  const all = { ...parts, ...makeSnapshots(parts, options) };
-  const replica = new Replica(all);
-  return { ...all, replica };
 }
 
-function followCommands({ machine, core, links, logger }: GroupContext): void {
+function makeAdministration(
+  options: AssemblyOptions,
+  context: GroupContext,
+  membership: MembershipParts,
+): Pick<GroupParts, 'administration' | 'applicants' | 'ownCluster' | 'formation'> {
+  const { members } = membership;
+  const administration = new Administration({ ...options, ...context, ...membership });
+  return {
+    administration,
+    applicants: new Applicants({ ...context, administration, members }),
+    ownCluster: new OwnCluster({ ...options, ...context, administration }),
+    formation: new Formation({
+      ...options,
+      ...context,
+      known: options.settled.members,
+      without: options.config.raftFormWithout,
+    }),
+  };
+}
+
+function installMachineHooks({ machine, core, links, logger }: GroupContext): void {
   machine.onBug = (command, error) => {
     logger.error('Bug in a command', { command, error: String(error) });
   };
@@ -195,7 +231,7 @@ function followCommands({ machine, core, links, logger }: GroupContext): void {
   };
 }
 
-/** Not before any time in the log. */
+/** The cluster clock, which starts no earlier than the latest timestamp in the log. */
 function timeOf({ opened, platform }: AssemblyOptions): ClusterTime {
   const time = new ClusterTime(platform.clock);
   time.note(opened.machine.time);
@@ -203,10 +239,7 @@ function timeOf({ opened, platform }: AssemblyOptions): ClusterTime {
   return time;
 }
 
-function makeMembership(
-  options: AssemblyOptions,
-  context: GroupContext,
-): Pick<ReplicaParts, 'members' | 'changes' | 'capacities'> {
+function makeMembership(options: AssemblyOptions, context: GroupContext): MembershipParts {
   const { config, platform, opened, settled } = options;
   const { advertiseAddr, raftAdvertiseAddr } = config;
   const parts = {
