@@ -6,6 +6,7 @@
 // A large sorted set is walked in the order of a hash of its members (SortedSetValue.scan), which
 // edits do not change.
 
+import { SCAN_NAMES_ONLY_LEVEL } from '../../base/feature-levels.js';
 import { globMatches } from '../../base/glob.js';
 import { countBytes } from '../keyspace/work.js';
 import { ErrorReply, type Reply } from '../resp/reply.js';
@@ -36,7 +37,7 @@ export function scanOptions(args: readonly string[], level: number): ElementScan
   let namesOnly = false;
   for (let i = 3; i < args.length; i += 2) {
     const word = args[i]!.toLowerCase();
-    const owner = level < 3 ? undefined : NAMES_ONLY.get(word);
+    const owner = level < SCAN_NAMES_ONLY_LEVEL ? undefined : NAMES_ONLY.get(word);
     if (owner !== undefined) {
       if (args[0]!.toUpperCase() !== owner) {
         throw new ErrorReply(`ERR ${word.toUpperCase()} option can only be used in ${owner}`);

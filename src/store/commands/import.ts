@@ -1,6 +1,7 @@
 // IMPORT: the server side of `helios-cli import`. Each batch names the offset that it continues
 // from, so a retried batch is applied only once.
 
+import { IMPORT_LEVEL } from '../../base/feature-levels.js';
 import { DATABASE_COUNT } from '../keyspace/keyspace.js';
 import { ErrorReply, type Reply } from '../resp/reply.js';
 import { integer } from './arguments.js';
@@ -79,7 +80,6 @@ function commandsIn(words: readonly string[]): readonly ForeignCommand[] {
 
 const row = rowsOf('server');
 const FLAGS = ['write', 'admin', 'noscript', 'no_multi'] as const;
-const LEVEL = 3;
 
 export const importCommands: readonly Command[] = [
   row(
@@ -95,7 +95,7 @@ export const importCommands: readonly Command[] = [
       );
     },
     {
-      level: LEVEL,
+      level: IMPORT_LEVEL,
       docs: ['7.2.0', 'O(N) for N keys', 'Empties the databases of an import and starts it anew.'],
     },
   ),
@@ -113,7 +113,7 @@ export const importCommands: readonly Command[] = [
       );
     },
     {
-      level: LEVEL,
+      level: IMPORT_LEVEL,
       docs: ['7.2.0', 'O(N) for N commands', 'Carries out what continues the import.'],
     },
   ),
@@ -125,20 +125,20 @@ export const importCommands: readonly Command[] = [
       return hostOf(context).follow(id!, stream!, integer(offset!));
     },
     {
-      level: LEVEL,
+      level: IMPORT_LEVEL,
       docs: ['7.2.0', 'O(1)', 'The copy is complete: changes of the source follow.'],
     },
   ),
   row('import|end', 4, FLAGS, (context, [, , id, offset]) => endOf(context, id!, offset!), {
-    level: LEVEL,
+    level: IMPORT_LEVEL,
     docs: ['7.2.0', 'O(1)', 'Clients can write to the databases.'],
   }),
   row('import|cancel', 2, FLAGS, (context) => hostOf(context).cancel(), {
-    level: LEVEL,
+    level: IMPORT_LEVEL,
     docs: ['7.2.0', 'O(N) for N keys', 'Empties the databases of the import and ends it.'],
   }),
   row('import|status', 2, ['readonly', 'admin', 'noscript'], statusOf, {
-    level: LEVEL,
+    level: IMPORT_LEVEL,
     docs: ['7.2.0', 'O(1)', 'Returns how far the import is, as JSON.'],
   }),
 ];

@@ -6,9 +6,6 @@ import type { Keyspace } from '../keyspace/keyspace.js';
 import { KEY_BYTES } from '../keyspace/memory.js';
 import { OUT_OF_MEMORY } from './errors.js';
 
-/** From this feature level on, entries carry memory limits. */
-export const MEMORY_LIMITS_LEVEL = 4;
-
 /**
  * How far one script or transaction may grow the data past the limit, in addition to an allowance
  * for its arguments. It must exceed every queue step, because half a step would lose jobs.

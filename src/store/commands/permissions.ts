@@ -1,13 +1,11 @@
 // What a user is told who may not run a command, letter for letter as Redis 7.2 does.
 
+import { SCRIPT_DATABASE_LEVEL } from '../../base/feature-levels.js';
 import { ErrorReply } from '../resp/reply.js';
 import { arityMatches } from './catalogue.js';
 import type { Command, CommandContext, Denial, Permissions } from './spec.js';
 
 type Args = readonly string[];
-
-/** Below this level, the commands of a script are checked as if database 0 were selected. */
-export const SCRIPT_DATABASE_LEVEL = 4;
 
 /** Why the user of the running script may not call a command; null if the call is allowed. */
 export function denialInScript(

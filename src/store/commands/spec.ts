@@ -3,6 +3,7 @@
 // keyed by names of commands. A family file has the rows of its commands and the functions that run
 // them.
 
+import { BASE_LEVEL } from '../../base/feature-levels.js';
 import type { Rng } from '../../base/rng.js';
 import type { Database } from '../keyspace/database.js';
 import type { Keyspace } from '../keyspace/keyspace.js';
@@ -165,15 +166,7 @@ export type Tell = (args: readonly string[], db?: Database) => void;
 /** Tells commands whose result depends on the data alone, not on time or chance. */
 export type Effects = (change: Change, tell: Tell) => void;
 
-/**
- * The highest feature level of this program. What an older member would apply in another way (a new
- * command, another result of an old one, a new setting of the cluster) needs a new level. Level 2:
- * users remember ended logins, and the keys that WATCH has to know have a limit in bytes. Level 3:
- * the audit log is no key, scripts of users with `~*` cannot use the keys of reserved-keys.ts,
- * RESTORE takes what Redis 7.4 and 8 and Valkey 9 dump, and scripts have another budget and cannot
- * change the metatables of read-only tables. Level 4: each change has a named gate, a constant that
- * ends in `_LEVEL`, next to the code that it guards.
- */
+/** The highest feature level that this build supports. base/feature-levels.ts lists the gates. */
 export const FEATURE_LEVEL = 4;
 
 export interface Command extends OptionalFacts {
@@ -203,7 +196,7 @@ const DEFAULTS: OptionalFacts = {
   waits: null,
   hides: () => false,
   times: null,
-  level: 1,
+  level: BASE_LEVEL,
   databases: null,
   differs: '',
   effects: null,

@@ -5,6 +5,7 @@
 // all levels, and from that level on XADD of a node to this key means the part. So an entry that is
 // on its way while the level rises is not lost, and redis-server can load the log.
 
+import { AUDIT_LOG_LEVEL } from '../../base/feature-levels.js';
 import { AUDIT_KEY } from '../commands/reserved-keys.js';
 import { DATABASE_COUNT, type Keyspace } from '../keyspace/keyspace.js';
 import { StreamValue } from '../keyspace/stream.js';
@@ -33,7 +34,7 @@ export function auditCommand(items: readonly string[]): readonly string[] {
 
 export class AuditLog implements Part {
   readonly name = 'audit';
-  readonly since = 3;
+  readonly since = AUDIT_LOG_LEVEL;
   readonly #keyspace: Keyspace;
   /** The cluster has the feature level. */
   #isOn = false;

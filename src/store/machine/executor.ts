@@ -2,6 +2,7 @@
 // redis.call of scripts.
 
 import { AssertionError } from '../../base/assert.js';
+import { BASE_LEVEL } from '../../base/feature-levels.js';
 import { Rng } from '../../base/rng.js';
 import { arityMatches } from '../commands/catalogue.js';
 import { wrongArity } from '../commands/errors.js';
@@ -30,7 +31,7 @@ export class ExecutionContext implements CommandContext {
   inScript = false;
   outOfMemory = false;
   readonly memory: MemoryBudget;
-  level = 1;
+  level = BASE_LEVEL;
   publish: Publish = () => 0;
   stop: (ms: number) => void = () => {};
   permissions: Permissions | null = null;

@@ -2,6 +2,7 @@
 // of it they have. Until it ends they belong to the source: clients only read them, and keys expire
 // only when the source says so.
 
+import { BASE_LEVEL, CHECKED_IMPORT_LEVEL, IMPORT_LEVEL } from '../../base/feature-levels.js';
 import type { Catalogue } from '../commands/catalogue.js';
 import type { ForeignCommand, ImportHost, ImportStatus } from '../commands/spec.js';
 import type { Database } from '../keyspace/database.js';
@@ -15,20 +16,14 @@ type RunForeign = (args: readonly string[], db: number) => Reply;
 /** The stream while the keys are copied: its offsets count pieces. */
 const COPY = 'copy';
 
-/**
- * From this level on, `apply` checks the importing user's permissions and every database that a
- * carried command touches, and stream consumers get the real time as their last activity.
- */
-export const CHECKED_IMPORT_LEVEL = 4;
-
 const NONE = new ErrorReply('IMPORTGONE there is no such import: it has ended, or another began');
 
 export class Import implements ImportHost, Part {
   readonly name = 'import';
-  readonly since = 3;
+  readonly since = IMPORT_LEVEL;
   status: ImportStatus | null = null;
   /** The feature level of the cluster. */
-  level = 1;
+  level = BASE_LEVEL;
   readonly #keyspace: Keyspace;
   readonly #commands: Catalogue;
   readonly #run: RunForeign;

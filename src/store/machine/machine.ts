@@ -4,16 +4,22 @@
 
 import { assert } from '../../base/assert.js';
 import { OperationalError } from '../../base/errors.js';
+import {
+  BASE_LEVEL,
+  CHECKED_IMPORT_LEVEL,
+  FUNCTIONS_LEVEL,
+  MEMORY_LIMITS_LEVEL,
+  SHARED_BUDGET_LEVEL,
+  WATCH_HISTORY_LIMIT_LEVEL,
+} from '../../base/feature-levels.js';
 import type { LogRecord, MemoryLimits, OriginRun } from '../../base/log-entry.js';
 import { arityMatches, type Catalogue } from '../commands/catalogue.js';
 import { execAbort, OUT_OF_MEMORY, TAKES_IMPORT, wrongArity } from '../commands/errors.js';
 import { EVICT, evict } from '../commands/eviction.js';
 import { importRefusal } from '../commands/import.js';
-import { MEMORY_LIMITS_LEVEL } from '../commands/memory-budget.js';
 import { noPermission, noPermissionInExec } from '../commands/permissions.js';
 import { dataCommands } from '../commands/registry.js';
 import { Scripting } from '../commands/scripting/runtime.js';
-import { SHARED_BUDGET_LEVEL } from '../commands/scripting/script-budget.js';
 import type { Execute } from '../commands/scripting/script-run.js';
 import {
   type Command,
@@ -32,7 +38,7 @@ import { AuditLog } from './audit-log.js';
 import { ClusterSettings } from './cluster-settings.js';
 import { EffectRecorder, type EffectsListener } from './effects.js';
 import { ExecutionContext, execute } from './executor.js';
-import { CHECKED_IMPORT_LEVEL, Import } from './import.js';
+import { Import } from './import.js';
 import { Origins } from './origins.js';
 import { fieldOf, type Part } from './parts.js';
 import { isSelect, PayloadReader } from './payload.js';
@@ -72,7 +78,7 @@ const EXEC_OUT_OF_MEMORY = execAbort(OUT_OF_MEMORY);
 /** The scripts and functions of a machine without an interpreter. */
 const NO_SCRIPTS: readonly Part[] = [
   { name: 'scripts', dump: () => [], load: () => {} },
-  { name: 'functions', since: 3, dump: () => [], load: () => {} },
+  { name: 'functions', since: FUNCTIONS_LEVEL, dump: () => [], load: () => {} },
 ];
 
 /** `context`: as ACL LOG calls it. */
@@ -112,7 +118,7 @@ export class Machine {
   appliedIndex = 0;
   appliedTerm = 0;
   /** The feature level of the cluster: commands above it cannot be used yet. */
-  level = 1;
+  level = BASE_LEVEL;
   readonly users: Users;
   readonly audit = new AuditLog(this.keyspace);
   /** Null without an interpreter. */
@@ -319,7 +325,7 @@ export class Machine {
   }
 
   #partsAt(level: number): readonly Part[] {
-    return this.#parts.filter(({ since = 1 }) => since <= level);
+    return this.#parts.filter(({ since = BASE_LEVEL }) => since <= level);
   }
 
   dumpState(): MachineState {
@@ -355,7 +361,7 @@ export class Machine {
     this.users.level = level;
     this.imports.level = level;
     if (this.scripting !== null) this.scripting.level = level;
-    if (level > 1) this.keyspace.touches.limitLength();
+    if (level >= WATCH_HISTORY_LIMIT_LEVEL) this.keyspace.touches.limitLength();
     this.#writeContext.level = level;
     this.#readContext.level = level;
   }

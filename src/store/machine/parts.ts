@@ -4,6 +4,7 @@
 // A part that is new has a feature level. Below it the part is empty, and neither a snapshot nor
 // the digest mentions it, so that members of the version before can be in the same cluster.
 
+import { BASE_LEVEL } from '../../base/feature-levels.js';
 /** A part of the state. Its dump is equal on members that have applied the same entries. */
 export interface Part {
   readonly name: string;
@@ -21,8 +22,8 @@ const FIRST = 'helios-part-';
 const LATER = 'helios-level-';
 
 /** The field of a snapshot that has the part. */
-export function fieldOf({ name, since = 1 }: Part): string {
-  return since === 1 ? FIRST + name : `${LATER}${since}-${name}`;
+export function fieldOf({ name, since = BASE_LEVEL }: Part): string {
+  return since === BASE_LEVEL ? FIRST + name : `${LATER}${since}-${name}`;
 }
 
 export function isPartField(field: string): boolean {

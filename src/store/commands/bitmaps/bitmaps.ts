@@ -1,6 +1,7 @@
 // Commands that treat a string as an array of bits. Bit 0 is the most significant bit of the first
 // byte. Integers of several bits are in bitfield.ts.
 
+import { BITCOUNT_START_LEVEL } from '../../../base/feature-levels.js';
 import { RawString } from '../../keyspace/raw-string.js';
 import type { StringValue } from '../../keyspace/value.js';
 import { countBytes } from '../../keyspace/work.js';
@@ -73,7 +74,8 @@ function fromStart(position: number, length: number): number {
 }
 
 function bitcount(context: CommandContext, args: Args): Reply {
-  const onlyStart = args.length === 3 && context.level >= 3 ? integer(args[2]!) : null;
+  const onlyStart =
+    args.length === 3 && context.level >= BITCOUNT_START_LEVEL ? integer(args[2]!) : null;
   const value = readStringValue(context, args[1]!);
   if (value === undefined) return 0;
   const bytes = bytesOf(value);

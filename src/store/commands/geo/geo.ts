@@ -1,5 +1,6 @@
 // Geo commands. The members are those of a sorted set, whose scores are places (geohash.ts).
 
+import { GEO_LEVEL } from '../../../base/feature-levels.js';
 import type { SortedSetValue } from '../../keyspace/sorted-set.js';
 import { NULL_ARRAY, type Reply } from '../../resp/reply.js';
 import { SYNTAX } from '../errors.js';
@@ -58,27 +59,26 @@ function geodist(context: CommandContext, args: Args): Reply {
 }
 
 const row = rowsOf('geo');
-const LEVEL = 3;
 
 export const geoCommands: readonly Command[] = [
   row('geoadd', -5, ['write', 'denyoom'], geoadd, {
     keys: [key(1, 'RW update')],
-    level: LEVEL,
+    level: GEO_LEVEL,
     docs: ['3.2.0', 'O(log(N)) for each member', 'Adds places to a sorted set.'],
   }),
   row('geopos', -2, ['readonly'], geopos, {
     keys: [key(1, 'RO access')],
-    level: LEVEL,
+    level: GEO_LEVEL,
     docs: ['3.2.0', 'O(1) for each member', 'Returns longitude and latitude of members.'],
   }),
   row('geohash', -2, ['readonly'], geohash, {
     keys: [key(1, 'RO access')],
-    level: LEVEL,
+    level: GEO_LEVEL,
     docs: ['3.2.0', 'O(1) for each member', 'Returns the places of members as geohash texts.'],
   }),
   row('geodist', -4, ['readonly'], geodist, {
     keys: [key(1, 'RO access')],
-    level: LEVEL,
+    level: GEO_LEVEL,
     docs: ['3.2.0', 'O(1)', 'Returns the distance between two members.'],
   }),
   ...geoSearchCommands,

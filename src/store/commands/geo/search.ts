@@ -1,5 +1,6 @@
 // GEOSEARCH, GEORADIUS and their relatives: the members in an area around a place.
 
+import { GEO_LEVEL } from '../../../base/feature-levels.js';
 import { SortedSetValue } from '../../keyspace/sorted-set.js';
 import { countLookups } from '../../keyspace/work.js';
 import { ErrorReply, type Reply } from '../../resp/reply.js';
@@ -267,7 +268,6 @@ function savedKey(from: number): (args: Args) => readonly number[] {
 }
 
 const row = rowsOf('geo');
-const LEVEL = 3;
 const PLACE = { keyAt: 1, centre: 'place', maySave: true } as const;
 const MEMBER = { keyAt: 1, centre: 'member', maySave: true } as const;
 const SEARCH = { keyAt: 1, centre: 'option', maySave: false } as const;
@@ -276,7 +276,7 @@ const COST = 'O(N+log(M)), N members in the area';
 export const geoSearchCommands: readonly Command[] = [
   row('geosearch', -7, ['readonly'], searchWith(SEARCH), {
     keys: [key(1, 'RO access')],
-    level: LEVEL,
+    level: GEO_LEVEL,
     differs: 'Around the outermost places of the map it finds what is there; Redis finds nothing.',
     docs: ['6.2.0', COST, 'Returns the members in a circle or a box.'],
   }),
@@ -287,28 +287,28 @@ export const geoSearchCommands: readonly Command[] = [
     searchWith({ ...SEARCH, keyAt: 2, maySave: true }),
     {
       keys: [key(1, 'OW update'), key(2, 'RO access')],
-      level: LEVEL,
+      level: GEO_LEVEL,
       docs: ['6.2.0', COST, 'Stores the members in a circle or a box.'],
     },
   ),
   row('georadius', -6, ['write', 'denyoom'], searchWith(PLACE), {
     keys: [key(1, 'RO access'), ...savedKeys(6)],
-    level: LEVEL,
+    level: GEO_LEVEL,
     docs: ['3.2.0', COST, 'Returns or stores the members around a place.'],
   }),
   row('georadius_ro', -6, ['readonly'], searchWith({ ...PLACE, maySave: false }), {
     keys: [key(1, 'RO access')],
-    level: LEVEL,
+    level: GEO_LEVEL,
     docs: ['3.2.10', COST, 'Returns the members around a place.'],
   }),
   row('georadiusbymember', -5, ['write', 'denyoom'], searchWith(MEMBER), {
     keys: [key(1, 'RO access'), ...savedKeys(5)],
-    level: LEVEL,
+    level: GEO_LEVEL,
     docs: ['3.2.0', COST, 'Returns or stores the members around another.'],
   }),
   row('georadiusbymember_ro', -5, ['readonly'], searchWith({ ...MEMBER, maySave: false }), {
     keys: [key(1, 'RO access')],
-    level: LEVEL,
+    level: GEO_LEVEL,
     docs: ['3.2.10', COST, 'Returns the members around another.'],
   }),
 ];

@@ -1,6 +1,7 @@
 // Fields of hashes that expire: HEXPIRE, HTTL and the like, HSETEX, HGETEX and HGETDEL. Replies,
 // errors and events are those of Redis 8; HSETEX also takes NX and XX as in Valkey 9.
 
+import { FIELD_EXPIRY_LEVEL } from '../../../base/feature-levels.js';
 import { HashValue } from '../../keyspace/hash.js';
 import { ErrorReply, type Reply } from '../../resp/reply.js';
 import { int64 } from '../arguments.js';
@@ -221,7 +222,6 @@ function hgetdel(context: CommandContext, args: Args): Reply {
 }
 
 const row = rowsOf('hash');
-const LEVEL = 3;
 
 function expireRow(
   name: string,
@@ -231,7 +231,7 @@ function expireRow(
 ): Command {
   return row(name, -6, ['write', 'fast'], expire(name, unit, times === null), {
     keys: [key(1, 'RW update')],
-    level: LEVEL,
+    level: FIELD_EXPIRY_LEVEL,
     times,
     effects: asFields(1),
     docs: ['7.4.0', 'O(N) for N fields', summary],
@@ -241,7 +241,7 @@ function expireRow(
 function showRow(name: string, run: Command['run'], tips: string[], summary: string): Command {
   return row(name, -5, ['readonly', 'fast'], run, {
     keys: [key(1, 'RO access')],
-    level: LEVEL,
+    level: FIELD_EXPIRY_LEVEL,
     tips,
     docs: ['7.4.0', 'O(N) for N fields', summary],
   });
@@ -260,27 +260,27 @@ export const fieldExpiryCommands: readonly Command[] = [
   showRow('hpexpiretime', show(1, moment), [], 'Returns when fields expire, in milliseconds.'),
   row('hpersist', -5, ['write', 'fast'], hpersist, {
     keys: [key(1, 'RW update')],
-    level: LEVEL,
+    level: FIELD_EXPIRY_LEVEL,
     effects: asFields(1),
     docs: ['7.4.0', 'O(N) for N fields', 'Removes the expiry of fields.'],
   }),
   row('hsetex', -6, ['write', 'denyoom', 'fast'], hsetex, {
     keys: [key(1, 'RW update')],
-    level: LEVEL,
+    level: FIELD_EXPIRY_LEVEL,
     times: timesAmongOptions(2, 2),
     effects: asFields(2),
     docs: ['8.0.0', 'O(N) for N fields', 'Sets fields that expire, optionally with a condition.'],
   }),
   row('hgetex', -5, ['write', 'fast'], hgetex, {
     keys: [key(1, 'RW access update')],
-    level: LEVEL,
+    level: FIELD_EXPIRY_LEVEL,
     times: timesAmongOptions(2, 1),
     effects: asFields(1),
     docs: ['8.0.0', 'O(N) for N fields', 'Returns fields and sets or removes their expiry.'],
   }),
   row('hgetdel', -5, ['write', 'fast'], hgetdel, {
     keys: [key(1, 'RW access delete')],
-    level: LEVEL,
+    level: FIELD_EXPIRY_LEVEL,
     effects: asFields(1),
     docs: ['8.0.0', 'O(N) for N fields', 'Returns fields and deletes them.'],
   }),

@@ -3,6 +3,7 @@
 // DIVERGES: a damaged value stays as it is. PFCOUNT does not store the count in the string, since a
 // read changes nothing.
 
+import { HYPERLOGLOG_LEVEL } from '../../../base/feature-levels.js';
 import { narrow } from '../../../base/numbers.js';
 import { RawString } from '../../keyspace/raw-string.js';
 import { countBytes, countEdits } from '../../keyspace/work.js';
@@ -130,32 +131,31 @@ function pfselftest(): Reply {
 }
 
 const row = rowsOf('hyperloglog');
-const LEVEL = 3;
 
 export const hyperloglogCommands: readonly Command[] = [
   row('pfadd', -2, ['write', 'denyoom', 'fast'], pfadd, {
     keys: [key(1, 'RW insert')],
-    level: LEVEL,
+    level: HYPERLOGLOG_LEVEL,
     docs: ['2.8.9', 'O(1) for each element', 'Adds elements to a HyperLogLog.'],
   }),
   row('pfcount', -2, ['readonly'], pfcount, {
     keys: [keysFrom(1, 'RW access')],
-    level: LEVEL,
+    level: HYPERLOGLOG_LEVEL,
     differs: 'It does not store the count in the value, so read-only scripts may call it.',
     docs: ['2.8.9', 'O(N) for N keys', 'Estimates how many different elements were added.'],
   }),
   row('pfmerge', -2, ['write', 'denyoom'], pfmerge, {
     keys: [key(1, 'RW access insert'), keysFrom(2, 'RO access')],
-    level: LEVEL,
+    level: HYPERLOGLOG_LEVEL,
     docs: ['2.8.9', 'O(N) for N keys', 'Merges HyperLogLogs into one.'],
   }),
   row('pfdebug', 3, ['write', 'denyoom', 'admin'], pfdebug, {
     keys: [key(2, 'RW access')],
-    level: LEVEL,
+    level: HYPERLOGLOG_LEVEL,
     docs: ['2.8.9', 'N/A', 'Shows or changes the form of a HyperLogLog, for tests.'],
   }),
   row('pfselftest', 1, ['admin'], pfselftest, {
-    level: LEVEL,
+    level: HYPERLOGLOG_LEVEL,
     docs: ['2.8.9', 'N/A', 'Tests HyperLogLog, for tests.'],
   }),
 ];

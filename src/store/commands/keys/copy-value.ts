@@ -1,5 +1,6 @@
 // Copies a value for COPY: the same elements, order and encoding.
 
+import { BASE_LEVEL, BULK_WORK_LEVEL } from '../../../base/feature-levels.js';
 import { RawString } from '../../keyspace/raw-string.js';
 import { StreamValue } from '../../keyspace/stream.js';
 import type { StringValue, Value } from '../../keyspace/value.js';
@@ -7,10 +8,10 @@ import { countBytes, countCopy } from '../../keyspace/work.js';
 import { lengthOf } from '../typed-lookup.js';
 
 /** `level`: the feature level, by which the work of a copy is counted. */
-export function copyOf(value: Value, level = 0): Value {
+export function copyOf(value: Value, level = BASE_LEVEL): Value {
   if (typeof value !== 'object' || value instanceof RawString) return copyOfString(value);
   // The entries are copied as bytes, and the pending ones one by one.
-  if (value instanceof StreamValue && level >= 3) countBytes(value.bytes);
+  if (value instanceof StreamValue && level >= BULK_WORK_LEVEL) countBytes(value.bytes);
   return value.copy();
 }
 

@@ -1,6 +1,7 @@
 // DUMP and RESTORE. The format of a value is in storage/rdb/dump.ts, the only part of storage/ that
 // commands use.
 
+import { RESTORE_FORMATS_LEVEL } from '../../../base/feature-levels.js';
 import { HashValue } from '../../keyspace/hash.js';
 import type { Value } from '../../keyspace/value.js';
 import { countBytes } from '../../keyspace/work.js';
@@ -69,7 +70,7 @@ function bounded(text: string, max: number, error: ErrorReply): number {
 
 /** Undefined if all its fields have expired. */
 function decoded({ keyspace, now, level }: CommandContext, payload: string): Value | undefined {
-  const isOldCluster = level < 3;
+  const isOldCluster = level < RESTORE_FORMATS_LEVEL;
   try {
     const value = restoreValue(payload, { limits: keyspace.limits, now, onlyShared: isOldCluster });
     if (value !== null) return value;

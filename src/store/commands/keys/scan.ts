@@ -3,6 +3,7 @@
 // different slots. In a script, whose writes must be the same on all members, the replies are in
 // key order, and SCAN returns all keys at once with cursor 0.
 
+import { BULK_WORK_LEVEL } from '../../../base/feature-levels.js';
 import { latin1 } from '../../../base/latin1.js';
 import { type TypeName, typeName } from '../../keyspace/value.js';
 import { countReads, countSort } from '../../keyspace/work.js';
@@ -102,7 +103,7 @@ function keys(context: CommandContext, args: Args): Reply {
   const isFound = (key: string): boolean => pattern === '*' || matches(pattern, key);
   if (context.inScript) {
     const all = [...context.db.unorderedKeys(context.now)];
-    if (context.level >= 3) countReads(READS_PER_KEY * all.length);
+    if (context.level >= BULK_WORK_LEVEL) countReads(READS_PER_KEY * all.length);
     return sorted(all.filter(isFound));
   }
   const found = new TextsReply();

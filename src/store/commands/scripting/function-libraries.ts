@@ -2,6 +2,7 @@
 // library registers follows from it. A change is made completely or not at all.
 
 import { assert } from '../../../base/assert.js';
+import { FUNCTION_INDEX_LEVEL, FUNCTIONS_LEVEL } from '../../../base/feature-levels.js';
 import { splitQuoted } from '../../../base/quoted-words.js';
 import { sha1Hex } from '../../../base/sha1.js';
 import { LibraryEngine, type RegisteredFunction } from '../../lua/library-engine.js';
@@ -13,13 +14,6 @@ import { errorText } from './conversion.js';
 import { redisLibrary } from './redis-api.js';
 import { checkRights, type ScriptRun } from './script-run.js';
 import { rightsOf, type ScriptRights } from './shebang.js';
-
-/**
- * From this level on, the function index depends only on the list of libraries. Below it, FUNCTION
- * RESTORE REPLACE can drop a function that moves between libraries from the index, and another
- * library can then register the same name.
- */
-export const FUNCTION_INDEX_LEVEL = 4;
 
 interface Library extends FunctionLibrary {
   /** For the engine: the name of its image, and the code after the header. */
@@ -36,7 +30,7 @@ interface Callable {
 export class FunctionLibraries implements FunctionHost {
   /** As a part of the machine's state. */
   readonly name = 'functions';
-  readonly since = 3;
+  readonly since = FUNCTIONS_LEVEL;
   /** In the order in which they were loaded. */
   readonly #libraries = new Map<string, Library>();
   /** By name in lower case. */

@@ -1,6 +1,7 @@
 // FUNCTION and FCALL. All members have the same libraries: LOAD, RESTORE, DELETE and FLUSH change
 // them through the log. FCALL_RO runs on one node.
 
+import { FUNCTIONS_LEVEL } from '../../../base/feature-levels.js';
 import { globMatches } from '../../../base/glob.js';
 import { ErrorReply, MapReply, OK, type Reply, SetReply, SimpleString } from '../../resp/reply.js';
 import { dumpLibraries, restoreLibraries } from '../../storage/rdb/dump.js';
@@ -117,21 +118,19 @@ const row = rowsOf('scripting');
 
 const CALL_FLAGS = ['noscript', 'stale', 'skip_monitor', 'no_mandatory_keys'] as const;
 const TO_ALL = ['request_policy:all_shards', 'response_policy:all_succeeded'];
-/** Members that do not know functions must not get any. */
-const LEVEL = 3;
 
 export const functionCommands: readonly Command[] = [
   row('fcall', -3, CALL_FLAGS, call(false), {
     differs: 'It finds the variables of its library as they were after `FUNCTION LOAD`.',
     keys: [countedKeys(2, 'RW access update')],
     logged: true,
-    level: LEVEL,
+    level: FUNCTIONS_LEVEL,
     docs: ['7.0.0', 'Depends on the function', 'Runs a function on all members.'],
   }),
   row('fcall_ro', -3, ['readonly', ...CALL_FLAGS], call(true), {
     keys: [countedKeys(2, 'RO access')],
     categories: ['-read'],
-    level: LEVEL,
+    level: FUNCTIONS_LEVEL,
     docs: [
       '7.0.0',
       'Depends on the function',
@@ -141,14 +140,14 @@ export const functionCommands: readonly Command[] = [
   row('function|load', -3, ['write', 'denyoom', 'noscript'], load, {
     changesCommon: true,
     tips: TO_ALL,
-    level: LEVEL,
+    level: FUNCTIONS_LEVEL,
     effects: asRequest,
     docs: ['7.0.0', 'O(N) for N bytes', 'Adds a library of functions and returns its name.'],
   }),
   row('function|restore', -3, ['write', 'denyoom', 'noscript'], restore, {
     changesCommon: true,
     tips: TO_ALL,
-    level: LEVEL,
+    level: FUNCTIONS_LEVEL,
     effects: asRequest,
     docs: ['7.0.0', 'O(N) for N bytes', 'Adds the libraries that FUNCTION DUMP returned.'],
   }),

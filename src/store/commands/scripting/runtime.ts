@@ -1,6 +1,7 @@
 // The script cache, which is the same on every member and part of snapshots.
 
 import { assert } from '../../../base/assert.js';
+import { STRICT_LUA_LEVEL } from '../../../base/feature-levels.js';
 import { sha1Hex } from '../../../base/sha1.js';
 import type { LuaInterpreter } from '../../lua/lua-vm.js';
 import { ScriptEngine } from '../../lua/script-engine.js';
@@ -53,9 +54,9 @@ export class Scripting implements ScriptHost {
     return this.#engine;
   }
 
-  /** The feature level: the interpreter is another one since the third. */
+  /** Replaces the interpreter when the feature level crosses STRICT_LUA_LEVEL. */
   set level(level: number) {
-    const isStrict = level >= 3;
+    const isStrict = level >= STRICT_LUA_LEVEL;
     if (isStrict !== this.#isStrict) this.#engine = null;
     this.#isStrict = isStrict;
     this.functions.level = level;

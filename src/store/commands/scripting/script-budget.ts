@@ -1,11 +1,9 @@
 // The work that Lua code may do, counted in interpreter steps (fuel). All scripts, function calls
 // and library loads of one transaction share one budget.
 
+import { FUEL_RESERVE_LEVEL, SHARED_BUDGET_LEVEL } from '../../../base/feature-levels.js';
 import { WORK_PER_MS, work } from '../../keyspace/work.js';
 import { ErrorReply } from '../../resp/reply.js';
-
-/** Below this feature level each script has its own budget, and loading a library is free. */
-export const SHARED_BUDGET_LEVEL = 4;
 
 export interface ScriptLimits {
   /** `busy-reply-threshold`: how much a script may do without writing, as the ms it takes. */
@@ -90,10 +88,11 @@ export class ScriptBudget {
    */
   #fill(level: number): void {
     const { luaTimeLimit, luaTimeLimitMin } = this.#limits;
-    const ms = level < 3 ? luaTimeLimit : Math.max(luaTimeLimit, luaTimeLimitMin);
+    const ms = level < FUEL_RESERVE_LEVEL ? luaTimeLimit : Math.max(luaTimeLimit, luaTimeLimitMin);
     this.full = Math.min(ms * WORK_PER_MS, FUEL_MAX);
     this.fuel = this.full;
-    this.reserve = level < 3 ? 0 : Math.min(Math.floor(this.full / 2), FUEL_MAX - this.full);
+    this.reserve =
+      level < FUEL_RESERVE_LEVEL ? 0 : Math.min(Math.floor(this.full / 2), FUEL_MAX - this.full);
     this.#isFilled = true;
   }
 }

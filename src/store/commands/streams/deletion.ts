@@ -1,5 +1,6 @@
 // XDELEX and XACKDEL: deleting stream entries with regard to consumer groups.
 
+import { STREAM_REFERENCES_LEVEL } from '../../../base/feature-levels.js';
 import type { ConsumerGroup } from '../../keyspace/consumer-group.js';
 import type { StreamValue } from '../../keyspace/stream.js';
 import { countEdits } from '../../keyspace/work.js';
@@ -16,7 +17,6 @@ import {
   isReferenced,
   isReferencePolicy,
   type ReferencePolicy,
-  STREAM_REFERENCES_LEVEL,
 } from './references.js';
 
 type Args = readonly string[];

@@ -1,6 +1,7 @@
 // XREAD and XREADGROUP: entries of several streams after given ids. `run` is one attempt, which
 // replies NULL_ARRAY if there are none.
 
+import { XREAD_LAST_ENTRY_LEVEL } from '../../../base/feature-levels.js';
 import type { Consumer, ConsumerGroup } from '../../keyspace/consumer-group.js';
 import type { StreamValue } from '../../keyspace/stream.js';
 import {
@@ -58,7 +59,7 @@ function xread(context: CommandContext, args: Args): Reply {
 function idForRead(text: string, stream: StreamValue | undefined, level: number): StreamId {
   if (text === '$') return stream?.lastId ?? ID_MIN;
   // The last entry, or whatever comes next.
-  if (text === '+' && level >= 3) {
+  if (text === '+' && level >= XREAD_LAST_ENTRY_LEVEL) {
     return stream === undefined || stream.size === 0 ? ID_MIN : idBefore(stream.lastEntryId)!;
   }
   if (text === '>') throw NEW_IN_XREAD;
@@ -100,7 +101,7 @@ function noGroup(key: string, group: string): ErrorReply {
 }
 
 function idForGroup(text: string, level: number): StreamId {
-  if (text === '+' && level >= 3) throw END_IN_GROUP;
+  if (text === '+' && level >= XREAD_LAST_ENTRY_LEVEL) throw END_IN_GROUP;
   if (text === '$') throw LAST_IN_GROUP;
   return text === '>' ? ID_MAX : streamId(text);
 }

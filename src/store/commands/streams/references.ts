@@ -5,9 +5,6 @@ import type { StreamValue, Trimming } from '../../keyspace/stream.js';
 import { ID_MAX, isBefore, type StreamId } from '../../keyspace/stream-id.js';
 import { countLookups } from '../../keyspace/work.js';
 
-/** Adds XDELEX, XACKDEL, and reference policies in XADD and XTRIM. */
-export const STREAM_REFERENCES_LEVEL = 4;
-
 export type ReferencePolicy = 'keepref' | 'delref' | 'acked';
 
 export function isReferencePolicy(word: string): word is ReferencePolicy {

@@ -1,5 +1,6 @@
 // The options of XADD and XTRIM: which entries to remove, and whether XADD creates a stream.
 
+import { STREAM_REFERENCES_LEVEL } from '../../../base/feature-levels.js';
 import type { PackingLimits } from '../../keyspace/packing-limits.js';
 import type { Trimming } from '../../keyspace/stream.js';
 import { ID_MIN, type StreamId } from '../../keyspace/stream-id.js';
@@ -7,7 +8,7 @@ import { ErrorReply } from '../../resp/reply.js';
 import { integer } from '../arguments.js';
 import { SYNTAX } from '../errors.js';
 import { streamId } from './arguments.js';
-import { isReferencePolicy, type ReferencePolicy, STREAM_REFERENCES_LEVEL } from './references.js';
+import { isReferencePolicy, type ReferencePolicy } from './references.js';
 
 const TWO_STRATEGIES = new ErrorReply(
   'ERR syntax error, MAXLEN and MINID options at the same time are not compatible',

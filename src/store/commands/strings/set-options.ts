@@ -1,14 +1,10 @@
 // The options of SET, GETEX and MSETEX.
 
+import { IFEQ_LEVEL, VALUE_CONDITIONS_LEVEL } from '../../../base/feature-levels.js';
 import { argument } from '../arguments.js';
 import { futureDeadline, type TimeUnit } from '../deadlines.js';
 import { SYNTAX } from '../errors.js';
-import {
-  isValueCondition,
-  VALUE_CONDITIONS,
-  VALUE_CONDITIONS_LEVEL,
-  type ValueCondition,
-} from './value-conditions.js';
+import { isValueCondition, VALUE_CONDITIONS, type ValueCondition } from './value-conditions.js';
 
 type ExpiryWord = 'ex' | 'px' | 'exat' | 'pxat';
 
@@ -38,7 +34,7 @@ const SET_OPTIONS: ReadonlySet<string> = new Set([...OLD_SET_OPTIONS, ...VALUE_C
 
 export function setOptions(level: number): ReadonlySet<string> {
   if (level >= VALUE_CONDITIONS_LEVEL) return SET_OPTIONS;
-  return level < 3 ? OLD_SET_OPTIONS : LEVEL_3_SET_OPTIONS;
+  return level < IFEQ_LEVEL ? OLD_SET_OPTIONS : LEVEL_3_SET_OPTIONS;
 }
 
 export const GETEX_OPTIONS: ReadonlySet<string> = new Set([...Object.keys(TIMES), 'persist']);

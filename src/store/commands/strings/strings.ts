@@ -1,6 +1,7 @@
 // String commands. Counters are in counters.ts, LCS in lcs.ts. A string stays as it was sent until
 // a part of it is changed (APPEND, SETRANGE), which makes it a RawString.
 
+import { IFEQ_LEVEL, MSETEX_LEVEL, VALUE_CONDITIONS_LEVEL } from '../../../base/feature-levels.js';
 import { STRING_BYTES_MAX } from '../../../base/latin1.js';
 import { RawString } from '../../keyspace/raw-string.js';
 import { ErrorReply, OK, type Reply } from '../../resp/reply.js';
@@ -30,12 +31,7 @@ import {
   setOptions,
 } from './set-options.js';
 import { throttleCommand } from './throttle.js';
-import {
-  conditionHolds,
-  isValueCondition,
-  stringDigest,
-  VALUE_CONDITIONS_LEVEL,
-} from './value-conditions.js';
+import { conditionHolds, isValueCondition, stringDigest } from './value-conditions.js';
 
 type Args = readonly string[];
 
@@ -325,7 +321,7 @@ const plainCommands: readonly Command[] = [
   }),
   row('delifeq', 3, ['write', 'fast'], delifeq, {
     keys: [key(1, 'RM delete')],
-    level: 3,
+    level: IFEQ_LEVEL,
     docs: ['9.0.0', 'O(1)', 'Deletes a key if its string is the expected one.'],
   }),
   row('delex', -2, ['write', 'fast'], delex, {
@@ -361,7 +357,7 @@ const plainCommands: readonly Command[] = [
   row('msetex', -4, ['write', 'denyoom'], msetex, {
     keys: [countedKeys(1, 'OW update', 2)],
     times: timesInMsetex,
-    level: 3,
+    level: MSETEX_LEVEL,
     tips: ['request_policy:multi_shard', 'response_policy:all_succeeded'],
     docs: ['8.4.0', 'O(N) for N keys', 'Sets several strings that expire together.'],
   }),

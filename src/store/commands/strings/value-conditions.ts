@@ -4,9 +4,6 @@ import { xxh3 } from '../../../base/xxh3.js';
 import { countBytes } from '../../keyspace/work.js';
 import { ErrorReply } from '../../resp/reply.js';
 
-/** Adds DELEX, DIGEST, and the conditions of SET other than IFEQ. */
-export const VALUE_CONDITIONS_LEVEL = 4;
-
 export const VALUE_CONDITIONS = ['ifeq', 'ifne', 'ifdeq', 'ifdne'] as const;
 export type ValueCondition = (typeof VALUE_CONDITIONS)[number];
 

@@ -1,6 +1,7 @@
 // A set of rights: which commands may be run, on which keys, and with which channels. A user has
 // one, and further ones that are written in brackets. One of them must allow all of a command.
 
+import { EXTENDED_ACL_RULES_LEVEL } from '../../../base/feature-levels.js';
 import { globMatches } from '../../../base/glob.js';
 import { absentCommands } from '../../commands/absent-commands.js';
 import type { Catalogue } from '../../commands/catalogue.js';
@@ -9,9 +10,6 @@ import { isOwnKey } from '../../commands/reserved-keys.js';
 import { CATEGORIES, type Command, type Denial } from '../../commands/spec.js';
 
 type Args = readonly string[];
-
-/** From it on, rules may name databases, and commands that exist only elsewhere. */
-const NEWER_RULES_LEVEL = 3;
 
 const READ = 1;
 const WRITE = 2;
@@ -195,7 +193,7 @@ export class Selector {
         this.#channels = new Set();
         return null;
     }
-    if (level >= NEWER_RULES_LEVEL) {
+    if (level >= EXTENDED_ACL_RULES_LEVEL) {
       const databases = databaseRule(rule);
       if (databases !== undefined) {
         this.#databases = databases;
@@ -243,7 +241,7 @@ export class Selector {
       for (const command of this.#catalogue.inCategory(category)) this.#set(command, sign);
     } else {
       const command = this.#catalogue.get(about);
-      if (command === undefined && level >= NEWER_RULES_LEVEL && absentCommands.has(about)) {
+      if (command === undefined && level >= EXTENDED_ACL_RULES_LEVEL && absentCommands.has(about)) {
         this.#note(about, sign);
         return null;
       }

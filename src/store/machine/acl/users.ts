@@ -1,6 +1,7 @@
 // The users as of this place in the log. A write names its user by number, which no later user
 // gets: so a write of a user who was deleted is not taken for one of a new user with the same name.
 
+import { BASE_LEVEL, RESERVED_KEYS_LEVEL } from '../../../base/feature-levels.js';
 import type { WriteRun } from '../../../base/log-entry.js';
 import type { Catalogue } from '../../commands/catalogue.js';
 import type { Denial, Permissions, UsersHost } from '../../commands/spec.js';
@@ -10,8 +11,6 @@ import { HAS_SPACE } from './selector.js';
 import { type RulesDump, UserRules } from './user-rules.js';
 
 const DEFAULT = 0;
-/** From it on `~*` does not name the keys of commands/reserved-keys.ts in what is applied. */
-const OWN_KEYS_LEVEL = 3;
 /** For what the nodes write themselves. It is no user, so nobody can take its permissions away. */
 export const NODE = 1;
 const FIRST_NUMBER = 2;
@@ -88,7 +87,7 @@ export class User {
 
   /** Those that count when a write is applied. `level`: of the cluster. */
   permissionsAt(level: number): Permissions | null {
-    return level < OWN_KEYS_LEVEL ? this.#former : this.permissions;
+    return level < RESERVED_KEYS_LEVEL ? this.#former : this.permissions;
   }
 
   remove(): void {
@@ -121,7 +120,7 @@ export class Users implements UsersHost {
   #next = FIRST_NUMBER;
   #bytes = 0;
   /** The feature level of the cluster. */
-  level = 1;
+  level = BASE_LEVEL;
 
   constructor(catalogue: Catalogue) {
     this.#catalogue = catalogue;

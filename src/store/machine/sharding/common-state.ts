@@ -2,14 +2,12 @@
 // slot 0 changes it. The others receive it in two sections, each in chunks, so that no request size
 // limit applies and a password change never waits for function libraries.
 
+import { COMMON_SECTIONS_LEVEL } from '../../../base/feature-levels.js';
 import type { FunctionLibraries } from '../../commands/scripting/function-libraries.js';
 import { ErrorReply, OK, type Reply } from '../../resp/reply.js';
 import type { Users } from '../acl/users.js';
 import type { ClusterSettings } from '../cluster-settings.js';
 import { type CommonDump, parseCommonDump } from './common-dump.js';
-
-/** Below this level, a shard accepts the whole state in one message only (`adopt`). */
-export const COMMON_SECTIONS_LEVEL = 4;
 
 /** `users` includes the cluster settings. */
 export const SECTIONS = ['users', 'functions'] as const;

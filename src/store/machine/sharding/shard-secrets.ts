@@ -5,9 +5,8 @@
 // The founding secret (`Slots.secret`) is stored in clear text, as in 0.3.0. It grants access until
 // the first rotation is complete. After that it only identifies the cluster.
 
+import { SEALED_SECRETS_LEVEL } from '../../../base/feature-levels.js';
 import { ErrorReply, OK, type Reply } from '../../resp/reply.js';
-
-export const SEALED_SECRETS_LEVEL = 4;
 
 /** Bounds the size of a handshake while unfinished rotations pile up. */
 const SECRETS_MAX = 256;

@@ -9,6 +9,7 @@
 // 4. `give`: the source decides. Until this entry, it can cancel on its own.
 // 5. `take`: the target records the decision and serves the slots.
 
+import { SHARDING_LEVEL, STEP_GUARDS_LEVEL } from '../../../base/feature-levels.js';
 import { formatSlots, KeySpan, keySlot, parseSlots, SLOTS } from '../../../base/key-slot.js';
 import { arityMatches } from '../../commands/catalogue.js';
 import { keyPositions } from '../../commands/key-specifications.js';
@@ -41,9 +42,6 @@ const UNKNOWN_FATE =
   'it has ended for good (GROUPS CLAIM)';
 export const JOINED = 'it is one of several groups already, which can remove it (GROUPS REMOVE)';
 
-/** From this level on, `apply` itself rejects migration steps that are late or out of order. */
-const STEP_GUARDS_LEVEL = 4;
-
 const NOT_EXECUTED = 'TRYAGAIN The slot was about to move. The command was not executed';
 
 /** The answer to a write whose slot may be about to move: it was not executed. */
@@ -73,7 +71,7 @@ type Change = (args: readonly string[], context: CommandContext) => Reply;
 
 export class Slots implements Part {
   readonly name = 'slots';
-  readonly since = 3;
+  readonly since = SHARDING_LEVEL;
   /** Null while there is one group, which owns all slots. */
   map: SlotMap | null = null;
   /** The id of this group; empty after its data was restored from a backup. */

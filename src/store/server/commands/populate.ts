@@ -1,6 +1,7 @@
 // DEBUG POPULATE. The keys go through the log as ordinary writes, one batch at a time, so memory
 // limits apply and other clients are served meanwhile.
 
+import { POPULATE_LEVEL } from '../../../base/feature-levels.js';
 import { integer } from '../../commands/arguments.js';
 import { NOT_IN_MULTI, wrongArity } from '../../commands/errors.js';
 import { encodeTransaction } from '../../machine/payload.js';
@@ -12,8 +13,6 @@ import { InternalWrite } from '../internal-write.js';
 import type { Server } from '../server.js';
 import { ADMIN, refusal, rowsOf } from './row.js';
 
-/** Older members would refuse an ACL rule that names the subcommand. */
-const POPULATE_LEVEL = 4;
 const BATCH_KEYS = 1000;
 const BATCH_BYTES = 2 ** 20;
 

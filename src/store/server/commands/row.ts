@@ -1,5 +1,6 @@
 // Makes the rows of server commands.
 
+import { SCRIPT_SERVER_COMMANDS_LEVEL } from '../../../base/feature-levels.js';
 import { NOT_FROM_SCRIPTS } from '../../commands/errors.js';
 import {
   type CommandFacts,
@@ -50,7 +51,7 @@ export function rowsOf(group: CommandGroup): MakeRow {
  * For `run`: what scripts get since a feature level. The result must be the same on every member,
  * since a script may write it.
  */
-export function inScripts(run: Run, level = 3): Run {
+export function inScripts(run: Run, level = SCRIPT_SERVER_COMMANDS_LEVEL): Run {
   return (context, args) => (context.level < level ? NOT_FROM_SCRIPTS : run(context, args));
 }
 

@@ -3,13 +3,13 @@
 // other.
 
 import { reasonOf } from '../../../base/errors.js';
+import { SEALED_SECRETS_LEVEL, SHARDING_LEVEL } from '../../../base/feature-levels.js';
 import { formatSlots, parseSlots, SLOTS } from '../../../base/key-slot.js';
 import { type Endpoint, formatEndpoint, parseEndpoint } from '../../../config/endpoint.js';
 import { Wrong } from '../../../config/problem.js';
 import { sameText } from '../../../platform/checksum.js';
 import { NOT_IN_MULTI, SYNTAX } from '../../commands/errors.js';
 import type { CommandFlag } from '../../commands/spec.js';
-import { SEALED_SECRETS_LEVEL } from '../../machine/sharding/shard-secrets.js';
 import type { MemberLocation, ShardLocation } from '../../machine/sharding/slot-map.js';
 import { JOINED, type Slots } from '../../machine/sharding/slots.js';
 import { ErrorReply, OK, type Reply } from '../../resp/reply.js';
@@ -444,21 +444,20 @@ async function log(groups: Shards, command: Args): Promise<Reply> {
   return isShared ? groups.writeToLog(command) : SYNTAX;
 }
 
-const LEVEL = 3;
 const HANDSHAKE: readonly CommandFlag[] = ['noscript', 'no_auth', 'no_multi', 'fast'];
 const AMONG_GROUPS: readonly CommandFlag[] = ['admin', 'noscript', 'no_multi'];
 
 export const shardCommands: readonly ServerCommand[] = [
   row('groups|list', 2, ADMIN, list, {
-    level: LEVEL,
+    level: SHARDING_LEVEL,
     docs: ['7.2.0', 'O(N) for N groups', 'Lists the groups that share the keys, and their slots.'],
   }),
   row('groups|moves', 2, ADMIN, moves, {
-    level: LEVEL,
+    level: SHARDING_LEVEL,
     docs: ['7.2.0', 'O(N) for N moves', 'Lists the slots that are on their way from or to here.'],
   }),
   row('groups|crossslot', 2, ADMIN, crossings, {
-    level: LEVEL,
+    level: SHARDING_LEVEL,
     docs: [
       '7.2.0',
       'O(N) for N commands',
@@ -466,34 +465,34 @@ export const shardCommands: readonly ServerCommand[] = [
     ],
   }),
   row('groups|add', -3, ADMIN, forAdministrators(add), {
-    level: LEVEL,
+    level: SHARDING_LEVEL,
     audited: true,
     hides: (at) => at > 3,
     docs: ['7.2.0', 'O(1)', 'Adds an empty group, which gets slots by GROUPS MOVE.'],
   }),
   row('groups|move', 4, ADMIN, forOperators(move), {
-    level: LEVEL,
+    level: SHARDING_LEVEL,
     audited: true,
     docs: ['7.2.0', 'O(N) for N keys', 'Moves slots of this group to another one.'],
   }),
   row('groups|claim', -2, ADMIN, forAdministrators(claim), {
     hides: followsAuth,
-    level: LEVEL,
+    level: SHARDING_LEVEL,
     audited: true,
     docs: ['7.2.0', 'O(N) for N slots', 'Gives slots that nobody serves to this group.'],
   }),
   row('groups|cancel', 2, ADMIN, forOperators(cancel), {
-    level: LEVEL,
+    level: SHARDING_LEVEL,
     audited: true,
     docs: ['7.2.0', 'O(1)', 'Ends the move from here, unless it is decided.'],
   }),
   row('groups|remove', 3, ADMIN, forOperators(remove), {
-    level: LEVEL,
+    level: SHARDING_LEVEL,
     audited: true,
     docs: ['7.2.0', 'O(1)', 'Removes a group that has no slots any more.'],
   }),
   row('groups|join', 3, ADMIN, forAdministrators(beAdded), {
-    level: LEVEL,
+    level: SHARDING_LEVEL,
     audited: true,
     hides: (at) => at > 1,
     docs: ['7.2.0', 'O(1)', 'Is sent by GROUPS ADD: this group becomes one of several.'],
@@ -519,27 +518,27 @@ export const shardCommands: readonly ServerCommand[] = [
     docs: ['7.2.0', 'O(N) for N members', 'Stores a new secret that another shard sends.'],
   }),
   row('groups|hello', 4, HANDSHAKE, hello, {
-    level: LEVEL,
+    level: SHARDING_LEVEL,
     docs: ['7.2.0', 'O(1)', 'Is sent by another group, which wants a proof of this one.'],
   }),
   row('groups|prove', 3, HANDSHAKE, prove, {
-    level: LEVEL,
+    level: SHARDING_LEVEL,
     docs: ['7.2.0', 'O(1)', 'Is sent by another group, with its own proof.'],
   }),
   row('groups|news', 3, AMONG_GROUPS, forGroups(news), {
-    level: LEVEL,
+    level: SHARDING_LEVEL,
     docs: ['7.2.0', 'O(1)', 'Exchanges with another group who owns which slots.'],
   }),
   row('groups|fate', 3, AMONG_GROUPS, forGroups(fate), {
-    level: LEVEL,
+    level: SHARDING_LEVEL,
     docs: ['7.2.0', 'O(1)', 'Tells another group what became of a move from here.'],
   }),
   row('groups|tell', -3, AMONG_GROUPS, forGroups(tell), {
-    level: LEVEL,
+    level: SHARDING_LEVEL,
     docs: ['7.2.0', 'O(N) for N slots', 'Records a step of a move from another group.'],
   }),
   row('groups|log', -3, AMONG_GROUPS, forGroups(log), {
-    level: LEVEL,
+    level: SHARDING_LEVEL,
     docs: ['7.2.0', 'O(1)', 'Changes what all groups have, for the node of another group.'],
   }),
   row(
@@ -548,7 +547,7 @@ export const shardCommands: readonly ServerCommand[] = [
     [...AMONG_GROUPS, 'denyoom'],
     forGroups((groups, args) => groups.write('piece', ...args)),
     {
-      level: LEVEL,
+      level: SHARDING_LEVEL,
       docs: ['7.2.0', 'O(N) for N keys', 'Takes over keys of a move from another group.'],
     },
   ),

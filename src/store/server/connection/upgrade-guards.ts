@@ -1,8 +1,7 @@
 // Until every member is upgraded, `apply` must behave as in the older version, bugs included. This
 // node refuses the commands that would trigger such a bug, before they enter the log.
 
-import { SCRIPT_DATABASE_LEVEL } from '../../commands/permissions.js';
-import { FUNCTION_INDEX_LEVEL } from '../../commands/scripting/function-libraries.js';
+import { FUNCTION_INDEX_LEVEL, SCRIPT_DATABASE_LEVEL } from '../../../base/feature-levels.js';
 import type { Machine } from '../../machine/machine.js';
 import type { RequestDecoder } from '../../resp/decoder.js';
 import { ErrorReply } from '../../resp/reply.js';

@@ -2,12 +2,9 @@
 // The owner of slot 0 sends each change at once. Any other shard steps in if a shard stays behind
 // it, because the owner may be unreachable or lost.
 
+import { COMMON_SECTIONS_LEVEL } from '../../../base/feature-levels.js';
 import { sha256 } from '../../../platform/checksum.js';
-import {
-  COMMON_SECTIONS_LEVEL,
-  SECTIONS,
-  type Section,
-} from '../../machine/sharding/common-state.js';
+import { SECTIONS, type Section } from '../../machine/sharding/common-state.js';
 import { COMMON_SLOT } from '../../machine/sharding/slots.js';
 import type { Gossip, ShardsHost } from './host.js';
 import type { ShardTasks } from './tasks.js';

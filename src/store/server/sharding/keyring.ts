@@ -2,15 +2,12 @@
 // publishes a public key through the log, and any member that can open a secret seals it for those
 // that cannot.
 
+import { SEALED_SECRETS_LEVEL } from '../../../base/feature-levels.js';
 import { sha256 } from '../../../platform/checksum.js';
 import type { Entropy } from '../../../platform/entropy.js';
 import { SealingKey } from '../../../platform/sealed-box.js';
 import { waitUntil } from '../../../platform/wait-until.js';
-import {
-  SEALED_SECRETS_LEVEL,
-  type SealedSecret,
-  type ShardSecrets,
-} from '../../machine/sharding/shard-secrets.js';
+import type { SealedSecret, ShardSecrets } from '../../machine/sharding/shard-secrets.js';
 import type { ShardsHost } from './host.js';
 import type { LinkSecrets } from './link.js';
 

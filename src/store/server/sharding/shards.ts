@@ -2,6 +2,7 @@
 // members are and which slots it owns, moves slots to them, and deletes what is left of slots that
 // are gone. While there is only one group nothing of this runs.
 
+import { COMMON_SECTIONS_LEVEL } from '../../../base/feature-levels.js';
 import { formatSlots } from '../../../base/key-slot.js';
 import { type Endpoint, formatEndpoint } from '../../../config/endpoint.js';
 import type { Logger } from '../../../observe/logger.js';
@@ -10,7 +11,6 @@ import { pause } from '../../../platform/deadline.js';
 import type { Entropy } from '../../../platform/entropy.js';
 import type { SealingKey } from '../../../platform/sealed-box.js';
 import { NODE } from '../../machine/acl/users.js';
-import { COMMON_SECTIONS_LEVEL } from '../../machine/sharding/common-state.js';
 import type { MemberLocation, ShardLocation } from '../../machine/sharding/slot-map.js';
 import { COMMON_SLOT, SLOTS_COMMAND, type Slots } from '../../machine/sharding/slots.js';
 import { ErrorReply, type Reply } from '../../resp/reply.js';

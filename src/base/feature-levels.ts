@@ -1,0 +1,95 @@
+// All feature gates. A cluster's feature level is the highest level that every member supports.
+//
+// A change needs a gate if an older member would apply an entry differently or reject a message: a
+// new command, a different result or work count, a new cluster setting. Below its gate the code
+// must behave as released, including on log replay. Never change the value of a released gate.
+// FEATURE_LEVEL in store/commands/spec.ts is the highest level that this build supports.
+
+/** The level of the first release, and of everything without a gate. */
+export const BASE_LEVEL = 1;
+
+// Level 2.
+
+/** Users record their revoked logins. */
+export const REVOKED_LOGINS_LEVEL = 2;
+/** The history of changed keys that WATCH needs has a size limit in bytes. */
+export const WATCH_HISTORY_LIMIT_LEVEL = 2;
+
+// Level 3: version 0.3.0.
+
+/** ACL rules may name databases, and commands that only other servers have. */
+export const EXTENDED_ACL_RULES_LEVEL = 3;
+/** In `apply`, the ACL pattern `~*` excludes the keys of store/commands/reserved-keys.ts. */
+export const RESERVED_KEYS_LEVEL = 3;
+/** The audit log is a part of the replicated state instead of a key. */
+export const AUDIT_LOG_LEVEL = 3;
+/** Adds GROUPS and the replicated slot map. */
+export const SHARDING_LEVEL = 3;
+/** Adds imports from other servers. */
+export const IMPORT_LEVEL = 3;
+/** Adds FUNCTION and FCALL. */
+export const FUNCTIONS_LEVEL = 3;
+/** Adds the geospatial commands. */
+export const GEO_LEVEL = 3;
+/** Adds the HyperLogLog commands. */
+export const HYPERLOGLOG_LEVEL = 3;
+/** Adds expiry of hash fields. */
+export const FIELD_EXPIRY_LEVEL = 3;
+/** Adds SET IFEQ and DELIFEQ. */
+export const IFEQ_LEVEL = 3;
+/** Adds MSETEX. */
+export const MSETEX_LEVEL = 3;
+/** BITCOUNT accepts a start without an end. */
+export const BITCOUNT_START_LEVEL = 3;
+/** Adds HSCAN NOVALUES and ZSCAN NOSCORES. */
+export const SCAN_NAMES_ONLY_LEVEL = 3;
+/** XREAD accepts the id `+`. */
+export const XREAD_LAST_ENTRY_LEVEL = 3;
+/** RESTORE accepts the dumps of Redis 7.4, Redis 8 and Valkey 9. */
+export const RESTORE_FORMATS_LEVEL = 3;
+/** Scripts cannot change the metatables of read-only tables. */
+export const STRICT_LUA_LEVEL = 3;
+/** The fuel budget of a script has a minimum and a reserve. */
+export const FUEL_RESERVE_LEVEL = 3;
+/** Scripts are charged for KEYS and for copying a stream. */
+export const BULK_WORK_LEVEL = 3;
+/** Scripts may call some server commands, such as INFO, and get deterministic replies. */
+export const SCRIPT_SERVER_COMMANDS_LEVEL = 3;
+/** Members answer clock queries. Older members close the connection instead. */
+export const CLOCK_QUERY_LEVEL = 3;
+
+// Level 4: version 0.4.0.
+
+/** Entries carry memory limits. */
+export const MEMORY_LIMITS_LEVEL = 4;
+/** ACL checks in scripts use the selected database instead of database 0. */
+export const SCRIPT_DATABASE_LEVEL = 4;
+/** The scripts of a transaction share one fuel budget, and loading a library costs fuel. */
+export const SHARED_BUDGET_LEVEL = 4;
+/** Liveness messages say whether a script is running. Older members would close the connection. */
+export const SCRIPT_PULSE_LEVEL = 4;
+/**
+ * The function index depends only on the list of libraries. Below this level, FUNCTION RESTORE
+ * REPLACE can drop a function that moves between libraries from the index, and another library can
+ * then register the same name.
+ */
+export const FUNCTION_INDEX_LEVEL = 4;
+/** Stream entries that were trimmed unread no longer count as lag. */
+export const TRIMMED_LAG_LEVEL = 4;
+/** Adds XDELEX, XACKDEL, and reference policies in XADD and XTRIM. */
+export const STREAM_REFERENCES_LEVEL = 4;
+/** Adds DELEX, DIGEST, and the conditions of SET other than IFEQ. */
+export const VALUE_CONDITIONS_LEVEL = 4;
+/** Adds DEBUG POPULATE. Older members would refuse an ACL rule that names it. */
+export const POPULATE_LEVEL = 4;
+/**
+ * `apply` checks the importing user's permissions and every database that an imported command
+ * touches, and stream consumers get the real time as their last activity.
+ */
+export const CHECKED_IMPORT_LEVEL = 4;
+/** Shards exchange users and functions in chunked sections instead of one message. */
+export const COMMON_SECTIONS_LEVEL = 4;
+/** Shard secrets are stored encrypted and can be rotated. */
+export const SEALED_SECRETS_LEVEL = 4;
+/** `apply` itself rejects slot migration steps that are late or out of order. */
+export const STEP_GUARDS_LEVEL = 4;
