@@ -5,6 +5,7 @@
 // A token ends when it expires, with a logout, and when its user is deleted, switched off or gets
 // another password.
 
+import { REVOKED_LOGINS_LEVEL } from '../../base/feature-levels.js';
 import type { Entropy } from '../../platform/entropy.js';
 import type { User } from '../../store/machine/acl/users.js';
 import { endLoginCommand, setAgainCommand } from '../../store/server/acl/user-writes.js';
@@ -97,7 +98,7 @@ export class Tokens {
   async end({ user: number, name, id, expires }: Token): Promise<void> {
     const { access, group } = this.#server;
     const { users } = access;
-    if (users.level > 1) {
+    if (users.level >= REVOKED_LOGINS_LEVEL) {
       return writeCommon(this.#server, endLoginCommand(number, id, expires));
     }
     const [hash] = users.find(name)?.rules.passwords ?? [];

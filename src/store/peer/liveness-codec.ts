@@ -7,9 +7,6 @@ import { FrameKind } from './frame.js';
 
 const PULSE_BYTES = 8;
 
-/** Older members close the connection on a pulse with the script byte. */
-export const SCRIPT_PULSE_LEVEL = 4;
-
 export interface PulseNote {
   readonly term: number;
   readonly inScript: boolean;

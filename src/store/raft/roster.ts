@@ -3,6 +3,7 @@
 // that an old data directory cannot rejoin. Each membership carries a roster, so it takes effect
 // when appended and is undone by truncation.
 
+import { BASE_LEVEL } from '../../base/feature-levels.js';
 import type { Roster, RosterMember, Voucher } from './types.js';
 
 export const NO_ROSTER: Roster = {
@@ -10,7 +11,7 @@ export const NO_ROSTER: Roster = {
   members: [],
   removed: [],
   removedKeys: [],
-  level: 1,
+  level: BASE_LEVEL,
   vouchers: [],
 };
 

@@ -1,12 +1,12 @@
 // Constructs the parts of one Raft group in dependency order and wires them together.
 
+import { SCRIPT_PULSE_LEVEL } from '../../base/feature-levels.js';
 import type { Logger } from '../../observe/logger.js';
 import type { Platform } from '../../platform/platform.js';
 import { stopThread } from '../../platform/stop-thread.js';
 import { originName } from '../machine/origins.js';
 import type { MemberProfile } from '../peer/handshake.js';
 import type { MemberAddress, PeerLinks } from '../peer/links.js';
-import { SCRIPT_PULSE_LEVEL } from '../peer/liveness-codec.js';
 import type { PeerNet } from '../peer/peer-net.js';
 import type { Roster } from '../raft/types.js';
 import type { Config } from '../settings/load.js';

@@ -2,6 +2,7 @@
 // the clocks of a majority and not the leader's. All members ask each other all the time: a new
 // leader knows the answers already. The last answer of a voter counts until there is another one.
 
+import { CLOCK_QUERY_LEVEL } from '../../base/feature-levels.js';
 import type { LoggedRecord } from '../../base/log-entry.js';
 import type { Logger } from '../../observe/logger.js';
 import type { Clock } from '../../platform/clock.js';
@@ -29,8 +30,6 @@ interface Comparison {
   tripMs: number;
 }
 
-/** Members of a lower feature level close connections on which they are asked. */
-const LEVEL = 3;
 /** Between two questions to a member, ms; while writes wait for the answers. */
 const ASK_MS = 1000;
 const HURRIED_MS = 100;
@@ -242,6 +241,6 @@ export class VoterClocks {
   /** A member that can be asked. */
   #answers(id: string): boolean {
     const { links } = this.#parts;
-    return links.isUp(id) && (links.identityOf(id)?.level ?? 0) >= LEVEL;
+    return links.isUp(id) && (links.identityOf(id)?.level ?? 0) >= CLOCK_QUERY_LEVEL;
   }
 }

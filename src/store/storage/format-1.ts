@@ -6,6 +6,7 @@
 //   snapshot   AUX fields helios-origins, helios-touches and helios-scripts
 //   stable     HELIOS-STABLE/2, whose membership is a list `id=host:port,...` (stable-state.ts)
 
+import { BASE_LEVEL } from '../../base/feature-levels.js';
 import type { LoggedRecord, LogRecord } from '../../base/log-entry.js';
 import { encodeRecord } from './record.js';
 
@@ -15,7 +16,7 @@ interface Fields {
 
 /** The parts of the machine that a snapshot of format 1 lacks, as they are in a new cluster. */
 const NEW_PARTS: Fields = {
-  level: 1,
+  level: BASE_LEVEL,
   settings: [],
   users: {
     next: 2,
@@ -46,7 +47,7 @@ export function recordToFormat4(record: LogRecord): LoggedRecord {
 function membershipToFormat4(json: Uint8Array | string): Buffer {
   const { roster, ...lists } = JSON.parse(json.toString()) as Fields & { readonly roster: Fields };
   const members = (roster.members as Fields[]).map((member) => ({ ...member, key: '' }));
-  const added = { removedKeys: [], level: 1, vouchers: [] };
+  const added = { removedKeys: [], level: BASE_LEVEL, vouchers: [] };
   return Buffer.from(JSON.stringify({ ...lists, roster: { ...roster, members, ...added } }));
 }
 

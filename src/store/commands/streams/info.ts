@@ -1,5 +1,6 @@
 // XINFO: what there is to know about a stream, its groups and their consumers.
 
+import { TRIMMED_LAG_LEVEL } from '../../../base/feature-levels.js';
 import type { Consumer, ConsumerGroup } from '../../keyspace/consumer-group.js';
 import type { IdTable } from '../../keyspace/id-table.js';
 import type { StreamValue } from '../../keyspace/stream.js';
@@ -18,8 +19,6 @@ import { entryRow } from './streams.js';
 
 /** Entries that FULL shows of each list without COUNT. */
 const SHOWN = 10;
-/** From this level on, entries that were trimmed unread no longer count as lag. */
-const TRIMMED_LAG_LEVEL = 4;
 
 type Args = readonly string[];
 

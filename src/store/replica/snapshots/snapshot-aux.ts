@@ -2,6 +2,7 @@
 // of then, and the parts of the machine's state, each as JSON. Redis skips fields it does not know.
 
 import { OperationalError } from '../../../base/errors.js';
+import { BASE_LEVEL } from '../../../base/feature-levels.js';
 import type { Digest } from '../../keyspace/digest.js';
 import type { Machine, MachineState } from '../../machine/machine.js';
 import { isPartField, mustBeKnown } from '../../machine/parts.js';
@@ -43,7 +44,7 @@ export function parseAux(
   const aux = inPresentFormat(found);
   const meta = parseMeta(aux, what);
   const time = numberField(aux, 'helios-time');
-  const fields = machine.fieldsAt(aux.has(LEVEL) ? Number(jsonField(aux, LEVEL)) : 1);
+  const fields = machine.fieldsAt(aux.has(LEVEL) ? Number(jsonField(aux, LEVEL)) : BASE_LEVEL);
   const unknown = [...aux.keys()].find((field) => mustBeKnown(field) && !fields.includes(field));
   if (unknown !== undefined) throw otherParts(what, unknown, 'a part that this program lacks');
   const missing = fields.find((field) => !aux.has(field));

@@ -2,8 +2,8 @@
 // leader, again if need be, until this node has applied them; here on the leader, the batches of
 // all members become entries. A write without a known leader waits.
 
+import { MEMORY_LIMITS_LEVEL } from '../../../base/feature-levels.js';
 import type { LoggedRecord, MemoryLimits } from '../../../base/log-entry.js';
-import { MEMORY_LIMITS_LEVEL } from '../../commands/memory-budget.js';
 import type { Machine } from '../../machine/machine.js';
 import { originName } from '../../machine/origins.js';
 import { checkPayload } from '../../machine/payload.js';
