@@ -16,7 +16,7 @@ export interface Block {
 /** README.md and all pages, as paths in the repository. */
 export const PAGES = [
   'README.md',
-  ...readdirSync(join(REPOSITORY, 'docs'))
+  ...readdirSync(join(REPOSITORY, 'docs'), { recursive: true, encoding: 'utf8' })
     .filter((name) => name.endsWith('.md'))
     .map((name) => `docs/${name}`),
 ];

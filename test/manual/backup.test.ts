@@ -1,6 +1,6 @@
-// Runs the commands of docs/backup.md as they stand: keys are deleted by mistake, and come back as
-// they were a second before. With HELIOS_TEST_WEED, the program of SeaweedFS, the backups are in
-// that object store (npm run test:object-store).
+// Runs the commands of docs/operate/backup.md as they stand: keys are deleted by mistake, and come
+// back as they were a second before. With HELIOS_TEST_WEED, the program of SeaweedFS, the backups
+// are in that object store (npm run test:object-store).
 
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -24,7 +24,9 @@ let box: Box;
 
 /** The command of the page that begins so. */
 function command(start: string): string {
-  const found = commandsOf('docs/backup.md').find((each) => each.startsWith(`bin/${start}`));
+  const found = commandsOf('docs/operate/backup.md').find((each) =>
+    each.startsWith(`bin/${start}`),
+  );
   return found!.replace(/(?<=--(?:from|to) )backups\b/, PLACE);
 }
 
@@ -82,7 +84,7 @@ describe.skipIf(reason !== null || !WITH_SLOW)('the page about backups', () => {
   });
 
   it('brings back what was deleted by mistake', async () => {
-    const starts = commandsOf('docs/backup.md').filter((each) => each.endsWith(' &'));
+    const starts = commandsOf('docs/operate/backup.md').filter((each) => each.endsWith(' &'));
     if (WEED !== undefined) await startStore();
     await startNode(starts[0]!.replace('restored1', 'node1'));
     await run(command('helios-cli backup --to'));
@@ -107,7 +109,7 @@ describe.skipIf(reason !== null || !WITH_SLOW)('the page about backups', () => {
     expect(await run(`${restore} --at ${before}`)).toMatch(/^Restored 2 keys /);
 
     for (const start of starts) await startNode(start);
-    const peers = commandsOf('docs/backup.md').filter((each) => each.includes(' addpeer '));
+    const peers = commandsOf('docs/operate/backup.md').filter((each) => each.includes(' addpeer '));
     for (const add of peers) await run(add);
     await box.until('redis-cli -p 6381 GET mykey', /^hello$/m);
     expect((await run('redis-cli -p 6380 SMEMBERS friends')).split('\n').sort()).toEqual([
@@ -120,6 +122,6 @@ describe.skipIf(reason !== null || !WITH_SLOW)('the page about backups', () => {
 
 it('every command of the page is run', () => {
   const known = /^bin.helios-(?:atlasd|cli (?:backup|log|restore|-p \d+ addpeer)) /;
-  const others = commandsOf('docs/backup.md').filter((each) => !known.test(each));
+  const others = commandsOf('docs/operate/backup.md').filter((each) => !known.test(each));
   expect(others.filter((each) => !OF_A_COPY.test(each))).toEqual([]);
 });

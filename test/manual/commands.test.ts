@@ -14,27 +14,34 @@ import { Box, FAULT, whyNoBox } from './box.js';
 /** Pages about the cluster that `npm start` of README.md has started. */
 const WITH_CLUSTER = [
   'README',
-  'docs/configuration',
-  'docs/operations',
-  'docs/security',
-  'docs/http-api',
-  'docs/jobs',
-  'docs/mail',
-  'docs/mail-proxy',
-  'docs/mail-postfix-policy',
-  'docs/mail-delivery',
+  'docs/reference/configuration',
+  'docs/operate/monitoring',
+  'docs/deploy/security',
+  'docs/use/http-api',
+  'docs/jobs/queues',
+  'docs/mail/mail-nodes',
+  'docs/mail/proxy',
+  'docs/mail/policy-server',
+  'docs/mail/delivery',
 ].map((name) => `${name}.md`);
-/** Pages whose commands start the nodes themselves. */
-const ALONE = ['docs/groups.md', 'docs/members.md', 'docs/moving.md', 'docs/tls.md'];
+/** Sequences of pages. The commands of the first page start the nodes. */
+const ALONE = [
+  ['docs/operate/sharding.md'],
+  ['docs/deploy/cluster.md', 'docs/operate/members.md', 'docs/operate/disaster-recovery.md'],
+  ['docs/migrate/redis.md'],
+  ['docs/deploy/tls.md'],
+];
 const OTHER_TESTS: Readonly<Record<string, string>> = {
-  'docs/backup.md': 'test/manual/backup.test.ts, and test/e2e/backup.test.ts while clients write',
-  'docs/commands.md': 'has commands of clients, and test/compat sends them',
-  'docs/installation.md': 'needs the registry: test/manual/installation.test.ts',
-  'docs/kubernetes.md': 'needs Kubernetes: npm run test:kubernetes',
-  'docs/one-address.md':
+  'docs/operate/backup.md':
+    'test/manual/backup.test.ts, and test/e2e/backup.test.ts while clients write',
+  'docs/reference/commands.md': 'has commands of clients, and test/compat sends them',
+  'docs/start/installation.md': 'needs the registry: test/manual/installation.test.ts',
+  'docs/deploy/kubernetes.md': 'needs Kubernetes: npm run test:kubernetes',
+  'docs/use/load-balancer.md':
     'test/integration/one-address.test.ts starts HAProxy with nodes of its own',
-  'docs/systemd.md': 'needs systemd, and changes the machine: test/integration/systemd.test.ts',
-  'docs/upgrade.md': 'needs older data: test/manual/upgrade.test.ts',
+  'docs/deploy/systemd.md':
+    'needs systemd, and changes the machine: test/integration/systemd.test.ts',
+  'docs/operate/upgrade.md': 'needs older data: test/manual/upgrade.test.ts',
 };
 
 /** Commands that no test of the manual runs here, and why. */
@@ -62,7 +69,7 @@ const CAUSES: Readonly<Record<string, string>> = { 'bin/helios-cli events': 'red
 /** Those that the next commands need. */
 const NEEDED = /^npm start|^bin.helios-atlasd /;
 
-const NODE_3 = commandsOf('docs/members.md').find((each) => each.includes('=node-3 '))!;
+const NODE_3 = commandsOf('docs/deploy/cluster.md').find((each) => each.includes('=node-3 '))!;
 
 const ALL_READY =
   'for port in 6379 6380 6381; do until redis-cli -p $port RAFT.READY | grep -q OK; do sleep 0.1; done; done';
@@ -128,11 +135,13 @@ async function ready(commands: readonly string[]): Promise<void> {
 }
 
 /** Returns what the commands printed that go on. */
-async function runPage(page: string): Promise<string> {
+async function runPages(pages: readonly string[]): Promise<string> {
   let printed = '';
-  const commands = commandsOf(page).filter(
-    (each) => LEFT_OUT[each] === undefined && (HAS_POSTFIX || !each.startsWith('postconf ')),
-  );
+  const commands = pages
+    .flatMap(commandsOf)
+    .filter(
+      (each) => LEFT_OUT[each] === undefined && (HAS_POSTFIX || !each.startsWith('postconf ')),
+    );
   const starting: string[] = [];
   for (const command of commands) {
     if (command.endsWith('&')) starting.push(command);
@@ -167,7 +176,7 @@ describe.skipIf(reason !== null)('the commands of the manual', () => {
 
   it('work after npm start, and so do those that it prints', async () => {
     for (const page of WITH_CLUSTER) {
-      const printed = await runPage(page);
+      const printed = await runPages([page]);
       if (page !== 'README.md') continue;
       const commands = [...printed.matchAll(/^ {2}((?:redis-cli|node|printf|ls|kill) .*)$/gm)];
       expect(commands).toHaveLength(8);
@@ -175,13 +184,13 @@ describe.skipIf(reason !== null)('the commands of the manual', () => {
     }
   });
 
-  it.runIf(WITH_SLOW).each(ALONE)('work on %s', async (page) => {
-    await runPage(page);
+  it.runIf(WITH_SLOW).each(ALONE)('work on %s', async (...pages) => {
+    await runPages(pages);
   });
 });
 
 it('are all run, or there is a reason', () => {
-  const known = [...WITH_CLUSTER, ...ALONE, ...Object.keys(OTHER_TESTS)];
+  const known = [...WITH_CLUSTER, ...ALONE.flat(), ...Object.keys(OTHER_TESTS)];
   expect(PAGES.filter((page) => commandsOf(page).length > 0).sort()).toEqual(known.sort());
   expect(PAGES.flatMap(commandsOf)).toEqual(expect.arrayContaining(Object.keys(LEFT_OUT)));
 });

@@ -1,4 +1,4 @@
-// Installs Helios as README.md and docs/installation.md say. It needs the registry and takes
+// Installs Helios as README.md and docs/start/installation.md say. It needs the registry and takes
 // minutes, so only `npm run test:manual` runs it.
 
 import { execFileSync } from 'node:child_process';
@@ -14,7 +14,7 @@ import { Box, whyNoBox } from './box.js';
 const MS_MAX = 600_000;
 const reason = process.env.HELIOS_TEST_MANUAL === 'all' ? whyNoBox() : 'takes minutes';
 const [ci, start] = commandsOf('README.md');
-const [pack, install, cluster] = commandsOf('docs/installation.md');
+const [pack, install, cluster] = commandsOf('docs/start/installation.md');
 
 let home: string;
 

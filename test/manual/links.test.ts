@@ -1,5 +1,4 @@
-// Links and anchors of all pages lead somewhere, README.md leads to every page of the manual, and
-// so do the messages of the programs.
+// Checks the links in all Markdown files and in the programs' messages, and the manual's index.
 
 import { execFileSync } from 'node:child_process';
 import { existsSync, readFileSync } from 'node:fs';
@@ -52,27 +51,25 @@ it('links lead to files and headings', () => {
   expect(broken).toEqual([]);
 });
 
-it('README.md leads to every page', () => {
-  const linked = linksOf(texts.get('README.md')!).map((link) => targetOf('README.md', link)[0]);
-  expect(PAGES.filter((page) => page !== 'README.md' && !linked.includes(page))).toEqual([]);
+it('the index links to every page', () => {
+  const index = 'docs/README.md';
+  const linked = linksOf(texts.get(index)!).map((link) => targetOf(index, link)[0]);
+  expect(PAGES.filter((page) => page !== index && !linked.includes(page))).toEqual([]);
 });
 
-it('the programs name pages and headings that exist', () => {
-  const grep = [
-    'grep',
-    '-hrE',
-    'docs/[a-z-]+\\.md',
-    '--',
-    'src',
-    'bin',
-    'cluster-configs',
-    'examples',
-  ];
+/** A page with an optional anchor, which may be preceded by `"Heading" in`. */
+const REFERENCE = /(?:"([^"\n]+)" in )?(docs\/[\w/-]+\.md)(?:#([\w-]+))?/g;
+
+it('messages, comments and examples refer to pages and headings that exist', () => {
+  const grep = ['grep', '-hI', 'docs/', '--', 'src', 'bin', 'cluster-configs', 'examples'];
   const lines = execFileSync('git', grep, { cwd: REPOSITORY, encoding: 'utf8' });
-  const named = [...lines.matchAll(/(?:"([^"]+)" in )?(docs\/[a-z-]+\.md)/g)];
-  expect(named.length).toBeGreaterThan(3);
-  for (const [, heading, page] of named) {
-    expect(PAGES).toContain(page);
-    if (heading !== undefined) expect(texts.get(page!)).toContain(`# ${heading}\n`);
-  }
+  const references = [...lines.matchAll(REFERENCE)];
+  expect(references.length).toBeGreaterThan(3);
+  const broken = references.filter(([, heading, page, anchor]) => {
+    const text = texts.get(page!);
+    if (text === undefined) return true;
+    if (heading !== undefined && !text.includes(`# ${heading}\n`)) return true;
+    return anchor !== undefined && !anchorsOf(text).includes(anchor);
+  });
+  expect(broken.map(([reference]) => reference)).toEqual([]);
 });

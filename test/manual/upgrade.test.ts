@@ -1,4 +1,4 @@
-// What docs/upgrade.md says, on the data of released versions: test/upgrade does the same with the
+// What docs/operate/upgrade.md says, on the data of released versions: test/upgrade does the same with the
 // old programs still running.
 
 import { execFileSync } from 'node:child_process';
@@ -20,7 +20,7 @@ afterAll(() => rmSync(directory, { recursive: true }));
 
 /** The commands of the page, which are about node 3, for another node. */
 function commandsFor(node: number): string[] {
-  return commandsOf('docs/upgrade.md').map((command) =>
+  return commandsOf('docs/operate/upgrade.md').map((command) =>
     command
       .replace(/638[01]/g, `${6378 + node}`)
       .replace(/\bnode(-?)3\b/g, `node$1${node}`)
