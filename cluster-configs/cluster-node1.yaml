@@ -1,6 +1,6 @@
 # Member 1 of a three-node cluster on one machine. Start it with
 #   bin/helios-atlasd -config=cluster-configs/cluster-node1.yaml
-# docs/configuration.md lists all settings with their defaults, flags and variables.
+# docs/reference/configuration.md lists all settings with their defaults, flags and variables.
 
 atlas:
   data_dir: "./data/node1"

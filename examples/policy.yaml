@@ -1,4 +1,4 @@
-# helios-policy beside each Postfix: docs/mail-postfix-policy.md
+# helios-policy beside each Postfix: docs/mail/policy-server.md
 
 store:
   url: valkey://127.0.0.1:6379

@@ -1,4 +1,4 @@
-# Three nodes of the store. docs/kubernetes.md has the commands, and how the secret is made.
+# Three nodes of the store. docs/deploy/kubernetes.md has the commands, and how the secret is made.
 
 apiVersion: v1
 kind: Service

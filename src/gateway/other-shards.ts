@@ -1,4 +1,4 @@
-// Runs commands whose keys another group has (docs/groups.md). The caller was allowed to run them
+// Runs commands whose keys another group has (docs/operate/sharding.md). The caller was allowed to run them
 // here, and the groups trust each other: there they run as the node.
 
 import { pause } from '../platform/deadline.js';

@@ -1,4 +1,4 @@
-// The commands that comparisons send to a real server, in compared.txt. docs/commands.md marks
+// The commands that comparisons send to a real server, in compared.txt. docs/reference/commands.md marks
 // them. The real servers have counted them. This adds new ones, and with the variable
 // HELIOS_REDIS_SERVER also those that only a newer server knows:
 //   UPDATE_COMPARED=1 npx vitest run --no-file-parallelism test/compat

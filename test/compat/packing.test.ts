@@ -19,7 +19,7 @@ const LIMITS: Readonly<Record<string, number>> = {
 };
 /**
  * Redis 7.0 packs only sets of integers. Every integer below fits this limit: for longer ones
- * docs/commands.md lists a difference in OBJECT ENCODING.
+ * docs/reference/commands.md lists a difference in OBJECT ENCODING.
  */
 const SET_LIMITS = { 'set-max-listpack-entries': 6, 'set-max-listpack-value': 13 };
 

@@ -3,7 +3,7 @@
 
 import type { Change, Line } from './line.js';
 
-const STARTED: Change = ['docs/installation.md', '`npm start`'];
+const STARTED: Change = ['docs/start/installation.md', '`npm start`'];
 const EXEC = 'docker exec elemta-valkey valkey-cli';
 
 /** Commands of containers run beside them, and `valkey-cli` is there as in the image. */
@@ -76,13 +76,13 @@ VALKEY_URL=valkey://elemta-valkey:6379 VALKEY_KEY_PREFIX="elemta:ratelimit:" bin
   {
     fact: 'the nodes accept the settings of the compose file',
     tests: [['e2e/deploy-files.test.ts', 'starts node']],
-    change: ['docs/installation.md', 'docker compose up --build'],
+    change: ['docs/start/installation.md', 'docker compose up --build'],
   },
   {
     fact: 'docker exec elemta-node1 ping -c 2 elemta-valkey',
     command: 'docker exec elemta-node1 valkey-cli -h localhost PING',
     prints: /PONG/,
-    change: ['docs/installation.md', '`valkey-cli -h HOST PING` instead of `ping`'],
+    change: ['docs/start/installation.md', '`valkey-cli -h HOST PING` instead of `ping`'],
   },
   { fact: 'the image valkey/valkey:8.0-alpine', leftOut: "Docker Hub's images" },
   {
@@ -145,7 +145,7 @@ VALKEY_URL=valkey://elemta-valkey:6379 VALKEY_KEY_PREFIX="elemta:ratelimit:" bin
 bin/helios-smtp`,
     log: 'node3.log',
     prints: /Ready/,
-    change: ['docs/mail.md', 'need different `node_id`, `smtp.port` and `metrics.port`'],
+    change: ['docs/mail/mail-nodes.md', 'need different `node_id`, `smtp.port` and `metrics.port`'],
   },
   {
     fact: 'a node is stopped and removed',

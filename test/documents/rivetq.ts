@@ -3,10 +3,10 @@
 import type { Change, Line } from './line.js';
 
 const PROGRAM: Change = [
-  'docs/jobs.md',
+  'docs/migrate/other-systems.md',
   '`rivetqd --config=FILE` | `bin/helios-atlasd -config=FILE`',
 ];
-const ALONE: Change = ['docs/jobs.md', 'first remove the other nodes'];
+const ALONE: Change = ['docs/migrate/other-systems.md', 'first remove the other nodes'];
 
 /** The files that it shows. */
 export const JOINING_FILES = {
@@ -112,7 +112,7 @@ export const QUEUES: readonly Line[] = [
   },
   {
     fact: 'queues are distributed over the nodes',
-    change: ['docs/jobs.md', 'the route says which nodes have a queue'],
+    change: ['docs/migrate/other-systems.md', 'the route says which nodes have a queue'],
     tests: [
       ['integration/shards-cli.test.ts', 'has the queues of both groups over HTTP, at any node'],
     ],
@@ -124,7 +124,7 @@ export const QUEUES: readonly Line[] = [
   {
     command: 'curl -s http://localhost:8080/cluster',
     prints: /<html/,
-    change: ['docs/jobs.md', '`http://localhost:3000/cluster`'],
+    change: ['docs/migrate/other-systems.md', '`http://localhost:3000/cluster`'],
   },
   {
     fact: 'alive, suspect and dead nodes',
@@ -140,7 +140,7 @@ export const QUEUES: readonly Line[] = [
   {
     fact: 'a minority can only be read',
     tests: [['integration/quorum.test.ts', 'before) refuses writes, allows local reads']],
-    change: ['docs/clients.md', 'what this node has'],
+    change: ['docs/use/consistency.md', 'what this node has'],
   },
   {
     fact: 'queues are placed by consistent hashing with SHA256 and 150 virtual nodes',
@@ -149,13 +149,13 @@ export const QUEUES: readonly Line[] = [
   {
     fact: 'rm -rf data/raft, and a new cluster with one node',
     tests: [['integration/formation.test.ts', 'go on with the data of the third']],
-    change: ['docs/jobs.md', 'a cluster does not split'],
+    change: ['docs/migrate/other-systems.md', 'a cluster does not split'],
   },
   {
     fact: 'the setting that disables fsync is accepted',
     command: './rivetqd --config=config.yaml -aof-fsync=none -check-config',
     prints: /aof_fsync: "none"/,
-    change: ['docs/operations.md', '| `none` |'],
+    change: ['docs/use/consistency.md', '| `none` |'],
   },
   { command: './rivetqd --log-level=debug -check-config', prints: /log_level: "debug"/ },
 ];

@@ -69,7 +69,7 @@ done`,
   {
     fact: 'three servers can lose one',
     tests: [['e2e/quick-start.test.ts', 'accepts writes at once']],
-    change: ['docs/members.md', '3, 5 or 7 members tolerate the loss of 1, 2 or 3'],
+    change: ['docs/deploy/sizing.md', '3, 5 or 7 members tolerate the loss of 1, 2 or 3'],
   },
   { fact: 'four servers need three', tests: [['e2e/web-nodes.test.ts', 'four members']] },
 ];

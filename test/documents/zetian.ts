@@ -3,11 +3,11 @@
 
 import type { Change, Line } from './line.js';
 
-const LIBRARY: Change = ['docs/libraries.md', 'The library `helios-atlas/cluster`'];
+const LIBRARY: Change = ['docs/jobs/coordination.md', 'The library `helios-atlas/cluster`'];
 const CLUSTER = 'unit/client/coordination/cluster.test.ts';
-const PROXY: Change = ['docs/mail-proxy.md', '`-nodes-balance`'];
-const REGION: Change = ['docs/mail-proxy.md', '`-nodes-region`'];
-const MAINTENANCE: Change = ['docs/mail.md', 'maintenance/enter'];
+const PROXY: Change = ['docs/mail/proxy.md', '`-nodes-balance`'];
+const REGION: Change = ['docs/mail/proxy.md', '`-nodes-region`'];
+const MAINTENANCE: Change = ['docs/mail/mail-nodes.md', 'maintenance/enter'];
 const SHARED = 'e2e/zetian.test.ts';
 
 export const ZETIAN: readonly Line[] = [
@@ -20,7 +20,7 @@ export const ZETIAN: readonly Line[] = [
   {
     fact: 'DiscoveryMethod.DNS',
     tests: [['e2e/smtp/store-discovery.test.ts', 'finds the store by its SRV records']],
-    change: ['docs/mail.md', 'headless service in Kubernetes'],
+    change: ['docs/mail/mail-nodes.md', 'headless service in Kubernetes'],
   },
   {
     fact: 'EnableClusteringAsync with NodeId, IsLeader, LeaderChanged, MinNodes, Nodes, NodeCount',
@@ -33,7 +33,7 @@ export const ZETIAN: readonly Line[] = [
   {
     fact: 'DistributeConfigurationAsync',
     tests: [[CLUSTER, 'distributes a configuration']],
-    change: ['docs/libraries.md', 'cluster.configure('],
+    change: ['docs/jobs/coordination.md', 'cluster.configure('],
   },
   {
     fact: 'RoundRobin, LeastConnections, WeightedRoundRobin',
@@ -49,12 +49,12 @@ export const ZETIAN: readonly Line[] = [
       ['e2e/smtp/proxy.test.ts', 'a client that comes back'],
       ['unit/mail/proxy/balance.test.ts', 'a client keeps its node'],
     ],
-    change: ['docs/mail-proxy.md', '`-nodes-affinity=30m`'],
+    change: ['docs/mail/proxy.md', '`-nodes-affinity=30m`'],
   },
   {
     fact: 'SetAffinityResolver',
     tests: [['unit/mail/proxy/node-pool.test.ts', "lets the operator's function choose"]],
-    change: ['docs/mail-proxy.md', '`-nodes-chooser`'],
+    change: ['docs/mail/proxy.md', '`-nodes-chooser`'],
   },
   {
     fact: 'ReplicateStateAsync with Ttl, ConsistencyLevel One, Quorum and All',
@@ -62,23 +62,26 @@ export const ZETIAN: readonly Line[] = [
       [SHARED, 'with one of three members away quorum succeeds'],
       [CLUSTER, 'of two nodes'],
     ],
-    change: ['docs/libraries.md', "consistency: 'quorum'"],
+    change: ['docs/migrate/other-systems.md', "consistency: 'quorum'"],
   },
   {
     fact: 'EnableDistributedRateLimiting with TokenBucket and GlobalLimit, CheckRateLimitAsync',
     tests: [['e2e/smtp/limit-steps.test.ts', 'a token-bucket lets exactly 100']],
-    change: ['docs/mail-limits.md', 'by: cluster, max: 10000, per: 1m, algorithm: token-bucket'],
+    change: [
+      'docs/mail/rate-limits.md',
+      'by: cluster, max: 10000, per: 1m, algorithm: token-bucket',
+    ],
   },
   {
     fact: 'ConfigureHealthChecks with FailureThreshold 3 and SuccessThreshold 2',
     tests: [['unit/mail/proxy/node-pool.test.ts', 'a node is down after 3 failures']],
-    change: ['docs/mail-configuration.md', '`nodes.check.fall`'],
+    change: ['docs/reference/mail-configuration.md', '`nodes.check.fall`'],
   },
   {
     fact: 'GetHealthAsync, node.State, node.CurrentLoad',
     command: 'curl -s http://localhost:8080/nodes',
     prints: /"state":"active"/,
-    change: ['docs/mail-configuration.md', '/nodes'],
+    change: ['docs/reference/mail-configuration.md', '/nodes'],
   },
   {
     fact: 'EnterMaintenanceModeAsync',
@@ -111,19 +114,19 @@ export const ZETIAN: readonly Line[] = [
       [SHARED, 'a node with another secret does not join'],
       ['integration/member-trust.test.ts', 'make members known to each other'],
     ],
-    change: ['docs/members.md', 'Connections between members are encrypted'],
+    change: ['docs/deploy/security.md', 'Connections between members are encrypted'],
   },
   {
     fact: 'HeartbeatInterval, ElectionTimeout',
     command: `bin/helios-atlasd -raft -raft-node-id=node-1 -raft-addr=:7946 \\
   -raft-heartbeat-timeout=1s -raft-election-timeout=5s -check-config`,
     prints: /heartbeat_timeout: "1s".*election_timeout: "5s"/s,
-    change: ['docs/configuration.md', '`atlas.raft.heartbeat_timeout`'],
+    change: ['docs/reference/configuration.md', '`atlas.raft.heartbeat_timeout`'],
   },
   {
     fact: 'cluster secrets are rotated',
     tests: [['integration/member-trust.test.ts', 'a secret is changed under load']],
-    change: ['docs/members.md', 'To change the secret'],
+    change: ['docs/deploy/security.md', 'To change the secret'],
   },
   { fact: 'an audit of all operations', notMet: 'reads and writes of keys are not audited' },
   {
@@ -132,6 +135,6 @@ export const ZETIAN: readonly Line[] = [
       ['integration/gateway.test.ts', 'in the events and the audit log of all'],
       ['unit/gateway/access.test.ts', 'a user is refused what the rules'],
     ],
-    change: ['docs/http-api.md', '/admin/audit'],
+    change: ['docs/use/http-api.md', '/admin/audit'],
   },
 ];

@@ -1,5 +1,5 @@
-// Runs the commands of docs/backup.md for a copy of a data directory, with free ports in place of
-// the documented ones: a running member is copied, and three new nodes get its data.
+// Runs the commands of docs/operate/backup.md for a copy of a data directory, with free ports in
+// place of the documented ones: a running member is copied, and three new nodes get its data.
 
 import { symlinkSync } from 'node:fs';
 import { join } from 'node:path';
@@ -30,7 +30,7 @@ function copyOf({ counts, pushed, set, ...rest }: Tally): Tally {
 
 /** The blocks of the page in which these texts are. */
 function linesWith(...texts: readonly string[]): string[][] {
-  return texts.map((text) => blockWith('docs/backup.md', text).trimEnd().split('\n'));
+  return texts.map((text) => blockWith('docs/operate/backup.md', text).trimEnd().split('\n'));
 }
 
 /** Puts a free port in place of each documented one, always the same. */

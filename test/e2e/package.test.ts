@@ -114,7 +114,7 @@ it('has a campaign that sends each mail once, and tells how far it is', async ()
 
 /** The code on the page, by the words before it. */
 function linesOnPage(before: string): string[] {
-  const rows = readPage('docs/libraries.md').matchAll(/^\| .* \| (.*?)`(.*?)`.* \|$/gm);
+  const rows = readPage('docs/migrate/other-systems.md').matchAll(/^\| .* \| (.*?)`(.*?)`.* \|$/gm);
   return [...rows].filter(([, words]) => words === before).map(([, , code]) => code!);
 }
 

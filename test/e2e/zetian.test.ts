@@ -36,7 +36,7 @@ async function everywhere<T>(ask: (client: Redis) => Promise<T>): Promise<T> {
 }
 
 it('runs the example of the manual', async () => {
-  const example = blockWith('docs/libraries.md', 'helios-atlas/cluster');
+  const example = blockWith('docs/jobs/coordination.md', 'helios-atlas/cluster');
   const REDIS_URL = `redis://127.0.0.1:${cluster.ports[0]}`;
   const args = ['--input-type=module', '--eval', `${example}\nprocess.exit();`];
   const { stdout } = await promisify(execFile)(process.execPath, args, {

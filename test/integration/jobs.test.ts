@@ -113,7 +113,7 @@ it('does each job at least once, and twice only where a lease ran out', async ()
 });
 
 /** The examples of the page that go on from each other, and the one that needs no store. */
-const EXAMPLES = blocksOf('docs/jobs.md').filter(({ language }) => language === 'js');
+const EXAMPLES = blocksOf('docs/jobs/library.md').filter(({ language }) => language === 'js');
 
 it('runs the examples of the manual', async () => {
   const example = EXAMPLES.slice(0, -1).map(({ code }) => code);

@@ -17,7 +17,7 @@ import { ask, fieldsOf } from '../harness/resp-client.js';
 import { temporaryDirectory } from '../harness/temporary-directory.js';
 import { eventually, sleep } from '../harness/waiting.js';
 
-/** As docs/moving.md says. */
+/** As docs/migrate/redis.md says. */
 const MOVER = ['psync', 'replconf', 'ping', 'info', 'client', 'config', 'dump', 'select'].map(
   (name) => `+${name}`,
 );

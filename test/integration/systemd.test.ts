@@ -95,7 +95,7 @@ it('the configuration on the page is one for three nodes and the programs that u
   mkdirSync(home);
   const written = (name: string, text: string): string => {
     const file = join(home, name);
-    writeFileSync(file, blockWith('docs/systemd.md', text));
+    writeFileSync(file, blockWith('docs/deploy/systemd.md', text));
     return `-config=${file}`;
   };
   const loaded = loadConfig({ argv: [written('atlasd.yaml', 'node_id: node-1')], env: {} });

@@ -148,7 +148,7 @@ function quorum(view: StoreView): Finding[] {
     return about(
       `${up} of ${voters.length} voters run, which is no majority: writes are refused`,
       'Start the others. If they are lost for good: helios-cli recover, after reading ' +
-        '"A majority is lost for good" in docs/members.md.',
+        '"Permanent loss of quorum" in docs/operate/disaster-recovery.md.',
     );
   }
   if (leader === '' && members.every(({ info }) => info !== null)) {

@@ -49,7 +49,7 @@ function provider(name: string, concurrency: number, messages: number, rate = 0)
 const GOOGLE = provider('google.com', 10, 50);
 const MICROSOFT_365 = provider('mail.protection.outlook.com', 10, 50);
 
-/** By MX host or smarthost. docs/mail-delivery.md lists these. */
+/** By MX host or smarthost. docs/mail/delivery.md lists these. */
 const PROVIDERS: ReadonlyMap<string, DestinationLimits> = new Map([
   ['.google.com', GOOGLE],
   ['.googlemail.com', GOOGLE],

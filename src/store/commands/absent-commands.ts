@@ -2,7 +2,7 @@
 // name them, so that the rules of other programs can be taken as they are.
 
 const NO_MODULES = 'There are no modules.';
-const GROUPS = '[`GROUPS MOVE`](groups.md) moves slots.';
+const GROUPS = '[`GROUPS MOVE`](../operate/sharding.md) moves slots.';
 const SLOWLOG = '`SLOWLOG` has the slow commands; large requests and replies are not recorded.';
 
 const REASONS: Readonly<Record<string, readonly string[]>> = {

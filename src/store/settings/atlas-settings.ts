@@ -432,7 +432,7 @@ export const atlasSettings = {
     'atlas.raft.form_without',
     list(nodeId()),
     '',
-    'ids of peers that a new cluster does not wait for; see docs/members.md first',
+    'ids of peers that a new cluster does not wait for; see docs/deploy/cluster.md first',
   ),
   raftTlsKeyFile: setting(
     'atlas.raft.tls_key_file',

@@ -12,7 +12,7 @@ import { Postfix, whyNoPostfix } from '../../tools/postfix/postfix.js';
 import { SmtpClient } from './client.js';
 import { inspect, RATE_PREFIX, removeStore, startStore, urlOf } from './store.js';
 
-const PAGE = 'docs/mail-postfix-policy.md';
+const PAGE = 'docs/mail/policy-server.md';
 
 it('the systemd unit may write to the directory of the documented socket', () => {
   const [socket = ''] = /\/var\/spool\/postfix\/\w+\/[\w-]+/.exec(readFileSync(PAGE, 'utf8')) ?? [];

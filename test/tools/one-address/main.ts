@@ -72,7 +72,7 @@ class Trial implements BoxedWork {
     mkdirSync(directory);
     const leader = await this.#leader();
     const balancer = await this.#balance(directory, leader);
-    const page = blockWith('docs/one-address.md', marker);
+    const page = blockWith('docs/use/load-balancer.md', marker);
     const settings = page.replaceAll('PASSWORD', PASSWORD);
     try {
       const work = await program.start({ directory, settings });

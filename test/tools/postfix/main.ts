@@ -35,7 +35,7 @@ const policies = await Promise.all(
     return startPolicy([`-valkey-url=valkey://${hosts.join()}`, `-node-id=mx${at + 1}`, limits]);
   }),
 );
-const setUp = commandsOf('docs/mail-postfix-policy.md').find((each) => /^postconf /.test(each))!;
+const setUp = commandsOf('docs/mail/policy-server.md').find((each) => /^postconf /.test(each))!;
 const servers = await Promise.all(
   policies.map(({ port }) => Postfix.start([setUp.replaceAll('10031', String(port))])),
 );

@@ -11,9 +11,9 @@ import { ATLASD } from '../../../src/store/settings/atlas-settings.js';
 import { membersOf } from './settings-type.js';
 
 it.each([
-  ['docs/configuration.md', [settingsTable(ATLASD), redisTable(ATLASD)]],
+  ['docs/reference/configuration.md', [settingsTable(ATLASD), redisTable(ATLASD)]],
   [
-    'docs/mail-configuration.md',
+    'docs/reference/mail-configuration.md',
     [settingsTable(MAIL), settingsTable(PROXY), settingsTable(POLICY)],
   ],
 ])('%s', async (file, tables) => {

@@ -76,7 +76,7 @@ describe('configuration of the SMTP node', () => {
   });
 
   it('takes the example for operators', () => {
-    const example = blockWith('docs/mail.md', 'relay_domains');
+    const example = blockWith('docs/mail/mail-nodes.md', 'relay_domains');
     const hash = '$scrypt$ln=14,r=8,p=5$AAAAAAAAAAA$AAAAAAAAAAAAAAAAAAAAAA';
     const config = mailConfigOf(example.replace(/\$scrypt[^"]*/, () => hash));
     expect(config).toMatchObject({

@@ -90,7 +90,8 @@ const row = rowsOf('scripting');
 
 export const scriptCommands: readonly Command[] = [
   row('eval', -3, EVAL_FLAGS, evaluation(byBodyKept, false), {
-    differs: 'A script is stopped after [the work of `busy-reply-threshold`](clients.md#limits).',
+    differs:
+      'A script is stopped after [the work of `busy-reply-threshold`](../use/compatibility.md#scripts).',
     keys: [countedKeys(2, 'RW access update')],
     logged: true,
     docs: ['2.6.0', SCRIPT, 'Runs a Lua script on all members.'],

@@ -118,7 +118,7 @@ export class Formation {
         const greeting = peerCheck.lastGreeting(id);
         return greeting !== null && hasData(greeting);
       });
-      const next = 'see "Lost or damaged data" in docs/members.md if it does not';
+      const next = 'see "Lost or damaged data" in docs/operate/disaster-recovery.md if it does not';
       return [
         'Another member has data: this node waits until its cluster takes it in',
         { members: namesOf(withData), next },

@@ -113,6 +113,6 @@ export const configCommands: readonly ServerCommand[] = [
   }),
   row('config|rewrite', 2, ADMIN, configRewrite, {
     tips: ['request_policy:all_nodes', 'response_policy:all_succeeded'],
-    docs: ['2.8.0', 'O(1)', 'Writes the current parameters to the configuration file.'],
+    docs: ['2.8.0', 'O(1)', 'Always fails: Helios never rewrites its configuration file.'],
   }),
 ];

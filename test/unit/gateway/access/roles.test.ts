@@ -1,5 +1,5 @@
-// Which role may call which route. The table is in docs/http-api.md (vitest -u writes it), and each
-// of its cells is tried.
+// Which role may call which route. The table is in docs/reference/http-routes.md (vitest -u writes
+// it), and each of its cells is tried.
 
 import { readFile } from 'node:fs/promises';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
@@ -33,8 +33,8 @@ async function statusOf({ method, path }: Route, headers: Headers): Promise<numb
 }
 
 describe('the routes', () => {
-  it('are in the table of docs/http-api.md', async () => {
-    const file = 'docs/http-api.md';
+  it('are in the table of docs/reference/http-routes.md', async () => {
+    const file = 'docs/reference/http-routes.md';
     const text = await readFile(file, 'utf8');
     const rows = allRoutes.map((route) => {
       const { method, path, summary, permission } = route;
@@ -45,7 +45,7 @@ describe('the routes', () => {
     const head = ['| route | what it does | admin | user | readonly | without login |'];
     const table = [...head, '|---|---|---|---|---|---|', ...rows].join('\n');
     const next = text.replace(/\| route \|[\s\S]*?\n(?!\|)/, () => `${table}\n`);
-    await expect(next).toMatchFileSnapshot(`../../../${file}`);
+    await expect(next).toMatchFileSnapshot(`../../../../${file}`);
   });
 
   it.each(allRoutes)('$method $path is for the roles in the table', async (route) => {

@@ -49,7 +49,7 @@ describe('a limit', () => {
   });
 
   it('can be as in the documents', () => {
-    const example = blockWith('docs/mail-limits.md', 'limits:');
+    const example = blockWith('docs/mail/rate-limits.md', 'limits:');
     expect(mailConfigOf(example).limits).toHaveLength(6);
   });
 
