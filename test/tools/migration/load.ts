@@ -5,7 +5,7 @@ import assert from 'node:assert/strict';
 import fc from 'fast-check';
 import type { Redis } from 'ioredis';
 import type { Command } from '../../compat/comparison.js';
-import { commandNames, LIBRARY, steps } from '../../compat/mixture.js';
+import { commandNames, KEYS, LIBRARY, steps } from '../../compat/mixture.js';
 import { HAS_FIELD_TIMES } from '../../harness/redis-server.js';
 import { sleep } from '../../harness/waiting.js';
 
@@ -76,8 +76,12 @@ export class Load {
         numRuns: RANDOM_STEPS,
         seed: this.#seed * 1e6 + round,
       });
+      // Without the tag, some random commands leave a key on a primary that does not own its slot.
+      const tagged = random
+        .flat()
+        .map((args) => args.map((arg) => (KEYS.includes(arg) ? this.#tag + arg : arg)));
       const replies = await Promise.allSettled(
-        [...random.flat(), ...timedCommands(this.#tag, round)].map(([name, ...args]) =>
+        [...tagged, ...timedCommands(this.#tag, round)].map(([name, ...args]) =>
           client.callBuffer(
             name!,
             args.map((arg) => Buffer.from(arg, 'latin1')),
