@@ -35,26 +35,38 @@ afterAll(async () => {
   rmSync(directory, { recursive: true });
 });
 
-const shown = (): Promise<readonly Shown[]> => jsonAt(first, 'groups');
+const shown = (): Promise<readonly Shown[]> => jsonAt(first, 'shards');
 
 it('adds a group and evens out', async () => {
-  const { out: alone } = await at(first, 'groups');
+  const { out: alone } = await at(first, 'shards');
   expect(alone).toMatch(
     /^There is one group, which has all keys\..*CROSSSLOT.*\nmset +1 +"key:0" "key:1"$/s,
   );
-  expect((await at(second, 'groups')).out).toBe('There is one group, which has all keys.');
-  const { out: added } = await at(first, 'groups', 'add', `127.0.0.1:${second.port}`);
+  expect((await at(second, 'shards')).out).toBe('There is one group, which has all keys.');
+  const { out: added } = await at(first, 'shards', 'add', `127.0.0.1:${second.port}`);
   expect(added).toMatch(/^Group [\da-f]{8} was added\. It has no slots yet: "groups even"/);
-  const preview = await at(first, 'groups', 'even', '--preview');
+  const preview = await at(first, 'shards', 'rebalance', '--preview');
   expect(preview.out).toMatch(/^[\da-f]{8} -> [\da-f]{8}: 8,192 slots \(8192-16383\)$/);
   expect((await shown()).map(({ slots }) => slots)).toEqual(['0-16383', '']);
 
-  expect((await at(first, 'groups', 'even')).out).toBe('8,192 slots moved.');
+  expect((await at(first, 'shards', 'rebalance')).out).toBe('8,192 slots moved.');
   const [one, other] = await shown();
   expect([one!.slots, other!.slots]).toEqual(['0-8191', '8192-16383']);
   expect(one!.keys + other!.keys).toBe(KEYS);
   expect(other!.keys).toBeGreaterThan(KEYS / 4);
-  expect((await at(first, 'groups', 'even')).out).toBe('There is nothing to move.');
+  expect((await at(first, 'shards', 'rebalance')).out).toBe('There is nothing to move.');
+});
+
+it('accepts and completes the legacy names', async () => {
+  const [, { id }] = (await shown()) as [Shown, Shown];
+  const drain = await at(first, 'shards', 'drain', id, '--preview');
+  expect(drain.out).toContain('8,192 slots');
+  expect(await at(first, 'groups', 'empty', id, '--preview')).toEqual(drain);
+  expect(await jsonAt(first, 'groups', 'even')).toEqual([]);
+  expect(await jsonAt(first, 'groups')).toHaveLength(2);
+  const { out } = await at(first, 'completion', 'bash');
+  expect(out).toContain("shards) words='list add rebalance move drain ");
+  expect(out).toContain("groups) words='list add even move empty ");
 });
 
 it('has the queues of both groups over HTTP, at any node', async () => {
@@ -102,35 +114,35 @@ it('has the same users, functions and settings in both groups, and passes messag
 it('empties a group and removes it', async () => {
   const before = await shown();
   const [, other] = before;
-  const tooEarly = await at(first, 'groups', 'remove', other!.id);
+  const tooEarly = await at(first, 'shards', 'remove', other!.id);
   expect(tooEarly.error).toMatch(/has 8,192 slots: "groups empty [\da-f]{8}" moves them/);
   // Any node of any group will do.
-  expect((await at(second, 'groups', 'empty', other!.id)).out).toBe('8,192 slots moved.');
-  expect((await at(first, 'groups', 'remove', other!.id)).out).toMatch(/was removed\.$/);
-  expect((await at(first, 'groups')).out).toMatch(/^There is one group,/);
+  expect((await at(second, 'shards', 'drain', other!.id)).out).toBe('8,192 slots moved.');
+  expect((await at(first, 'shards', 'remove', other!.id)).out).toMatch(/was removed\.$/);
+  expect((await at(first, 'shards')).out).toMatch(/^There is one group,/);
   const keys = before.reduce((sum, group) => sum + group.keys, 0);
   expect(await ask(first.port, 'DBSIZE')).toBe(String(keys));
 });
 
 it('says what it does not know', async () => {
-  const { code, error } = await at(first, 'groups', 'move', '0-99', 'nobody');
+  const { code, error } = await at(first, 'shards', 'move', '0-99', 'nobody');
   expect(error).toBe('helios-cli: there is no group nobody; "groups" lists them');
   expect(code).toBe(1);
-  expect((await at(first, 'groups', 'move', '5-2', 'x')).error).toContain('are no slots');
+  expect((await at(first, 'shards', 'move', '5-2', 'x')).error).toContain('are no slots');
 });
 
 it('lists the groups and ends their moves while one is away', async () => {
   const address = `127.0.0.1:${second.port}`;
-  const itself = await at(first, 'groups', 'add', `127.0.0.1:${first.port}`);
+  const itself = await at(first, 'shards', 'add', `127.0.0.1:${first.port}`);
   expect(itself.error).toMatch(/^helios-cli: 127\.0\.0\.1:\d+: it is a node of this group/);
-  expect((await at(first, 'groups', 'add', address)).code).toBe(0);
+  expect((await at(first, 'shards', 'add', address)).code).toBe(0);
   const [, { id }] = (await shown()) as [Shown, Shown];
   await second.kill();
   expect(await ask(first.port, `GROUPS MOVE 0-9 ${id}`)).toMatch(/^\d+$/);
-  const list = await at(first, 'groups');
+  const list = await at(first, 'shards');
   expect(list.out).toContain('10 copying to');
   expect(list.out).toContain(`${address} cannot be reached`);
-  const stopped = await at(first, 'groups', 'stop');
+  const stopped = await at(first, 'shards', 'stop');
   expect(stopped.out).toMatch(/^1 move ended\.\n\ngroup [\da-f]{8}: .* cannot be reached/);
   expect([list.code, stopped.code]).toEqual([1, 1]);
 });

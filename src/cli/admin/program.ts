@@ -32,7 +32,7 @@ import { QUEUE_VERBS } from './queue.js';
 import { RESTORE_VERB } from './restore.js';
 import { CliSession } from './session.js';
 import { SHARDING_VERBS } from './sharding.js';
-import { GROUP_VERBS } from './shards/shards.js';
+import { GROUP_ALIASES, SHARD_VERBS } from './shards/shards.js';
 import { STATUS_VERB } from './status.js';
 import { STATUS, type Subcommand } from './subcommand.js';
 import type { Terminal } from './terminal.js';
@@ -43,7 +43,7 @@ export { terminalOn } from './terminal.js';
 const GROUPS: readonly (readonly [heading: string, verbs: readonly Subcommand[]])[] = [
   ['Cluster:', [STATUS_VERB, DOCTOR_VERB, TOP_VERB, EVENTS_VERB]],
   ['Members:', MEMBER_VERBS],
-  ['Groups of members:', GROUP_VERBS],
+  ['Sharding:', SHARD_VERBS],
   ['Backups:', [...BACKUP_VERBS, RESTORE_VERB, LOG_VERB]],
   ['Keys:', [...DATA_VERBS, IMPORT_VERB]],
   ['Mail queue:', QUEUE_VERBS],
@@ -52,7 +52,7 @@ const GROUPS: readonly (readonly [heading: string, verbs: readonly Subcommand[]]
     [...MAIL_NODE_VERBS, MAIL_LIMITS_VERB, ...MAIL_OVERRIDE_VERBS, FORGET_RECIPIENTS_VERB],
   ],
   ['Job queues:', [...JOB_VERBS, ...JOB_CHANGE_VERBS, ...JOB_SCHEDULE_VERBS]],
-  ['Shards, as earlier versions had them:', SHARDING_VERBS],
+  ['Legacy commands:', [...GROUP_ALIASES, ...SHARDING_VERBS]],
 ];
 
 interface Options {
@@ -151,7 +151,8 @@ function declare(program: Command, verb: Subcommand, heading: string, action: Ac
 }
 
 const GROUP_HELP: Readonly<Record<string, string>> = {
-  groups: 'list groups that share the keys, and move slots between them',
+  shards: 'list, add, rebalance, drain and remove shards',
+  groups: 'alias of "shards"',
   backup: 'make, list and verify backups',
   queue: 'list and change queued mail',
   jobs: 'list and change queued jobs',

@@ -48,30 +48,43 @@ const PROBLEM_MS = 3000;
 /** A group waits for each member of a group that does not answer. */
 const SILENCE_MS = 60_000;
 
-const PREVIEW = { flags: '--preview', help: 'only say which slots would be moved' } as const;
+const PREVIEW = { flags: '--preview', help: 'print the plan without migrating any slots' } as const;
 
-export const GROUP_VERBS: readonly Subcommand[] = [
-  verb('list', '', 'show the groups that share the keys', list),
-  verb('add', '<addr>', 'add the empty group that has a member at this address (host:port)', add),
-  verb('even', '', 'move slots until all groups have as much', even, [
+export const SHARD_VERBS: readonly Subcommand[] = [
+  verb('list', '', 'list the shards with their slots, keys and migrations', list),
+  verb('add', '<addr>', 'add an empty cluster as a shard, given one member (host:port)', add),
+  verb('rebalance', '', 'migrate slots until the shards are balanced', rebalance, [
     {
       flags: '--by <measure>',
-      help: 'slots, memory, or load: processor time during ten seconds (default: slots)',
+      help: 'slots, memory, or load (CPU time over ten seconds) (default: slots)',
       read: wordsOf(MEASURES),
     },
     PREVIEW,
   ]),
-  verb('move', '<slots> <group>', 'move slots such as 0-99,200 with their keys', move, [PREVIEW]),
-  verb('empty', '<group>', 'move all slots of a group to the others', empty, [PREVIEW]),
-  verb('stop', '', 'cancel the moves that go on', stop),
-  verb('remove', '<group>', 'remove a group without slots', remove),
-  verb('claim', '[slots]', 'give a restored group its slots, or any group lost ones', claim, [
-    { flags: '--force', help: 'groups that do not answer have ended for good' },
-    { flags: '--with <addr>', help: 'a member of another restored group (host:port)' },
+  verb('move', '<slots> <shard>', 'migrate slots, such as 0-99,200, to a shard', move, [PREVIEW]),
+  verb('drain', '<shard>', 'migrate all slots of a shard to the other shards', drain, [PREVIEW]),
+  verb('stop', '', 'cancel the running slot migrations', stop),
+  verb('remove', '<shard>', 'remove a drained shard', remove),
+  verb('claim', '[slots]', 'take ownership of slots after a restore or a lost shard', claim, [
+    { flags: '--force', help: 'treat unreachable shards as permanently lost' },
+    { flags: '--with <addr>', help: 'a member of another restored shard (host:port)' },
     SHARD_USER,
   ]),
   verb('rotate-secret', '', 'replace the secret between shards', rotate, [SHARD_USER]),
 ];
+
+const LEGACY_NAMES: Readonly<Record<string, string>> = {
+  'shards rebalance': 'groups even',
+  'shards drain': 'groups empty',
+};
+
+/** The same subcommands under their names in 0.3.0. */
+export const GROUP_ALIASES: readonly Subcommand[] = SHARD_VERBS.map((each) => ({
+  ...each,
+  name: LEGACY_NAMES[each.name] ?? each.name.replace('shards', 'groups'),
+  args: each.args.replace('<shard>', '<group>'),
+  help: `alias of "${each.name}"`,
+}));
 
 /** Makes the clusters of these nodes groups that share the keys evenly, unless they are. */
 export async function joinGroups(session: CliSession, addresses: readonly string[]): Promise<void> {
@@ -104,7 +117,7 @@ function verb(
       groups.close();
     }
   };
-  return { name: `groups ${name}`, args, help, options, run };
+  return { name: `shards ${name}`, args, help, options, run };
 }
 
 /** As people see it. */
@@ -260,12 +273,12 @@ async function move(
   return carryOut(known, moves, given);
 }
 
-async function empty(known: Known, [name = '']: readonly string[], given: Given): Promise<Answer> {
+async function drain(known: Known, [name = '']: readonly string[], given: Given): Promise<Answer> {
   const { groups, all } = known;
   return carryOut(known, drainPlan(all, groups.find(all, name).id), given);
 }
 
-async function even(known: Known, _args: readonly string[], given: Given): Promise<Answer> {
+async function rebalance(known: Known, _args: readonly string[], given: Given): Promise<Answer> {
   const [by = 'slots'] = (given.by ?? []) as readonly Measure[];
   return carryOut(known, rebalancePlan(await loadsOf(known, by)), given);
 }
