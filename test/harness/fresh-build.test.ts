@@ -24,12 +24,12 @@ it.each<[string, (root: string) => void]>([
 });
 
 it.each([
-  ['process/quorum', true],
+  ['integration/quorum', true],
   ['compat/mixture', true],
   ['manual/upgrade', true],
   ['offers/types', true],
   ['compat/lists', false],
-  ['unit/storage/record', false],
+  ['unit/store/storage/record', false],
 ])('%s needs a build: %s', (name, expected) => {
   expect(usesBuild([join(REPOSITORY, `test/${name}.test.ts`)])).toBe(expected);
 });

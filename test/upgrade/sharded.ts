@@ -19,6 +19,13 @@ import { jobLoad, mailLoad, type Workload, writeLoad } from './sharded-load.js';
 
 /** Operations of each workload that must succeed after every step. */
 const PROGRESS = 5;
+/** On a busy machine the store may take seconds for a command. */
+const MAIL_CONFIG = `
+store: { command_timeout: 10s }
+queue: { commit_timeout: 30s, retry_schedule: "1s,..." }
+limits: []
+log: { level: error }
+`;
 
 async function progress(loads: readonly Workload[]): Promise<void> {
   const waits = loads.map((load) => {
@@ -81,7 +88,7 @@ export async function upgradeShards(release: Release): Promise<void> {
   const sink = await startSink();
   const smtpPorts = await freePorts(2);
   const config = join(first.directory, 'smtp.yaml');
-  writeFileSync(config, 'limits: []\nqueue: { retry_schedule: "1s,..." }\nlog: { level: error }\n');
+  writeFileSync(config, MAIL_CONFIG);
   const startMail = (checkout: string, at: number) =>
     startMailNode(checkout, {
       id: `mx-${at}`,
