@@ -1,7 +1,10 @@
 // `host:port` as flags, variables, files and peers write it. IPv6 stands in brackets. An empty host
 // means all interfaces (":6379", "*:6379"); port 0 means any free port.
 
+import { splitHostPort } from '../base/host-port.js';
 import { shown, Wrong } from './problem.js';
+
+export { isLoopback } from '../base/host-port.js';
 
 export interface Endpoint {
   /** Host name or IP address without brackets; empty for all interfaces. */
@@ -19,16 +22,15 @@ export function parseEndpoint(text: string, allInterfaces: boolean): Endpoint | 
   if (text === '') return new Wrong('is empty');
   if (/^[0-9]+$/.test(text) && allInterfaces) return withPort('', text);
   if (text.startsWith('[')) return parseBracketed(text);
-  const colon = text.lastIndexOf(':');
-  if (colon < 0) return new Wrong(`${shown(text)} has no port`);
-  const host = text.slice(0, colon);
+  const { host, port } = splitHostPort(text);
+  if (port === null) return new Wrong(`${shown(text)} has no port`);
   if (host.includes(':')) {
     return new Wrong(`${shown(text)} has more than one colon; put IPv6 in brackets`);
   }
-  if ((host === '' || host === '*') && allInterfaces) return withPort('', text.slice(colon + 1));
+  if ((host === '' || host === '*') && allInterfaces) return withPort('', port);
   if (host === '') return new Wrong('has no host');
   const name = parseHost(host);
-  return name instanceof Wrong ? name : withPort(name, text.slice(colon + 1));
+  return name instanceof Wrong ? name : withPort(name, port);
 }
 
 /** Reads a host name, or an IP address without brackets. */
@@ -40,13 +42,11 @@ export function parseHost(text: string): string | Wrong {
 }
 
 function parseBracketed(text: string): Endpoint | Wrong {
-  const close = text.indexOf(']');
-  const host = text.slice(1, close);
-  if (close < 0 || !isIpv6(host)) {
-    return new Wrong(`${shown(text)} has no IPv6 address in its brackets`);
-  }
-  if (text[close + 1] !== ':') return new Wrong(`${shown(text)} has no port`);
-  return withPort(host, text.slice(close + 2));
+  const { host, port, isBracketed } = splitHostPort(text);
+  const lacksAddress = isBracketed ? !isIpv6(host) : !text.includes(']');
+  if (lacksAddress) return new Wrong(`${shown(text)} has no IPv6 address in its brackets`);
+  if (!isBracketed || port === null) return new Wrong(`${shown(text)} has no port`);
+  return withPort(host, port);
 }
 
 function isIpv6(host: string): boolean {
@@ -70,11 +70,6 @@ function withPort(host: string, text: string): Endpoint | Wrong {
 export function formatEndpoint(endpoint: Endpoint): string {
   const host = endpoint.host.includes(':') ? `[${endpoint.host}]` : endpoint.host;
   return `${host}:${endpoint.port}`;
-}
-
-/** Only this machine connects there. */
-export function isLoopback(host: string): boolean {
-  return host === 'localhost' || host === '::1' || host.startsWith('127.');
 }
 
 /** True for "", 0.0.0.0 and ::, which mean every interface: others cannot connect to them. */

@@ -12,6 +12,8 @@ import {
   type HttpResponse,
   listenHttp,
 } from '../platform/http.js';
+import { type Response, responseOf } from '../service/response.js';
+import { Router } from '../service/router.js';
 import { Metrics } from '../store/metrics/metrics.js';
 import type { RespServer } from '../store/server/connection/resp-server.js';
 import { type ApiCaller, Authentication } from './access/authentication.js';
@@ -29,8 +31,6 @@ import { readInput } from './input.js';
 import { JobQueues } from './job-queues.js';
 import { MailQueues } from './mail-queues.js';
 import { clusterOverview } from './overview.js';
-import { json, Response } from './route.js';
-import { Router } from './router.js';
 import { allRoutes } from './routes/all-routes.js';
 import type { Services } from './services.js';
 
@@ -66,7 +66,10 @@ class Gateway {
   readonly #server: RespServer;
   readonly #services: Services;
   readonly #clients: DataClients;
-  readonly #router = new Router(allRoutes);
+  readonly #router = new Router(
+    allRoutes,
+    (path) => `${path} not found; /openapi.json lists the paths`,
+  );
 
   constructor({ server, signer, entropy, logger, reload }: GatewayOptions) {
     const tokens = new Tokens(server, signer, entropy);
@@ -138,7 +141,7 @@ class Gateway {
           return clients.of(request.connection, caller);
         },
       });
-      const response = proven(result instanceof Response ? result : json(200, result), caller);
+      const response = proven(responseOf(result), caller);
       if (ignored === '') return response;
       return { ...response, headers: { ...response.headers, [IGNORED_HEADER]: ignored } };
     } catch (error) {

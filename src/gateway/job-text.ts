@@ -1,7 +1,7 @@
 // Jobs in answers, as JSON with the payload that their sender wrote.
 
 import type { Job } from '../client/jobs/jobs.js';
-import { jsonText, type Response } from './route.js';
+import { jsonText, type Response } from '../service/response.js';
 
 /** `fields`: all but the payload. */
 export function jobText(fields: object, { payloadText }: Pick<Job, 'payloadText'>): string {

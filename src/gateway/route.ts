@@ -2,7 +2,7 @@
 // OpenAPI document follow from the row.
 
 import type { z } from 'zod';
-import type { HttpRequest, HttpResponse, HttpStream } from '../platform/http.js';
+import type { HttpRequest } from '../platform/http.js';
 import type { RespServer } from '../store/server/connection/resp-server.js';
 import type { ApiCaller } from './access/authentication.js';
 import type { DataClient } from './data-client.js';
@@ -22,22 +22,6 @@ export interface Call<Input = unknown> {
   readonly data: DataClient;
   readonly server: RespServer;
   readonly services: Services;
-}
-
-/** What a handler returns if it is not just a value to send as JSON with status 200. */
-export class Response implements HttpResponse {
-  readonly status: number;
-  readonly body: HttpResponse['body'];
-  readonly headers: Readonly<Record<string, string>>;
-  constructor(
-    status: number,
-    body: HttpResponse['body'],
-    headers: Readonly<Record<string, string>> = {},
-  ) {
-    this.status = status;
-    this.body = body;
-    this.headers = headers;
-  }
 }
 
 export interface RouteSpec<Schema extends z.ZodObject = z.ZodObject> {
@@ -72,30 +56,4 @@ export function route<Schema extends z.ZodObject>(
   handle: (call: Call<z.output<Schema>>) => unknown,
 ): Route {
   return { ...row, handle: handle as Route['handle'] };
-}
-
-/** A value as JSON with another status or with headers. */
-export function json(
-  status: number,
-  value: unknown,
-  headers: Readonly<Record<string, string>> = {},
-): Response {
-  return jsonText(status, JSON.stringify(value), headers);
-}
-
-/** The same for a text that is JSON. */
-export function jsonText(
-  status: number,
-  text: string,
-  headers: Readonly<Record<string, string>> = {},
-): Response {
-  const type = { 'content-type': 'application/json', 'cache-control': 'no-store' };
-  return new Response(status, `${text}\n`, { ...type, ...headers });
-}
-
-/** A stream of events (SSE). */
-export function eventStream(body: (to: HttpStream) => void): Response {
-  const type = { 'content-type': 'text/event-stream', 'cache-control': 'no-store' };
-  // nginx would keep events back until there are many.
-  return new Response(200, body, { ...type, 'x-accel-buffering': 'no' });
 }

@@ -42,7 +42,7 @@ export const MAY_IMPORT: Readonly<Record<string, string>> = {
   'mail/policy': `mail mail/node ${MAIL}`,
   gateway: `client/coordination client/jobs store/server store/keyspace store/machine/audit-log
     store/machine/acl/users store/resp store/replica/group store/metrics store/settings
-    mail/queue/queue-control service ${SHARED}`,
+    mail/queue/queue-api mail/queue/queue-control service ${SHARED}`,
   // Only types, which a browser does not load.
   dashboard: 'mail/queue/mail-entry',
   cli: `store/backup store/settings mail ${MAIL}`,

@@ -9,6 +9,8 @@
 // in brackets. Errors never contain a part of the password, also where it was not encoded or the
 // host is missing: they quote nothing but the scheme.
 
+import { splitHostPort } from '../../base/host-port.js';
+
 export interface StoreHost {
   /** A name or an address. */
   readonly host: string;
@@ -107,18 +109,18 @@ function parseHosts(text: string): readonly StoreHost[] | string {
 }
 
 function parseHost(text: string): StoreHost | string {
-  const bracketed = /^\[([0-9a-fA-F:.]+)\](?::(.*))?$/.exec(text);
-  const plain = /^([^:[\]\s@]+)(?::(.*))?$/.exec(text);
-  const match = bracketed ?? plain;
-  if (match === null) {
+  const { host, port: portText, isBracketed } = splitHostPort(text);
+  const hostPattern = isBracketed ? /^[0-9a-fA-F:.]+$/ : /^[^:[\]\s@]+(?::|$)/;
+  if (!hostPattern.test(host)) {
     if (text === '') return `a host is missing: expected host:port, ${EXAMPLE}`;
     return 'bad host: expected host:port, with an IPv6 address in brackets, as [::1]:6379';
   }
-  const port = match[2] === undefined ? DEFAULT_PORT : Number(match[2]);
-  if (match[2] === '' || !Number.isInteger(port) || port < 1 || port > 65_535) {
+  const port = portText === null ? DEFAULT_PORT : Number(portText);
+  const hasExtraColon = !isBracketed && host.includes(':');
+  if (hasExtraColon || !Number.isInteger(port) || port < 1 || port > 65_535) {
     return 'bad port: expected 1 to 65535 behind the host, and a password before an @';
   }
-  return { host: match[1] ?? '', port };
+  return { host, port };
 }
 
 function parseDb(path: string): number | string {

@@ -1,6 +1,7 @@
 // Which web pages may use the API: those of this node and of the other members. A browser sends its
 // cookies, and reaches this machine, also for pages of other sites that somebody has open.
 
+import { splitHostPort } from '../../base/host-port.js';
 import type { HttpRequest } from '../../platform/http.js';
 import type { Server } from '../../store/server/server.js';
 
@@ -41,11 +42,11 @@ export function sharingHeaders(
 }
 
 /**
- * Whether a page of another site can have no name like this for the node. A name in the Internet
- * may belong to a site that lets it point to this machine (DNS rebinding).
+ * True if this Host value cannot come from DNS rebinding, in which another site points its own
+ * public name at this machine.
  */
 export function isLocalName(host: string, known: readonly string[]): boolean {
-  const name = host.replace(/:\d+$/, '').replace(/^\[|\]$/g, '');
+  const name = splitHostPort(host).host;
   const isAddress = /^[\d.]+$/.test(name) || name.includes(':');
   return isAddress || !name.includes('.') || known.includes(name);
 }

@@ -1,6 +1,7 @@
 // Slows down whoever guesses passwords or tokens: so many failures at once, then one at a time. It
 // counts by the address of the client and by user, on this node.
 
+import { splitHostPort } from '../../base/host-port.js';
 import type { Clock } from '../../platform/clock.js';
 
 interface Limit {
@@ -64,7 +65,7 @@ function dropOldest(entries: Map<string, unknown> | Set<string>): void {
 
 /** The address without the port; of IPv6 the network, since a host has many addresses there. */
 function hostOf(remote: string): string {
-  const host = remote.replace(/:\d+$/, '').replace(/^\[(?:::ffff:(?=\d+\.))?|\]$/g, '');
+  const host = splitHostPort(remote).host.replace(/^::ffff:(?=\d+\.)/, '');
   if (!host.includes(':')) return host;
   const [front = '', back = ''] = host.split('::');
   const missing = 8 - front.split(':').length - back.split(':').length;

@@ -1,10 +1,11 @@
 // Administration with the paths and fields of Helios.
 
 import { z } from 'zod';
+import { json } from '../../service/response.js';
 import { nameOf } from '../access/roles.js';
 import { healthOf, membersOf, stateOf } from '../member-view.js';
 import { changeMembers } from '../membership.js';
-import { json, type Route, route } from '../route.js';
+import { type Route, route } from '../route.js';
 
 const path = '/admin/cluster/peers';
 const id = z.string().min(1);

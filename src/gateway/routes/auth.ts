@@ -2,11 +2,12 @@
 
 import { z } from 'zod';
 import type { HttpRequest } from '../../platform/http.js';
+import { json } from '../../service/response.js';
 import { COOKIE } from '../access/authentication.js';
 import { CODE_MS } from '../access/login-codes.js';
 import { nameOf, roleOf } from '../access/roles.js';
 import { TOKEN_MS } from '../access/tokens.js';
-import { json, type Route, route } from '../route.js';
+import { type Route, route } from '../route.js';
 
 export const authRoutes: readonly Route[] = [
   route(

@@ -1,10 +1,11 @@
 // The cluster with the paths and fields of RivetQ. Changes are accepted at any node.
 
 import { z } from 'zod';
+import { eventStream } from '../../service/response.js';
 import { mayRun } from '../access/roles.js';
 import { membersOf } from '../member-view.js';
 import { changeMembers } from '../membership.js';
-import { eventStream, type Route, route } from '../route.js';
+import { type Route, route } from '../route.js';
 import { shardingOf } from '../sharding.js';
 
 const read = { method: 'GET', permission: 'raft.status', input: z.object({}) } as const;

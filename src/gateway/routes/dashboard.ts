@@ -4,8 +4,9 @@
 import { z } from 'zod';
 import { HttpFault } from '../../platform/http.js';
 import { type PageFile, readPageFiles } from '../../platform/page-files.js';
+import { Response } from '../../service/response.js';
 import type { Server } from '../../store/server/server.js';
-import { type Call, Response, type Route, route } from '../route.js';
+import { type Call, type Route, route } from '../route.js';
 
 /** Not with the weight 0, which refuses it. */
 const WANTS_GZIP = /\bgzip\b(?!\s*;\s*q=0(?:\.0*)?\s*(?:,|$))/i;

@@ -1,29 +1,34 @@
-// Routes about the node and the API itself, for everybody.
+// Health probes, metrics and the OpenAPI document.
 
 import { z } from 'zod';
 import { HttpFault } from '../../platform/http.js';
+import { Response } from '../../service/response.js';
 import { openApi } from '../openapi.js';
 import { withRemedies } from '../remedies.js';
-import { Response, type Route, route } from '../route.js';
+import { type Route, route } from '../route.js';
 
 const nothing = z.object({});
 
+function probe(path: string, summary: string, handle: Route['handle']): Route {
+  return route({ method: 'GET', path, permission: 'public', input: nothing, summary }, handle);
+}
+
+function readiness(status: string): Route['handle'] {
+  return async ({ server }) => {
+    const problem = await server.readiness.check();
+    if (problem !== null) throw new HttpFault(503, withoutCommand(withRemedies(problem.text)));
+    return { status };
+  };
+}
+
+const probes: readonly Route[] = [
+  probe('/livez', 'Liveness: whether the process responds', () => ({ status: 'ok' })),
+  probe('/readyz', 'Readiness: whether this node serves reads and writes', readiness('ready')),
+  probe('/healthz', 'The same check as /readyz', readiness('healthy')),
+];
+
 /** `described`: the other routes. */
 export function documentRoutes(described: readonly Route[]): readonly Route[] {
-  const health = route(
-    {
-      method: 'GET',
-      path: '/healthz',
-      permission: 'public',
-      input: nothing,
-      summary: 'Whether this node accepts writes and answers reads',
-    },
-    async ({ server }) => {
-      const problem = await server.readiness.check();
-      if (problem !== null) throw new HttpFault(503, withoutCommand(withRemedies(problem.text)));
-      return { status: 'healthy' };
-    },
-  );
   const metrics = route(
     {
       method: 'GET',
@@ -44,12 +49,12 @@ export function documentRoutes(described: readonly Route[]): readonly Route[] {
       summary: 'This document',
     },
     ({ server }) =>
-      openApi([...described, health, metrics, document], server.instruments.identity.version),
+      openApi([...described, ...probes, metrics, document], server.instruments.identity.version),
   );
-  return [health, metrics, document];
+  return [...probes, metrics, document];
 }
 
-/** The error is that of a command, and here is none. */
+/** The error text is written for commands, but a probe runs no command. */
 function withoutCommand(error: string): string {
   return error.replace(/; the command was not executed/, '');
 }

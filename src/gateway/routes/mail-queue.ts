@@ -1,54 +1,25 @@
-// The mail queue: what waits, for whom, since when and why, and what `helios-cli queue` does with
-// it.
+// The gateway's routes for the mail queue API (mail/queue/queue-api.ts).
 
 import { z } from 'zod';
-import { parseDuration } from '../../config/duration.js';
 import {
-  MAIL_CHANGES,
-  MAIL_STATES,
-  type MailChange,
-  type MailFilter,
-} from '../../mail/queue/queue-control.js';
+  bulkFilterOf,
+  changeMessages,
+  downloadMessage,
+  filterFields,
+  filterOf,
+  limitField,
+  showMessage,
+  summaryByField,
+} from '../../mail/queue/queue-api.js';
+import { MAIL_CHANGES, MAIL_STATES, type MailChange } from '../../mail/queue/queue-control.js';
 import { HttpFault } from '../../platform/http.js';
-import { Response, type Route, route } from '../route.js';
+import { type Route, route } from '../route.js';
 import { namespace } from './mail.js';
 
-const filter = {
-  namespace,
-  state: z
-    .string()
-    .transform((text) => text.split(','))
-    .pipe(z.array(z.enum(MAIL_STATES)))
-    .optional()
-    .describe(`One or more of ${MAIL_STATES.join(', ')}; all but failed by default`),
-  from: z.string().min(1).optional().describe('Address or domain of the sender'),
-  to: z.string().min(1).optional().describe('Address or domain of a recipient'),
-  older: z
-    .string()
-    .refine((text) => parseDuration(text) !== null, 'expected a duration such as 30m or 6h')
-    .optional(),
-};
-
-interface Given {
-  readonly state?: MailFilter['states'];
-  readonly from?: string | undefined;
-  readonly to?: string | undefined;
-  readonly older?: string | undefined;
-}
-
-function filterOf({ state: states, from, to, older }: Given): MailFilter {
-  const olderThanMs = older === undefined ? undefined : parseDuration(older)!;
-  const given = Object.entries({ states, from, to, olderThanMs });
-  return Object.fromEntries(given.filter(([, value]) => value !== undefined));
-}
-
+const filter = { namespace, ...filterFields };
 const path = '/v1/mail/queue';
 const read = { method: 'GET', permission: 'hget' } as const;
 const about = z.object({ id: z.string(), namespace });
-
-function notThere(id: string): HttpFault {
-  return new HttpFault(404, `${id} is not in the queue: it was delivered, returned or deleted`);
-}
 
 const reads: readonly Route[] = [
   route(
@@ -67,7 +38,7 @@ const reads: readonly Route[] = [
       summary: 'The mail that waits, the oldest first',
       input: z.object({
         ...filter,
-        limit: z.coerce.number().int().min(1).max(10_000).default(100),
+        limit: limitField(100),
       }),
     },
     (call) => call.services.mail.list(call, filterOf(call.input), call.input.limit),
@@ -77,11 +48,12 @@ const reads: readonly Route[] = [
       ...read,
       path: '/v1/mail/summary',
       summary: 'Queued mail by domain and age',
-      input: z.object({ ...filter, by: z.enum(['from', 'to']).default('to') }),
+      input: z.object({ ...filter, by: summaryByField }),
     },
     async (call) => ({
       domains: await (await call.services.mail.read(call)).summary(
-        ...([filterOf(call.input), call.input.by] as const),
+        filterOf(call.input),
+        call.input.by,
       ),
     }),
   ),
@@ -92,11 +64,7 @@ const reads: readonly Route[] = [
       summary: 'Envelope, header and last reply',
       input: about,
     },
-    async (call) => {
-      const found = await (await call.services.mail.read(call)).show(call.input.id);
-      if (found === null) throw notThere(call.input.id);
-      return found;
-    },
+    async (call) => showMessage(await call.services.mail.read(call), call.input.id),
   ),
   route(
     {
@@ -105,19 +73,7 @@ const reads: readonly Route[] = [
       summary: 'A message as it was received',
       input: about,
     },
-    async (call) => {
-      const parts = await (await call.services.mail.read(call)).body(call.input.id);
-      if (parts === null) throw notThere(call.input.id);
-      const bytes: Buffer[] = [];
-      for await (const part of parts) bytes.push(part);
-      return new Response(200, Buffer.concat(bytes), {
-        'content-type': 'message/rfc822',
-        'cache-control': 'no-store',
-        // A browser shows no page that a sender wrote.
-        'content-disposition': 'attachment',
-        'x-content-type-options': 'nosniff',
-      });
-    },
+    async (call) => downloadMessage(await call.services.mail.read(call), call.input.id),
   ),
 ];
 
@@ -144,16 +100,13 @@ function change(what: MailChange): Route {
     },
     async (call) => {
       const { ids, all } = call.input;
-      const wanted = filterOf(call.input);
-      const isChosen = all || Object.keys(wanted).length > 0;
-      if ((ids !== undefined) === isChosen) {
-        throw new HttpFault(400, 'which messages? expected ids, or from, to, state, older or all');
+      const wanted = bulkFilterOf(call.input, all);
+      const { mail } = call.services;
+      if (ids !== undefined && wanted === null) return changeMessages(mail.change(call), what, ids);
+      if (ids === undefined && wanted !== null) {
+        return { changed: await mail.change(call).changeAll(what, wanted) };
       }
-      const control = call.services.mail.change(call);
-      if (ids === undefined) return { changed: await control.changeAll(what, wanted) };
-      const done = await control.change(what, ids);
-      const unchanged = ids.filter((_, at) => done[at] !== true);
-      return { changed: ids.length - unchanged.length, unchanged };
+      throw new HttpFault(400, 'which messages? expected ids, or from, to, state, older or all');
     },
   );
 }

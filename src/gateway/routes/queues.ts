@@ -4,8 +4,9 @@ import { z } from 'zod';
 import type { JobInfo, JobQueue, QueueStats } from '../../client/jobs/jobs.js';
 import { moveJobs } from '../../client/jobs/move.js';
 import { HttpFault } from '../../platform/http.js';
+import { jsonText } from '../../service/response.js';
 import { jobsAnswer, jobText } from '../job-text.js';
-import { type Call, jsonText, type Route, route } from '../route.js';
+import { type Call, type Route, route } from '../route.js';
 
 const queue = z.string();
 const ids = z.array(z.string()).min(1).max(1000).optional().describe('All if it is missing');

@@ -4,8 +4,9 @@ import { z } from 'zod';
 import { keptPlan, nextOf } from '../../client/jobs/schedule.js';
 import type { ListedSlot } from '../../client/jobs/slots.js';
 import { HttpFault } from '../../platform/http.js';
+import { jsonText } from '../../service/response.js';
 import { fieldOf } from '../json-source.js';
-import { jsonText, type Route, route } from '../route.js';
+import { type Route, route } from '../route.js';
 import { newJob } from './jobs.js';
 
 const queue = z.string();

@@ -2,8 +2,9 @@
 
 import { z } from 'zod';
 import { HttpFault } from '../../platform/http.js';
+import { json } from '../../service/response.js';
 import { nameOf, ROLES, RULES, roleOf } from '../access/roles.js';
-import { json, type Route, route } from '../route.js';
+import { type Route, route } from '../route.js';
 
 const username = z.string().regex(/^[^\s\0]+$/, 'expected a name without spaces');
 

@@ -13,17 +13,18 @@ import {
 } from '../../client/coordination/cluster.js';
 import type { ClusterView, NodeState } from '../../client/coordination/view.js';
 import type { Logger } from '../../observe/logger.js';
-import { metricsText } from '../../observe/metrics-text.js';
-import { type HttpHandler, type HttpListener, listenHttp } from '../../platform/http.js';
+import type { HttpHandler, HttpListener } from '../../platform/http.js';
 import { listenOrExplain } from '../../platform/listen.js';
 import { loadMeter } from '../../platform/load.js';
+import { listenStatus } from '../../service/endpoints.js';
+import { logReload } from '../../service/reload.js';
 import { mailKeys } from '../keys.js';
 import { QueueControl } from '../queue/queue-control.js';
 import { SmtpListener } from '../receive/listener.js';
 import { ProxyKey } from '../receive/proxy-link.js';
 import { ProxyPort } from '../receive/proxy-port.js';
 import { logRules } from '../receive/relay-policy.js';
-import { configAfter, logReload } from '../reload.js';
+import { configAfter } from '../reload.js';
 import type { MailConfig } from '../settings.js';
 import { addCapacityMetrics } from '../status/capacity-metrics.js';
 import {
@@ -150,7 +151,7 @@ export class SmtpNode {
 
   async #start(hasHttp: boolean): Promise<void> {
     try {
-      if (hasHttp) this.#http = await this.#listenHttp();
+      if (hasHttp) this.#http = await listenStatus(this.#config, this.#log, this.#status);
       if (!(await this.service.store.waitUntilUp(this.#config.commandTimeoutMs))) {
         this.#log.warn('Starting without the store: mail is refused with 451 until it is up');
       }
@@ -277,16 +278,6 @@ export class SmtpNode {
     return lookAtCluster(this.service.store, this.#config.namespace);
   }
 
-  #listenHttp(): Promise<HttpListener> {
-    const { metricsHost: host, metricsPort: port } = this.#config;
-    const onError = (error: unknown): void => {
-      this.#log.warn('HTTP request failed', { reason: reasonOf(error) });
-    };
-    return listenOrExplain({ host, port }, 'HTTP', (at) =>
-      listenHttp({ ...at, onError }, this.#status),
-    );
-  }
-
   /** Why this node takes no sessions. With a full queue it still does, and replies with 452. */
   #unready(): string[] {
     return [
@@ -301,8 +292,7 @@ export class SmtpNode {
     return statusHandler(
       {
         unready: () => [...this.#unready(), capacity.use.refusal].filter((why) => why !== ''),
-        metrics: () => metricsText(this.metrics.registry),
-        metricsType: this.metrics.registry.contentType,
+        registry: this.metrics.registry,
         sessions: async () => ({
           sessions: withNodeStates(await this.service.sessions.list(), await this.#look()),
         }),

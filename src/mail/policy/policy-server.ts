@@ -5,11 +5,17 @@ import { Store, type StoreTls, StoreUnavailable } from '../../client/connection/
 import { Cluster } from '../../client/coordination/cluster.js';
 import { policyPrefix } from '../../client/coordination/refusals.js';
 import type { Logger } from '../../observe/logger.js';
-import { metricsText } from '../../observe/metrics-text.js';
 import type { Clock } from '../../platform/clock.js';
 import { systemEntropy } from '../../platform/entropy.js';
-import { type HttpListener, type HttpResponse, listenHttp } from '../../platform/http.js';
-import { listenOrExplain } from '../../platform/listen.js';
+import type { HttpListener } from '../../platform/http.js';
+import {
+  healthRoutes,
+  listenStatus,
+  MAIL_PROBES,
+  metricsRoute,
+  readOnlyHandler,
+} from '../../service/endpoints.js';
+import { logReload, planReload } from '../../service/reload.js';
 import { allowWarnings } from '../address/access-list.js';
 import { limitPrefix } from '../keys.js';
 import { Greylist } from '../limits/greylist.js';
@@ -18,7 +24,6 @@ import { RateLimits } from '../limits/limits.js';
 import { OverrideCache } from '../limits/override-cache.js';
 import { OverrideStore } from '../limits/override-store.js';
 import { RecentRefusals } from '../limits/recent-refusals.js';
-import { logReload, valuesAfter } from '../reload.js';
 import { Decisions } from './decisions.js';
 import { PolicyListener } from './listener.js';
 import { PolicyMetrics } from './metrics.js';
@@ -129,7 +134,7 @@ export class PolicyServer {
   /** Changes what can change without a restart. Throws ConfigError, and then changes nothing. */
   reload(next: PolicyConfig): void {
     const { log } = this.#parts;
-    const reload = valuesAfter(policySettings, AT_START, this.#parts.config, next);
+    const reload = planReload(policySettings, AT_START, this.#parts.config, next);
     const { config } = reload;
     const exemptions = readExemptions(config, log);
     this.#parts = { ...this.#parts, config };
@@ -234,24 +239,16 @@ export class PolicyServer {
 
   #listenHttp(): Promise<HttpListener> {
     const { config, log } = this.#parts;
-    const onError = (error: unknown): void => {
-      log.warn('HTTP request failed', { reason: reasonOf(error) });
-    };
-    return listenOrExplain({ host: config.metricsHost, port: config.metricsPort }, 'HTTP', (at) =>
-      listenHttp({ ...at, onError }, ({ path }) => this.#status(path)),
-    );
+    const handler = readOnlyHandler([
+      ...healthRoutes(MAIL_PROBES, () => this.#unready()),
+      metricsRoute(this.#metrics.registry),
+    ]);
+    return listenStatus(config, log, handler);
   }
 
-  async #status(path: string): Promise<HttpResponse> {
-    const { registry } = this.#metrics;
-    if (path === '/healthz') return json(200, { status: 'ok' });
-    if (path === '/readyz') {
-      const isReady = this.#store.up && !this.#isStopping;
-      return json(isReady ? 200 : 503, { status: isReady ? 'ready' : 'not ready' });
-    }
-    if (path !== '/metrics') return json(404, { error: 'not found' });
-    const headers = { 'content-type': registry.contentType };
-    return { status: 200, headers, body: await metricsText(registry) };
+  #unready(): string[] {
+    if (this.#isStopping) return ['the policy server is stopping'];
+    return this.#store.up ? [] : ['the store is not connected'];
   }
 }
 
@@ -262,9 +259,4 @@ function readExemptions(config: PolicyConfig, log: Logger): GreylistExemptions {
     log.warn('Needs attention', { what });
   }
   return exemptions;
-}
-
-function json(status: number, value: unknown): HttpResponse {
-  const headers = { 'content-type': 'application/json' };
-  return { status, headers, body: `${JSON.stringify(value)}\n` };
 }

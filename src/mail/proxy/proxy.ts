@@ -1,13 +1,19 @@
 // helios-proxy: creates its parts, and starts and stops them in order.
 
 import type { SecureContext } from 'node:tls';
-import { reasonOf } from '../../base/errors.js';
 import { Store, type StoreTls } from '../../client/connection/store.js';
 import type { Logger } from '../../observe/logger.js';
-import { metricsText } from '../../observe/metrics-text.js';
 import type { Clock } from '../../platform/clock.js';
-import { type HttpListener, type HttpResponse, listenHttp } from '../../platform/http.js';
-import { listenOrExplain } from '../../platform/listen.js';
+import type { HttpListener } from '../../platform/http.js';
+import {
+  getRoute,
+  healthRoutes,
+  listenStatus,
+  MAIL_PROBES,
+  metricsRoute,
+  readOnlyHandler,
+} from '../../service/endpoints.js';
+import { json } from '../../service/response.js';
 import { mailKeys } from '../keys.js';
 import type { MailPort } from '../receive/ports.js';
 import { ProxyKey } from '../receive/proxy-link.js';
@@ -148,36 +154,22 @@ export class SmtpProxy {
   }
 
   #listenHttp(): Promise<HttpListener> {
-    const { metricsHost: host, metricsPort: port } = this.#config;
-    const onError = (error: unknown): void => {
-      this.#log.warn('HTTP request failed', { reason: reasonOf(error) });
-    };
-    return listenOrExplain({ host, port }, 'HTTP', (at) =>
-      listenHttp({ ...at, onError }, ({ path }) => this.#answer(path)),
-    );
+    const handler = readOnlyHandler([
+      ...healthRoutes(MAIL_PROBES, () => this.#unready()),
+      metricsRoute(this.#metrics.registry),
+      getRoute('/nodes', () => json(200, { nodes: this.#pool.nodes.map(describe) })),
+    ]);
+    return listenStatus(this.#config, this.#log, handler);
   }
 
-  async #answer(path: string): Promise<HttpResponse> {
-    const { registry } = this.#metrics;
-    const usable = this.#pool.nodes.some(({ isUp, facts }) => isUp && !facts.isLeaving);
-    if (path === '/healthz') return json(200, { status: 'ok' });
-    if (path === '/readyz') {
-      const isReady = usable && !this.#isStopping;
-      return json(isReady ? 200 : 503, { status: isReady ? 'ready' : 'not ready' });
-    }
-    if (path === '/nodes') return json(200, { nodes: this.#pool.nodes.map(describe) });
-    if (path !== '/metrics') return json(404, { error: 'not found' });
-    const headers = { 'content-type': registry.contentType };
-    return { status: 200, headers, body: await metricsText(registry) };
+  #unready(): string[] {
+    if (this.#isStopping) return ['the proxy is stopping'];
+    const hasNode = this.#pool.nodes.some(({ isUp, facts }) => isUp && !facts.isLeaving);
+    return hasNode ? [] : ['no SMTP node is available'];
   }
 }
 
 function describe({ facts, isUp, sessions }: ProxyNode): unknown {
   const { start: _, isLeaving, ...shown } = facts;
   return { ...shown, state: isLeaving ? 'leaving' : isUp ? 'up' : 'down', sessions };
-}
-
-function json(status: number, value: unknown): HttpResponse {
-  const headers = { 'content-type': 'application/json' };
-  return { status, headers, body: `${JSON.stringify(value)}\n` };
 }

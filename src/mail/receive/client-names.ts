@@ -3,10 +3,10 @@
 
 import { Resolver } from 'node:dns/promises';
 import { isIPv6 } from 'node:net';
+import { isLoopback } from '../../base/host-port.js';
 import { AnswerCache } from '../../platform/answer-cache.js';
 import type { Clock } from '../../platform/clock.js';
 import { canonicalIp } from '../address/ip-address.js';
-import { isInNetworks, type Network, parseNetwork } from '../address/networks.js';
 
 /** A client is greeted after 1.5 s at the latest, and found here when it comes again. */
 const TIMEOUT_MS = 3_000;
@@ -14,7 +14,6 @@ const KNOWN_MS = 300_000;
 const KNOWN_MAX = 10_000;
 /** Of the names that an address has. */
 const NAMES_MAX = 5;
-const THIS_MACHINE = ['127.0.0.0/8', '::1'].map(parseNetwork) as Network[];
 
 export class ClientNames {
   readonly #resolver = new Resolver({ timeout: TIMEOUT_MS, tries: 1 });
@@ -29,7 +28,7 @@ export class ClientNames {
   /** Empty if there is none, or if DNS does not say it now. */
   async nameOf(client: string): Promise<string> {
     const address = canonicalIp(client);
-    if (isInNetworks(THIS_MACHINE, address)) return 'localhost';
+    if (isLoopback(address)) return 'localhost';
     return this.#known.to(address, () => this.#lookUp(address).catch(() => ''));
   }
 

@@ -1,4 +1,4 @@
-// The mail queue over HTTP, for operators: a row and a function for each route.
+// An SMTP node's routes for the mail queue API (mail/queue/queue-api.ts).
 //
 //   GET    /queue/messages            the oldest; ?state= from= to= older= limit=
 //   GET    /queue/messages/ID         envelope, header and last reply
@@ -10,62 +10,58 @@
 
 import { z } from 'zod';
 import { StoreUnavailable } from '../../client/connection/store.js';
-import { parseDuration } from '../../config/duration.js';
 import { HttpFault, type HttpRequest, type HttpResponse } from '../../platform/http.js';
+import { responseOf } from '../../service/response.js';
+import { type Routable, Router } from '../../service/router.js';
 import {
-  MAIL_CHANGES,
-  MAIL_STATES,
-  type MailChange,
-  type MailFilter,
-  type QueueControl,
-} from '../queue/queue-control.js';
+  bulkFilterOf,
+  changeMessages,
+  downloadMessage,
+  filterFields,
+  filterOf,
+  limitField,
+  showMessage,
+  summaryByField,
+} from '../queue/queue-api.js';
+import { MAIL_CHANGES, type MailChange, type QueueControl } from '../queue/queue-control.js';
 import { hasPassword } from './http-password.js';
 
-type Answer = (queue: QueueControl, query: Query, words: readonly string[]) => Promise<unknown>;
-
-interface Row {
-  readonly method: 'GET' | 'POST' | 'DELETE';
-  /** Its groups are the words that the function gets. */
-  readonly path: RegExp;
-  /** Resolves with what becomes JSON, or with the bytes of a message. */
-  readonly answer: Answer;
-}
-
-const ROWS: readonly Row[] = [
-  { method: 'GET', path: /^messages$/, answer: list },
-  { method: 'GET', path: /^messages\/([\w.-]+)$/, answer: show },
-  { method: 'GET', path: /^messages\/([\w.-]+)\/body$/, answer: body },
-  { method: 'POST', path: /^messages\/([\w.-]+)\/(retry|hold|release)$/, answer: change },
-  { method: 'DELETE', path: /^messages\/([\w.-]+)$/, answer: remove },
-  { method: 'GET', path: /^summary$/, answer: summary },
-  { method: 'POST', path: /^(retry|hold|release|delete)$/, answer: changeAll },
-];
-
 export const QUEUE_PATH = '/queue/';
-const LIMIT_MAX = 10_000;
+const MESSAGE_PATH = '/queue/messages/{id}';
+const MESSAGE_ID = /^[\w.-]+$/;
 
 const QUERY = z.strictObject({
-  state: z
-    .string()
-    .transform((text) => text.split(','))
-    .pipe(z.array(z.enum(MAIL_STATES)))
-    .optional(),
-  from: z.string().min(1).optional(),
-  to: z.string().min(1).optional(),
-  older: z
-    .string()
-    .transform((text, context) => {
-      const ms = parseDuration(text);
-      if (ms !== null) return ms;
-      context.addIssue(`"${text}" is no duration; expected one such as 30m or 6h`);
-      return z.NEVER;
-    })
-    .optional(),
-  limit: z.coerce.number().int().min(1).max(LIMIT_MAX).default(1_000),
-  by: z.enum(['from', 'to']).default('to'),
+  ...filterFields,
+  limit: limitField(1_000),
+  by: summaryByField,
   all: z.literal('true').optional(),
 });
-type Query = z.infer<typeof QUERY>;
+
+interface QueueRoute extends Routable {
+  /** Resolves with a Response, or with a value to send as JSON. */
+  answer(queue: QueueControl, input: z.output<typeof QUERY> & { id: string }): Promise<unknown>;
+}
+
+const ROUTER = new Router<QueueRoute>([
+  {
+    method: 'GET',
+    path: '/queue/messages',
+    answer: (queue, input) => queue.list(filterOf(input), input.limit),
+  },
+  {
+    method: 'GET',
+    path: '/queue/summary',
+    answer: (queue, input) => queue.summary(filterOf(input), input.by),
+  },
+  { method: 'GET', path: MESSAGE_PATH, answer: (queue, { id }) => showMessage(queue, id) },
+  {
+    method: 'GET',
+    path: `${MESSAGE_PATH}/body`,
+    answer: (queue, { id }) => downloadMessage(queue, id),
+  },
+  ...MAIL_CHANGES.map(singleChangeRoute),
+  ...MAIL_CHANGES.map(bulkChangeRoute),
+]);
 
 /** `password` is null if none is configured: then nobody may read or change mail. */
 export async function answerQueue(
@@ -74,23 +70,12 @@ export async function answerQueue(
   password: string | null,
 ): Promise<HttpResponse> {
   checkOperator(request, password);
-  const path = request.path.slice(QUEUE_PATH.length);
-  const method = request.method === 'HEAD' ? 'GET' : request.method;
-  const fitting = ROWS.filter((row) => row.path.test(path));
-  const row = fitting.find((each) => each.method === method);
-  if (row === undefined) {
-    if (fitting.length === 0) throw new HttpFault(404, 'not found');
-    const allow = fitting.map((each) => each.method).join(', ');
-    throw new HttpFault(405, `expected ${allow}`, { allow });
-  }
-  const read = QUERY.safeParse(Object.fromEntries(request.query));
-  if (!read.success) throw new HttpFault(400, read.error.issues.map(textOf).join('; '));
-  const words = (row.path.exec(path) ?? []).slice(1);
-  const answer = await row.answer(queue, read.data, words).catch(unavailable);
-  const isMessage = Buffer.isBuffer(answer);
-  const type = isMessage ? 'message/rfc822' : 'application/json';
-  const headers = { 'content-type': type, 'cache-control': 'no-store' };
-  return { status: 200, headers, body: isMessage ? answer : `${JSON.stringify(answer)}\n` };
+  const { route, fields } = ROUTER.find(request.method, request.path);
+  const { id } = fields;
+  if (id !== undefined && !MESSAGE_ID.test(id)) throw new HttpFault(404, 'not found');
+  const query = QUERY.safeParse(Object.fromEntries(request.query));
+  if (!query.success) throw new HttpFault(400, query.error.issues.map(textOf).join('; '));
+  return responseOf(await route.answer(queue, { ...query.data, id: id ?? '' }).catch(unavailable));
 }
 
 function checkOperator(request: HttpRequest, password: string | null): void {
@@ -101,7 +86,7 @@ function checkOperator(request: HttpRequest, password: string | null): void {
     const ask = { 'www-authenticate': 'Basic realm="helios-smtp"' };
     throw new HttpFault(401, 'the password is missing or wrong (metrics.token)', ask);
   }
-  // Browsers send a password that they know also for pages of other sites.
+  // Prevents CSRF: browsers add saved credentials to cross-site requests.
   if (request.method !== 'GET' && request.header('origin') !== undefined) {
     throw new HttpFault(403, 'pages in a browser cannot change the queue');
   }
@@ -116,58 +101,27 @@ function textOf({ path: [name], message }: z.core.$ZodIssue): string {
   return name === undefined ? message : `${String(name)}: ${message}`;
 }
 
-function filterOf({ state: states, from, to, older: olderThanMs }: Query): MailFilter {
-  const given = Object.entries({ states, from, to, olderThanMs });
-  return Object.fromEntries(given.filter(([, value]) => value !== undefined));
+function singleChangeRoute(change: MailChange): QueueRoute {
+  return {
+    method: change === 'delete' ? 'DELETE' : 'POST',
+    path: change === 'delete' ? MESSAGE_PATH : `${MESSAGE_PATH}/${change}`,
+    async answer(queue, { id }) {
+      const { changed } = await changeMessages(queue, change, [id]);
+      if (changed > 0) return { changed };
+      const { state } = await showMessage(queue, id);
+      throw new HttpFault(409, `${id} is ${state}`);
+    },
+  };
 }
 
-function list(queue: QueueControl, query: Query): Promise<unknown> {
-  return queue.list(filterOf(query), query.limit);
-}
-
-async function show(queue: QueueControl, _: Query, [id = '']: readonly string[]): Promise<unknown> {
-  return (await queue.show(id)) ?? notThere(id);
-}
-
-async function body(queue: QueueControl, _: Query, [id = '']: readonly string[]): Promise<unknown> {
-  const parts = (await queue.body(id)) ?? notThere(id);
-  const read: Buffer[] = [];
-  for await (const part of parts) read.push(part);
-  return Buffer.concat(read);
-}
-
-async function change(
-  queue: QueueControl,
-  _: Query,
-  [id = '', what]: readonly string[],
-): Promise<unknown> {
-  const [isDone] = await queue.change(what as MailChange, [id]);
-  if (isDone === true) return { changed: 1 };
-  const { state } = (await queue.show(id)) ?? notThere(id);
-  throw new HttpFault(409, `${id} is ${state}`);
-}
-
-function remove(queue: QueueControl, query: Query, [id = '']: readonly string[]): Promise<unknown> {
-  return change(queue, query, [id, 'delete']);
-}
-
-function summary(queue: QueueControl, query: Query): Promise<unknown> {
-  return queue.summary(filterOf(query), query.by);
-}
-
-async function changeAll(
-  queue: QueueControl,
-  query: Query,
-  [word]: readonly string[],
-): Promise<unknown> {
-  const filter = filterOf(query);
-  if (Object.keys(filter).length === 0 && query.all === undefined) {
-    throw new HttpFault(400, 'which messages? expected from, to, state, older, or all=true');
-  }
-  const what = MAIL_CHANGES.find((each) => each === word)!;
-  return { changed: await queue.changeAll(what, filter) };
-}
-
-function notThere(id: string): never {
-  throw new HttpFault(404, `${id} is not in the queue: it was delivered, returned or deleted`);
+function bulkChangeRoute(change: MailChange): QueueRoute {
+  return {
+    method: 'POST',
+    path: `/queue/${change}`,
+    async answer(queue, input) {
+      const filter = bulkFilterOf(input, input.all !== undefined);
+      if (filter !== null) return { changed: await queue.changeAll(change, filter) };
+      throw new HttpFault(400, 'which messages? expected from, to, state, older, or all=true');
+    },
+  };
 }

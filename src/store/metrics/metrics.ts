@@ -6,6 +6,9 @@ import { collectDefaultMetrics, Registry } from 'prom-client';
 import type { Logger } from '../../observe/logger.js';
 import { metricsText } from '../../observe/metrics-text.js';
 import { type HttpListener, type HttpResponse, listenHttp } from '../../platform/http.js';
+import { getRoute, healthRoutes, STORE_PROBES } from '../../service/endpoints.js';
+import { plainText } from '../../service/response.js';
+import { Router } from '../../service/router.js';
 import { infoFields } from '../server/info/sections.js';
 import type { Server } from '../server/server.js';
 import { QUEUE_ROWS } from './metric-queues.js';
@@ -53,32 +56,31 @@ export interface MetricsListenOptions {
   readonly logger: Logger;
 }
 
-const PATHS: ReadonlySet<string> = new Set(['/metrics', '/healthz', '/readyz']);
+const LOADING = 'LOADING This node loads its data';
 
 /** Serves until closed. Rejects if the port is in use. */
 export function listenMetrics(options: MetricsListenOptions): Promise<HttpListener> {
   const { host, port, logger } = options;
   const onError = (error: unknown): void => logger.error('Metrics request failed', { error });
-  return listenHttp({ host, port, onError }, async ({ method, path }) => {
-    if (method !== 'GET' && method !== 'HEAD') return plain(405, 'method not allowed\n');
-    if (path === '/livez') return plain(200, 'ok\n');
-    if (!PATHS.has(path)) return plain(404, 'not found\n');
-    const metrics = options.metrics();
-    if (metrics === null) return plain(503, 'LOADING This node loads its data\n');
-    if (path === '/metrics') {
-      const headers = { 'content-type': metrics.contentType };
-      return { status: 200, headers, body: await metrics.text() };
-    }
-    return health(metrics.server);
+  const router = new Router([
+    ...healthRoutes(STORE_PROBES, () => unready(options.metrics())),
+    getRoute('/metrics', () => scrape(options.metrics())),
+  ]);
+  return listenHttp({ host, port, onError }, (request) => {
+    const { method, path } = request;
+    if (method !== 'GET' && method !== 'HEAD') return plainText(405, 'method not allowed');
+    return router.match(method, path)?.route.answer(request) ?? plainText(404, 'not found');
   });
 }
 
-/** 200, or 503 with the reason. */
-async function health({ readiness }: Server): Promise<HttpResponse> {
-  const problem = await readiness.check();
-  return problem === null ? plain(200, 'ok\n') : plain(503, `${problem.text}\n`);
+async function unready(metrics: Metrics | null): Promise<string[]> {
+  if (metrics === null) return [LOADING];
+  const problem = await metrics.server.readiness.check();
+  return problem === null ? [] : [problem.text];
 }
 
-function plain(status: number, body: string): HttpResponse {
-  return { status, headers: { 'content-type': 'text/plain; charset=utf-8' }, body };
+async function scrape(metrics: Metrics | null): Promise<HttpResponse> {
+  if (metrics === null) return plainText(503, LOADING);
+  const headers = { 'content-type': metrics.contentType };
+  return { status: 200, headers, body: await metrics.text() };
 }

@@ -1,6 +1,7 @@
 // Counts refused connections and data of other nodes by cause, for metrics, and logs them at most
 // once a minute for each cause and source. The number of sources is limited.
 
+import { splitHostPort } from '../../base/host-port.js';
 import type { Clock } from '../../platform/clock.js';
 
 /**
@@ -90,6 +91,6 @@ export class PeerRefusals {
 
 /** The host of `host:port`. */
 export function hostOf(remote: string): string {
-  const at = remote.lastIndexOf(':');
-  return at < 0 ? remote : remote.slice(0, at);
+  const { host, isBracketed } = splitHostPort(remote);
+  return isBracketed ? `[${host}]` : host;
 }

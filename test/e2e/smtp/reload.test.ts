@@ -97,8 +97,8 @@ it('sessions go on, and follow the new rules', async () => {
   const route = (to: Sink): string => `next_hop: { host: 127.0.0.1, port: ${to.port}, tls: none }`;
   const users = `auth: { users: ["${userWith('ann', 'pw')}"], allow_without_tls: yes }`;
   write(`relay_domains: [ours.test, new.test], port: 1, ${users}`, route(sink), '2s');
-  const log = await reload('Not changed by reading');
-  expect(log).toMatch(/Configuration read again \[changed .*smtp\.relay_domains smtp\.auth\.users/);
+  const log = await reload('Not changed by the reload');
+  expect(log).toMatch(/Configuration reloaded \[changed .*smtp\.relay_domains smtp\.auth\.users/);
   // The flag of the process is for another port.
   expect(log).not.toContain('smtp.port');
   expect(log).toContain('smtp.drain_timeout');
@@ -115,17 +115,17 @@ it('sessions go on, and follow the new rules', async () => {
   await sink.until(() => sink.received.flatMap(({ to }) => to).length === 2);
 
   write('relay_domains: [ours.test, new.test]', route(other));
-  await reload('Configuration read again');
+  await reload('Configuration reloaded');
   expect(await sendOne(port, { to: ['bob@new.test'] })).toMatch(/^250 /);
   await other.until(() => other.received.length === 1);
 });
 
 it('a broken file changes nothing, and the log says what is wrong', async () => {
   write('relay_domains: [third.test]', 'next_hop: { tls: perhaps }');
-  expect(await reload('Nothing was changed')).toMatch(/next_hop\.tls: .*perhaps/);
+  expect(await reload('reload failed')).toMatch(/next_hop\.tls: .*perhaps/);
   write('relay_domains: [third.test]');
   writeFileSync(cert!, 'no certificate');
-  expect(await reload('Nothing was changed')).toMatch(/smtp\.tls: /);
+  expect(await reload('reload failed')).toMatch(/smtp\.tls: /);
   expect(await sendOne(port, { to: ['bob@new.test'] })).toMatch(/^250 /);
   expect(await sendOne(port, { to: ['bob@third.test'] })).toMatch(/^554 /);
   expect(await nameInTls()).toBe('second.test');

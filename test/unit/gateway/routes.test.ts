@@ -104,7 +104,7 @@ describe('mail nodes', () => {
 
 describe('a wrong request', () => {
   it.each([
-    [404, 'GET', '/nothing', undefined, 'there is no /nothing'],
+    [404, 'GET', '/nothing', undefined, '/nothing not found'],
     [405, 'PUT', '/healthz', {}, 'expected GET'],
     [400, 'PUT', '/api/v1/kv/%zz', {}, 'percent-encoding'],
     [400, 'PUT', '/api/v1/kv/a', '{"value"', 'not JSON'],

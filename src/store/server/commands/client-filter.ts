@@ -1,6 +1,7 @@
 // The filters of CLIENT LIST and CLIENT KILL: those of Valkey 9. With NOT- in front, a filter lets
 // the others pass. If one is repeated, the last counts.
 
+import { splitHostPort } from '../../../base/host-port.js';
 import { databaseIndex, integer } from '../../commands/arguments.js';
 import { SYNTAX } from '../../commands/errors.js';
 import { ErrorReply } from '../../resp/reply.js';
@@ -29,11 +30,6 @@ function refuseUnknown(text: string, known: string, name: string): void {
   if (unknown !== '') throw refusal(`Unknown ${name} found in the provided filter: ${unknown}`);
 }
 
-/** Without the port, and without the brackets of IPv6. */
-function addressOf(remote: string): string {
-  return remote.slice(0, remote.lastIndexOf(':')).replace(/^\[|\]$/g, '');
-}
-
 /** Each makes the test for its argument, or throws the error that Valkey replies. */
 const FILTERS: Readonly<Record<string, (value: string, server: Server) => Test>> = {
   type(value) {
@@ -43,7 +39,7 @@ const FILTERS: Readonly<Record<string, (value: string, server: Server) => Test>>
   },
   addr: (value) => (client) => client.remote === value,
   laddr: (value) => (client) => client.local === value,
-  ip: (value) => (client) => addressOf(client.remote) === value,
+  ip: (value) => (client) => splitHostPort(client.remote).host === value,
   user(value, { access }) {
     const user = access.users.find(value);
     if (user === undefined) throw refusal(`No such user '${value}'`);

@@ -52,11 +52,3 @@ export function percentOf(part: number, whole: number): string {
 export function ratioOf(part: number, whole: number): string {
   return (whole === 0 ? 0 : part / whole).toFixed(2);
 }
-
-/** Splits `host:port` or `[v6]:port`; port 0 when there is none. */
-export function splitAddress(address: string): { host: string; port: number } {
-  const colon = address.lastIndexOf(':');
-  if (colon < 0) return { host: address, port: 0 };
-  const host = address.slice(0, colon).replace(/^\[(.*)\]$/, '$1');
-  return { host, port: Number(address.slice(colon + 1)) || 0 };
-}

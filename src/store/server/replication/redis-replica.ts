@@ -1,6 +1,7 @@
 // A server that follows this node: Redis, Valkey, or a program that speaks like their replicas. It
 // gets an RDB file first, then the stream. What comes meanwhile is held for it.
 
+import { splitHostPort } from '../../../base/host-port.js';
 import type { Clock } from '../../../platform/clock.js';
 import { waitUntil } from '../../../platform/wait-until.js';
 import type { KeyFile } from '../../replica/group.js';
@@ -55,7 +56,7 @@ export class RedisReplica implements ReplicaStatus {
 
   get host(): string {
     const { address } = this.options;
-    return address || this.client.remote.replace(/:\d+$/, '').replace(/^\[|\]$/g, '');
+    return address || splitHostPort(this.client.remote).host;
   }
 
   get port(): number {

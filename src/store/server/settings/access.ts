@@ -1,6 +1,7 @@
 // Who may connect to this node, and whom it believes to be an operator. The users are those in the
 // log. While the default user never had a password there, a node asks for its own `requirepass`.
 
+import { isLoopback, splitHostPort } from '../../../base/host-port.js';
 import { sameText, sha256 } from '../../../platform/checksum.js';
 import type { User, Users } from '../../machine/acl/users.js';
 import { ErrorReply } from '../../resp/reply.js';
@@ -103,7 +104,7 @@ export function configuredHash(password: string): string {
 
 /** Whether a connection comes from this machine, over loopback or a Unix socket. */
 export function isLocal(remote: string): boolean {
-  return /^(?:\/|127\.|\[::1\]|\[::ffff:127\.)/.test(remote);
+  return remote.startsWith('/') || isLoopback(splitHostPort(remote).host);
 }
 
 /**

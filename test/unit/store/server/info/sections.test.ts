@@ -2,7 +2,7 @@
 
 import { beforeEach, describe, expect, it } from 'vitest';
 import { ErrorReply } from '../../../../../src/store/resp/reply.js';
-import { humanBytes, splitAddress } from '../../../../../src/store/server/info/format.js';
+import { humanBytes } from '../../../../../src/store/server/info/format.js';
 import { infoText } from '../../../../../src/store/server/info/sections.js';
 import { CommandStats } from '../../../../../src/store/server/instruments/stats.js';
 import { setConfig, settingsOf } from '../../../../harness/settings.js';
@@ -187,11 +187,5 @@ describe('format', () => {
       '1.03M',
       '23.54G',
     ]);
-  });
-
-  it('splits addresses', () => {
-    expect(splitAddress('h:1')).toEqual({ host: 'h', port: 1 });
-    expect(splitAddress('[::1]:7000')).toEqual({ host: '::1', port: 7000 });
-    expect(splitAddress('')).toEqual({ host: '', port: 0 });
   });
 });

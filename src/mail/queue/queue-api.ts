@@ -1,0 +1,81 @@
+// The mail queue's HTTP API: parameters, limits, responses and errors. Two route tables expose it
+// under their released paths: mail/status/queue-routes.ts and gateway/routes/mail-queue.ts.
+
+import { z } from 'zod';
+import { parseDuration } from '../../config/duration.js';
+import { HttpFault } from '../../platform/http.js';
+import { Response } from '../../service/response.js';
+import type { MailDetails } from './mail-entry.js';
+import {
+  MAIL_STATES,
+  type MailChange,
+  type MailFilter,
+  type QueueControl,
+} from './queue-control.js';
+
+const LIMIT_MAX = 10_000;
+
+export const filterFields = {
+  state: z
+    .string()
+    .transform((text) => text.split(','))
+    .pipe(z.array(z.enum(MAIL_STATES)))
+    .optional()
+    .describe(`One or more of ${MAIL_STATES.join(', ')}; all but failed by default`),
+  from: z.string().min(1).optional().describe('Address or domain of the sender'),
+  to: z.string().min(1).optional().describe('Address or domain of a recipient'),
+  older: z
+    .string()
+    .refine((text) => parseDuration(text) !== null, 'expected a duration such as 30m or 6h')
+    .optional(),
+};
+type FilterInput = z.output<z.ZodObject<typeof filterFields>>;
+
+export const summaryByField = z.enum(['from', 'to']).default('to');
+
+export function limitField(fallback: number): z.ZodDefault<z.ZodCoercedNumber> {
+  return z.coerce.number().int().min(1).max(LIMIT_MAX).default(fallback);
+}
+
+export function filterOf({ state: states, from, to, older }: FilterInput): MailFilter {
+  const olderThanMs = older === undefined ? undefined : parseDuration(older)!;
+  const given = Object.entries({ states, from, to, olderThanMs });
+  return Object.fromEntries(given.filter(([, value]) => value !== undefined));
+}
+
+/** The messages of a bulk change. Null without a filter, unless the request asks for `all`. */
+export function bulkFilterOf(input: FilterInput, all: boolean): MailFilter | null {
+  const filter = filterOf(input);
+  return all || Object.keys(filter).length > 0 ? filter : null;
+}
+
+export async function showMessage(queue: QueueControl, id: string): Promise<MailDetails> {
+  return (await queue.show(id)) ?? notQueued(id);
+}
+
+export async function downloadMessage(queue: QueueControl, id: string): Promise<Response> {
+  const parts = (await queue.body(id)) ?? notQueued(id);
+  const bytes: Buffer[] = [];
+  for await (const part of parts) bytes.push(part);
+  return new Response(200, Buffer.concat(bytes), {
+    'content-type': 'message/rfc822',
+    'cache-control': 'no-store',
+    // A browser must never render content that a sender wrote.
+    'content-disposition': 'attachment',
+    'x-content-type-options': 'nosniff',
+  });
+}
+
+export async function changeMessages(
+  queue: QueueControl,
+  change: MailChange,
+  ids: readonly string[],
+): Promise<{ changed: number; unchanged: string[] }> {
+  const done = await queue.change(change, ids);
+  const unchanged = ids.filter((_, at) => done[at] !== true);
+  return { changed: ids.length - unchanged.length, unchanged };
+}
+
+function notQueued(id: string): never {
+  throw new HttpFault(404, `${id} is not in the queue: it was delivered, returned or deleted`);
+}

@@ -1,0 +1,105 @@
+// Daemon start-up. Every daemon runs startDaemon(). The mail daemons also share their command line,
+// runDaemon(); helios-atlasd parses its own, because it accepts the options of redis-server too.
+
+import { OperationalError } from '../base/errors.js';
+import { REDACTED } from '../config/kinds.js';
+import { ConfigError } from '../config/problem.js';
+import type { Program, Rows, Values } from '../config/setting.js';
+import { answerText } from '../config/show.js';
+import {
+  type Invocation,
+  type Loaded,
+  type ParsedInvocation,
+  secretWords,
+} from '../config/sources.js';
+import type { LogOutput } from '../observe/logger.js';
+import { hideInProcessList, packageVersion } from '../platform/process.js';
+import { tellStarted } from '../platform/service-manager.js';
+import { handleSignals, type SignalTarget } from './signals.js';
+
+export interface DaemonService extends SignalTarget {
+  /** Resolves when the daemon accepts clients. */
+  start(): Promise<void>;
+}
+
+interface Startup {
+  readonly log: LogOutput;
+  /** Command-line arguments to hide from `ps`. */
+  readonly secrets: readonly string[];
+  /** Warnings about the configuration. */
+  readonly notes: readonly string[];
+  create(): DaemonService | Promise<DaemonService>;
+}
+
+/** Creates and starts the service, handles its signals, and notifies systemd. */
+export async function startDaemon({ log, secrets, notes, create }: Startup): Promise<void> {
+  hideInProcessList(secrets, REDACTED);
+  log.info('Starting', { version: packageVersion() });
+  for (const note of notes) log.warn(note);
+  const service = await create();
+  handleSignals(service, log);
+  await service.start();
+  await tellStarted(log);
+}
+
+export interface MainInput extends Invocation {
+  readonly out: (text: string) => void;
+  readonly err: (text: string) => void;
+}
+
+interface DaemonSpec<R extends Rows, Files> {
+  readonly program: Program<R>;
+  /** Parses flags, environment variables and the configuration file. Throws ConfigError. */
+  load(): ParsedInvocation<Loaded<R>>;
+  /** Reads the files that the settings name, such as certificates. Throws ConfigError. */
+  readFiles(config: Values<R>): Files;
+  /** For -check-config: the warnings that the service would log at start-up. */
+  warnings?(config: Values<R>, files: Files): readonly string[];
+  openLog(config: Values<R>): LogOutput;
+  create(config: Values<R>, files: Files, log: LogOutput): DaemonService | Promise<DaemonService>;
+}
+
+/**
+ * Answers -help, -version or -check-config, or starts the daemon. Returns null if the daemon is
+ * running, otherwise the exit code: 0 success, 1 start-up failed, 2 invalid configuration.
+ */
+export function runDaemon<R extends Rows, Files>(
+  input: MainInput,
+  spec: DaemonSpec<R, Files>,
+): Promise<number | null> {
+  const { program } = spec;
+  return reportingErrors(program.name, input, async () => {
+    const command = spec.load();
+    if (command.do === 'help' || command.do === 'version') {
+      input.out(answerText(program, command));
+      return 0;
+    }
+    const { values, origins, notes } = command.config;
+    const files = spec.readFiles(values);
+    if (command.do === 'check') {
+      const warnings = spec.warnings?.(values, files) ?? [];
+      input.out(answerText(program, command));
+      for (const line of [...notes, ...warnings]) input.err(`${program.name}: ${line}\n`);
+      return 0;
+    }
+    const log = spec.openLog(values);
+    const secrets = secretWords(program.rows, origins);
+    await startDaemon({ log, secrets, notes, create: () => spec.create(values, files, log) });
+    return null;
+  });
+}
+
+/** Turns an OperationalError from `run` into a message on standard error and an exit code. */
+export async function reportingErrors(
+  name: string,
+  input: MainInput,
+  run: () => Promise<number | null>,
+): Promise<number | null> {
+  try {
+    return await run();
+  } catch (error) {
+    if (!(error instanceof OperationalError)) throw error;
+    for (const line of error.message.split('\n')) input.err(`${name}: ${line}\n`);
+    return error instanceof ConfigError ? 2 : 1;
+  }
+}

@@ -1,0 +1,53 @@
+// Configuration reload: applies the settings that can change at run time, and reports the others.
+
+import { isDeepStrictEqual } from 'node:util';
+import type { Rows, Values } from '../config/setting.js';
+import type { ParsedInvocation } from '../config/sources.js';
+import type { Logger, LogOutput } from '../observe/logger.js';
+
+export interface ReloadPlan<R extends Rows> {
+  /** The new configuration, except for the settings in `kept`. */
+  readonly config: Values<R>;
+  /** Names of the settings that change now. */
+  readonly changed: readonly string[];
+  /** Names of the settings that keep their old value until a restart. */
+  readonly kept: readonly string[];
+}
+
+/** Passes a newly loaded configuration to `apply`, sets the log level, and logs warnings. */
+export function applyReload<Config extends { readonly logLevel: LogOutput['level'] }>(
+  loaded: ParsedInvocation<{ readonly values: Config; readonly notes: readonly string[] }>,
+  log: LogOutput,
+  apply: (config: Config) => void,
+): void {
+  if (loaded.do !== 'run') return;
+  const { values, notes } = loaded.config;
+  apply(values);
+  log.setLevel(values.logLevel);
+  for (const note of notes) log.warn(note);
+}
+
+/** `atStart`: the settings that need a restart. */
+export function planReload<R extends Rows>(
+  rows: R,
+  atStart: ReadonlySet<keyof R>,
+  before: Values<R>,
+  next: Values<R>,
+): ReloadPlan<R> {
+  const keys = Object.keys(rows) as (keyof R)[];
+  const different = keys.filter((key) => !isDeepStrictEqual(before[key], next[key]));
+  const namesOf = (some: readonly (keyof R)[]): string[] => some.map((key) => rows[key]!.path);
+  const kept = different.filter((key) => atStart.has(key));
+  const old = Object.fromEntries(kept.map((key) => [key, before[key]]));
+  const changed = different.filter((key) => !atStart.has(key));
+  return { config: { ...next, ...old }, changed: namesOf(changed), kept: namesOf(kept) };
+}
+
+export function logReload<R extends Rows>(log: Logger, { changed, kept }: ReloadPlan<R>): void {
+  log.info('Configuration reloaded', { changed: changed.join(' ') });
+  if (kept.length === 0) return;
+  log.warn('Not changed by the reload', {
+    settings: kept.join(' '),
+    needs: 'a restart',
+  });
+}
