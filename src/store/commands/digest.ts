@@ -2,15 +2,12 @@
 // without an order, `mix` parts with one. As in Redis, expired keys count until they are reclaimed.
 // Snapshots have a faster digest of their own (keyspace/digest.ts).
 
+import { assertNever } from '../../base/assert.js';
 import { formatShortest } from '../../base/numbers.js';
 import { sha1, sha1Bytes } from '../../base/sha1.js';
 import type { Database } from '../keyspace/database.js';
-import { HashValue } from '../keyspace/hash.js';
 import type { Keyspace } from '../keyspace/keyspace.js';
-import { ListValue } from '../keyspace/list.js';
 import { RawString } from '../keyspace/raw-string.js';
-import { SetValue } from '../keyspace/set.js';
-import { StreamValue } from '../keyspace/stream.js';
 import type { CollectionValue, TypeName, Value } from '../keyspace/value.js';
 import { typeName } from '../keyspace/value.js';
 import { textOf } from './typed-lookup.js';
@@ -54,19 +51,27 @@ function mixEntry(digest: Uint8Array, first: string, second: string, expires = f
 }
 
 function mixCollection(digest: Uint8Array, value: CollectionValue): void {
-  if (value instanceof ListValue) {
-    for (const element of value) mix(digest, element);
-  } else if (value instanceof SetValue) {
-    for (const member of value) xor(digest, member);
-  } else if (value instanceof HashValue) {
-    for (const [field, text] of value) mixEntry(digest, field, text, value.expireAt(field) > 0);
-  } else if (value instanceof StreamValue) {
-    for (const { id, items } of value) {
-      mix(digest, `${id.ms}.${id.seq}`);
-      for (const item of items) mix(digest, item);
-    }
-  } else {
-    for (const [member, score] of value) mixEntry(digest, member, formatShortest(score));
+  switch (value.type) {
+    case 'list':
+      for (const element of value) mix(digest, element);
+      break;
+    case 'set':
+      for (const member of value) xor(digest, member);
+      break;
+    case 'hash':
+      for (const [field, text] of value) mixEntry(digest, field, text, value.expireAt(field) > 0);
+      break;
+    case 'stream':
+      for (const { id, items } of value) {
+        mix(digest, `${id.ms}.${id.seq}`);
+        for (const item of items) mix(digest, item);
+      }
+      break;
+    case 'zset':
+      for (const [member, score] of value) mixEntry(digest, member, formatShortest(score));
+      break;
+    default:
+      assertNever(value, 'value type');
   }
 }
 

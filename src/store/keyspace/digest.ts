@@ -5,6 +5,7 @@
 // arithmetic without bigint, and allocates nothing for a string key. A large value is added in
 // steps.
 
+import { assertNever } from '../../base/assert.js';
 import { putInteger, type Span } from '../../base/latin1.js';
 import { finish as finishSteps, type Steps } from '../../base/steps.js';
 import { PENDING_WORDS } from './consumer-group.js';
@@ -14,14 +15,14 @@ import { Intset } from './intset.js';
 import { ListValue } from './list.js';
 import type { Listpack } from './listpack.js';
 import { RawString } from './raw-string.js';
-import { SetValue } from './set.js';
-import { SortedSetValue } from './sorted-set.js';
-import { StreamValue } from './stream.js';
+import type { SetValue } from './set.js';
+import type { SortedSetValue } from './sorted-set.js';
+import type { StreamValue } from './stream.js';
 import { formatId } from './stream-id.js';
 import {
-  type CollectionValue,
   isLarge,
   type LargeValue,
+  type PackableValue,
   type TypeName,
   typeName,
   type Value,
@@ -79,13 +80,21 @@ export class Digest {
   /** As `add`, in steps. The value must not change before the last one. */
   *addLarge(db: number, key: string | Span, value: LargeValue, expireAt: number): Steps {
     beginKey(value.type, db, key, expireAt);
-    if (value instanceof ListValue) {
-      word(value.length);
-      yield* inSteps(value, absorb);
-    } else if (value instanceof StreamValue) {
-      yield* absorbStream(value);
-    } else {
-      yield* absorbElements(value);
+    switch (value.type) {
+      case 'list':
+        word(value.length);
+        yield* inSteps(value, absorb);
+        break;
+      case 'stream':
+        yield* absorbStream(value);
+        break;
+      case 'hash':
+      case 'set':
+      case 'zset':
+        yield* absorbElements(value);
+        break;
+      default:
+        assertNever(value, 'value type');
     }
     this.#addKey();
   }
@@ -206,7 +215,7 @@ function beginKey(type: TypeName, db: number, key: string | Span, expireAt: numb
   time(expireAt);
 }
 
-function absorbPacked(value: Exclude<CollectionValue, StreamValue>): void {
+function absorbPacked(value: PackableValue): void {
   const { packed } = value;
   if (value instanceof ListValue) {
     word(value.length);
@@ -221,9 +230,19 @@ function absorbPacked(value: Exclude<CollectionValue, StreamValue>): void {
 
 function* absorbElements(value: HashValue | SetValue | SortedSetValue): Steps {
   const outer = beginSum();
-  if (value instanceof SetValue) yield* inSteps(value, (member) => addElement(member));
-  else if (value instanceof SortedSetValue) yield* inSteps(value, (item) => addElement(...item));
-  else yield* inSteps(value.withExpiries(), (item) => addElement(...item));
+  switch (value.type) {
+    case 'set':
+      yield* inSteps(value, (member) => addElement(member));
+      break;
+    case 'zset':
+      yield* inSteps(value, (item) => addElement(...item));
+      break;
+    case 'hash':
+      yield* inSteps(value.withExpiries(), (item) => addElement(...item));
+      break;
+    default:
+      assertNever(value, 'value type');
+  }
   endSum(outer, value.size);
 }
 

@@ -2,6 +2,7 @@
 // character per byte. The result of INCR and similar commands is a number (a safe integer), a
 // string edited in place a RawString.
 
+import { assertNever } from '../../base/assert.js';
 import { HashValue } from './hash.js';
 import { Intset } from './intset.js';
 import { ListValue } from './list.js';
@@ -17,6 +18,10 @@ export type StringValue = string | number | RawString;
 export type CollectionValue = HashValue | ListValue | SetValue | SortedSetValue | StreamValue;
 export type Value = StringValue | CollectionValue;
 
+/** The collections that have a packed encoding while they are small. */
+export type PackableValue = Exclude<CollectionValue, StreamValue>;
+type PackedKind = Exclude<RecordKind, (typeof KIND)['text' | 'number' | 'reference']>;
+
 /** As returned by TYPE. */
 export type TypeName = 'string' | CollectionValue['type'];
 
@@ -28,16 +33,16 @@ export function typeName(value: Value): TypeName {
 export type LargeValue = CollectionValue & { readonly packed: null };
 
 /**
- * Whether a value may have millions of elements. Who needs all of them does it in steps, with a
- * frozen copy if other commands may run in between.
+ * Whether a value may have millions of elements. Callers iterate over such a value in steps, and
+ * use a frozen copy if other commands can run in between.
  */
 export function isLarge(value: Value): value is LargeValue {
   return typeof value === 'object' && !(value instanceof RawString) && value.packed === null;
 }
 
 /**
- * A copy that no later change reaches, to be read in order only. It has the chunks of the value,
- * so it takes next to no time.
+ * A copy-on-write view for sequential reading, unaffected by later changes. It shares the value's
+ * chunks, so it is cheap to create.
  */
 export function frozen(value: LargeValue): LargeValue {
   return value.freeze() as LargeValue;
@@ -50,16 +55,24 @@ export function valueBytes(value: Value): number {
 }
 
 /** How a packed collection is marked in its record. */
-export function kindOf(value: Value): RecordKind {
-  if (value instanceof HashValue) return KIND.hash;
-  if (value instanceof ListValue) return KIND.list;
-  if (value instanceof SortedSetValue) return KIND.sortedSet;
-  return value instanceof SetValue && value.packed instanceof Intset ? KIND.integerSet : KIND.set;
+export function kindOf(value: PackableValue): PackedKind {
+  switch (value.type) {
+    case 'hash':
+      return KIND.hash;
+    case 'list':
+      return KIND.list;
+    case 'set':
+      return value.packed instanceof Intset ? KIND.integerSet : KIND.set;
+    case 'zset':
+      return KIND.sortedSet;
+    default:
+      return assertNever(value, 'value type');
+  }
 }
 
 /** The collection whose packed form is at an offset of a buffer, with `room` bytes for it there. */
 export function openPacked(
-  kind: RecordKind,
+  kind: PackedKind,
   limits: Readonly<PackingLimits>,
   bytes: Buffer,
   start: number,
@@ -67,8 +80,16 @@ export function openPacked(
 ): CollectionValue {
   if (kind === KIND.integerSet) return new SetValue(limits, new Intset(bytes, start, room));
   const listpack = new Listpack(bytes, start, room);
-  if (kind === KIND.hash) return new HashValue(limits, listpack);
-  if (kind === KIND.list) return new ListValue(limits, listpack);
-  if (kind === KIND.set) return new SetValue(limits, listpack);
-  return new SortedSetValue(limits, listpack);
+  switch (kind) {
+    case KIND.hash:
+      return new HashValue(limits, listpack);
+    case KIND.list:
+      return new ListValue(limits, listpack);
+    case KIND.set:
+      return new SetValue(limits, listpack);
+    case KIND.sortedSet:
+      return new SortedSetValue(limits, listpack);
+    default:
+      return assertNever(kind, 'record kind');
+  }
 }

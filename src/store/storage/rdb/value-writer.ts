@@ -3,16 +3,16 @@
 // others keep their order, and the encoding is recorded, so that value-reader.ts restores the value
 // exactly. A large value is written in steps.
 
+import { assertNever } from '../../../base/assert.js';
 import type { Span } from '../../../base/latin1.js';
 import { finish, type Steps } from '../../../base/steps.js';
-import { HashValue } from '../../keyspace/hash.js';
 import { Intset } from '../../keyspace/intset.js';
 import { ListValue } from '../../keyspace/list.js';
 import { Listpack } from '../../keyspace/listpack.js';
 import { RawString } from '../../keyspace/raw-string.js';
 import { SetValue } from '../../keyspace/set.js';
 import { StreamValue } from '../../keyspace/stream.js';
-import { isLarge, type LargeValue, type Value } from '../../keyspace/value.js';
+import { isLarge, type LargeValue, type PackableValue, type Value } from '../../keyspace/value.js';
 import { writeExpiringFields } from './expiring-fields.js';
 import { ENCODING_HINT, NODE, OPCODE, TYPE } from './format.js';
 import { type RdbOutput, writeEach } from './output.js';
@@ -58,16 +58,24 @@ function writeExpiry(out: RdbOutput, expireAt: number): void {
 
 /** The RDB type written for this value. */
 export function rdbType(value: Value): number {
-  if (typeof value !== 'object' || value instanceof RawString) return TYPE.string;
-  const isPacked = value.packed !== null;
-  if (value instanceof ListValue) return TYPE.listQuicklist2;
-  if (value instanceof HashValue) {
-    if (value.volatileSize > 0) return TYPE.hashExpiring;
-    return isPacked ? TYPE.hashListpack : TYPE.hash;
+  if (typeof value !== 'object') return TYPE.string;
+  switch (value.type) {
+    case 'string':
+      return TYPE.string;
+    case 'list':
+      return TYPE.listQuicklist2;
+    case 'hash':
+      if (value.volatileSize > 0) return TYPE.hashExpiring;
+      return value.packed === null ? TYPE.hash : TYPE.hashListpack;
+    case 'set':
+      return value.packed instanceof Intset ? TYPE.setIntset : TYPE.set;
+    case 'zset':
+      return value.packed === null ? TYPE.zset2 : TYPE.zsetListpack;
+    case 'stream':
+      return TYPE.stream2;
+    default:
+      return assertNever(value, 'value type');
   }
-  if (value instanceof StreamValue) return TYPE.stream2;
-  if (value instanceof SetValue) return value.packed instanceof Intset ? TYPE.setIntset : TYPE.set;
-  return isPacked ? TYPE.zsetListpack : TYPE.zset2;
 }
 
 /** Writes a value without its type. */
@@ -75,29 +83,54 @@ export function writeValue(out: RdbOutput, value: Value): void {
   if (isLarge(value)) finish(writeLarge(out, value));
   else if (typeof value !== 'object') out.string(String(value));
   else if (value instanceof RawString) out.blob(value.view());
-  else if (value instanceof ListValue) writePackedList(out, value.packed!);
-  else if (value.packed instanceof Listpack && value instanceof SetValue)
-    writePackedSet(out, value.packed);
-  else out.packed(value.packed!);
+  else writePacked(out, value);
+}
+
+function writePacked(out: RdbOutput, value: PackableValue): void {
+  const packed = value.packed!;
+  switch (value.type) {
+    case 'list':
+      writePackedList(out, value.packed!);
+      break;
+    case 'set':
+      if (packed instanceof Listpack) writePackedSet(out, packed);
+      else out.packed(packed);
+      break;
+    case 'hash':
+    case 'zset':
+      out.packed(packed);
+      break;
+    default:
+      assertNever(value, 'value type');
+  }
 }
 
 /** As writeValue, in steps. The value must not change before the last one. */
 export function writeLarge(out: RdbOutput, value: LargeValue): Steps {
-  if (value instanceof ListValue) return writeList(out, value);
-  if (value instanceof StreamValue) return writeStream(out, value);
-  if (value instanceof HashValue && value.volatileSize > 0) return writeExpiringFields(out, value);
-  out.length(value.size);
-  if (value instanceof SetValue) return writeEach(out, value, (member) => out.string(member));
-  if (value instanceof HashValue) {
-    return writeEach(out, value, ([field, text]) => {
-      out.string(field);
-      out.string(text);
-    });
+  switch (value.type) {
+    case 'list':
+      return writeList(out, value);
+    case 'stream':
+      return writeStream(out, value);
+    case 'set':
+      out.length(value.size);
+      return writeEach(out, value, (member) => out.string(member));
+    case 'hash':
+      if (value.volatileSize > 0) return writeExpiringFields(out, value);
+      out.length(value.size);
+      return writeEach(out, value, ([field, text]) => {
+        out.string(field);
+        out.string(text);
+      });
+    case 'zset':
+      out.length(value.size);
+      return writeEach(out, value, ([member, score]) => {
+        out.string(member);
+        out.double(score);
+      });
+    default:
+      return assertNever(value, 'value type');
   }
-  return writeEach(out, value, ([member, score]) => {
-    out.string(member);
-    out.double(score);
-  });
 }
 
 /**
