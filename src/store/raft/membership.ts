@@ -1,5 +1,6 @@
 // Operations on memberships and the steps of a membership change (Raft thesis 4).
 
+import { assert } from '../../base/assert.js';
 import { keepOnly, NO_ROSTER, sameRoster } from './roster.js';
 import type { Membership, Roster } from './types.js';
 
@@ -41,6 +42,8 @@ export function membershipOf(
  * joint membership, which `leaveJoint` ends once it is committed.
  */
 export function stepTowards(current: Membership, target: Membership): Membership {
+  assert(!isJoint(current) && !isJoint(target), 'membership changes do not overlap');
+  assert(target.voters.length > 0, 'a membership change leaves at least one voter');
   const added = target.voters.filter((id) => !current.voters.includes(id)).length;
   const removed = current.voters.filter((id) => !target.voters.includes(id)).length;
   const outgoing = added + removed <= 1 ? [] : current.voters;
@@ -48,6 +51,7 @@ export function stepTowards(current: Membership, target: Membership): Membership
 }
 
 export function leaveJoint(membership: Membership): Membership {
+  assert(isJoint(membership), 'only a joint membership can be left');
   return withOwnRoster({ ...membership, outgoing: [] });
 }
 

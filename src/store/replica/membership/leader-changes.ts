@@ -1,6 +1,7 @@
 // The membership changes that the leader makes by itself (membership-plan.ts), and what it knows of
 // the members for these and for the operator's changes.
 
+import { assert } from '../../../base/assert.js';
 import { allMembers } from '../../raft/membership.js';
 import { withVouchers } from '../../raft/roster.js';
 import type { Membership, PeerStatus, Roster } from '../../raft/types.js';
@@ -101,6 +102,7 @@ export class LeaderChanges {
     this.#logTooSmall(peers);
     const change = planChange(core.membership, this.#allFacts(peers));
     if (change === null) return;
+    assertAutomaticChange(core.membership, change);
     const { what, member } = change;
     const result = this.propose(change);
     if (typeof result !== 'string') logger.info(what, { member, index: result.index });
@@ -169,4 +171,17 @@ export class LeaderChanges {
     const tooSmall = this.#parts.capacities.refusal(id);
     return { seen, alive, caughtUp: this.#caughtUp.has(id), tooSmall, reachedAt, knownAddress };
   }
+}
+
+/** The limits on what a leader may change without an operator. */
+function assertAutomaticChange(
+  current: Membership,
+  { voters, learners, roster }: PlannedChange,
+): void {
+  const stays = (id: string): boolean => voters.includes(id) || learners.includes(id);
+  const wasMember = (id: string): boolean => allMembers(current).includes(id);
+  assert(allMembers(current).every(stays), 'only an operator removes a member');
+  assert(voters.every(wasMember), 'a new member starts as a learner');
+  assert(roster.level >= current.roster.level, 'the feature level never decreases');
+  assert(roster.clusterId === current.roster.clusterId, 'the cluster id never changes');
 }

@@ -3,6 +3,7 @@
 // and the other members did not have other data at that checkpoint.
 
 import { dirname } from 'node:path';
+import { assert } from '../../../base/assert.js';
 import { waitUntil } from '../../../platform/wait-until.js';
 import type { SnapshotMeta } from '../../raft/types.js';
 import type { DiskSpace } from '../../storage/disk-space.js';
@@ -258,7 +259,8 @@ export class OwnSnapshots {
 
   /** The machine has just applied a checkpoint: the snapshot is taken at exactly this index. */
   #checkpoint(index: number): void {
-    const { base, lag, logger } = this.#parts;
+    const { base, lag, logger, machine } = this.#parts;
+    assert(machine.appliedIndex === index, 'a checkpoint is handled before the next entry');
     if (this.#ending || base.closed) return;
     if (this.#running || lag.behind) {
       const reason = this.#running ? 'a snapshot is being written' : 'this member is catching up';
@@ -269,6 +271,7 @@ export class OwnSnapshots {
   }
 
   #begin(work: () => Promise<SnapshotMeta>): Promise<void> {
+    assert(!this.#running, 'one snapshot is taken at a time');
     this.#running = true;
     const attempt = this.#carryOut(work);
     this.#attempt = attempt;
@@ -357,7 +360,9 @@ export class OwnSnapshots {
         await sink.abort();
         throw new Superseded();
       }
+      assert(walk.digest !== '', 'a snapshot is verified before it replaces the log');
       await store.replaceBase(meta, sink);
+      assert(store.snapshot?.index === meta.index, 'a snapshot is durable before compaction');
       await this.#nameDump(store.snapshot!.path);
       base.meta = meta;
       this.#extraBytes = Math.max(0, store.snapshot!.bytes - dataBytes);

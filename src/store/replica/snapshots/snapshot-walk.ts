@@ -1,6 +1,7 @@
 // Writes one snapshot of the machine's state to a file while the machine goes on working, and reads
 // the file back to verify it.
 
+import { assert } from '../../../base/assert.js';
 import type { Clock } from '../../../platform/clock.js';
 import type { Disk } from '../../../platform/disk.js';
 import { Pacer } from '../../../platform/pacer.js';
@@ -58,6 +59,7 @@ export class SnapshotWalk {
   /** `meta` describes the machine's present state. `hurried`: without pauses. */
   constructor(ports: WalkPorts, meta: SnapshotMeta, hurried: boolean) {
     const { machine } = ports;
+    assert(meta.index === machine.appliedIndex, 'a snapshot starts at the applied index');
     this.meta = meta;
     this.#ports = ports;
     this.#logBytesAtStart = ports.logBytes();

@@ -3,6 +3,7 @@
 // received snapshot is loaded and checked completely before the core hears of it; it is installed
 // after everything that this member promised before is durable.
 
+import { assert } from '../../../base/assert.js';
 import { Pacer } from '../../../platform/pacer.js';
 import { Keyspace } from '../../keyspace/keyspace.js';
 import type { MachineState } from '../../machine/machine.js';
@@ -85,6 +86,7 @@ export class StateTransfer {
   /** In quarantine: replaces the data; the log stays, and its later entries are applied again. */
   #rebuild(meta: SnapshotMeta): void {
     const { core, machine, applier, integrity, store } = this.#parts;
+    assert(core.quarantined, 'only quarantined data is rolled back to a snapshot');
     const before = machine.appliedIndex;
     this.#replaceState(
       meta,
@@ -116,7 +118,7 @@ export class StateTransfer {
 
   /** Makes the staged snapshot the durable base, then the machine's state. */
   async #adopt(meta: SnapshotMeta, makeBase: (sink: SnapshotSink) => Promise<void>): Promise<void> {
-    const { machine, logger, base, due } = this.#parts;
+    const { machine, logger, base, due, store } = this.#parts;
     const staged = this.#staged;
     if (staged?.meta.index !== meta.index) {
       throw new Error(`snapshot ${meta.index} to install is not here`);
@@ -124,8 +126,10 @@ export class StateTransfer {
     this.#staged = null;
     await base.adopt(async () => {
       await makeBase(staged.sink);
+      assert(store.snapshot?.index === meta.index, 'a snapshot is durable before it is loaded');
       machine.keyspace.adopt(staged.keyspace);
       machine.loadState(staged.state);
+      assert(machine.appliedIndex === meta.index, 'the loaded state is at the snapshot index');
       base.meta = meta;
     });
     due.succeeded(machine);

@@ -1,6 +1,7 @@
 // Applies committed entries to the machine, for a limited time each turn, so that a long backlog
 // does not delay heartbeats.
 
+import { assert } from '../../../base/assert.js';
 import type { LoggedRecord } from '../../../base/log-entry.js';
 import type { Clock } from '../../../platform/clock.js';
 import type { Machine, ResultSink } from '../../machine/machine.js';
@@ -51,13 +52,16 @@ export class Applier {
   run(): boolean {
     const machine = this.#machine;
     if (machine.appliedIndex >= this.#core.commitIndex) return true;
+    assert(!this.#core.quarantined, 'nothing is applied to quarantined data');
     const deadline = this.#clock.monotonic() + SLICE_MS;
     while (machine.appliedIndex < this.#core.commitIndex) {
       const entries = this.#core.entriesFrom(machine.appliedIndex + 1, FETCH_BYTES);
       // Committed, but not durable here yet: the completed write starts the next turn.
       if (entries.length === 0) return true;
       for (const entry of entries) {
+        assert(entry.index <= this.#core.commitIndex, 'only committed entries are applied');
         this.#entries.apply(entry.body, entry.index > this.#repeatedTo ? this.#sink : NO_RESULTS);
+        assert(machine.appliedIndex === entry.index, 'an entry and its record have the same index');
         if (entry.kind === 'checkpoint') this.onCheckpoint(entry.index);
         if (this.#clock.monotonic() > deadline) break;
       }

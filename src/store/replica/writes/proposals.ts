@@ -82,6 +82,7 @@ export class Proposals implements ResultSink {
     }
     this.#queuedBytes -= bytes;
     const firstSeq = this.#nextSeq;
+    assert(this.#queue.length === this.#arrivals.length, 'each queued write has an arrival time');
     this.#nextSeq += writes.length;
     const { runs, payload } = buildPayload(writes, firstSeq);
     this.#batchedBytes += payload.length;
@@ -179,8 +180,14 @@ export class Proposals implements ResultSink {
   }
 
   #dropFirstBatch(batch: ProposalBatch): void {
-    this.#batches.shift();
+    const oldest = this.#batches.shift();
+    assert(oldest === batch, 'batches are retired in order');
+    assert(
+      this.firstUnapplied === batch.firstSeq + batch.writes.length,
+      'sequence numbers have no gap',
+    );
     this.#batchedBytes -= batch.payload.length;
+    assert(this.#batches.length > 0 || this.#batchedBytes === 0, 'retired batches hold no bytes');
   }
 }
 

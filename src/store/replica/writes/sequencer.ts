@@ -3,6 +3,7 @@
 // repeats and gaps; the sequencer only keeps most of them out of the log. begin() clears it when a
 // leadership starts.
 
+import { assert } from '../../../base/assert.js';
 import type { LogRecord, OriginRun, WriteRun } from '../../../base/log-entry.js';
 
 export interface Contribution {
@@ -101,8 +102,10 @@ export class Sequencer {
 
   /** Forgets what peek() showed: it is in the log. */
   drop(): void {
+    assert(this.#peeked > 0, 'only writes that went into an entry are dropped');
     const gone = this.#waiting.splice(0, this.#peeked);
     for (const { payload } of gone) this.bytes -= payload.length;
+    assert(!this.empty || this.bytes === 0, 'an empty sequencer holds no bytes');
     this.#peeked = 0;
   }
 
