@@ -23,7 +23,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: 'entries-before-their-term',
     file: 'store/replica/writes/durable-stream.ts',
-    from: 'if (this.#saving) this.#held.push(job);\n    else this.#start(job);',
+    from: 'if (this.#saving || this.#held.length > 0) this.#held.push(job);\n    else this.#start(job);',
     to: 'this.#start(job);',
     profile: 'election',
   },

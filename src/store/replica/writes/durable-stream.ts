@@ -2,6 +2,7 @@
 // state is durable before the entries submitted after it are written: an entry must never be on
 // disk with a term that the node does not know after a crash.
 
+import { assert } from '../../../base/assert.js';
 import { RingBuffer } from '../../../base/ring-buffer.js';
 import type { HardState } from '../../raft/types.js';
 
@@ -33,6 +34,8 @@ export class DurableStream {
   /** Jobs that wait for a hard state that is being saved. */
   readonly #held = new RingBuffer<Job>();
   #saving = false;
+  /** Jobs started so far. */
+  #started = 0;
   /** Jobs completed so far. */
   #ended = 0;
 
@@ -52,11 +55,14 @@ export class DurableStream {
   submit(hardState: HardState | null, records: readonly RecordBytes[], done: () => void): void {
     const job: Job = { hardState, records, done, finished: false };
     this.#jobs.push(job);
-    if (this.#saving) this.#held.push(job);
+    // A `done` callback may submit after a save has ended but before the held jobs have started.
+    if (this.#saving || this.#held.length > 0) this.#held.push(job);
     else this.#start(job);
   }
 
   #start(job: Job): void {
+    assert(this.#jobs.at(this.#started - this.#ended) === job, 'disk writes start in order');
+    this.#started++;
     if (job.hardState === null) {
       this.#append(job);
       return;

@@ -50,3 +50,24 @@ it('completes an empty submission only after everything before it', () => {
   stream.submit(null, [], () => log.push('at once'));
   expect(log.at(-1)).toBe('at once');
 });
+
+it('appends records submitted from a completion after those that were waiting', async () => {
+  const { log, saves, stream } = setup();
+  stream.submit({ term: 2, vote: 'a' }, [], () => stream.submit(null, records(6), () => {}));
+  stream.submit(null, records(5), () => {});
+  saves[0]!();
+  await settle();
+  expect(log).toEqual(['save 2', 'append 5', 'append 6']);
+});
+
+it('saves a hard state submitted from a completion after one that was waiting', async () => {
+  const { log, saves, stream } = setup();
+  const vote = (term: number, done = () => {}) => stream.submit({ term, vote: 'a' }, [], done);
+  vote(2, () => vote(4));
+  vote(3);
+  for (const save of saves) {
+    save();
+    await settle();
+  }
+  expect(log).toEqual(['save 2', 'save 3', 'save 4']);
+});
