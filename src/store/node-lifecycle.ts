@@ -1,8 +1,7 @@
-// One life of a node on its directories: its member of the group, and the server that clients
-// connect to. Starts them in this order, and stops them so that no accepted write is lost:
-// leadership is handed over, accepted work is finished, clients are disconnected, files are closed.
-// A last snapshot, after which the directory is a plain Redis one, is taken only on demand: it can
-// take long. node.ts begins the next life.
+// One run of a node, from start-up to shutdown. It starts the Raft member, then the client server.
+// Shutdown loses no accepted write: it transfers leadership, drains accepted work, disconnects
+// clients and closes the files. A final snapshot, which leaves a plain Redis directory, can be slow
+// and is taken only on request. node.ts handles restarts.
 
 import { Rng } from '../base/rng.js';
 import { sha1Hex } from '../base/sha1.js';
@@ -55,7 +54,7 @@ import { checkElectionTimeout } from './settings/check.js';
 import { hasPlainPort, httpUrlOf, tlsFilesOf, usesTls } from './settings/client-ports.js';
 import type { Config } from './settings/load.js';
 import type { Reload, ReloadReport } from './settings/reload.js';
-import { removeFormerData } from './storage/legacy-data.js';
+import { removeLegacyData } from './storage/legacy-data.js';
 
 export interface LifecycleOptions {
   readonly config: Config;
@@ -68,18 +67,18 @@ export interface LifecycleOptions {
   readonly level: number;
   readonly shutdown: (save: boolean) => void;
   readonly restart: (order: RestartOrder) => void;
-  /** Reads the configuration again. Throws ConfigError. */
+  /** Reloads the configuration. Throws ConfigError. */
   readonly reload: () => ReloadReport;
 }
 
-/** Between two ticks of the features that need them. */
+/** Interval of the server's periodic tasks. */
 const TICK_MS = 500;
-/** How long a node that stops waits for clients that do not take their last replies. */
+/** How long shutdown waits for clients to read their last replies. */
 const LINGER_MS_MAX = 500;
-/** How long the start of a lone node waits until it can answer. */
+/** How long start() waits for a single node to become ready. */
 const SETTLE_MS_MAX = 2000;
-/** Between two attempts to answer after the start. */
-const LOOK_MS = 20;
+/** Interval of the readiness check during start-up. */
+const READY_POLL_MS = 20;
 
 function profileOf({ config, platform, version: program }: LifecycleOptions): MemberProfile {
   const tlsPort = config.tlsPort === 0 ? '' : String(config.tlsPort);
@@ -92,7 +91,7 @@ export class NodeLifecycle {
   readonly #member: GroupMember;
   readonly #configuredUsers: ConfiguredUsers;
   #server: RespServer | null = null;
-  /** Has the clients that come while there is no group; null afterwards. */
+  /** Holds the clients that connect while the data is loading; null afterwards. */
   #lobby: RespServer | null = null;
   readonly #listeners: Listener[] = [];
   #tls: ClientTls | null = null;
@@ -102,7 +101,7 @@ export class NodeLifecycle {
   #memoryPolicy: MemoryPolicy | null = null;
   #blocked: BlockedClients | null = null;
   #maintenance: MaintenanceNews | null = null;
-  #groups: Shards | null = null;
+  #shards: Shards | null = null;
   #timer: Timer | null = null;
   #shared: SharedSettings | null = null;
   #backups: ScheduledBackups | null = null;
@@ -164,7 +163,7 @@ export class NodeLifecycle {
     void this.#load(server, shared).then((done) => {
       if (done) logger.info('Ready to accept connections', { address });
     });
-    // Whoever starts a lone node may expect that its settings count.
+    // On a single node, callers expect the settings to be in effect when start() resolves.
     const isDone = (): boolean => !server.readiness.loading;
     if (shared.isAlone) await waitUntil(server.clock, SETTLE_MS_MAX, isDone);
   }
@@ -173,12 +172,12 @@ export class NodeLifecycle {
   async #load({ readiness, clock }: RespServer, shared: SharedSettings): Promise<boolean> {
     while (!this.#stopping) {
       if (shared.ready && (await readiness.tryLoaded())) return true;
-      await pause(clock, LOOK_MS);
+      await pause(clock, READY_POLL_MS);
     }
     return false;
   }
 
-  /** Opens the port once that is not open yet. */
+  /** Binds the gateway port briefly, to report a conflict early. */
   async #checkPorts(): Promise<void> {
     const { config, platform } = this.#options;
     const { gatewayListen: at } = config;
@@ -189,7 +188,7 @@ export class NodeLifecycle {
     await listener.close();
   }
 
-  /** Opens the ports at which clients wait until there is a group. */
+  /** Opens the client ports before the data is loaded. */
   async #openLobby(): Promise<void> {
     const { config, platform, logger } = this.#options;
     const { clock, disk, net } = platform;
@@ -303,15 +302,15 @@ export class NodeLifecycle {
     });
   }
 
-  /** Resolves when the process may end. `save`: with a last snapshot. */
+  /** Resolves when the process may exit. `save`: take a final snapshot. */
   async stop(save: boolean): Promise<void> {
     if (this.#stopping) return;
     this.#stopping = true;
-    this.#groups?.stop();
+    this.#shards?.stop();
     // Until then clients are told that this node is the master, so they must be able to connect.
     await this.#member.handOver();
     const { clusterEnabled } = this.#options.config;
-    // In Cluster mode they come back, and are told where to go.
+    // Cluster clients reconnect to be redirected, so notify them before the ports close.
     if (clusterEnabled) await this.#maintenance?.moveClients();
     let clientsGone = false;
     void this.#closeListeners().then(() => {
@@ -327,11 +326,11 @@ export class NodeLifecycle {
     this.#options.logger.info('Stopped');
   }
 
-  /** Ends this life at once and leaves its directories as `order` says, for the next one. */
+  /** Stops immediately and prepares the directories for the restart, as `order` specifies. */
   async abandon(order: RestartOrder): Promise<void> {
     if (this.#stopping) return;
     this.#stopping = true;
-    this.#groups?.stop();
+    this.#shards?.stop();
     const listenerClosed = this.#closeListeners();
     this.#member.abandon();
     this.#lobby?.close();
@@ -347,7 +346,7 @@ export class NodeLifecycle {
     await this.#member.close();
   }
 
-  /** Before the data is loaded: whoever checks whether the process lives would end it otherwise. */
+  /** Runs before the data is loaded, so that liveness probes pass during a long load. */
   async #openMetrics(): Promise<void> {
     const { config, logger } = this.#options;
     const options = { metrics: () => this.#metrics, logger: logger.child('metrics') };
@@ -392,7 +391,7 @@ export class NodeLifecycle {
     followReplicas(server);
     announceLeaders(server);
     this.#maintenance = new MaintenanceNews(server);
-    this.#groups = new Shards({
+    this.#shards = new Shards({
       server,
       entropy,
       logger: logger.child('groups'),
@@ -426,10 +425,10 @@ export class NodeLifecycle {
     this.#shared = shared;
     const memoryWarnings = new MemoryWarnings(server, logger.child('memory'));
     const tick = (): void => {
-      // While it is not certain which members have data, the way back stays open.
+      // Keep the files for a rollback until it is certain which members have data.
       if (isUpgraded && group.quarantine === null) {
         isUpgraded = false;
-        void removeFormerData(platform.disk, config.dataDir).catch((error: unknown) =>
+        void removeLegacyData(platform.disk, config.dataDir).catch((error: unknown) =>
           logger.warn('Files of an older version not removed', { error }),
         );
       }

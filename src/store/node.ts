@@ -1,6 +1,6 @@
-// A running node for its whole time as a process: one life on its directories after another
-// (node-lifecycle.ts). A life ends and the next begins when the data in the directories must not be
-// used any more: the log is lost or damaged, or the node leaves its own cluster to join another.
+// The node for the lifetime of the process. It runs one lifecycle (node-lifecycle.ts) at a time,
+// and restarts in-process when the data must be discarded: the log is lost or damaged, or the node
+// leaves its own cluster to join another.
 
 import { systemPlatform } from '../platform/platform.js';
 import { FEATURE_LEVEL } from './commands/spec.js';
@@ -8,7 +8,7 @@ import { type LifecycleOptions, NodeLifecycle } from './node-lifecycle.js';
 import type { GroupParts } from './replica/assemble.js';
 import { REPLICATION_LIMITS } from './replica/boot/start-core.js';
 import type { RestartOrder } from './replica/group-member.js';
-import { type ReloadReport, readConfigAgain } from './settings/reload.js';
+import { type ReloadReport, reloadConfig } from './settings/reload.js';
 
 type Given = 'config' | 'version' | 'logger' | 'fatal';
 type NodeOptions = Pick<LifecycleOptions, Given> &
@@ -18,9 +18,9 @@ export class Node {
   /** What SHUTDOWN does. */
   onShutdown: (save: boolean) => void = () => {};
   #options: LifecycleOptions;
-  #life: NodeLifecycle;
+  #lifecycle: NodeLifecycle;
   #restarting = false;
-  /** The end of the last life that was abandoned. */
+  /** Resolves when the previous lifecycle has shut down. */
   #abandoned: Promise<void> = Promise.resolve();
   #stopping = false;
 
@@ -34,12 +34,12 @@ export class Node {
       restart: (order) => this.restart(order),
       reload: () => this.reload(),
     };
-    this.#life = new NodeLifecycle(this.#options);
+    this.#lifecycle = new NodeLifecycle(this.#options);
   }
 
   /** For tests and the simulator; null until the node takes part in the group. */
   get parts(): GroupParts | null {
-    return this.#life.parts;
+    return this.#lifecycle.parts;
   }
 
   /**
@@ -47,17 +47,17 @@ export class Node {
    * correct.
    */
   start(): Promise<void> {
-    return this.#life.start();
+    return this.#lifecycle.start();
   }
 
   /**
-   * Reads the configuration, and the files with secrets and certificates, again. Throws a
-   * ConfigError if something is wrong; then nothing has changed.
+   * Reloads the configuration, secrets and certificates. Throws a ConfigError, without changing
+   * anything, if they are invalid.
    */
   reload(): ReloadReport {
     const { logger } = this.#options;
-    const reload = readConfigAgain(this.#options.config, this.#life.isAlone);
-    this.#life.reload(reload);
+    const reload = reloadConfig(this.#options.config, this.#lifecycle.isAlone);
+    this.#lifecycle.reload(reload);
     this.#options = { ...this.#options, config: reload.config };
     const changed = [...reload.changed, ...reload.written].map(({ path }) => path);
     logger.info('Configuration read again', { changed: changed.join(' ') });
@@ -67,27 +67,27 @@ export class Node {
     return { changed, kept: reload.kept };
   }
 
-  /** Begins the next life. Ignored while the last one that was begun so is still starting. */
+  /** Restarts in-process. Ignored while an earlier restart is still in progress. */
   restart(order: RestartOrder): void {
     if (this.#restarting || this.#stopping) return;
     this.#restarting = true;
     this.#options.logger.warn('Starting again', { reason: order.reason });
-    this.#abandoned = this.#life.abandon(order);
+    this.#abandoned = this.#lifecycle.abandon(order);
     this.#startAgain().catch(this.#options.fatal);
   }
 
-  /** Resolves when the process may end. `save`: with a last snapshot. */
+  /** Resolves when the process may exit. `save`: take a final snapshot. */
   async stop(save: boolean): Promise<void> {
     this.#stopping = true;
     await this.#abandoned;
-    await this.#life.stop(save);
+    await this.#lifecycle.stop(save);
   }
 
   async #startAgain(): Promise<void> {
     await this.#abandoned;
     if (this.#stopping) return;
-    this.#life = new NodeLifecycle(this.#options);
-    await this.#life.start();
+    this.#lifecycle = new NodeLifecycle(this.#options);
+    await this.#lifecycle.start();
     this.#restarting = false;
   }
 }

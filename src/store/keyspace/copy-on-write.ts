@@ -1,9 +1,9 @@
-// A large collection consists of chunks. A copy of it, for COPY or for a snapshot, has the same
-// chunks, so that it takes next to no time and memory. Those that change later are copied first.
+// Copy-on-write for large collections. A copy made for COPY or a snapshot shares the original's
+// chunks, so it costs almost no time or memory. A shared chunk is cloned before its first change.
 
 /**
- * The chunk at a position, to be changed. It is replaced by a copy if it is one of `shared`, which
- * are those that the collection had when it was last copied, or made as a copy.
+ * Returns a writable chunk at `at`, cloning it first if it is in `shared`. That set holds the
+ * chunks that the collection had when it was last copied, or when it was created as a copy.
  */
 export function copyOnWrite<C extends object>(
   chunks: C[],

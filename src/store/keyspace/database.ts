@@ -42,7 +42,7 @@ export interface DatabaseOwner {
 
 export class Database {
   readonly index: number;
-  /** It takes over the data of another server, which alone decides what has expired. */
+  /** True during an import. Only the source server then decides when keys expire. */
   takesImport = false;
   readonly #keyspace: DatabaseOwner;
   #table: KeyTable;
@@ -166,7 +166,7 @@ export class Database {
     this.#keyspace.changed(this.index, key, event);
   }
 
-  /** Stores a value that has got another encoding but no other content. No listener is notified. */
+  /** Stores a value whose encoding changed but whose content did not. Notifies no listener. */
   keep(key: string, value: Value): void {
     const slot = this.#table.find(key);
     if (slot >= 0) this.#table.setValue(slot, value);
@@ -174,8 +174,8 @@ export class Database {
   }
 
   /**
-   * Completes a change in place that does not count for WATCH: Redis has such changes of streams.
-   * Listeners get the event, if there is one.
+   * Completes an in-place change that does not trigger WATCH, like some stream changes in Redis.
+   * Listeners still receive the event, if there is one.
    */
   amend(key: string, value: Value, event: EventName | null = null): void {
     this.keep(key, value);
@@ -398,7 +398,7 @@ export class Database {
     return slot;
   }
 
-  /** Follows a change of a value. */
+  /** Updates the index of hashes with expiring fields after a value has changed. */
   #noteFields(key: string, value: Value): void {
     const expires = hasExpiringFields(value);
     if (!expires && this.#expiringHashes.size === 0) return;

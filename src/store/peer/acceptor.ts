@@ -21,7 +21,7 @@ import type { RefusalCause } from './refusals.js';
 
 const GREETING_MS_MAX = 5000;
 /** Connections that have not greeted yet. Above that the oldest is closed. */
-const STRANGERS_MAX = 128;
+const UNAUTHENTICATED_MAX = 128;
 const NO_HELLO = refusalOf('expected a hello', '', 'greeting');
 
 /** An accepted connection after the handshake. */
@@ -53,7 +53,7 @@ export class Acceptor {
   readonly #clock: Clock;
   readonly #events: AcceptorEvents;
   readonly #open = new Set<Connection>();
-  readonly #strangers = new Set<Connection>();
+  readonly #unauthenticated = new Set<Connection>();
   readonly #links = new Set<AcceptedLink>();
   #listener: Listener | null = null;
 
@@ -103,14 +103,14 @@ export class Acceptor {
   }
 
   #accept(connection: Connection, proof: LinkProof): void {
-    const [oldest] = this.#strangers;
-    if (this.#strangers.size >= STRANGERS_MAX) oldest!.destroy();
-    this.#strangers.add(connection);
+    const [oldest] = this.#unauthenticated;
+    if (this.#unauthenticated.size >= UNAUTHENTICATED_MAX) oldest!.destroy();
+    this.#unauthenticated.add(connection);
     this.#open.add(connection);
     let link: AcceptedLink | null = null;
     let pongs: PongLimiter | null = null;
     const limit = this.#clock.after(GREETING_MS_MAX, () => {
-      if (this.#strangers.has(connection)) connection.destroy();
+      if (this.#unauthenticated.has(connection)) connection.destroy();
     });
     const decoder = new FrameDecoder((kind, body) => {
       if (link !== null) {
@@ -118,7 +118,7 @@ export class Acceptor {
         return;
       }
       if (kind === FrameKind.pulse) {
-        if (this.#events.onPulse(proof.key, body)) this.#strangers.delete(connection);
+        if (this.#events.onPulse(proof.key, body)) this.#unauthenticated.delete(connection);
         else connection.destroy();
         return;
       }
@@ -129,7 +129,7 @@ export class Acceptor {
       }
       // Who asks this node to join has proven nothing, and has no more to say.
       if (link.hello.kind !== 'join') decoder.bytesMax = FRAME_BYTES_MAX;
-      this.#strangers.delete(connection);
+      this.#unauthenticated.delete(connection);
       this.#links.add(link);
       if (link.hello.kind === 'raft') pongs = new PongLimiter(this.#clock);
       this.#events.onOpen(link);
@@ -153,7 +153,7 @@ export class Acceptor {
     connection.onClose(() => {
       limit.cancel();
       this.#open.delete(connection);
-      this.#strangers.delete(connection);
+      this.#unauthenticated.delete(connection);
       if (link === null) return;
       this.#links.delete(link);
       this.#events.onClose(link);

@@ -59,7 +59,7 @@ export class RaftCore<B> {
     this.#reporter = new Reporter(state, boot.admission);
   }
 
-  /** The election timeout from now on; not with leases, which rely on it. */
+  /** Changes the election timeout. Not allowed with lease reads, which depend on it. */
   set electionTicks(electionTicks: number) {
     const { config } = this.#state;
     assert(electionTicks > config.heartbeatTicks, 'election timeout too short');
@@ -181,8 +181,8 @@ export class RaftCore<B> {
   }
 
   /**
-   * `peer` is alive and in `term`, but too busy to send messages. This only keeps elections away:
-   * it confirms, promises and commits nothing.
+   * A liveness signal: `peer` is in `term`, but too busy to send messages. The signal only prevents
+   * elections. It confirms no read, extends no lease and commits nothing.
    */
   pulse(peer: string, term: number): void {
     const state = this.#state;
@@ -192,7 +192,7 @@ export class RaftCore<B> {
     else if (state.leader === peer) state.electionElapsed = 0;
   }
 
-  /** Leader: messages to be sent at once, before this node is busy for long. */
+  /** Leader: commit notifications to send before a long command blocks the event loop. */
   commitNotices(): readonly Message<B>[] {
     return this.#state.role === 'leader' ? commitNotices(this.#state) : [];
   }
@@ -408,9 +408,9 @@ export class RaftCore<B> {
   }
 
   /**
-   * Whether all members of a cluster that has no log yet are known to be empty. Until then a node
-   * without a log does not campaign, and votes for no candidate without one: a member that has data
-   * may be away. True by default; the driver decides.
+   * Whether all members of a new cluster are known to be empty. Until then, a node without a log
+   * neither campaigns nor votes for a candidate without a log, because an unreachable member may
+   * have data. True by default; the driver decides.
    */
   set mayBootstrap(may: boolean) {
     const state = this.#state;
@@ -421,9 +421,9 @@ export class RaftCore<B> {
   }
 
   /**
-   * The other voters are lost for good, and with them what only they had acknowledged: this node
-   * goes on as the only voter, with its log. `roster` describes it and the learners. False if it is
-   * no voter or there is a leader.
+   * Disaster recovery: this node continues as the only voter, with its own log. Entries that only
+   * the lost voters had are gone. `roster` describes this node and the learners. Returns false if
+   * this node is not a voter or knows a leader.
    */
   recover(learners: readonly string[], roster: Roster): boolean {
     const state = this.#state;
@@ -472,7 +472,7 @@ export class RaftCore<B> {
     return log.bytesBetween(log.baseIndex, Math.max(log.baseIndex, appliedIndex));
   }
 
-  /** The last applied entry that no peer lacks, except those that need entries from disk. */
+  /** The last applied entry that every peer in the `replicate` state has. */
   get sharedIndex(): number {
     const { peers, appliedIndex } = this.#state;
     let index = appliedIndex;

@@ -57,11 +57,11 @@ export interface Roster {
   readonly members: readonly RosterMember[];
   /** UUIDs that can never be members again. */
   readonly removed: readonly string[];
-  /** Keys that were members' and are none now. Nobody counts as a member because of them. */
+  /** Keys of former members. They no longer authenticate or vouch for anyone. */
   readonly removedKeys: readonly string[];
-  /** The feature level: all members support what the program can do up to it. Never goes down. */
+  /** The feature level that all members support. It never decreases. */
   readonly level: number;
-  /** By these a member whose log is old recognizes those that came later; newest first. */
+  /** Vouchers let a member with an outdated log authenticate newer members. Newest first. */
   readonly vouchers: readonly Voucher[];
 }
 

@@ -1,11 +1,11 @@
-// Runs one Raft group on this node: gives the core what has arrived and does what the core asks
-// for. It works in turns, one at the end of an event-loop turn: new writes go to the leader and
-// into the log, reads are sent off, each Ready of the core is carried out, committed entries are
-// applied, replies are written, the reads that were sent off run early. Nothing in a turn waits.
-// When a disk or network operation ends, it starts the next turn. Only what reads at another member
-// wait for is answered between turns.
+// Drives one Raft group on this node: feeds input to the core and executes the core's output. Work
+// is batched in turns, which run at the end of an event-loop iteration. A turn forwards and appends
+// new writes, requests a read index, executes each Ready, applies committed entries, flushes
+// replies, and runs pending reads speculatively. A turn never blocks; completed disk or network I/O
+// starts the next turn. Only messages that another member's reads wait for are sent between turns.
 
 import type { LoggedRecord } from '../../base/log-entry.js';
+import type { Logger } from '../../observe/logger.js';
 import type { Clock, Timer } from '../../platform/clock.js';
 import type { Machine } from '../machine/machine.js';
 import type { PeerLinks } from '../peer/links.js';
@@ -26,7 +26,6 @@ import type { Members } from './membership/members.js';
 import type { OwnCluster } from './membership/own-cluster.js';
 import { ReadPace } from './read-pace.js';
 import type { Reads } from './reads.js';
-import { logRole } from './role-log.js';
 import type { Integrity } from './snapshots/integrity.js';
 import type { OwnSnapshots } from './snapshots/own-snapshots.js';
 import type { ServedSnapshots } from './snapshots/served-snapshots.js';
@@ -37,13 +36,13 @@ import type { Applier } from './writes/applier.js';
 import type { DurableStream } from './writes/durable-stream.js';
 import type { WritePath } from './writes/write-path.js';
 
-/** What assemble.ts makes the replica of. */
+/** The replica's dependencies; see assemble.ts. */
 export interface ReplicaParts extends GroupContext {
   /** Ms of one tick of the core. */
   readonly tickMs: number;
   /** See Replica.requestTimeoutMs. */
   readonly requestTimeoutMs: number;
-  /** The core was made with leases, so it has to know the time. */
+  /** Lease reads are enabled, so the core needs the current time. */
   readonly leaseReads: boolean;
   readonly stable: StableStore;
   readonly members: Members;
@@ -65,7 +64,7 @@ export interface ReplicaParts extends GroupContext {
   readonly served: ServedSnapshots;
   readonly transfer: StateTransfer;
   readonly subscribers: SubscriberCounts;
-  /** Requests of clients that have arrived are to be handed in, so that this turn has them. */
+  /** Submits the client requests that have arrived, so that this turn includes them. */
   readonly onTurnStart: () => void;
   /** The replies of this turn are complete: write them out. */
   readonly onTurnEnd: () => void;
@@ -73,9 +72,9 @@ export interface ReplicaParts extends GroupContext {
   readonly onGap: () => void;
 }
 
-/** Ms between two looks at time limits and at what is due. */
+/** Interval for checking timeouts and periodic work. */
 const POLL_MS = 50;
-/** More ms between them are time in which the event loop stood still. */
+/** Any time between two polls beyond this counts as an event-loop stall. */
 const LATE_POLL_MS = 2 * POLL_MS;
 
 export class Replica {
@@ -93,7 +92,7 @@ export class Replica {
   readonly #reads: Reads;
   readonly #readPace = new ReadPace();
   readonly #transfer: StateTransfer;
-  /** Null unless it runs. */
+  /** Null while the replica is stopped. */
   #poller: Timer | null = null;
   #ticker: Timer | null = null;
   #turnScheduled = false;
@@ -102,8 +101,8 @@ export class Replica {
   #leaderSeenAt: number;
   #wasLeaderless = false;
   /**
-   * Ms since the start, without the time in which the event loop stood still, as in a long script.
-   * Time limits of clients are in this time: otherwise they would all be over after it.
+   * Uptime excluding event-loop stalls, such as long scripts. Client timeouts use this clock, so
+   * that a stall does not expire all of them at once.
    */
   #awakeMs = 0;
   #polledAt: number;
@@ -147,8 +146,8 @@ export class Replica {
   }
 
   /**
-   * Reads at another member wait for what the core has to say. It leaves now, without a turn,
-   * unless one is about to begin.
+   * Sends the core's messages immediately, because another member's reads are waiting for them. If
+   * a turn is running or scheduled, the turn sends them instead.
    */
   answerAtOnce(): void {
     if (this.#turnScheduled || this.#inTurn || this.#poller === null) {
@@ -172,7 +171,7 @@ export class Replica {
     return this.#clock.monotonic() - this.#leaderSeenAt > this.requestTimeoutMs;
   }
 
-  /** Called before each use of a lease, which is valid or not at that moment. */
+  /** Updates the core's clock. Call this before each use of the read lease. */
   tellTime(): void {
     if (this.#parts.leaseReads) this.#core.advance(this.#clock.monotonic());
   }
@@ -207,7 +206,7 @@ export class Replica {
     }
   }
 
-  /** Does what the core asks for until it asks for nothing more. */
+  /** Executes each Ready until the core has none left. */
   #carryOut(): void {
     this.tellTime();
     for (let ready = this.#core.takeReady(); ready !== null; ready = this.#core.takeReady()) {
@@ -246,18 +245,18 @@ export class Replica {
     });
     for (const entry of entries) time.note(entry.body.record.time);
     durable.submit(hardState, records, () => {
-      // A stopped replica says nothing: its directory may belong to another member by now.
+      // A stopped replica must not send: its directory may belong to another member by now.
       if (this.#poller === null) return;
       for (const message of afterDurable) this.#links.send(message);
       if (token !== 0) this.#core.appended(token);
       if (admitted) stable.saveAdmitted().catch(fatal);
-      // What follows from this need not wait for the end of the event-loop turn.
+      // Process the completion now instead of at the end of the event-loop iteration.
       if (this.#inTurn) this.schedule();
       else this.#turn();
     });
   }
 
-  /** Data in quarantine is replaced too, not continued. */
+  /** True while a snapshot is being installed, or quarantined data is waiting for one. */
   get #isDataReplaced(): boolean {
     return this.#transfer.installing || this.#core.quarantined;
   }
@@ -279,8 +278,8 @@ export class Replica {
   }
 
   /**
-   * A leader without other members makes up its ticks at each poll. Nobody waits for them, and
-   * waking up for each one is most of what an idle process costs.
+   * A single-node leader batches its ticks at each poll. No peer depends on their timing, and timer
+   * wake-ups account for most of an idle process's CPU time.
    */
   #keepTicking(): void {
     const { tickMs } = this.#parts;
@@ -297,7 +296,7 @@ export class Replica {
   #tick(ticks: number): void {
     if (this.#core.leader !== '') this.#leaderSeenAt = this.#clock.monotonic();
     this.tellTime();
-    // A removed leader still ticks, so that it finds out that it has no majority any more.
+    // A removed leader keeps ticking, so that it notices the loss of its quorum.
     const rests = this.#members.gone && this.#core.role !== 'leader';
     this.#parts.formation.poll();
     for (let tick = 0; tick < ticks && !rests; tick++) this.#core.tick();
@@ -335,5 +334,22 @@ export class Replica {
     const { leaderless } = this;
     if (leaderless && !this.#wasLeaderless) this.#parts.onGap();
     this.#wasLeaderless = leaderless;
+  }
+}
+
+/** These messages are documented, so their wording must not change. */
+function logRole(
+  logger: Logger,
+  { role, term, leader }: RoleChange,
+  nodeId: string,
+  votes: number,
+): void {
+  if (role === 'candidate') {
+    logger.info('Starting election', { term });
+  } else if (role === 'leader') {
+    logger.info('Won election', { votes, term });
+    logger.info('Entering leader state', { term });
+  } else if (leader !== '' && leader !== nodeId) {
+    logger.info('Following leader', { leader, term });
   }
 }

@@ -107,7 +107,7 @@ export const TLS_RULES: readonly Rule<AtlasSettings>[] = [
     ],
     check: (atlas) => {
       if (!usesTls(atlas.values)) return;
-      hasAuthority(atlas);
+      checkClientCa(atlas);
       if (hasCertificate(atlas)) filesWork(atlas);
     },
   },
@@ -128,7 +128,7 @@ function hasCertificate(atlas: Atlas): boolean {
   return false;
 }
 
-function hasAuthority(atlas: Atlas): void {
+function checkClientCa(atlas: Atlas): void {
   const { values, problems } = atlas;
   const { tlsAuthClients, tlsCaCertFile } = values;
   if (tlsAuthClients === 'no' || tlsCaCertFile !== '') return;

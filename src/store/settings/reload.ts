@@ -30,7 +30,7 @@ export interface ReloadReport {
 }
 
 /** Throws ConfigError with all problems. `isAlone`: this node is the only member of its cluster. */
-export function readConfigAgain(before: Config, isAlone: boolean): Reload {
+export function reloadConfig(before: Config, isAlone: boolean): Reload {
   const after = before.readAgain();
   const changed: Setting[] = [];
   const written: Setting[] = [];

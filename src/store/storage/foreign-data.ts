@@ -16,7 +16,7 @@ import {
   plainFiles,
   startsWithRdb,
 } from './foreign-files.js';
-import { keepFormerLog } from './legacy-data.js';
+import { keepLegacyLog } from './legacy-data.js';
 import {
   createSegmentFile,
   type LogStoreOptions,
@@ -168,7 +168,7 @@ export async function finishAdoption(disk: Disk, directory: string): Promise<voi
   if (await disk.exists(current)) {
     const format = await oldestFormatIn(disk, current);
     if (format === null) await disk.rename(current, `${directory}/${IMPORTED}`);
-    else await keepFormerLog(disk, directory, format);
+    else await keepLegacyLog(disk, directory, format);
   }
   await disk.rename(staging, current);
   await disk.syncDirectory(directory);

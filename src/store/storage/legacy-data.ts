@@ -5,15 +5,15 @@ import type { Disk } from '../../platform/disk.js';
 import { DATA_FORMAT } from './data-format.js';
 import { AOF_DIRECTORY } from './manifest.js';
 
-const FORMER_DIRECTORY = 'before-upgrade';
+const LEGACY_DIRECTORY = 'before-upgrade';
 const SEAL = 'stable.seal';
 
 export function legacyDirectory(dataDirectory: string): string {
-  return `${dataDirectory}/${FORMER_DIRECTORY}`;
+  return `${dataDirectory}/${LEGACY_DIRECTORY}`;
 }
 
 /** Moves the log of `format` away, which is about to be replaced. */
-export async function keepFormerLog(
+export async function keepLegacyLog(
   disk: Disk,
   dataDirectory: string,
   format: number,
@@ -45,6 +45,6 @@ export async function keepTermAndVote(
   await disk.replaceFile(`${directory}/${SEAL}`, await disk.readFile(`${raftDirectory}/${SEAL}`));
 }
 
-export async function removeFormerData(disk: Disk, dataDirectory: string): Promise<void> {
+export async function removeLegacyData(disk: Disk, dataDirectory: string): Promise<void> {
   await disk.removeDirectory(legacyDirectory(dataDirectory));
 }

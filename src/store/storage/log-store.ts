@@ -70,7 +70,7 @@ export interface AppendItem {
 
 export interface SegmentState {
   readonly seq: number;
-  /** Of its first record, which a later one may have truncated. Absent in the history. */
+  /** Index of the first record, even if it was truncated later. Absent for history segments. */
   firstIndex?: number;
   /** Lowest and highest index written in it; 0 when empty. */
   minIndex: number;
@@ -94,7 +94,7 @@ export interface LogState {
 export class LogStore {
   /** The first entry that other members need. The history has it even if that exceeds its limit. */
   neededFrom: () => number = () => Number.POSITIVE_INFINITY;
-  /** The same for copies of the data that are being made. */
+  /** The first entry that each running data copy needs; retained like `neededFrom`. */
   readonly copies = new Set<{ readonly from: number }>();
   readonly #options: LogStoreOptions;
   readonly #directory: string;
@@ -114,7 +114,7 @@ export class LogStore {
   #currentSeq: number;
   #temporary = 0;
   #steps = 0;
-  /** The next segment. It is made and in the manifest early, so that no write waits for that. */
+  /** The next segment, created and listed in the manifest in advance so that no write waits. */
   #spare: Promise<DiskFile | null> = Promise.resolve(null);
   /** The last segment that has a file, and the last one in the manifest. */
   #madeSeq: number;
@@ -173,7 +173,7 @@ export class LogStore {
     return this.#writer.pendingBytes;
   }
 
-  /** Grows with each step of what takes several: a large record, a new segment. */
+  /** A progress counter for multi-step writes, which tells a slow disk from a stalled one. */
   get steps(): number {
     return this.#steps + this.#writer.pieces;
   }
@@ -335,7 +335,7 @@ export class LogStore {
     return file;
   }
 
-  /** Null if the disk is full: then it is made when it is needed. */
+  /** Null if the disk is full; the segment is then created on demand. */
   async #makeSpare(seq: number): Promise<DiskFile | null> {
     let file: DiskFile | null = null;
     try {
@@ -414,7 +414,7 @@ export class LogStore {
     return needed;
   }
 
-  /** One at a time, each with the state as it is then. */
+  /** Manifest writes are serialized, and each reads the state when it starts. */
   #writeManifest(space: Space): Promise<void> {
     const write = async (): Promise<void> => {
       const seq = this.#madeSeq;

@@ -52,10 +52,10 @@ const DEPOSED_MS = 1000;
 const ALIVE_MS = 1000;
 
 interface Operation {
-  /** Least and most arguments. */
+  /** Minimum and maximum number of arguments. */
   readonly args: readonly [number, number];
   readonly run: (self: Administration, args: readonly string[]) => Promise<AdminOutcome>;
-  /** Whether the membership is as the request wants it; absent where that cannot be told. */
+  /** Whether the membership already reflects the request; absent if that is undecidable. */
   readonly isDone?: (membership: Membership, args: readonly string[]) => boolean;
 }
 
@@ -109,7 +109,7 @@ const OPERATIONS: ReadonlyMap<string, Operation> = new Map<string, Operation>([
   ['listpeers', { args: [0, 0], run: async (self) => done(self.list()) }],
 ]);
 
-/** What a member says that somebody stops. Nobody answers. */
+/** Announces a graceful shutdown. It has no response. */
 const STOPPING = 'stopping';
 
 const NOT_LEADER: AdminOutcome = {
@@ -183,7 +183,7 @@ export class Administration {
     schedule();
   }
 
-  /** Tells the others that this node is not about to fail. */
+  /** Tells the other members that this node is shutting down gracefully. */
   sayStopping(): void {
     for (const { id, connected } of this.#parts.members.list()) {
       if (connected && id !== this.#parts.nodeId) {
@@ -294,7 +294,7 @@ export class Administration {
     if (fault !== null) return fault;
     const answer = await this.#askToJoin(to);
     if (typeof answer === 'string') return answer;
-    // The operator's address counts: the node's own may not be reachable from here.
+    // Prefer the operator's address: the advertised one may be unreachable from here.
     return { id, uuid: answer.uuid, key: answer.key, address };
   }
 

@@ -1,7 +1,7 @@
-// Empty nodes that are no members and name members of this cluster as their peers: all nodes were
-// given the same list, and it has one entry too few. Such a node is taken in by itself if it proves
-// the secret of the cluster, or if all nodes are on this machine and there is no data yet. It is
-// not if anybody was ever removed, since it may be that node. Then the operator has to add it.
+// Handles applicants: empty non-members that list members of this cluster as their peers, typically
+// because a shared peer list lacks an entry. An applicant is added automatically if it proves the
+// cluster secret, or if all nodes are on this machine and there is no data yet. Once any member has
+// been removed, only the operator can add applicants, since one might be the removed node.
 
 import { isLoopback } from '../../../config/endpoint.js';
 import { parseNodeId } from '../../../config/peers.js';
@@ -23,7 +23,7 @@ export interface ApplicantsParts extends GroupContext {
 
 /** Refused nodes greet twice a second: one that has been silent for longer is gone. */
 const FRESH_MS = 5000;
-/** Between two attempts to take nodes in. */
+/** Interval between attempts to add applicants. */
 const PAUSE_MS = 1000;
 const APPLICANTS_MAX = 16;
 
@@ -34,7 +34,7 @@ interface Applicant extends MemberAddress {
 
 export class Applicants {
   readonly #parts: ApplicantsParts;
-  /** Those that the operator has to add, by id. */
+  /** Applicants that the operator has to add, by id. */
   readonly #waiting = new Map<string, Applicant>();
   #adding = false;
   #addAt = 0;
@@ -54,8 +54,8 @@ export class Applicants {
   }
 
   /**
-   * A node was refused, since it is no member. Returns what it is told instead if it is about to
-   * become one; null if not.
+   * Called when a non-member is refused. Returns a replacement refusal if the node is about to be
+   * added, otherwise null.
    */
   refused(hello: Hello): HandshakeRefusal | null {
     const { core, nodeId, clock } = this.#parts;
@@ -71,7 +71,7 @@ export class Applicants {
       }
       return null;
     }
-    // It greets the leader too, if it knows it.
+    // An applicant that lists the leader as a peer contacts the leader directly.
     if (core.leader === nodeId || !peers.includes(core.leader)) void this.#add(applicant);
     return refusalOf(`${applicant.id} joins as soon as this cluster has a leader`, 'again');
   }

@@ -18,11 +18,11 @@ export interface FormationParts {
   readonly logger: Logger;
   /** The members this node was started with. */
   readonly known: readonly MemberAddress[];
-  /** The operator says that these will not come. */
+  /** Peers that the operator has excluded from the wait. */
   readonly without: readonly string[];
 }
 
-/** Between two lines that say the same about whom this node waits for, at first and at most. */
+/** Initial and maximum interval for repeating the log line about missing peers. */
 const SAY_MS = 10_000;
 const SAY_MS_MAX = 300_000;
 /** Members that start together find each other within this time. */
@@ -33,13 +33,13 @@ const INVITED_MS = 15_000;
 export class Formation {
   readonly #parts: FormationParts;
   #sayAt: number;
-  /** What the last line said. */
+  /** The reason that was logged last. */
   #said = '';
   #allowed = true;
   /** The cluster that asked this node to join, and until when it waits for it, monotonic ms. */
   #invitedBy = '';
   #invitedUntil = 0;
-  /** Between the last reason that was logged and the same again. */
+  /** Current delay before the same reason is logged again. */
   #pauseMs = SAY_MS;
 
   constructor(parts: FormationParts) {
@@ -49,8 +49,8 @@ export class Formation {
   }
 
   /**
-   * A cluster asks this node to join: it forms and joins no other one meanwhile. Returns the
-   * cluster that came before, if there is one.
+   * Reserves this node for the cluster that invites it. Returns the cluster that already holds the
+   * reservation, if any.
    */
   invite(clusterId: string): string {
     const now = this.#parts.clock.monotonic();
@@ -72,7 +72,7 @@ export class Formation {
     if (missing.length > 0) this.#say(missing);
   }
 
-  /** Less and less often, and at once when the reason is another one. */
+  /** Logs the reason for waiting, with backoff. A new reason is logged immediately. */
   #say(missing: readonly MemberAddress[]): void {
     const { clock, logger } = this.#parts;
     const now = clock.monotonic();
@@ -92,19 +92,19 @@ export class Formation {
     return core.admission !== 'new' || core.lastIndex > 0;
   }
 
-  /** Members that have not said that they are empty and count on the same members. */
+  /** Members that have not yet reported an empty log and the same peer list. */
   #missing(): MemberAddress[] {
     const { known, without, nodeId, peerCheck } = this.#parts;
     return known.filter(({ id }) => {
       if (id === nodeId) return false;
       const greeting = peerCheck.lastGreeting(id);
-      // One that answers is not lost, whatever the operator thought.
+      // An excluded peer still counts if it responds.
       if (greeting === null) return !without.includes(id);
       return hasData(greeting) || !this.#hasSameList(greeting);
     });
   }
 
-  /** With lists that only overlap, there could be a majority of each. */
+  /** Peer lists that merely overlap could each form a quorum, causing split brain. */
   #hasSameList({ members }: LastGreeting): boolean {
     const theirs = idsOf(parseMembers(members) ?? []);
     return theirs === idsOf(this.#parts.known);

@@ -1,5 +1,5 @@
-// What a node answers when a cluster asks it to join: yes if it has no data; it leaves a cluster of
-// one that has none; with data it refuses, and names the command that deletes the data.
+// Answers an invitation to join a cluster. An empty node accepts, leaving its own single-node
+// cluster if necessary. A node with data refuses and names the command that deletes the data.
 
 import type { HandshakeRefusal, Hello } from '../../peer/handshake.js';
 import { refusalOf } from '../../peer/handshake.js';
@@ -13,7 +13,7 @@ export interface OwnStanding {
   readonly admission: Admission;
   /** This node is the only member of its cluster. */
   readonly alone: boolean;
-  /** Keys or users, or writes that may become some. */
+  /** The node has keys or users, or pending writes that may create them. */
   readonly hasData: boolean;
   /** This node is about to take in the node with this id by itself. */
   readonly awaits: (id: string) => boolean;

@@ -24,14 +24,14 @@ export interface LeaderChangesParts extends MembersParts {
 
 type GroupCore = LeaderChangesParts['core'];
 
-/** Refused members greet twice a second: an older greeting says nothing about now. */
+/** Refused members retry the handshake twice per second, so an older greeting is stale. */
 const FRESH_MS = 2000;
-/** Between two looks at how far the learners are. */
+/** Interval for checking the learners' progress. */
 const CAUGHT_UP_MS = 100;
 
 export class LeaderChanges {
   readonly #parts: LeaderChangesParts;
-  /** Learners that have what the log held at the last look. */
+  /** Learners that have replicated the log as of the previous check. */
   #caughtUp: ReadonlySet<string> = new Set();
   #lastIndexThen = 0;
   #lookedAt: number;

@@ -1,6 +1,6 @@
-// Passes the operator's requests on to the leader. A leader that is lost with a request may have
-// executed it: the next leader is asked again, and told so. If there is no next leader soon, the
-// outcome is unknown. Every request gets exactly one answer.
+// Forwards administrative requests to the leader. A failed leader may already have executed a
+// request, so the copy sent to its successor is marked as a retry. If no successor appears soon,
+// the outcome is unknown. Every request gets exactly one response.
 
 import type { Clock, Timer } from '../../../platform/clock.js';
 import type { AdminOutcome, AdminRequest, AdminResponse } from '../../peer/admin-codec.js';
@@ -11,7 +11,7 @@ export interface LeaderRequestsParts {
   readonly leader: () => string;
   readonly execute: (words: readonly string[], again: boolean) => Promise<AdminOutcome>;
   readonly send: (to: string, request: AdminRequest) => void;
-  /** For a message; new for each. */
+  /** Returns a unique message id. */
   readonly newId: () => number;
   readonly clock: Clock;
 }
@@ -22,7 +22,7 @@ interface Request {
   readonly limit: Timer;
   /** The node asked last; empty while there is no leader. */
   to: string;
-  /** Of the last message sent: answers to earlier ones are ignored. */
+  /** Id of the last message sent. Responses to earlier messages are ignored. */
   id: number;
   /** A lost leader may have executed it. */
   doubtful: boolean;

@@ -18,10 +18,10 @@ export interface ListSources {
   readonly links: PeerLinks;
 }
 
-/** What Members knows besides. */
+/** Additional state of a member, tracked by Members. */
 export interface KnownOfMember {
   readonly address: string;
-  /** It said that it stops. */
+  /** The member has announced a graceful shutdown. */
   readonly saidStopping: boolean;
 }
 

@@ -1,5 +1,4 @@
-// What each member says of itself, for whoever looks at the cluster through one of them. Nothing is
-// sent unless somebody asks.
+// Collects status reports from the members on demand, so that any node can show the whole cluster.
 
 import type { Clock } from '../../../platform/clock.js';
 import type { AdminRequest, AdminResponse } from '../../peer/admin-codec.js';

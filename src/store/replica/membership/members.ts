@@ -22,9 +22,7 @@ export interface MembersParts extends GroupContext {
   readonly profile: MemberProfile;
   /** Where the other members reach it, `host:port`. */
   readonly raftAddress: string;
-  /**
-   * The members this node was started with: used where the roster has no address, and tried too.
-   */
+  /** The configured peers. Their addresses are dialed in addition to those in the roster. */
   readonly known: readonly MemberAddress[];
   readonly peerCheck: PeerCheck;
   /** This roster is committed. */
@@ -39,13 +37,13 @@ const OLD_LINK_MS = 1000;
 export class Members {
   /** poll() found this node removed: it does not campaign, and refuses clients. */
   gone = false;
-  /** Members that said that they stop, until they are back. */
+  /** Members that announced a graceful shutdown and have not reconnected. */
   readonly stopping = new Set<string>();
   readonly #parts: MembersParts;
-  /** What the links follow. */
+  /** The membership for which the links were last updated. */
   #membership: Membership | null = null;
   #committed: Membership | null = null;
-  /** PeerCheck.changes when the links were last made to follow. */
+  /** The value of PeerCheck.changes when the links were last updated. */
   #greeted = 0;
   #targets: readonly MemberAddress[] = [];
   /** When the links to removed members are closed, monotonic ms; 0 for never. */
@@ -107,7 +105,7 @@ export class Members {
     return this.#parts.peerCheck.refusals;
   }
 
-  /** This node was a member and, as far as it knows, is none any more. */
+  /** Whether this node knows that it has been removed. */
   get removed(): boolean {
     const { core, nodeId } = this.#parts;
     const { committedMembership, admission } = core;
@@ -117,7 +115,7 @@ export class Members {
     return this.#toldRemoved || !known.includes(nodeId);
   }
 
-  /** A member said that this node was removed. That is for ever: a new member has a new UUID. */
+  /** A peer reported this node's removal. Removal is permanent: rejoining needs a new UUID. */
   noteRemoved(): void {
     this.#toldRemoved = true;
   }

@@ -1,5 +1,5 @@
-// Plans the membership changes that an operator asks for, or says why a change is refused and what
-// to do instead. A change after which the voters that are alive would be no majority is refused.
+// Plans the membership changes that an operator requests, or explains a refusal. A change is
+// refused if the live voters would not form a quorum afterwards.
 
 import { FIELD_LENGTH_MAX } from '../../peer/handshake.js';
 import { allMembers } from '../../raft/membership.js';
@@ -150,7 +150,7 @@ export function planDemote(membership: Membership, facts: MemberLookup, id: stri
   };
 }
 
-/** Takes in the node that answers for a member whose disk is new, on the operator's word. */
+/** Readmits a member that lost its disk. The operator vouches for the node's identity. */
 export function planReadmit(membership: Membership, facts: MemberLookup, node: Newcomer): Plan {
   const { voters, learners, roster } = membership;
   const { id, uuid, key } = node;

@@ -1,6 +1,7 @@
-// A node that was a cluster of one, and was started with peers. If it is empty, it leaves its own
-// cluster and forms one with them. If it has data, it takes them in, all at once, as soon as all
-// have said that they have none. Until then it refuses clients: another one may have data too.
+// Handles a single-node cluster that is restarted with peers. An empty node discards its cluster
+// and forms a new one with the peers. A node with data adds all peers in one change, once each has
+// confirmed that it is empty. Until then the node refuses clients, because a peer may have data
+// too.
 
 import type { LoggedRecord } from '../../../base/log-entry.js';
 import type { Machine } from '../../machine/machine.js';
@@ -18,9 +19,9 @@ export interface OwnClusterParts extends GroupContext {
   readonly reset: (reason: string) => void;
 }
 
-/** Between two questions to all peers. */
+/** Interval for querying the peers. */
 const ASK_MS = 1000;
-/** Between two lines that say for whom this node waits. */
+/** Interval for logging which peers are missing. */
 const SAY_MS = 10_000;
 
 export class OwnCluster {
@@ -77,8 +78,8 @@ export class OwnCluster {
 }
 
 /**
- * Keys or users, or writes that may become some. What a node writes by itself, such as its
- * password, is no data.
+ * Whether the node has keys or users, or pending writes that may create them. The node's own
+ * writes, such as its configured password, do not count.
  */
 export function hasData(core: RaftCore<LoggedRecord>, machine: Machine): boolean {
   const { keyspace, users, appliedIndex } = machine;

@@ -1,6 +1,5 @@
-// What an operator asks one node to do with itself: begin again without data, go on without the
-// other voters, take a new key. The operator names the node, so that nobody picks a wrong one by
-// mistake.
+// Administrative operations on this node: reset, disaster recovery and key rotation. Each command
+// must name the node, which guards against running it on the wrong one.
 
 import { waitUntil } from '../../../platform/wait-until.js';
 import type { AdminOutcome } from '../../peer/admin-codec.js';
@@ -23,7 +22,7 @@ export interface OwnOperationsParts extends GroupContext {
 
 /** Between the reply to RAFT.RESET and the reset. */
 const RESET_DELAY_MS = 50;
-/** How long members that have said that they stop may still be there. */
+/** How long to wait for members that are shutting down to disconnect. */
 const STOP_MS = 5_000;
 /** How long a recovery may take to be committed on this node's disk. */
 const RECOVERY_MS = 15_000;
@@ -59,14 +58,14 @@ export class OwnOperations {
     return done(`${nodeId} deletes its data and waits to be added to a cluster`);
   }
 
-  /** The other voters are lost for good: this node becomes the only one, with the data it has. */
+  /** Disaster recovery: this node becomes the only voter, with the data that it has. */
   async #recover(id: string): Promise<AdminOutcome> {
     const { nodeId, core, links, logger, schedule, clock, members } = this.#parts;
     if (id !== nodeId) return refused(`this node is ${nodeId}: RAFT.RECOVER ${nodeId}`);
     const { membership } = core;
     const lost = allMembers(membership).filter((member) => member !== nodeId);
     const reached = (): string[] => lost.filter((member) => links.isUp(member));
-    // Somebody has just stopped them.
+    // The operator may have stopped the other members only a moment ago.
     const isStopping = (): boolean => reached().some((member) => members.stopping.has(member));
     await waitUntil(clock, STOP_MS, () => !isStopping());
     const alive = reached();
@@ -100,7 +99,7 @@ export class OwnOperations {
       );
     }
     const known = rosterMember(core.committedMembership.roster, nodeId)?.key ?? '';
-    // Only one change at a time: the others accept a key that the one they know endorses.
+    // One rotation at a time: peers accept a new key only if the key they know endorses it.
     if (known !== net.key) return refused('the present key is not known to all members yet');
     return done(`key=${await replaceKey()}`);
   }

@@ -1,10 +1,10 @@
-// Checks who may connect to this node. A member is known by its key, and its data by the UUID of
-// its data directory; its address does not count. Refused are nodes of another cluster, removed
-// directories, and nodes with another key than the roster has for their id, unless they prove that
-// the operator trusts them. Members with another directory are refused too. The exception is a full
-// member of this cluster: this node's log may be the old one, so that member's log is accepted, but
-// not its votes and acknowledgements (isKnown). The last greeting of each member is kept, since the
-// leader changes the membership by it.
+// Decides which peers may connect. A member is identified by its key, and its data by the UUID of
+// its data directory; the address is irrelevant. The check refuses nodes of other clusters, removed
+// directories, and keys that differ from the roster unless the node proves that the operator trusts
+// it. It also refuses a directory that differs from the roster, except for an admitted member of
+// this cluster: the local log may be outdated, so that member's entries are accepted, but its votes
+// and acknowledgements are not (isKnown). Each member's last greeting is kept, because the leader
+// plans membership changes from it.
 
 import type { GreetedMember, HandshakeRefusal, Hello } from '../../peer/handshake.js';
 import { refusalOf } from '../../peer/handshake.js';
@@ -35,7 +35,7 @@ export interface PeerCheckParts {
   /** In force, committed or not. */
   readonly membership: () => Membership;
   readonly committed: () => Membership;
-  /** The operator gave this node a secret or an authority: see PeerNet. */
+  /** A cluster secret or a CA is configured; see PeerNet. */
   readonly demandsTrust: () => boolean;
   /** Monotonic ms. */
   readonly now: () => number;
@@ -55,7 +55,7 @@ export class PeerCheck {
   invitedBy: readonly string[] | null = null;
   readonly #parts: PeerCheckParts;
   readonly #greetings = new Map<string, LastGreeting>();
-  /** Why the members that this node dials refused it last, in their words. */
+  /** The latest refusal received from each member that this node dials. */
   readonly refusals = new Map<string, string>();
   /**
    * Raft addresses, by id, of accepted nodes that are no members by this node's log. The log may be
@@ -73,7 +73,7 @@ export class PeerCheck {
     return this.#greetings.get(id) ?? null;
   }
 
-  /** Why a member that does not know this key can trust it. */
+  /** The vouchers that prove this key to a member that does not know it yet. */
   vouchersFor(key: string): readonly Voucher[] {
     return vouchersFor(this.#orStored(this.#parts.membership()), key);
   }
@@ -84,7 +84,7 @@ export class PeerCheck {
     if (hello.nodeId === nodeId) return refusalOf(`this node is ${nodeId} itself`);
     const refusal = this.check(hello);
     const isStranger = refusal?.cause === 'stranger' && refusal.code === 'again';
-    // Nobody could add it as it is.
+    // The node cannot be added without the cluster secret or a trusted certificate.
     if (isStranger && this.#parts.demandsTrust() && !hello.trusted) {
       return { ...untrusted(hello.nodeId, nodeId), cause: 'stranger' };
     }
@@ -169,7 +169,7 @@ export class PeerCheck {
     return this.invitedBy === null || trusted || this.invitedBy.includes(key);
   }
 
-  /** The node is who it says. */
+  /** Checks the data directory of a node that is already authenticated. */
   #refusalByData(member: GreetedMember, row: RosterMember | null): HandshakeRefusal | null {
     const { nodeId: id, uuid } = member;
     const own = this.clusterId;
@@ -230,8 +230,8 @@ export class PeerCheck {
 }
 
 /**
- * Whether the key was taken in by a member of this roster, or by one that such a member took in,
- * after this roster. Keys that were members' before do not count.
+ * Whether a chain of vouchers leads from a member of this roster to the key. Keys of former members
+ * are excluded.
  */
 function isVouchedFor({ key, vouchedBy }: GreetedMember, roster: Roster): boolean {
   const { members, removedKeys } = roster;
@@ -259,8 +259,8 @@ function uninvited(id: string): HandshakeRefusal {
 }
 
 /**
- * A stranger at the member's address, the member after it lost its whole disk, or another node with
- * its id. `seenAt`: another address at which the member was.
+ * Refuses an unknown key: an unrelated node at the member's address, the member after losing its
+ * disk, or a node with a duplicate id. `seenAt`: another address where the member was seen.
  */
 function unproven(
   { nodeId: id }: GreetedMember,
@@ -277,7 +277,7 @@ function unproven(
   );
 }
 
-/** Each of the two may be the one that is wrong: the text is read at both. */
+/** Either node may be the misconfigured one, and both show this message. */
 export function untrusted(id: string, here: string): HandshakeRefusal {
   return refusalOf(
     `${id} and ${here} do not have the same secret: start the new one with the -cluster-secret ` +
