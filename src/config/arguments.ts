@@ -44,7 +44,7 @@ export function readArguments(
       const rest = secretWords(argv, at, options).length;
       at += rest;
       if (rest > 0) {
-        const why = 'is followed by a word that is no option; a value with spaces needs quotes';
+        const why = 'is followed by a word that is not an option; a value with spaces needs quotes';
         problems.add(`-${found.name}`, why);
         continue;
       }

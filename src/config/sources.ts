@@ -204,7 +204,7 @@ export class Sources<R extends Rows> {
       this.#bad.add(secret);
     } else {
       if (text !== text.trim())
-        this.notes.push(`${label}: the white space around the value counts`);
+        this.notes.push(`${label}: the surrounding white space is part of the value`);
       this.give(secret, { source, label, text, file });
     }
   }

@@ -54,7 +54,7 @@ export function readYaml(
   }
   for (const { code, message, pos } of document.errors) {
     const isTwice = code === 'DUPLICATE_KEY';
-    const what = isTwice ? 'this key is here twice' : (QUOTING[code] ?? message.split('\n')[0]);
+    const what = isTwice ? 'this key appears twice' : (QUOTING[code] ?? message.split('\n')[0]);
     const expected = isTwice ? 'each key once' : 'valid YAML';
     report(reading, '', { range: pos }, `${what}; expected ${expected}`);
   }
@@ -107,7 +107,7 @@ function readSection(reading: Reading, path: string, given: unknown): void {
     const [word = ''] = name.split(':');
     const below = path === '' ? word : `${path}.${word}`;
     if (word !== name) {
-      report(reading, below, pair.key, 'has no space behind the colon; expected one');
+      report(reading, below, pair.key, 'has no space after the colon; expected one');
       continue;
     }
     const row = reading.byPath.get(below);

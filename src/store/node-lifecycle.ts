@@ -298,7 +298,7 @@ export class NodeLifecycle {
     this.#configuredUsers.reload(config.users);
     this.#tls?.reload();
     this.#member.reload(config).catch((error: unknown) => {
-      this.#options.logger.error('Keys of members not read again', { error: String(error) });
+      this.#options.logger.error('Member key reload failed', { error: String(error) });
     });
   }
 

@@ -60,9 +60,9 @@ export class Node {
     this.#lifecycle.reload(reload);
     this.#options = { ...this.#options, config: reload.config };
     const changed = [...reload.changed, ...reload.written].map(({ path }) => path);
-    logger.info('Configuration read again', { changed: changed.join(' ') });
+    logger.info('Configuration reloaded', { changed: changed.join(' ') });
     for (const { setting, needs } of reload.kept) {
-      logger.warn('Not changed by reading the configuration again', { setting, needs });
+      logger.warn('Not changed by the reload', { setting, needs });
     }
     return { changed, kept: reload.kept };
   }

@@ -162,13 +162,13 @@ describe.skipIf(!CAN_RUN)('a directory of redis-server', () => {
   ])('%s is imported once', async (_, options, kept) => {
     const expected = await foreign(...options);
     const { port } = await start();
-    expect(daemon!.output).toMatch(/taken over/);
+    expect(daemon!.output).toMatch(/Imported Redis data files/);
     expect(await contentsAt(port)).toEqual(expected);
     expect(await ask(port, 'SET new 1')).toBe('OK');
     expect(await ask(port, 'DEL number')).toBe('1');
     await daemon!.kill();
     await daemon!.start();
-    expect(daemon!.output).not.toMatch(/taken over/);
+    expect(daemon!.output).not.toMatch(/Imported Redis data files/);
     expected.delete('number');
     const now = await contentsAt(port);
     expect(now.get('new')).toBe('string 0 1');
@@ -208,7 +208,7 @@ describe.skipIf(!CAN_RUN)('a directory of redis-server', () => {
       );
       const { port } = await start();
       expect(daemon!.output).toMatch(
-        /\[WARN\] storage: Function libraries were left out.* \[libraries "large: ERR Error reg/,
+        /\[WARN\] storage: Skipped function libraries.* \[libraries "large: ERR Error reg/,
       );
       expect(await ask(port, 'FCALL counters 0')).toBe('1');
       expect(await ask(port, 'FCALL queues 0')).toBe('1');
@@ -232,7 +232,7 @@ describe.skipIf(!CAN_RUN)('a directory of redis-server', () => {
     const log = '*3\r\n$3\r\nSET\r\n$1\r\na\r\n$1\r\n1\r\n*3\r\n$3\r\nSET\r\n$1\r\nb';
     writeFileSync(join(dataDir, 'appendonly.aof'), log);
     const { port } = await start();
-    expect(daemon!.output).toMatch(/taken over .*cutBytes 18/);
+    expect(daemon!.output).toMatch(/Imported Redis data files .*cutBytes 18/);
     expect(await ask(port, 'DBSIZE')).toBe('1');
   });
 
@@ -246,7 +246,9 @@ describe.skipIf(!CAN_RUN)('a directory of redis-server', () => {
     daemon = await startAlone(dataDir, options);
     const { port, output } = daemon;
     expect(await ask(port, 'GET a')).toBe('saved');
-    expect(output).toMatch(/taken over .*mail\.rdb.*the command line says appendonly no/);
+    expect(output).toMatch(
+      /Imported Redis data files .*mail\.rdb.*the command line says appendonly no/,
+    );
   });
 
   const UNUSABLE: [string, string, RegExp][] = [

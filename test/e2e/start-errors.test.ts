@@ -205,7 +205,7 @@ describe('a data directory', () => {
     await Promise.all(others.map((other) => other.kill()));
     await first.end('SIGTERM');
     await first.start();
-    expect(first.output).toMatch(/the log counts.*node-2,node-3/);
+    expect(first.output).toMatch(/the log takes precedence.*node-2,node-3/);
     await voters(first, 1);
     expect(await ask(first.port, 'GET kept')).toBe('1');
     expect(await ask(first.port, 'SET after 1')).toBe('OK');

@@ -116,7 +116,7 @@ describe('an upgrade from 718ad9e that does not end', () => {
     const places = await freePlaces(directory, 2);
     const node = memberOf(REPOSITORY, { ...places[1]!, dataDir }, places);
     node.launch();
-    await node.prints('This node has another name now');
+    await node.prints('Node renamed');
     await node.prints('refuses clients until all its peers can join it');
     await node.kill();
     expect(readFileSync(join(dataDir, 'before-upgrade', log))).toEqual(before);
@@ -128,7 +128,7 @@ describe('an upgrade from 718ad9e that does not end', () => {
     const [first] = places.map((place) => memberOf(REPOSITORY, place, places)) as [Daemon];
     const before = readFileSync(join(first.dataDir, 'appendonlydir/appendonly.aof.1.incr.aof'));
     first.launch();
-    await first.prints('Data of an older version taken over');
+    await first.prints('Migrated data from an older version');
     await first.kill();
     const kept = join(first.dataDir, 'before-upgrade/appendonlydir/appendonly.aof.1.incr.aof');
     expect(readFileSync(kept)).toEqual(before);

@@ -38,7 +38,7 @@ function reload(): Promise<HttpAnswer> {
 it('SIGHUP changes the log level and the election timeout', async () => {
   write('raft: { election_timeout: 1s }, write_timeout: 5s', 'log_level: debug');
   process.kill(daemon.pid, 'SIGHUP');
-  await daemon.prints('Configuration read again');
+  await daemon.prints('Configuration reloaded');
   expect(await setting('loglevel')).toContain('debug');
   expect(await setting('raft-election-timeout')).toContain('1000');
 });

@@ -25,7 +25,7 @@ it('a node without a majority stops on SHUTDOWN SAVE, without a snapshot, and on
   });
   client.disconnect();
   expect(await leader.endWithSnapshot()).toBe(0);
-  expect(leader.output).toMatch(/No last snapshot: there is no majority[\s\S]*Stopped/);
+  expect(leader.output).toMatch(/Final snapshot skipped: no quorum[\s\S]*Stopped/);
   await leader.start();
   expect(await leader.end('SIGTERM')).toBe(0);
   expect(leader.output).toMatch(/Stopped/);

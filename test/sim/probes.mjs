@@ -251,7 +251,7 @@ export const PLACES = [
 
 /** @type {readonly Line[]} */
 export const LINES = [
-  { name: 'torn end of the log cut', log: 'Cut the unfinished end of the log' },
+  { name: 'torn end of the log cut', log: 'Truncated an incomplete record at the end of the log' },
   { name: 'copy of term and vote repaired', log: 'Repaired a copy of term and vote' },
   { name: 'damaged data set aside', log: 'Data is damaged: set aside' },
   { name: 'damaged term and vote set aside', log: 'Term and vote are damaged' },
@@ -262,7 +262,7 @@ export const LINES = [
   { name: 'received snapshot not usable', log: 'Received snapshot is not usable' },
   { name: 'damaged snapshot replaced', log: 'Snapshot on disk is damaged' },
   { name: 'snapshot failed', log: 'Snapshot failed' },
-  { name: 'checkpoint left out', log: 'Checkpoint left out' },
+  { name: 'checkpoint left out', log: 'Checkpoint skipped' },
   { name: 'member fed from history', log: 'Member caught up from the log on disk' },
   { name: 'quarantine', log: 'QUARANTINE' },
   { name: 'quarantine over', log: 'Quarantine over' },

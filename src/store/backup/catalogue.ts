@@ -172,5 +172,5 @@ export async function backupWith(
 
 export function beginsLater(what: string, { index, time }: InTime): OperationalError {
   const begins = `${what} begins at entry ${index} of ${isoTime(time)}`;
-  return new OperationalError('E_BACKUP', `${begins}: it has nothing from before`);
+  return new OperationalError('E_BACKUP', `${begins}: earlier points cannot be restored`);
 }

@@ -24,7 +24,7 @@ export class Directory implements BackupTarget {
       return '';
     } catch (error) {
       if (!isMissing(error)) throw error;
-      return (await this.#disk.exists(this.title)) ? 'is no directory' : 'does not exist';
+      return (await this.#disk.exists(this.title)) ? 'is not a directory' : 'does not exist';
     }
   }
 

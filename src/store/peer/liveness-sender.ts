@@ -94,8 +94,8 @@ export class LivenessSender {
   #start(): LivenessThread {
     const { net, tickMs, events } = this.#parts;
     const failed = (error: Error): void => {
-      const effect = 'other members may take this one for dead while it executes a long command';
-      events.onNotice(`the second thread does not run, so ${effect}: ${error.message}`);
+      const effect = 'other members may consider this node down while it executes a long command';
+      events.onNotice(`the liveness thread is not running, so ${effect}: ${error.message}`);
     };
     try {
       return net.startPulse(tickMs, failed);

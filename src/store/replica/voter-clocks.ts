@@ -232,9 +232,9 @@ export class VoterClocks {
     this.#isFar = isFar;
     if (isFar) {
       const keysLive = clocksAheadMs > 0 ? 'half as long' : 'twice as long';
-      logger.warn('The time of the log is not that of the clocks', { clocksAheadMs, keysLive });
+      logger.warn('Cluster time differs from the system clocks', { clocksAheadMs, keysLive });
     } else if (core.role === 'leader') {
-      logger.info('The time of the log is that of the clocks again');
+      logger.info('Cluster time matches the system clocks again');
     }
   }
 

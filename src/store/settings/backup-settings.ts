@@ -14,13 +14,13 @@ export const backupSettings = {
     'atlas.backup_interval',
     duration('1s', '8760h'),
     '24h',
-    'time between two backups',
+    'interval between backups',
   ),
-  backupKeep: setting('atlas.backup_keep', integer(1), '7', 'backups that are kept'),
+  backupKeep: setting('atlas.backup_keep', integer(1), '7', 'number of backups to keep'),
   backupLogInterval: setting(
     'atlas.backup_log_interval',
     duration('10ms', '24h'),
     '1m',
-    'time after which new entries of the log follow the last backup',
+    'interval for archiving new log entries, for point-in-time recovery',
   ),
 } as const;

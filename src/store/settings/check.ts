@@ -39,7 +39,7 @@ function memorySizesHaveUnits({ values, origins, problems }: Atlas): void {
   for (const key of ['maxmemory', 'memoryLimit', 'memoryCapacity'] as const) {
     if (values[key] === 0 || values[key] >= 1024 ** 2) continue;
     const { label, text } = origins[key];
-    problems.add(label, `${text} is hardly anything; expected 1mb or more, as in 512mb, or 0`);
+    problems.add(label, `${text} is too small; expected 1mb or more, as in 512mb, or 0`);
   }
 }
 
@@ -77,7 +77,7 @@ function distinctPeers({ values, origins, problems }: Atlas): void {
   const addresses = new Map<string, string>();
   for (const peer of values.raftPeers) {
     if (ids.has(peer.id)) {
-      problems.add(label, `node id "${peer.id}" is here twice; expected each id once`);
+      problems.add(label, `node id "${peer.id}" appears twice; expected each id once`);
     }
     ids.add(peer.id);
     const address = formatEndpoint(peer.address);
@@ -98,7 +98,7 @@ function missingArePeers({ values, origins, problems }: Atlas): void {
       origins.raftFormWithout.label,
       ids.length === 0
         ? `is set without ${atlasSettings.raftPeers.path}; expected both`
-        : `"${id}" is none of the peers; expected one of ${ids.join(', ')}`,
+        : `"${id}" is not one of the peers; expected one of ${ids.join(', ')}`,
     );
   }
 }

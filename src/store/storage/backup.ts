@@ -85,7 +85,7 @@ async function fileBackup(disk: Disk, path: string): Promise<OwnBackup | Foreign
   if (mark === '#HELI') throw noBackup(path, 'is only a part of a log');
   if (path.endsWith('.conf')) return dataOf(disk, path);
   if (!isRdb(start) && !mark.startsWith('*')) {
-    throw noBackup(path, 'is no RDB file, which begins with REDIS or VALKEY');
+    throw noBackup(path, 'is not an RDB file, which begins with REDIS or VALKEY');
   }
   if (!(await isOwnBase(disk, path)))
     return { description: basename(path), files: [path], why: '' };

@@ -15,14 +15,14 @@ const DAMAGE_EVENTS: ReadonlySet<string> = new Set([
 
 /** Beginnings of messages that are allowed only when some member's memory was corrupted. */
 const CORRUPTION_EVENTS: readonly string[] = ['QUARANTINE', "The members' data differs"];
-const KEY_DAMAGED = 'The key of this member is damaged: a new one is made';
+const KEY_DAMAGED = 'Member key is damaged; generating a new key';
 const SNAPSHOT_FAILED = 'Snapshot failed; the log is kept';
 /**
  * Allowed only when some disk was damaged or failed, here or at the member that sent the snapshot.
  */
 const DISK_EVENTS: ReadonlySet<string> = new Set([
   'Received snapshot is not usable',
-  'Snapshot on disk is damaged: a new one is taken',
+  'Snapshot on disk is damaged; taking a new snapshot',
   SNAPSHOT_FAILED,
 ]);
 /** Reasons why the transfer of a snapshot failed that no link can cause. */

@@ -135,7 +135,7 @@ it.each([
 it('white space around the password in a file is pointed out', () => {
   const { config } = load([`-requirepass-file=${fileWith('secret \r\n')}`]);
   expect(config?.requirepass).toBe('secret ');
-  expect(config?.notes).toEqual([expect.stringMatching(/white space .* counts/)]);
+  expect(config?.notes).toEqual([expect.stringMatching(/white space is part of the value/)]);
 });
 
 it('a cluster secret may be random bytes, as members of earlier versions have it', () => {
@@ -154,6 +154,6 @@ it('words of the command line that may belong to a password are not shown', () =
   ]) {
     const { config, told } = load(['--requirepass', ...words, '--port', '7']);
     expect(config).toBeNull();
-    expect(told).toMatch(/^-requirepass: is followed by a word that is no option; /);
+    expect(told).toMatch(/^-requirepass: is followed by a word that is not an option; /);
   }
 });

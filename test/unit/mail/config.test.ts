@@ -160,7 +160,7 @@ next_hop:
     ['smtp: { port: [1, {}] }', /smtp\.port: is a list or map; expected one value/],
     ['smtp: { port: }', /smtp\.port: has no value; expected one/],
     ['a: [', /^n\.yaml:1:\d+: .*; expected valid YAML/],
-    ['smtp: {}\nsmtp: {}', /^n\.yaml:2:1: this key is here twice/],
+    ['smtp: {}\nsmtp: {}', /^n\.yaml:2:1: this key appears twice/],
     ['store: { url: "valkey://:s3cret@h:0" }', /^n\.yaml:1:15: store\.url: bad port/],
     [
       'store: { namespace: "a{b}" }',

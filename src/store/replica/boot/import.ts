@@ -49,9 +49,9 @@ export async function importPlainDirectory(options: ImportOptions): Promise<void
     const keys = machine.keyspace.size;
     const { description: from, why } = data;
     const facts = { from, why, keys, commands, cutBytes, ms };
-    logger.info('Data of a Redis server taken over', facts);
+    logger.info('Imported Redis data files', facts);
     if (libraries.length > 0) {
-      logger.warn('Function libraries were left out', { libraries: libraries.join(', ') });
+      logger.warn('Skipped function libraries', { libraries: libraries.join(', ') });
     }
   } finally {
     await lock.release();

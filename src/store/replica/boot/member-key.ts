@@ -90,7 +90,7 @@ async function ownKey(
     const fault = found === null ? 'not the file that was written' : keys.faultOf(found.pem);
     if (found !== null && fault === '') return found;
     const next = 'RAFT.READMIT at another member, if the others refuse it';
-    logger.error('The key of this member is damaged: a new one is made', { path, fault, next });
+    logger.error('Member key is damaged; generating a new key', { path, fault, next });
   }
   const made = { pem: keys.create(), endorsement: '' };
   await save(directory, disk, made);

@@ -246,7 +246,7 @@ async function openDirectories(
     throw lostIdentity ? withoutIdentity(config) : error;
   });
   if (recovered.cut !== null) {
-    logger.warn('Cut the unfinished end of the log', { ...recovered.cut });
+    logger.warn('Truncated an incomplete record at the end of the log', { ...recovered.cut });
   }
   const self = { node: originName(nodeId, uuid), incarnation };
   const machine = new Machine(self, luaOf(platform), options.commands, options.level);

@@ -68,7 +68,7 @@ export async function nameNode(options: RenameOptions): Promise<void> {
     }
     await writeFirstSnapshot(machine, { nodeId, clusterId, store, stable, now: clock.now() });
     await stable.rename(nodeId);
-    logger.info('This node has another name now', { former, name: nodeId });
+    logger.info('Node renamed', { former, name: nodeId });
   } finally {
     await lock.release();
   }

@@ -103,7 +103,7 @@ async function load(options: RestoreOptions, machine: Machine): Promise<Loaded> 
     return { ...own, ...(await loadOwnData(options, found, machine, moment)) };
   }
   if (moment !== null) {
-    const problem = `${from} has data of Redis or Valkey, which knows no moments`;
+    const problem = `${from} has data of Redis or Valkey, which does not support point-in-time recovery`;
     throw new OperationalError('E_BACKUP', problem);
   }
   const report = await loadPlainData(disk, found, machine, clock.now());

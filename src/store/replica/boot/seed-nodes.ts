@@ -97,6 +97,6 @@ export class SeedNodes {
   #tell(problem: string): void {
     if (problem === this.#told) return;
     this.#told = problem;
-    this.#parts.logger.warn('No seed node takes this node in yet', { problem });
+    this.#parts.logger.warn('No seed node has accepted this node yet', { problem });
   }
 }

@@ -82,7 +82,7 @@ function compareMembers(
   const differ = named.filter((id) => !logged.includes(id));
   const missing = logged.filter((id) => id !== self && !named.includes(id));
   if (differ.length + missing.length === 0) return [];
-  logger.warn('The peers named differ from the members in the log; the log counts', {
+  logger.warn('Configured peers differ from the members in the log; the log takes precedence', {
     named: named.join(','),
     members: logged.join(','),
   });

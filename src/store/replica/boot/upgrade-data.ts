@@ -60,7 +60,7 @@ export async function upgradeData(options: UpgradeOptions): Promise<void> {
     }
     await keepTermAndVote(disk, dataDir, raftDataDir);
     await adoption.commit(snapshot, records);
-    logger.info('Data of an older version taken over', {
+    logger.info('Migrated data from an older version', {
       entries: records.length,
       ms: Math.round(clock.monotonic() - begun),
       asItWas: legacyDirectory(dataDir),

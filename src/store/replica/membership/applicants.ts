@@ -93,8 +93,9 @@ export class Applicants {
     this.#adding = false;
     this.#addAt = clock.monotonic() + PAUSE_MS;
     if (outcome === 'done') {
-      logger.info('A node that no member names as its peer joins', { node: id, address });
-    } else logger.warn('A node that no member names as its peer cannot join yet', { reason: text });
+      logger.info('Adding a node that is missing from the peer list', { node: id, address });
+    } else
+      logger.warn('Cannot yet add a node that is missing from the peer list', { reason: text });
   }
 }
 

@@ -120,7 +120,7 @@ export class Formation {
       });
       const next = 'see "Lost or damaged data" in docs/operate/disaster-recovery.md if it does not';
       return [
-        'Another member has data: this node waits until its cluster takes it in',
+        'Another member has data: waiting to be added to its cluster',
         { members: namesOf(withData), next },
       ];
     }
@@ -133,9 +133,9 @@ export class Formation {
         { here: namesOf(known), there: other.members, next },
       ];
     }
-    const start = 'start them; -raft-form-without=ID goes on without one that will never come';
+    const start = 'start them; -raft-form-without=ID skips a member that will never start';
     return [
-      'No first election yet: some members have not said that they have no data',
+      'No first election yet: waiting for all members to confirm that they are empty',
       { missing: namesOf(missing), next: refusal ?? start },
     ];
   }

@@ -110,7 +110,7 @@ function planNewDirectory(membership: Membership, facts: MemberLookup): PlannedC
       voters: staying,
       learners: [...learners.filter((id) => id !== row.id), row.id],
       roster: withMember(roster, { ...row, uuid, key, address }),
-      what: row.uuid === '' ? 'Member seen first' : 'Member lost its data',
+      what: row.uuid === '' ? 'Member connected for the first time' : 'Member lost its data',
       member: row.id,
     };
   }

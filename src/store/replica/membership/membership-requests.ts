@@ -136,7 +136,7 @@ export function planDemote(membership: Membership, facts: MemberLookup, id: stri
   const stays = { ...row, promote: false };
   if (learners.includes(id)) {
     if (!row.promote) return `${id} is a learner already and stays one`;
-    return { ...same(membership, stays), what: 'Learner is to stay one' };
+    return { ...same(membership, stays), what: 'Learner will not be promoted' };
   }
   const staying = voters.filter((voter) => voter !== id);
   const fault = faultOfVoters(membership, staying, facts, `with ${id} as a learner`);

@@ -63,7 +63,9 @@ export class OwnCluster {
     this.#state = outcome === 'done' ? 'decided' : 'alone';
     this.#askAt = now + ASK_MS;
     if (outcome === 'done') {
-      logger.info('The peers join this node, which has data', { peers: namesOf(newPeers) });
+      logger.info('This node has data; adding its peers to its cluster', {
+        peers: namesOf(newPeers),
+      });
     } else if (now >= this.#sayAt) {
       this.#sayAt = now + SAY_MS;
       logger.warn('This node has data and refuses clients until all its peers can join it', {

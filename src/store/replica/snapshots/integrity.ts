@@ -126,7 +126,7 @@ export class Integrity {
     if (this.#rebuildingTo === 0 || index < this.#rebuildingTo) return false;
     this.#rebuildingTo = 0;
     this.#quarantine = '';
-    this.#parts.logger.warn("Quarantine over: the data is the majority's again", { index });
+    this.#parts.logger.warn('Quarantine over: the data matches the quorum again', { index });
     return true;
   }
 
@@ -174,7 +174,7 @@ export class Integrity {
     this.#differsAt = index;
     this.#askAt = 0;
     logger.error(
-      "QUARANTINE: this member's data differs from the majority's; it serves nobody until it is replaced",
+      "QUARANTINE: this member's data differs from the majority's; refusing clients until the data is replaced",
       { index, digests: this.#known(index) },
     );
     core.quarantine();

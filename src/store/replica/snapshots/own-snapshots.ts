@@ -264,7 +264,7 @@ export class OwnSnapshots {
     if (this.#ending || base.closed) return;
     if (this.#running || lag.behind) {
       const reason = this.#running ? 'a snapshot is being written' : 'this member is catching up';
-      logger.info('Checkpoint left out', { index, reason });
+      logger.info('Checkpoint skipped', { index, reason });
       return;
     }
     this.#begin(() => this.#write(this.#beginWalk(false), true)).catch(() => {});
@@ -297,11 +297,11 @@ export class OwnSnapshots {
         throw error;
       }
       if (error instanceof UncommittedEnd) {
-        logger.info('No last snapshot: there is no majority', { reason: error.message });
+        logger.info('Final snapshot skipped: no quorum', { reason: error.message });
         throw error;
       }
       if (error instanceof Superseded) {
-        logger.info('Snapshot left out', { reason: error.message });
+        logger.info('Snapshot skipped', { reason: error.message });
         throw error;
       }
       this.#lastOk = false;

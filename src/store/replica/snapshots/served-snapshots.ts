@@ -123,7 +123,7 @@ export class ServedSnapshots {
     const { clock, logger, own } = this.#parts;
     if (own.running || clock.monotonic() < this.#renewsFrom) return;
     this.#renewsFrom = clock.monotonic() + RENEW_MS;
-    logger.warn('The log on disk does not serve a member: a snapshot is taken for it', { peer });
+    logger.warn('Member cannot catch up from the log on disk; taking a snapshot', { peer });
     own.take(false).catch(() => {});
   }
 
@@ -167,7 +167,7 @@ export class ServedSnapshots {
       // A newer one has taken its place, and the file is gone.
       if (store.snapshot !== file || base.closed) return;
       const fields = { path: file.path, error: String(error) };
-      logger.error('Snapshot on disk is damaged: a new one is taken', fields);
+      logger.error('Snapshot on disk is damaged; taking a new snapshot', fields);
       // Rejects if one is running already, which then takes its place.
       own.take(false).catch(() => {});
     }

@@ -70,8 +70,8 @@ export class EntryApplier {
     const mark = `${index}:${crcOf(bytes)}`;
     return new OperationalError(
       'E_ENTRY',
-      `entry ${mark} of the log cannot be applied (${at}): ${String(error)}. If every member ends ` +
-        `here, start all of them with -skip-entry=${mark}, which leaves out the ` +
+      `entry ${mark} of the log cannot be applied (${at}): ${String(error)}. If every member crashes ` +
+        `here, start all of them with -skip-entry=${mark}, which skips the ` +
         `${writesIn(record)} writes of the entry. If only this member does, start it with empty ` +
         'directories: it gets its data from the others.',
       { cause: error },

@@ -86,7 +86,7 @@ export class Unsupported {
     const rest = more > 0 ? `; and ${more} more` : '';
     throw new OperationalError(
       'E_UNSUPPORTED',
-      `${path} holds what Helios does not have: ${this.#named.join('; ')}${rest}. Change or ` +
+      `${path} contains data that Helios does not support: ${this.#named.join('; ')}${rest}. Change or ` +
         'delete that with the server that wrote it, and take a new copy.',
     );
   }

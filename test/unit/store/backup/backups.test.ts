@@ -201,7 +201,7 @@ describe('a place', () => {
         rmSync(path, { recursive: true });
         writeFileSync(path, '');
       },
-      /is no directory$/,
+      /is not a directory$/,
     ],
     [
       'without backups',

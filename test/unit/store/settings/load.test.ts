@@ -399,7 +399,7 @@ describe('settings that contradict each other', () => {
     ],
     [
       [...raft, '-raft-peers=node-2:h:1,node-2:h:2'],
-      '-raft-peers: node id "node-2" is here twice; expected each id once',
+      '-raft-peers: node id "node-2" appears twice; expected each id once',
     ],
     [
       [...raft, '-raft-peers=node-2:h:1,node-3:h:1'],
@@ -431,7 +431,7 @@ describe('wrong files', () => {
   it.each([
     [
       'atlas:\n  listen: ":1"\n  listen: ":2"\n',
-      'c.yaml:3:3: this key is here twice; expected each key once',
+      'c.yaml:3:3: this key appears twice; expected each key once',
     ],
     ['atlas:\n  lisen: 1\n', 'c.yaml:2:3: atlas.lisen: unknown key (did you mean "atlas.listen"?)'],
     [

@@ -196,7 +196,11 @@ describe('a backup', () => {
       () => fileEnding(log, '.incr.aof'),
       /is only a part of a log\. Expected/,
     ],
-    ['that is another file', () => join(image, 'raft/stable.seal'), /is no RDB file.*\. Expected/],
+    [
+      'that is another file',
+      () => join(image, 'raft/stable.seal'),
+      /is not an RDB file.*\. Expected/,
+    ],
     [
       'with a damaged base',
       () =>
