@@ -10,7 +10,7 @@ const ROWS = ['LPOS', 'largest value at a follower', 'returns', '30 MB'];
 
 it('well-behaved clients are served whatever others do', { timeout: RUN_MS_MAX }, async () => {
   const args = ['--scale', '0.01', '--only', ROWS.join(',')];
-  const { code, output } = await runCompiled('abuse/main', args, RUN_MS_MAX);
+  const { code, output } = await runCompiled('tools/abuse/main', args, RUN_MS_MAX);
   expect(output).toContain(`\n${ROWS.length} rows, 0 wrong\n`);
   expect(code).toBe(0);
 });

@@ -10,7 +10,7 @@ import { parseOptions } from './options.js';
 const RUN_MS_MAX = 300_000;
 
 function chaos(...args: string[]): Promise<Ended> {
-  return runCompiled('chaos/main', args, RUN_MS_MAX);
+  return runCompiled('tools/chaos/main', args, RUN_MS_MAX);
 }
 
 function numberAfter(name: string, output: string): number {
