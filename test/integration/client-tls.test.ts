@@ -182,7 +182,7 @@ describe.skipIf(!CAN_RUN)('TLS for clients', () => {
     const renewed = certificate(directory, 'renewed', authority);
     writeFileSync(next.cert, pem(renewed.cert));
     process.kill(daemon.pid, 'SIGHUP');
-    await daemon.prints('Certificate for clients not read again');
+    await daemon.prints('Client port certificate reload failed');
     expect(await shownName()).toBe('next');
     writeFileSync(next.key, pem(renewed.key));
     process.kill(daemon.pid, 'SIGHUP');

@@ -1,4 +1,4 @@
-// Faults in the moves of slots between groups (cluster/moving-slots.ts).
+// Faults in slot migration (cluster/moving-slots.ts).
 
 import type { Mutant } from './mutant.js';
 
@@ -14,7 +14,7 @@ export const SLOT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'complete-arrival-is-discarded',
-    file: 'store/machine/sharding/slots.ts',
+    file: 'store/machine/sharding/migration-target.ts',
     from: 'if (arriving?.complete !== true) return false;',
     to: 'return false;',
     profile,
@@ -35,16 +35,16 @@ export const SLOT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'target-decides',
-    file: 'store/machine/sharding/slots.ts',
-    from: 'this.arriving = { ...arriving, complete: true };',
+    file: 'store/machine/sharding/migration-target.ts',
+    from: 'state.arriving = { ...arriving, complete: true };',
     to:
-      'this.arriving = { ...arriving, complete: true };\n' +
-      '    this.#take(number, group, 1000 + number, formatSlots(arriving.slots));',
+      'state.arriving = { ...arriving, complete: true };\n' +
+      '    takeSlots(state, number, shard, 1000 + number, [...arriving.slots].join());',
     profile,
   },
   {
     name: 'writes-after-the-freeze',
-    file: 'store/machine/sharding/slots.ts',
+    file: 'store/machine/sharding/slot-state.ts',
     from: 'return this.leaving?.frozen === true && this.leaving.slots.has(slot);',
     to: 'return this.leaving?.frozen === true && slot < 0;',
     profile,
@@ -65,22 +65,22 @@ export const SLOT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'decision-about-another-attempt',
-    file: 'store/machine/sharding/slots.ts',
+    file: 'store/machine/sharding/migration-source.ts',
     from: 'if (leaving?.number !== number || !leaving.frozen) return GONE;',
     to: 'if (leaving === null) return GONE;',
     profile,
   },
   {
     name: 'move-that-ended-begins',
-    file: 'store/machine/sharding/slots.ts',
-    from: 'if (number <= (this.#seen.get(group) ?? 0)) return GONE;',
+    file: 'store/machine/sharding/migration-target.ts',
+    from: 'if (number <= (state.seen.get(shard) ?? 0)) return GONE;',
     to: '',
     profile,
   },
   {
     name: 'old-keys-come-back',
-    file: 'store/machine/sharding/slots.ts',
-    from: 'if (slots.some((slot) => this.old.has(slot))) {',
+    file: 'store/machine/sharding/migration-target.ts',
+    from: 'if (slots.some((slot) => state.old.has(slot))) {',
     to: 'if (slots.length === 0) {',
     profile,
   },
@@ -108,15 +108,15 @@ export const SLOT_MUTANTS: readonly Mutant[] = [
   {
     name: 'decision-forgotten-before-the-target-knows-it',
     file: 'store/server/sharding/shards.ts',
-    from: "await this.tell(group, 'take', String(number), self, String(epoch), formatSlots(slots));",
+    from: "await this.tell(shard, 'take', String(number), self, String(epoch), formatSlots(slots));",
     to: 'void [self, epoch, slots];',
     profile,
   },
   {
     name: 'target-gives-up-without-an-answer',
     file: 'store/server/sharding/shards.ts',
-    from: "(await this.ask(group, 'FATE', String(number)))",
-    to: "(await this.ask(group, 'FATE', String(number)).catch(() => 'void'))",
+    from: "(await this.ask(shard, 'FATE', String(number)))",
+    to: "(await this.ask(shard, 'FATE', String(number)).catch(() => 'void'))",
     profile,
   },
   {
@@ -128,14 +128,14 @@ export const SLOT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'attempt-keeps-its-number',
-    file: 'store/machine/sharding/slots.ts',
-    from: '{ ...this.leaving, number: ++this.#moves, frozen: false };',
-    to: '{ ...this.leaving, frozen: false };',
+    file: 'store/machine/sharding/migration-source.ts',
+    from: '{ ...state.leaving, number: ++state.lastAttempt, frozen: false };',
+    to: '{ ...state.leaving, frozen: false };',
     profile,
   },
   {
     name: 'old-piece-is-taken-again',
-    file: 'store/machine/sharding/slots.ts',
+    file: 'store/machine/sharding/migration-target.ts',
     from: 'if (next !== arriving.next) return GONE;',
     to: 'if (next > arriving.next) return GONE;\n    next = Math.max(next, arriving.next - 1);',
     profile,
@@ -184,7 +184,7 @@ export const SLOT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'given-counts-as-void',
-    file: 'store/machine/sharding/slots.ts',
+    file: 'store/machine/sharding/slot-state.ts',
     from: 'this.given.find((each) => each.number === number);',
     to: 'this.given.find((each) => each.number === -number);',
     profile,

@@ -1,10 +1,9 @@
 // Arguments and endings that the commands of hashes, lists, sets and sorted sets share. Error texts
 // are those of Redis 7.2.
 
+import { assertNever } from '../../base/assert.js';
 import type { Rng } from '../../base/rng.js';
 import type { EventName } from '../keyspace/events.js';
-import { ListValue } from '../keyspace/list.js';
-import { RawString } from '../keyspace/raw-string.js';
 import type { CollectionValue, Value } from '../keyspace/value.js';
 import { ErrorReply } from '../resp/reply.js';
 import { argument, int64, integer } from './arguments.js';
@@ -123,7 +122,18 @@ export function indexRange(
 type ValueWithSize = Exclude<Value, string | number>;
 
 function sizeOf(value: ValueWithSize): number {
-  return value instanceof ListValue || value instanceof RawString ? value.length : value.size;
+  switch (value.type) {
+    case 'string':
+    case 'list':
+      return value.length;
+    case 'hash':
+    case 'set':
+    case 'zset':
+    case 'stream':
+      return value.size;
+    default:
+      return assertNever(value, 'value type');
+  }
 }
 
 /** Ends a command that removed elements from a collection, which goes with the last of them. */

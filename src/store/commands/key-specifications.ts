@@ -132,7 +132,7 @@ export function optionKeys(
   return { place: { type: 'unknown' }, use, useIn: () => use, find };
 }
 
-/** Short lists are kept, since with several groups each call of a script needs one. */
+/** Short lists are kept, since with sharding each call of a script needs one. */
 const KEPT = 32;
 const kept = new Array<readonly number[] | undefined>(KEPT * KEPT);
 
@@ -190,7 +190,7 @@ export function onlyKeyOf(keys: readonly KeySpecification[]): number {
   return place.type === 'range' && place.lastKey === 0 && use !== 'not_key' ? place.begin : 0;
 }
 
-/** Where these keys are. It allocates little: with several groups every command needs it. */
+/** Where these keys are. It allocates little: with sharding every command needs it. */
 export function keyPositions(keys: readonly KeySpecification[], args: Args): readonly number[] {
   if (keys.length === 1) return keys[0]!.find(args) ?? [];
   const found: number[] = [];

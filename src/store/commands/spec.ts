@@ -109,7 +109,7 @@ interface OptionalFacts {
   /** Goes through the log although it is not flagged `write`. */
   readonly logged: boolean;
   /**
-   * It changes what all groups that share the keys have in common
+   * It changes the state that all shards have in common
    * (machine/sharding/common-state.ts).
    */
   readonly changesCommon: boolean;

@@ -43,7 +43,8 @@ import { Origins } from './origins.js';
 import { fieldOf, type Part } from './parts.js';
 import { isSelect, PayloadReader } from './payload.js';
 import { CommonState } from './sharding/common-state.js';
-import { SLOTS_COMMAND, Slots, withoutRetry } from './sharding/slots.js';
+import { withoutRetry } from './sharding/slot-guard.js';
+import { SLOTS_COMMAND, Slots } from './sharding/slots.js';
 
 /** Receives the results of this node's own writes, in sequence order. */
 export interface ResultSink {
@@ -51,7 +52,7 @@ export interface ResultSink {
   applied(seq: number, reply: Reply): void;
 }
 
-/** What it does must not change the state. */
+/** The callback must not change the state. */
 export type ReadObserver = (command: Command, args: readonly string[]) => void;
 
 /** This node and its incarnation, as an origin of writes. */
@@ -65,7 +66,7 @@ export interface MachineState {
   readonly index: number;
   readonly term: number;
   readonly time: number;
-  /** JSON values by the fields of a snapshot that have them. */
+  /** JSON values, by the name of their snapshot field. */
   readonly parts: Readonly<Record<string, unknown>>;
 }
 
@@ -87,7 +88,7 @@ export type OnDenied = (...denied: [...DeniedCall, context: 'toplevel' | 'multi'
 /** What the machine reads of a config entry. */
 interface ConfigPayload {
   readonly roster: { readonly level: number };
-  /** Names and texts in turn. */
+  /** Alternating names and values. */
   readonly settings?: readonly string[];
 }
 
@@ -111,8 +112,8 @@ export class Machine {
   /** Replicated time: the time of the last entry applied, ms. */
   time = 0;
   /**
-   * Ms by which the clocks of clients are ahead of the replicated time; 0 if that is little. The
-   * replica updates it. What is written does not depend on it.
+   * How far client clocks are ahead of the replicated time, in ms; 0 if negligible. The replica
+   * updates it. It never affects the result of a write.
    */
   clocksAhead = 0;
   appliedIndex = 0;
@@ -127,7 +128,7 @@ export class Machine {
   readonly slots: Slots;
   /** Client writes applied by this process since its start. */
   writes = 0;
-  /** The work of long ones, in the units of keyspace/work. */
+  /** The work done by long writes, in the units of keyspace/work.ts. */
   work = 0;
   /** The hard limit of the last entry that let the data grow; 0 if this process applied none. */
   lastHardLimit = 0;
@@ -141,17 +142,17 @@ export class Machine {
   onStop: (ms: number) => void = () => {};
   /** Called with failures that only a bug can cause. */
   onBug: (command: string, error: unknown) => void = () => {};
-  /** A user was refused something that this member carries out. It must not change the state. */
+  /** Called when an ACL denies a command that this member runs. It must not change the state. */
   onDenied: OnDenied = () => {};
   /** Lua code is about to run. */
   onScript: () => void = () => {};
-  /** A script has run for some time and goes on. */
+  /** Called periodically during a long script. */
   onLongScript: () => void = () => {};
 
-  /** A client of another node pops, or tries to pop, by a command that waits for elements. */
+  /** Called when a client of another node attempts a blocking pop. */
   onRival: () => void = () => {};
 
-  /** Tells others what writes do; null while nobody listens. */
+  /** Reports the effects of writes to Redis replicas; null while there is no listener. */
   #effects: EffectRecorder | null = null;
   readonly #self: OriginIdentity;
   readonly #commands: Catalogue;
@@ -161,7 +162,7 @@ export class Machine {
   readonly #reader = new PayloadReader();
   readonly #writeContext: ExecutionContext;
   readonly #readContext: ExecutionContext;
-  /** Who made the writes that run; null for what the nodes write themselves. */
+  /** The user whose writes are being applied; null for internal writes. */
   #user: User | null = null;
   /** The leader has refused growth for the whole entry. */
   #entryIsOutOfMemory = false;
@@ -224,7 +225,7 @@ export class Machine {
     this.apply({ ...position, kind: 'config', runs: [], payload }, NO_RESULTS);
   }
 
-  /** Tells `listener` from now on what writes do; null: nobody. */
+  /** Sets the listener for the effects of writes. Null removes it. */
   tellEffects(listener: EffectsListener | null): void {
     this.#effects?.stop();
     this.#effects = listener === null ? null : new EffectRecorder(this.keyspace, listener);
@@ -239,7 +240,7 @@ export class Machine {
     this.#effects?.endWrite(this.time);
     if (record.kind !== 'batch') return;
     for (const run of record.runs) this.writes += run.count;
-    // From zero, whatever this process has counted before: only small numbers are exact.
+    // Reset the counter so that all members count alike: large values would lose precision.
     work.units = 0;
     this.#reader.reset(record.payload);
     this.#writeContext.begin(this.time, this.time, record.seed, 0);
@@ -250,8 +251,8 @@ export class Machine {
   }
 
   /**
-   * Passes over an entry that cannot be applied. Its writes count as processed: their origins go on
-   * with the next ones and do not send them again.
+   * Skips an entry that cannot be applied. Its writes count as processed, so their origins do not
+   * resend them.
    */
   skip(record: LogRecord, sink: ResultSink): void {
     this.#begin(record);
@@ -272,9 +273,9 @@ export class Machine {
   }
 
   /**
-   * Runs a command that only reads on the current state. `clock`: the time to show, ms.
-   * `permissions`: of the user who asks, null for everything. Keys that have expired by `goneBy`
-   * are gone too, if that is after the time of the state.
+   * Runs a read-only command on the current state. `clock`: the time that it sees, in ms.
+   * `permissions`: null for unrestricted access. Keys that expire by `goneBy` are hidden, even if
+   * the replicated time is earlier.
    */
   read(
     command: Command,
@@ -456,7 +457,7 @@ export class Machine {
     let refused: ErrorReply | null = null;
     this.#reader.transactionHas((args) => {
       const command = this.#commands.find(args);
-      refused = command === null ? null : this.slots.refusal(command, args, true);
+      refused = command === null ? null : this.slots.guard.refusal(command, args, true);
       return refused !== null;
     });
     return refused;
@@ -512,17 +513,17 @@ export class Machine {
     return this.#effects === null ? run() : this.#effects.passOver(run);
   }
 
-  /** What keeps a command from running in this group; null if nothing does. */
+  /** The error that prevents a command from running on this shard; null if it may run. */
   #refusalOfSlot(
     command: Command,
     context: CommandContext,
     args: readonly string[],
   ): ErrorReply | null {
     const { slots } = this;
-    if (context.inScript && slots.isLikeScript(command, args)) return null;
+    if (context.inScript && slots.guard.isLikeScript(command, args)) return null;
     const writes = context === this.#writeContext && !command.flags.includes('readonly');
-    if (context.inScript) return slots.refusalInScript(command, args, writes);
-    return slots.refusal(command, args, writes);
+    if (context.inScript) return slots.guard.refusalInScript(command, args, writes);
+    return slots.guard.refusal(command, args, writes);
   }
 
   #execute(command: Command, context: CommandContext, args: readonly string[]): Reply {
@@ -544,7 +545,7 @@ export class Machine {
     return reply;
   }
 
-  /** At time 0: the source decides what has expired, and sends all times as they are there. */
+  /** Runs at time 0, because the import source decides what has expired and sends its own times. */
   #runForeign(args: readonly string[], db: number): Reply {
     const context = this.#writeContext;
     const { db: before, now } = context;

@@ -187,7 +187,7 @@ function isWord(word: string, lower: string): boolean {
   return word.length === lower.length && word.toLowerCase() === lower;
 }
 
-/** What is wrong with a payload that another member built; null when it may enter the log. */
+/** Validates a payload from another member. Returns the problem, or null if it is valid. */
 export function checkPayload(
   payload: Buffer,
   runs: readonly { count: number; watchIndex: number }[],
@@ -195,7 +195,7 @@ export function checkPayload(
   return new Checker(payload).check(runs);
 }
 
-/** Follows the grammar without a string for each argument. Never throws. */
+/** Checks the grammar without allocating a string per argument. Never throws. */
 class Checker {
   readonly #bytes: Buffer;
   #at = 0;
@@ -234,7 +234,7 @@ class Checker {
     return this.#word === 'multi' ? this.#transaction() : this.#word !== 'exec';
   }
 
-  /** From behind MULTI to EXEC. */
+  /** Checks the commands after MULTI, up to EXEC. */
   #transaction(): boolean {
     while (this.#command()) {
       if (this.#word === 'exec') return true;
@@ -243,7 +243,7 @@ class Checker {
     return false;
   }
 
-  /** Steps over one command; false when there is none, or a SELECT of no database. */
+  /** Skips one command. False if there is none, or if it selects an invalid database. */
   #command(): boolean {
     const count = this.#length(42);
     if (count < 1 || count > ARGUMENTS_MAX) return false;

@@ -54,9 +54,9 @@ export class ClientTls {
   reload(): void {
     try {
       this.#use(this.#server.settings.values);
-      this.#logger.info('Certificate for clients read again');
+      this.#logger.info('Client port certificate reloaded');
     } catch (error) {
-      this.#logger.error('Certificate for clients not read again', { error });
+      this.#logger.error('Client port certificate reload failed', { error });
     }
   }
 

@@ -96,7 +96,7 @@ export class ScheduledBackups {
     while (!this.#stopped) {
       try {
         await this.#look();
-        if (this.status.problem !== '') logger.info('Backups work again');
+        if (this.status.problem !== '') logger.info('Backups have recovered');
         this.status.problem = '';
       } catch (error) {
         const problem = reasonOf(error);
@@ -136,7 +136,7 @@ export class ScheduledBackups {
       const member = backupMember(list);
       const problem = problems.get(member ?? '');
       if (member !== nodeId && problem !== undefined) {
-        this.#options.logger.warn('Backups are made here now', { insteadOf: member, problem });
+        this.#options.logger.warn('Taking over scheduled backups', { insteadOf: member, problem });
       }
     }
     await this.#follow(this.#duty);
@@ -226,7 +226,12 @@ export class ScheduledBackups {
       this.status.loggedAt = clock.now();
       const ms = Math.round(clock.monotonic() - begun);
       const { bytes } = backup.about;
-      logger.info('Backup made', { backup: backup.title, index: backup.last.index, bytes, ms });
+      logger.info('Backup completed', {
+        backup: backup.title,
+        index: backup.last.index,
+        bytes,
+        ms,
+      });
     } finally {
       copy.close();
     }

@@ -117,7 +117,7 @@ export class MovingSlotsRun extends Stage {
     for (const { hosts } of this.#groups) for (const host of hosts) host.start();
     await this.runFor(SETTLE_MS, () => this.#groups.every(({ isServing }) => isServing));
     for (const other of others) {
-      const isAdded = (): boolean => first.best?.machine.slots.map?.groups.has(other.id) === true;
+      const isAdded = (): boolean => first.best?.machine.slots.map?.shards.has(other.id) === true;
       while (!isAdded() && this.failure === '' && this.events.now < 2000 * SETTLE_MS) {
         this.#ask(first, ['GROUPS', 'ADD', other.address, 'AUTH', PASSWORDS[0]!]);
         await this.runFor(3000, isAdded);

@@ -127,7 +127,7 @@ function spopMany(context: CommandContext, key: string, count: number): Reply {
   return popped;
 }
 
-/** A set that is taken as a whole is deleted. */
+/** Popping every member deletes the key. */
 const spopEffects: Effects = (change, tell) => {
   const { args, context, deletion } = change;
   const isGone = args.length > 2 && !context.db.has(args[1]!, context.now);

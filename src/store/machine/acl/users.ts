@@ -63,8 +63,8 @@ export class User {
   passwordSince: number;
   /** Null if the user may do everything. */
   permissions: Permissions | null = null;
-  /** The same as members below feature level 3 apply them. */
-  #former: Permissions | null = null;
+  /** The permissions that `apply` uses below RESERVED_KEYS_LEVEL. */
+  #legacyPermissions: Permissions | null = null;
   deleted = false;
   readonly endedLogins = new EndedLogins();
   /** Of the rules as a text. */
@@ -81,13 +81,13 @@ export class User {
   setRules(rules: UserRules): void {
     this.rules = rules;
     this.permissions = rules.permissionsOf(this.name);
-    this.#former = rules.permissionsOf(this.name, false);
+    this.#legacyPermissions = rules.permissionsOf(this.name, false);
     this.bytes = this.name.length + String(rules).length;
   }
 
-  /** Those that count when a write is applied. `level`: of the cluster. */
+  /** The permissions that `apply` uses at this feature level. */
   permissionsAt(level: number): Permissions | null {
-    return level < RESERVED_KEYS_LEVEL ? this.#former : this.permissions;
+    return level < RESERVED_KEYS_LEVEL ? this.#legacyPermissions : this.permissions;
   }
 
   remove(): void {
@@ -100,7 +100,7 @@ export class User {
       readsAllKeys: () => false,
       hides: () => true,
     };
-    this.#former = this.permissions;
+    this.#legacyPermissions = this.permissions;
   }
 }
 

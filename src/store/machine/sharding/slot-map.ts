@@ -1,16 +1,16 @@
-// Which group owns which slot, as far as this group knows, and where the members of the other
-// groups are. Each change of an owner has a higher epoch, so news that arrive late change nothing.
+// This shard's view of slot ownership, and the addresses of the other shards. Every change of owner
+// raises the slot's epoch, so stale gossip has no effect.
 
 import { formatSlots, rangesOf, SLOTS } from '../../../base/key-slot.js';
 
-/** A member of a group, as clients and other groups reach it. */
+/** The address at which clients and other shards reach a member. */
 export interface MemberLocation {
   readonly id: string;
   readonly host: string;
   readonly port: number;
   /** 0 for none. */
   readonly tlsPort: number;
-  /** Where the members of its own group reach it. */
+  /** The port for Raft traffic within its shard. */
   readonly peerPort: number;
 }
 
@@ -20,20 +20,20 @@ export interface ShardLocation {
   readonly members: readonly MemberLocation[];
 }
 
-/** Slots from the first to the second, their group (empty for none) and its epoch. */
-export type Owned = readonly [from: number, to: number, group: string, epoch: number];
+/** An inclusive slot range, its owner (empty for none) and its epoch. */
+export type Owned = readonly [from: number, to: number, shard: string, epoch: number];
 
 export class SlotMap {
-  readonly groups = new Map<string, ShardLocation>();
+  readonly shards = new Map<string, ShardLocation>();
   readonly #owners: string[] = new Array<string>(SLOTS).fill('');
   readonly #epochs: number[] = new Array<number>(SLOTS).fill(0);
-  /** Groups tell each other the map every second. Null after a change. */
+  /** Cached because shards gossip the map every second. Null after a change. */
   #dump: readonly Owned[] | null = null;
 
-  constructor(owned: Iterable<Owned> = [], groups: Iterable<ShardLocation> = []) {
-    for (const group of groups) this.groups.set(group.id, group);
-    for (const [from, to, group, epoch] of owned) {
-      for (let slot = from; slot <= to; slot++) this.set(slot, group, epoch);
+  constructor(owned: Iterable<Owned> = [], shards: Iterable<ShardLocation> = []) {
+    for (const shard of shards) this.shards.set(shard.id, shard);
+    for (const [from, to, shard, epoch] of owned) {
+      for (let slot = from; slot <= to; slot++) this.set(slot, shard, epoch);
     }
   }
 
@@ -46,31 +46,31 @@ export class SlotMap {
     return this.#epochs[slot]!;
   }
 
-  /** Every change of an owner that is known here has this epoch at most. */
+  /** The highest epoch of any slot. */
   get lastEpoch(): number {
     return Math.max(...this.#epochs);
   }
 
-  set(slot: number, group: string, epoch: number): void {
-    this.#owners[slot] = group;
+  set(slot: number, shard: string, epoch: number): void {
+    this.#owners[slot] = shard;
     this.#epochs[slot] = epoch;
     this.#dump = null;
   }
 
-  slotsOf(group: string): readonly number[] {
-    return [...this.#owners.keys()].filter((slot) => this.#owners[slot] === group);
+  slotsOf(shard: string): readonly number[] {
+    return [...this.#owners.keys()].filter((slot) => this.#owners[slot] === shard);
   }
 
   /** `0-100,200` */
-  textOf(group: string): string {
-    return formatSlots(this.slotsOf(group));
+  textOf(shard: string): string {
+    return formatSlots(this.slotsOf(shard));
   }
 
-  /** Those that own slots, each with its ranges, in the order of the slots. */
+  /** The slot ranges of each shard that owns any, in slot order. */
   shares(): ReadonlyMap<string, readonly (readonly [number, number])[]> {
     const names = new Set(this.#owners);
     names.delete('');
-    return new Map([...names].map((group) => [group, rangesOf(this.slotsOf(group))]));
+    return new Map([...names].map((shard) => [shard, rangesOf(this.slotsOf(shard))]));
   }
 
   dump(): readonly Owned[] {
@@ -78,10 +78,10 @@ export class SlotMap {
     const owned: [number, number, string, number][] = [];
     for (let slot = 0; slot < SLOTS; slot++) {
       const last = owned.at(-1);
-      const group = this.#owners[slot]!;
+      const shard = this.#owners[slot]!;
       const epoch = this.#epochs[slot]!;
-      if (last?.[2] === group && last[3] === epoch) last[1] = slot;
-      else owned.push([slot, slot, group, epoch]);
+      if (last?.[2] === shard && last[3] === epoch) last[1] = slot;
+      else owned.push([slot, slot, shard, epoch]);
     }
     this.#dump = owned;
     return owned;

@@ -11,7 +11,7 @@
 import type { Rng } from '../../../base/rng.js';
 import type { KeyWait } from '../../commands/key-wait.js';
 import type { Command } from '../../commands/spec.js';
-import { Undecided } from '../../machine/sharding/slots.js';
+import { Undecided } from '../../machine/sharding/slot-guard.js';
 import { ErrorReply, NULL_ARRAY, type Reply } from '../../resp/reply.js';
 import { noteDenial } from '../acl/denials.js';
 import type { Client } from '../client.js';
@@ -76,14 +76,14 @@ export class BlockedClients {
   }
 
   /**
-   * Slots that have gone to another group take their clients along. While it was undecided nobody
+   * Slots that have gone to another shard take their clients along. While it was undecided nobody
    * could pop, so the others try again.
    */
   #slotsChanged(): void {
     const { slots } = this.#server.group.machine;
     if (slots.isUndecided || this.#waiters.size === 0) return;
     for (const waiter of [...this.#waiters.values()]) {
-      const elsewhere = slots.refusal(waiter.command, waiter.args, false);
+      const elsewhere = slots.guard.refusal(waiter.command, waiter.args, false);
       if (elsewhere !== null) this.#end(waiter, elsewhere);
       else for (const { queue } of waiter.places) this.#queues.touch(queue);
     }

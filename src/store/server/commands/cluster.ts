@@ -37,7 +37,7 @@ interface ShardMember
   readonly name: string;
 }
 
-/** Members of different groups may have the same id. */
+/** Members of different shards may have the same id. */
 function nameOf(group: string, id: string): string {
   return sha1Hex(group === '' ? id : `${group} ${id}`);
 }
@@ -54,12 +54,12 @@ function shardsSeen(server: Server, client: Client): readonly Shard[] {
   const { map, self } = server.group.machine.slots;
   const members = ownMembers(server, client);
   if (map === null) return [{ members, ranges: [[0, SLOTS - 1]] }];
-  const others = [...map.groups.values()].map((group): Shard => {
+  const others = [...map.shards.values()].map((shard): Shard => {
     return {
-      ranges: rangesOf(map.slotsOf(group.id)),
-      members: group.members.map((member) => ({
+      ranges: rangesOf(map.slotsOf(shard.id)),
+      members: shard.members.map((member) => ({
         ...reachedBy(client, server.settings, member),
-        name: nameOf(group.id, member.id),
+        name: nameOf(shard.id, member.id),
         match: 0,
         connected: true,
         isSelf: false,
@@ -127,7 +127,7 @@ function nodeLines(server: Server, client: Client): string[] {
 function info(server: Server): Reply {
   const { term } = server.group.status();
   const { map } = server.group.machine.slots;
-  const others = [...(map?.groups.values() ?? [])];
+  const others = [...(map?.shards.values() ?? [])];
   const assigned = map === null ? SLOTS : SLOTS - map.slotsOf('').length;
   const isWhole = assigned === SLOTS && server.group.refusal() === null;
   const fields = {

@@ -175,9 +175,9 @@ function connect(
   const isAllowed = server.settings.values.migrateTo.some(
     ({ host, port }) => host.toLowerCase() === target.host.toLowerCase() && port === target.port,
   );
-  const groups = isAllowed ? Shards.of(server) : null;
+  const shards = isAllowed ? Shards.of(server) : null;
   return (
-    groups?.connect(target, answerMs) ??
+    shards?.connect(target, answerMs) ??
     refusal('keys may not be sent to this address: the setting migrate_to does not have it')
   );
 }

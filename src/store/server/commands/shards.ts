@@ -1,6 +1,5 @@
-// GROUPS: several groups share the keys. Operators add and remove groups and move slots, at any
-// node of the group that is asked. The other commands are those by which groups talk to each
-// other.
+// GROUPS: the sharding commands. Operators add and remove shards and migrate slots through any node
+// of the shard concerned. Shards use the remaining subcommands to talk to each other.
 
 import { reasonOf } from '../../../base/errors.js';
 import { SEALED_SECRETS_LEVEL, SHARDING_LEVEL } from '../../../base/feature-levels.js';
@@ -10,8 +9,9 @@ import { Wrong } from '../../../config/problem.js';
 import { sameText } from '../../../platform/checksum.js';
 import { NOT_IN_MULTI, SYNTAX } from '../../commands/errors.js';
 import type { CommandFlag } from '../../commands/spec.js';
+import { JOINED } from '../../machine/sharding/shard-membership.js';
 import type { MemberLocation, ShardLocation } from '../../machine/sharding/slot-map.js';
-import { JOINED, type Slots } from '../../machine/sharding/slots.js';
+import type { Slots } from '../../machine/sharding/slots.js';
 import { ErrorReply, OK, type Reply } from '../../resp/reply.js';
 import type { Client } from '../client.js';
 import { LATER, type ServerCommand, type ServerResult } from '../command.js';
@@ -29,17 +29,19 @@ import { ADMIN, refusal, rowsOf } from './row.js';
 const row = rowsOf('cluster');
 
 const BAD_SLOTS = refusal(`expected slots such as 0-99,200, from 0 to ${SLOTS - 1}`);
-const NO_MOVE = refusal('no slots are being moved');
+const NO_MIGRATION = refusal('no slots are being moved');
 const IMPORTS = refusal('the data of another server is taken over: end or cancel that first');
 const EXPECTED = 'Expected: the port for clients of a Helios node';
-const NOT_HERE = refusal('there is only one group');
-const STRANGER = new ErrorReply('NOPERM this is for other groups, which prove who they are first');
+const UNSHARDED = refusal('there is only one group');
+const NOT_A_SHARD = new ErrorReply(
+  'NOPERM this is for other groups, which prove who they are first',
+);
 const NOT_AN_ADMINISTRATOR = new ErrorReply(
   'NOPERM this command gives another shard full access, so it needs the right to ACL SETUSER',
 );
 
 type Args = readonly string[];
-type Work = (groups: Shards, args: Args, client: Client) => Promise<Reply>;
+type Work = (shards: Shards, args: Args, client: Client) => Promise<Reply>;
 
 /** Answers when `work` is done; what it throws becomes an error reply. */
 function later(client: Client, work: Promise<Reply>): ServerResult {
@@ -51,14 +53,14 @@ function errorOf(error: unknown): ErrorReply {
   return error instanceof Refused ? new ErrorReply(sentence(error)) : refusal(sentence(error));
 }
 
-/** For operators. `args` are those behind the name. */
+/** Wraps an operator's subcommand. `work` gets the arguments after the subcommand name. */
 function forOperators(work: Work): ServerCommand['serve'] {
   return (client, args, server) => {
     if (client.inMulti) return NOT_IN_MULTI;
     const refused = operatorRefusal(client);
     if (refused !== null) return refused;
-    const groups = Shards.of(server);
-    return groups === null ? NOT_HERE : later(client, work(groups, args.slice(2), client));
+    const shards = Shards.of(server);
+    return shards === null ? UNSHARDED : later(client, work(shards, args.slice(2), client));
   };
 }
 
@@ -86,11 +88,11 @@ function followsAuth(at: number, args: Args): boolean {
 
 function list(client: Client, _args: Args, server: Server): Reply {
   const { slots } = server.group.machine;
-  const groups = Shards.of(server);
-  if (slots.map === null || groups === null) return [];
+  const shards = Shards.of(server);
+  if (slots.map === null || shards === null) return [];
   const { map } = slots;
-  const { place } = groups;
-  return [place, ...map.groups.values()].map(({ id, members }) => {
+  const { place } = shards;
+  return [place, ...map.shards.values()].map(({ id, members }) => {
     const isSelf = id === place.id;
     const owned = map.slotsOf(isSelf ? slots.self : id);
     const seen = members.map((member) => reachedBy(client, server.settings, member));
@@ -99,16 +101,16 @@ function list(client: Client, _args: Args, server: Server): Reply {
   });
 }
 
-function moves(_client: Client, _args: Args, server: Server): Reply {
+function listMigrations(_client: Client, _args: Args, server: Server): Reply {
   const { leaving, arriving, given, old } = server.group.machine.slots;
   const problem = Shards.of(server)?.problem ?? '';
   const about = problem === '' ? '' : ` problem=${problem}`;
   const line = (
     state: string,
     way: 'to' | 'from',
-    move: NonNullable<Slots['leaving' | 'arriving']>,
+    migration: NonNullable<Slots['leaving' | 'arriving']>,
   ): string =>
-    `state=${state} ${way}=${move.group} number=${move.number} count=${move.slots.size} slots=${formatSlots(move.slots)}`;
+    `state=${state} ${way}=${migration.group} number=${migration.number} count=${migration.slots.size} slots=${formatSlots(migration.slots)}`;
   return [
     ...(leaving === null
       ? []
@@ -120,14 +122,14 @@ function moves(_client: Client, _args: Args, server: Server): Reply {
 }
 
 function status(_client: Client, _args: Args, server: Server): Reply {
-  const groups = Shards.of(server);
-  if (groups === null || groups.slots.map === null) return '';
-  const { secrets, common } = groups.slots;
+  const shards = Shards.of(server);
+  if (shards === null || shards.slots.map === null) return '';
+  const { secrets, common } = shards.slots;
   const { users, functions } = common.versions;
-  const { cancelled } = groups;
+  const { cancelled } = shards;
   return [
-    `secret=${secretState(groups)} generation=${secrets.generation} users=${users} functions=${functions}`,
-    ...groups.tasks.failing.map(
+    `secret=${secretState(shards)} generation=${secrets.generation} users=${users} functions=${functions}`,
+    ...shards.tasks.failing.map(
       ({ kind, shard, error }) => `failing=${kind} shard=${shard} error=${error}`,
     ),
     ...(cancelled === null ? [] : [`cancelled=${cancelled.number} reason=${cancelled.reason}`]),
@@ -141,15 +143,15 @@ function secretState({ slots: { secrets }, keyring }: Shards): string {
 }
 
 /** Returns the generation of the new secret. The rotation completes in the background. */
-async function rotateSecret(groups: Shards, args: Args): Promise<Reply> {
+async function rotateSecret(shards: Shards, args: Args): Promise<Reply> {
   const login = loginIn(args);
   if (login === null) return SYNTAX;
-  if (groups.slots.map === null) return NOT_HERE;
-  const answers = await reconnectShards(groups, login, null);
+  if (shards.slots.map === null) return UNSHARDED;
+  const answers = await reconnectShards(shards, login, null);
   const older = answers.find(({ sections }) => sections === undefined);
   if (older !== undefined) return refusal(`upgrade all members of shard ${older.place.id} first`);
   const latest = Math.max(0, ...answers.map(({ secretGeneration = 0 }) => secretGeneration));
-  return (await groups.keyring.create(latest)).generation;
+  return (await shards.keyring.create(latest)).generation;
 }
 
 function crossings(_client: Client, _args: Args, server: Server): Reply {
@@ -158,14 +160,14 @@ function crossings(_client: Client, _args: Args, server: Server): Reply {
   return all.map(([name, { count, keys }]) => [name, count, ...keys]);
 }
 
-/** `host:port [AUTH [username] password]`: of a member of an empty group. */
-async function add(groups: Shards, [address, ...auth]: Args): Promise<Reply> {
+/** `host:port [AUTH [username] password]`, where the address is a member of an empty shard. */
+async function add(shards: Shards, [address, ...auth]: Args): Promise<Reply> {
   const at = parseEndpoint(address!, false);
   if (at instanceof Wrong) return refusal(`the address ${at.what}`);
   const login = loginIn(auth);
   if (login === null) return SYNTAX;
-  const link = groups.connect(at);
-  /** What goes wrong there is told with its address: the operator talks to this node. */
+  const link = shards.connect(at);
+  /** Prefixes remote errors with the address, so that they are not mistaken for local ones. */
   const askThere = (...words: readonly string[]): Promise<string> =>
     link.ask(...words).catch((error: unknown) => {
       const reason = reasonOf(error).replace(/^ERR /, '');
@@ -176,39 +178,39 @@ async function add(groups: Shards, [address, ...auth]: Args): Promise<Reply> {
     });
   try {
     if (login.length > 0) await askThere('AUTH', ...login);
-    // It says whether it could be added, before anything changes here.
-    await askThere('GROUPS', 'JOIN', groups.place.id);
-    return await join(groups, at, link, (facts) => askThere('GROUPS', 'JOIN', facts));
+    // A dry run, before anything changes here.
+    await askThere('GROUPS', 'JOIN', shards.place.id);
+    return await join(shards, at, link, (invitation) => askThere('GROUPS', 'JOIN', invitation));
   } finally {
     link.close();
   }
 }
 
 async function join(
-  groups: Shards,
+  shards: Shards,
   at: Endpoint,
   link: ShardLink,
-  ask: (facts: string) => Promise<string>,
+  ask: (invitation: string) => Promise<string>,
 ): Promise<Reply> {
-  const { slots, place } = groups;
+  const { slots, place } = shards;
   const canSeal = await supportsSealing(link);
   const wasAlone = slots.map === null;
-  if (wasAlone) await groups.write('found', place.id, groups.randomText());
+  if (wasAlone) await shards.write('found', place.id, shards.randomText());
   try {
-    const secrets = await secretsForInvitation(groups, canSeal);
-    const known = [place, ...slots.map!.groups.values()];
-    const facts = { secret: slots.secret, secrets, groups: known, owned: slots.map!.dump() };
-    const added = JSON.parse(await ask(JSON.stringify(facts))) as ShardLocation;
-    await groups.write('group', JSON.stringify(added));
+    const secrets = await secretsForInvitation(shards, canSeal);
+    const known = [place, ...slots.map!.shards.values()];
+    const invitation = { secret: slots.secret, secrets, groups: known, owned: slots.map!.dump() };
+    const added = JSON.parse(await ask(JSON.stringify(invitation))) as ShardLocation;
+    await shards.write('group', JSON.stringify(added));
     // A rotation may have completed before the new shard was recorded here.
-    const { newest } = groups.keyring;
+    const { newest } = shards.keyring;
     if (canSeal && newest !== null && newest.text !== secrets?.valid.at(-1)?.text) {
       await link.ask('GROUPS', 'SECRET', String(newest.generation), newest.text);
     }
-    groups.logger.info('Group added', { id: added.id, at: formatEndpoint(at) });
+    shards.logger.info('Shard added', { id: added.id, at: formatEndpoint(at) });
     return added.id;
   } catch (error) {
-    if (wasAlone) await groups.write('leave');
+    if (wasAlone) await shards.write('leave');
     throw error;
   }
 }
@@ -224,22 +226,22 @@ async function supportsSealing(link: ShardLink): Promise<boolean> {
   }
 }
 
-/** Of an empty group, which another one adds. That asks with its id first, whether it can be. */
-async function beAdded(groups: Shards, [facts = '']: Args): Promise<Reply> {
-  const { place, slots, server } = groups;
-  if (facts === place.id) return refusal('it is a node of this group itself');
+/** GROUPS JOIN, at the new shard. A shard id instead of an invitation requests a dry run. */
+async function beAdded(shards: Shards, [invitation = '']: Args): Promise<Reply> {
+  const { place, slots, server } = shards;
+  if (invitation === place.id) return refusal('it is a node of this group itself');
   const { size } = server.group.machine.keyspace;
   if (size > 0) return refusal(`it has ${size} keys: only an empty group can be added`);
-  if (!facts.startsWith('{')) {
-    return slots.map === null || slots.canJoinAgain(facts) ? OK : refusal(JOINED);
+  if (!invitation.startsWith('{')) {
+    return slots.map === null || slots.canJoinAgain(invitation) ? OK : refusal(JOINED);
   }
-  await acceptInvitation(groups, facts);
+  await acceptInvitation(shards, invitation);
   return JSON.stringify(place);
 }
 
-/** The only group whose id begins with `text`, or that has a member at this address. */
-function groupOf({ map }: Slots, text: string): string {
-  const found = [...(map?.groups.values() ?? [])].filter(({ id, members }) => {
+/** The only shard whose id begins with `text`, or that has a member at this address. */
+function findShard({ map }: Slots, text: string): string {
+  const found = [...(map?.shards.values() ?? [])].filter(({ id, members }) => {
     const isAt = ({ host, port, tlsPort }: MemberLocation): boolean =>
       [port, tlsPort].some((each) => formatEndpoint({ host, port: each }) === text);
     return id.startsWith(text) || members.some(isAt);
@@ -249,9 +251,9 @@ function groupOf({ map }: Slots, text: string): string {
 }
 
 /** `[slots] [FORCE] [WITH host:port] [AUTH [username] password]` */
-async function claim(groups: Shards, args: Args): Promise<Reply> {
-  if (groups.slots.map === null) return NOT_HERE;
-  let wish: Claim = { slots: null, force: false, with: null };
+async function claim(shards: Shards, args: Args): Promise<Reply> {
+  if (shards.slots.map === null) return UNSHARDED;
+  let request: Claim = { slots: null, force: false, with: null };
   let login: Args | null = [];
   for (let at = 0; at < args.length; at++) {
     const word = args[at]!.toLowerCase();
@@ -260,153 +262,156 @@ async function claim(groups: Shards, args: Args): Promise<Reply> {
       break;
     }
     if (word === 'force') {
-      wish = { ...wish, force: true };
+      request = { ...request, force: true };
     } else if (word === 'with' && at + 1 < args.length) {
       const address = parseEndpoint(args[++at]!, false);
       if (address instanceof Wrong) return refusal(`the address ${address.what}`);
-      wish = { ...wish, with: address };
+      request = { ...request, with: address };
     } else {
       if (at > 0) return SYNTAX;
-      wish = { ...wish, slots: parseSlots(word) };
-      if (wish.slots === null || wish.slots.length === 0) return BAD_SLOTS;
+      request = { ...request, slots: parseSlots(word) };
+      if (request.slots === null || request.slots.length === 0) return BAD_SLOTS;
     }
   }
   if (login === null) return SYNTAX;
-  await awaitCommonState(groups, await reconnectShards(groups, login, wish.with));
-  const claimed = await claimSlots(groups, wish);
+  await awaitCommonState(shards, await reconnectShards(shards, login, request.with));
+  const claimed = await claimSlots(shards, request);
   // No other shard has answered. Shards that are added later need a secret.
-  if (secretState(groups) === 'missing') await groups.keyring.create();
+  if (secretState(shards) === 'missing') await shards.keyring.create();
   return claimed;
 }
 
-async function move(groups: Shards, [slots, target]: Args): Promise<Reply> {
-  if (groups.slots.map === null) return NOT_HERE;
+async function migrate(shards: Shards, [slots, target]: Args): Promise<Reply> {
+  if (shards.slots.map === null) return UNSHARDED;
   if (parseSlots(slots!) === null) return BAD_SLOTS;
-  if (groups.server.group.machine.imports.status !== null) return IMPORTS;
-  return groups.write('move', groupOf(groups.slots, target!), slots!);
+  if (shards.server.group.machine.imports.status !== null) return IMPORTS;
+  return shards.write('move', findShard(shards.slots, target!), slots!);
 }
 
-async function cancel(groups: Shards): Promise<Reply> {
-  const { leaving, arriving } = groups.slots;
-  if (leaving === null && arriving !== null) return giveUp(groups, arriving);
-  if (leaving === null) return NO_MOVE;
-  const reply = await groups.write('cancel', String(leaving.number));
-  groups.logger.info('Move of slots cancelled', { number: leaving.number, to: leaving.group });
+async function cancel(shards: Shards): Promise<Reply> {
+  const { leaving, arriving } = shards.slots;
+  if (leaving === null && arriving !== null) return cancelIncoming(shards, arriving);
+  if (leaving === null) return NO_MIGRATION;
+  const reply = await shards.write('cancel', String(leaving.number));
+  shards.logger.info('Slot migration cancelled by an operator', {
+    number: leaving.number,
+    to: leaving.group,
+  });
   return reply;
 }
 
-/** Of a move to here, whose source may never answer again. */
-async function giveUp(
-  groups: Shards,
-  { group, number, slots }: NonNullable<Slots['arriving']>,
+/** Cancels an incoming migration whose source may be permanently lost. */
+async function cancelIncoming(
+  shards: Shards,
+  { group: shard, number, slots }: NonNullable<Slots['arriving']>,
 ): Promise<Reply> {
-  // Slots that a third group serves cannot belong here.
-  const change = (await areServed(groups, slots, group)) ? 'drop' : 'abandon';
-  return groups.write(change, String(number), group);
+  // If other shards serve the slots, the keys here are safe to discard.
+  const change = (await areServed(shards, slots, shard)) ? 'drop' : 'abandon';
+  return shards.write(change, String(number), shard);
 }
 
-/** Whether groups that answer now own all of the slots; `lost` is not asked. */
+/** True if reachable shards other than `lost` own all of the slots. */
 async function areServed(
-  groups: Shards,
+  shards: Shards,
   slots: ReadonlySet<number>,
   lost: string,
 ): Promise<boolean> {
-  const others = [...groups.slots.map!.groups.keys()].filter((id) => id !== lost);
-  const news = await Promise.all(others.map((id) => groups.exchangeNews(id).catch(() => null)));
+  const others = [...shards.slots.map!.shards.keys()].filter((id) => id !== lost);
+  const news = await Promise.all(others.map((id) => shards.exchangeNews(id).catch(() => null)));
   const owned = news.flatMap((each) => (each === null ? [] : ownedBy(each)));
   return [...slots].every((slot) => owned.some(([from, to]) => slot >= from && slot <= to));
 }
 
-/** The group must have no slots. It is a group of its own afterwards. */
-async function remove(groups: Shards, [name]: Args): Promise<Reply> {
-  const { slots } = groups;
-  if (slots.map === null) return NOT_HERE;
-  const group = groupOf(slots, name!);
-  if (slots.map.slotsOf(group).length > 0) {
-    // Others may have got them a moment ago.
-    await Promise.allSettled([...slots.map.groups.keys()].map((id) => groups.exchangeNews(id)));
+/** The removed shard must own no slots. It becomes an independent cluster. */
+async function remove(shards: Shards, [name]: Args): Promise<Reply> {
+  const { slots } = shards;
+  if (slots.map === null) return UNSHARDED;
+  const shard = findShard(slots, name!);
+  if (slots.map.slotsOf(shard).length > 0) {
+    // The local slot map may not show a recent migration yet.
+    await Promise.allSettled([...slots.map.shards.keys()].map((id) => shards.exchangeNews(id)));
   }
-  await groups.tell(group, 'leave').catch((error: unknown) => {
-    // One that cannot be reached or has left already, and has no slots, is forgotten.
-    if (error instanceof Refused && error.message !== NOT_HERE.text) throw error;
+  await shards.tell(shard, 'leave').catch((error: unknown) => {
+    // A shard without slots is forgotten even if it is unreachable or has already left.
+    if (error instanceof Refused && error.message !== UNSHARDED.text) throw error;
   });
-  await groups.write('forget', group);
-  if (slots.map.groups.size === 0) await groups.write('leave');
+  await shards.write('forget', shard);
+  if (slots.map.shards.size === 0) await shards.write('leave');
   return OK;
 }
 
-// For other groups.
+// For other shards.
 
-interface Stranger {
-  readonly group: string;
+interface Handshake {
+  readonly shard: string;
   readonly nonces: readonly [theirs: string, ours: string];
 }
 
-const strangers = new WeakMap<Client, Stranger>();
+const handshakes = new WeakMap<Client, Handshake>();
 
-function hello(client: Client, [, , group, theirs]: Args, server: Server): Reply {
-  const groups = Shards.of(server);
+function hello(client: Client, [, , shard, theirs]: Args, server: Server): Reply {
+  const shards = Shards.of(server);
   const { map, secrets } = server.group.machine.slots;
-  if (groups === null || map === null) return NOT_HERE;
-  const { id } = groups.place;
-  const ours = groups.randomText();
-  strangers.set(client, { group: group!, nonces: [theirs!, ours] });
-  const { founding, accepted } = groups.keyring.forLinks;
+  if (shards === null || map === null) return UNSHARDED;
+  const { id } = shards.place;
+  const ours = shards.randomText();
+  handshakes.set(client, { shard: shard!, nonces: [theirs!, ours] });
+  const { founding, accepted } = shards.keyring.forLinks;
   const answerFor = (secret: string): string => proofOf(secret, 'answer', id, theirs!, ours);
   // A node of 0.3.0 reads the first three words.
   return [ours, answerFor(founding), id, secrets.generation, ...accepted.map(answerFor)].join(' ');
 }
 
 function prove(client: Client, [, , proof]: Args, server: Server): Reply {
-  const groups = Shards.of(server);
-  const stranger = strangers.get(client);
-  strangers.delete(client);
-  if (stranger === undefined || groups === null || groups.slots.map === null) return STRANGER;
-  const [theirs, ours] = stranger.nonces;
-  const secret = groups.keyring.forLinks.accepted.find((each) =>
-    sameText(proof!, proofOf(each, 'question', stranger.group, ours, theirs)),
+  const shards = Shards.of(server);
+  const handshake = handshakes.get(client);
+  handshakes.delete(client);
+  if (handshake === undefined || shards === null || shards.slots.map === null) return NOT_A_SHARD;
+  const [theirs, ours] = handshake.nonces;
+  const secret = shards.keyring.forLinks.accepted.find((each) =>
+    sameText(proof!, proofOf(each, 'question', handshake.shard, ours, theirs)),
   );
-  if (secret === undefined) return STRANGER;
-  groups.inbound.add(client, secret);
+  if (secret === undefined) return NOT_A_SHARD;
+  shards.inbound.add(client, secret);
   client.user = server.group.machine.users.node;
   client.authenticated = true;
   return OK;
 }
 
-function forGroups(work: Work): ServerCommand['serve'] {
+function forShards(work: Work): ServerCommand['serve'] {
   return (client, args, server) => {
-    if (client.user !== server.group.machine.users.node) return STRANGER;
+    if (client.user !== server.group.machine.users.node) return NOT_A_SHARD;
     if (client.inMulti) return NOT_IN_MULTI;
-    // Such as a full disk: the other group tells its operator.
+    // For example, the disk is full. The other shard reports the error to its operator.
     const refused = server.group.refusal();
     if (refused !== null) return refused;
-    const groups = Shards.of(server);
-    return groups === null ? NOT_HERE : later(client, work(groups, args.slice(2), client));
+    const shards = Shards.of(server);
+    return shards === null ? UNSHARDED : later(client, work(shards, args.slice(2), client));
   };
 }
 
-/** Resolves when the state here has everything that was decided before. */
-function current({ server }: Shards): Promise<void> {
+/** Resolves once this node has applied every entry committed before the call. */
+function readBarrier({ server }: Shards): Promise<void> {
   return new Promise((resolve, reject) => {
     const onFailed = (error: ErrorReply): void => reject(new Refused(error.text));
     server.group.read({ onReadable: () => resolve(), onFailed });
   });
 }
 
-async function news(groups: Shards, [theirs]: Args): Promise<Reply> {
-  await current(groups);
-  if (groups.slots.map === null) return NOT_HERE;
+async function news(shards: Shards, [theirs]: Args): Promise<Reply> {
+  await readBarrier(shards);
+  if (shards.slots.map === null) return UNSHARDED;
   const asked = JSON.parse(theirs!) as Gossip;
-  await groups.learn(asked);
-  return JSON.stringify(groups.news(asked));
+  await shards.learn(asked);
+  return JSON.stringify(shards.news(asked));
 }
 
-async function fate(groups: Shards, [number]: Args): Promise<Reply> {
-  await current(groups);
-  return groups.slots.fateOf(Number(number));
+async function fate(shards: Shards, [number]: Args): Promise<Reply> {
+  await readBarrier(shards);
+  return shards.slots.fateOf(Number(number));
 }
 
-/** What another group may have written to this one's log. */
+/** The changes that another shard may write to this shard's log. */
 const TOLD: ReadonlySet<string> = new Set([
   'begin',
   'complete',
@@ -418,41 +423,41 @@ const TOLD: ReadonlySet<string> = new Set([
   'publish',
 ]);
 
-async function tell(groups: Shards, [change, ...args]: Args): Promise<Reply> {
+async function tell(shards: Shards, [change, ...args]: Args): Promise<Reply> {
   // The check before `begin` is proposed must see whether the previous migration is complete.
-  if (change === 'begin') await current(groups);
-  return TOLD.has(change!) ? groups.write(change!, ...args) : SYNTAX;
+  if (change === 'begin') await readBarrier(shards);
+  return TOLD.has(change!) ? shards.write(change!, ...args) : SYNTAX;
 }
 
-async function storeSecret(groups: Shards, [generation, text]: Args): Promise<Reply> {
+async function storeSecret(shards: Shards, [generation, text]: Args): Promise<Reply> {
   const secret = { generation: Number(generation), text };
   if (!isShardSecret(secret)) return SYNTAX;
-  if (groups.slots.map === null) return NOT_HERE;
-  const hasQuorum = await groups.keyring.store(secret);
+  if (shards.slots.map === null) return UNSHARDED;
+  const hasQuorum = await shards.keyring.store(secret);
   return hasQuorum ? OK : refusal('too few members have a copy of the new secret yet');
 }
 
 /** A shard sends the new secret over its link, or with an operator's login if it has no link. */
 function acceptSecret(client: Client, args: Args, server: Server): ServerResult {
   const isShard = client.user === server.group.machine.users.node;
-  return (isShard ? forGroups : forAdministrators)(storeSecret)(client, args, server);
+  return (isShard ? forShards : forAdministrators)(storeSecret)(client, args, server);
 }
 
 /** Accepts changes of shared state only. MULTI or SELECT, for example, would corrupt the entry. */
-async function log(groups: Shards, command: Args): Promise<Reply> {
-  const isShared = groups.server.commands.find(command)?.changesCommon === true;
-  return isShared ? groups.writeToLog(command) : SYNTAX;
+async function log(shards: Shards, command: Args): Promise<Reply> {
+  const isShared = shards.server.commands.find(command)?.changesCommon === true;
+  return isShared ? shards.writeToLog(command) : SYNTAX;
 }
 
 const HANDSHAKE: readonly CommandFlag[] = ['noscript', 'no_auth', 'no_multi', 'fast'];
-const AMONG_GROUPS: readonly CommandFlag[] = ['admin', 'noscript', 'no_multi'];
+const BETWEEN_SHARDS: readonly CommandFlag[] = ['admin', 'noscript', 'no_multi'];
 
 export const shardCommands: readonly ServerCommand[] = [
   row('groups|list', 2, ADMIN, list, {
     level: SHARDING_LEVEL,
     docs: ['7.2.0', 'O(N) for N groups', 'Lists the groups that share the keys, and their slots.'],
   }),
-  row('groups|moves', 2, ADMIN, moves, {
+  row('groups|moves', 2, ADMIN, listMigrations, {
     level: SHARDING_LEVEL,
     docs: ['7.2.0', 'O(N) for N moves', 'Lists the slots that are on their way from or to here.'],
   }),
@@ -470,7 +475,7 @@ export const shardCommands: readonly ServerCommand[] = [
     hides: (at) => at > 3,
     docs: ['7.2.0', 'O(1)', 'Adds an empty group, which gets slots by GROUPS MOVE.'],
   }),
-  row('groups|move', 4, ADMIN, forOperators(move), {
+  row('groups|move', 4, ADMIN, forOperators(migrate), {
     level: SHARDING_LEVEL,
     audited: true,
     docs: ['7.2.0', 'O(N) for N keys', 'Moves slots of this group to another one.'],
@@ -511,7 +516,7 @@ export const shardCommands: readonly ServerCommand[] = [
     hides: followsAuth,
     docs: ['7.2.0', 'O(N) for N shards', 'Replaces the secret between shards.'],
   }),
-  row('groups|secret', 4, AMONG_GROUPS, acceptSecret, {
+  row('groups|secret', 4, BETWEEN_SHARDS, acceptSecret, {
     level: SEALED_SECRETS_LEVEL,
     audited: true,
     hides: (at) => at > 2,
@@ -525,27 +530,27 @@ export const shardCommands: readonly ServerCommand[] = [
     level: SHARDING_LEVEL,
     docs: ['7.2.0', 'O(1)', 'Is sent by another group, with its own proof.'],
   }),
-  row('groups|news', 3, AMONG_GROUPS, forGroups(news), {
+  row('groups|news', 3, BETWEEN_SHARDS, forShards(news), {
     level: SHARDING_LEVEL,
     docs: ['7.2.0', 'O(1)', 'Exchanges with another group who owns which slots.'],
   }),
-  row('groups|fate', 3, AMONG_GROUPS, forGroups(fate), {
+  row('groups|fate', 3, BETWEEN_SHARDS, forShards(fate), {
     level: SHARDING_LEVEL,
     docs: ['7.2.0', 'O(1)', 'Tells another group what became of a move from here.'],
   }),
-  row('groups|tell', -3, AMONG_GROUPS, forGroups(tell), {
+  row('groups|tell', -3, BETWEEN_SHARDS, forShards(tell), {
     level: SHARDING_LEVEL,
     docs: ['7.2.0', 'O(N) for N slots', 'Records a step of a move from another group.'],
   }),
-  row('groups|log', -3, AMONG_GROUPS, forGroups(log), {
+  row('groups|log', -3, BETWEEN_SHARDS, forShards(log), {
     level: SHARDING_LEVEL,
     docs: ['7.2.0', 'O(1)', 'Changes what all groups have, for the node of another group.'],
   }),
   row(
     'groups|piece',
     -5,
-    [...AMONG_GROUPS, 'denyoom'],
-    forGroups((groups, args) => groups.write('piece', ...args)),
+    [...BETWEEN_SHARDS, 'denyoom'],
+    forShards((shards, args) => shards.write('piece', ...args)),
     {
       level: SHARDING_LEVEL,
       docs: ['7.2.0', 'O(N) for N keys', 'Takes over keys of a move from another group.'],

@@ -50,7 +50,7 @@ export class CommandEntry {
   readonly level: number;
   /** A request may have keys of several slots. */
   readonly mayCrossSlots: boolean;
-  /** Such requests, while one group has all keys. */
+  /** Such requests, while the cluster is unsharded. */
   severalKeys = 0;
   readonly children: NameTable<CommandEntry> | null;
   /** Made at the first call, so that INFO lists only what was used. */

@@ -1,11 +1,14 @@
-// What happens to a request once it is decoded: the checks of Redis 7.2 in its order, then the way
-// of its route. Every request gets exactly one answer, is queued by MULTI, or is postponed and
+// Dispatches a decoded request: runs the checks of Redis 7.2 in the same order (including ACLs),
+// then routes it. Every request gets exactly one reply, is queued by MULTI, or is postponed and
 // dispatched again.
 
+import { keySlot } from '../../../base/key-slot.js';
+import { formatEndpoint } from '../../../config/endpoint.js';
 import { arityMatches } from '../../commands/catalogue.js';
 import { withEarlierTimes } from '../../commands/client-times.js';
 import { NOT_IN_MULTI, OUT_OF_MEMORY, wrongArity } from '../../commands/errors.js';
 import { importRefusal } from '../../commands/import.js';
+import { keysOf } from '../../commands/key-specifications.js';
 import { noPermission } from '../../commands/permissions.js';
 import { wouldWrite } from '../../commands/scripting/script-run.js';
 import type { RequestDecoder } from '../../resp/decoder.js';
@@ -18,7 +21,6 @@ import { abortExec, dispatchDiscard, dispatchExec, dispatchMulti, dispatchWatch 
 import { HOLD } from './hold.js';
 import { waitsForData } from './loading.js';
 import { Proposal } from './proposal.js';
-import { redirectionOf } from './redirection.js';
 import type { Session, SessionServer } from './session.js';
 import { noteCrossing, placeOf } from './slot-routing.js';
 import { LEFT, LONG_MICROS } from './time-slices.js';
@@ -26,7 +28,7 @@ import type { Transaction } from './transaction.js';
 import { refusalDuringUpgrade, UNGUARDED_LEVEL } from './upgrade-guards.js';
 
 const NO_AUTH = new ErrorReply('NOAUTH Authentication required.');
-/** Memory to find a command that waits by one of its keys. */
+/** The memory needed to index a blocked command under one of its keys. */
 const WAITING_BYTES = 500;
 const TOO_LARGE = new ErrorReply('ERR transaction too large: see client-query-buffer-limit');
 
@@ -121,15 +123,15 @@ function accept(
 }
 
 /**
- * Whether a command may begin now, in view of what others need. If not, it is postponed, or refused
- * to a client that may be gone. Reads that the group has to admit first wait in the reply queue.
+ * True if the command may start in this time slice. Otherwise it is postponed, or refused if the
+ * client has half-closed. Reads that need a read index wait in the reply queue instead.
  */
 function hasTime(server: SessionServer, session: Session, entry: CommandEntry): boolean {
   const { slices } = server;
   const { route } = entry;
   const writes = session.writes(entry);
   const reads = route === 'read' || route === 'exec';
-  // Of a client that may be gone only reads are refused: its writes depend on SELECT.
+  // After a half-close only reads are refused, because later writes may depend on a SELECT.
   const runsHere = reads ? session.canReadNow : entry.server !== null && !session.readsRefused;
   if (writes && slices.admitsWrite(session)) return true;
   if (!writes && (!runsHere || slices.admits(session, entry.fast))) return true;
@@ -147,7 +149,7 @@ function needsReplies({ server, immediate, route }: CommandEntry): boolean {
   return server !== null && !immediate && (route === 'server' || route === 'leave');
 }
 
-/** The arguments if the command is one that waits until a key has something for it, or null. */
+/** The arguments if this is a blocking command; otherwise null. */
 function waitingArguments(
   server: SessionServer,
   session: Session,
@@ -181,7 +183,7 @@ function refusalOf(
     if (denied !== null) return denied;
   }
   if (session.redirected) {
-    const redirection = redirectionOf(session, entry, request.arguments());
+    const redirection = redirectToLeader(session, entry, request.arguments());
     if (redirection !== null) return redirection;
   }
   const { group } = server;
@@ -205,7 +207,7 @@ function isLoggedIn(server: SessionServer, session: Session): boolean {
   return session.authenticated || !needsPassword(server, session);
 }
 
-/** A connection that was asked for a password may go on when the password is removed. */
+/** An unauthenticated connection gains access once the password is removed. */
 function needsPassword(server: SessionServer, session: Session): boolean {
   session.authenticated = server.access.isOpen;
   return !session.authenticated;
@@ -245,7 +247,7 @@ function deniedWithoutMemory(session: Session, entry: CommandEntry): boolean {
   return entry.route !== 'discard' && entry.route !== 'leave';
 }
 
-/** Deletes and expiry, and transactions of nothing else, go through. */
+/** Deletions and expiry commands are allowed, as are transactions that contain nothing else. */
 function deniedWithoutRoom(session: Session, entry: CommandEntry): boolean {
   const { transaction } = session;
   if (transaction !== null && entry.route === 'exec') return transaction.needsRoom;
@@ -298,7 +300,10 @@ function reject(
   session.replies.add(error);
 }
 
-/** Another group may answer the request. EXEC gets the error as it is, which clients follow. */
+/**
+ * Checks whether the request belongs to another shard. EXEC gets the unwrapped error, so that
+ * clients follow it.
+ */
 function refuseElsewhere(
   server: SessionServer,
   session: Session,
@@ -347,6 +352,21 @@ function queue(
   }
 }
 
+/**
+ * While a node with `cluster-enabled` shuts down, it answers new connections with MOVED, so that
+ * cluster clients retry at the leader. Null for a command without keys.
+ */
+function redirectToLeader(
+  session: Session,
+  { row }: CommandEntry,
+  args: readonly string[],
+): ErrorReply | null {
+  const [key] = keysOf(row.keys, args);
+  const { leader } = session.server.topology.seenBy(session);
+  if (key === undefined || leader.isSelf) return null;
+  return new ErrorReply(`MOVED ${keySlot(args[key.at]!)} ${formatEndpoint(leader)}`);
+}
+
 // Routes.
 
 function dispatchRead(
@@ -365,7 +385,7 @@ function dispatchRead(
   }
 }
 
-/** Apart, since a function that contains another one takes memory whenever it is called. */
+/** Kept separate so that the hot path allocates no closure. */
 function observedRead(
   { executor }: SessionServer,
   session: Session,
@@ -425,7 +445,7 @@ function runWithoutWrites(
   else session.replies.addRead(entry, args, db, readOnlyMode, request.end - request.start, run);
 }
 
-/** The request with its Unix times by the time of the log; null if it can stay as it is. */
+/** The request with its Unix times converted to cluster time; null if nothing changes. */
 function timesMoved(
   { group }: SessionServer,
   { times }: CommandEntry,
@@ -446,7 +466,7 @@ function dispatchWait(
   request: RequestDecoder,
   args: readonly string[],
 ): void {
-  // It is taken to have left, and an element would be lost.
+  // The client has probably disconnected, so a popped element would be lost.
   if (session.inputEnded) {
     session.close('soon');
     return;
@@ -474,12 +494,12 @@ function dispatchServer(
   else if (result !== NOTHING) session.replies.add(result);
 }
 
-/** Words of an HTTP request: a web page may make a browser send commands to this port. */
+/** Guards against cross-protocol attacks: a web page can make a browser send HTTP to this port. */
 function isHttp(request: RequestDecoder): boolean {
   return /^(?:post|host:)$/i.test(request.argument(0));
 }
 
 function refuseHttp(server: SessionServer, session: Session): void {
-  server.warn(`closing ${session.remote}: it speaks HTTP, and this is the port for Redis clients`);
+  server.warn(`closing ${session.remote}: it sent an HTTP request to the Redis port`);
   session.close('now');
 }

@@ -75,7 +75,7 @@ export function dispatchWatch(
   read(session, entry, request.end - request.start, () => {
     const failed = session.watch !== null && session.watch.db !== db;
     server.executor.record(session, entry, 0, failed, args);
-    const elsewhere = server.group.machine.slots.refusal(entry.row, args, false);
+    const elsewhere = server.group.machine.slots.guard.refusal(entry.row, args, false);
     if (elsewhere !== null) return elsewhere;
     if (failed) return WATCH_SEVERAL;
     session.watchKeys(db, args.slice(1));

@@ -1,11 +1,11 @@
-// The reasons for which a connection decodes no further commands for now. They add up as bits.
+// The reasons why a connection pauses decoding (backpressure.ts), as bit flags.
 
 export const HOLD = {
   /** The next command must see everything before it answered. */
   ORDER: 1,
   /** Too many replies are owed. */
   OWED: 2,
-  /** The client does not take its output. */
+  /** The client is not reading its replies. */
   OUTPUT: 4,
   /** The server's gate holds the next command back (CLIENT PAUSE). */
   GATE: 8,

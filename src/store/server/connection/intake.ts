@@ -1,8 +1,8 @@
-// When a connection reads from its socket. It stops while its commands wait for other clients, the
-// log or time. Most clients send everything before they read anything, though. So while commands
-// wait for the client itself, to take its output or to end a blocking command, what it sends is
-// received and waits in memory, up to the connection's share (client-memory.ts). A client that has
-// filled its share and still takes no output would wait for ever, and is disconnected.
+// Backpressure on the socket: reading pauses while commands wait for other clients, the log or a
+// time slice. Many clients send a whole pipeline before they read any reply, though. So while
+// commands wait for the client to read, or behind a blocking command, input is buffered up to the
+// connection's share of memory (client-memory.ts). A client that fills its share and still reads
+// nothing is deadlocked, and is disconnected.
 
 import type { Connection } from '../../../platform/net.js';
 import { HOLD, type Hold } from './hold.js';

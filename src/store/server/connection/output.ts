@@ -36,7 +36,7 @@ export interface OutputOwner {
   disconnect(why: string): void;
 }
 
-const OVER_LIMIT = 'does not take its output: see client-output-buffer-limit';
+const OVER_LIMIT = 'is not reading its replies: see client-output-buffer-limit';
 
 export class Output {
   readonly #owner: OutputOwner;

@@ -2,7 +2,7 @@
 // slot in the queue of replies by number, and fills it when it ends.
 
 import type { ReadObserver } from '../../machine/machine.js';
-import { Undecided } from '../../machine/sharding/slots.js';
+import { Undecided } from '../../machine/sharding/slot-guard.js';
 import type { PendingWrite } from '../../replica/group.js';
 import { ErrorReply, type Reply } from '../../resp/reply.js';
 import { nextCommand } from '../../resp/request.js';

@@ -185,7 +185,7 @@ export class RespServer implements SessionServer {
       this.#nextId = old.id;
       this.accept(connection, authenticated && givenHash !== '' ? { user, givenHash } : null);
       const next = [...this.clients.values()].at(-1);
-      if (next?.connection === connection) next.goOnAs(old);
+      if (next?.connection === connection) next.inheritFrom(old);
       connection.deliver(rest);
     }
     before.close();

@@ -1,44 +1,34 @@
-// One client connection: its decoder, and the flow control between input, replies owed
-// (reply-queue.ts) and output (output.ts).
+// One client connection: it decodes input, dispatches commands, sends replies and closes. Its base
+// classes hold the client's settings (client-state.ts) and decide when it may run
+// (backpressure.ts). They form one object so that the hot path needs no indirection.
 //
-// Commands take effect in the order they were sent. Writes go to the group at once, one after the
-// other; reads wait in the reply queue when they have to. A server command that is not `immediate`
-// waits until no reply is owed.
-//
-// Decoding stops while too many replies are owed, the client does not take its output, or a command
-// has to wait. What is read from the socket meanwhile is up to intake.ts. Output beyond the hard
-// limit ends the connection. Nothing throws on input; callbacks after the close do nothing.
+// Commands take effect in the order they were sent. Writes go to the Raft group immediately; reads
+// wait in the reply queue if necessary. A server command that is not `immediate` waits until no
+// reply is pending. Nothing throws on input, and callbacks after the close do nothing.
 
 import { assert } from '../../../base/assert.js';
 import type { Timer } from '../../../platform/clock.js';
 import type { Connection } from '../../../platform/net.js';
-import type { User } from '../../machine/acl/users.js';
-import type { ReadObserver } from '../../machine/machine.js';
 import { FAULT, NEED_MORE, RequestDecoder } from '../../resp/decoder.js';
 import type { RequestLimits } from '../../resp/limits.js';
 import { ErrorReply, type Reply, SeveralReplies } from '../../resp/reply.js';
 import type { SharedPush } from '../../resp/shared-push.js';
-import type { TrackingState } from '../client.js';
+import type { Client } from '../client.js';
 import type { Server } from '../server.js';
 import type { Arrivals } from './arrivals.js';
+import { LONG_INPUT, ThrottledClient } from './backpressure.js';
 import type { CommandEntry, CommandTable } from './command-table.js';
 import type { Executor } from './executor.js';
-import { HOLD, type Hold } from './hold.js';
+import { HOLD } from './hold.js';
 import { Intake, type IntakeOwner } from './intake.js';
 import { Output, type OutputOwner } from './output.js';
 import { type QueuedRead, type QueueOwner, ReplyQueue } from './reply-queue.js';
-import { LEFT, microsOfAll, type Sharer, SMALL_MICROS, type TimeSlices } from './time-slices.js';
-import type { Transaction } from './transaction.js';
+import type { TimeSlices } from './time-slices.js';
 import type { UndecidedSlots } from './undecided-slots.js';
 import { Watch, type WatchTable } from './watches.js';
 
-/** ms a connection may take to accept its last bytes. */
+/** How long a closing connection may take to accept its remaining output. */
 const LINGER_MS = 5000;
-/** Bytes of a command from which on its arrival takes noticeable time. */
-const LONG_INPUT = 256 * 1024;
-/** What is read from a socket at a time. */
-const READ_BYTES = 64 * 1024;
-
 /** What connections share; resp-server.ts implements it. */
 export interface SessionServer extends Server {
   readonly table: CommandTable;
@@ -47,11 +37,11 @@ export interface SessionServer extends Server {
   readonly slices: TimeSlices;
   readonly watches: WatchTable;
   readonly undecided: UndecidedSlots;
-  /** Whose write is being applied; null for nobody here. */
+  /** The session whose write is being applied; null if the write is not from a local client. */
   writer: Session | null;
-  /** What decoders accept now. */
+  /** The current size limits for requests. */
   readonly requestLimits: RequestLimits;
-  /** More input may wait in memory for this session. */
+  /** True if this session may buffer more input. */
   hasRoomFor(session: Session): boolean;
   /** For the operator's log. */
   readonly warn: (message: string) => void;
@@ -71,79 +61,29 @@ interface LateCommand {
   readonly held: number;
 }
 
-export class Session implements Sharer, OutputOwner, QueueOwner, IntakeOwner {
-  readonly id: number;
-  readonly remote: string;
-  readonly local: string;
-  readonly connectedAt: number;
-  lastActiveAt: number;
-  receivedBytes = 0;
-  name = '';
-  libName = '';
-  libVersion = '';
-  db = 0;
-  protocol: 2 | 3 = 2;
-  user: User;
-  givenHash = '';
-  lastCommand = 'NULL';
-  noEvict = false;
-  noTouch = false;
-  followsRedirects = false;
-  readOnlyMode: boolean;
-  replyMode: 'on' | 'off' | 'skip' = 'on';
-  monitoring = false;
-  isReplica = false;
-  closesAfterReply = false;
-  closesWhenAnswered = false;
-  /** Bytes of the server command that runs now. */
-  runningBytes = 0;
-  commandsProcessed = 0;
-  featureBytes = 0;
-  meanMicros = SMALL_MICROS;
-  /** Reads that would have to wait for time are refused. */
-  readsRefused = false;
-  readonly subscriptions = { channels: 0, patterns: 0, shardChannels: 0 };
-  tracking: TrackingState | null = null;
-  /** Is told what the command being dispatched reads. */
-  observer: ReadObserver | null = null;
-  lastWriteIndex = 0;
-  /** When it first sent a command that had to wait for data (loading.ts), monotonic ms. */
-  dataWantedAt: number | null = null;
-  inExec = false;
-  onUnblock: ((how: 'timeout' | 'error') => void) | null = null;
-
-  /** It began while this node stops; see redirection.ts. */
+export class Session
+  extends ThrottledClient
+  implements Client, OutputOwner, QueueOwner, IntakeOwner
+{
+  /** True if the client connected during shutdown, and is redirected to the leader. */
   readonly redirected: boolean;
   readonly server: SessionServer;
   readonly decoder: RequestDecoder;
   readonly replies: ReplyQueue;
-  /** Between MULTI and EXEC. */
-  transaction: Transaction | null = null;
-  watch: Watch | null = null;
-
   readonly connection: Connection;
   readonly #output: Output;
   readonly #intake: Intake;
   /** The command that returned LATER. */
   #late: LateCommand | null = null;
-  #holds = 0;
-  /** The command just decoded has not been dispatched yet. */
-  #postponed = false;
-  /** The client has ended its output. */
+  /** The client has half-closed the connection. */
   #allReceived = false;
   #linger: Timer | null = null;
 
   constructor(server: SessionServer, connection: Connection, id: number, now: number) {
-    this.id = id;
-    this.remote = connection.remote;
-    this.local = connection.local;
-    this.connectedAt = now;
-    this.lastActiveAt = now;
-    this.readOnlyMode = server.settings.values.readLevel === 'local';
+    super(server, connection, id, now);
     this.server = server;
     this.redirected = server.redirects;
     this.decoder = new RequestDecoder(server.requestLimits);
-    this.user = server.access.users.default;
     this.decoder.authenticated = server.access.isOpen;
     this.replies = new ReplyQueue(this, server.group);
     this.connection = connection;
@@ -169,29 +109,13 @@ export class Session implements Sharer, OutputOwner, QueueOwner, IntakeOwner {
     this.decoder.authenticated = value;
   }
 
-  get inMulti(): boolean {
-    return this.transaction !== null || this.inExec;
-  }
-
-  get queuedCommands(): number {
-    return this.transaction?.length ?? 0;
-  }
-
-  get queuedBytes(): number {
-    return this.transaction?.heldBytes ?? 0;
-  }
-
-  get watchedKeys(): number {
-    return this.watch?.keys.length ?? 0;
-  }
-
   get blocked(): boolean {
     return this.#late !== null || this.isHeld(HOLD.GATE);
   }
 
   get inputBytes(): number {
     const { buffered, start, end } = this.decoder;
-    return buffered + this.runningBytes + (this.#postponed ? end - start : 0);
+    return buffered + this.runningBytes + (this.postponed ? end - start : 0);
   }
 
   get outputBytes(): number {
@@ -207,18 +131,9 @@ export class Session implements Sharer, OutputOwner, QueueOwner, IntakeOwner {
     return this.inputBytes + queued + this.outputBytes + this.featureBytes;
   }
 
-  get subscribed(): boolean {
-    const { channels, patterns, shardChannels } = this.subscriptions;
-    return channels + patterns + shardChannels > 0;
-  }
-
-  /** The client sends no more, and what it has sent does not wait for other commands. */
+  /** True if the client has half-closed the connection and none of its input is still queued. */
   get inputEnded(): boolean {
     return this.#allReceived && this.decoder.waiting === 0;
-  }
-
-  get runs(): boolean {
-    return this.#holds === 0;
   }
 
   get answersLater(): boolean {
@@ -227,10 +142,6 @@ export class Session implements Sharer, OutputOwner, QueueOwner, IntakeOwner {
 
   get hasRoom(): boolean {
     return this.server.hasRoomFor(this);
-  }
-
-  get closed(): boolean {
-    return this.isHeld(HOLD.CLOSED);
   }
 
   /** A read of this connection need not wait for anything. */
@@ -246,7 +157,7 @@ export class Session implements Sharer, OutputOwner, QueueOwner, IntakeOwner {
     this.#arrived(chunk.length);
   }
 
-  /** Most of a large value, or input that waits; there is nothing to decode yet. */
+  /** Copies bytes that need no decoding yet: the middle of a large value, or queued input. */
   #absorb(lent: Buffer): boolean {
     if (this.closed || !this.decoder.absorb(lent)) return false;
     this.#arrived(lent.length);
@@ -255,7 +166,7 @@ export class Session implements Sharer, OutputOwner, QueueOwner, IntakeOwner {
 
   runInput(): void {
     this.lastActiveAt = this.server.executor.now;
-    if (this.#holds === 0) this.#process();
+    if (this.holds === 0) this.#process();
     else if (!this.closed) this.#intake.steer();
   }
 
@@ -265,16 +176,16 @@ export class Session implements Sharer, OutputOwner, QueueOwner, IntakeOwner {
     this.receivedBytes += bytes;
     arrivals.add(this, this.decoder.buffered);
     if (this.decoder.reserved <= LONG_INPUT) return;
-    // While much arrives, reading from the socket waits for its share of the time.
+    // Receiving a large command takes time, so it yields to other connections.
     slices.chargeBytes(bytes);
     if (!slices.over) return;
-    this.#waitForSlice(this.decoder.buffered, false);
+    this.queueForSlice(this.decoder.buffered, false);
     this.#intake.steer();
   }
 
   /**
-   * The client sends no more; what it sent is still answered. A client that waits in a blocking
-   * command is taken to have left.
+   * Handles a half-close. Commands already received are still answered, but a client in a blocking
+   * command is treated as disconnected.
    */
   #peerEnded(): void {
     this.server.arrivals.run();
@@ -287,9 +198,9 @@ export class Session implements Sharer, OutputOwner, QueueOwner, IntakeOwner {
   #process(): void {
     const { decoder, replies, server } = this;
     replies.beginPass();
-    while (this.#holds === 0) {
-      if (this.#postponed) {
-        this.#postponed = false;
+    while (this.holds === 0) {
+      if (this.postponed) {
+        this.postponed = false;
       } else {
         const found = decoder.next();
         if (found === NEED_MORE) break;
@@ -303,7 +214,7 @@ export class Session implements Sharer, OutputOwner, QueueOwner, IntakeOwner {
     replies.endPass();
   }
 
-  /** Ends the connection once everything is answered; until then the decoder repeats the fault. */
+  /** Reports a protocol error after all pending replies. The decoder repeats it until then. */
   #fault(): void {
     if (this.replies.length > 0) {
       this.hold(HOLD.ORDER);
@@ -313,32 +224,12 @@ export class Session implements Sharer, OutputOwner, QueueOwner, IntakeOwner {
     this.close('soon');
   }
 
-  // What holds up the input.
+  // Pausing and resuming.
 
-  isHeld(why: Hold): boolean {
-    return (this.#holds & why) !== 0;
-  }
-
-  hold(why: Hold): void {
-    this.#holds |= why;
-  }
-
-  release(why: Hold): void {
-    if ((this.#holds & why) === 0) return;
-    this.#holds &= ~why;
-    this.wake();
-  }
-
-  /** The client does not take its output. */
+  /** Applies backpressure to a client that is not reading its replies. */
   holdOutput(): void {
     this.hold(HOLD.OUTPUT);
     if (this.#intake.paused) this.wake();
-  }
-
-  /** The command being dispatched is dispatched again once `why` is released. */
-  postpone(why: Hold): void {
-    this.#postponed = true;
-    this.#holds |= why;
   }
 
   wake(): void {
@@ -349,68 +240,16 @@ export class Session implements Sharer, OutputOwner, QueueOwner, IntakeOwner {
   wakeUp(): void {
     if (this.closed) return;
     this.replies.wakeUp();
-    if (this.#holds === 0) this.#process();
+    if (this.holds === 0) this.#process();
     if (this.#intake.paused) this.#intake.steer();
-    if (this.inputEnded && this.#holds === 0 && this.replies.length === 0) this.close('soon');
-  }
-
-  // Its share of the time.
-
-  /** Whether a command that is about to begin goes through the log. */
-  writes({ route }: CommandEntry): boolean {
-    return route === 'write' || this.transaction?.mayWrite === true;
-  }
-
-  mayRunNow(entry: CommandEntry): boolean {
-    if (this.server.slices.admits(this, entry.fast)) return true;
-    this.waitForSlice(entry);
-    return false;
-  }
-
-  expectedMicros({ stats }: CommandEntry): number {
-    const usual = stats === null ? 0 : stats.micros / Math.max(1, stats.calls);
-    return this.meanMicros + usual;
-  }
-
-  waitForSlice(entry: CommandEntry): void {
-    const { buffered, start, end } = this.decoder;
-    const commands = Math.max(1, this.replies.length) + buffered / Math.max(1, end - start);
-    this.#waitForSlice(microsOfAll(this.expectedMicros(entry), commands), this.writes(entry));
-  }
-
-  #waitForSlice(micros: number, writes: boolean): void {
-    if (this.isHeld(HOLD.SLICE)) return;
-    this.hold(HOLD.SLICE);
-    this.server.slices.wait(this, micros, writes);
-  }
-
-  goOn(): void {
-    this.#holds &= ~HOLD.SLICE;
-    this.wakeUp();
-    // So much is read before it can wait again.
-    if (this.decoder.reserved > LONG_INPUT) this.server.slices.chargeBytes(READ_BYTES);
-  }
-
-  refuseReads(): void {
-    this.readsRefused = true;
-    this.replies.unreadable(this.replies.pass, LEFT);
-    this.goOn();
-  }
-
-  onSettled(): void {
-    if (this.#holds === 0) {
-      if (this.inputEnded) this.wake();
-      return;
-    }
-    this.release(HOLD.ORDER);
-    this.release(HOLD.OWED);
+    if (this.inputEnded && this.holds === 0 && this.replies.length === 0) this.close('soon');
   }
 
   // Commands that answer later.
 
   /**
-   * The command being dispatched answers through `resolve`; nothing else runs until then. `held`:
-   * bytes of memory that it needs meanwhile.
+   * Defers the current command's reply until `resolve`. No other command of this connection runs
+   * meanwhile. `held`: the bytes of memory that the command retains.
    */
   answerLater(entry: CommandEntry, args: readonly string[], held: number): void {
     assert(this.#late === null, 'one command waits at a time');
@@ -431,13 +270,6 @@ export class Session implements Sharer, OutputOwner, QueueOwner, IntakeOwner {
   }
 
   // WATCH.
-
-  /** Takes the watch out of the connection; whoever takes it removes it from the table. */
-  takeWatch(): Watch | null {
-    const { watch } = this;
-    this.watch = null;
-    return watch;
-  }
 
   discard(): void {
     this.transaction = null;
@@ -494,7 +326,7 @@ export class Session implements Sharer, OutputOwner, QueueOwner, IntakeOwner {
 
   #failed(error: ErrorReply): ErrorReply {
     this.server.stats.countError(error);
-    // Other members can execute it.
+    // This node was removed from the cluster. Closing makes the client try another member.
     if (error.code === 'CLUSTERDOWN' && this.server.group.removed) this.leave();
     return this.server.undecided.errorFor(this, error);
   }
@@ -525,15 +357,10 @@ export class Session implements Sharer, OutputOwner, QueueOwner, IntakeOwner {
     this.close('soon');
   }
 
-  /** The client has introduced itself to the server before. */
-  goOnAs({ name, libName, libVersion, protocol, db, dataWantedAt, readOnlyMode }: Session): void {
-    Object.assign(this, { name, libName, libVersion, protocol, db, dataWantedAt, readOnlyMode });
-  }
-
-  /** Lets another server go on with the connection. Returns what it has to answer. */
+  /** Releases the connection to another server in this process. Returns the unprocessed input. */
   handOver(): Buffer {
     this.flush();
-    const rest = this.decoder.takeRest(this.#postponed);
+    const rest = this.decoder.takeRest(this.postponed);
     this.#dispose();
     return rest;
   }
@@ -549,8 +376,8 @@ export class Session implements Sharer, OutputOwner, QueueOwner, IntakeOwner {
   }
 
   /**
-   * To be called once a second: ends the connection when it is idle, over the soft limit or stuck
-   * for too long. `now`: ms since 1970.
+   * Call once per second. Closes the connection if it has been idle, stalled or over the soft
+   * output limit for too long. `now`: Unix time in ms.
    */
   check(now: number): void {
     const { timeout } = this.server.settings.values;
@@ -560,9 +387,7 @@ export class Session implements Sharer, OutputOwner, QueueOwner, IntakeOwner {
       return;
     }
     if (this.#intake.check(now)) {
-      this.disconnect(
-        `has sent ${this.inputBytes} bytes of commands and takes none of its replies`,
-      );
+      this.disconnect(`has sent ${this.inputBytes} bytes of commands without reading any replies`);
       return;
     }
     this.#output.check(now);

@@ -1,11 +1,12 @@
-// Several groups share the keys: is a request for this one? What is true when a request comes may
-// have changed when it runs, so the machine checks each command again. While there is one group,
-// only `noteCrossing` runs.
+// Redirects requests whose keys belong to another shard. Ownership can change before a request
+// runs, so the state machine checks each command again. In an unsharded cluster only `noteCrossing`
+// runs.
 
 import { keySlot, SlotsInBytes } from '../../../base/key-slot.js';
 import { keyPositions } from '../../commands/key-specifications.js';
 import type { Command } from '../../commands/spec.js';
-import { changesAll, type Slots, Undecided } from '../../machine/sharding/slots.js';
+import { changesAll, Undecided } from '../../machine/sharding/slot-guard.js';
+import type { Slots } from '../../machine/sharding/slots.js';
 import type { RequestDecoder } from '../../resp/decoder.js';
 import { ErrorReply } from '../../resp/reply.js';
 import { nextCommand } from '../../resp/request.js';
@@ -72,12 +73,12 @@ function useOf({ transaction, decoder }: Session, entry: CommandEntry): Use {
   return use;
 }
 
-/** Of one command all requests are looked at until there were so many, and then one of EACH. */
+/** Sampling: the first requests of each command are all inspected, then one in EACH. */
 const ALL = 1000;
 const EACH = 13;
 const SCRIPT_LENGTH = 60;
 
-/** For an entry with `mayCrossSlots`, while there is one group. */
+/** Called for commands with `mayCrossSlots` while the cluster is unsharded. */
 export function noteCrossing(session: Session, entry: CommandEntry): void {
   const isFrequent = ++entry.severalKeys > ALL;
   if (isFrequent && entry.severalKeys % EACH !== 0) return;
@@ -91,8 +92,8 @@ export function noteCrossing(session: Session, entry: CommandEntry): void {
 }
 
 /**
- * Null if a request may go on. `waits`: it is to be dispatched again when it is known whose the
- * slot is. It has no number yet, so no other write waits for it.
+ * Null if the request may proceed. `waits`: dispatch it again once the migration of its slot is
+ * decided. It has no sequence number yet, so it delays no other write.
  */
 export function placeOf(session: Session, entry: CommandEntry): ErrorReply | 'waits' | null {
   const { transaction, server } = session;
@@ -103,7 +104,7 @@ export function placeOf(session: Session, entry: CommandEntry): ErrorReply | 'wa
   const writes = !isQueued && (entry.mayWrite || transaction?.mayWrite === true);
   const isUndecided = !isQueued && waits(slots, use, writes);
   if (isUndecided && server.undecided.mayWait) return 'waits';
-  if (use.slot >= 0) return slots.refusalOf(use.slot, writes);
+  if (use.slot >= 0) return slots.guard.refusalOf(use.slot, writes);
   return isUndecided ? new Undecided(-1) : null;
 }
 
@@ -115,7 +116,7 @@ export function redirectionOf(transaction: Transaction, slots: Slots): ErrorRepl
   if (slots.map === null) return null;
   const use = new Use();
   use.addAll(transaction);
-  return use.slot < 0 ? null : slots.refusalOf(use.slot, false);
+  return use.slot < 0 ? null : slots.guard.refusalOf(use.slot, false);
 }
 
 function waits(slots: Slots, { slot, changesAll }: Use, writes: boolean): boolean {

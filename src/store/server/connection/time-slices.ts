@@ -35,12 +35,12 @@ const IN_ORDER_EVERY = 4;
 /** Node accepts one connection in a turn. While more come, a slice waits so many turns at most. */
 const ACCEPTING_TURNS = 32;
 
-export interface Sharer extends Client {
+export interface Sharer extends Pick<Client, 'meanMicros'> {
   readonly closed: boolean;
   /** It sends no more, so it may have left. */
   readonly inputEnded: boolean;
   /** Its commands may run until the slice is over. */
-  goOn(): void;
+  resume(): void;
   /** Its reads are not executed: others need the time. */
   refuseReads(): void;
 }
@@ -100,7 +100,7 @@ export class TimeSlices {
   }
 
   /** Whether a command of `client` may run now. */
-  admits(client: Client, isFast: boolean): boolean {
+  admits(client: Pick<Client, 'meanMicros'>, isFast: boolean): boolean {
     if (!this.over) return true;
     return isFast && !this.#smallOver && client.meanMicros <= SMALL_MICROS;
   }
@@ -188,7 +188,7 @@ export class TimeSlices {
     this.#waiting = [];
     this.#resuming = true;
     for (const each of waiting) {
-      if (!this.over && (this.#hasRoom || !each.writes)) each.session.goOn();
+      if (!this.over && (this.#hasRoom || !each.writes)) each.session.resume();
       else if (each.session.inputEnded) each.session.refuseReads();
       else this.#waiting.push(each);
     }

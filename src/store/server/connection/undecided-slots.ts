@@ -1,15 +1,14 @@
-// Several groups share the keys: requests, and replies to writes that were refused, which wait
-// until it is known which group owns a slot. That takes some milliseconds, unless a group has no
-// leader.
+// Holds requests, and the replies to refused writes, until the migration of their slot is decided.
+// That takes a few milliseconds unless a shard has no leader.
 
 import { formatEndpoint } from '../../../config/endpoint.js';
 import type { Timer } from '../../../platform/clock.js';
-import type { Undecided } from '../../machine/sharding/slots.js';
+import type { Undecided } from '../../machine/sharding/slot-guard.js';
 import { ErrorReply } from '../../resp/reply.js';
 import { type Connected, reachedBy } from '../instruments/client-port.js';
 import type { Server } from '../server.js';
 
-/** Then clients are told to try again. */
+/** After this time, clients get TRYAGAIN. */
 const PATIENCE_MS = 5000;
 
 interface Waiting {
@@ -39,19 +38,19 @@ export class UndecidedSlots {
     return this.#since === null || this.#server.clock.monotonic() - this.#since < PATIENCE_MS;
   }
 
-  /** The write was not executed, and never is: its client is told where the slot is then. */
+  /** Holds the reply to a refused write until the slot's owner is known. The write never runs. */
   answerLater(refused: Undecided, answer: (error: ErrorReply) => void): void {
     this.#waiting.push({ refused, answer });
     if (!this.#server.group.machine.slots.isUndecided) this.#look();
   }
 
-  /** What a client is told who came by TLS: MOVED names the port for TLS. */
+  /** Rewrites MOVED to name the TLS port if the client uses TLS. */
   errorFor(client: Connected, error: ErrorReply): ErrorReply {
     const { settings, group } = this.#server;
     const { map } = group.machine.slots;
     if (map === null || error.code !== 'MOVED') return error;
     const slot = Number(error.text.split(' ')[1]);
-    const member = map.groups.get(map.ownerOf(slot))?.members[0];
+    const member = map.shards.get(map.ownerOf(slot))?.members[0];
     if (member === undefined) return error;
     return new ErrorReply(`MOVED ${slot} ${formatEndpoint(reachedBy(client, settings, member))}`);
   }
@@ -78,7 +77,7 @@ export class UndecidedSlots {
       const { slot } = each.refused;
       const isOpen = slot < 0 ? slots.isUndecided : slots.isFrozen(slot) || slots.isArriving(slot);
       if (isOpen && !isOver) this.#waiting.push(each);
-      else each.answer((slot < 0 ? null : slots.refusalOf(slot, false)) ?? each.refused);
+      else each.answer((slot < 0 ? null : slots.guard.refusalOf(slot, false)) ?? each.refused);
     }
     // Commands that wait are dispatched again.
     this.#server.setGate(gate);

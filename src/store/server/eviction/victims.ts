@@ -65,7 +65,7 @@ type SlotTest = (slot: number) => boolean;
 
 export class VictimChoice {
   rules: VictimRules = { samples: 5, volatile: false, score: () => 0 };
-  /** Whether a key is that of another group, which is not evicted; null: none is. */
+  /** True for keys of other shards, which are never evicted. Null if there are none. */
   isElsewhere: ((key: string) => boolean) | null = null;
   readonly #rng: Rng;
   /** Slots whose keys were chosen and not released yet. */

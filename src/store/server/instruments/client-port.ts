@@ -23,10 +23,10 @@ export function reachedBy<M extends { readonly port: number; readonly tlsPort: n
 }
 
 /**
- * For HELLO and INFO. `hasGroups`: this is one of several groups. StackExchange.Redis takes only a
+ * For HELLO and INFO. StackExchange.Redis takes only a
  * node that says `sentinel` for a Sentinel.
  */
-export function modeFor(client: Connected, { values }: Settings, hasGroups: boolean): string {
+export function modeFor(client: Connected, { values }: Settings, isSharded: boolean): string {
   if (cameThrough(client, values.sentinelPort)) return 'sentinel';
-  return values.clusterEnabled || hasGroups ? 'cluster' : 'standalone';
+  return values.clusterEnabled || isSharded ? 'cluster' : 'standalone';
 }

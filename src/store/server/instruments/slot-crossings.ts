@@ -1,8 +1,8 @@
-// The commands and scripts of clients that use keys of several slots while one group has all keys.
-// Several groups would refuse them, so operators want to know them before they add one.
+// Records cross-slot commands and scripts in an unsharded cluster. A sharded cluster would refuse
+// them, so operators check this list before they add a shard.
 
 export interface SlotCrossing {
-  /** About: of frequent commands only some are looked at. */
+  /** An estimate, because frequent commands are sampled. */
   count: number;
   /** Two keys of different slots, as the last such command has them. */
   keys: readonly [string, string];

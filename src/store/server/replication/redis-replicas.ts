@@ -175,7 +175,7 @@ export class RedisReplicas implements Replication {
   #lost(why: string): void {
     if (this.#server.replication === null) return;
     for (const { client } of this.#replicas.values()) {
-      client.disconnect(`is a replica and needs a new copy: ${why}`);
+      client.disconnect(`is a replica and needs a full resync: ${why}`);
     }
     this.#stop();
   }

@@ -1,5 +1,5 @@
-// Gives this group slots that nobody serves: those of the backup that it was restored from, or
-// those of a group that has ended for good. All groups that answer first say what they know.
+// GROUPS CLAIM: assigns unserved slots to this shard, after a restore or the permanent loss of
+// another shard. It first collects the slot maps of all reachable shards.
 
 import { formatSlots, SLOTS } from '../../../base/key-slot.js';
 import { type Endpoint, formatEndpoint } from '../../../config/endpoint.js';
@@ -7,25 +7,25 @@ import { SlotMap } from '../../machine/sharding/slot-map.js';
 import type { Gossip, ShardsHost } from './host.js';
 import { Refused } from './link.js';
 
-/** More changes of owners than the others may have missed before a group ended. */
+/** Added to the epoch, to supersede ownership changes that only the lost shard knew about. */
 const MISSED_MAX = 1000;
 
 export interface Claim {
-  /** Null: all that the group had from whose backup this one comes. */
+  /** Null for all slots of the shard whose backup was restored here. */
   readonly slots: readonly number[] | null;
-  /** Groups that do not answer have ended for good. */
+  /** Treat unreachable shards as permanently lost. */
   readonly force: boolean;
-  /** A node of a group that this one may not know, as another one that was restored. */
+  /** A node of a shard that may be unknown here, such as another restored shard. */
   readonly with: Endpoint | null;
 }
 
 /** Resolves with the slots. Rejects with a sentence for the operator. */
-export async function claimSlots(groups: ShardsHost, claim: Claim): Promise<string> {
-  if (claim.with !== null) await groups.meet(claim.with);
+export async function claimSlots(host: ShardsHost, claim: Claim): Promise<string> {
+  if (claim.with !== null) await host.meet(claim.with);
   const refusals = new Map<string, Refused>();
-  const answers = await askAll(groups, refusals);
-  const { slots, place } = groups;
-  const addressOf = (id: string): string => formatEndpoint(slots.map!.groups.get(id)!.members[0]!);
+  const answers = await askAll(host, refusals);
+  const { slots, place } = host;
+  const addressOf = (id: string): string => formatEndpoint(slots.map!.shards.get(id)!.members[0]!);
   const silent = [...answers].find(([id, news]) => news === null && id !== slots.former);
   if (silent !== undefined && !claim.force) {
     const refusal = refusals.get(silent[0]);
@@ -58,32 +58,32 @@ export async function claimSlots(groups: ShardsHost, claim: Claim): Promise<stri
     );
   }
   const text = formatSlots(wanted);
-  await groups.write('claim', place.id, String(latest.lastEpoch + MISSED_MAX), text);
-  groups.logger.info('Slots claimed', { slots: wanted.length });
+  await host.write('claim', place.id, String(latest.lastEpoch + MISSED_MAX), text);
+  host.logger.info('Slots claimed', { slots: wanted.length });
   const living = [...answers.keys()].filter((id) => answers.get(id));
-  await Promise.allSettled(living.map((id) => groups.exchangeNews(id)));
+  await Promise.allSettled(living.map((id) => host.exchangeNews(id)));
   return text;
 }
 
-/** Also the groups that only others know. Null for those that refuse, or do not answer. */
+/** Includes shards that only other shards know. Null for a shard that fails to answer. */
 async function askAll(
-  groups: ShardsHost,
+  host: ShardsHost,
   refusals: Map<string, Refused>,
 ): Promise<ReadonlyMap<string, Gossip | null>> {
   const ask = (id: string): Promise<Gossip | null> =>
-    groups.exchangeNews(id).catch((error: Error) => {
+    host.exchangeNews(id).catch((error: Error) => {
       const reason = error.cause ?? error;
       if (reason instanceof Refused) refusals.set(id, reason);
       return null;
     });
   const answers = new Map<string, Gossip | null>();
-  const known = groups.slots.map!.groups;
+  const known = host.slots.map!.shards;
   for (let left = [...known.keys()]; left.length > 0; ) {
     const asked = await Promise.all(left.map(ask));
     for (const [at, id] of left.entries()) answers.set(id, asked[at]!);
     for (const place of asked.flatMap((news) => news?.others ?? [])) {
-      const isNew = place.id !== groups.place.id && !known.has(place.id);
-      if (isNew) await groups.write('group', JSON.stringify(place));
+      const isNew = place.id !== host.place.id && !known.has(place.id);
+      if (isNew) await host.write('group', JSON.stringify(place));
     }
     left = [...known.keys()].filter((id) => !answers.has(id));
   }
@@ -114,12 +114,12 @@ function latestOf(own: SlotMap, answers: Iterable<Gossip | null>): SlotMap {
   const latest = new SlotMap(own.dump());
   for (const news of answers) {
     if (news === null) continue;
-    for (const [from, to, group, epoch] of news.map) {
+    for (const [from, to, shard, epoch] of news.map) {
       for (let slot = from; slot <= to; slot++) {
         const isLater = epoch > latest.epochOf(slot);
         const isNamed = epoch === latest.epochOf(slot) && latest.ownerOf(slot) === '';
-        if (isLater) latest.set(slot, group || news.place.id, epoch);
-        else if (isNamed) latest.set(slot, group, epoch);
+        if (isLater) latest.set(slot, shard || news.place.id, epoch);
+        else if (isNamed) latest.set(slot, shard, epoch);
       }
     }
   }

@@ -5,7 +5,7 @@
 import { COMMON_SECTIONS_LEVEL } from '../../../base/feature-levels.js';
 import { sha256 } from '../../../platform/checksum.js';
 import { SECTIONS, type Section } from '../../machine/sharding/common-state.js';
-import { COMMON_SLOT } from '../../machine/sharding/slots.js';
+import { COMMON_SLOT } from '../../machine/sharding/slot-state.js';
 import type { Gossip, ShardsHost } from './host.js';
 import type { ShardTasks } from './tasks.js';
 
@@ -40,7 +40,7 @@ export class CommonSync {
   tick(now: number): void {
     const { slots } = this.#host;
     const owner = slots.commonElsewhere;
-    for (const shard of slots.map!.groups.keys()) {
+    for (const shard of slots.map!.shards.keys()) {
       if (shard === owner) this.#watchOwner(owner, now);
       else this.#update(shard, now);
     }

@@ -1,4 +1,4 @@
-// What the parts of this folder ask of shards.ts.
+// The interface through which the files of this folder use shards.ts.
 
 import type { Endpoint } from '../../../config/endpoint.js';
 import type { Logger } from '../../../observe/logger.js';
@@ -8,26 +8,26 @@ import type { Slots } from '../../machine/sharding/slots.js';
 import type { Reply } from '../../resp/reply.js';
 import type { Server } from '../server.js';
 
-/** What a group tells another one, and is told by it. */
+/** The state that shards exchange regularly with GROUPS NEWS. */
 export interface Gossip {
   readonly place: ShardLocation;
-  /** The leader says it, who knows all members. */
+  /** True if the sender is the leader, whose member list is authoritative. */
   readonly isSure: boolean;
   /** The shard from whose backup it was restored; empty if none. 0.3.0 does not send this. */
   readonly former?: string;
   /** Bytes that a migration may add to it. 0.3.0 does not send this. */
   readonly room?: number;
-  /** Who owns the slots, as far as it knows. Only of its own it is sure. */
+  /** The sender's slot map. It is authoritative only for the sender's own slots. */
   readonly map: readonly Owned[];
-  /** The other groups that it knows. */
+  /** The other shards that the sender knows. */
   readonly others: readonly ShardLocation[];
-  /** The version of users, functions and settings, and these if the other group lacks them. */
+  /** The version of users, functions and settings, with a dump if the receiver is behind. */
   readonly common: readonly [version: number, dump?: string];
   /** Missing below feature level 4. Shards that both send it exchange no dump in `common`. */
   readonly sections?: { readonly versions: SectionVersions; readonly functionsDigest: string };
   /** The generation of its newest shard secret. */
   readonly secretGeneration?: number;
-  /** Ms since 1970, by which its keys expire. */
+  /** The sender's cluster time, by which its keys expire, as Unix time in ms. */
   readonly now: number;
 }
 
@@ -35,30 +35,30 @@ export interface ShardsHost {
   readonly server: Server;
   readonly slots: Slots;
   readonly logger: Logger;
-  /** Where this group is, as its log has to say it. */
+  /** The id and the member addresses of this shard. */
   readonly place: ShardLocation;
-  /** Why the move from here does not go on at present; empty if it does. */
+  /** Why the outgoing migration is stalled; empty if it is making progress. */
   problem: string;
   /** The last migration that this node cancelled by itself. */
   cancelled: { readonly number: number; readonly reason: string } | null;
-  /** This node still does what the leader does. */
+  /** True while this node is the leader of a shard and has not been stopped. */
   readonly leads: boolean;
   /** Writes a change of the slots to the log. Rejects with Refused if it is refused there. */
   write(change: string, ...args: readonly string[]): Promise<Reply>;
-  /** Asks any member of a group. */
-  ask(group: string, ...words: readonly string[]): Promise<string>;
-  /** Has a group write a change to its log. */
-  tell(group: string, change: string, ...args: readonly string[]): Promise<string>;
+  /** Sends a GROUPS subcommand to any member of a shard. */
+  ask(shard: string, ...words: readonly string[]): Promise<string>;
+  /** Asks a shard to write a change to its log. */
+  tell(shard: string, change: string, ...args: readonly string[]): Promise<string>;
   /** Sends users, functions and settings. */
-  tellCommon(group: string): Promise<void>;
-  exchangeNews(group: string): Promise<Gossip>;
-  /** The same with the group of a node, which is known afterwards. */
+  tellCommon(shard: string): Promise<void>;
+  exchangeNews(shard: string): Promise<Gossip>;
+  /** Exchanges news with the node at this address, and records its shard. */
   meet(at: Endpoint): Promise<void>;
-  /** The others serve the slots that they were given from then on. */
+  /** Delivers pending migration decisions, so that their targets start serving the slots. */
   tellDecisions(): void;
 }
 
-/** The slots of the group that tells the news. */
+/** The slots that the sender owns. */
 export function ownedBy({ map, place }: Gossip): readonly Owned[] {
-  return map.filter(([, , group]) => group === place.id);
+  return map.filter(([, , shard]) => shard === place.id);
 }

@@ -15,13 +15,13 @@ export interface InvitationSecrets {
  * `canSeal`: the new shard has the feature level. Undefined if the founding secret is all it needs.
  */
 export async function secretsForInvitation(
-  groups: Shards,
+  shards: Shards,
   canSeal: boolean,
 ): Promise<InvitationSecrets | undefined> {
-  const { keyring } = groups;
-  const { secrets, map } = groups.slots;
-  if (canSeal && keyring.isSupported && map!.groups.size === 0 && keyring.newest === null) {
-    await groups.write('secret', 'retire-founding');
+  const { keyring } = shards;
+  const { secrets, map } = shards.slots;
+  if (canSeal && keyring.isSupported && map!.shards.size === 0 && keyring.newest === null) {
+    await shards.write('secret', 'retire-founding');
     await keyring.create();
   }
   if (secrets.acceptsFounding && secrets.valid.length === 0) return undefined;
@@ -44,13 +44,13 @@ function areSecrets(value: unknown): value is InvitationSecrets {
 }
 
 /** Makes this empty shard part of the cluster that has sent `invitation`, a JSON object. */
-export async function acceptInvitation(groups: Shards, invitation: string): Promise<void> {
+export async function acceptInvitation(shards: Shards, invitation: string): Promise<void> {
   const { secrets, ...facts } = JSON.parse(invitation) as Record<string, unknown>;
-  if (secrets !== undefined && !(areSecrets(secrets) && groups.keyring.isSupported)) {
+  if (secrets !== undefined && !(areSecrets(secrets) && shards.keyring.isSupported)) {
     throw new Refused('ERR this shard cannot use the secrets of the invitation');
   }
-  await groups.write('join', JSON.stringify({ ...facts, self: groups.place.id }));
+  await shards.write('join', JSON.stringify({ ...facts, self: shards.place.id }));
   if (secrets === undefined) return;
-  if (!secrets.acceptsFounding) await groups.write('secret', 'retire-founding');
-  for (const secret of secrets.valid) await groups.keyring.store(secret);
+  if (!secrets.acceptsFounding) await shards.write('secret', 'retire-founding');
+  for (const secret of secrets.valid) await shards.keyring.store(secret);
 }

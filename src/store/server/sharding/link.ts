@@ -1,5 +1,5 @@
-// A connection to a member of another group, by the port for clients: one question after another.
-// Both sides prove that they know the secret of the groups, and neither sends it.
+// A RESP connection to the client port of another shard's member. Both sides prove that they know
+// the shard secret without sending it.
 
 import { reasonOf } from '../../../base/errors.js';
 import { hmac, sameText } from '../../../platform/checksum.js';
@@ -9,10 +9,10 @@ import { encodeCommand } from '../../resp/request.js';
 
 export type Connector = Pick<Net, 'connect'>;
 
-/** Without an answer for so long the connection ends. */
+/** The connection is closed if a reply takes longer than this. */
 export const ANSWER_MS_MAX = 3000;
 
-/** The other side has refused what it was asked. Its text is that of the error reply. */
+/** An error reply from the other side. The message is the text of the reply. */
 export class Refused extends Error {
   /** The first word. */
   get code(): string {
@@ -40,7 +40,7 @@ export class NoSharedSecret extends Error {
   }
 }
 
-interface Question {
+interface PendingRequest {
   readonly resolve: (text: string) => void;
   readonly reject: (error: Error) => void;
   readonly timer: Timer;
@@ -56,7 +56,7 @@ export class ShardLink {
   readonly #clock: Clock;
   readonly #answerMs: number;
   readonly #connection: Connection;
-  readonly #questions: Question[] = [];
+  readonly #pending: PendingRequest[] = [];
   #received = Buffer.alloc(0);
   /** Until the connection is open. */
   #unsent: Buffer[] | null = [];
@@ -87,7 +87,7 @@ export class ShardLink {
       const timer = this.#clock.after(this.#answerMs, () => {
         this.#end(new Error(`no answer for ${this.#answerMs / 1000} s`));
       });
-      this.#questions.push({ resolve, reject, timer });
+      this.#pending.push({ resolve, reject, timer });
       const bytes = encodeCommand(words);
       if (this.#unsent === null) this.#connection.write(bytes);
       else this.#unsent.push(bytes);
@@ -103,7 +103,7 @@ export class ShardLink {
     this.#connection.write(bytes);
   }
 
-  /** `self` and `other`: the ids of the groups; null for any. `nonce`: random. */
+  /** Authenticates both sides. `other`: the expected shard id, or null for any. */
   async prove(
     self: string,
     other: string | null,
@@ -147,14 +147,14 @@ export class ShardLink {
     if (this.closed) return;
     this.closed = true;
     this.#connection.destroy();
-    for (const { reject, timer } of this.#questions.splice(0)) {
+    for (const { reject, timer } of this.#pending.splice(0)) {
       timer.cancel();
       reject(error);
     }
     this.#onEnd();
   }
 
-  /** Replies are a line, or a text with its length before it. */
+  /** Parses replies, which are single lines or bulk strings. */
   #read(): void {
     for (;;) {
       const bytes = this.#received;
@@ -165,11 +165,11 @@ export class ShardLink {
       const next = end + 2 + (length < 0 ? 0 : length + 2);
       if (bytes.length < next) return;
       this.#received = bytes.subarray(next);
-      const question = this.#questions.shift();
-      question?.timer.cancel();
+      const request = this.#pending.shift();
+      request?.timer.cancel();
       const text = length < 0 ? line.slice(1) : bytes.latin1Slice(end + 2, next - 2);
-      if (line.startsWith('-')) question?.reject(new Refused(text));
-      else question?.resolve(text);
+      if (line.startsWith('-')) request?.reject(new Refused(text));
+      else request?.resolve(text);
     }
   }
 }
@@ -178,7 +178,7 @@ export function proofOf(secret: string, ...parts: readonly string[]): string {
   return hmac(secret, JSON.stringify(parts));
 }
 
-/** For a line of the log, or an error reply. */
+/** Makes an error safe to use in a log line or an error reply. */
 export function sentence(error: unknown): string {
   return reasonOf(error)
     .replace(/[^\x20-\x7e]/g, '?')

@@ -5,7 +5,7 @@
 import { type Endpoint, formatEndpoint } from '../../../config/endpoint.js';
 import { waitUntil } from '../../../platform/wait-until.js';
 import type { ShardLocation } from '../../machine/sharding/slot-map.js';
-import { COMMON_SLOT } from '../../machine/sharding/slots.js';
+import { COMMON_SLOT } from '../../machine/sharding/slot-state.js';
 import type { Gossip } from './host.js';
 import { NoSharedSecret, Refused, type ShardLink, sentence } from './link.js';
 import type { Shards } from './shards.js';
@@ -20,35 +20,35 @@ type Login = readonly string[];
  * Rejects if a shard refuses the login: a claim must not mistake that shard for a lost one.
  */
 export async function reconnectShards(
-  groups: Shards,
+  shards: Shards,
   login: Login,
   seed: Endpoint | null,
 ): Promise<readonly Gossip[]> {
-  const first = seed === null ? null : await visit(groups, seed, null, login);
+  const first = seed === null ? null : await visit(shards, seed, null, login);
   const answers = first === null ? [] : [first];
-  const visited = new Set([groups.place.id, first?.place.id]);
+  const visited = new Set([shards.place.id, first?.place.id]);
   for (;;) {
     const known = [
-      ...groups.slots.map!.groups.values(),
+      ...shards.slots.map!.shards.values(),
       ...answers.flatMap(({ others }) => others),
     ];
     const round = known.filter(({ id }) => !visited.has(id));
     if (round.length === 0) return answers;
     for (const { id } of round) visited.add(id);
     // Lost shards are waited for in parallel. Logins take turns, since each may create a secret.
-    const found = await Promise.all(round.map((place) => findMember(groups, place)));
+    const found = await Promise.all(round.map((place) => findMember(shards, place)));
     for (const [index, at] of found.entries()) {
-      const news = at === null ? null : await visit(groups, at, round[index]!.id, login);
+      const news = at === null ? null : await visit(shards, at, round[index]!.id, login);
       if (news !== null) answers.push(news);
     }
   }
 }
 
 /** A restored shard must not serve, or hand out, the outdated users of its backup. */
-export async function awaitCommonState(groups: Shards, answers: readonly Gossip[]): Promise<void> {
+export async function awaitCommonState(shards: Shards, answers: readonly Gossip[]): Promise<void> {
   const isCurrent = (): boolean =>
-    groups.slots.owns(COMMON_SLOT) || answers.every((news) => groups.commonSync.hasReached(news));
-  if (await waitUntil(groups.server.clock, CATCH_UP_MS, isCurrent)) return;
+    shards.slots.owns(COMMON_SLOT) || answers.every((news) => shards.commonSync.hasReached(news));
+  if (await waitUntil(shards.server.clock, CATCH_UP_MS, isCurrent)) return;
   throw new Refused(
     'ERR the latest users and functions have not arrived yet: check that the other shards can ' +
       'reach this one, and try again',
@@ -57,14 +57,14 @@ export async function awaitCommonState(groups: Shards, answers: readonly Gossip[
 
 /** The address of a member that answers, preferably one that needs no login. */
 async function findMember(
-  groups: Shards,
+  shards: Shards,
   { id, members }: ShardLocation,
 ): Promise<Endpoint | null> {
   let needsLogin: Endpoint | null = null;
-  for (const at of members.map((member) => groups.endpointOf(member))) {
-    const link = groups.connect(at);
+  for (const at of members.map((member) => shards.endpointOf(member))) {
+    const link = shards.connect(at);
     try {
-      await groups.prove(link, id);
+      await shards.prove(link, id);
       return at;
     } catch (error) {
       if (error instanceof NoSharedSecret) needsLogin ??= at;
@@ -77,20 +77,20 @@ async function findMember(
 
 /** Null if no shard of this cluster answers there. */
 async function visit(
-  groups: Shards,
+  shards: Shards,
   at: Endpoint,
   shard: string | null,
   login: Login,
 ): Promise<Gossip | null> {
-  const link = groups.connect(at);
+  const link = shards.connect(at);
   try {
     try {
-      await groups.prove(link, shard);
+      await shards.prove(link, shard);
     } catch (error) {
-      if (!(error instanceof NoSharedSecret) || error.shard === groups.place.id) return null;
-      await shareSecret(groups, link, error, login);
+      if (!(error instanceof NoSharedSecret) || error.shard === shards.place.id) return null;
+      await shareSecret(shards, link, error, login);
     }
-    return await groups.exchangeOn(link).catch(() => null);
+    return await shards.exchangeOn(link).catch(() => null);
   } catch (error) {
     const isDenied = error instanceof Refused && /^(?:NOAUTH|WRONGPASS|NOPERM)$/.test(error.code);
     const reason = isDenied
@@ -104,12 +104,12 @@ async function visit(
 }
 
 async function shareSecret(
-  groups: Shards,
+  shards: Shards,
   link: ShardLink,
   peer: NoSharedSecret,
   login: Login,
 ): Promise<void> {
-  const { keyring, slots } = groups;
+  const { keyring, slots } = shards;
   if (!keyring.isSupported) throw new Error('upgrade all members of this shard first');
   if (login.length > 0) await logIn(link, login);
   // Fails without a valid login, before anything changes here.
@@ -117,9 +117,9 @@ async function shareSecret(
   const { newest } = keyring;
   const isUsable = newest !== null && newest.generation > peer.generation;
   const { generation, text } = isUsable ? newest : await keyring.create(peer.generation);
-  if (slots.secrets.acceptsFounding) await groups.write('secret', 'retire-founding');
+  if (slots.secrets.acceptsFounding) await shards.write('secret', 'retire-founding');
   await link.ask('GROUPS', 'SECRET', String(generation), text);
-  await groups.prove(link, peer.shard);
+  await shards.prove(link, peer.shard);
 }
 
 async function logIn(link: ShardLink, login: Login): Promise<void> {

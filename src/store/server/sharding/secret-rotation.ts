@@ -3,7 +3,7 @@
 // share a secret at all times, and a rotation needs no coordinator.
 
 import { sha256 } from '../../../platform/checksum.js';
-import { COMMON_SLOT } from '../../machine/sharding/slots.js';
+import { COMMON_SLOT } from '../../machine/sharding/slot-state.js';
 import type { Gossip, ShardsHost } from './host.js';
 import type { Keyring } from './keyring.js';
 import type { ShardTasks } from './tasks.js';
@@ -24,7 +24,7 @@ export class SecretRotation {
   /** The leader calls it regularly. `heard`: the latest news of each shard. */
   tick(heard: ReadonlyMap<string, Gossip>): void {
     const { slots } = this.#host;
-    const shards = [...slots.map!.groups.keys()];
+    const shards = [...slots.map!.shards.keys()];
     if (slots.secrets.isRotating) {
       this.#advance(shards);
     } else if (slots.secrets.acceptsFounding && slots.owns(COMMON_SLOT) && shards.length > 0) {

@@ -1,6 +1,6 @@
-// The other groups that share the keys. The leader of each group tells the others where its
-// members are and which slots it owns, moves slots to them, and deletes what is left of slots that
-// are gone. While there is only one group nothing of this runs.
+// Coordinates this shard with the others. The leader of each shard gossips its member addresses and
+// slots, runs slot migrations (resharding), and deletes the keys that they leave behind. None of
+// this runs in an unsharded cluster.
 
 import { COMMON_SECTIONS_LEVEL } from '../../../base/feature-levels.js';
 import { formatSlots } from '../../../base/key-slot.js';
@@ -12,7 +12,8 @@ import type { Entropy } from '../../../platform/entropy.js';
 import type { SealingKey } from '../../../platform/sealed-box.js';
 import { NODE } from '../../machine/acl/users.js';
 import type { MemberLocation, ShardLocation } from '../../machine/sharding/slot-map.js';
-import { COMMON_SLOT, SLOTS_COMMAND, type Slots } from '../../machine/sharding/slots.js';
+import { COMMON_SLOT } from '../../machine/sharding/slot-state.js';
+import { SLOTS_COMMAND, type Slots } from '../../machine/sharding/slots.js';
 import { ErrorReply, type Reply } from '../../resp/reply.js';
 import { InternalWrite } from '../internal-write.js';
 import type { Server } from '../server.js';
@@ -29,9 +30,9 @@ import { ShardTasks } from './tasks.js';
 
 export interface ShardsParts {
   readonly server: Server;
-  /** To the ports for clients of other groups. */
+  /** Connects to the client ports of other shards. */
   readonly net: Connector;
-  /** Those ports are the ones for TLS. */
+  /** True if links use the TLS ports. */
   readonly tls: boolean;
   readonly entropy: Entropy;
   /** Loads or creates the key that opens this node's copy of the shard secret. */
@@ -40,9 +41,9 @@ export interface ShardsParts {
 }
 
 const TICK_MS = 50;
-/** Between two exchanges of news with the same group. */
+/** The gossip interval for each shard. */
 const NEWS_MS = 1000;
-/** Further messages are lost for the other groups until these have arrived. */
+/** The most pub/sub messages in flight to other shards. Further messages are dropped. */
 const RELAYED_MAX = 10_000;
 
 const byServer = new WeakMap<Server, Shards>();
@@ -59,7 +60,7 @@ export class Shards implements ShardsHost {
   cancelled: ShardsHost['cancelled'] = null;
   readonly #rotation: SecretRotation;
   readonly #parts: ShardsParts;
-  /** By group. */
+  /** By shard id. */
   readonly #links = new Map<string, Promise<ShardLink>>();
   readonly #toldAt = new Map<string, number>();
   /** Names of the work that is under way. */
@@ -70,7 +71,7 @@ export class Shards implements ShardsHost {
   #oldestSecret = '';
   /** When the keyring is checked next, in monotonic ms. */
   #keyringDueAt = 0;
-  /** Messages on their way to other groups. */
+  /** The number of pub/sub messages in flight to other shards. */
   #relayed = 0;
   #timer: Timer | null = null;
   #stopped = false;
@@ -153,7 +154,7 @@ export class Shards implements ShardsHost {
 
   #lead(now: number): void {
     const { slots } = this;
-    for (const id of slots.map!.groups.keys()) {
+    for (const id of slots.map!.shards.keys()) {
       if (now - (this.#toldAt.get(id) ?? Number.NEGATIVE_INFINITY) < NEWS_MS) continue;
       this.#do(`news for ${id}`, async () => {
         this.#toldAt.set(id, now);
@@ -164,15 +165,15 @@ export class Shards implements ShardsHost {
     if (this.keyring.isSupported) this.#rotation.tick(this.#heard);
     this.tellDecisions();
     if (slots.arriving !== null) this.#askForDecision(slots.arriving);
-    if (slots.leaving !== null) this.#do('move', () => new SlotMigration(this).run());
+    if (slots.leaving !== null) this.#do('migration', () => new SlotMigration(this).run());
     if (slots.old.size > 0) this.#do('old keys', () => deleteOldKeys(this));
   }
 
-  tellCommon(group: string): Promise<void> {
-    return this.commonSync.sendAll(group);
+  tellCommon(shard: string): Promise<void> {
+    return this.commonSync.sendAll(shard);
   }
 
-  /** The leader sends what clients publish here to the other groups: at most once. */
+  /** The leader relays published messages to the other shards, at most once. */
   #relayMessages(): void {
     const { machine } = this.server.group;
     const { onPublish } = machine;
@@ -183,48 +184,51 @@ export class Shards implements ShardsHost {
   }
 
   #relay(channel: string, message: string): void {
-    for (const group of this.slots.map!.groups.keys()) {
+    for (const shard of this.slots.map!.shards.keys()) {
       if (this.#relayed >= RELAYED_MAX) return;
       this.#relayed += 1;
       const ended = (): void => void (this.#relayed -= 1);
-      this.tell(group, 'publish', channel, message).then(ended, ended);
+      this.tell(shard, 'publish', channel, message).then(ended, ended);
     }
   }
 
   tellDecisions(): void {
     const { given, self } = this.slots;
-    for (const { number, group, epoch, slots } of given) {
+    for (const { number, group: shard, epoch, slots } of given) {
       this.#do(`decision ${number}`, async () => {
-        await this.tell(group, 'take', String(number), self, String(epoch), formatSlots(slots));
+        await this.tell(shard, 'take', String(number), self, String(epoch), formatSlots(slots));
         await this.write('told', String(number));
       });
     }
   }
 
-  /** The source tells it by itself, unless something has failed. Any of its members knows it. */
-  #askForDecision({ number, group, slots }: NonNullable<Slots['arriving']>): void {
-    this.#do(`fate of ${group} ${number}`, async () => {
+  /** Polls the source in case its decision was lost. Any of its members can answer. */
+  #askForDecision({ number, group: shard, slots }: NonNullable<Slots['arriving']>): void {
+    this.#do(`fate of ${shard} ${number}`, async () => {
       await pause(this.server.clock, NEWS_MS);
       if (this.slots.arriving?.number !== number) return;
-      const [fate, epoch] = (await this.ask(group, 'FATE', String(number))).split(' ');
-      if (fate === 'void') await this.write('drop', String(number), group);
-      const decision = [String(number), group, epoch!, formatSlots(slots)];
+      const [fate, epoch] = (await this.ask(shard, 'FATE', String(number))).split(' ');
+      if (fate === 'void') await this.write('drop', String(number), shard);
+      const decision = [String(number), shard, epoch!, formatSlots(slots)];
       if (fate === 'given') await this.write('take', ...decision);
     });
   }
 
-  /** Runs `work` unless the last one of that name still does. */
+  /** Starts `work` unless a task of this name is still running. */
   #do(name: string, work: () => Promise<void>): void {
     if (this.#running.has(name)) return;
     this.#running.add(name);
     work()
       .catch((error: unknown) => {
-        this.logger.debug('Other group not served', { name, error: sentence(error) });
+        this.logger.debug('Background task for another shard failed', {
+          name,
+          error: sentence(error),
+        });
       })
       .finally(() => this.#running.delete(name));
   }
 
-  // This group.
+  // This shard.
 
   get place(): ShardLocation {
     const { group, topology } = this.server;
@@ -250,7 +254,7 @@ export class Shards implements ShardsHost {
       former: this.slots.former,
       room: roomForMigration(server),
       map: map?.dump() ?? [],
-      others: [...(map?.groups.values() ?? [])],
+      others: [...(map?.shards.values() ?? [])],
       common: isLacking ? [version, common.dump()] : [version],
       ...(hasSections ? { sections: { versions, functionsDigest } } : {}),
       secretGeneration: this.slots.secrets.generation,
@@ -275,19 +279,19 @@ export class Shards implements ShardsHost {
     });
   }
 
-  // Other groups.
+  // Other shards.
 
-  async ask(group: string, ...words: readonly string[]): Promise<string> {
-    const link = await this.#linkTo(group);
+  async ask(shard: string, ...words: readonly string[]): Promise<string> {
+    const link = await this.#linkTo(shard);
     return link.ask('GROUPS', ...words);
   }
 
-  tell(group: string, change: string, ...args: readonly string[]): Promise<string> {
-    return this.ask(group, 'TELL', change, ...args);
+  tell(shard: string, change: string, ...args: readonly string[]): Promise<string> {
+    return this.ask(shard, 'TELL', change, ...args);
   }
 
-  async exchangeNews(group: string): Promise<Gossip> {
-    return this.exchangeOn(await this.#linkTo(group));
+  async exchangeNews(shard: string): Promise<Gossip> {
+    return this.exchangeOn(await this.#linkTo(shard));
   }
 
   async meet(at: Endpoint): Promise<void> {
@@ -310,7 +314,7 @@ export class Shards implements ShardsHost {
     return news;
   }
 
-  /** Records what another group says of itself, if that is new. */
+  /** Writes to the log whatever is new in another shard's gossip. */
   async learn(news: Gossip): Promise<void> {
     const { place, isSure } = news;
     if (place.id === this.place.id) throw new Error('it is a node of this group itself');
@@ -318,7 +322,7 @@ export class Shards implements ShardsHost {
     if (sections !== undefined && !sections?.versions) throw new Error('its news is malformed');
     const owned = ownedBy(news);
     const map = this.slots.map!;
-    const known = map.groups.get(place.id);
+    const known = map.shards.get(place.id);
     const isNews = JSON.stringify(known) !== JSON.stringify(place);
     if (isNews && (isSure || known === undefined)) {
       await this.write('group', JSON.stringify(place));
@@ -336,26 +340,26 @@ export class Shards implements ShardsHost {
     await this.write('adopt', String(version), dump);
   }
 
-  #linkTo(group: string): Promise<ShardLink> {
-    const known = this.#links.get(group);
+  #linkTo(shard: string): Promise<ShardLink> {
+    const known = this.#links.get(shard);
     if (known !== undefined) return known;
-    const link = this.openLink(group);
-    this.#links.set(group, link);
+    const link = this.openLink(shard);
+    this.#links.set(shard, link);
     const forget = (): void => {
-      if (this.#links.get(group) === link) this.#links.delete(group);
+      if (this.#links.get(shard) === link) this.#links.delete(shard);
     };
     link.then((open) => open.onEnd(forget), forget);
     return link;
   }
 
   /** The first member that answers. */
-  async openLink(group: string): Promise<ShardLink> {
+  async openLink(shard: string): Promise<ShardLink> {
     const { map } = this.slots;
     let failure = new Error('no member of the group is known');
-    for (const member of map?.groups.get(group)?.members ?? []) {
+    for (const member of map?.shards.get(shard)?.members ?? []) {
       const link = this.connect(this.endpointOf(member));
       try {
-        await this.prove(link, group);
+        await this.prove(link, shard);
         return link;
       } catch (error) {
         link.close();

@@ -10,35 +10,32 @@ import { pause, within } from '../../../platform/deadline.js';
 import type { Database } from '../../keyspace/database.js';
 import type { KeyspaceListener } from '../../keyspace/events.js';
 import { MORE } from '../../machine/sharding/slot-arguments.js';
-import { COMMON_SLOT } from '../../machine/sharding/slots.js';
+import { COMMON_SLOT } from '../../machine/sharding/slot-state.js';
 import { movedParts } from '../../storage/rdb/migrated-value.js';
 import { ClockOffset, type ClockSample } from './clock-offset.js';
 import type { ShardsHost } from './host.js';
 import { Refused, sentence } from './link.js';
 import { checkRoom } from './target-memory.js';
 
-/** Keys, and bytes of them and their values, that the target takes over at a time. */
+/** The size of one piece: the number of keys, and the bytes of keys and values. */
 const PIECE_KEYS = 200;
 const PIECE_BYTES = 128 * 1024;
 /** Longer strings go in several pieces: each is an entry of the target's log. */
 const VALUE_BYTES = 2 ** 20;
-/** Work, and then the time of others. */
+/** The migration works for SLICE_MS, then yields to clients for REST_MS. */
 const SLICE_MS = 2;
 const REST_MS = 1;
-/**
- * Slots are frozen when so few keys have changed in the last round, or no fewer than in the one
- * before.
- */
+/** The slots are frozen once at most this many keys are dirty, or the number stops shrinking. */
 const FEW_KEYS = 500;
-/** How long the target may be without an answer: while clients write, and while they wait. */
+/** Timeouts for a reply of the target: before the freeze, and while writes are blocked. */
 const PATIENCE_MS = 20_000;
 const FROZEN_PATIENCE_MS = 1000;
 const RETRY_MS = 50;
-/** Before the next attempt. */
+/** The delay before a failed migration restarts. */
 const FAILED_MS = 500;
 
-/** What the target may answer for a while. */
-const PASSING: ReadonlySet<string> = new Set([
+/** Error codes of the target after which a request is retried. */
+const TRANSIENT_ERRORS: ReadonlySet<string> = new Set([
   'BUSY',
   'CLUSTERDOWN',
   'LOADING',
@@ -53,7 +50,7 @@ interface ChangedKey {
 }
 
 export class SlotMigration {
-  readonly #groups: ShardsHost;
+  readonly #host: ShardsHost;
   readonly #slots: ReadonlySet<number>;
   readonly #target: string;
   #number: number;
@@ -63,38 +60,39 @@ export class SlotMigration {
   #piece: string[] = [];
   #pieceBytes = 0;
   #sliceEnd = 0;
-  /** By database and name: what has to be sent again. */
+  /** The dirty keys, which must be sent again, by database and name. */
   #changed = new Map<string, ChangedKey>();
-  /** Keys may have changed that are not in `changed`. */
+  /** True if a whole database has changed, so the set of dirty keys is incomplete. */
   #lost = false;
   #patience = PATIENCE_MS;
 
-  constructor(groups: ShardsHost) {
-    const { number, slots, group } = groups.slots.leaving!;
-    this.#groups = groups;
+  constructor(host: ShardsHost) {
+    assert(host.slots.leaving !== null, 'a migration runs only after the log has recorded it');
+    const { number, slots, group: target } = host.slots.leaving;
+    this.#host = host;
     this.#number = number;
     this.#slots = slots;
-    this.#target = group;
-    this.#offset = new ClockOffset(() => groups.server.clock.monotonic());
+    this.#target = target;
+    this.#offset = new ClockOffset(() => host.server.clock.monotonic());
   }
 
   async run(): Promise<void> {
-    const { server, slots, logger } = this.#groups;
-    // An attempt of the leader before has ended in the middle.
+    const { server, slots, logger } = this.#host;
+    // The previous leader was interrupted during the freeze.
     if (slots.leaving?.frozen === true) await this.#renew();
     const stopTracking = this.#trackDirtyKeys();
     try {
       await this.#attempt();
     } catch (error) {
       if (slots.leaving?.number !== this.#number) {
-        // Otherwise the target asks what has become of it.
+        // If this request is lost, the target asks for the outcome itself.
         if (slots.fateOf(this.#number) === 'void') await this.#drop();
         return;
       }
       if (error instanceof Refused && error.code === 'OOM') return await this.#cancel(error);
-      this.#groups.problem = sentence(error);
-      const facts = { number: this.#number, to: this.#target, reason: sentence(error) };
-      logger.warn('A move of slots begins anew', facts);
+      this.#host.problem = sentence(error);
+      const fields = { number: this.#number, to: this.#target, reason: sentence(error) };
+      logger.warn('Slot migration failed; restarting it', fields);
       await this.#renew();
       await pause(server.clock, FAILED_MS);
     } finally {
@@ -104,7 +102,7 @@ export class SlotMigration {
 
   /** Returns the function that stops the tracking. */
   #trackDirtyKeys(): () => void {
-    const { keyspace } = this.#groups.server.group.machine;
+    const { keyspace } = this.#host.server.group.machine;
     const listener: KeyspaceListener = {
       keyChanged: () => {},
       databaseChanged: () => {
@@ -124,30 +122,30 @@ export class SlotMigration {
     };
   }
 
-  /** The target forgets what it has of a move that was cancelled. */
+  /** Tells the target to discard the keys of a cancelled migration. */
   async #drop(): Promise<void> {
-    const { self } = this.#groups.slots;
-    await this.#groups.tell(this.#target, 'drop', String(this.#number), self);
+    const { self } = this.#host.slots;
+    await this.#host.tell(this.#target, 'drop', String(this.#number), self);
   }
 
   /** Retrying would keep the target full. */
   async #cancel(error: Refused): Promise<void> {
-    const groups = this.#groups;
+    const host = this.#host;
     const number = this.#number;
     const reason = `not enough memory at the target (${sentence(error)})`;
-    groups.problem = '';
-    groups.cancelled = { number, reason };
-    await groups.write('cancel', String(number));
-    groups.logger.warn('Slot migration cancelled', { number, to: this.#target, reason });
+    host.problem = '';
+    host.cancelled = { number, reason };
+    await host.write('cancel', String(number));
+    host.logger.warn('Slot migration cancelled', { number, to: this.#target, reason });
     await this.#drop();
   }
 
   async #renew(): Promise<void> {
-    this.#number = Number(await this.#groups.write('renew', String(this.#number)));
+    this.#number = Number(await this.#host.write('renew', String(this.#number)));
   }
 
   async #attempt(): Promise<void> {
-    const groups = this.#groups;
+    const host = this.#host;
     const number = String(this.#number);
     await this.#deliverDecisions();
     await this.#compareClocks();
@@ -161,15 +159,20 @@ export class SlotMigration {
     }
     await this.#compareClocks();
     this.#patience = FROZEN_PATIENCE_MS;
-    await groups.write('freeze', number);
-    // What expires or is evicted still changes.
+    await host.write('freeze', number);
+    // Keys can still expire or be evicted during the freeze.
     while (this.#changed.size > 0) await this.#sendChanged();
-    if (this.#slots.has(COMMON_SLOT)) await this.#insist(() => groups.tellCommon(this.#target));
+    if (this.#slots.has(COMMON_SLOT)) await this.#retry(() => host.tellCommon(this.#target));
+    assert(this.#piece.length === 0, 'every key is sent before the copy is declared complete');
     await this.#tell('complete', String(this.#next));
     this.#check();
-    await groups.write('give', number);
-    groups.tellDecisions();
-    groups.logger.info('Slots moved', { number, to: this.#target, slots: this.#slots.size });
+    await host.write('give', number);
+    host.tellDecisions();
+    host.logger.info('Slot migration completed', {
+      number,
+      to: this.#target,
+      slots: this.#slots.size,
+    });
   }
 
   /**
@@ -177,12 +180,12 @@ export class SlotMigration {
    * it knows the decision by then.
    */
   async #deliverDecisions(): Promise<void> {
-    const { given, self } = this.#groups.slots;
-    for (const { number, group, epoch, slots } of given) {
-      if (group !== this.#target) continue;
+    const { given, self } = this.#host.slots;
+    for (const { number, group: shard, epoch, slots } of given) {
+      if (shard !== this.#target) continue;
       const decision = [String(number), self, String(epoch), formatSlots(slots)];
       try {
-        await this.#insist(() => this.#groups.tell(group, 'take', ...decision));
+        await this.#retry(() => this.#host.tell(shard, 'take', ...decision));
       } catch (error) {
         // GONE: the target has no keys of that migration to lose. `doctor` reports the slots.
         if (!(error instanceof Refused && error.code === 'GONE')) throw error;
@@ -191,27 +194,27 @@ export class SlotMigration {
   }
 
   #compareClocks(): Promise<void> {
-    const { group } = this.#groups.server;
+    const { group } = this.#host.server;
     const sample = async (): Promise<ClockSample> => {
       const sentAt = group.now();
-      const { now: remote } = await this.#groups.exchangeNews(this.#target);
+      const { now: remote } = await this.#host.exchangeNews(this.#target);
       return { sentAt, receivedAt: group.now(), remote };
     };
-    return this.#offset.measure(() => this.#insist(sample));
+    return this.#offset.measure(() => this.#retry(sample));
   }
 
-  /** Ends the attempt if it cannot succeed any more. */
+  /** Throws if this attempt can no longer succeed. */
   #check(): void {
-    const { slots, leads } = this.#groups;
-    if (!leads) throw new Error('this node does not lead any more');
-    if (slots.leaving?.number !== this.#number) throw new Error('the move was cancelled');
-    if (this.#lost) throw new Error('whole databases have changed');
+    const { slots, leads } = this.#host;
+    if (!leads) throw new Error('this node is no longer the leader');
+    if (slots.leaving?.number !== this.#number) throw new Error('the migration was cancelled');
+    if (this.#lost) throw new Error('a database was flushed, swapped or reloaded');
   }
 
   /** Runs after `begin`, when the target has deleted the keys of earlier attempts. */
   async #checkRoom(): Promise<void> {
-    const { room } = await this.#insist(() => this.#groups.exchangeNews(this.#target));
-    if (room === undefined || room >= this.#groups.server.group.machine.keyspace.bytes) return;
+    const { room } = await this.#retry(() => this.#host.exchangeNews(this.#target));
+    if (room === undefined || room >= this.#host.server.group.machine.keyspace.bytes) return;
     let needed = 0;
     await this.#visitKeys((_key, bytes) => {
       needed += bytes;
@@ -226,7 +229,7 @@ export class SlotMigration {
   }
 
   async #visitKeys(visit: (key: ChangedKey, bytes: number) => Promise<void> | null): Promise<void> {
-    for (const db of this.#groups.server.group.machine.keyspace.databases) {
+    for (const db of this.#host.server.group.machine.keyspace.databases) {
       const { table } = db;
       // A key keeps its position in the table, and keys that are added meanwhile are dirty.
       for (let at = 0; at < table.slotCount; at++) {
@@ -251,11 +254,11 @@ export class SlotMigration {
   }
 
   get #isOver(): boolean {
-    return this.#groups.server.clock.monotonic() > this.#sliceEnd;
+    return this.#host.server.clock.monotonic() > this.#sliceEnd;
   }
 
   async #rest(): Promise<void> {
-    const { clock } = this.#groups.server;
+    const { clock } = this.#host.server;
     await pause(clock, REST_MS);
     this.#sliceEnd = clock.monotonic() + SLICE_MS;
     this.#check();
@@ -264,7 +267,7 @@ export class SlotMigration {
   /** Adds the key as it is now to the piece. Null if there is nothing to wait for. */
   #send({ db, key }: ChangedKey): Promise<void> | null {
     const head = [String(db.index), key];
-    const value = db.peek(key, this.#groups.server.group.machine.time);
+    const value = db.peek(key, this.#host.server.group.machine.time);
     if (value === undefined) return this.#add(head, '0', '');
     const expireAt = db.expireAt(key);
     const deadline = expireAt === 0 ? 0 : Math.max(1, expireAt + this.#offset.ms);
@@ -309,36 +312,36 @@ export class SlotMigration {
     this.#pieceBytes = 0;
     this.#check();
     if (keys.length === 0) return;
-    const { self } = this.#groups.slots;
+    const { self } = this.#host.slots;
     const head = [String(this.#number), self, String(this.#next++)];
-    await this.#insist(() => this.#groups.ask(this.#target, 'PIECE', ...head, ...keys));
+    await this.#retry(() => this.#host.ask(this.#target, 'PIECE', ...head, ...keys));
     // Writes wait during the freeze, and the clocks were compared just before it.
-    if (this.#offset.isDue && this.#groups.slots.leaving?.frozen !== true)
+    if (this.#offset.isDue && this.#host.slots.leaving?.frozen !== true)
       await this.#compareClocks();
   }
 
   #tell(change: string, ...args: readonly string[]): Promise<string> {
-    const { self } = this.#groups.slots;
-    return this.#insist(() => {
-      return this.#groups.tell(this.#target, change, String(this.#number), self, ...args);
+    const { self } = this.#host.slots;
+    return this.#retry(() => {
+      return this.#host.tell(this.#target, change, String(this.#number), self, ...args);
     });
   }
 
-  /** Repeats a question while another member, or the next leader, may answer it. */
-  async #insist<T>(ask: () => Promise<T>): Promise<T> {
-    const { clock } = this.#groups.server;
+  /** Retries a request after transient errors, such as a failover of the target. */
+  async #retry<T>(ask: () => Promise<T>): Promise<T> {
+    const { clock } = this.#host.server;
     const until = clock.monotonic() + this.#patience;
-    /** The last answer says more than that time is over. */
+    /** The last error reply, which is more informative than a timeout. */
     let refusal: unknown;
     for (;;) {
       try {
         const answer = await within(clock, ask(), until - clock.monotonic());
-        this.#groups.problem = '';
+        this.#host.problem = '';
         return answer;
       } catch (error) {
-        this.#groups.problem = sentence(error);
+        this.#host.problem = sentence(error);
         if (error instanceof Refused) refusal = error;
-        const isFinal = error instanceof Refused && !PASSING.has(error.code);
+        const isFinal = error instanceof Refused && !TRANSIENT_ERRORS.has(error.code);
         if (isFinal || clock.monotonic() > until) throw refusal ?? error;
       }
       await pause(clock, RETRY_MS);

@@ -86,8 +86,8 @@ it('another member makes them while one cannot reach the place', async () => {
   const other = (await newest((id) => id !== node)).about.node;
   const { lines } = group.nodes.find(({ id }) => id === other)!.log;
   const why = JSON.stringify({ insteadOf: node, problem: 'the share is away' });
-  expect(lines.filter((line) => /made here now/.test(line))).toEqual([
-    `Backups are made here now ${why}`,
+  expect(lines.filter((line) => /Taking over/.test(line))).toEqual([
+    `Taking over scheduled backups ${why}`,
   ]);
   cutOff.clear();
   await client.set('a', '2');

@@ -149,7 +149,7 @@ describe('what waits is bounded', () => {
     });
     expect(it.warnings).toEqual([
       expect.stringMatching(
-        /^closing 127\.0\.0\.1:\d+: it has sent \d+ bytes of commands and takes/,
+        /^closing 127\.0\.0\.1:\d+: it has sent \d+ bytes of commands without reading/,
       ),
     ]);
   });

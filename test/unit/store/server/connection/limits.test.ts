@@ -184,7 +184,7 @@ describe('bounds', () => {
     }
     expect(it.server.clients.size).toBe(0);
     expect(it.warnings).toEqual([
-      expect.stringMatching(/it does not take its output: see client-/),
+      expect.stringMatching(/it is not reading its replies: see client-/),
     ]);
   });
 

@@ -260,7 +260,7 @@ test('a write that takes longer than all others gets its turn', () => {
   };
   const sharer = (meanMicros: number): Sharer => {
     const made = { meanMicros, closed: false, inputEnded: false } as Sharer;
-    made.goOn = () => write(made);
+    made.resume = () => write(made);
     return made;
   };
   for (let i = 0; i < 5; i++) write(sharer(10_000));

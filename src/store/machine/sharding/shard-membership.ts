@@ -1,0 +1,120 @@
+// The log entries that add and remove shards, and that change slot owners without a migration.
+
+import { STEP_GUARDS_LEVEL } from '../../../base/feature-levels.js';
+import { formatSlots, parseSlots, SLOTS } from '../../../base/key-slot.js';
+import { OK, type Reply } from '../../resp/reply.js';
+import { type Owned, type ShardLocation, SlotMap } from './slot-map.js';
+import { type Handover, refusal, type SlotState, type SlotsDump } from './slot-state.js';
+
+export const JOINED = 'it is one of several groups already, which can remove it (GROUPS REMOVE)';
+
+export function foundCluster(state: SlotState, self: string, secret: string): Reply {
+  if (state.map !== null) return OK;
+  state.map = new SlotMap([[0, SLOTS - 1, self, 1]]);
+  Object.assign(state, { self, secret });
+  return OK;
+}
+
+/** Makes this empty shard part of a sharded cluster, initially without slots. */
+export function joinCluster(state: SlotState, invitation: SlotsDump): Reply {
+  const [by] = invitation.groups;
+  if (state.map !== null && !state.canJoinAgain(by!.id)) return refusal(JOINED);
+  if (state.keyspace.size > 0) {
+    return refusal(`it has ${state.keyspace.size} keys: only an empty group can be added`);
+  }
+  const { self, secret, owned, groups } = invitation;
+  state.map = new SlotMap(owned, groups);
+  // The cluster's users, functions and settings replace the local ones, even if never changed.
+  state.common.version = 0;
+  state.secrets.load(undefined);
+  Object.assign(state, { self, secret });
+  return OK;
+}
+
+/** Returns to the unsharded state. The shard must own all slots, or have no slots and no keys. */
+export function leaveCluster(state: SlotState): Reply {
+  const map = state.map!;
+  const own = map.slotsOf(state.self).length;
+  if (state.isMigrating) return refusal('slots are being moved');
+  if (own > 0 && own < SLOTS) return refusal(`it owns ${own} slots: move them first`);
+  if (own === 0 && state.keyspace.size > 0) return refusal('old keys are still being deleted');
+  if (own > 0 && map.shards.size > 0) return refusal('there are other groups: remove them first');
+  state.load(null);
+  return OK;
+}
+
+export function recordShard(state: SlotState, location: ShardLocation): Reply {
+  if (location.id !== state.self) state.map!.shards.set(location.id, location);
+  return OK;
+}
+
+export function forgetShard(state: SlotState, shard: string, level: number): Reply {
+  const owned = state.map!.slotsOf(shard).length;
+  if (owned > 0) return refusal(`the group owns ${owned} slots: move them first`);
+  const migrations = [state.leaving, state.arriving, ...state.given];
+  if (migrations.some((each) => each?.group === shard)) return refusal('slots are being moved');
+  state.map!.shards.delete(shard);
+  // If the shard is added again, it numbers its migrations from 1.
+  if (level >= STEP_GUARDS_LEVEL) state.seen.delete(shard);
+  return OK;
+}
+
+/**
+ * Records the slots that other shards report as theirs. This shard loses a slot that way only if
+ * another shard has claimed it, for example one that was restored from this shard's backup.
+ */
+export function learnOwners(state: SlotState, owned: readonly Owned[]): Reply {
+  const map = state.map!;
+  const lost: number[] = [];
+  for (const [from, to, shard, epoch] of owned) {
+    if (shard === state.self) continue;
+    for (let slot = from; slot <= to; slot++) {
+      if (epoch <= map.epochOf(slot)) continue;
+      // A slot without an owner may have keys here that came from a backup.
+      if (state.owns(slot) || map.ownerOf(slot) === '') lost.push(slot);
+      map.set(slot, shard, epoch);
+    }
+  }
+  if (lost.length > 0) loseSlots(state, lost);
+  forgetOverruled(state);
+  return OK;
+}
+
+function loseSlots(state: SlotState, slots: readonly number[]): void {
+  state.old = new Set([...state.old, ...slots]);
+  if (slots.some((slot) => state.leaving?.slots.has(slot))) state.leaving = null;
+  state.keyspace.ownersChanged();
+}
+
+/** Drops undelivered decisions whose slots have changed owner again. The target may be lost. */
+function forgetOverruled(state: SlotState): void {
+  const isOpen = ({ slots, epoch }: Handover): boolean =>
+    [...slots].some((slot) => state.map!.epochOf(slot) <= epoch);
+  state.given = state.given.filter(isOpen);
+}
+
+/**
+ * Assigns unserved slots to this shard (GROUPS CLAIM). `epoch` exceeds every epoch that other
+ * shards know. Slots that arrived completely from a lost shard keep their keys.
+ */
+export function recordClaim(state: SlotState, self: string, epoch: number, text: string): Reply {
+  const map = state.map!;
+  const slots = new Set(parseSlots(text));
+  if (state.self !== '' && state.self !== self) return refusal('the group has another id');
+  for (const slot of slots) {
+    const isServed = state.owns(slot) || map.epochOf(slot) >= epoch;
+    if (isServed) return refusal(`slot ${slot} has an owner: see GROUPS LIST`);
+    if (state.old.has(slot)) return refusal('old keys of these slots are still being deleted');
+  }
+  const arriving = [...(state.arriving?.slots ?? [])];
+  if (arriving.some((slot) => slots.has(slot))) {
+    if (!state.arriving!.complete) return refusal('some are on their way here: GROUPS CANCEL');
+    const isAll = arriving.every((slot) => slots.has(slot));
+    if (!isAll) return refusal(`claim all that have arrived: ${formatSlots(arriving)}`);
+    state.arriving = null;
+  }
+  state.self = self;
+  for (const slot of slots) map.set(slot, self, epoch);
+  forgetOverruled(state);
+  return OK;
+}

@@ -1,0 +1,207 @@
+// The replicated state of sharding, and its form in a snapshot. slots.ts applies changes to it.
+//
+// Snapshots store the field names of these interfaces, so `group` (shard) and `moves` (migrations)
+// must keep their names.
+
+import { SHARDING_LEVEL } from '../../../base/feature-levels.js';
+import { formatSlots, keySlot, parseSlots } from '../../../base/key-slot.js';
+import type { Keyspace } from '../../keyspace/keyspace.js';
+import { ErrorReply } from '../../resp/reply.js';
+import { ArrivingValue } from '../../storage/rdb/migrated-value.js';
+import type { Part } from '../parts.js';
+import type { CommonProgress, CommonState } from './common-state.js';
+import type { ShardSecretsDump } from './shard-secrets.js';
+import { ShardSecrets } from './shard-secrets.js';
+import { type Owned, type ShardLocation, SlotMap } from './slot-map.js';
+
+/** The shard that owns this slot also owns the users, functions and cluster settings. */
+export const COMMON_SLOT = 0;
+
+export const GONE = new ErrorReply('GONE there is no such move: it has ended, or another began');
+
+interface Migration {
+  /** Identifies the attempt among those of its source. */
+  readonly number: number;
+  /** The id of the other shard. */
+  readonly group: string;
+  readonly slots: ReadonlySet<number>;
+}
+
+export interface Leaving extends Migration {
+  readonly frozen: boolean;
+}
+
+export interface Arriving extends Migration {
+  /** Number of the next piece. */
+  readonly next: number;
+  /** A value that is too long for one piece, until its last part is here. */
+  readonly begun: ArrivingValue | null;
+  /** The target has every key and awaits the source's decision. */
+  readonly complete: boolean;
+}
+
+/** A decision that the target may not know yet. */
+export interface Handover extends Migration {
+  readonly epoch: number;
+}
+
+export interface SlotsDump {
+  readonly self: string;
+  readonly former?: string;
+  readonly secret: string;
+  readonly groups: readonly ShardLocation[];
+  readonly owned: readonly Owned[];
+  readonly moves: number;
+  readonly leaving: Stored<Leaving> | null;
+  readonly arriving: (Omit<Stored<Arriving>, 'begun'> & { readonly begun: string }) | null;
+  readonly given: readonly Stored<Handover>[];
+  readonly seen: readonly (readonly [shard: string, migration: number])[];
+  readonly old: string;
+  readonly common: number;
+  readonly commonProgress?: CommonProgress;
+  readonly secrets?: ShardSecretsDump;
+}
+
+/** The form in a snapshot, with the slots as text. */
+type Stored<T extends Migration> = Omit<T, 'slots'> & { readonly slots: string };
+
+function stored<T extends Migration>(migration: T): Stored<T> {
+  return { ...migration, slots: formatSlots(migration.slots) };
+}
+
+function loaded<T extends Migration>(migration: Stored<T>): T {
+  return { ...migration, slots: new Set(parseSlots(migration.slots)) } as unknown as T;
+}
+
+export class SlotState implements Part {
+  readonly name = 'slots';
+  readonly since = SHARDING_LEVEL;
+  /** Null while the cluster is unsharded. */
+  map: SlotMap | null = null;
+  /** The id of this shard; empty after a restore, until the shard claims slots. */
+  self = '';
+  /** The id of the shard whose backup was restored here. */
+  former = '';
+  /** The founding secret: see shard-secrets.ts. */
+  secret = '';
+  readonly secrets = new ShardSecrets();
+  leaving: Leaving | null = null;
+  arriving: Arriving | null = null;
+  given: readonly Handover[] = [];
+  /** Slots of other shards whose leftover keys still have to be deleted here. */
+  old: ReadonlySet<number> = new Set();
+  /** The number of the last migration attempt from this shard. */
+  lastAttempt = 0;
+  /** By source shard: the number of the last migration attempt accepted from it. */
+  seen = new Map<string, number>();
+  readonly common: CommonState;
+  readonly keyspace: Keyspace;
+  readonly #listeners: (() => void)[] = [];
+
+  constructor(keyspace: Keyspace, common: CommonState) {
+    this.keyspace = keyspace;
+    this.common = common;
+  }
+
+  /** `run` is called after each change, also by a snapshot. It must not change the state. */
+  onChange(run: () => void): void {
+    this.#listeners.push(run);
+  }
+
+  owns(slot: number): boolean {
+    return this.self !== '' && this.map?.ownerOf(slot) === this.self;
+  }
+
+  /** The other shard that owns users, functions and settings; empty if this shard does. */
+  get commonElsewhere(): string {
+    return this.map === null || this.owns(COMMON_SLOT) ? '' : this.map.ownerOf(COMMON_SLOT);
+  }
+
+  /** True if writes to the slot are blocked until its migration is decided. */
+  isFrozen(slot: number): boolean {
+    return this.leaving?.frozen === true && this.leaving.slots.has(slot);
+  }
+
+  /** True while a migration awaits its decision. Commands such as FLUSHALL must wait. */
+  get isUndecided(): boolean {
+    return this.leaving?.frozen === true || this.arriving?.complete === true;
+  }
+
+  /** True if all keys of the slot have arrived and only the source's decision is missing. */
+  isArriving(slot: number): boolean {
+    return this.arriving?.complete === true && this.arriving.slots.has(slot);
+  }
+
+  get isMigrating(): boolean {
+    const { leaving, arriving, given } = this;
+    return leaving !== null || arriving !== null || given.length > 0;
+  }
+
+  /** The outcome of an outgoing migration, for a target that missed the decision. */
+  fateOf(number: number): string {
+    const given = this.given.find((each) => each.number === number);
+    if (given !== undefined) return `given ${given.epoch}`;
+    return this.leaving?.number === number ? 'open' : 'void';
+  }
+
+  /** True if shard `by` has already added this shard, and may be retrying after a lost reply. */
+  canJoinAgain(by: string): boolean {
+    return this.map?.shards.has(by) === true && this.map.slotsOf(this.self).length === 0;
+  }
+
+  /** Changes whenever keys of these slots may have returned, by a migration or a claim. */
+  arrivalStamp(slots: ReadonlySet<number>): string {
+    const epochs = [...slots].reduce((sum, slot) => sum + this.map!.epochOf(slot), 0);
+    return [epochs, ...this.seen.values()].join();
+  }
+
+  dump(): SlotsDump | null {
+    const { map, self, secret, leaving, arriving, given, old } = this;
+    if (map === null) return null;
+    return {
+      self,
+      former: this.former,
+      secret,
+      groups: [...map.shards.values()],
+      owned: map.dump(),
+      moves: this.lastAttempt,
+      seen: [...this.seen],
+      old: formatSlots(old),
+      common: this.common.version,
+      leaving: leaving && stored(leaving),
+      arriving: arriving && { ...stored(arriving), begun: arriving.begun?.text ?? '' },
+      given: given.map(stored),
+      ...this.common.dumpProgress(),
+      ...this.secrets.dump(),
+    };
+  }
+
+  load(dump: SlotsDump | null | undefined): void {
+    this.map = dump ? new SlotMap(dump.owned, dump.groups) : null;
+    this.self = dump?.self ?? '';
+    this.former = dump?.former ?? '';
+    this.secret = dump?.secret ?? '';
+    this.leaving = dump?.leaving ? loaded(dump.leaving) : null;
+    const arriving = dump?.arriving ?? null;
+    const begun = arriving?.begun ? new ArrivingValue(this.keyspace.limits, arriving.begun) : null;
+    this.arriving = arriving && loaded({ ...arriving, begun });
+    this.given = dump?.given.map(loaded) ?? [];
+    this.old = new Set(dump?.old ? parseSlots(dump.old) : []);
+    this.lastAttempt = dump?.moves ?? 0;
+    this.common.loadProgress(dump?.common ?? 1, dump?.commonProgress);
+    this.secrets.load(dump?.secrets);
+    this.seen = new Map(dump?.seen);
+    this.changed();
+  }
+
+  protected changed(): void {
+    this.keyspace.isShared = this.map !== null;
+    const hides = this.map !== null && (this.old.size > 0 || this.arriving !== null);
+    this.keyspace.isElsewhere = hides ? (key) => !this.owns(keySlot(key)) : null;
+    for (const listener of this.#listeners) listener();
+  }
+}
+
+export function refusal(text: string): ErrorReply {
+  return new ErrorReply(`ERR ${text}`);
+}
