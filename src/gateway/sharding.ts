@@ -14,7 +14,7 @@ export function shardingOf(server: Server, queue: string | undefined): object {
     const ids = server.topology.members.map(({ id }) => id).sort();
     return { node_count: ids.length, ...placeOf(ids, queue) };
   }
-  const all = [groups.place, ...map.groups.values()];
+  const all = [groups.place, ...map.shards.values()];
   const owner = queue === undefined ? undefined : map.ownerOf(keySlot(`{${queue}}`));
   const about = all.find(({ id }) => id === owner) ?? groups.place;
   return {
@@ -39,7 +39,7 @@ export function groupsOf(server: Server): readonly ApiShard[] {
   const groups = Shards.of(server);
   const { map } = server.group.machine.slots;
   if (groups === null || map === null) return [];
-  return [groups.place, ...map.groups.values()].map((group) => ({
+  return [groups.place, ...map.shards.values()].map((group) => ({
     id: group.id,
     slots: map.slotsOf(group.id).length,
     nodes: idsOf(group),

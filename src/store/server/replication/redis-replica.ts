@@ -122,7 +122,7 @@ export class RedisReplica implements ReplicaStatus {
         const before = unsent;
         await waitUntil(this.#clock, silentMax, () => this.gone || client.outputBytes < before);
         unsent = client.outputBytes;
-        if (unsent === before) client.disconnect('is a replica that does not take its RDB file');
+        if (unsent === before) client.disconnect('is a replica that is not reading its RDB file');
       }
     }
     if (this.gone) return;
