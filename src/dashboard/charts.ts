@@ -1,6 +1,6 @@
 // The last hour as lines: what the nodes remember, and then what this page sees.
 
-import type { ApiHistory, Member, Overview, WritePart } from './api.js';
+import type { ApiHistory, Member, Overview, WritePart } from '../gateway/api-types.js';
 import { clock, type latency, type rate } from './format.js';
 import uPlot from './uplot.js';
 

@@ -1,7 +1,14 @@
 // One queue of jobs: what waits, runs and has failed, who works on it, and what can be done.
 
+import type {
+  ApiJob,
+  ApiJobBrief,
+  ApiJobState,
+  Queue,
+  Schedule,
+  Worker,
+} from '../gateway/api-types.js';
 import type { ActionName } from './actions.js';
-import type { ApiJob, ApiJobBrief, ApiJobState, Queue, Schedule, Worker } from './api.js';
 import type { ApiConnection } from './connection.js';
 import { showDetails } from './details.js';
 import { ask } from './dialog.js';

@@ -1,6 +1,6 @@
 // What limits of mail nodes, Postfix and job queues have refused in the last minutes.
 
-import type { Refusals } from './api.js';
+import type { Refusals } from '../gateway/api-types.js';
 import type { ApiConnection } from './connection.js';
 import { byId, setText } from './element.js';
 import { count } from './format.js';

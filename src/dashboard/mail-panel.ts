@@ -1,6 +1,6 @@
 // The mail nodes that use this cluster. Without any, the panel is not there.
 
-import type { MailNode } from './api.js';
+import type { MailNode } from '../gateway/api-types.js';
 import type { ApiConnection } from './connection.js';
 import { ask } from './dialog.js';
 import { button, byId, setText } from './element.js';

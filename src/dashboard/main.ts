@@ -1,7 +1,7 @@
 // Begins here: logs in, then asks one node for the state of the cluster every second while the page
 // is visible.
 
-import type { ApiHistory, ApiUser, Overview } from './api.js';
+import type { ApiHistory, ApiUser, Overview } from '../gateway/api-types.js';
 import { Chart, OPERATIONS, WRITE_PARTS } from './charts.js';
 import { ApiConnection, ApiRefusal } from './connection.js';
 import { DestinationsPanel } from './destinations-panel.js';
@@ -16,7 +16,7 @@ import { MailQueuePanel } from './mail-queue-panel.js';
 import { NodeActions } from './node-actions.js';
 import { NodesPanel } from './nodes-panel.js';
 import { QueuesPanel } from './queues-panel.js';
-import { groupsText, summaryOf } from './summary.js';
+import { shardsText, summaryOf } from './summary.js';
 
 const REFRESH_MS = 1000;
 /** Long enough to be read. */
@@ -74,7 +74,7 @@ async function refresh(): Promise<void> {
     byId('main').classList.toggle('trouble', !isWell);
     setText(byId('answered-by'), `Answered by ${overview.answered_by}`);
     nodes.show(overview);
-    const sharing = groupsText(overview);
+    const sharing = shardsText(overview);
     byId('groups').hidden = sharing === '';
     setText(byId('groups'), sharing);
     for (const chart of charts) chart.add(overview);

@@ -1,6 +1,6 @@
 // What can be done with a node. Each action first says what will happen.
 
-import type { Overview } from './api.js';
+import type { Overview } from '../gateway/api-types.js';
 import type { ApiConnection } from './connection.js';
 import { ask } from './dialog.js';
 

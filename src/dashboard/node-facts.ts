@@ -1,6 +1,6 @@
 // The rows of the table of nodes. A new one is a row here.
 
-import type { Member, Report } from './api.js';
+import type { Member, Report } from '../gateway/api-types.js';
 import { bytes, count, duration, latency, rate } from './format.js';
 import { isHigh, isRare } from './odd.js';
 

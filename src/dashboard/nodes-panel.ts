@@ -1,6 +1,6 @@
 // The nodes side by side: a column for each, a row for each fact.
 
-import type { Member, Overview } from './api.js';
+import type { Member, Overview } from '../gateway/api-types.js';
 import { button, element } from './element.js';
 import type { NodeActions } from './node-actions.js';
 import { type Cell, nodeFacts } from './node-facts.js';

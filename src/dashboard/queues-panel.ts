@@ -1,7 +1,7 @@
 // The job queues, those with failed jobs first. Of many only the first are shown, and those that
 // somebody looks for.
 
-import type { Queue, QueueList } from './api.js';
+import type { Queue, QueueList } from '../gateway/api-types.js';
 import type { ApiConnection } from './connection.js';
 import { ask } from './dialog.js';
 import { button, byId, setText } from './element.js';

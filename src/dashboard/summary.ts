@@ -1,6 +1,6 @@
 // The state of the cluster in one or two sentences.
 
-import type { Overview } from './api.js';
+import type { Overview } from '../gateway/api-types.js';
 import { count, list } from './format.js';
 
 export interface Summary {
@@ -40,7 +40,7 @@ export function summaryOf(
 }
 
 /** Whose nodes are shown, if several groups share the keys; otherwise empty. */
-export function groupsText({ groups = [] }: Partial<Pick<Overview, 'groups'>>): string {
+export function shardsText({ groups = [] }: Partial<Pick<Overview, 'groups'>>): string {
   const [own, ...others] = groups;
   if (own === undefined) return '';
   const has = ({ id, slots }: typeof own): string => `${id.slice(0, 8)} with ${count(slots)} slots`;

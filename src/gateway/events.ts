@@ -4,8 +4,9 @@
 import type { Timer } from '../platform/clock.js';
 import { HttpFault, type HttpStream } from '../platform/http.js';
 import type { Server } from '../store/server/server.js';
+import type { ApiMember } from './api-types.js';
 import type { Audit, AuditAction } from './audit.js';
-import { type ApiMember, membersOf } from './member-view.js';
+import { membersOf } from './member-view.js';
 
 /** The data of each event has its `time` too, ms since 1970. */
 interface EventData {

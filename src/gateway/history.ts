@@ -8,18 +8,11 @@ import {
   STEPS,
 } from '../store/server/info/last-hour.js';
 import type { Server } from '../store/server/server.js';
-
-/** Values as in HourReport; reads and writes are those of all members. */
-export type History = Readonly<Record<Line, readonly (number | null)[]>> & {
-  /** Seconds from one value to the next. */
-  readonly step: number;
-  /** When the step of the last values began, seconds since 1970. */
-  readonly until: number;
-};
+import type { ApiHistory } from './api-types.js';
 
 export const HOUR = 'hour';
 
-export async function clusterHistory({ group }: Server): Promise<History> {
+export async function clusterHistory({ group }: Server): Promise<ApiHistory> {
   const hours = [...(await group.reports.ask(HOUR)).values()].flatMap(hourIn);
   const until = Math.max(0, ...hours.map((hour) => hour.until));
   const lines = LINES.map((line) => {

@@ -1,9 +1,8 @@
 // The members as the HTTP API shows them. Each node tells from its own connections who is alive.
 
-import type { MemberInfo, PeerInfo } from '../store/replica/group.js';
+import type { PeerInfo } from '../store/replica/group.js';
 import type { Server } from '../store/server/server.js';
-
-export type MemberState = 'alive' | 'suspect' | 'dead';
+import type { ApiMember, ClusterHealthName, MemberState } from './api-types.js';
 
 /** ms of silence. Members answer each other at least twice a second. */
 const SUSPECT_MS = 2000;
@@ -18,27 +17,6 @@ export function stateOf(
   const silence = silentMs ?? upMs;
   if (silence >= DEAD_MS) return 'dead';
   return connected && silence < SUSPECT_MS ? 'alive' : 'suspect';
-}
-
-/** With the names of RivetQ. */
-export interface ApiMember {
-  readonly id: string;
-  /** Where its HTTP API is, `host:port`; empty if it has none, or has not been met yet. */
-  readonly addr: string;
-  readonly url: string;
-  readonly redis_addr: string;
-  readonly raft_addr: string;
-  readonly status: MemberState;
-  /** It does not answer because somebody has stopped it. */
-  readonly stopped: boolean;
-  readonly is_leader: boolean;
-  /** 0 if this node has not heard of it since its start. */
-  readonly last_seen_unix: number;
-  readonly role: MemberInfo['role'];
-  /** Fingerprint of its public key. */
-  readonly key: string;
-  /** Of its program. */
-  readonly version: string;
 }
 
 export function membersOf({ group, clock, stats }: Server): readonly ApiMember[] {
@@ -60,7 +38,7 @@ export function membersOf({ group, clock, stats }: Server): readonly ApiMember[]
 }
 
 /** `healthy`: all voters are alive; `no_quorum`: nothing can be written. */
-export function healthOf(server: Server): 'healthy' | 'degraded' | 'no_quorum' {
+export function healthOf(server: Server): ClusterHealthName {
   if (server.group.leaderId === '') return 'no_quorum';
   return membersOf(server).every(({ status }) => status === 'alive') ? 'healthy' : 'degraded';
 }

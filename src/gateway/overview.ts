@@ -2,37 +2,11 @@
 
 import type { MemberReport } from '../store/server/info/report.js';
 import type { Server } from '../store/server/server.js';
-import { type ApiMember, healthOf, membersOf } from './member-view.js';
-import { type ApiShard, groupsOf } from './sharding.js';
+import type { Overview } from './api-types.js';
+import { healthOf, membersOf } from './member-view.js';
+import { shardsOf } from './sharding.js';
 
-interface MemberOverview extends ApiMember {
-  /** Entries behind the leader; null if unknown. */
-  readonly lag: number | null;
-  /** What it says of itself; null if it does not answer. */
-  readonly report: MemberReport | null;
-}
-
-export interface ClusterOverview {
-  /** ms since 1970. */
-  readonly time: number;
-  readonly answered_by: string;
-  readonly cluster: {
-    readonly id: string;
-    readonly health: ReturnType<typeof healthOf>;
-    /** Empty while there is none. */
-    readonly leader: string;
-    readonly term: number;
-    readonly commit_index: number;
-    readonly voters: number;
-    readonly quorum: number;
-    readonly change: 'none' | 'joint' | 'uncommitted';
-    readonly transferring_to: string;
-  };
-  readonly members: readonly MemberOverview[];
-  readonly groups: readonly ApiShard[];
-}
-
-export async function clusterOverview(server: Server): Promise<ClusterOverview> {
+export async function clusterOverview(server: Server): Promise<Overview> {
   const { group, clock } = server;
   const reports = new Map<string, MemberReport>();
   for (const [id, text] of await group.reports.ask()) {
@@ -60,6 +34,6 @@ export async function clusterOverview(server: Server): Promise<ClusterOverview> 
       const lag = member.is_leader ? 0 : (lags[member.id] ?? null);
       return { ...member, lag, report: reports.get(member.id) ?? null };
     }),
-    groups: groupsOf(server),
+    groups: shardsOf(server),
   };
 }

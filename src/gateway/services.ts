@@ -6,13 +6,12 @@ import type { ReloadReport } from '../store/settings/reload.js';
 import type { Authentication } from './access/authentication.js';
 import type { Rights } from './access/rights.js';
 import type { Tokens } from './access/tokens.js';
+import type { ApiHistory, Overview } from './api-types.js';
 import type { Audit } from './audit.js';
 import type { CachedValue } from './cached-value.js';
 import type { Events } from './events.js';
-import type { History } from './history.js';
 import type { JobQueues } from './job-queues.js';
 import type { MailQueues } from './mail-queues.js';
-import type { ClusterOverview } from './overview.js';
 
 export interface Services {
   readonly authentication: Authentication;
@@ -20,8 +19,8 @@ export interface Services {
   readonly tokens: Tokens;
   readonly audit: Audit;
   readonly events: Events;
-  readonly overview: CachedValue<ClusterOverview>;
-  readonly history: CachedValue<History>;
+  readonly overview: CachedValue<Overview>;
+  readonly history: CachedValue<ApiHistory>;
   readonly queues: JobQueues;
   readonly mail: MailQueues;
   readonly metrics: Metrics;

@@ -7,6 +7,7 @@ import { COOKIE } from '../access/authentication.js';
 import { CODE_MS } from '../access/login-codes.js';
 import { nameOf, roleOf } from '../access/roles.js';
 import { TOKEN_MS } from '../access/tokens.js';
+import type { ApiUser } from '../api-types.js';
 import { type Route, route } from '../route.js';
 
 export const authRoutes: readonly Route[] = [
@@ -90,7 +91,7 @@ export const authRoutes: readonly Route[] = [
       const { user, token } = caller!;
       const ms = token === null ? 0 : token.expires - server.group.now();
       const expires = token === null ? {} : { expires_in: Math.floor(ms / 1000) };
-      return { username: nameOf(user), role: roleOf(server, user), ...expires };
+      return { username: nameOf(user), role: roleOf(server, user), ...expires } satisfies ApiUser;
     },
   ),
 ];

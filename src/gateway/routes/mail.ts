@@ -14,6 +14,7 @@ import { RECENT_MINUTES } from '../../client/jobs/lua.js';
 import { evaluate } from '../../client/jobs/store.js';
 import { HttpFault } from '../../platform/http.js';
 import { nameOf } from '../access/roles.js';
+import type { MailNode, Refusals } from '../api-types.js';
 import { type Call, type Route, route } from '../route.js';
 
 export const namespace = z
@@ -30,13 +31,6 @@ async function nodesOf({ data, server }: About, prefix: string): Promise<readonl
 
 function mailNodes(call: About): Promise<readonly ClusterNode[]> {
   return nodesOf(call, call.input.namespace);
-}
-
-interface Refusals {
-  readonly of: 'mail' | 'postfix' | 'jobs';
-  /** Of the limit, or of the queue whose limit it is. */
-  readonly name: string;
-  readonly refused: number;
 }
 
 /** In the last minutes, by those whose cluster has the namespace. */
@@ -84,12 +78,15 @@ export const mailRoutes: readonly Route[] = [
       input: z.object({ namespace }),
     },
     async (call) => ({
-      nodes: (await mailNodes(call)).map(({ id, state, isRunning, until, facts }) => ({
-        node_id: id,
-        state,
-        ...(isRunning ? {} : { silent_since: until }),
-        ...facts,
-      })),
+      nodes: (await mailNodes(call)).map(
+        ({ id, state, isRunning, until, facts }) =>
+          ({
+            node_id: id,
+            state,
+            ...(isRunning ? {} : { silent_since: until }),
+            ...facts,
+          }) satisfies Partial<MailNode>,
+      ),
     }),
   ),
   route(

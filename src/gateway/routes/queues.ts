@@ -5,6 +5,7 @@ import type { JobInfo, JobQueue, QueueStats } from '../../client/jobs/jobs.js';
 import { moveJobs } from '../../client/jobs/move.js';
 import { HttpFault } from '../../platform/http.js';
 import { jsonText } from '../../service/response.js';
+import type { ApiJob, ApiJobBrief, Queue, QueueList, Worker } from '../api-types.js';
 import { jobsAnswer, jobText } from '../job-text.js';
 import { type Call, type Route, route } from '../route.js';
 
@@ -34,14 +35,14 @@ function changing({ caller, input, services }: About): JobQueue {
 }
 
 /** The first three have the names of RivetQ. */
-function counts({ leased, dead, ...more }: QueueStats): object {
+function counts({ leased, dead, ...more }: QueueStats): Omit<Queue, 'name' | 'oldest_at'> {
   const { ready, ...others } = more;
   return { ready, inflight: leased, dlq: dead, ...others };
 }
 
 function listed(job: JobInfo): string {
   const { attempts, enqueuedAt, parts: _, payload: __, payloadText: ___, ...more } = job;
-  return jobText({ ...more, max_retries: attempts, enqueued_at: enqueuedAt }, job);
+  return jobText({ ...more, max_retries: attempts, enqueued_at: enqueuedAt } satisfies ApiJob, job);
 }
 
 const reads: readonly Route[] = [
@@ -73,7 +74,7 @@ const reads: readonly Route[] = [
       return {
         ...more,
         queues: some.map((each, at) => ({ ...shown(each), oldest_at: oldest[at] ?? null })),
-      };
+      } satisfies QueueList;
     },
   ),
   route(
@@ -96,7 +97,9 @@ const reads: readonly Route[] = [
       summary: 'Who has jobs of a queue now',
       input: z.object({ queue }),
     },
-    async (call) => ({ workers: await reading(call).admin.workers() }),
+    async (call) => ({
+      workers: (await reading(call).admin.workers()) satisfies readonly Worker[],
+    }),
   ),
   route(
     {
@@ -118,7 +121,7 @@ const reads: readonly Route[] = [
       if (brief === 'false') return jobsAnswer((await admin.list(from, range)).map(listed));
       return {
         jobs: (await admin.briefs(from, range)).map(
-          ({ attempts, enqueuedAt, start, parts: _, isInline: __, ...job }) => ({
+          ({ attempts, enqueuedAt, start, parts: _, isInline: __, ...job }): ApiJobBrief => ({
             ...job,
             max_retries: attempts,
             enqueued_at: enqueuedAt,

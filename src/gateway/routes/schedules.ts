@@ -5,6 +5,7 @@ import { keptPlan, nextOf } from '../../client/jobs/schedule.js';
 import type { ListedSlot } from '../../client/jobs/slots.js';
 import { HttpFault } from '../../platform/http.js';
 import { jsonText } from '../../service/response.js';
+import type { Schedule } from '../api-types.js';
 import { fieldOf } from '../json-source.js';
 import { type Route, route } from '../route.js';
 import { newJob } from './jobs.js';
@@ -30,7 +31,7 @@ function listed(slot: ListedSlot, now: number): string {
   const { name, plan, last } = slot;
   const { cron, timeZone: time_zone, everyMs: every_ms, missed, job } = plan;
   const times = { cron, time_zone, every_ms, missed, last_at: last, next_at: nextOf(slot, now) };
-  if (job === undefined) return JSON.stringify({ name, ...times });
+  if (job === undefined) return JSON.stringify({ name, ...times } satisfies Schedule);
   const { payloadText, attempts: max_retries, keepResult: keep_result, ...more } = job;
   const fields = JSON.stringify({ name, ...times, ...more, max_retries, keep_result });
   return `${fields.slice(0, -1)},"payload":${payloadText}}`;

@@ -51,7 +51,7 @@ export class SmtpNode {
   readonly #log: Logger;
   readonly service: MailService;
   readonly cluster: Cluster;
-  readonly #duty: MaintenanceMode;
+  readonly #maintenance: MaintenanceMode;
   readonly #listener: SmtpListener;
   readonly #proxyPort: ProxyPort;
   readonly #status: HttpHandler;
@@ -77,7 +77,7 @@ export class SmtpNode {
       clock,
       log: log.child('smtp'),
     });
-    this.#duty = new MaintenanceMode({
+    this.#maintenance = new MaintenanceMode({
       listener: this.#listener,
       openWorker: () => service.openWorker(),
       drainTimeoutMs: config.drainTimeoutMs,
@@ -98,7 +98,7 @@ export class SmtpNode {
     this.metrics.watch({
       storeUp: () => store.up,
       activeConnections: () => this.#listener.active,
-      activeDeliveries: () => this.#duty.deliveries,
+      activeDeliveries: () => this.#maintenance.deliveries,
       depth: () => service.queue.depth(),
     });
   }
@@ -121,7 +121,7 @@ export class SmtpNode {
 
   /** Whether the node takes mail, and what it does before maintenance and after it. */
   get state(): NodeState {
-    return this.#duty.state;
+    return this.#maintenance.state;
   }
 
   /**
@@ -145,7 +145,7 @@ export class SmtpNode {
     await this.service.capacity.measure();
     await this.service.limits.loadOverrides();
     if (this.#stopping !== null) return;
-    await this.#duty.start();
+    await this.#maintenance.start();
     this.service.start();
   }
 
@@ -162,7 +162,7 @@ export class SmtpNode {
       await listenOrExplain({ host, port }, 'helios-proxy', (at) =>
         this.#proxyPort.listen(at.host, at.port),
       );
-      await this.#duty.start();
+      await this.#maintenance.start();
     } catch (error) {
       this.#proxyPort.close();
       await this.#http?.close();
@@ -171,7 +171,7 @@ export class SmtpNode {
       throw error;
     }
     this.service.start();
-    await this.cluster.join(this.#duty.state);
+    await this.cluster.join(this.#maintenance.state);
     logRules(this.#log, this.#config);
     this.#log.info('Ready', {
       node: this.#config.nodeId,
@@ -189,7 +189,7 @@ export class SmtpNode {
     this.#config = config;
     this.service.use({ ...files, config });
     this.#listener.renew();
-    this.#duty.renewWorker();
+    this.#maintenance.renewWorker();
     logRules(this.#log, config);
     logReload(this.#log, reload);
   }
@@ -202,8 +202,8 @@ export class SmtpNode {
   async want(state: WantedState): Promise<void> {
     const { nodeId, namespace } = this.#config;
     await wantState(this.service.store, namespace, nodeId, state);
-    await this.cluster.announce(this.#duty.state);
-    await this.#duty.want(state);
+    await this.cluster.announce(this.#maintenance.state);
+    await this.#maintenance.want(state);
   }
 
   /**
@@ -219,7 +219,7 @@ export class SmtpNode {
     const { drainTimeoutMs } = this.#config;
     this.#log.info('Stopping', { drainMs: drainTimeoutMs });
     this.#proxyPort.close();
-    await this.#duty.end();
+    await this.#maintenance.end();
     await this.service.stop();
     await this.cluster.leave().catch((error: unknown) => {
       this.#log.debug('Not signed off, the lease ends', { reason: reasonOf(error) });
@@ -250,7 +250,7 @@ export class SmtpNode {
         started_at: startedAt,
         connections: this.#listener.active,
         accepted: this.service.callbacks.accepted,
-        deliveries: this.#duty.deliveries,
+        deliveries: this.#maintenance.deliveries,
         queue_bytes: capacity.use.bytes,
         queue_max_bytes: capacity.use.maxBytes,
         queue_refusal: capacity.use.refusal,
@@ -261,7 +261,7 @@ export class SmtpNode {
         at: clock.now(),
       }),
       onEvent: (event) => logEvent(log.child('cluster'), event),
-      onWanted: (state) => void this.#duty.want(state),
+      onWanted: (state) => void this.#maintenance.want(state),
       onError: (error) => {
         const level = error instanceof StoreUnavailable ? 'debug' : 'warn';
         log[level]('Heartbeat failed', { reason: reasonOf(error) });
@@ -283,7 +283,9 @@ export class SmtpNode {
     return [
       ...(this.service.store.up ? [] : ['the store is not connected']),
       ...(this.#stopping === null ? [] : ['the node is stopping']),
-      ...(this.#duty.state === 'active' ? [] : [`the node is in the state ${this.#duty.state}`]),
+      ...(this.#maintenance.state === 'active'
+        ? []
+        : [`the node is in the state ${this.#maintenance.state}`]),
     ];
   }
 
@@ -299,10 +301,10 @@ export class SmtpNode {
         nodes: async () => ({ nodes: nodeList(await this.#look()) }),
         cluster: async () => clusterStatus(await this.#look()),
         want: (state) => this.want(state),
-        state: () => this.#duty.state,
+        state: () => this.#maintenance.state,
         queue: async () => ({
           ...(await queue.depth()),
-          delivering_here: this.#duty.deliveries,
+          delivering_here: this.#maintenance.deliveries,
           last_failed: await queue.failures(FAILURES_SHOWN),
         }),
         messages,

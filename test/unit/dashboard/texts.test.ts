@@ -1,13 +1,13 @@
 // What the dashboard says about numbers, events and the state of the cluster.
 
 import { describe, expect, it } from 'vitest';
-import type { Member, Overview } from '../../../src/dashboard/api.js';
 import { sentenceOf } from '../../../src/dashboard/event-text.js';
 import { bytes, count, duration, latency, list, rate } from '../../../src/dashboard/format.js';
 import { nodeFacts } from '../../../src/dashboard/node-facts.js';
 import { isHigh, isRare } from '../../../src/dashboard/odd.js';
 import { payloadIn } from '../../../src/dashboard/payload.js';
-import { groupsText, summaryOf } from '../../../src/dashboard/summary.js';
+import { shardsText, summaryOf } from '../../../src/dashboard/summary.js';
+import type { Member, Overview } from '../../../src/gateway/api-types.js';
 
 it.each([
   [bytes(0), '0 B'],
@@ -48,6 +48,9 @@ describe('the odd one', () => {
 function member(id: string, more: Partial<Member> = {}): Member {
   return {
     id,
+    addr: '',
+    key: '',
+    last_seen_unix: 0,
     url: '',
     redis_addr: '',
     raft_addr: '',
@@ -63,16 +66,26 @@ function member(id: string, more: Partial<Member> = {}): Member {
 }
 
 function overview(members: readonly Member[], health: Overview['cluster']['health']): Overview {
-  const cluster = { health, leader: 'a', term: 1, voters: 3, quorum: 2 };
+  const cluster = {
+    health,
+    leader: 'a',
+    term: 1,
+    voters: 3,
+    quorum: 2,
+    id: 'c',
+    commit_index: 0,
+    change: 'none',
+    transferring_to: '',
+  } as const;
   return { time: 0, answered_by: 'a', cluster, members, groups: [] };
 }
 
-it('names the other groups, if there are any', () => {
-  expect(groupsText({})).toBe('');
+it('names the other shards, if there are any', () => {
+  expect(shardsText({})).toBe('');
   const group = (id: string, port: number) => {
-    return { id: `${id}0000000-1`, slots: 8192, addresses: [`10.0.0.1:${port}`] };
+    return { id: `${id}0000000-1`, slots: 8192, nodes: [], addresses: [`10.0.0.1:${port}`] };
   };
-  expect(groupsText({ groups: [group('a', 1), group('b', 2)] })).toBe(
+  expect(shardsText({ groups: [group('a', 1), group('b', 2)] })).toBe(
     'These are the nodes of group a0000000 with 8,192 slots. Other groups: ' +
       'b0000000 with 8,192 slots at 10.0.0.1:2.',
   );

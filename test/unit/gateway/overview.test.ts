@@ -1,7 +1,6 @@
 // The overview costs the cluster the same however many ask for it.
 
 import { expect, it } from 'vitest';
-import type { Overview } from '../../../src/dashboard/api.js';
 import { CachedValue } from '../../../src/gateway/cached-value.js';
 import { clusterOverview } from '../../../src/gateway/overview.js';
 import { systemClock } from '../../../src/platform/clock.js';
@@ -20,9 +19,7 @@ it('many who ask at once get the same answer, and the members are asked once', a
   server.close();
   expect(asked).toBe(1);
   expect(new Set(answers).size).toBe(1);
-  // Does not compile if the dashboard reads anything else.
-  const page: Overview = answers[0]!;
-  const [first, second] = page.members;
+  const [first, second] = answers[0]!.members;
   expect(first).toMatchObject({ id: 'node-1', lag: 0, report: { state: 'Leader' } });
   expect(second).toMatchObject({ id: 'node-2', lag: 0, report: null });
 });

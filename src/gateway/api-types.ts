@@ -1,7 +1,7 @@
-// What the page reads from the HTTP API. A browser's code cannot import the types of a server, so
-// test/unit/gateway/overview.test.ts compares them.
+// Response types of the HTTP API, shared by the routes and the dashboard. This file has no imports,
+// because the dashboard compiles without Node's types.
 
-/** Of the last samples, µs. */
+/** Statistics of recent samples, in µs. */
 export interface Latency {
   readonly count: number;
   readonly p50: number;
@@ -9,10 +9,10 @@ export interface Latency {
   readonly max: number;
 }
 
-/** `commit`: until a majority has the write on disk, also the leader, which is `fsync`. */
+/** `commit`: until a quorum has the write on disk. It includes the leader's own `fsync`. */
 export type WritePart = 'queue' | 'fsync' | 'commit' | 'apply';
 
-/** What a member says of itself. */
+/** The part of a member's MemberReport that the dashboard relies on. */
 export interface Report {
   readonly state: string;
   readonly applied_index: number;
@@ -41,21 +41,44 @@ export interface Report {
   readonly latency_us: Readonly<Record<WritePart, Latency>>;
 }
 
-export interface Member {
+export type MemberState = 'alive' | 'suspect' | 'dead';
+
+/** Field names follow RivetQ. */
+export interface ApiMember {
   readonly id: string;
-  /** Of its HTTP API; empty if it has none. */
+  /** Where its HTTP API is, `host:port`; empty if it has none, or has not been met yet. */
+  readonly addr: string;
   readonly url: string;
   readonly redis_addr: string;
   readonly raft_addr: string;
-  readonly status: 'alive' | 'suspect' | 'dead';
-  /** It does not answer because somebody has stopped it. */
+  readonly status: MemberState;
+  /** True if the member is down because of a graceful shutdown. */
   readonly stopped: boolean;
   readonly is_leader: boolean;
-  readonly role: string;
+  /** 0 if this node has not heard of it since its start. */
+  readonly last_seen_unix: number;
+  readonly role: 'voter' | 'learner' | 'leaving';
+  /** Fingerprint of its public key. */
+  readonly key: string;
+  /** The Helios version that the member runs. */
   readonly version: string;
-  /** Entries that the member has not got yet; null if unknown. */
+}
+
+export interface ApiShard {
+  readonly id: string;
+  /** Number of slots that the shard owns. */
+  readonly slots: number;
+  readonly nodes: readonly string[];
+  /** Where clients reach them, `host:port`. */
+  readonly addresses: readonly string[];
+}
+
+export type ClusterHealthName = 'healthy' | 'degraded' | 'no_quorum';
+
+export interface Member extends ApiMember {
+  /** Entries behind the leader; null if unknown. */
   readonly lag: number | null;
-  /** Null if it did not answer. */
+  /** Null if the member did not respond. */
   readonly report: Report | null;
 }
 
@@ -64,19 +87,20 @@ export interface Overview {
   readonly time: number;
   readonly answered_by: string;
   readonly cluster: {
-    readonly health: 'healthy' | 'degraded' | 'no_quorum';
+    readonly id: string;
+    readonly health: ClusterHealthName;
+    /** Empty while there is none. */
     readonly leader: string;
     readonly term: number;
+    readonly commit_index: number;
     readonly voters: number;
     readonly quorum: number;
+    readonly change: 'none' | 'joint' | 'uncommitted';
+    readonly transferring_to: string;
   };
   readonly members: readonly Member[];
-  /** Those that share the keys, that of the members first; empty if there is one. */
-  readonly groups: readonly {
-    readonly id: string;
-    readonly slots: number;
-    readonly addresses: readonly string[];
-  }[];
+  /** The shards, this node's first; empty in an unsharded cluster. */
+  readonly groups: readonly ApiShard[];
 }
 
 /** The last hour, in steps. Values are as in Report; null is unknown. */
@@ -94,7 +118,7 @@ export interface QueueList {
   readonly time: number;
   readonly queues: readonly Queue[];
   readonly total: number;
-  /** How many have the name that is looked for. */
+  /** Number of queues that match the search. */
   readonly found: number;
   readonly failed: { readonly queues: number; readonly jobs: number };
 }
@@ -108,7 +132,7 @@ export interface Queue {
   readonly dlq: number;
   readonly paused: boolean;
   readonly totals: Readonly<Record<string, number>>;
-  /** When the job was added that waits for longest, ms since 1970. */
+  /** When the oldest waiting job was added, ms since 1970. */
   readonly oldest_at: number | null;
   /** Why all numbers are 0: it is not a queue, or another program has overwritten its keys. */
   readonly problem?: string;
@@ -137,11 +161,11 @@ export interface ApiJobBrief extends ApiJob {
 
 export interface Worker {
   readonly name: string;
-  /** ids; not all if they are many. */
+  /** Job ids; a long list is truncated. */
   readonly jobs: readonly string[];
 }
 
-/** Repeated jobs. */
+/** A cron or interval schedule. */
 export interface Schedule {
   readonly name: string;
   readonly next_at: number | null;
@@ -177,6 +201,6 @@ export interface MailNode {
   readonly queue_refusal?: string;
   /** `active` if it takes mail, `draining` before `maintenance`, `failed` if it died. */
   readonly state: string;
-  /** Only of one that does not run, ms since 1970. */
+  /** Set only for a node that is down; ms since 1970. */
   readonly silent_since?: number;
 }
