@@ -87,7 +87,7 @@ export class ApiConnection {
       return (await answer.json()) as Answer;
     } catch (error) {
       if (error instanceof ApiRefusal) throw error;
-      throw new Error('No answer. It may still be done: look at the page before you try again.');
+      throw new Error('No response. The action may still complete; check before you retry.');
     }
   }
 

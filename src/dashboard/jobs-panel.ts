@@ -154,11 +154,11 @@ export class JobsPanel {
     const age = duration(Math.max(0, (Date.now() - (oldest ?? 0)) / 1000));
     return [
       ...(paused ? ['Paused: workers get no jobs.'] : []),
-      ...(oldest === null ? [] : [`The oldest job waits for ${age}.`]),
+      ...(oldest === null ? [] : [`The oldest job has waited ${age}.`]),
       names.length === 0
-        ? 'Nobody works on it now.'
+        ? 'No active workers.'
         : `${list(shown)} ${names.length === 1 ? 'works' : 'work'} on it.`,
-      `${count(totals.acked ?? 0)} done in all.`,
+      `${count(totals.acked ?? 0)} completed in total.`,
       ...this.#schedules
         .slice(0, SCHEDULES_SHOWN)
         .map(
@@ -201,14 +201,14 @@ export class JobsPanel {
         states: ['dead'],
         done: 'run again',
         run: change('runJobs'),
-        text: 'They get all their attempts again and run as soon as a worker is free. Mend first what made them fail.',
+        text: 'Their attempts are reset, and they run as soon as a worker is free. Fix the cause of the failure first.',
       },
       {
         verb: 'Run now',
         states: ['delayed'],
         done: 'run now',
         run: change('runJobs'),
-        text: 'They do not wait for their time, but run as soon as a worker is free.',
+        text: 'They skip their delay and run as soon as a worker is free.',
       },
       {
         verb: 'Release',
@@ -228,7 +228,7 @@ export class JobsPanel {
         verb: 'Move',
         states: ['dead', 'ready', 'delayed', 'held'],
         run: change('moveJobs'),
-        text: 'They begin anew in another queue.',
+        text: 'They start over in another queue.',
         done: 'moved',
         fields: [{ name: 'to', label: 'Queue', known: this.#queues }],
       },
@@ -236,7 +236,7 @@ export class JobsPanel {
         verb: 'Delete',
         states: STATES.map(([state]) => state),
         run: change('deleteJobs'),
-        text: 'They are lost. A worker that has one now is not stopped.',
+        text: 'They are deleted permanently. Running jobs are not interrupted.',
         done: 'deleted',
       },
     ];
@@ -318,7 +318,7 @@ export class JobsPanel {
     const name = this.#name;
     const paused = this.#stats?.paused ?? false;
     if (await askToPause(this.#connection, name, paused)) {
-      this.#say(paused ? `${name} runs again.` : `${name} is paused.`);
+      this.#say(paused ? `${name} was resumed.` : `${name} is paused.`);
       await this.refresh().catch(() => {});
     }
   }
@@ -328,7 +328,7 @@ export class JobsPanel {
     const jobs = this.#stats === null ? 0 : sum(Object.values(countsOf(this.#stats)));
     const done = await ask({
       title: `Delete ${name}`,
-      text: `${jobs === 0 ? 'It has no jobs.' : `Its ${amount(jobs, 'job')} are lost.`} It is there again when somebody adds a job.`,
+      text: `${jobs === 0 ? 'It has no jobs.' : `Its ${amount(jobs, 'job')} are lost.`} Adding a job recreates the queue.`,
       verb: 'Delete queue',
       run: () => this.#connection.change('deleteQueue', { queue: name }),
     });

@@ -32,7 +32,7 @@ const columns: readonly TableColumn<MailNode>[] = [
   { name: 'Queue size', text: running(queueSizeOf), odd: (node) => Boolean(node.queue_refusal) },
   { name: 'Region', text: ({ region }) => region || '–' },
   {
-    name: 'Running for',
+    name: 'Uptime',
     text: running(({ started_at: at }) => duration((Date.now() - at) / 1000)),
   },
 ];
@@ -102,7 +102,7 @@ export class MailPanel {
   async #return(id: string): Promise<void> {
     const done = await ask({
       title: `Put ${id} back into service`,
-      text: `${id} takes clients and delivers mail again.`,
+      text: `${id} accepts clients and delivers mail again.`,
       verb: 'Put back into service',
       run: () => this.#connection.change('returnToService', { node: id }),
     });
@@ -112,7 +112,7 @@ export class MailPanel {
   async #remove(id: string): Promise<void> {
     const done = await ask({
       title: `Remove ${id}`,
-      text: `${id} does not run, and leaves this list. If it is started again, it is back.`,
+      text: `${id} is not running and will be removed from this list. It reappears if it restarts.`,
       verb: `Remove ${id}`,
       run: () => this.#connection.change('removeMailNode', { node: id }),
     });

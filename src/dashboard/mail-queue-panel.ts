@@ -59,7 +59,7 @@ function stateOf({ state, at }: MailEntry): string {
 
 const columns: readonly TableColumn<MailEntry>[] = [
   { name: 'To', text: recipients },
-  { name: 'From', text: ({ from }) => from || 'a notice of this server' },
+  { name: 'From', text: ({ from }) => from || 'a delivery status notification' },
   { name: 'Waits', isShort: true, text: ({ receivedAt }) => since(receivedAt) },
   { name: 'State', isShort: true, text: stateOf },
   { name: 'Tries', text: ({ attempts }) => count(attempts) },
@@ -142,8 +142,11 @@ export class MailQueuePanel {
     const [first] = state === WAITING && !isFiltered && !isPartial ? messages : [];
     const age = first === undefined ? '' : `, the oldest for ${since(first.receivedAt)}`;
     const text = `${amount(waiting, 'message')} ${waiting === 1 ? 'waits' : 'wait'}`;
-    const some = isPartial ? ' Those that are tried next come first.' : '';
-    setText(byId('mail-waiting'), waiting === 0 ? 'No mail waits.' : `${text}${age}.${some}`);
+    const some = isPartial ? ' Sorted by next attempt.' : '';
+    setText(
+      byId('mail-waiting'),
+      waiting === 0 ? 'The mail queue is empty.' : `${text}${age}.${some}`,
+    );
     byId('mail-domains').hidden = waiting === 0;
     byId('mail-queue-panel').hidden = false;
   }
@@ -181,7 +184,7 @@ export class MailQueuePanel {
         verb: 'Delete',
         states: [WAITING, 'deferred', 'hold', 'failed'],
         done: 'deleted',
-        text: 'They are lost, and no sender is told.',
+        text: 'They are deleted permanently. Senders are not notified.',
         run: change('deleteMail'),
       },
     ];
@@ -243,7 +246,7 @@ function factsOf(mail: MailDetails): readonly (readonly [string, string])[] {
   const { from, to, bytes: size, receivedAt, reason, client, helo, user, node, failures } = mail;
   const who = client === '' ? 'this server' : `${client} (${helo})${user && `, user ${user}`}`;
   return [
-    ['From', from || 'a notice of this server'],
+    ['From', from || 'a delivery status notification'],
     ['To', to.join(', ')],
     ['State', stateOf(mail)],
     ['Tries', count(mail.attempts)],

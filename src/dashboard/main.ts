@@ -112,7 +112,7 @@ async function refreshPanel(id: string, panel: { refresh(): Promise<void> }): Pr
 async function logIn(): Promise<void> {
   await ask({
     title: 'Log in',
-    text: 'With a user of this cluster. The first one is "default", with the password of the Redis port.',
+    text: 'Use a cluster account. The initial user is "default", with the password of the Redis port.',
     verb: 'Log in',
     required: true,
     fields: [

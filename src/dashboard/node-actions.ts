@@ -49,7 +49,7 @@ export class NodeActions {
   async add(): Promise<void> {
     const done = await ask({
       title: 'Add a node',
-      text: `Start it first, with a name of its own and the secret of this cluster. It copies the data and then votes. ${this.#after(1)}`,
+      text: `Start it first, with a unique name and the cluster secret. It copies the data and then votes. ${this.#after(1)}`,
       verb: 'Add node',
       fields: [
         { name: 'id', label: 'Name' },

@@ -40,7 +40,11 @@ function reported(name: string, cell: (report: Report, all: readonly Report[]) =
 
 function state({ status, stopped, is_leader: leads, role, report }: Member): Cell {
   if (stopped && status !== 'alive') {
-    return { text: 'Stopped', tone: 'odd', hint: 'Somebody has stopped it, as for maintenance' };
+    return {
+      text: 'Stopped',
+      tone: 'odd',
+      hint: 'Shut down gracefully, for example for maintenance',
+    };
   }
   if (status === 'dead') return { text: 'Down', tone: 'bad', hint: 'No contact for 10 s' };
   if (status === 'suspect') return { text: 'Silent', tone: 'odd', hint: 'No contact for 2 s' };
@@ -50,7 +54,7 @@ function state({ status, stopped, is_leader: leads, role, report }: Member): Cel
   if (leads) return { text: 'Leader', tone: 'good' };
   return role === 'voter'
     ? { text: 'Follower', tone: 'good' }
-    : { text: 'Learner', tone: 'odd', hint: 'It copies the data and does not vote yet' };
+    : { text: 'Learner', tone: 'odd', hint: 'Replicating data; not a voter yet' };
 }
 
 function snapshot({ snapshot, disk }: Report, now: number): Cell {
@@ -74,8 +78,8 @@ export const nodeFacts: readonly Fact[] = [
             ...odd(lag > LAG_ODD, 'It is slower than the others'),
           },
   },
-  reported('Writes a second', ({ writes_per_second: writes }) => ({ text: rate(writes) })),
-  reported('Reads a second', ({ reads_per_second: reads }) => ({ text: rate(reads) })),
+  reported('Writes per second', ({ writes_per_second: writes }) => ({ text: rate(writes) })),
+  reported('Reads per second', ({ reads_per_second: reads }) => ({ text: rate(reads) })),
   reported('Clients', ({ clients }) => ({ text: count(clients) })),
   reported('Keys', ({ keys }) => ({ text: count(keys) })),
   reported('Memory', ({ memory }, all) => ({
@@ -108,7 +112,7 @@ export const nodeFacts: readonly Fact[] = [
     name: 'Snapshot',
     cell: ({ report }, _, now) => (report === null ? UNKNOWN : snapshot(report, now)),
   },
-  reported('Running for', ({ uptime }) => ({ text: duration(uptime) })),
+  reported('Uptime', ({ uptime }) => ({ text: duration(uptime) })),
   {
     name: 'Version',
     cell: ({ version }, all) => ({

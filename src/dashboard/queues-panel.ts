@@ -31,7 +31,7 @@ const columns: readonly TableColumn<Measured>[] = [
   { name: 'Oldest', text: age },
   { name: 'Later', text: ({ delayed, held }) => count(delayed + held) },
   { name: 'Running', text: ({ inflight }) => count(inflight) },
-  { name: 'Done a second', text: ({ pace }) => (pace === null ? '–' : rate(pace)) },
+  { name: 'Done per second', text: ({ pace }) => (pace === null ? '–' : rate(pace)) },
 ];
 
 /** The pace is that of so many looks. */
@@ -97,7 +97,7 @@ export class QueuesPanel {
     this.#wanted.hidden = total <= SHOWN;
     byId('more-queues').hidden = found <= SHOWN && find === '';
     const shown = `${Math.min(SHOWN, found)} of ${count(total)} queues`;
-    setText(byId('more-queues'), `${shown}, those with most failed and waiting jobs first.`);
+    setText(byId('more-queues'), `${shown}, sorted by failed and waiting jobs.`);
     byId('retry-all').hidden = !this.#mayChange || failed.queues < 2;
   }
 
@@ -135,7 +135,7 @@ export class QueuesPanel {
     const why = await this.#lastFailure(name);
     const done = await ask({
       title: `Retry ${dlq === 1 ? '1 failed job' : `${count(dlq)} failed jobs`} of ${name}`,
-      text: `${why}They get all their attempts again and run as soon as a worker is free. Mend first what made them fail.`,
+      text: `${why}Their attempts are reset, and they run as soon as a worker is free. Fix the cause of the failure first.`,
       verb: 'Retry',
       run: () => this.#connection.change('retryJobs', { queue: name }),
     });
@@ -147,7 +147,7 @@ export class QueuesPanel {
     const names = `${count(queues)} queues`;
     const done = await ask({
       title: `Retry ${amount(jobs, 'failed job')} of ${names}`,
-      text: 'They get all their attempts again and run as soon as a worker is free. Mend first what made them fail.',
+      text: 'Their attempts are reset, and they run as soon as a worker is free. Fix the cause of the failure first.',
       verb: 'Retry',
       run: async () => {
         const path = `v1/queues/?stats=true&limit=${RETRIED}`;
@@ -172,13 +172,13 @@ export class QueuesPanel {
 
   async #pause({ name, paused }: Measured): Promise<void> {
     const done = await askToPause(this.#connection, name, paused);
-    if (done) this.#say(paused ? `${name} runs again.` : `${name} is paused.`);
+    if (done) this.#say(paused ? `${name} was resumed.` : `${name} is paused.`);
   }
 
   async #remove(name: string): Promise<void> {
     const done = await ask({
       title: `Delete ${name}`,
-      text: 'It is no queue of jobs that can be used. Keys of another program stay.',
+      text: 'This is not a usable job queue. Keys written by other programs are kept.',
       verb: 'Delete',
       run: () => this.#connection.change('deleteQueue', { queue: name }),
     });

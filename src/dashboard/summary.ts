@@ -39,11 +39,11 @@ export function summaryOf(
   };
 }
 
-/** Whose nodes are shown, if several groups share the keys; otherwise empty. */
+/** Names the shard whose nodes are shown. Empty in an unsharded cluster. */
 export function shardsText({ groups = [] }: Partial<Pick<Overview, 'groups'>>): string {
   const [own, ...others] = groups;
   if (own === undefined) return '';
   const has = ({ id, slots }: typeof own): string => `${id.slice(0, 8)} with ${count(slots)} slots`;
   const elsewhere = others.map((group) => `${has(group)} at ${group.addresses.join(', ')}`);
-  return `These are the nodes of group ${has(own)}. Other groups: ${elsewhere.join('; ')}.`;
+  return `These are the nodes of shard ${has(own)}. Other shards: ${elsewhere.join('; ')}.`;
 }

@@ -126,7 +126,9 @@ export class WorkList<Item> {
     const { what, say } = this.#options;
     const others = unchanged.length === 0 ? '' : ` ${lateFor(unchanged.length)}`;
     const isLate = changed === 0 && others !== '';
-    say(isLate ? 'Somebody else was faster.' : `${amount(changed, what)} ${done}.${others}`);
+    say(
+      isLate ? 'Another client changed them first.' : `${amount(changed, what)} ${done}.${others}`,
+    );
     this.#table.clearSelection();
     this.#options.onChange();
   }
@@ -184,7 +186,7 @@ export class WorkList<Item> {
 
 function lateFor(many: number): string {
   const who = many === 1 ? 'One other was' : `${count(many)} others were`;
-  return `${who} not: somebody was faster.`;
+  return `${who} already changed by another client.`;
 }
 
 /** As in `1 job` and `2 jobs`. */

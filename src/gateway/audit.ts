@@ -51,7 +51,7 @@ export class Audit {
     this.#logger.info('Administration', noted);
     const command = auditCommand(Object.entries(noted).flat().map(latin1));
     write(group, command, AUDIT_DATABASE).catch((error: unknown) => {
-      this.#logger.warn('Not in the audit log of the cluster', { ...noted, error });
+      this.#logger.warn('Failed to write to the cluster audit log', { ...noted, error });
     });
   }
 

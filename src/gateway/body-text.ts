@@ -11,7 +11,7 @@ const MARK = /^(?:efbbbf|fffe|feff)/;
 export async function bodyText(request: HttpRequest, max: number): Promise<string> {
   const compression = request.header('content-encoding') ?? 'identity';
   if (!/^\s*identity\s*$/i.test(compression)) {
-    throw new HttpFault(415, 'compressed bodies are not supported; send it without');
+    throw new HttpFault(415, 'compressed bodies are not supported; send it uncompressed');
   }
   const bytes = await request.body(max);
   const named = CHARSET.exec(request.header('content-type') ?? '')?.[1] ?? 'utf-8';

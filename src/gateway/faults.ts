@@ -37,7 +37,7 @@ export function asFault(error: unknown): unknown {
     return new HttpFault(409, `nothing was changed: ${error.problems.join('; ')}`);
   }
   if (error instanceof OperationalError && error.code === 'E_STORE_TIMEOUT') {
-    return new HttpFault(504, 'the cluster did not answer in time; look whether it was done');
+    return new HttpFault(504, 'the cluster did not answer in time; the outcome is unknown');
   }
   if (error instanceof OperationalError && error.code === 'E_JOB') {
     return new HttpFault(400, error.message);

@@ -21,7 +21,7 @@ const ERROR = {
 const HEADERS = {
   [IGNORED_HEADER]: {
     description:
-      'Fields of the request that were ignored, with what was probably meant. Not there if all are known',
+      'Fields of the request that were ignored, with suggestions. Absent if all fields are known',
     schema: { type: 'string', examples: ['priorty (did you mean "priority"?)'] },
   },
 };

@@ -90,7 +90,7 @@ export class ScheduledJobs {
     const { logger } = this.#options;
     const about = { queue: queue.name, schedule: of };
     const onError = (error: unknown): void =>
-      logger.warn('A repeated job is late', { ...about, reason: reasonOf(error) });
+      logger.warn('A scheduled job is late', { ...about, reason: reasonOf(error) });
     const { job, ...times } = plan;
     try {
       const options = { ...times, onError };

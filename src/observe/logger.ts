@@ -210,7 +210,7 @@ class PinoOutput extends PinoLogger implements ProcessLog {
     try {
       this.#sink.reopen();
     } catch (error) {
-      this.error('The log file cannot be opened again: the old one is used', { error });
+      this.error('Failed to reopen the log file; still writing to the old one', { error });
     }
   }
 

@@ -20,7 +20,9 @@ export function cronTimes(expression: string, timeZone: string): Times {
     if (!knownZones.has(timeZone.toLowerCase())) new Intl.DateTimeFormat('en', { timeZone });
     knownZones.add(timeZone.toLowerCase());
   } catch {
-    throw new Error(`${JSON.stringify(timeZone)} is no time zone; expected one like Europe/Berlin`);
+    throw new Error(
+      `${JSON.stringify(timeZone)} is not a time zone; expected one like Europe/Berlin`,
+    );
   }
   // Errors quote the expression as it was written.
   new Cron(expression);

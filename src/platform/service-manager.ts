@@ -12,8 +12,7 @@ export function tellStarted(log: Log): Promise<void> {
   if (!process.env.NOTIFY_SOCKET) return Promise.resolve();
   return new Promise((resolve) => {
     execFile('systemd-notify', ['--ready'], (error) => {
-      if (error !== null)
-        log.warn('systemd cannot be told that this service has started', { error });
+      if (error !== null) log.warn('Failed to notify systemd of start-up', { error });
       resolve();
     });
   });

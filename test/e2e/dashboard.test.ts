@@ -59,7 +59,7 @@ describe.skipIf(!HAS_BROWSER)('the dashboard', () => {
       'node-2',
       'node-3',
     ]);
-    const writes = rowOf(page, 'Writes a second');
+    const writes = rowOf(page, 'Writes per second');
     await eventually('the writes are counted', async () => {
       await ask(cluster.ports[0]!, 'SET key value');
       return Number((await writes.allTextContents())[0]) > 0;
@@ -209,7 +209,7 @@ describe.skipIf(!HAS_BROWSER)('the dashboard', () => {
     }
     await press((page) => page.getByRole('button', { name: 'Retry 1' }), 'Retry');
     await first.getByText('1 job run again.').waitFor();
-    await second.getByText('Somebody else was faster.').waitFor();
+    await second.getByText('Another client changed them first.').waitFor();
     const deletion = await press(
       (page) => page.getByRole('button', { name: 'Delete queue' }),
       'Delete queue',
@@ -287,7 +287,7 @@ describe.skipIf(!HAS_BROWSER)('the dashboard', () => {
     await page.getByRole('button', { name: 'On hold 1' }).click();
     await page.getByLabel('Select all').first().check();
     await act(page, page.getByRole('button', { name: 'Delete 1' }), 'Delete');
-    await page.getByText('No mail waits.').waitFor();
+    await page.getByText('The mail queue is empty.').waitFor();
     await node.stop();
     await failedMailNode(port, 'smtp-9');
     await says(page, 'Mail node smtp-9 has failed.');

@@ -60,7 +60,10 @@ it('a job that one node took is leased at another and acknowledged at the third'
   expect(jobs).toEqual([{ id, queue: 'emails', payload, priority: 7, tries: 0, lease_id }]);
   expect(await post('/v1/ack', proof(jobs[0]!), nodes[2])).toEqual({ success: true });
   const again = await http(nodes[1], 'POST', '/v1/ack', proof(jobs[0]!));
-  expect(again).toEqual({ status: 409, body: { error: expect.stringContaining('lease is over') } });
+  expect(again).toEqual({
+    status: 409,
+    body: { error: expect.stringContaining('lease has expired') },
+  });
   expect(await stats('emails')).toMatchObject({ ready: 0, inflight: 0, dlq: 0 });
   expect((await http(nodes[0], 'GET', '/v1/queues/')).body).toEqual({ queues: ['emails'] });
   const { body } = await http(nodes[0], 'GET', '/v1/queues/?stats=true');

@@ -51,7 +51,7 @@ export class Authentication {
   /** Throws an HttpFault for a request that a page of another site has caused. */
   refuseForeign(request: HttpRequest): void {
     if (!isForeign(request, originsOf(this.#server))) return;
-    throw new HttpFault(403, 'requests from pages of other sites are refused');
+    throw new HttpFault(403, 'cross-site requests are refused');
   }
 
   /** Rejects with an HttpFault if the client does not show who it is. */
@@ -118,7 +118,7 @@ export class Authentication {
 
   async #byProof(request: HttpRequest, value: string): Promise<ApiCaller> {
     const [nonce = '', proof = ''] = value.split(':');
-    if (!this.proofs.isNew({ nonce, proof })) throw unauthorized('the challenge is over');
+    if (!this.proofs.isNew({ nonce, proof })) throw unauthorized('the challenge has expired');
     const { default: user } = this.#server.access.users;
     const proven = await this.#attempt(request, user.name, 'wrong password', () =>
       this.proofs.check(request, { nonce, proof }),
@@ -133,7 +133,7 @@ export class Authentication {
     const wait = this.#throttle.wait(remote, '');
     if (wait > 0) throw tooMany(wait);
     this.#throttle.failed(remote, '');
-    throw unauthorized('the token is not valid, or not any more; log in again');
+    throw unauthorized('the token is invalid or has expired; log in again');
   }
 
   #callerOf(text: string): ApiCaller | null {
@@ -146,7 +146,9 @@ export class Authentication {
   #byNothing(request: HttpRequest, hadCookie: boolean): ApiCaller {
     const { access, settings } = this.#server;
     if (!access.isOpen) {
-      throw unauthorized(hadCookie ? 'the login has ended; log in again' : 'a login is needed');
+      throw unauthorized(
+        hadCookie ? 'the session has expired or was revoked; log in again' : 'a login is needed',
+      );
     }
     const { advertiseAddr, raftAdvertiseAddr, gatewayListen } = settings.values;
     const names = [advertiseAddr.host, raftAdvertiseAddr.host, gatewayListen?.host ?? ''];

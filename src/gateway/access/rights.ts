@@ -30,11 +30,12 @@ export class Rights {
 
   /**
    * Returns the caller with the present rights. `permission`: that of a route. Throws an HttpFault
-   * if they do not suffice, or if the login has ended.
+   * if they do not suffice, or if the session has expired or was revoked.
    */
   check(caller: ApiCaller, permission: string): ApiCaller {
     const user = this.#authentication.presentUser(caller);
-    if (user === null) throw new HttpFault(401, 'the login has ended; log in again');
+    if (user === null)
+      throw new HttpFault(401, 'the session has expired or was revoked; log in again');
     if (permission !== 'login' && !mayRun(this.#server, user, permission)) {
       const command = permission.toUpperCase();
       throw new HttpFault(403, `the user ${nameOf(user)} may not do this; it needs ${command}`);

@@ -18,7 +18,7 @@ const changes: readonly Route[] = [
       permission: 'raft.addpeer',
       success: 201,
       summary: 'Adds a node, which becomes a voter when it has caught up',
-      input: z.object({ id, address: z.string().min(1).describe('Where the members reach it') }),
+      input: z.object({ id, address: z.string().min(1).describe('Raft address of the node') }),
     },
     async ({ data, input }) => {
       const message = await changeMembers(data, 'raft.addpeer', input.id, input.address);

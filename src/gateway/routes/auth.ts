@@ -21,7 +21,7 @@ export const authRoutes: readonly Route[] = [
         .object({
           username: z.string().default('default'),
           password: z.string().optional(),
-          code: z.string().optional().describe('Instead of both'),
+          code: z.string().optional().describe('A one-time code, instead of username and password'),
         })
         .refine(({ password, code }) => (password === undefined) !== (code === undefined), {
           message: 'expected either password or code',

@@ -47,7 +47,7 @@ const reads: readonly Route[] = [
     {
       ...read,
       path: '/v1/history',
-      summary: 'Operations a second and latencies of the last hour, in steps of ten seconds',
+      summary: 'Operations per second and latencies of the last hour, in steps of ten seconds',
     },
     ({ services }) => services.history.get(),
   ),
@@ -82,7 +82,7 @@ const changes: readonly Route[] = [
       input: z.object({
         node_id: z.string().min(1),
         addr: z.string().default('').describe('Its HTTP address'),
-        raft_addr: z.string().min(1).describe('Where the members reach it; ":port" is at addr'),
+        raft_addr: z.string().min(1).describe('Raft address of the node; ":port" is at addr'),
         key: z.string().optional().describe('Fingerprint of the key that it must have'),
       }),
     },

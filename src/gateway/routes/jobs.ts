@@ -29,10 +29,16 @@ export const newJob = z.object({
   headers: z.record(z.string(), z.string()).nullish(),
   priority: z.int().min(0).max(9).default(5),
   delay_ms: z.int().min(0).default(0),
-  max_retries: z.int().min(0).max(1000).default(3).describe('How often it is tried in all'),
-  idempotency_key: z.string().default('').describe('A second job with it is not added for a day'),
+  max_retries: z.int().min(0).max(1000).default(3).describe('Maximum number of attempts'),
+  idempotency_key: z
+    .string()
+    .default('')
+    .describe('Deduplicates jobs with the same key for one day'),
   group: z.string().default('').describe('Groups take turns, whatever their number of jobs'),
-  keep_result: z.boolean().default(false).describe('For an hour after its end'),
+  keep_result: z
+    .boolean()
+    .default(false)
+    .describe('Keeps the result for an hour after the job finishes'),
 });
 
 /** `text`: that of the same job. */
@@ -62,7 +68,8 @@ function readLease({ job_id: id, lease_id: text }: z.output<typeof lease>): {
   readonly held: Lease;
 } {
   const [, token, inline, parts, name] = /^(\d+)\.(i?)(\d{1,4})\.(.+)$/.exec(text) ?? [];
-  if (name === undefined) throw new HttpFault(400, 'lease_id: expected the one of a leased job');
+  if (name === undefined)
+    throw new HttpFault(400, 'lease_id: expected the lease id of a leased job');
   return { name, held: { id, token: token!, parts: Number(parts), isInline: inline === 'i' } };
 }
 
@@ -81,7 +88,7 @@ function endedLease(call: Call<z.output<typeof lease>>): ReturnType<typeof lease
   return found;
 }
 
-const LOST = 'the lease is over: it has ended, or the job was acknowledged';
+const LOST = 'the lease has expired, or the job was acknowledged';
 
 function done(isHeld: boolean): { success: true } {
   if (isHeld) return { success: true };
@@ -126,8 +133,17 @@ export const jobRoutes: readonly Route[] = [
       input: z.object({
         queue,
         max_jobs: z.int().min(1).max(BATCH_MAX).default(1),
-        visibility_ms: z.int().min(1).default(30_000).describe('Until somebody else gets them'),
-        wait_ms: z.int().min(0).max(WAIT_MS_MAX).default(0).describe('For the first job'),
+        visibility_ms: z
+          .int()
+          .min(1)
+          .default(30_000)
+          .describe('Lease duration; afterwards other workers can get the jobs'),
+        wait_ms: z
+          .int()
+          .min(0)
+          .max(WAIT_MS_MAX)
+          .default(0)
+          .describe('How long to wait for the first job'),
       }),
     },
     async ({ caller, input, request, server, services: { queues, rights } }) => {
@@ -166,7 +182,7 @@ export const jobRoutes: readonly Route[] = [
         result: z
           .any()
           .optional()
-          .describe('For those who wait for it, if the job keeps its result'),
+          .describe('Returned to waiting clients if the job keeps its result'),
       }),
     },
     async (call) => {
@@ -204,7 +220,7 @@ export const jobRoutes: readonly Route[] = [
       summary: 'A job has failed: it is tried again later, or is dead after the last time',
       input: lease.extend({
         reason: z.string().default(''),
-        delay_ms: z.int().min(0).optional().describe('Instead of a growing delay'),
+        delay_ms: z.int().min(0).optional().describe('Overrides the exponential backoff'),
       }),
     },
     async (call) => {

@@ -19,9 +19,12 @@ const set = {
       key,
       value: z
         .string()
-        .refine((text) => !/\p{Surrogate}/u.test(text), 'has half of a character; expected base64')
+        .refine(
+          (text) => !/\p{Surrogate}/u.test(text),
+          'contains an unpaired surrogate; expected base64',
+        )
         .optional(),
-      base64: z.base64().optional().describe('Instead of a value that is no text'),
+      base64: z.base64().optional().describe('A binary value, instead of value'),
       ttl: z.int().positive().optional().describe('Seconds until the key expires'),
     })
     .refine(({ value, base64 }) => (value === undefined) !== (base64 === undefined), {

@@ -95,7 +95,10 @@ function change(what: MailChange): Route {
         ...filter,
         state: z.array(z.enum(MAIL_STATES)).min(1).optional(),
         ids: z.array(z.string()).min(1).max(1000).optional(),
-        all: z.boolean().default(false).describe('All that this is for, without ids and a filter'),
+        all: z
+          .boolean()
+          .default(false)
+          .describe('Selects all eligible messages, instead of ids or a filter'),
       }),
     },
     async (call) => {

@@ -102,7 +102,7 @@ export const mailRoutes: readonly Route[] = [
       const store = { script: evaluate.bind(null, call.data) };
       const outcome = await forgetNode(store, prefix, node);
       if (outcome === 'unknown') throw new HttpFault(404, `there is no mail node ${node}`);
-      if (outcome === 'runs') throw new HttpFault(409, `${node} runs; stop it first`);
+      if (outcome === 'runs') throw new HttpFault(409, `${node} is running; stop it first`);
       note(call, `remove mail node ${node}`);
       return { success: true };
     },

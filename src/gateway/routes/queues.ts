@@ -10,7 +10,7 @@ import { jobsAnswer, jobText } from '../job-text.js';
 import { type Call, type Route, route } from '../route.js';
 
 const queue = z.string();
-const ids = z.array(z.string()).min(1).max(1000).optional().describe('All if it is missing');
+const ids = z.array(z.string()).min(1).max(1000).optional().describe('All by default');
 const page = {
   offset: z.coerce.number().int().min(0).default(0),
   limit: z.coerce.number().int().min(1).max(1000).default(100),
@@ -179,7 +179,10 @@ const changes: readonly Route[] = [
       path: '/v1/queues/{queue}',
       permission: 'evalsha',
       summary: 'Deletes a queue with its jobs and settings',
-      input: z.object({ queue, only_empty: flag.describe('Not if it has jobs') }),
+      input: z.object({
+        queue,
+        only_empty: flag.describe('Refuses to delete a queue that has jobs'),
+      }),
     },
     async ({ caller, input, services: { queues } }) => {
       const { queue: name, only_empty: onlyEmpty } = input;

@@ -19,12 +19,12 @@ const schedule = newJob.omit({ delay_ms: true, idempotency_key: true }).extend({
   queue,
   name: z.string(),
   cron: z.string().optional().describe('minute hour day month weekday'),
-  time_zone: z.string().optional().describe('Such as Europe/Berlin; UTC if it is missing'),
+  time_zone: z.string().optional().describe('Such as Europe/Berlin; UTC by default'),
   every_ms: z.int().optional().describe('Instead of cron'),
   missed: z
     .enum(['latest', 'all', 'skip'])
     .optional()
-    .describe('Which jobs follow when no node has run for a while; latest if it is missing'),
+    .describe('Which missed runs are added after downtime; latest by default'),
 });
 
 function listed(slot: ListedSlot, now: number): string {

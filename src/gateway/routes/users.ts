@@ -41,7 +41,7 @@ export const userRoutes: readonly Route[] = [
     async ({ data, input, server }) => {
       const { username: name, password, role } = input;
       if (server.access.users.find(Buffer.from(name).latin1Slice()) !== undefined) {
-        throw new HttpFault(409, `there is a user ${name} already`);
+        throw new HttpFault(409, `the user ${name} already exists`);
       }
       await data.call('acl', 'setuser', name, 'on', `>${password}`, ...RULES[role]);
       return json(201, { username: name, role });

@@ -222,7 +222,7 @@ export class SmtpNode {
     await this.#maintenance.end();
     await this.service.stop();
     await this.cluster.leave().catch((error: unknown) => {
-      this.#log.debug('Not signed off, the lease ends', { reason: reasonOf(error) });
+      this.#log.debug('Failed to deregister; the lease will expire', { reason: reasonOf(error) });
     });
     await this.#http?.close();
     this.service.store.close();

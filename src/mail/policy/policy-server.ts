@@ -151,7 +151,7 @@ export class PolicyServer {
     log.info('Stopping');
     await this.#listener.stop();
     await this.#cluster.leave().catch((error: unknown) => {
-      log.debug('Not signed off, the lease ends', { reason: reasonOf(error) });
+      log.debug('Failed to deregister; the lease will expire', { reason: reasonOf(error) });
     });
     await this.#close();
     log.info('Stopped');

@@ -74,7 +74,7 @@ export class SmtpProxy {
       clock,
       onChange: ({ id, isUp }) => {
         if (isUp) log.info('Node is up', { node: id });
-        else log.warn('Node does not answer, or takes no mail', { node: id });
+        else log.warn('Node is unreachable or refuses mail', { node: id });
       },
     });
     const connector = new NodeConnector({ ...config, key, pool: this.#pool, clock });

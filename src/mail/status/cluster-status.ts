@@ -21,9 +21,9 @@ export function logEvent(log: Logger, event: ClusterEvent): void {
 const STATES: Readonly<Record<ClusterState, string>> = {
   forming: 'The SMTP nodes wait for more nodes',
   healthy: 'All SMTP nodes are in service',
-  rebalancing: 'An SMTP node is coming or leaving',
+  rebalancing: 'An SMTP node is joining or leaving',
   degraded: 'Not all SMTP nodes are in service',
-  failed: 'Half of the SMTP nodes or more do not answer',
+  failed: 'At least half of the SMTP nodes are unreachable',
   'split-brain': 'The other SMTP nodes are not known until the store answers',
 };
 
@@ -81,10 +81,14 @@ export function addClusterMetrics(registry: Registry, view: () => ClusterView): 
   };
   const sum = (fact: string) => (from: ClusterView) =>
     from.nodes.reduce((all, { facts }) => all + (Number(facts[fact]) || 0), 0);
-  gauge('nodes_total', 'SMTP nodes, also those that have failed', ({ nodes }) => nodes.length);
+  gauge('nodes_total', 'SMTP nodes, including failed ones', ({ nodes }) => nodes.length);
   gauge('sessions_active', 'SMTP connections at all nodes', sum('connections'));
   gauge('messages_total', 'Messages accepted since the nodes were started', sum('accepted'));
-  gauge('leader_elections_total', 'Leaders until now', ({ leader }) => leader?.term ?? 0);
+  gauge(
+    'leader_elections_total',
+    'Number of leaders elected so far',
+    ({ leader }) => leader?.term ?? 0,
+  );
   new Gauge({
     name: 'zetian_cluster_node_health',
     help: '1 if the node is active',

@@ -71,7 +71,8 @@ export function statusHandler(sources: StatusSources, token: string | null): Htt
     const route = router.match(request.method, request.path)?.route;
     if (route === undefined) return json(404, { error: 'not found', paths });
     if (isRefused(request, route.access)) {
-      const why = token === null ? 'other machines need a password' : 'the password is not right';
+      const why =
+        token === null ? 'other machines need a password' : 'the password is missing or wrong';
       return json(401, { error: `${why} (metrics.token)` });
     }
     try {

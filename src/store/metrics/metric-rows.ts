@@ -131,7 +131,7 @@ const SERVER_ROWS: readonly MetricRow[] = [
   },
   {
     name: 'helios_certificate_expiry_timestamp_seconds',
-    help: 'End of the TLS certificate',
+    help: 'Expiry time of the TLS certificate',
     kind: 'gauge',
     read({ server }, emit) {
       const { certificateExpiresAt: end } = server.instruments;
@@ -151,7 +151,7 @@ const RAFT_ROWS: readonly MetricRow[] = [
   ),
   gauge(
     'helios_group_slots',
-    'Slots of 16,384 that the group of this node owns',
+    'Hash slots owned by the shard of this node',
     ({ server: { group } }) => {
       const { map, self } = group.machine.slots;
       return map === null ? SLOTS : map.slotsOf(self).length;
@@ -253,7 +253,7 @@ const MEMBERSHIP_ROWS: readonly MetricRow[] = [
   gauge('helios_raft_transferring', '1: a leadership transfer is in progress', ({ server }) =>
     server.group.membership().transferee === '' ? 0 : 1,
   ),
-  gauge('helios_raft_removed_uuids', 'Data directories removed for good', ({ server }) => {
+  gauge('helios_raft_removed_uuids', 'Data directories permanently removed', ({ server }) => {
     return server.group.membership().removed;
   }),
   {
@@ -320,7 +320,7 @@ const RIVETQ_ROWS: readonly MetricRow[] = [
   gauge('rivetq_raft_applied_index', 'Last applied entry', ({ status }) => status.appliedIndex),
   {
     name: 'rivetq_proxy_forwarded_total',
-    help: 'Writes of clients of this node that it passed on to a leader',
+    help: 'Client writes that this node forwarded to a leader',
     kind: 'counter',
     read({ status }, emit) {
       for (const [target_node, count] of status.forwarded) emit(count, { target_node });

@@ -86,7 +86,7 @@ it('names the other shards, if there are any', () => {
     return { id: `${id}0000000-1`, slots: 8192, nodes: [], addresses: [`10.0.0.1:${port}`] };
   };
   expect(shardsText({ groups: [group('a', 1), group('b', 2)] })).toBe(
-    'These are the nodes of group a0000000 with 8,192 slots. Other groups: ' +
+    'These are the nodes of shard a0000000 with 8,192 slots. Other shards: ' +
       'b0000000 with 8,192 slots at 10.0.0.1:2.',
   );
 });

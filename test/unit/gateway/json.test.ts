@@ -120,7 +120,12 @@ describe('a body', () => {
   it.each([
     [Buffer.from(TEXT, 'latin1'), 'application/json', 400, 'in line 1 that are not UTF-8'],
     [Buffer.from(TEXT), 'application/json; charset=klingon', 415, 'klingon is not supported'],
-    [Buffer.from('{"value":"\\ud83d"}'), 'application/json', 400, 'value: has half of a character'],
+    [
+      Buffer.from('{"value":"\\ud83d"}'),
+      'application/json',
+      400,
+      'value: contains an unpaired surrogate',
+    ],
   ])('that would be changed is refused: %s %s', async (body, type, status, message) => {
     const answer = await send('/api/v1/kv/zoe', body, type, 'PUT');
     expect([answer.status, answer.text]).toEqual([status, expect.stringContaining(message)]);
