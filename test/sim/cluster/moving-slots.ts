@@ -239,8 +239,7 @@ export class MovingSlotsRun extends Stage {
   }
 
   /** For a while, one step of the protocol is slow or fails, at every shard. */
-  #breakStep(): void {
-    const step = this.pick(...ALL_STEPS);
+  #breakStep(step = this.pick(...ALL_STEPS)): void {
     const drops = this.rng.below(2) === 0;
     const hits = this.pick<StepFault['hits']>('request', 'reply');
     this.#stepFaults.set(step, { hits, drops, delayMs: drops ? 20 : this.pick(100, 600, 2500) });
@@ -261,8 +260,9 @@ export class MovingSlotsRun extends Stage {
     const target = this.#groups.find(({ id }) => id === slots.given.at(-1)?.group);
     if (!this.#faults || slot === undefined || !target || this.rng.below(2) === 0) return;
     this.count('back-to-back migration');
+    if (this.rng.below(2) === 0) this.#breakStep('take');
     // A source of 0.3.0 begins without waiting until the target knows the previous decision.
-    const isLegacySource = !this.#hasLegacyTargets && this.rng.below(3) === 0;
+    const isLegacySource = !this.#hasLegacyTargets && this.rng.below(2) === 0;
     const begin = (number: unknown): void => {
       const command = ['SLOTS', 'begin', String(number), slots.self, String(slot)];
       if (isLegacySource) this.later(0, () => this.#write(target, command, 0));
