@@ -5,13 +5,13 @@
 import { createHash } from 'node:crypto';
 import { KEY_NAMES } from './keys.js';
 
-/** Why an attempt has failed whose worker died. */
+/** The failure reason of an attempt whose worker died. */
 export const LEASE_EXPIRED = 'the lease expired';
 
-/** When a job is due that somebody holds: never, ms. It has as many digits as Lua prints. */
+/** The due time of a held job in ms: never. Short enough for Lua to print every digit. */
 export const HELD_UNTIL = 9_999_999_999_999;
 
-/** How often a waiting worker looks for what a wake-up should have told, ms. */
+/** How often an idle worker polls, in case it has missed a wake-up. */
 export const LOOK_MS = 5_000;
 
 /** For how long refused jobs count as recent. */
@@ -29,7 +29,7 @@ export interface Script {
 
 type Values = Readonly<Record<string, string | number>>;
 
-/** `values` are what words in capitals stand for. */
+/** Replaces each upper-case word in `text` that is a key of `values`. */
 export function script(name: string, text: string, values: Values = {}): Script {
   const lua = text.trimEnd().replace(/\b[A-Z_]+\b/g, (word) => String(values[word] ?? word));
   return { name, lua, sha: createHash('sha1').update(lua).digest('hex') };
@@ -44,17 +44,19 @@ const QUEUE_VALUES = {
   KEY_COUNT: KEY_NAMES.length,
   STEP_KEY,
   FIRST_KEY,
+  /** Arguments per job (lua/adding.lua). */
+  JOB_ARGS: 6,
   READ_STEP: 'GETEX',
   LEASE_EXPIRED: `'${LEASE_EXPIRED}'`,
   HELD_UNTIL,
   LOOK_MS,
   RECENT_MINUTES,
   INLINE_BYTES_MAX,
-  /** About so many of the last events are there to be read. */
+  /** Approximate length limit of the event stream. */
   EVENTS_MAX: 10_000,
   /** While `events` exists, all steps look whether somebody listens. */
   EVENTS_MS: 600_000,
-  /** Who wants a larger result reads it. */
+  /** A larger result is left out of its event and must be read separately. */
   EVENT_BYTES_MAX: 1_000,
 } as const;
 

@@ -8,7 +8,6 @@ import * as lua from '../lua/texts.js';
 export const PAUSE_MAX_MS = 10_000;
 
 export const takeUnits = script('limits_take', lua.takeUnits, { PAUSE_MAX_MS });
-/** Without an empty line before it, as in released versions. */
-export const returnUnits = script('limits_return', lua.returnUnits.trim());
+export const returnUnits = script('limits_return', lua.returnUnits);
 export const renewUnits = script('limits_renew', lua.renewUnits);
 export const refundUnits = script('limits_refund', lua.refundUnits);

@@ -1,6 +1,9 @@
---- KEYS pending, failed, leased, owners, attempts, those of the message; ARGV id.
+--- Deletes a message from the queue of version 0.1.0. Returns 1 if it was there.
+local PENDING, FAILED, LEASED, OWNERS, ATTEMPTS = unpack(KEYS, 1, 5)
+local FIRST_MESSAGE_KEY = 6
+local id = ARGV[1]
 local found = 0
-for i = 1, 3 do found = found + redis.call('ZREM', KEYS[i], ARGV[1]) end
-for i = 4, 5 do found = found + redis.call('HDEL', KEYS[i], ARGV[1]) end
-for i = 6, #KEYS do redis.call('DEL', KEYS[i]) end
+for _, key in ipairs({ PENDING, FAILED, LEASED }) do found = found + redis.call('ZREM', key, id) end
+for _, key in ipairs({ OWNERS, ATTEMPTS }) do found = found + redis.call('HDEL', key, id) end
+for i = FIRST_MESSAGE_KEY, #KEYS do redis.call('DEL', KEYS[i]) end
 return found > 0 and 1 or 0

@@ -1,4 +1,6 @@
---- KEYS session; ARGV ttl ms, field, value, ...
-redis.call('HSET', KEYS[1], unpack(ARGV, 2))
-redis.call('PEXPIRE', KEYS[1], ARGV[1])
+--- Stores an SMTP session. Pairs of field and value follow the TTL.
+local session, ttlMs = KEYS[1], ARGV[1]
+local FIRST_FIELD = 2
+redis.call('HSET', session, unpack(ARGV, FIRST_FIELD))
+redis.call('PEXPIRE', session, ttlMs)
 return 1

@@ -1,8 +1,10 @@
---- Keeps units of sliding windows from leaving them. ARGV ms of the window, then a member a key.
+--- Keeps units from expiring. Each key is a sliding window; one unit per key follows `windowMs`.
+local windowMs = ARGV[1]
 local clock = redis.call('TIME')
 local now = tonumber(clock[1]) * 1000 + math.floor(tonumber(clock[2]) / 1000)
 for i, key in ipairs(KEYS) do
-  redis.call('ZADD', key, now, ARGV[i + 1])
-  redis.call('PEXPIRE', key, ARGV[1])
+  local unit = ARGV[i + 1]
+  redis.call('ZADD', key, now, unit)
+  redis.call('PEXPIRE', key, windowMs)
 end
 return 1

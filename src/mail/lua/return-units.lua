@@ -1,2 +1,6 @@
---- Takes units out of sliding windows. ARGV a member for each key.
-for i, key in ipairs(KEYS) do redis.call('ZREM', key, ARGV[i]) end return 1
+--- Releases units. Each key is a sliding window, and the argument at the same index is its unit.
+for i, window in ipairs(KEYS) do
+  local unit = ARGV[i]
+  redis.call('ZREM', window, unit)
+end
+return 1

@@ -1,18 +1,21 @@
---- Makes messages jobs, if they are as they were read. KEYS after those of a job queue: pending,
---- failed, done, owners, attempts, fence, lock, then those of each message and of its jobs. ARGV
---- after the number of the step: value of the lock, then for each message its id, score and
---- attempts, whether it has failed (d or w), the numbers of its keys and of its jobs, and the jobs
---- (adding.lua).
+--- Migrates messages of version 0.1.0 to jobs, unless they have changed since they were read.
 ---
---- Returns '' if somebody else has the lock, or a letter for each message: 1 if it was taken over,
---- 0 if it has changed or is being delivered. An id without jobs is the end of a lease of the job
---- queue, which nodes of 0.1.0 take for a message when it is over: then it is put back, for l; or
---- the message is missing, for x.
+--- KEYS  the keys named below, then the keys of each message and of its jobs
+--- ARGV  the value of the lock, then for each message: id, score, attempts, place (d failed,
+---       w waiting), number of keys, number of jobs, and the jobs (adding.lua)
+---
+--- Returns '' if another node holds the lock. Otherwise it returns a letter per message:
+---   1  migrated
+---   0  changed, or being delivered
+---   l  an expired lease of the job queue that a 0.1.0 node mistook for a message; it is put back
+---   x  the message is missing
 --- include ../../client/jobs/lua/step ../../client/jobs/lua/clock ../../client/jobs/lua/state
 --- include ../../client/jobs/lua/ready ../../client/jobs/lua/adding
 local PENDING, FAILED, DONE, OWNERS, ATTEMPTS, FENCE, LOCK =
   unpack(KEYS, FIRST_KEY, LOCK_KEY)
-if call('GET', LOCK) ~= ARGV[2] then return done('') end
+local lockValue = ARGV[2]
+local FIRST_MESSAGE, MESSAGE_ARGS = 3, 6
+if call('GET', LOCK) ~= lockValue then return done('') end
 
 local function isAsRead(id, score, attempts, place)
   if (call('HGET', ATTEMPTS, id) or '0') ~= attempts then return false end
@@ -24,8 +27,8 @@ local function isAsRead(id, score, attempts, place)
 end
 local dead = {}
 local function addJob(key, at, place, time)
-  local id, digit, group, _, keys, state = unpack(ARGV, at, at + 5)
-  if keys ~= '' then state = addKeys(key, at, state) end
+  local id, digit, group, _, layout, state = unpack(ARGV, at, at + JOB_ARGS - 1)
+  if layout ~= '' then state = addKeys(key, id, layout, state) end
   states[used + 1] = id
   states[used + 2] =
     place .. '0 ' .. group .. ' ' .. positionOf(digit, call('INCR', SEQ)) .. ' ' .. state
@@ -35,11 +38,11 @@ local function addJob(key, at, place, time)
   times[#times + 1] = id
 end
 
-local reply, taken, key, at = {}, {}, MESSAGE_KEY, 3
+local reply, taken, key, at = {}, {}, MESSAGE_KEY, FIRST_MESSAGE
 while at <= #ARGV do
-  local id, score, attempts, place, keys, jobs = unpack(ARGV, at, at + 5)
+  local id, score, attempts, place, keys, jobs = unpack(ARGV, at, at + MESSAGE_ARGS - 1)
   local first, last, letter = key, key + keys - 1, '0'
-  key, at = last + 1, at + 6
+  key, at = last + 1, at + MESSAGE_ARGS
   if isAsRead(id, score, attempts, place) then
     local isLease = sub(id, 1, 1) == ' ' or call('ZSCORE', TOKENS, id)
     letter = jobs ~= '0' and '1' or isLease and 'l' or 'x'
@@ -50,8 +53,9 @@ while at <= #ARGV do
   if isNew then call('ZREM', DEAD, id) end
   for _ = 1, tonumber(jobs) do
     if isNew then addJob(key, at, place, score == '' and now or score) end
-    local data = keysOf(at)
-    key, at = key + (data or 0), at + 6
+    local layout = ARGV[at + 4]
+    local data = parseLayout(layout)
+    key, at = key + (data or 0), at + JOB_ARGS
   end
   reply[#reply + 1] = letter
   if letter ~= '0' then taken[#taken + 1] = { id, letter, first, last } end

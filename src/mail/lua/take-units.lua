@@ -1,14 +1,19 @@
---- For each of several events takes `amount` of each of its limits, or of none if one is exceeded.
+--- Charges each event's `amount` to all of its rate limits, or to none if one is exceeded.
 ---
---- ARGV whether the store has CL.THROTTLE; then for each event amount, the time after which nothing
---- is taken or 0, and the number of its limits; for each of these the name of the unit, algorithm,
---- max, ms, burst and ms of the lockout. KEYS has the key of each limit, and behind it that of its
---- lockout if it has one. Returns the time, whether CL.THROTTLE was there, and for each event
---- {number of the exceeded limit, 0, or -1 if it is too late; ms until it has room; ms to wait
---- before going on; a key whose value was not ours and is deleted; 1 if a unit was a repeat}.
+--- KEYS  for each limit: its counter, then its lockout key if it has a lockout
+--- ARGV  1 if the store has CL.THROTTLE
+---       for each event: amount, deadline or 0, number of limits
+---         for each of its limits: unit name, algorithm, max, period in ms, burst, lockout in ms
 ---
---- A unit that a sliding window has is not taken again, also not of the limits behind that window.
---- Without a window, units may count twice after a lost reply.
+--- Returns the time, whether CL.THROTTLE is available, and a list per event:
+---   1. the index of the exceeded limit, 0 for none, or -1 if the deadline has passed
+---   2. the ms until that limit has room
+---   3. the ms by which to delay the client
+---   4. a key that held foreign data and was deleted, or ''
+---   5. 1 if a unit was a duplicate
+---
+--- A unit that is already in a sliding window is not charged again, to that limit or to later ones.
+--- Without a sliding window, a unit may be charged twice after a lost reply.
 local clock = redis.call('TIME')
 local now = tonumber(clock[1]) * 1000 + math.floor(tonumber(clock[2]) / 1000)
 local hasThrottle = ARGV[1] == '1'
@@ -80,20 +85,21 @@ check['leaky-bucket'] = function(key, max, per)
   return 0, keep(key, turn + amount * per / max), turn
 end
 
-local at, k = 2, 1
--- One event. It leaves at and k behind its own.
+local EVENT_ARGS, LIMIT_ARGS = 3, 6
+local at, keyAt = 2, 1
+-- Handles one event, and advances `at` and `keyAt` to the next.
 local function take()
-  local limits = tonumber(ARGV[at + 2])
-  local isLate = tonumber(ARGV[at + 1]) > 0 and now > tonumber(ARGV[at + 1])
+  local deadline, limits = tonumber(ARGV[at + 1]), tonumber(ARGV[at + 2])
+  local isLate = deadline > 0 and now > deadline
   local exceeded, wait, pause, takes, known = 0, 0, 0, {}, {}
   amount, foreign = tonumber(ARGV[at]), ''
-  at = at + 3
+  at = at + EVENT_ARGS
   for i = 1, limits do
     local unit, algorithm = ARGV[at], ARGV[at + 1]
     local max, per, burst = tonumber(ARGV[at + 2]), tonumber(ARGV[at + 3]), tonumber(ARGV[at + 4])
     local lockout, locked = tonumber(ARGV[at + 5]), 0
-    local key, lock = KEYS[k], KEYS[k + 1]
-    at, k = at + 6, k + (lockout > 0 and 2 or 1)
+    local key, lock = KEYS[keyAt], KEYS[keyAt + 1]
+    at, keyAt = at + LIMIT_ARGS, keyAt + (lockout > 0 and 2 or 1)
     if not isLate and algorithm == 'sliding-window' then
       local since = read('ZSCORE', key, unit)
       if since and since + per > now then known[unit] = true end

@@ -1,16 +1,19 @@
---- Renews the leases of a node, and makes it the leader if there is none and enough nodes are
---- active. KEYS nodes, leader, config, wanted, clock; ARGV id, start, state, facts, ms of the
---- leases, ms for which failed nodes are remembered, fewest active nodes for a leader, known
---- version of the configuration, 1 if the node has just started, and the term and start of the last
---- leader that it has seen. Returns the configuration if there is a newer one, the state that is
---- wanted, and a listing (view.ts); or nothing if another process has the id.
+--- Heartbeat: renews a node's leases, and elects it if there is no leader and at least `activeMin`
+--- nodes are active. leader.lua names the keys. `start` identifies the node's process. `seenTerm`
+--- and `seenHolder` are the term and the `start` of the last leader that the node has seen.
 ---
---- If the clock of the store has gone back, as after a failover, the leases go with it.
+--- Returns the configuration if it has changed, the desired state and a listing (view.ts), or an
+--- empty list if another process has the id.
+---
+--- If the store's clock has moved back, as after a failover, all leases move back with it.
 --- include own leader
 own(CONFIG, 'string')
 own(WANTED, 'hash')
 own(CLOCK, 'string')
-local id, start, state, lease = ARGV[1], ARGV[2], ARGV[3], tonumber(ARGV[5])
+local id, start, state, facts = ARGV[1], ARGV[2], ARGV[3], ARGV[4]
+local leaseMs, keepFailedMs, activeMin = tonumber(ARGV[5]), ARGV[6], tonumber(ARGV[7])
+local knownConfigVersion, isFirstBeat = ARGV[8], ARGV[9] == '1'
+local seenTerm, seenHolder = tonumber(ARGV[10] or 0), ARGV[11]
 local function read(record) return string.match(record or '', '^(%d+) (%S+) (%S+) ') end
 
 local back = (tonumber(call('GET', CLOCK)) or now) - now
@@ -26,38 +29,37 @@ end
 call('SET', CLOCK, now)
 
 local last, _, other = read(call('HGET', NODES, id))
-if last and other ~= start and tonumber(last) > now and ARGV[9] ~= '1' then return {} end
-call('HSET', NODES, id, table.concat({ now + lease, state, start, ARGV[4] }, ' '))
+if last and other ~= start and tonumber(last) > now and not isFirstBeat then return {} end
+call('HSET', NODES, id, table.concat({ now + leaseMs, state, start, facts }, ' '))
 
 local records, active = call('HGETALL', NODES), 0
 for at = 1, #records, 2 do
   local lasts, what = read(records[at + 1])
-  if not lasts or lasts + ARGV[6] < now and what ~= 'maintenance' then
+  if not lasts or lasts + keepFailedMs < now and what ~= 'maintenance' then
     call('HDEL', NODES, records[at])
   elseif tonumber(lasts) > now and what == 'active' then
     active = active + 1
   end
 end
 
--- Of an earlier start of this node.
+-- The leader lease belongs to an earlier process of this node.
 if name == id and holder ~= start then ends = 0 end
 local leads = holder == start and ends > now
 -- The store has lost data, and others may still work in the terms that it has forgotten.
-local seen = tonumber(ARGV[10] or 0)
-if seen > term or (seen == term and ends > now and holder ~= ARGV[11]) then
-  term = seen
+if seenTerm > term or (seenTerm == term and ends > now and holder ~= seenHolder) then
+  term = seenTerm
   if ends > now then
-    term = seen + 1
+    term = seenTerm + 1
     call('SET', LEADER, table.concat({ term, ends, holder, name }, ' '))
   end
 end
-if state == 'active' and active >= tonumber(ARGV[7]) and (leads or ends <= now) then
+if state == 'active' and active >= activeMin and (leads or ends <= now) then
   if not leads then term = term + 1 end
-  call('SET', LEADER, table.concat({ term, now + lease, start, id }, ' '))
+  call('SET', LEADER, table.concat({ term, now + leaseMs, start, id }, ' '))
 elseif leads then
   call('SET', LEADER, term .. ' 0 - ')
 end
 local config = call('GET', CONFIG) or ''
-if string.match(config, '^%d+') == ARGV[8] then config = '' end
+if string.match(config, '^%d+') == knownConfigVersion then config = '' end
 local listing = { now, call('GET', LEADER) or '', call('HGETALL', NODES) }
 return { config, call('HGET', WANTED, id) or 'active', listing }

@@ -1,23 +1,23 @@
---- Changes a value. KEYS value, done; ARGV what (set, swap, add or delete), new value or summand,
---- ms until it expires or '', then for swap the expected value unless there must be none. Returns
---- the sum for add, otherwise 1 or 0.
+--- Changes a shared value. `operation` is set, swap, add or delete. `ttl` is in ms, or '' for none.
+--- A swap without `expected` requires the key to be absent. Returns the sum for add, else 1 or 0.
+local valueKey, replyKey = KEYS[1], KEYS[2]
 local call = redis.call
-local last = call('GET', KEYS[2])
+local last = call('GET', replyKey)
 if last then return last end
-local what, value, ttl, expected = unpack(ARGV)
+local operation, value, ttl, expected = unpack(ARGV)
 local reply = '1'
-if what == 'swap' and (call('GET', KEYS[1]) or nil) ~= expected then
+if operation == 'swap' and (call('GET', valueKey) or nil) ~= expected then
   reply = '0'
-elseif what == 'add' then
-  call('INCRBY', KEYS[1], value)
-  reply = call('GET', KEYS[1])
-  if ttl ~= '' then call('PEXPIRE', KEYS[1], ttl) end
-elseif what == 'delete' then
-  reply = tostring(call('DEL', KEYS[1]))
+elseif operation == 'add' then
+  call('INCRBY', valueKey, value)
+  reply = call('GET', valueKey)
+  if ttl ~= '' then call('PEXPIRE', valueKey, ttl) end
+elseif operation == 'delete' then
+  reply = tostring(call('DEL', valueKey))
 elseif ttl == '' then
-  call('SET', KEYS[1], value)
+  call('SET', valueKey, value)
 else
-  call('SET', KEYS[1], value, 'PX', ttl)
+  call('SET', valueKey, value, 'PX', ttl)
 end
-call('SET', KEYS[2], reply, 'PX', 60000)
+call('SET', replyKey, reply, 'PX', 60000)
 return reply

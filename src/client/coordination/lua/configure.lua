@@ -1,6 +1,7 @@
---- KEYS config; ARGV the configuration as JSON.
+--- Stores the configuration under a new version if it has changed.
 --- include own
-own(KEYS[1], 'string')
-local version, text = string.match(call('GET', KEYS[1]) or '', '^(%d+) (.*)$')
-if text ~= ARGV[1] then call('SET', KEYS[1], (version or 0) + 1 .. ' ' .. ARGV[1]) end
+local CONFIG, json = KEYS[1], ARGV[1]
+own(CONFIG, 'string')
+local version, text = string.match(call('GET', CONFIG) or '', '^(%d+) (.*)$')
+if text ~= json then call('SET', CONFIG, (version or 0) + 1 .. ' ' .. json) end
 return 1

@@ -1,10 +1,12 @@
---- KEYS nodes, wanted; ARGV id. Returns 1, or 0 if the node runs, or -1 if it is not known.
+--- Removes a node from the registry. Returns 1, 0 if the node is running, or -1 if it is unknown.
 --- include own
-own(KEYS[1], 'hash')
-own(KEYS[2], 'hash')
-local record = call('HGET', KEYS[1], ARGV[1])
+local NODES, WANTED = KEYS[1], KEYS[2]
+local id = ARGV[1]
+own(NODES, 'hash')
+own(WANTED, 'hash')
+local record = call('HGET', NODES, id)
 if not record then return -1 end
 if tonumber(string.match(record, '^%d+') or 0) > now then return 0 end
-call('HDEL', KEYS[1], ARGV[1])
-call('HDEL', KEYS[2], ARGV[1])
+call('HDEL', NODES, id)
+call('HDEL', WANTED, id)
 return 1

@@ -1,12 +1,13 @@
---- KEYS nodes, leader; ARGV id, start, and 1 if the node stays listed.
+--- Releases a node's leases, including its leadership. KEYS are NODES and LEADER of leader.lua.
 --- include own leader
-local record = call('HGET', NODES, ARGV[1]) or ''
-if string.match(record, '^%d+ %S+ (%S+) ') == ARGV[2] then
-  if ARGV[3] == '1' then
-    call('HSET', NODES, ARGV[1], now .. string.match(record, ' .*'))
+local id, start, staysListed = ARGV[1], ARGV[2], ARGV[3] == '1'
+local record = call('HGET', NODES, id) or ''
+if string.match(record, '^%d+ %S+ (%S+) ') == start then
+  if staysListed then
+    call('HSET', NODES, id, now .. string.match(record, ' .*'))
   else
-    call('HDEL', NODES, ARGV[1])
+    call('HDEL', NODES, id)
   end
 end
-if holder == ARGV[2] then call('SET', LEADER, term .. ' 0 - ') end
+if holder == start then call('SET', LEADER, term .. ' 0 - ') end
 return 1

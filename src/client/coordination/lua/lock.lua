@@ -1,14 +1,16 @@
---- KEYS lock, tokens; ARGV owner, ms. Returns the token, or 0 if somebody else has the lock.
+--- Acquires a lock. Returns its fencing token, or 0 if another owner holds it.
 --- include own
-own(KEYS[1], 'string')
-own(KEYS[2], 'string')
-local held = call('GET', KEYS[1])
+local LOCK, TOKENS = KEYS[1], KEYS[2]
+local owner, ttlMs = ARGV[1], ARGV[2]
+own(LOCK, 'string')
+own(TOKENS, 'string')
+local held = call('GET', LOCK)
 if held then
-  local token, owner = string.match(held, '^(%d+) (.*)$')
-  return owner == ARGV[1] and token or '0'
+  local token, holder = string.match(held, '^(%d+) (.*)$')
+  return holder == owner and token or '0'
 end
 -- A store that has lost its data must not give a token again.
-if call('EXISTS', KEYS[2]) == 0 then call('SET', KEYS[2], math.floor(now)) end
-local token = string.format('%.0f', call('INCR', KEYS[2]))
-call('SET', KEYS[1], token .. ' ' .. ARGV[1], 'PX', ARGV[2])
+if call('EXISTS', TOKENS) == 0 then call('SET', TOKENS, math.floor(now)) end
+local token = string.format('%.0f', call('INCR', TOKENS))
+call('SET', LOCK, token .. ' ' .. owner, 'PX', ttlMs)
 return token

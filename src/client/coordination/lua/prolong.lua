@@ -1,4 +1,6 @@
---- KEYS lock; ARGV its value, and the ms that it still lasts: 0 gives it back.
-if redis.call('GET', KEYS[1]) ~= ARGV[1] then return 0 end
-if ARGV[2] == '0' then redis.call('DEL', KEYS[1]) else redis.call('PEXPIRE', KEYS[1], ARGV[2]) end
+--- Extends a lock, or releases it if `ttlMs` is 0. Returns 0 if the lock is lost.
+local LOCK = KEYS[1]
+local expected, ttlMs = ARGV[1], ARGV[2]
+if redis.call('GET', LOCK) ~= expected then return 0 end
+if ttlMs == '0' then redis.call('DEL', LOCK) else redis.call('PEXPIRE', LOCK, ttlMs) end
 return 1

@@ -1,9 +1,11 @@
---- KEYS wanted; ARGV id, state.
+--- Sets the desired state of a node.
 --- include own
-own(KEYS[1], 'hash')
-if ARGV[2] == 'active' then
-  call('HDEL', KEYS[1], ARGV[1])
+local WANTED = KEYS[1]
+local id, state = ARGV[1], ARGV[2]
+own(WANTED, 'hash')
+if state == 'active' then
+  call('HDEL', WANTED, id)
 else
-  call('HSET', KEYS[1], ARGV[1], ARGV[2])
+  call('HSET', WANTED, id, state)
 end
 return 1

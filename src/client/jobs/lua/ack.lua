@@ -1,14 +1,17 @@
---- KEYS of the jobs, each job once; ARGV token, number of keys, how many jobs in a row have both,
---- and their ids, and so on; then '' and for each result the id of its job and its text. Returns a
---- digit for each job: 1, or 0 if the lease is lost.
+--- Acknowledges jobs. Returns a digit per job: 1, or 0 if its lease is lost.
+---
+--- KEYS  the keys of each job; no job may occur twice
+--- ARGV  batches of jobs: lease token, keys per job, batch size, job ids
+---       then '', and pairs of job id and result
 --- include step state leaving
 local ids, wanted, starts, jobs, key, at = {}, {}, {}, 0, FIRST_KEY, 2
 while ARGV[at] and ARGV[at] ~= '' do
-  local token, keys, last = ARGV[at], ARGV[at + 1], at + 2 + ARGV[at + 2]
+  local token, keysPerJob, batchSize = ARGV[at], ARGV[at + 1], ARGV[at + 2]
+  local last = at + 2 + batchSize
   for i = at + 3, last do
     jobs = jobs + 1
     ids[jobs], wanted[jobs], starts[jobs] = ARGV[i], token, key
-    key = key + keys
+    key = key + keysPerJob
   end
   shortened[token], at = true, last + 1
 end
@@ -28,9 +31,10 @@ if isUsual then
     local group = match(text or '', '^%S+ (%S*)') or ''
     ended[group] = (ended[group] or 0) + 1
   end
-  local token = ARGV[2]
-  if jobs > 1 and jobs == tonumber(ARGV[4]) and jobs == call('ZCOUNT', TOKENS, token, token) then
-    -- All jobs of one lease. This is faster than to name them.
+  local token, firstBatchSize = ARGV[2], ARGV[4]
+  local isOneBatch = jobs > 1 and jobs == tonumber(firstBatchSize)
+  if isOneBatch and jobs == call('ZCOUNT', TOKENS, token, token) then
+    -- These are all jobs of one lease. Removing them by score is faster than by id.
     call('ZREMRANGEBYSCORE', TOKENS, token, token)
   else
     call('ZREM', TOKENS, unpack(ids))
@@ -57,7 +61,10 @@ if acked > 0 then
   if others > 0 and call('EXISTS', links, events) > 0 then
     --- include clock following
     local results = {}
-    for i = at + 1, #ARGV, 2 do results[ARGV[i]] = ARGV[i + 1] end
+    for i = at + 1, #ARGV, 2 do
+      local id, result = ARGV[i], ARGV[i + 1]
+      results[id] = result
+    end
     listened = call('HGET', SETTINGS, 'listened')
     for i, link in ipairs(call('HMGET', links, unpack(ids))) do
       if (link or listened) and (isUsual or reply[i] == 1) then

@@ -1,24 +1,27 @@
---- Adding jobs: add() for each, then addAll(). ARGV of a job begin at `at`: id, 9 - priority,
---- group, delay ms, its keys, and its state from `tries` on. Its keys are '' or how many there are
---- of each: `<data, 0 or 1> <parts> <idempotency key, 0 or 1>`; they begin with KEYS[key]. For a
---- job that others wait for, or that waits for others (following.lua), ` <1 if it waits> <link>` is
---- behind them. The word that add() returns is '?' if a part is missing.
+--- Adds jobs: call add() for each, then addAll(). add() returns '+', or '?' if a part is missing.
+---
+--- A job has JOB_ARGS arguments, starting at index `at`: id, 9 - priority, group, delay in ms, key
+--- layout, and its state from `tries` on. Its keys start at index `key`.
+---
+--- The layout is '' for a job without keys. Otherwise it counts the keys of each kind:
+--- `<data, 0 or 1> <parts> <idempotency key, 0 or 1>`. A job that is awaited or has children
+--- (following.lua) appends ` <1 if it waits> <link>`.
 local states, texts, used, delayed, links = {}, {}, 0, {}, nil
 -- `paused` in the settings, if the caller has read it.
 local paused
-local function keysOf(at)
-  local data, parts, owner, link = match(ARGV[at + 4], '^(%d) (%d+) (%d) ?(.*)$')
+local function parseLayout(layout)
+  local data, parts, owner, link = match(layout, '^(%d) (%d+) (%d) ?(.*)$')
   return tonumber(data), tonumber(parts), tonumber(owner), link
 end
--- The state without the data, which go to their own key.
-local function addKeys(key, at, state)
-  local data, parts, _, link = keysOf(at)
+-- Returns the state without any data that has its own key, or nil if a part is missing.
+local function addKeys(key, id, layout, state)
+  local data, parts, _, link = parseLayout(layout)
   local first, last = key + data, key + data + parts - 1
   if parts > 0 and call('EXISTS', unpack(KEYS, first, last)) < parts then return nil end
   for part = first, last do call('PERSIST', KEYS[part]) end
   if link ~= '' then
     links = links or {}
-    links[#links + 1] = { ARGV[at], match(link, '^(%d) (%d+ %S+ (.*))$') }
+    links[#links + 1] = { id, match(link, '^(%d) (%d+ %S+ (.*))$') }
   end
   if data == 0 then return state end
   local line = match(state, '^[^\n]*')
@@ -27,8 +30,8 @@ local function addKeys(key, at, state)
   return line
 end
 local function add(key, at, seq)
-  local id, digit, group, delay, keys, state = unpack(ARGV, at, at + 5)
-  if keys ~= '' then state = addKeys(key, at, state) end
+  local id, digit, group, delay, layout, state = unpack(ARGV, at, at + JOB_ARGS - 1)
+  if layout ~= '' then state = addKeys(key, id, layout, state) end
   if not state then return '?' end
   local position = positionOf(digit, seq)
   if delay == '0' then
@@ -52,7 +55,7 @@ local function addAll()
       fields[#fields + 1], fields[#fields + 2] = id, own
       if waits == '1' then children[id] = children[id] or 0 end
       if parent ~= '' then children[parent] = (children[parent] or 0) + 1 end
-      -- That of a former job with this id.
+      -- An earlier job with this id may have left a result.
       call('DEL', keyOf('result:' .. id))
     end
     for at = 2, #delayed, 2 do

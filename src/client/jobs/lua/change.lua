@@ -1,7 +1,9 @@
---- KEYS of the job. ARGV payload as JSON, 9 - priority, delay ms, group after `=`, attempts; '' for
---- what stays. Returns 1, 0 if the job does not wait, or its size if that is too much.
+--- Updates a waiting job. Returns 1, 0 if the job is not waiting, or its size if it is too large.
+---
+--- KEYS  the job
+--- ARGV  payload as JSON, 9 - priority, delay in ms, `=<group>`, attempts; '' keeps a value
 --- include step clock state ready leaving
-local key = KEYS[STEP_KEY + 1]
+local key = KEYS[FIRST_KEY]
 local id, payload, digit, delay, group, attempts = idOf(key), unpack(ARGV, 2, 6)
 local job = parse(call('HGET', STATE, id))
 if not job or job.place ~= 'w' or tokenOf(id, job) then

@@ -1,10 +1,11 @@
---- Changes a setting. ARGV field, value or '' for none, group that it is about.
+--- Changes a setting, or deletes it if the value is ''. `group` is the job group that it affects.
 --- include step state leaving
-if ARGV[3] == '' then
-  call('HDEL', SETTINGS, ARGV[2])
+local field, value, group = ARGV[2], ARGV[3], ARGV[4]
+if value == '' then
+  call('HDEL', SETTINGS, field)
 else
-  call('HSET', SETTINGS, ARGV[2], ARGV[3])
+  call('HSET', SETTINGS, field, value)
 end
-if call('ZREM', HELD, ARGV[4]) == 1 and ARGV[4] ~= '' then lineUp(ARGV[4]) end
+if call('ZREM', HELD, group) == 1 and group ~= '' then lineUp(group) end
 call('ZADD', WAKE, 0, 1)
 return done('')

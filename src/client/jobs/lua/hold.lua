@@ -2,11 +2,12 @@
 --- include step state leaving
 local reply = {}
 for at = 2, #ARGV do
-  local job = parse(call('HGET', STATE, ARGV[at]))
-  reply[at - 1] = job and job.place == 'w' and not tokenOf(ARGV[at], job) and 1 or 0
+  local id = ARGV[at]
+  local job = parse(call('HGET', STATE, id))
+  reply[at - 1] = job and job.place == 'w' and not tokenOf(id, job) and 1 or 0
   if reply[at - 1] == 1 then
-    leave(ARGV[at], job)
-    call('ZADD', DELAYED, HELD_UNTIL, ARGV[at])
+    leave(id, job)
+    call('ZADD', DELAYED, HELD_UNTIL, id)
   end
 end
 return done(table.concat(reply))

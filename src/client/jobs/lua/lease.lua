@@ -1,17 +1,18 @@
---- Ends expired leases, makes delayed jobs ready, then leases jobs: groups take turns, and each
---- gives its jobs by priority and age. ARGV most jobs, ms of the lease, and a third one if the
---- worker had a job until now (then `tokens` was read before). Returns the token of the
---- leases, which is higher than those before, and the ids of the jobs, a line each; or, if there is
---- none, the ms after which there may be one, -1 if only a wake-up can tell. The states of few jobs
---- come with them, unless the step is repeated: the caller need not ask again.
+--- Expires leases, promotes delayed jobs that are due, then leases jobs. Groups are served
+--- round-robin, and the jobs of a group by priority and age. `wasBusy` is present if the worker has
+--- just finished a job, in which case `tokens` has already been read.
+---
+--- Returns the lease token, which is higher than all earlier tokens, and the job ids, one per line.
+--- A small batch includes the job states to save a round trip, unless the step is repeated.
+--- Without a job it returns the ms until one may be ready, or -1 to wait for a wake-up.
 --- include step clock state following limits
-local max = tonumber(ARGV[2])
+local max, leaseMs, wasBusy = tonumber(ARGV[2]), ARGV[3], ARGV[4]
 local paused, whole, usual, listening =
   unpack(call('HMGET', SETTINGS, 'paused', 'limit:', 'limit: group', 'listened'))
 listened = listening
 if paused and paused ~= '0' then return done('-1') end
 
--- Each question takes time, and a queue of short jobs often has nothing that waits for its time.
+-- One call rules out all timers, which a queue of short jobs often does not have.
 local isTimed = call('EXISTS', LEASED, DELAYED, HELD) > 0
 if isTimed then
   --- include due
@@ -59,7 +60,7 @@ local function take(group, found, count, isAlone)
   end
 end
 
-local leased = (whole or not ARGV[4]) and call('ZCARD', TOKENS)
+local leased = (whole or not wasBusy) and call('ZCARD', TOKENS)
 local want, again = room('', whole, leased, max)
 if want < 1 then hold('', again) end
 local share = want > 1 and math.max(1, math.floor(want / math.max(1, call('ZCARD', TURNS)))) or 1
@@ -86,15 +87,15 @@ end
 
 if given > 0 then
   call('ZADD', TOKENS, unpack(tokens))
-  call('ZADD', LEASED, now + ARGV[3], ' ' .. token)
+  call('ZADD', LEASED, now + leaseMs, ' ' .. token)
   spend('', given)
   call('HINCRBY', COUNTS, 'leased', given)
   if listened then
     for i = 2, given + 1 do tell('started', reply[i]) end
   end
-  -- This worker is busy now. If it was not before, another one has to watch the queue. They learn
-  -- of this lease in any case when they look next.
-  if not ARGV[4] or ARGV[3] + 0 < LOOK_MS then call('ZADD', WAKE, 0, 1) end
+  -- This worker is busy now. If it was idle, wake another worker to watch the queue. Also wake one
+  -- if the lease could expire before the next poll.
+  if not wasBusy or leaseMs + 0 < LOOK_MS then call('ZADD', WAKE, 0, 1) end
   local text = done(table.concat(reply, '\n'))
   if given > 4 then return text end
   return { text, unpack(call('HMGET', STATE, unpack(reply, 2))) }

@@ -1,15 +1,18 @@
---- Ends a lease without success. KEYS the job, and those of a job that is added in the same step;
---- ARGV token, what follows (retry, dead, or release for another attempt that is not counted),
---- first delay ms, longest delay ms, factor for both, reason, new data or '', then those of the
---- other job. Returns w if the job waits for its next attempt, d if it is dead, 0 if the lease is
---- lost. A job without a valid state is dead.
+--- Ends a lease without success. `action` is retry, dead, or release (a retry that uses no
+--- attempt). `jitter` multiplies the exponential backoff. `data` replaces the job's data unless it
+--- is ''. The keys and arguments of a job to add in the same step may follow (adding.lua).
+---
+--- Returns w if the job waits for its next attempt, d if it is dead, or 0 if the lease is lost.
+--- A job without a valid state is dead.
 --- include step clock state ready following adding leaving giving-back
-local key = KEYS[STEP_KEY + 1]
-local id, what, data = idOf(key), ARGV[3], ARGV[8]
+local key = KEYS[FIRST_KEY]
+local leaseToken, action, backoffMs, backoffMaxMs, jitter, reason, data = unpack(ARGV, 2, 8)
+local NEW_JOB = 9
+local id, hasNewJob = idOf(key), ARGV[NEW_JOB]
 local text = call('HGET', STATE, id)
 local job = parse(text)
 local token = tokenOf(id, job)
-if (token or job and job.token) ~= ARGV[2] then return done('0') end
+if (token or job and job.token) ~= leaseToken then return done('0') end
 if not job then
   call('ZREM', TOKENS, id)
   setAside(id, text)
@@ -17,16 +20,16 @@ if not job then
   settle()
   return done('d')
 end
-if ARGV[9] and add(STEP_KEY + 2, 9, call('INCR', SEQ)) == '?' then return done('?') end
+if hasNewJob and add(FIRST_KEY + 1, NEW_JOB, call('INCR', SEQ)) == '?' then return done('?') end
 -- A lease that has expired was counted then.
-local counted = not token or what == 'release'
+local counted = not token or action == 'release'
 leave(id, job)
 job.token = 0
 local delay = 0
-if what ~= 'release' then
+if action ~= 'release' then
   if not counted then job.tries = job.tries + 1 end
-  job.reason, job.position = ARGV[7], behind(job)
-  delay = math.floor(math.min(ARGV[4] * 2 ^ (job.tries - 1), ARGV[5]) * ARGV[6])
+  job.reason, job.position = reason, behind(job)
+  delay = math.floor(math.min(backoffMs * 2 ^ (job.tries - 1), backoffMaxMs) * jitter)
   call('HINCRBY', COUNTS, 'nacked', 1)
 end
 if data ~= '' then
@@ -36,7 +39,7 @@ if data ~= '' then
   job.data = isInline and '\n' .. data or ''
   job.sizes = #data .. match(job.sizes, ' %d+')
 end
-giveBack(id, job, what ~= 'dead' and delay or nil, what ~= 'release')
+giveBack(id, job, action ~= 'dead' and delay or nil, action ~= 'release')
 addAll()
 settle()
 return done(job.place)

@@ -1,8 +1,9 @@
---- Makes jobs ready. Dead ones have all their attempts again. ARGV letters of the places that jobs
---- are taken from (d dead, w delayed, h held), ids. Returns a digit for each: 1 if the job is ready
---- now because of this, or waits for other jobs again.
+--- Makes jobs ready, and resets the attempts of dead jobs. `places` selects the jobs by letter:
+--- d dead, w delayed, h held. Returns a digit per job: 1 if this step made it ready, or made it
+--- wait for its children again.
 --- include step state ready
-local ids, reply, moved, states = { unpack(ARGV, 3) }, {}, {}, {}
+local places, ids = ARGV[2], { unpack(ARGV, 3) }
+local reply, moved, states = {}, {}, {}
 local taken = { d = {}, w = {}, h = {} }
 local texts, times = call('HMGET', STATE, unpack(ids)), call('ZMSCORE', DELAYED, unpack(ids))
 local seq = call('INCRBY', SEQ, #ids) - #ids
@@ -10,7 +11,7 @@ for i, id in ipairs(ids) do
   local job, due = parse(texts[i]), tonumber(times[i] or '')
   local place = job and job.place == 'd' and 'd' or due and (due < HELD_UNTIL and 'w' or 'h')
   reply[i] = 0
-  local isWanted = job and place and not moved[id] and string.find(ARGV[2], place, 1, true)
+  local isWanted = job and place and not moved[id] and string.find(places, place, 1, true)
   if isWanted and place ~= 'w' and call('HEXISTS', keyOf('links'), ' ' .. id) == 1 then
     -- It waits for other jobs, and goes on doing so.
     if place == 'd' then

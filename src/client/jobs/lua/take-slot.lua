@@ -1,12 +1,15 @@
---- KEYS of a job. ARGV name, the last time that the caller knows or '', the time of the job, then
---- the job if there is one. Returns 1 if it was added, 0 if somebody else was faster.
+--- Claims one run of a schedule by compare-and-set, and adds its job if one is given (adding.lua).
+--- `expectedTime` is the last run known to the caller, or ''. Returns 1, or 0 if another caller won.
 --- include step clock state ready following adding
-local field = 'slot:' .. ARGV[2]
-if (call('HGET', SETTINGS, field) or '') ~= ARGV[3] then return done('0') end
-if ARGV[5] then
-  add(FIRST_KEY, 5, call('INCR', SEQ))
+local schedule, expectedTime, runTime = ARGV[2], ARGV[3], ARGV[4]
+local JOB = 5
+local jobId = ARGV[JOB]
+local field = 'slot:' .. schedule
+if (call('HGET', SETTINGS, field) or '') ~= expectedTime then return done('0') end
+if jobId then
+  add(FIRST_KEY, JOB, call('INCR', SEQ))
   addAll()
-  tell('added', ARGV[5])
+  tell('added', jobId)
 end
-call('HSET', SETTINGS, field, ARGV[4])
+call('HSET', SETTINGS, field, runTime)
 return done('1')

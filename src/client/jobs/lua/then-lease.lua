@@ -1,16 +1,21 @@
---- The end of a step that does something by first(), and then leases jobs. KEYS those of first();
---- ARGV how many belong to first(), those of first(), those of lease. Returns both replies, a line
---- each, as lease does. `isQuiet`: no worker has to look at the queue if no job is left. `isBusy`: the
---- worker has had a job until now.
+--- Runs first(), which the including script defines, and then leases jobs. Returns the reply of
+--- first() as one line in front of the reply of lease.lua.
+---
+--- KEYS  the keys of first()
+--- ARGV  the number of arguments of first(), those arguments, then the arguments of lease.lua
+---
+--- `isQuiet`: no worker needs a wake-up if no job is left. `isBusy`: `wasBusy` of lease.lua.
 local function lease(ARGV)
 --- include lease
 end
--- The step as a whole is recorded.
-local size, given, asked = ARGV[2] + 2, { '' }, { '' }
-for i = 3, size do given[i - 1] = ARGV[i] end
-for i = size + 1, #ARGV do asked[i - size + 1] = ARGV[i] end
-if isBusy then asked[4] = 'busy' end
-local replied, leased = first(given), lease(asked)
+-- Only the outer step is recorded, so both parts get '' as their step number.
+local firstArgCount = ARGV[2]
+local firstEnd, firstArgs, leaseArgs = firstArgCount + 2, { '' }, { '' }
+for i = 3, firstEnd do firstArgs[i - 1] = ARGV[i] end
+for i = firstEnd + 1, #ARGV do leaseArgs[i - firstEnd + 1] = ARGV[i] end
+local WAS_BUSY = 4
+if isBusy then leaseArgs[WAS_BUSY] = 'busy' end
+local replied, leased = first(firstArgs), lease(leaseArgs)
 -- After -1 there are no jobs, also none that are delayed or may come back.
 if leased == '-1' or isQuiet and call('EXISTS', TURNS) == 0 then call('DEL', WAKE) end
 if type(leased) ~= 'table' then return done(replied .. '\n' .. leased) end
