@@ -76,7 +76,7 @@ test.each(['allkeys-lru', 'allkeys-random', 'volatile-ttl'])(
 );
 
 test.skipIf(!hasRelease('d5a4145'))('the jobs of a 0.3.0 client are not evicted', async () => {
-  const released = await import(join(releaseDirectory('d5a4145'), 'dist/client/jobs/jobs.js'));
+  const released = await import(join(releaseDirectory('d5a4145'), 'dist/jobs/jobs.js'));
   const redis = await emptyStoreWith('allkeys-random');
   await queueOn(redis, released).enqueue({ payload: PAYLOAD });
   await fillCache(redis);
