@@ -128,7 +128,7 @@ function portsDiffer({ values, origins, problems }: Ports<'smtpPort'>): void {
   const ports = values.smtpPorts.map(({ port }) => port);
   const { label } = origins.smtpPorts;
   if (ports.length > 0 && origins.smtpPort.source !== 'default') {
-    problems.add(label, `says the same as ${origins.smtpPort.label}; expected only one of them`);
+    problems.add(label, `duplicates ${origins.smtpPort.label}; expected only one of them`);
   }
   const twice = ports.find((port, at) => port !== 0 && ports.indexOf(port) < at);
   if (twice !== undefined) problems.add(label, `has the port ${twice} twice; expected it once`);
@@ -147,7 +147,7 @@ function portsHaveTls({ values, origins, problems }: Ports<'tlsCert'>): void {
   const implicit = values.smtpPorts.find(({ purpose }) => purpose === 'submissions')?.port;
   if (implicit !== undefined && values.tlsCert === null) {
     const right = 'expected smtp.tls.cert and smtp.tls.key as well';
-    problems.add(label, `port ${implicit} begins with TLS; ${right}`);
+    problems.add(label, `port ${implicit} uses implicit TLS; ${right}`);
   }
 }
 
@@ -178,7 +178,7 @@ function storeFits({
 }: Loaded<Pick<MailSettings, 'storeUrl' | 'storeCluster' | 'storeCa'>>): void {
   const { storeUrl, storeCluster, storeCa } = values;
   if (storeCluster && storeUrl.service !== undefined) {
-    const what = 'a Redis Cluster names its members itself; expected valkey:// and some of them';
+    const what = 'a Redis Cluster does not use SRV records; expected valkey:// with seed nodes';
     problems.add(origins.storeUrl.label, what);
   }
   if (storeCluster && storeUrl.db !== 0) {

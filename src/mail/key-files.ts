@@ -77,7 +77,7 @@ export function readDkimKeys({ dkimKeys }: MailConfig): DkimKey[] {
     const privateKey = privateKeyIn(readText(file, path));
     if (privateKey === null || !isSigningKey(privateKey)) {
       const right = 'expected a private key in PEM: Ed25519, or RSA of at least 1024 bits';
-      throw new ConfigError([`${path}: ${file} does not fit; ${right}`]);
+      throw new ConfigError([`${path}: ${file} is not a usable key; ${right}`]);
     }
     return { domain, selector, privateKey };
   });

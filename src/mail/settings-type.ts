@@ -22,23 +22,20 @@ export interface SharedMailSettings {
      * valkey[s]+srv://name. Default: valkey://127.0.0.1:6379
      */
     readonly url?: string | undefined;
-    /**
-     * The hosts of store.url are members of a Redis Cluster; nodes also find that out by
-     * themselves. Default: false
-     */
+    /** Connect to store.url as a Redis Cluster; also detected automatically. Default: false */
     readonly cluster?: boolean | undefined;
-    /** DNS servers for valkey+srv://, as address or address:port; empty: those of the system. */
+    /** DNS servers for valkey+srv://, as address or address:port; empty: the system resolvers. */
     readonly dns?: Texts | undefined;
-    /** How long one command may take. Default: 1s */
+    /** Timeout of a store command. Default: 1s */
     readonly command_timeout?: Duration | undefined;
-    /** Prefix of the keys of limits. Default: elemta:ratelimit: */
+    /** Prefix of rate limit keys. Default: elemta:ratelimit: */
     readonly rate_limit_prefix?: string | undefined;
     /** Prefix of all other keys. Default: helios:mail: */
     readonly namespace?: string | undefined;
     readonly tls?: {
       /** CA of the store. */
       readonly ca?: string | undefined;
-      /** Our certificate. */
+      /** Client certificate for the store. */
       readonly cert?: string | undefined;
       /** Key of store.tls.cert. */
       readonly key?: string | undefined;
@@ -54,52 +51,47 @@ export interface SharedMailSettings {
     /** SMTP port. Default: 2525 */
     readonly port?: number | string | undefined;
     /**
-     * Several in place of smtp.port: 25 for servers; 587 and 465 for users, who log in; others as
+     * Replaces smtp.port: 25 for relay; 587 and 465 for authenticated submission; others as
      * submission:2587.
      */
     readonly ports?: Items<'purpose' | 'port'> | undefined;
-    /** Our name in SMTP. Default: <host name> */
+    /** Host name announced in SMTP. Default: <host name> */
     readonly hostname?: string | undefined;
-    /** Text after our name in the greeting. Default: Helios */
+    /** Text after the host name in the greeting. Default: Helios */
     readonly banner?: string | undefined;
     /** Larger messages get 552. Default: 25mb */
     readonly max_message_size?: number | string | undefined;
-    /** More in one message get 452. Default: 100 */
+    /** Maximum recipients per message; further ones get 452. Default: 100 */
     readonly max_recipients?: number | string | undefined;
-    /** More connections at once get 421. Default: 1000 */
+    /** Maximum concurrent connections; further clients get 421. Default: 1000 */
     readonly max_clients?: number | string | undefined;
-    /** Silent clients are disconnected (RFC 5321 asks for 5m). Default: 5m */
+    /** Idle time after which a client is disconnected (RFC 5321 asks for 5m). Default: 5m */
     readonly idle_timeout?: Duration | undefined;
-    /** How long a stop waits for running transactions and deliveries. Default: 20s */
+    /** How long shutdown waits for running transactions and deliveries. Default: 20s */
     readonly drain_timeout?: Duration | undefined;
-    /** Clients that may send to any domain without login. Default: 127.0.0.0/8,::1 */
+    /** Clients that may relay to any domain without authentication. Default: 127.0.0.0/8,::1 */
     readonly mynetworks?: Texts | undefined;
-    /**
-     * Domains that every client may send to, with all below them; .example.org: only those below.
-     */
+    /** Domains that any client may send to, including subdomains; .example.org: subdomains only. */
     readonly relay_domains?: Texts | undefined;
-    /**
-     * Proxies that begin each connection with a PROXY protocol v1 line, which has the client's
-     * address.
-     */
+    /** Load balancers that send the client's address in a PROXY protocol v1 header. */
     readonly proxy_from?: Texts | undefined;
-    /** Clients, and domains of senders, that no limit, greylist or smtp.deny applies to. */
+    /** Clients and sender domains exempt from rate limits, greylisting and smtp.deny. */
     readonly allow?: Texts | undefined;
-    /** Clients, and domains of senders, that are refused. */
+    /** Clients and sender domains to reject. */
     readonly deny?: Texts | undefined;
-    /** How long the first mail of an unknown client is refused with 450. Default: 0 */
+    /** Greylisting delay: how long mail from an unknown client gets 450. Default: 0 */
     readonly greylist?: Duration | undefined;
     readonly greylist_exempt?: {
       /** Clients that skip greylisting, by confirmed name or address; limits still apply. */
       readonly clients?: Texts | undefined;
-      /** The same in files, such as postgrey's whitelist_clients. */
+      /** Files of clients that skip greylisting, such as postgrey's whitelist_clients. */
       readonly client_files?: Texts | undefined;
       /** Files of recipients that skip greylisting, such as postgrey's whitelist_recipients. */
       readonly recipient_files?: Texts | undefined;
     };
-    /** Public lists of bad clients in DNS, as bl.example or bl.example*2; asked about strangers. */
+    /** DNSBL zones checked for untrusted clients, as bl.example or, with a weight, bl.example*2. */
     readonly dns_lists?: Items<'zone' | 'weight'> | undefined;
-    /** Sum of the weights of lists from which a client is refused. Default: 1 */
+    /** Total DNSBL weight at which a client is rejected. Default: 1 */
     readonly dns_lists_threshold?: number | string | undefined;
     readonly tls?: {
       /** Certificate for STARTTLS. */
@@ -108,23 +100,23 @@ export interface SharedMailSettings {
       readonly key?: string | undefined;
     };
     readonly auth?: {
-      /** Who may log in; empty: AUTH is not offered. */
+      /** Users for SMTP AUTH; empty: AUTH is not offered. */
       readonly users?: Items<'name' | 'hash'> | undefined;
       /**
-       * From which addresses users may write, as ann:ann@example.org, ann:@example.org or app:*;
-       * empty: from all.
+       * Sender addresses allowed per user, as ann:ann@example.org, ann:@example.org or app:*;
+       * empty: any.
        */
       readonly senders?: Items<'user' | 'sender'> | undefined;
-      /** No mail without login. Default: false */
+      /** Require authentication. Default: false */
       readonly required?: boolean | undefined;
-      /** Take passwords over a connection that anybody can read. Default: false */
+      /** Allow AUTH on unencrypted connections. Default: false */
       readonly allow_without_tls?: boolean | undefined;
       /** A file with smtp.auth.users. */
       readonly users_file?: string | undefined;
     };
   };
   readonly proxy?: {
-    /** Port for helios-proxy; 0: any free one. Default: 0 */
+    /** Port for helios-proxy; 0: any free port. Default: 0 */
     readonly port?: number | string | undefined;
     /**
      * Where helios-proxy reaches this node. Default: <smtp.host, or the first address of this
@@ -136,12 +128,12 @@ export interface SharedMailSettings {
      * Default: 1
      */
     readonly weight?: number | string | undefined;
-    /** Where this node is; helios-proxy prefers nodes of its own region. */
+    /** Region of this node; helios-proxy prefers nodes of its own region. */
     readonly region?: string | undefined;
   };
   /**
-   * Limits over all nodes; a list replaces these two. Default: name=ip of=connections by=client
-   * max=100 per=1m, name=logins of=failed-logins by=client max=10 per=15m
+   * Rate limits shared by all nodes; a list replaces both defaults. Default: name=ip of=connections
+   * by=client max=100 per=1m, name=logins of=failed-logins by=client max=10 per=15m
    */
   readonly limits?: readonly LimitRow[] | undefined;
   readonly sessions?: {
@@ -150,8 +142,8 @@ export interface SharedMailSettings {
   };
   readonly queue?: {
     /**
-     * Waits between delivery attempts, each +-10 %; after the last the sender gets a bounce, unless
-     * ... repeats it. Default: 1m,5m,15m,30m,1h,...
+     * Retry delays, with 10% jitter; the message bounces after the last one, unless ... repeats it.
+     * Default: 1m,5m,15m,30m,1h,...
      */
     readonly retry_schedule?: Texts | undefined;
     /** A message of this age gets its last delivery attempt. Default: 120h */
@@ -161,13 +153,13 @@ export interface SharedMailSettings {
      * Default: auto
      */
     readonly max_size?: Word<'size' | 'auto'> | undefined;
-    /** A sender is told once if a message waits for so long. Default: 4h */
+    /** Time in the queue after which the sender gets one delay warning. Default: 4h */
     readonly delay_warning?: Duration | undefined;
-    /** A worker that does not extend its lease for so long is considered dead. Default: 60s */
+    /** A worker that does not renew its lease within this time is considered dead. Default: 60s */
     readonly lease?: Duration | undefined;
-    /** Deliveries at once; 0: this node only accepts. Default: 100 */
+    /** Concurrent deliveries; 0: this node only accepts mail. Default: 100 */
     readonly concurrency?: number | string | undefined;
-    /** Most connections to one smarthost or provider, across all nodes. Default: 20 */
+    /** Maximum connections to one smarthost or provider, across all nodes. Default: 20 */
     readonly destination_concurrency?: number | string | undefined;
     /**
      * Messages per minute to one smarthost or provider, across all nodes; 0: no limit. Default: 0
@@ -175,29 +167,29 @@ export interface SharedMailSettings {
     readonly destination_rate?: number | string | undefined;
     /** How long a message waits for the store before 451. Default: 5s */
     readonly commit_timeout?: Duration | undefined;
-    /** When parts of a message that was never completed are deleted. Default: 30m */
+    /** How long the parts of an incomplete message are kept. Default: 30m */
     readonly orphan_ttl?: Duration | undefined;
     /** How long /queue lists failed messages. Default: 168h */
     readonly failed_retention?: Duration | undefined;
   };
   readonly dkim?: {
     /**
-     * Keys that sign mail of clients in mynetworks and users, by the author's domain:
+     * DKIM keys by author's domain, for mail from mynetworks and authenticated users:
      * example.org:mail:/etc/helios/dkim.pem.
      */
     readonly keys?: Items<'domain' | 'selector' | 'file'> | undefined;
   };
   readonly recipients?: {
     /**
-     * Who exists in smtp.relay_domains: ann@example.org, or example.org for all; others of these
-     * domains get 550.
+     * Valid recipients in smtp.relay_domains: ann@example.org, or example.org for all; others in
+     * these domains get 550.
      */
     readonly list?: Texts | undefined;
-    /** The same in a file, one a line; read again when it changes. */
+    /** File of valid recipients, one per line; reloaded when it changes. */
     readonly file?: string | undefined;
     /**
-     * Who exists in domains without a list, when strangers send; always: they get 450 while it does
-     * not say. Default: if-reachable
+     * Recipient verification for untrusted clients and domains without a list; always: 450 if the
+     * next hop is unavailable. Default: if-reachable
      */
     readonly ask_next_hop?: Word<'never' | 'if-reachable' | 'always'> | undefined;
     /**
@@ -209,37 +201,37 @@ export interface SharedMailSettings {
   readonly filter?: {
     /** HTTP address of an rspamd that checks each message, such as http://127.0.0.1:11333. */
     readonly url?: string | undefined;
-    /** What becomes of mail while rspamd gives no answer; defer: 451. Default: defer */
+    /** What to do with mail while rspamd is unavailable; defer: 451. Default: defer */
     readonly when_away?: Word<'defer' | 'accept'> | undefined;
     /** How long rspamd may take; less than nodes.reply_timeout of helios-proxy. Default: 20s */
     readonly timeout?: Duration | undefined;
-    /** Larger messages pass unchecked; rspamd takes none above its max_message. Default: 50mb */
+    /** Larger messages pass unchecked; keep it at or below max_message of rspamd. Default: 50mb */
     readonly max_size?: number | string | undefined;
   };
   readonly next_hop?: {
-    /** Where mail goes; empty: to the mail exchangers (MX) of the recipient's domain. */
+    /** Smarthost; empty: deliver to the MX hosts of the recipient's domain. */
     readonly host?: string | undefined;
     /** Port of next_hop.host; without a host, of mail exchangers. Default: 25 */
     readonly port?: number | string | undefined;
-    /** Other next hops by recipient domain: example.org:10.0.0.5:2525, .example.org:mx. */
+    /** Next hops by recipient domain: example.org:10.0.0.5:2525, .example.org:mx. */
     readonly routes?: DeliveryRows['routes'] | undefined;
     /**
-     * TLS when sending; opportunistic: if the server has it, with any certificate. Default:
+     * Outbound TLS policy; opportunistic: if the server offers it, with any certificate. Default:
      * opportunistic
      */
     readonly tls?: Word<'none' | 'opportunistic' | 'required' | 'implicit'> | undefined;
-    /** Other TLS by recipient domain, or by name of the next hop: bank.example:required. */
+    /** TLS policy by recipient domain or next hop: bank.example:required. */
     readonly tls_rules?: Items<'domain' | 'tls'> | undefined;
     /** Check the certificate when TLS is required or implicit. Default: true */
     readonly tls_verify?: boolean | undefined;
-    /** More CAs for certificates of next hops. */
+    /** Additional CAs trusted for next hops. */
     readonly tls_ca?: string | undefined;
     /**
-     * DNS servers for mail exchangers and smtp.dns_lists, as address or address:port; empty: those
-     * of the system.
+     * DNS servers for mail exchangers and smtp.dns_lists, as address or address:port; empty: the
+     * system resolvers.
      */
     readonly dns?: Texts | undefined;
-    /** Login at the next hop, with TLS unless next_hop.tls is none. */
+    /** User name at the smarthost; requires TLS unless next_hop.tls is none. */
     readonly user?: string | undefined;
     /** Password of next_hop.user. */
     readonly password?: string | undefined;
@@ -269,13 +261,10 @@ export interface SharedMailSettings {
      * across all nodes.
      */
     readonly limits?: DeliveryRows['limits'] | undefined;
-    /**
-     * Silence after which a server is given up; its reply to the text always has 10m. Default: 0
-     */
+    /** Timeout for a server to respond; the reply to the end of DATA always gets 10m. Default: 0 */
     readonly timeout?: Duration | undefined;
     /**
-     * How long a stop then still waits for servers that have a whole message and have not answered.
-     * Default: 40s
+     * Extra time that shutdown waits for replies to messages that were sent in full. Default: 40s
      */
     readonly drain_timeout?: Duration | undefined;
     /** A file with next_hop.password. */
@@ -288,7 +277,7 @@ export interface SharedMailSettings {
   readonly metrics?: {
     /** Address of the HTTP listener. Default: 127.0.0.1 */
     readonly host?: string | undefined;
-    /** HTTP: /metrics /healthz /readyz /sessions /queue /nodes. Default: 8080 */
+    /** HTTP: /metrics /healthz /livez /readyz /sessions /queue /nodes. Default: 8080 */
     readonly port?: number | string | undefined;
     /** Password for /sessions /queue /nodes; without it nobody can read or change queued mail. */
     readonly token?: string | undefined;
@@ -296,9 +285,9 @@ export interface SharedMailSettings {
     readonly token_file?: string | undefined;
   };
   readonly log?: {
-    /** Least important line that is written. Default: info */
+    /** Minimum log level. Default: info */
     readonly level?: Word<'debug' | 'info' | 'warn' | 'error' | 'silent'> | undefined;
-    /** Form of a log line. Default: text */
+    /** Log format. Default: text */
     readonly format?: Word<'text' | 'json'> | undefined;
   };
 }

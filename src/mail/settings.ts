@@ -30,7 +30,7 @@ import { logins } from './deliver/logins.js';
 import { nextHopName } from './deliver/next-hop-name.js';
 import { routeKind, TLS_RULES, tlsRuleKind } from './deliver/route-kinds.js';
 import { dnsZone } from './filter/dns-zone.js';
-import { formerSettings } from './legacy/settings.js';
+import { legacySettings } from './legacy/settings.js';
 import { limitKind } from './limits/limit.js';
 import { exemptClients } from './limits/postgrey-entries.js';
 import { REPEATED } from './queue/retry.js';
@@ -79,13 +79,13 @@ const dnsServer = kind('address', 'an IP address, or address:port', (value) => {
 });
 const filterAddress = kind('url', 'the HTTP address of a normal worker of rspamd', (value) => {
   if (/^(?:inet6?|unix|local):/.test(value))
-    return new Wrong(`${shown(value)} is that of a milter`);
+    return new Wrong(`${shown(value)} is a milter address`);
   const url = /^[a-z]+:\/\//i.test(value) ? value : `http://${value}`;
   const isFit = URL.canParse(url) && /^http:\/\/[^/?#@]+\/?$/i.test(url);
-  return isFit ? url : new Wrong(`${shown(value)} does not fit`);
+  return isFit ? url : new Wrong(`${shown(value)} is not valid`);
 });
 const domain = kind('domain', 'a domain such as example.org', (value) => {
-  return parseDomainEntry(value) ?? new Wrong(`${shown(value)} does not fit`);
+  return parseDomainEntry(value) ?? new Wrong(`${shown(value)} is not valid`);
 });
 
 export interface DkimKeyFile {
@@ -102,7 +102,7 @@ const dkimKey: Kind<DkimKeyFile> = kind(
       /^([^.:][^:]*):([\w.-]+):(.+)$/.exec(value) ?? [];
     const domain = parseDomainEntry(name);
     return domain === null || path === ''
-      ? new Wrong(`${shown(value)} does not fit`)
+      ? new Wrong(`${shown(value)} is not valid`)
       : { domain, selector, file: path };
   },
   { itemKeys: ['domain', 'selector', 'file'] },
@@ -121,30 +121,30 @@ export const mailSettings = {
     'store.cluster',
     boolean(),
     'false',
-    'the hosts of store.url are members of a Redis Cluster; nodes also find that out by themselves',
+    'connect to store.url as a Redis Cluster; also detected automatically',
   ),
   storeDns: setting(
     'store.dns',
     list(dnsServer),
     '',
-    'DNS servers for valkey+srv://, as address or address:port; empty: those of the system',
+    'DNS servers for valkey+srv://, as address or address:port; empty: the system resolvers',
   ),
   commandTimeoutMs: setting(
     'store.command_timeout',
     duration('10ms', '1m'),
     '1s',
-    'how long one command may take',
+    'timeout of a store command',
   ),
   ratePrefix: setting(
     'store.rate_limit_prefix',
     prefix,
     'elemta:ratelimit:',
-    'prefix of the keys of limits',
+    'prefix of rate limit keys',
     { flag: 'valkey-key-prefix', alias: 'key-prefix' },
   ),
   namespace: setting('store.namespace', prefix, 'helios:mail:', 'prefix of all other keys'),
   storeCa: setting('store.tls.ca', file, '', 'CA of the store'),
-  storeCert: setting('store.tls.cert', file, '', 'our certificate'),
+  storeCert: setting('store.tls.cert', file, '', 'client certificate for the store'),
   storeKey: setting('store.tls.key', file, '', 'key of store.tls.cert'),
   storeVerify: setting('store.tls.verify', boolean(), 'true', 'check the certificate of the store'),
   smtpHost: setting(
@@ -158,14 +158,14 @@ export const mailSettings = {
     'smtp.ports',
     list(portKind),
     '',
-    'several in place of smtp.port: 25 for servers; 587 and 465 for users, who log in; others as submission:2587',
+    'replaces smtp.port: 25 for relay; 587 and 465 for authenticated submission; others as submission:2587',
   ),
-  hostname: setting('smtp.hostname', host(), '<host name>', 'our name in SMTP'),
+  hostname: setting('smtp.hostname', host(), '<host name>', 'host name announced in SMTP'),
   banner: setting(
     'smtp.banner',
     text('text', 'one line', /^/),
     'Helios',
-    'text after our name in the greeting',
+    'text after the host name in the greeting',
   ),
   maxMessageBytes: setting(
     'smtp.max_message_size',
@@ -177,61 +177,56 @@ export const mailSettings = {
     'smtp.max_recipients',
     integer(1, 10_000),
     '100',
-    'more in one message get 452',
+    'maximum recipients per message; further ones get 452',
   ),
   maxClients: setting(
     'smtp.max_clients',
     integer(1, 100_000),
     '1000',
-    'more connections at once get 421',
+    'maximum concurrent connections; further clients get 421',
   ),
   idleTimeoutMs: setting(
     'smtp.idle_timeout',
     duration('100ms', '1h'),
     '5m',
-    'silent clients are disconnected (RFC 5321 asks for 5m)',
+    'idle time after which a client is disconnected (RFC 5321 asks for 5m)',
   ),
   drainTimeoutMs: setting(
     'smtp.drain_timeout',
     duration('100ms', '10m', 'at once'),
     '20s',
-    'how long a stop waits for running transactions and deliveries',
+    'how long shutdown waits for running transactions and deliveries',
   ),
   mynetworks: setting(
     'smtp.mynetworks',
     words(network),
     '127.0.0.0/8,::1',
-    'clients that may send to any domain without login',
+    'clients that may relay to any domain without authentication',
   ),
   relayDomains: setting(
     'smtp.relay_domains',
     words(domain),
     '',
-    'domains that every client may send to, with all below them; .example.org: only those below',
+    'domains that any client may send to, including subdomains; .example.org: subdomains only',
   ),
   proxyFrom: setting(
     'smtp.proxy_from',
     words(address),
     '',
-    "proxies that begin each connection with a PROXY protocol v1 line, which has the client's address",
+    "load balancers that send the client's address in a PROXY protocol v1 header",
   ),
   allow: setting(
     'smtp.allow',
     words(listed),
     '',
-    'clients, and domains of senders, that no limit, greylist or smtp.deny applies to',
+    'clients and sender domains exempt from rate limits, greylisting and smtp.deny',
   ),
-  deny: setting(
-    'smtp.deny',
-    words(listed),
-    '',
-    'clients, and domains of senders, that are refused',
-  ),
+  deny: setting('smtp.deny', words(listed), '', 'clients and sender domains to reject'),
   greylistMs: setting(
     'smtp.greylist',
     duration('1s', '24h', 'off'),
     '0',
-    'how long the first mail of an unknown client is refused with 450',
+    'greylisting delay: how long mail from an unknown client gets 450',
   ),
   greylistClients: setting(
     'smtp.greylist_exempt.clients',
@@ -243,7 +238,7 @@ export const mailSettings = {
     'smtp.greylist_exempt.client_files',
     list(tableFile),
     '',
-    "the same in files, such as postgrey's whitelist_clients",
+    "files of clients that skip greylisting, such as postgrey's whitelist_clients",
   ),
   greylistRecipientFiles: setting(
     'smtp.greylist_exempt.recipient_files',
@@ -255,13 +250,13 @@ export const mailSettings = {
     'smtp.dns_lists',
     list(dnsZone),
     '',
-    'public lists of bad clients in DNS, as bl.example or bl.example*2; asked about strangers',
+    'DNSBL zones checked for untrusted clients, as bl.example or, with a weight, bl.example*2',
   ),
   dnsListsThreshold: setting(
     'smtp.dns_lists_threshold',
     integer(1, 10_000),
     '1',
-    'sum of the weights of lists from which a client is refused',
+    'total DNSBL weight at which a client is rejected',
   ),
   tlsCert: setting('smtp.tls.cert', file, '', 'certificate for STARTTLS'),
   tlsKey: setting('smtp.tls.key', file, '', 'key of smtp.tls.cert'),
@@ -269,23 +264,23 @@ export const mailSettings = {
     'smtp.auth.users',
     userList,
     '',
-    'who may log in; empty: AUTH is not offered',
+    'users for SMTP AUTH; empty: AUTH is not offered',
     { secret: true },
   ),
   authSenders: setting(
     'smtp.auth.senders',
     list(senderKind),
     '',
-    'from which addresses users may write, as ann:ann@example.org, ann:@example.org or app:*; empty: from all',
+    'sender addresses allowed per user, as ann:ann@example.org, ann:@example.org or app:*; empty: any',
   ),
-  authRequired: setting('smtp.auth.required', boolean(), 'false', 'no mail without login'),
+  authRequired: setting('smtp.auth.required', boolean(), 'false', 'require authentication'),
   authInsecure: setting(
     'smtp.auth.allow_without_tls',
     boolean(),
     'false',
-    'take passwords over a connection that anybody can read',
+    'allow AUTH on unencrypted connections',
   ),
-  proxyPort: setting('proxy.port', port, '0', 'port for helios-proxy; 0: any free one'),
+  proxyPort: setting('proxy.port', port, '0', 'port for helios-proxy; 0: any free port'),
   proxyAddress: setting(
     'proxy.address',
     host(),
@@ -302,13 +297,13 @@ export const mailSettings = {
     'proxy.region',
     text('name', 'a name', /^[\w.-]*$/),
     '',
-    'where this node is; helios-proxy prefers nodes of its own region',
+    'region of this node; helios-proxy prefers nodes of its own region',
   ),
   limits: setting(
     'limits',
     list(limitKind),
     'name=ip of=connections by=client max=100 per=1m, name=logins of=failed-logins by=client max=10 per=15m',
-    'limits over all nodes; a list replaces these two',
+    'rate limits shared by all nodes; a list replaces both defaults',
   ),
   sessionTtlMs: setting(
     'sessions.ttl',
@@ -320,7 +315,7 @@ export const mailSettings = {
     'queue.retry_schedule',
     list(retryWait),
     '1m,5m,15m,30m,1h,...',
-    'waits between delivery attempts, each +-10 %; after the last the sender gets a bounce, unless ... repeats it',
+    'retry delays, with 10% jitter; the message bounces after the last one, unless ... repeats it',
   ),
   maxAgeMs: setting(
     'queue.max_age',
@@ -338,25 +333,25 @@ export const mailSettings = {
     'queue.delay_warning',
     duration('1ms', '8760h', 'never'),
     '4h',
-    'a sender is told once if a message waits for so long',
+    'time in the queue after which the sender gets one delay warning',
   ),
   leaseMs: setting(
     'queue.lease',
     duration('200ms', '1h'),
     '60s',
-    'a worker that does not extend its lease for so long is considered dead',
+    'a worker that does not renew its lease within this time is considered dead',
   ),
   concurrency: setting(
     'queue.concurrency',
     integer(0, 1_000),
     '100',
-    'deliveries at once; 0: this node only accepts',
+    'concurrent deliveries; 0: this node only accepts mail',
   ),
   destinationConcurrency: setting(
     'queue.destination_concurrency',
     integer(1, 100_000),
     '20',
-    'most connections to one smarthost or provider, across all nodes',
+    'maximum connections to one smarthost or provider, across all nodes',
   ),
   destinationRate: setting(
     'queue.destination_rate',
@@ -374,7 +369,7 @@ export const mailSettings = {
     'queue.orphan_ttl',
     duration('1s', '24h'),
     '30m',
-    'when parts of a message that was never completed are deleted',
+    'how long the parts of an incomplete message are kept',
   ),
   failedRetentionMs: setting(
     'queue.failed_retention',
@@ -386,25 +381,25 @@ export const mailSettings = {
     'dkim.keys',
     list(dkimKey),
     '',
-    "keys that sign mail of clients in mynetworks and users, by the author's domain: example.org:mail:/etc/helios/dkim.pem",
+    "DKIM keys by author's domain, for mail from mynetworks and authenticated users: example.org:mail:/etc/helios/dkim.pem",
   ),
   recipients: setting(
     'recipients.list',
     list(listedRecipient),
     '',
-    'who exists in smtp.relay_domains: ann@example.org, or example.org for all; others of these domains get 550',
+    'valid recipients in smtp.relay_domains: ann@example.org, or example.org for all; others in these domains get 550',
   ),
   recipientFile: setting(
     'recipients.file',
     optional(tableFile),
     '',
-    'the same in a file, one a line; read again when it changes',
+    'file of valid recipients, one per line; reloaded when it changes',
   ),
   askNextHop: setting(
     'recipients.ask_next_hop',
     choice(['never', 'if-reachable', 'always']),
     'if-reachable',
-    'who exists in domains without a list, when strangers send; always: they get 450 while it does not say',
+    'recipient verification for untrusted clients and domains without a list; always: 450 if the next hop is unavailable',
   ),
   probeSender: setting(
     'recipients.probe_sender',
@@ -422,7 +417,7 @@ export const mailSettings = {
     'filter.when_away',
     choice(['defer', 'accept']),
     'defer',
-    'what becomes of mail while rspamd gives no answer; defer: 451',
+    'what to do with mail while rspamd is unavailable; defer: 451',
   ),
   filterTimeoutMs: setting(
     'filter.timeout',
@@ -434,13 +429,13 @@ export const mailSettings = {
     'filter.max_size',
     size('1kb', '1gb'),
     '50mb',
-    'larger messages pass unchecked; rspamd takes none above its max_message',
+    'larger messages pass unchecked; keep it at or below max_message of rspamd',
   ),
   nextHopHost: setting(
     'next_hop.host',
     optional(nextHopName),
     '',
-    "where mail goes; empty: to the mail exchangers (MX) of the recipient's domain",
+    "smarthost; empty: deliver to the MX hosts of the recipient's domain",
   ),
   nextHopPort: setting(
     'next_hop.port',
@@ -452,19 +447,19 @@ export const mailSettings = {
     'next_hop.routes',
     list(routeKind),
     '',
-    'other next hops by recipient domain: example.org:10.0.0.5:2525, .example.org:mx',
+    'next hops by recipient domain: example.org:10.0.0.5:2525, .example.org:mx',
   ),
   nextHopTls: setting(
     'next_hop.tls',
     choice(TLS_RULES),
     'opportunistic',
-    'TLS when sending; opportunistic: if the server has it, with any certificate',
+    'outbound TLS policy; opportunistic: if the server offers it, with any certificate',
   ),
   nextHopTlsRules: setting(
     'next_hop.tls_rules',
     list(tlsRuleKind),
     '',
-    'other TLS by recipient domain, or by name of the next hop: bank.example:required',
+    'TLS policy by recipient domain or next hop: bank.example:required',
   ),
   nextHopVerify: setting(
     'next_hop.tls_verify',
@@ -472,18 +467,18 @@ export const mailSettings = {
     'true',
     'check the certificate when TLS is required or implicit',
   ),
-  nextHopCa: setting('next_hop.tls_ca', file, '', 'more CAs for certificates of next hops'),
+  nextHopCa: setting('next_hop.tls_ca', file, '', 'additional CAs trusted for next hops'),
   nextHopDns: setting(
     'next_hop.dns',
     list(dnsServer),
     '',
-    'DNS servers for mail exchangers and smtp.dns_lists, as address or address:port; empty: those of the system',
+    'DNS servers for mail exchangers and smtp.dns_lists, as address or address:port; empty: the system resolvers',
   ),
   nextHopUser: setting(
     'next_hop.user',
     optional(line),
     '',
-    'login at the next hop, with TLS unless next_hop.tls is none',
+    'user name at the smarthost; requires TLS unless next_hop.tls is none',
   ),
   nextHopPassword: setting(
     'next_hop.password',
@@ -506,20 +501,20 @@ export const mailSettings = {
     'next_hop.timeout',
     duration('100ms', '10m', 'the limits of RFC 5321'),
     '0',
-    'silence after which a server is given up; its reply to the text always has 10m',
+    'timeout for a server to respond; the reply to the end of DATA always gets 10m',
   ),
   nextHopDrainMs: setting(
     'next_hop.drain_timeout',
     duration('1ms', '10m', 'not at all'),
     '40s',
-    'how long a stop then still waits for servers that have a whole message and have not answered',
+    'extra time that shutdown waits for replies to messages that were sent in full',
   ),
   metricsHost: setting('metrics.host', host(), '127.0.0.1', 'address of the HTTP listener'),
   metricsPort: setting(
     'metrics.port',
     port,
     '8080',
-    'HTTP: /metrics /healthz /readyz /sessions /queue /nodes',
+    'HTTP: /metrics /healthz /livez /readyz /sessions /queue /nodes',
   ),
   metricsToken: setting(
     'metrics.token',
@@ -532,9 +527,9 @@ export const mailSettings = {
     'log.level',
     choice(['debug', 'info', 'warn', 'error', 'silent']),
     'info',
-    'least important line that is written',
+    'minimum log level',
   ),
-  logFormat: setting('log.format', choice(['text', 'json']), 'text', 'form of a log line'),
+  logFormat: setting('log.format', choice(['text', 'json']), 'text', 'log format'),
 };
 
 export type MailSettings = typeof mailSettings;
@@ -543,10 +538,10 @@ export type MailConfig = Values<MailSettings>;
 export const MAIL = programOf({
   name: 'helios-smtp',
   summary: `SMTP node whose limits, sessions and queue are in Helios, Valkey or Redis.
-With -hash-password it asks for a password, prints its hash for smtp.auth.users, and ends.`,
+With -hash-password it asks for a password, prints its hash for smtp.auth.users, and exits.`,
   rows: mailSettings,
   redisRows: [],
-  fileRows: Object.values(formerSettings),
+  fileRows: Object.values(legacySettings),
   prefix: '',
   fileVariable: 'HELIOS_SMTP_CONFIG',
 });

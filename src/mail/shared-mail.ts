@@ -39,7 +39,7 @@ export class SharedMail {
     const log = openMailLog(config);
     for (const note of notes) log.warn(note);
     if (config.smtpPorts.length > 0) {
-      log.warn('smtp.ports has no effect: a server of your own listens at smtp.port');
+      log.warn('smtp.ports has no effect: a custom SMTP server listens on smtp.port');
     }
     this.#hasHttp = origins.metricsPort.source !== 'default';
     this.#node = new SmtpNode({

@@ -63,8 +63,8 @@ export class StoreHosts {
       this.#hosts = await hostsOf(this.#service, this.#dns);
     } catch (error) {
       const facts = { service: this.#service, reason: reasonOf(error) };
-      if (this.count === 0) this.#log.warn('DNS does not name the store', facts);
-      else this.#log.debug('DNS does not name the store', facts);
+      if (this.count === 0) this.#log.warn('SRV lookup of the store failed', facts);
+      else this.#log.debug('SRV lookup of the store failed', facts);
     }
   }
 }

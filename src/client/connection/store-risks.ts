@@ -7,7 +7,7 @@ export function storeRisks(info: string): string[] {
   const evicts = !/^maxmemory:0\r?$/m.test(info) && /^maxmemory_policy:allkeys/m.test(info);
   // The versions of Helios that report this field never evict a queue.
   if (evicts && !/^effective_maxmemory:/m.test(info)) {
-    risks.push('it deletes keys when its memory is full; expected maxmemory-policy noeviction');
+    risks.push('it evicts keys when its memory is full; expected maxmemory-policy noeviction');
   }
   if (/^aof_enabled:0\r?$/m.test(info)) {
     risks.push('it does not write each change to its disk; expected appendonly yes');

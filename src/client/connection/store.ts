@@ -211,7 +211,7 @@ export class Store implements JobStore {
     const before = this.#client as Redis;
     const { host = '', port = 0 } = before.options;
     const hosts = address.hosts.length > 0 ? address.hosts : [{ host, port }];
-    log.info('Several nodes share the keys of the store', { store: describeStore(address) });
+    log.info('The store is sharded; switching to cluster mode', { store: describeStore(address) });
     const client = this.#open({ ...this.#options, address: { ...address, hosts }, cluster: true });
     return new Promise((resolve) => {
       client.once('ready', () => {

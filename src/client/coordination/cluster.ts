@@ -182,7 +182,7 @@ export class Cluster<Config = unknown, About = Facts> extends EventEmitter<
   ) {
     super();
     if (!/^\S{1,200}$/.test(nodeId)) {
-      const what = 'the id of a node must be a word of 1 to 200 characters';
+      const what = 'the node id must be a word of 1 to 200 characters';
       throw new OperationalError('E_CLUSTER', `${what}, not ${JSON.stringify(nodeId)}`);
     }
     this.nodeId = nodeId;
@@ -273,7 +273,7 @@ export class Cluster<Config = unknown, About = Facts> extends EventEmitter<
   async configure(configuration: Config): Promise<void> {
     const text = JSON.stringify(configuration) as string | undefined;
     if (text === undefined) {
-      const what = `the configuration is ${typeof configuration}; expected what JSON has`;
+      const what = `the configuration is ${typeof configuration}; expected a JSON value`;
       throw new OperationalError('E_CLUSTER', what);
     }
     await this.#store.script(configure, this.#keys('config'), [text], this.#options.failureMs);
@@ -302,7 +302,10 @@ export class Cluster<Config = unknown, About = Facts> extends EventEmitter<
       const asked = this.#store.script(beat, keys, [...about, ...limits, ...last], 0);
       const reply = (await answeredWithin(clock, failureMs, asked)) as Answer;
       if (reply.length === 0) {
-        throw new OperationalError('E_CLUSTER_ID', `another process is node ${this.nodeId} too`);
+        throw new OperationalError(
+          'E_CLUSTER_ID',
+          `another process is using the node id ${this.nodeId}`,
+        );
       }
       const [config, wanted, listing] = reply;
       this.#isKnown = true;

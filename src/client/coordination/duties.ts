@@ -26,7 +26,7 @@ export class Duties {
     this.#follow(duty);
     return () => {
       this.#duties.delete(duty);
-      duty.running?.abort(new Error('the work was ended'));
+      duty.running?.abort(new Error('the task was cancelled'));
     };
   }
 
@@ -39,7 +39,7 @@ export class Duties {
   #follow(duty: Duty): void {
     const term = this.#term;
     if (duty.term !== term) {
-      duty.running?.abort(new Error('another member may lead now'));
+      duty.running?.abort(new Error('the leadership term has ended'));
       duty.running = null;
       duty.term = null;
     }

@@ -109,7 +109,7 @@ export class Locks {
     if (taken === null) {
       signal?.throwIfAborted();
       const ms = Math.round(this.#clock.monotonic() - startedAt);
-      throw new OperationalError('E_LOCK', `somebody else has the lock ${resource} for ${ms} ms`);
+      throw new OperationalError('E_LOCK', `the lock ${resource} was not acquired within ${ms} ms`);
     }
     const lost = new AbortController();
     setMaxListeners(0, lost.signal);

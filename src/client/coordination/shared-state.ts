@@ -155,7 +155,7 @@ export class SharedState {
   /** Resolves with the sum. A value that does not exist is 0. */
   async increment(key: string, by = 1, options: ChangeOptions = {}): Promise<number> {
     if (!Number.isSafeInteger(by)) {
-      throw new OperationalError('E_SHARED', `the summand is ${String(by)}; expected an integer`);
+      throw new OperationalError('E_SHARED', `the increment is ${String(by)}; expected an integer`);
     }
     return Number(await this.#change(key, ['add', String(by)], options));
   }
@@ -199,7 +199,7 @@ export class SharedState {
     const info = String(await this.#store.command('info', 'raft'));
     const [, voters] = /^raft_voters:(\d+)/m.exec(info) ?? [];
     if (voters !== undefined) return Number(voters);
-    const text = 'the store does not tell how many copies it has; expected the option copies';
+    const text = 'the store does not report its number of replicas; expected the option copies';
     throw new OperationalError('E_COPIES', text);
   }
 }

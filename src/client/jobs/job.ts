@@ -160,13 +160,13 @@ export function prepareAll(
   const own = prepare(job, now, NO_PAST, link);
   const others = children.map((child, at) => {
     if ((child as NewJob).idempotencyKey !== undefined) {
-      throw invalid('a job that another one waits for cannot have an idempotencyKey');
+      throw invalid('a child job cannot have an idempotencyKey');
     }
     return prepareAll(child, now, resultMs, { id: own.id, part: parts + at, isTolerant });
   });
   const family = [own, ...others.flat()];
   if (family.length <= STEP_JOBS) return family;
-  throw invalid(`a job and all its children are ${family.length}; the limit is ${STEP_JOBS}`);
+  throw invalid(`the flow has ${family.length} jobs; the limit is ${STEP_JOBS}`);
 }
 
 const NO_PAST: Past = { tries: 0, reason: '' };
@@ -220,7 +220,7 @@ function jsonOf(data: unknown): string | undefined {
     return JSON.stringify(data);
   } catch (error) {
     const isDeep = error instanceof RangeError;
-    throw invalid(`payload is no JSON: ${isDeep ? 'too many levels' : (error as Error).message}`);
+    throw invalid(`payload is not JSON: ${isDeep ? 'too many levels' : (error as Error).message}`);
   }
 }
 

@@ -103,7 +103,10 @@ export class EnqueueLimited extends OperationalError {
   readonly retryAfterMs: number;
 
   constructor(queue: string, retryAfterMs: number) {
-    super('E_JOB_LIMIT', `queue ${queue} has reached its rate; retry after ${retryAfterMs} ms`);
+    super(
+      'E_JOB_LIMIT',
+      `queue ${queue} has reached its rate limit; retry after ${retryAfterMs} ms`,
+    );
     this.retryAfterMs = retryAfterMs;
   }
 }
@@ -299,7 +302,7 @@ export class JobQueue<Payload = unknown, Result = unknown> {
   /** Tells who waits for the result how far the job is. False if the lease is lost. */
   async progress(lease: Lease, value: unknown): Promise<boolean> {
     const text = JSON.stringify(value) as string | undefined;
-    if (text === undefined) throw invalid('progress must be what JSON has');
+    if (text === undefined) throw invalid('progress must be a JSON value');
     return (await this.#steps.run(progress, [lease.id, lease.token, `~${text}`])) === '1';
   }
 
@@ -398,7 +401,7 @@ export class JobQueue<Payload = unknown, Result = unknown> {
       await this.#list(true);
       if (onlyEmpty) return false;
     }
-    throw invalid(`queue ${this.name} gets new jobs all the time; stop what adds them first`);
+    throw invalid(`queue ${this.name} keeps receiving jobs; stop its producers first`);
   }
 
   /** Aborted when the queue is closed. */

@@ -42,7 +42,7 @@ export function textOf(result: unknown): string {
     if (size <= DATA_BYTES_MAX) return `+${text}`;
     return `!its result has ${size} bytes; the limit is ${DATA_BYTES_MAX}`;
   } catch (error) {
-    return `!its result is no JSON: ${(error as Error).message}`;
+    return `!its result is not JSON: ${(error as Error).message}`;
   }
 }
 
@@ -75,7 +75,7 @@ export class JobResults {
       if (signal?.aborted) return reject(signal.reason);
       const stop = (): void => end(() => reject(signal?.reason));
       const late = (): void => {
-        const text = `job ${id} has not ended within ${waitMs} ms; it goes on`;
+        const text = `job ${id} did not finish within ${waitMs} ms; it was not cancelled`;
         end(() => reject(new NoResult('E_JOB_LATE', text)));
       };
       // Who does not want to wait gets what is known now.
@@ -177,7 +177,7 @@ export class JobResults {
   }
 
   #gone(id: string): void {
-    const text = `job ${id} is not there: deleted, or done without a result that is kept`;
+    const text = `job ${id} was not found: it was deleted, or it finished and its result is not kept`;
     this.#each(id, (wait) => wait.reject(new NoResult('E_JOB_GONE', text)));
   }
 

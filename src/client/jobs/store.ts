@@ -89,7 +89,7 @@ export function isTemporary(error: unknown): boolean {
  */
 export function answeredWithin<T>(clock: Clock, ms: number, asked: Promise<T>): Promise<T> {
   return within(clock, asked, ms, () => {
-    const text = `no answer of the store within ${Math.ceil(ms)} ms`;
+    const text = `no answer from the store within ${Math.ceil(ms)} ms`;
     return new OperationalError('E_STORE_TIMEOUT', text);
   });
 }

@@ -21,7 +21,7 @@ export const listed: Kind<Listed> = kind(
     if (!(network instanceof Wrong)) return network;
     const domain = text.startsWith('.') ? null : parseDomainEntry(text);
     if (domain !== null && DOMAIN.test(domain)) return domain;
-    return text.includes('/') ? network : new Wrong(`${shown(text)} does not fit`);
+    return text.includes('/') ? network : new Wrong(`${shown(text)} is not valid`);
   },
 );
 

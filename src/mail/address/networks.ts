@@ -40,7 +40,7 @@ function readNetwork(text: string, allowsHostBits: boolean): Network | Wrong {
   const hostBits = BigInt(bits - prefixLength);
   const prefix = numberOf(address) >> hostBits;
   if (!allowsHostBits && prefix << hostBits !== numberOf(address)) {
-    return new Wrong(`${shown(text)} has other bits than 0 after its prefix`);
+    return new Wrong(`${shown(text)} has host bits set`);
   }
   return { text, family, hostBits, prefix };
 }

@@ -33,7 +33,7 @@ export interface ConnectorParts {
   readonly tokens: OAuthTokens;
 }
 
-const PLAIN_HINT = ' (TLS failed; a rule in next_hop.tls_rules can allow to send without)';
+const PLAIN_HINT = ' (TLS failed; a rule in next_hop.tls_rules can allow plaintext)';
 
 /**
  * Where plain text would be acceptable, an obsolete TLS version is the better choice (RFC 7435).
@@ -119,7 +119,7 @@ export class DeliveryConnector {
   ): Promise<void> {
     // An attacker on the path can strip opportunistic TLS.
     if (!smtp.secure && login.tls !== 'none') {
-      const reason = `${server}: no TLS, without which no password is sent`;
+      const reason = `${server}: no TLS; refusing to send the password in plaintext`;
       throw new SendError(0, reason, server, 'failed');
     }
     const { user, oauth } = login;

@@ -156,7 +156,7 @@ export class Delivery {
   async #leave(job: Job): Promise<DeliveryResult> {
     await this.#holdLease(job);
     const retry = new Date(this.#options.clock.now() + this.leaseMsOf(job)).toISOString();
-    const what = 'Stopped before a server has answered, which may have the message';
+    const what = 'Stopped before the server replied; the message may be delivered twice';
     this.#options.log.warn(what, { id: job.id, retry });
     return 'retried';
   }

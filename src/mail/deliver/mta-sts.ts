@@ -121,7 +121,8 @@ export class MtaSts {
       timeoutMs: FETCH_MS,
     });
     if (reply.status !== 200) throw new Error(`${name} answers with ${reply.status}`);
-    if (!/^text\/plain\b/i.test(reply.type)) throw new Error(`${name} has ${reply.type}, no text`);
+    if (!/^text\/plain\b/i.test(reply.type))
+      throw new Error(`${name} has the content type ${reply.type}; expected text/plain`);
     const policy = parsePolicy(reply.text);
     if (policy === null) throw new Error(`${name} has no valid policy`);
     return policy;

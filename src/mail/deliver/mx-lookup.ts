@@ -204,6 +204,6 @@ function lacksFamily(name: string, family: number): SendError {
 }
 
 function loop(domain: string): SendError {
-  const right = 'a route for it in next_hop.routes would say where it goes';
+  const right = 'add a route for it to next_hop.routes';
   return new SendError(554, `5.4.6 mail for ${domain} comes back to this server; ${right}`);
 }

@@ -54,15 +54,15 @@ export class PublishedTls {
       mtaSts.policyOf(domain),
     ]);
     const isKnown = policy === null || policy.mode === 'none' || allows(policy, server.name);
-    const stranger = `the MTA-STS policy of ${domain} does not name this server`;
+    const unlisted = `the MTA-STS policy of ${domain} does not list this server`;
     const isEnforced = policy?.mode === 'enforce';
     if (isEnforced && !isKnown) {
-      throw new SendError(0, `4.7.0 ${server.name}: ${stranger}`, server.name);
+      throw new SendError(0, `4.7.0 ${server.name}: ${unlisted}`, server.name);
     }
     const isRequired = tlsa !== null || isEnforced;
     const problemOf = (tls: TLSSocket | null): string | null => {
       if (policy?.mode === 'testing') {
-        const reason = isKnown ? weaknessOf(tls) : stranger;
+        const reason = isKnown ? weaknessOf(tls) : unlisted;
         if (reason !== null) this.#tell(domain, server, reason);
       }
       if (tlsa === null) return null;
@@ -70,10 +70,10 @@ export class PublishedTls {
       const names = [tlsa.baseDomain, server.name, domain];
       return certificate && isDescribed(certificate, tlsa.records, names, clock.now())
         ? null
-        : 'its certificate is not the one of its TLSA records (DANE)';
+        : 'its certificate does not match its TLSA records (DANE)';
     };
-    const rule = `${domain} demands TLS by ${tlsa === null ? 'MTA-STS' : 'DANE'}`;
-    const hint = isRequired ? ` (${rule}; a rule in next_hop.tls_rules comes first)` : '';
+    const rule = `${domain} requires TLS by ${tlsa === null ? 'MTA-STS' : 'DANE'}`;
+    const hint = isRequired ? ` (${rule}; a rule in next_hop.tls_rules takes precedence)` : '';
     return {
       isRequired,
       isValid: isEnforced,
@@ -85,7 +85,7 @@ export class PublishedTls {
   }
 
   #tell(domain: string, { name }: MxHost, reason: string): void {
-    const what = 'A server does not fit the MTA-STS policy that its domain is testing';
+    const what = 'Server violates an MTA-STS policy in testing mode';
     this.#options.log.warn(what, { domain, server: name, reason });
   }
 }

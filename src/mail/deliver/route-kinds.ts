@@ -34,7 +34,7 @@ export const sourceAddress = kind('address', 'an IP address', (text) =>
 );
 
 const OPTIONS = { source_address: sourceAddress, helo: host(), fallback: nextHopName };
-const DOMAIN = 'the domain may begin with a dot for all below it';
+const DOMAIN = 'a leading dot matches subdomains';
 const HOST = 'host is mx, host, host:port or lmtp:host:port';
 
 /** `example.org:relay.internal`, with or without a port, or `example.org:mx`. */

@@ -148,7 +148,7 @@ function overTcp(
 }
 
 function silence(host: string, port: number): Error {
-  return new Error(`no answer of the DNS server ${formatEndpoint({ host, port })}`);
+  return new Error(`no answer from the DNS server ${formatEndpoint({ host, port })}`);
 }
 
 /** Null for what is no DNS message. */

@@ -28,7 +28,7 @@ export interface DeliveryWorkerOptions extends DeliveryOptions, LimitSettings {
 }
 
 const PURGE_EVERY_MS = 60_000;
-const CUT_OFF = 'A delivery was cut off: the message is tried again when its lease ends';
+const CUT_OFF = 'Delivery interrupted; the message is retried when its lease expires';
 /** To note what is left. */
 const ABORT_MS = 2_000;
 /** How long the scheduler's steps are resent while the store is unavailable. */
@@ -128,7 +128,7 @@ export class DeliveryWorker {
     const { clock, log, onResult, onRecovered } = this.#options;
     if (job.reason === LEASE_EXPIRED) {
       onRecovered();
-      log.warn('Delivering a message again: the node that had it has died or hung', { id: job.id });
+      log.warn('Redelivering a message whose node crashed or hung', { id: job.id });
     }
     const started = clock.monotonic();
     const abort = (): void => this.#delivery.abort();

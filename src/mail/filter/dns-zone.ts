@@ -30,7 +30,7 @@ export const dnsZone: Kind<DnsZone> = kind(
     const parts = codes === undefined ? [] : ANSWERS.exec(codes)?.slice(1).map(rangesOf);
     const isFit = zone !== null && !zone.startsWith('.') && parts !== undefined;
     if (!isFit || parts.some((ranges) => ranges.length === 0)) {
-      return new Wrong(`${shown(text)} does not fit`);
+      return new Wrong(`${shown(text)} is not valid`);
     }
     return { zone, weight: Number(weight), answers: parts };
   },

@@ -54,7 +54,7 @@ export class Rspamd {
       return verdict;
     } catch (error) {
       const mail = filterAway === 'accept' ? 'accepted' : 'deferred';
-      this.#log.warn('The content filter gives no answer', { id, mail, reason: reasonOf(error) });
+      this.#log.warn('Content filter unavailable', { id, mail, reason: reasonOf(error) });
       if (filterAway === 'accept') return PASSED;
       const text = '4.7.1 The content filter is not available now, please try again later';
       return { ...PASSED, refusal: new SmtpReply(451, text) };

@@ -2,7 +2,7 @@
 
 import type { SettingSource, Sources } from '../../config/sources.js';
 import { type MailSettings, mailSettings } from '../settings.js';
-import { formerSettings } from './settings.js';
+import { legacySettings } from './settings.js';
 
 type MailSources = Sources<MailSettings>;
 
@@ -18,7 +18,7 @@ const CHANGED_DEFAULTS: Readonly<Partial<Record<keyof MailSettings, string>>> = 
 export function applyLegacySettings(sources: MailSources): void {
   takeRecipientDomains(sources);
   takeRateLimit(sources);
-  if (Object.values(formerSettings).every((row) => sources.givenTo(row) === undefined)) return;
+  if (Object.values(legacySettings).every((row) => sources.givenTo(row) === undefined)) return;
   for (const [key, what] of Object.entries(CHANGED_DEFAULTS)) {
     if (!isGiven(sources, key as keyof MailSettings)) sources.notes.push(what);
   }
@@ -30,7 +30,7 @@ function isGiven(sources: MailSources, key: keyof MailSettings): boolean {
 
 /** They were for all clients, those of this machine included. */
 function takeRecipientDomains(sources: MailSources): void {
-  const given = sources.givenTo(formerSettings.recipientDomains);
+  const given = sources.givenTo(legacySettings.recipientDomains);
   if (given === undefined) return;
   if (given.text === '') {
     const what = 'is empty, which let everybody send to every domain';
@@ -44,7 +44,7 @@ function takeRecipientDomains(sources: MailSources): void {
 }
 
 function takeRateLimit(sources: MailSources): void {
-  const { rateMax, rateWindow, rateCount, rateExempt } = formerSettings;
+  const { rateMax, rateWindow, rateCount, rateExempt } = legacySettings;
   const [given] = [rateMax, rateWindow, rateCount].flatMap((row) => sources.givenTo(row) ?? []);
   if (given !== undefined) {
     const max = sources.textOf(rateMax);
@@ -68,7 +68,7 @@ function replace(
   const row = mailSettings[key];
   const before = sources.givenTo(row);
   if (before?.source === given.source) {
-    const what = `says the same as ${before.label}; expected only that`;
+    const what = `duplicates ${before.label}; expected only that`;
     sources.problems.add(given.label, what);
   } else if (before === undefined) sources.give(row, { ...given, text });
 }

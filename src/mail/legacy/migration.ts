@@ -101,7 +101,7 @@ export class LegacyMigration {
       .catch((error: unknown) => {
         const level = error instanceof StoreUnavailable ? 'debug' : 'warn';
         const reason = reasonOf(error);
-        this.#options.log[level]('Mail of version 0.1.0 not taken over yet', { reason });
+        this.#options.log[level]('Mail of version 0.1.0 not migrated yet', { reason });
       })
       .finally(() => {
         this.#looking = null;
@@ -127,7 +127,7 @@ export class LegacyMigration {
       }
     } finally {
       if (counts.waiting + counts.failed > 0) {
-        log.info('Took over the mail of nodes of version 0.1.0', counts);
+        log.info('Migrated the mail queue of version 0.1.0', counts);
         this.#tellNextHop();
       }
       timer.cancel();
@@ -171,7 +171,7 @@ export class LegacyMigration {
       return { message, jobs: withFailures(jobs, content.failures), isCopied };
     } catch (error) {
       if (error instanceof StoreUnavailable) throw error;
-      this.#options.log.warn('Message not taken over yet', { id, reason: reasonOf(error) });
+      this.#options.log.warn('Message not migrated yet', { id, reason: reasonOf(error) });
       return null;
     }
   }
@@ -224,7 +224,7 @@ export class LegacyMigration {
       args.push(...added.flatMap((job) => job.args));
     }
     const letters = String(await store.script(takeOver, keys, args, STEP_MS));
-    if (letters === '') throw new Error('another node has gone on with it');
+    if (letters === '') throw new Error('another node holds the migration lock');
     return letters;
   }
 

@@ -7,7 +7,7 @@ import * as lua from '../lua/texts.js';
 const REPEATED_MS = 600_000;
 const DAY_MS = 86_400_000;
 
-export const dropMessage = script('mail_former_drop', lua.dropFormerMessage);
+export const dropMessage = script('mail_former_drop', lua.dropLegacyMessage);
 
 export const takeOver = queueScript('mail_take_over', lua.takeOver, {
   LOCK_KEY: FIRST_KEY + 6,

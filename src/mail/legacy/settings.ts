@@ -6,22 +6,22 @@ import { type Extra, setting } from '../../config/setting.js';
 
 const domain = text('domain', 'a domain such as example.org');
 const address = text('address', 'an IP address');
-const former: Extra = { isFormer: true };
+const legacy: Extra = { isFormer: true };
 
-export const formerSettings = {
-  recipientDomains: setting('smtp.recipient_domains', list(domain), '', '', former),
-  rateMax: setting('rate_limit.max', integer(0, 1_000_000), '100', '', former),
-  rateWindow: setting('rate_limit.window', duration('100ms', '24h'), '1m', '', former),
+export const legacySettings = {
+  recipientDomains: setting('smtp.recipient_domains', list(domain), '', '', legacy),
+  rateMax: setting('rate_limit.max', integer(0, 1_000_000), '100', '', legacy),
+  rateWindow: setting('rate_limit.window', duration('100ms', '24h'), '1m', '', legacy),
   rateCount: setting(
     'rate_limit.count',
     choice(['connection', 'message']),
     'connection',
     '',
-    former,
+    legacy,
   ),
-  rateExempt: setting('rate_limit.exempt', list(address), '', '', former),
+  rateExempt: setting('rate_limit.exempt', list(address), '', '', legacy),
   pollInterval: setting('queue.poll_interval', duration('10ms', '1m'), '1s', '', {
-    ...former,
-    noEffect: 'the store tells idle nodes of work at once',
+    ...legacy,
+    noEffect: 'the store notifies idle nodes immediately',
   }),
 };

@@ -72,7 +72,7 @@ export class Leases {
           await this.#store.script(renewUnits, keys, [this.#leaseMs, ...members], 0);
       }
     } catch (error) {
-      this.#log.debug('Open connections not renewed', { reason: reasonOf(error) });
+      this.#log.debug('Failed to renew connection leases', { reason: reasonOf(error) });
     }
   }
 

@@ -152,9 +152,9 @@ function conflictIn(fields: Fields, of: Counted, by: Subject): string | null {
   if (!subjects.includes(by)) return `${of} have no ${by}; expected by: ${subjects.join(' or ')}`;
   if (of === 'open-connections') {
     const extra = [per, fields.algorithm, lockout].some((value) => value !== undefined);
-    return extra ? `${of} are counted now; expected no per, algorithm and lockout` : null;
+    return extra ? `${of} is a concurrency limit; expected no per, algorithm or lockout` : null;
   }
-  if (per === undefined) return 'has no per; expected the time for which max counts, such as 1m';
+  if (per === undefined) return 'has no per; expected the period that max applies to, such as 1m';
   if (of === 'failed-logins' && algorithm !== 'sliding-window') {
     return `${of} have a sliding window; expected no other algorithm`;
   }

@@ -237,8 +237,8 @@ export class RateLimits {
   #read(answer: LimitDecision, units: readonly UsedUnit[]): Receipt {
     const { exceeded, retryMs, pauseMs, foreign, isRepeat, time } = answer;
     const { log } = this.#options;
-    if (foreign !== '') log.warn('Deleted a value that is no counter', { key: foreign });
-    if (this.#isAlone) log.info('The store decides about limits again');
+    if (foreign !== '') log.warn('Deleted foreign data from a rate limit key', { key: foreign });
+    if (this.#isAlone) log.info('Store available; shared rate limits resumed');
     this.#isAlone = false;
     if (exceeded === undefined) {
       const charges = units.map((unit) => ({ ...unit, takenAt: time }));
@@ -252,7 +252,7 @@ export class RateLimits {
     const nodes = Math.max(1, nodeCount());
     onAlone();
     if (!this.#isAlone) {
-      log.warn('This node decides about limits alone: no answer from the store', { reason, nodes });
+      log.warn('Store unavailable; rate limits fall back to when_store_is_away', { reason, nodes });
     }
     this.#isAlone = true;
     for (const use of uses) {
@@ -298,7 +298,9 @@ export class RateLimits {
       store
         .run('zrem', (client) => client.zrem(key, member))
         // It leaves the window by itself.
-        .catch((error: unknown) => log.debug('Unit not removed', { reason: reasonOf(error) }));
+        .catch((error: unknown) =>
+          log.debug('Failed to remove a rate limit entry', { reason: reasonOf(error) }),
+        );
     }
   }
 
@@ -320,7 +322,7 @@ export class RateLimits {
     try {
       await this.#options.store.script(returnUnits, keys, members, RETURN_MS);
     } catch (error) {
-      this.#options.log.debug('Units not returned', { reason: reasonOf(error) });
+      this.#options.log.debug('Failed to release rate limit entries', { reason: reasonOf(error) });
     }
   }
 }

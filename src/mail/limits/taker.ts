@@ -37,7 +37,7 @@ interface Event {
   readonly resolve: (answer: LimitDecision | string) => void;
 }
 
-export const LATE = 'it is late';
+export const LATE = 'the deadline has passed';
 /** Steps at a time. With fewer, an event waits for others although the store could take it. */
 const STEPS_MAX = 4;
 /** Events of one step, so that it takes the store a few ms at most. */

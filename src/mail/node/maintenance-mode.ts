@@ -91,7 +91,7 @@ export class MaintenanceMode {
   async #change(): Promise<void> {
     const { log, announce } = this.#options;
     while (!this.#isOver && this.#state !== this.#wanted) {
-      log.info('Changing duty', { wanted: this.#wanted });
+      log.info('Changing node state', { wanted: this.#wanted });
       try {
         if (this.#wanted === 'active') await this.start();
         else await this.#leave();

@@ -48,5 +48,5 @@ function problemOf({ of, algorithm }: Limit): string | null {
     return `Postfix does not tell a policy server about ${of}; expected messages, recipients or bytes, and ${instead}`;
   }
   if (algorithm !== 'leaky-bucket') return null;
-  return 'Postfix would not wait as long as a leaky-bucket lets clients wait; expected token-bucket';
+  return 'a leaky-bucket delays replies for longer than Postfix waits; expected token-bucket';
 }

@@ -116,7 +116,7 @@ export class Decisions {
       const asked = greylist.refusal({ client, clientName, sender, recipient });
       return (await settledWithin(clock, asked, GREYLIST_MS)) ? await asked : null;
     } catch (error) {
-      log.debug('Not greylisted', { client, reason: reasonOf(error) });
+      log.debug('Greylist check failed', { client, reason: reasonOf(error) });
       return null;
     }
   }

@@ -113,7 +113,8 @@ export class PolicyListener {
           timer?.cancel();
           timer = null;
           socket.write(formatAnswer(await handler.answer(request)), 'latin1');
-          if (socket.writableLength > UNREAD_BYTES_MAX) throw new NoRequest('it reads no answers');
+          if (socket.writableLength > UNREAD_BYTES_MAX)
+            throw new NoRequest('the client is not reading replies');
         }
         this.#sockets.set(socket, false);
         if (this.#isStopping) return;
@@ -127,7 +128,7 @@ export class PolicyListener {
   }
 
   #endLater(socket: Socket): Timer {
-    const error = new NoRequest(`a request has not ended after ${REQUEST_MS / 1_000} s`);
+    const error = new NoRequest(`a request is still incomplete after ${REQUEST_MS / 1_000} s`);
     return this.#options.clock.after(REQUEST_MS, () => socket.destroy(error));
   }
 
@@ -137,7 +138,7 @@ export class PolicyListener {
     // Postfix may break a connection at any time.
     if (!(error instanceof NoRequest)) log.debug('Connection lost', { from, reason });
     else if (this.#logged.take(from, LINES, clock.monotonic()) === 0) {
-      log.warn('Not answered, connection closed', { from, reason });
+      log.warn('Closed a policy connection without replying', { from, reason });
     }
   }
 }

@@ -25,7 +25,7 @@ export class PolicyMetrics {
     const registers = [this.registry];
     this.#requests = new Counter({
       name: 'policy_requests_total',
-      help: 'Requests of Postfix by result',
+      help: 'Policy requests by result',
       labelNames: ['result'],
       registers,
     });
@@ -58,7 +58,7 @@ export class PolicyMetrics {
       });
     };
     gauge('valkey_up', '1 when the store is connected', () => (sources.storeUp() ? 1 : 0));
-    gauge('policy_connections_active', 'Connections of Postfix open now', sources.connections);
+    gauge('policy_connections_active', 'Open connections from Postfix', sources.connections);
   }
 
   /** A limit that nobody has reached is listed too. */

@@ -42,7 +42,7 @@ export class Affinity {
     try {
       return await ask();
     } catch (error) {
-      this.#options.log.debug('The node of a client is not known', { reason: reasonOf(error) });
+      this.#options.log.debug('Client affinity lookup failed', { reason: reasonOf(error) });
       return null;
     }
   }

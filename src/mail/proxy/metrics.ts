@@ -11,7 +11,7 @@ export class ProxyMetrics {
     const registers = [this.registry];
     this.moves = new Counter({
       name: 'proxy_sessions_moved_total',
-      help: 'Sessions that went on at another node',
+      help: 'Sessions that failed over to another node',
       registers,
     });
     new Gauge({

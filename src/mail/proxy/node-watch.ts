@@ -56,14 +56,14 @@ export class NodeWatch {
       pool.update((await lookAtCluster(store, namespace)).nodes.flatMap(readFacts));
     } catch (error) {
       const level = error instanceof StoreUnavailable ? 'debug' : 'warn';
-      log[level]('The registry was not read', { reason: reasonOf(error) });
+      log[level]('Failed to read the node registry', { reason: reasonOf(error) });
     }
   }
 
   async #check(node: ProxyNode): Promise<void> {
     const { pool, connector, log } = this.#options;
     const problem = await connector.check(node);
-    if (problem !== null) log.debug('A check failed', { node: node.id, reason: problem });
+    if (problem !== null) log.debug('Health check failed', { node: node.id, reason: problem });
     pool.checked(node, problem === null);
   }
 }

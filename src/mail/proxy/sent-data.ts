@@ -42,7 +42,7 @@ export class SentData {
     for (let at = 0; at < this.#size; ) {
       const buffer = Buffer.allocUnsafe(READ_BYTES);
       const { bytesRead } = await this.#file.read(buffer, 0, READ_BYTES, at);
-      if (bytesRead === 0) throw new Error('the file of a message is shorter than the message');
+      if (bytesRead === 0) throw new Error('the spool file of the message is truncated');
       yield buffer.subarray(0, bytesRead);
       at += bytesRead;
     }

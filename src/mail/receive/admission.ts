@@ -170,7 +170,7 @@ export class ClientAdmission {
       return await greylist.refusal({ client, clientName, sender, recipient });
     } catch (error) {
       // The message will need the store as well.
-      log.debug('Not greylisted', { client, reason: reasonOf(error) });
+      log.debug('Greylist check failed', { client, reason: reasonOf(error) });
       return null;
     }
   }

@@ -201,7 +201,10 @@ class MessageWriter {
       await this.#options.queue.discard(this.id, this.#parts);
     } catch (error) {
       const reason = reasonOf(error);
-      this.#options.log.debug('Parts not deleted, they expire', { id: this.id, reason });
+      this.#options.log.debug('Failed to delete message parts; they will expire', {
+        id: this.id,
+        reason,
+      });
     }
   }
 

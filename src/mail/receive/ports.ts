@@ -30,7 +30,7 @@ export const portKind: Kind<MailPort> = kind(
     const isKnown = word === '' || named !== undefined;
     return isKnown && port >= 0 && port <= 65_535
       ? { port, purpose }
-      : new Wrong(`${shown(text)} does not fit`);
+      : new Wrong(`${shown(text)} is not valid`);
   },
   { itemKeys: ['purpose', 'port'] },
 );

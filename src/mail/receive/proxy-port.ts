@@ -46,7 +46,7 @@ export class ProxyPort {
     this.#server.on('connection', (socket: Socket) => this.#limit(socket));
     this.#server.on('secureConnection', (socket) => this.#greeted(socket));
     this.#server.on('tlsClientError', (error) => {
-      log.debug('A connection to the port for proxies failed', { reason: error.message });
+      log.debug('Connection on proxy.port failed', { reason: error.message });
     });
   }
 
@@ -64,7 +64,7 @@ export class ProxyPort {
       this.#server.listen({ host, port }, () => {
         this.#server.off('error', reject);
         this.#server.on('error', ({ message }) => {
-          this.#options.log.warn('The port for proxies failed', { reason: message });
+          this.#options.log.warn('Listener on proxy.port failed', { reason: message });
         });
         resolve();
       });
@@ -81,7 +81,7 @@ export class ProxyPort {
     const { key, log } = this.#options;
     await key.refresh().catch((error: unknown) => {
       const level = error instanceof StoreUnavailable ? 'debug' : 'warn';
-      log[level]('The key of the proxies was not read', { reason: reasonOf(error) });
+      log[level]('Failed to read the shared proxy key', { reason: reasonOf(error) });
     });
   }
 
@@ -117,7 +117,7 @@ export class ProxyPort {
   #begin(socket: TLSSocket, text: string): void {
     const hello = readHello(text);
     if (hello === null) {
-      this.#options.log.warn('A proxy began with an invalid line', { line: text.slice(0, 200) });
+      this.#options.log.warn('Invalid handshake from a proxy', { line: text.slice(0, 200) });
       socket.destroy();
       return;
     }

@@ -31,7 +31,7 @@ export function logRules(log: Logger, config: MailConfig): void {
     users: authUsers.length,
   });
   if (nextHopHost !== null || hostname.includes('.')) return;
-  log.warn('Many servers refuse mail from a name without a domain (smtp.hostname)', { hostname });
+  log.warn('smtp.hostname is not fully qualified; many servers will refuse its mail', { hostname });
 }
 
 /** `bob%other.test@ours.test` and `other.test!bob@ours.test` ask the next hop to relay. */

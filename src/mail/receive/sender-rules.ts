@@ -26,7 +26,7 @@ export const senderKind: Kind<SenderRule> = kind(
     const isAddress = path?.address.includes('@') === true && path.rest === '';
     return isDomain || isAddress
       ? { user, sender: comparable(sender) }
-      : new Wrong(`${shown(text)} does not fit`);
+      : new Wrong(`${shown(text)} is not valid`);
   },
   { itemKeys: ['user', 'sender'] },
 );

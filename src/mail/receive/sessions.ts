@@ -157,7 +157,7 @@ export class SessionRegistry {
         await this.#put(session);
       }
     } catch (error) {
-      this.#log.debug('Session not written', { id: session.id, reason: reasonOf(error) });
+      this.#log.debug('Failed to store a session', { id: session.id, reason: reasonOf(error) });
     } finally {
       session.writing = false;
       if (session.ended) void this.#remove(session.id);
@@ -196,7 +196,10 @@ export class SessionRegistry {
         this.#store.run('zrem', (client) => client.zrem(this.#keys.sessions, id)),
       ]);
     } catch (error) {
-      this.#log.debug('Session not removed, it expires', { id, reason: reasonOf(error) });
+      this.#log.debug('Failed to remove a session; it will expire', {
+        id,
+        reason: reasonOf(error),
+      });
     }
   }
 }

@@ -102,10 +102,10 @@ export class RecipientFile {
       this.#doubt(contents.table);
       this.#table = this.#take(contents);
       this.problem = '';
-      this.#log.info('Recipients read again', { file: this.#path, count: this.#table.size });
+      this.#log.info('Recipient file reloaded', { file: this.#path, count: this.#table.size });
     } catch (error) {
       const reason = reasonOf(error);
-      this.problem = `it goes on with old recipients: ${this.#path}: ${reason}`;
+      this.problem = `still using the previous recipient list: ${this.#path}: ${reason}`;
       this.#log.warn('Recipient file reload failed; keeping the previous list', {
         file: this.#path,
         reason,

@@ -12,7 +12,7 @@ export const listedRecipient: Kind<RecipientLine> = kind(
   'addresses such as ann@example.org, or @example.org for a whole domain',
   (text) => {
     const line = parseLine(text);
-    return line.recipients.length > 0 ? line : new Wrong(`${shown(text)} does not fit`);
+    return line.recipients.length > 0 ? line : new Wrong(`${shown(text)} is not valid`);
   },
 );
 

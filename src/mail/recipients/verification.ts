@@ -126,7 +126,7 @@ export class RecipientVerification {
       // The address is malformed, or DNS says that its domain takes no mail.
       if (error instanceof SendError && error.code >= 500) return { is: 'unknown', reason };
       this.#silent.set(to.name, { reason, until: clock.monotonic() + SILENT_MS });
-      log.warn('The next hop does not say who exists', { nextHop: to.name, reason });
+      log.warn('Recipient verification unavailable', { nextHop: to.name, reason });
       return { is: 'unsure', reason };
     }
   }
@@ -155,7 +155,7 @@ export class RecipientVerification {
     try {
       await store.run('set', (client) => client.set(this.#key(address), value, 'PX', ms));
     } catch (error) {
-      log.debug('Answer not kept', { address, reason: reasonOf(error) });
+      log.debug('Failed to cache a verification result', { address, reason: reasonOf(error) });
     }
   }
 

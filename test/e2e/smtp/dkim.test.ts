@@ -171,5 +171,7 @@ it('refuses a key that receivers do not know', () => {
   const pair = generateKeyPairSync('ec', { namedCurve: 'P-256' });
   writeFileSync(file, pair.privateKey.export({ type: 'pkcs8', format: 'pem' }));
   const config = mailConfigOf(`dkim: { keys: ["a.test:s1:${file}"] }`);
-  expect(() => readDkimKeys(config)).toThrow(/dkim\.keys: .*ec\.pem does not fit; expected .* RSA/);
+  expect(() => readDkimKeys(config)).toThrow(
+    /dkim\.keys: .*ec\.pem is not a usable key; expected .* RSA/,
+  );
 });

@@ -48,7 +48,7 @@ it('arrives once although several nodes start together, and operators see it bef
   expect(sink.counts()).toEqual(new Map(Object.values(delivered).map((id) => [id, 1])));
   const part = sink.received.find(({ queueId }) => queueId === delivered.part);
   expect(part).toMatchObject({ from: 'ann@example.org', to: ['later1@example.net'] });
-  const took = lines.filter(({ event }) => event.startsWith('Took over the mail'));
+  const took = lines.filter(({ event }) => event.startsWith('Migrated the mail'));
   expect(took).toMatchObject([{ waiting: 5, failed: 1 }]);
   const left = (await redis.keys('helios:mail:{q}:*')).filter((key) => /msg:|body:/.test(key));
   expect(left).toEqual([]);

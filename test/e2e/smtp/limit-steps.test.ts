@@ -209,7 +209,7 @@ describe.each(STORES)('limits in $name', ({ startOne }) => {
     await redis.lpush('elemta:ratelimit:t:192.0.2.1:tokens', 'x');
     redis.disconnect();
     expect([await connect(limits), await connect(limits)].map(isAllowed)).toEqual([true, false]);
-    expect(lines[0]).toMatchObject({ event: 'Deleted a value that is no counter' });
+    expect(lines[0]).toMatchObject({ event: 'Deleted foreign data from a rate limit key' });
   });
 
   it('without the store does what each row says', async () => {

@@ -63,7 +63,7 @@ afterAll(async () => {
 
 it('a node warns if its own name will be refused', () => {
   expect(lines).toContainEqual({
-    event: expect.stringMatching(/without a domain/),
+    event: expect.stringMatching(/not fully qualified/),
     hostname: 'pc',
   });
 });

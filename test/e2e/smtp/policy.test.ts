@@ -60,7 +60,7 @@ describe('helios-policy', () => {
   };
   const limit = (row: string): string => `-limits=name=a per=1h ${row}`;
   const reasons = (): unknown[] =>
-    lines.filter(({ event }) => event.startsWith('Not answered')).map(({ reason }) => reason);
+    lines.filter(({ event }) => event.startsWith('Closed a policy')).map(({ reason }) => reason);
 
   beforeAll(async () => {
     store = await startStore();
@@ -236,7 +236,7 @@ describe('helios-policy', () => {
       'it has a NUL byte',
       'a line is not name=value',
       'it has more than 64 kB',
-      'a request has not ended after 10 s',
+      'a request is still incomplete after 10 s',
     ]);
     expect(await client.ask(next())).toBe('DUNNO');
   });

@@ -166,7 +166,7 @@ describe('routes', () => {
     };
     await rig.start(`port: ${hop.port}, fallback: "${fallback.address}"`);
     await rig.send(1, { to: ['ann@x.test'] });
-    expect((await rig.logged('deferred'))[0]?.reply).toMatch(/demands TLS by DANE/);
+    expect((await rig.logged('deferred'))[0]?.reply).toMatch(/requires TLS by DANE/);
     expect(fallback.sessions).toEqual([]);
   });
 });

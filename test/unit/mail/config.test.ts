@@ -103,10 +103,10 @@ next_hop: { host: "[smtp.provider.test]:587" }
     ['smtp: { host: 10.0.0 }', '"10.0.0" is not a host name or IP address'],
     ['proxy: { address: "http://mx" }', '"http://mx" is not a host name or IP address'],
     ['smtp: { ports: [25, 587] }', 'nobody could log in at port 587; expected smtp.auth.users'],
-    ['smtp: { ports: [465] }', 'port 465 begins with TLS; expected smtp.tls.cert'],
+    ['smtp: { ports: [465] }', 'port 465 uses implicit TLS; expected smtp.tls.cert'],
     ['smtp: { ports: [25, 25] }', 'has the port 25 twice'],
     ['smtp: { ports: [25], port: 26 }', 'expected only one of them'],
-    ['smtp: { ports: [smtps:465] }', '"smtps:465" does not fit'],
+    ['smtp: { ports: [smtps:465] }', '"smtps:465" is not valid'],
   ])('refuses %s', (yaml, reason) => {
     expect(() => mailConfigOf(yaml)).toThrow(reason);
   });
@@ -168,7 +168,7 @@ next_hop:
     ],
     [
       'rate_limit: { max: 9 }\nlimits: []',
-      /1:20: rate_limit\.max: says the same as \S*n\.yaml:2:9: limits; expected only that/,
+      /1:20: rate_limit\.max: duplicates \S*n\.yaml:2:9: limits; expected only that/,
     ],
     [
       'smtp: { recipient_domains: [] }',
@@ -190,20 +190,20 @@ next_hop:
     ],
     [
       'smtp: { relay_domains: [a.test/b] }',
-      /relay_domains\[0\]: "a\.test\/b" does not fit; expect/,
+      /relay_domains\[0\]: "a\.test\/b" is not valid; expect/,
     ],
-    ['smtp: { deny: [1.2.3.4.5] }', /smtp\.deny\[0\]: "1\.2\.3\.4\.5" does not fit; expected addr/],
+    ['smtp: { deny: [1.2.3.4.5] }', /smtp\.deny\[0\]: "1\.2\.3\.4\.5" is not valid; expected addr/],
     ['smtp: { auth: { required: true } }', /nobody could log in; expected smtp\.auth\.users/],
     [
       `smtp: { auth: { users: ["${userWith('a', 'b')}"] } }`,
       /logins need TLS; expected smtp\.tls\.cert/,
     ],
     ['store: { cluster: true, url: "valkey://h/2" }', /a Redis Cluster has only database 0/],
-    ['smtp: { mynetworks: [10.0.0.1/8] }', /"10\.0\.0\.1\/8" has other bits than 0 after its/],
+    ['smtp: { mynetworks: [10.0.0.1/8] }', /"10\.0\.0\.1\/8" has host bits set/],
     ['smtp: { mynetworks: [10.0.0.0/33] }', /has a prefix of over 32 bits; expected networks/],
     ['smtp: { mynetworks: [example.org] }', /"example\.org" is not a network; expected networks/],
     ['smtp: { proxy_from: [10.0.0.0/8] }', /"10\.0\.0\.0\/8" is not an IP address; expected an/],
-    ['dkim: { keys: ["a.test:s1"] }', /"a\.test:s1" does not fit; expected domain:selector:file/],
+    ['dkim: { keys: ["a.test:s1"] }', /"a\.test:s1" is not valid; expected domain:selector:file/],
     ['next_hop: { routes: [example.org] }', /"example\.org" does not begin with a domain; exp/],
     ['next_hop: { routes: ["a b:mx"] }', /routes\[0\]: "a b:mx" does not begin with a domain; exp/],
     ['next_hop: { routes: ["a.test:b:x"] }', /"x" is not a port; expected domain:host, where/],

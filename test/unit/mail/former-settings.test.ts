@@ -19,7 +19,7 @@ it('says what is different now', () => {
   ]);
   expect(values.allow).toHaveLength(1);
   expect(notes).toEqual([
-    expect.stringMatching(/queue\.poll_interval: has no effect: the store tells idle nodes/),
+    expect.stringMatching(/queue\.poll_interval: has no effect: the store notifies idle nodes/),
     expect.stringMatching(
       /^smtp\.host: only this machine can connect; the default of 0\.1\.0 is 0\.0\.0\.0$/,
     ),

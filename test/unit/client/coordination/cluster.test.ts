@@ -106,7 +106,7 @@ describe.each(SERVERS)('a cluster on %s', (_, startServer) => {
     expect(again.term).toBe(3);
     expect(events[0]).toBe('nodeJoined a');
     await a.announce('active');
-    expect(String(errors)).toContain('another process is node a too');
+    expect(String(errors)).toContain('another process is using the node id a');
     expect((await lookAtCluster(store, PREFIX)).leader?.term).toBe(3);
   });
 
@@ -270,7 +270,7 @@ describe.each(SERVERS)('a cluster on %s', (_, startServer) => {
     expect(order).toHaveLength(4);
     expect(order[1]).toBe(order[0]!.replace('begins', 'ends'));
     const lock = await locks.acquire('x', 60_000);
-    await expect(locks.hold('x', () => 0, { waitMs: 30 })).rejects.toThrow('somebody else has the');
+    await expect(locks.hold('x', () => 0, { waitMs: 30 })).rejects.toThrow('was not acquired');
     await store.redis.del('test:{cluster}:lock:x', 'test:{cluster}:tokens');
     await pass(1_000);
     expect((await locks.acquire('x', 60_000))!.token).toBeGreaterThan(lock!.token);
@@ -357,7 +357,9 @@ it('a cluster whose store is frozen knows it, and does not lead', async () => {
   store.script = () => new Promise(() => undefined);
   expect(await alone).toEqual([{ event: 'stateChanged', from: 'healthy', to: 'split-brain' }]);
   expect(member.isLeader).toBe(false);
-  await vi.waitFor(() => expect(String(errors)).toContain('no answer of the store within 1000 ms'));
-  await expect(member.leave()).rejects.toThrow('no answer of the store');
+  await vi.waitFor(() =>
+    expect(String(errors)).toContain('no answer from the store within 1000 ms'),
+  );
+  await expect(member.leave()).rejects.toThrow('no answer from the store');
   await server.close();
 });

@@ -117,7 +117,7 @@ describe.each(SERVERS)('those who wait on %s', (_, start) => {
     ).toEqual([
       results.large,
       expect.stringContaining('its result has 300002 bytes; the limit is 262144'),
-      expect.stringContaining('its result is no JSON'),
+      expect.stringContaining('its result is not JSON'),
       undefined,
     ]);
     await worker.stop();

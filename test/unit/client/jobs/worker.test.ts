@@ -189,9 +189,11 @@ it('a queue whose store is away gives up in time', async () => {
   const redis = new Redis(1, '127.0.0.1', { retryStrategy: () => 60_000 });
   redis.on('error', () => undefined);
   const queue = new JobQueue(new RedisJobStore(redis), 'q', { timeoutMs: 100 });
-  await expect(queue.enqueue({ payload: 1 })).rejects.toThrow('no answer of the store within 100');
-  await expect(queue.lease()).rejects.toThrow('no answer of the store within 100 ms');
-  await expect(queue.admin.stats()).rejects.toThrow('no answer of the store within 100 ms');
+  await expect(queue.enqueue({ payload: 1 })).rejects.toThrow(
+    'no answer from the store within 100',
+  );
+  await expect(queue.lease()).rejects.toThrow('no answer from the store within 100 ms');
+  await expect(queue.admin.stats()).rejects.toThrow('no answer from the store within 100 ms');
   const patient = new JobQueue(new RedisJobStore(redis), 'q', { timeoutMs: 3_600_000 });
   const leaving = new AbortController();
   const adding = [

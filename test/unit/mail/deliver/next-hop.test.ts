@@ -427,7 +427,7 @@ describe('TLS', () => {
   });
 
   it('is not given up if the server offers it and it fails', async () => {
-    const reason = /\(TLS failed; a rule in next_hop\.tls_rules can allow to send without\)$/;
+    const reason = /\(TLS failed; a rule in next_hop\.tls_rules can allow plaintext\)$/;
     const offer = { ...GREETING, EHLO: '250-hop\r\n250 STARTTLS', DATA: '354 go' };
     const ports = [
       await serveTls({ ...server, ...UNUSABLE }),
@@ -471,7 +471,7 @@ describe('a password', () => {
     const hop = nextHop({ port, tls: 'none', login: { ...ANN, tls } });
     const result = await hop.send(message('b@x.test')).catch((error: Error) => error.message);
     expect(commands.some((line) => line.startsWith('AUTH'))).toBe(isSent);
-    if (!isSent) expect(result).toMatch(/: no TLS, without which no password is sent$/);
+    if (!isSent) expect(result).toMatch(/: no TLS; refusing to send the password in plaintext$/);
   });
 
   it('is not in the reason if the server repeats what it got', async () => {

@@ -191,7 +191,7 @@ function sign(...names: string[]): void {
 describe('DANE', () => {
   const byKey = tlsa(3, 1, CHAINS.own.cert);
   const byAuthority = tlsa(2, 0, pem(authority.cert));
-  const NOT_IT = /its certificate is not the one of its TLSA records \(DANE\)/;
+  const NOT_IT = /its certificate does not match its TLSA records \(DANE\)/;
 
   it.each<[string, readonly Tlsa[], keyof typeof CHAINS | null, RegExp]>([
     ['the key of its certificate', [byKey], 'own', /encrypted/],
@@ -214,7 +214,7 @@ describe('DANE', () => {
       'its key, but it has no TLS',
       [byKey],
       null,
-      /demands TLS by DANE; a rule in next_hop\.tls_ru/,
+      /requires TLS by DANE; a rule in next_hop\.tls_ru/,
     ],
     ['nothing', [], 'own', /encrypted/],
     ['nothing, and it has no TLS', [], null, /readable/],
@@ -265,13 +265,13 @@ describe('MTA-STS', () => {
     publish('enforce');
     expect(await send('valid')).toMatch(/encrypted/);
     expect(await send('own')).toMatch(
-      /self-signed certificate.* \(x\.test demands TLS by MTA-STS; a r/,
+      /self-signed certificate.* \(x\.test requires TLS by MTA-STS; a r/,
     );
     expect(await send('other')).toMatch(/does not match certificate's altnames/);
-    expect(await send(null)).toMatch(/demands TLS by MTA-STS/);
+    expect(await send(null)).toMatch(/requires TLS by MTA-STS/);
     expect(await send(null, 'tls: none')).toMatch(/readable/);
     publish('enforce', 'mx.y.test', '2');
-    expect(await send('valid')).toMatch(/mx\.x\.test: the MTA-STS policy of x\.test does not name/);
+    expect(await send('valid')).toMatch(/mx\.x\.test: the MTA-STS policy of x\.test does not list/);
   });
 
   it('that is tested only tells what it would refuse', async () => {
@@ -308,7 +308,9 @@ describe('MTA-STS', () => {
     publish('enforce');
     web.type = 'text/html';
     expect(await send('own')).toMatch(/encrypted/);
-    expect(lines).toMatchObject([{ reason: 'mta-sts.x.test has text/html, no text' }]);
+    expect(lines).toMatchObject([
+      { reason: 'mta-sts.x.test has the content type text/html; expected text/plain' },
+    ]);
   });
 
   it.each([

@@ -123,7 +123,7 @@ describe.each(SERVERS)('mail of version 0.1.0 in %s', (_, start) => {
     ]);
     expect(await takeOver()).toEqual([
       expect.objectContaining({
-        event: expect.stringMatching(/^Took over /),
+        event: expect.stringMatching(/^Migrated /),
         waiting: 4,
         failed: 1,
       }),

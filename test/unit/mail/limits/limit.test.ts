@@ -56,7 +56,7 @@ describe('a limit', () => {
   const row = 'name: a, of: messages, by: client, max: 5, per: 1m';
   it.each([
     ['name: a, of: messages', /limits\[0\]: has no by, max; expected name, of, by, max and per$/],
-    ['name: a, of: messages, by: client, max: 5', /has no per; expected the time for which max/],
+    ['name: a, of: messages, by: client, max: 5', /has no per; expected the period that max/],
     [row.replace('5', 'many'), /max: "many" is not a whole number; expected a whole number from 1/],
     [row.replace('1m', '60'), /per: "60" has no unit; expected a duration from 100ms/],
     [row.replace('messages', 'mails'), /of: "mails" is not known; expected one of connections, op/],
@@ -68,7 +68,7 @@ describe('a limit', () => {
     ],
     [
       row.replace('messages', 'open-connections'),
-      /open-connections are counted now; expected no p/,
+      /open-connections is a concurrency limit; expected no p/,
     ],
     [
       row.replace('messages', 'failed-logins').concat(', algorithm: fixed-window'),
