@@ -27,16 +27,31 @@ export const clusterSettings = {
   smtp: setting('smtp', integer(0, 9), '3', 'number of SMTP nodes'),
   noSmtp: setting('no_smtp', boolean(), 'false', 'no SMTP nodes, like -smtp=0'),
   host: setting('host', text('address', 'an address'), '127.0.0.1', 'address to listen on'),
-  ports: setting('base_port', ports, '6379', 'first port for Redis clients; 0: any; 1,2,3: these'),
-  raftPorts: setting('raft_base_port', ports, '7000', 'the same for other members'),
-  metricsPorts: setting('metrics_base_port', ports, '9090', 'the same for metrics of atlasd'),
-  httpPorts: setting('http_base_port', ports, '8443', 'the same for the HTTP API and dashboard'),
-  smtpPorts: setting('smtp_base_port', ports, '2525', 'the same for SMTP'),
+  ports: setting(
+    'base_port',
+    ports,
+    '6379',
+    'first Redis client port, a list of ports, or 0 for any free ports',
+  ),
+  raftPorts: setting('raft_base_port', ports, '7000', 'Raft ports, in the format of -base-port'),
+  metricsPorts: setting(
+    'metrics_base_port',
+    ports,
+    '9090',
+    'atlasd metrics ports, in the format of -base-port',
+  ),
+  httpPorts: setting(
+    'http_base_port',
+    ports,
+    '8443',
+    'HTTP API and dashboard ports, in the format of -base-port',
+  ),
+  smtpPorts: setting('smtp_base_port', ports, '2525', 'SMTP ports, in the format of -base-port'),
   smtpMetricsPorts: setting(
     'smtp_metrics_base_port',
     ports,
     '8080',
-    'the same for metrics of SMTP nodes',
+    'SMTP metrics ports, in the format of -base-port',
   ),
   sinkPort: setting(
     'sink_port',
@@ -49,7 +64,7 @@ export const clusterSettings = {
     'next_hop',
     optional(reachableAddress()),
     '',
-    'mail server to use instead of the built-in mailbox',
+    'smarthost to use instead of the built-in mailbox',
   ),
   dataDir: setting(
     'data_dir',
@@ -61,7 +76,7 @@ export const clusterSettings = {
     'requirepass',
     password(),
     '',
-    'first password of the atlasd nodes, and the one that SMTP nodes use',
+    'initial password of the atlasd nodes, also used by the SMTP nodes',
     { secret: true },
   ),
   reset: setting('reset', boolean(), 'false', 'first delete the data of earlier runs in -data-dir'),
@@ -106,7 +121,7 @@ export function loadClusterOptions(invocation: Invocation): ParsedInvocation<Loc
       if (given.length >= count) return given.slice(0, count);
       const [first = 0] = given;
       if (given.length > 1) {
-        const what = `has ${given.length} ports for ${count}; expected one each`;
+        const what = `has ${given.length} ports for ${count} nodes; expected one per node`;
         problems.add(origins[key].label, what);
       }
       return Array.from({ length: count }, (_, at) => (first === 0 ? 0 : first + at));

@@ -13,8 +13,8 @@ import { secretFile } from './data-directory.js';
 
 export interface AtlasPlan {
   readonly id: string;
-  /** Number of its group. */
-  readonly group: number;
+  /** Number of its shard. */
+  readonly shard: number;
   readonly directory: string;
   readonly port: number;
   readonly raftPort: number;
@@ -61,10 +61,10 @@ export const HELIOS_CLI = join(ROOT, 'bin/helios-cli');
 const NODE = join(ROOT, 'bin/node-with-heap');
 const WATCH = new URL('./parent-watch.js', import.meta.url).href;
 
-/** The nodes of each group. */
-export function groupsOf({ atlas }: Pick<ClusterPlan, 'atlas'>): readonly AtlasPlan[][] {
-  const count = (atlas.at(-1)?.group ?? 0) + 1;
-  return Array.from({ length: count }, (_, at) => atlas.filter(({ group }) => group === at));
+/** The nodes of each shard. */
+export function shardsOf({ atlas }: Pick<ClusterPlan, 'atlas'>): readonly AtlasPlan[][] {
+  const count = (atlas.at(-1)?.shard ?? 0) + 1;
+  return Array.from({ length: count }, (_, at) => atlas.filter(({ shard }) => shard === at));
 }
 
 /** Where programs on this machine reach what listens on `host`. */
@@ -114,7 +114,7 @@ export async function planCluster(options: LocalClusterOptions): Promise<Cluster
     password: options.requirepass,
     atlas: resp!.map((port, at) => ({
       id: `node-${at + 1}`,
-      group: Math.floor(at / options.nodes),
+      shard: Math.floor(at / options.nodes),
       directory: directory(`node${at + 1}`),
       port,
       raftPort: raft![at]!,
@@ -180,7 +180,7 @@ function hold(host: string, port: number): Promise<Server | string> {
  */
 export function atlasSpec(plan: ClusterPlan, node: AtlasPlan, run: Programs): ChildSpec {
   const at = (port: number): string => formatEndpoint({ host: plan.host, port });
-  const members = plan.atlas.filter(({ group }) => group === node.group);
+  const members = plan.atlas.filter(({ shard }) => shard === node.shard);
   const peers = members.map((each) => `${each.id}:${at(each.raftPort)}`).join(',');
   const heapMb = Math.max(1024, Math.floor((totalmem() / 2 ** 20) * (0.6 / plan.atlas.length)));
   return {

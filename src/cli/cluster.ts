@@ -1,5 +1,5 @@
 // helios-cluster: starts the nodes, waits until they are ready, prints an overview, restarts
-// processes that end, and stops all of them in order: SMTP nodes, mailbox, atlasd.
+// processes that exit, and stops all of them in order: SMTP nodes, mailbox, atlasd.
 
 import { setTimeout as pause } from 'node:timers/promises';
 import { OperationalError } from '../base/errors.js';
@@ -17,22 +17,22 @@ import {
 import {
   atlasSpec,
   type ClusterPlan,
-  groupsOf,
   type Programs,
   planCluster,
   programs,
+  shardsOf,
   smtpSpec,
 } from './cluster-plan.js';
 import { dashboardAddress } from './dashboard-address.js';
 import { logTail, prepareDataDirectory, resetDataDirectory } from './data-directory.js';
-import { joinPlannedGroups } from './join-groups.js';
+import { joinPlannedShards } from './join-shards.js';
 import { type Mailbox, openMailbox } from './mailbox.js';
 import { askSmtp, leaderOf, problemOfAtlas } from './probe.js';
 import { readyScreen } from './screen.js';
 
 const READY_MS = 60_000;
 const ASK_AGAIN_MS = 50;
-/** A node that has ended this often before it was ready is considered broken. */
+/** A node that has exited this often before it was ready is considered broken. */
 const DEATHS_MAX = 3;
 
 export type Say = (line: string) => void;
@@ -64,15 +64,15 @@ export class LocalCluster {
     return {
       onDeath: (child, reason, pauseMs) => {
         if (!this.#ready && child.deaths >= DEATHS_MAX) this.#broken = child;
-        const when = `starting it again in ${pauseMs / 1000} s`;
-        this.#say(`${child.spec.name} ended (${reason}); ${when}; log: ${child.spec.logFile}`);
+        const when = `restarting in ${pauseMs / 1000} s`;
+        this.#say(`${child.spec.name} exited (${reason}); ${when}; log: ${child.spec.logFile}`);
       },
       onRestart: (child) => this.#say(`${child.spec.name} is running again, pid ${child.pid}`),
     };
   }
 
   /**
-   * Resolves with the leader of each group when all nodes are ready. Rejects with E_START and the
+   * Resolves with the leader of each shard when all nodes are ready. Rejects with E_START and the
    * end of the log.
    */
   async start(): Promise<readonly string[]> {
@@ -84,12 +84,12 @@ export class LocalCluster {
     }
     const deadline = performance.now() + READY_MS;
     for (const child of this.#atlas) child.start();
-    const leaders = await this.#until(deadline, 'leader whom all nodes follow', () =>
+    const leaders = await this.#until(deadline, 'leader recognized by all nodes', () =>
       this.#leaders(),
     );
-    if (leaders.length > 1) await joinPlannedGroups(this.plan);
+    if (leaders.length > 1) await joinPlannedShards(this.plan);
     for (const child of this.#smtp) child.start();
-    await this.#until(deadline, 'a greeting from every SMTP node', () => this.#smtpUp());
+    await this.#until(deadline, 'greeting from every SMTP node', () => this.#smtpUp());
     this.#ready = true;
     return leaders;
   }
@@ -102,7 +102,7 @@ export class LocalCluster {
       const child = this.#broken;
       if (child !== null) {
         const tail = logTail(child.spec.logFile, 15);
-        throw new OperationalError('E_START', `${child.spec.name} does not start:\n${tail}`);
+        throw new OperationalError('E_START', `${child.spec.name} failed to start:\n${tail}`);
       }
       if (performance.now() > deadline) {
         const logs = [...this.#atlas, ...this.#smtp].map((each) => each.spec.logFile).join(' ');
@@ -112,12 +112,12 @@ export class LocalCluster {
     }
   }
 
-  /** The ids of the leaders, one for each group, if all nodes are ready. */
+  /** The ids of the leaders, one for each shard, if all nodes are ready. */
   async #leaders(): Promise<readonly string[] | null> {
     const { host, atlas } = this.plan;
     const problems = await Promise.all(atlas.map(({ port }) => problemOfAtlas({ host, port })));
     if (problems.some((problem) => problem !== null)) return null;
-    const leaders = await Promise.all(groupsOf(this.plan).map((nodes) => leaderOf(nodes, host)));
+    const leaders = await Promise.all(shardsOf(this.plan).map((nodes) => leaderOf(nodes, host)));
     return leaders.every((leader) => leader !== null) ? leaders : null;
   }
 

@@ -7,14 +7,14 @@ import {
   addressOf,
   type ClusterPlan,
   EXAMPLES,
-  groupsOf,
   HELIOS_CLI,
   hostOf,
+  shardsOf,
 } from './cluster-plan.js';
 
 export interface ScreenFacts {
   readonly plan: ClusterPlan;
-  /** Of each group. */
+  /** Of each shard. */
   readonly leaders: readonly string[];
   /** Its address. */
   readonly dashboard: string;
@@ -27,7 +27,7 @@ export function readyScreen(facts: ScreenFacts): string {
   const { plan, dashboard } = facts;
   const parts = [['Helios is up.'], table(facts), redisHints(facts)];
   if (plan.smtp.length > 0) parts.push(mailHints(facts));
-  if (groupsOf(plan)[0]!.length > 2) parts.push(failureHints(facts));
+  if (shardsOf(plan)[0]!.length > 2) parts.push(failureHints(facts));
   parts.push(['Ctrl-C stops everything. Data and logs stay in:', `  ${plan.dataDir}`]);
   parts.push([`Dashboard: ${dashboard}`]);
   return parts.map((lines) => `\n${lines.join('\n')}\n`).join('');
@@ -86,8 +86,8 @@ function redisHints({ plan }: ScreenFacts): string[] {
     ...login,
     `  ${redisCli(plan, first!.port)} SET mykey "hello cluster"`,
     `  ${redisCli(plan, second!.port)} GET mykey`,
-    ...(hasGroups(plan)
-      ? ['Show the groups that share the keys:', `  ${heliosCli(plan, first!.port)} groups`]
+    ...(hasShards(plan)
+      ? ['List the shards:', `  ${heliosCli(plan, first!.port)} shards`]
       : ['Without redis-cli:', `  ${example('set-get.mjs')} ${word(urls)}`]),
   ];
 }
@@ -96,7 +96,7 @@ function mailHints({ plan }: ScreenFacts): string[] {
   const address = addressOf(plan.host, plan.smtp[0]!.port);
   const url = word(`smtp://${address}`);
   const lines = [
-    'Send a mail through an SMTP node:',
+    'Send a message through an SMTP node:',
     `  ${example('send-mail.mjs')} ${word(address)}`,
     `  printf 'Subject: Hello\\n\\nHello\\n' | curl ${url} --crlf -T - --mail-from a@example.org --mail-rcpt b@example.org`,
   ];
@@ -114,13 +114,13 @@ function failureHints({ plan, leaders, pids }: ScreenFacts): string[] {
   ];
 }
 
-function hasGroups(plan: ClusterPlan): boolean {
-  return groupsOf(plan).length > 1;
+function hasShards(plan: ClusterPlan): boolean {
+  return shardsOf(plan).length > 1;
 }
 
 function redisCli(plan: ClusterPlan, port: number): string {
   const host = hostOf(plan.host);
-  const name = hasGroups(plan) ? 'redis-cli -c' : 'redis-cli';
+  const name = hasShards(plan) ? 'redis-cli -c' : 'redis-cli';
   return host === '127.0.0.1' ? `${name} -p ${port}` : `${name} -h ${host} -p ${port}`;
 }
 

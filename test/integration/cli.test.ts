@@ -48,7 +48,9 @@ describe('a command that succeeds', () => {
     const { code, output } = await run(program, ['--port', String(daemons[0]!.port), 'status']);
     expect(code).toBe(0);
     const [summary, , heading, ...members] = output.trim().split('\n');
-    expect(summary).toMatch(/^node-\d leads in term \d+\. 3 of 3 voters run: 1 more can fail\.$/);
+    expect(summary).toMatch(
+      /^node-\d leads in term \d+\. 3 of 3 voters are up: 1 more can fail\.$/,
+    );
     expect(heading).toMatch(/^ +MEMBER +STATE +CLIENTS +LAG +TERM +VERSION +MEMORY +KEYS$/);
     const ids = members.slice(0, 3).map((line) => /node-\d/.exec(line)?.[0]);
     expect(ids).toEqual(['node-1', 'node-2', 'node-3']);
@@ -194,7 +196,7 @@ describe('without a leader', () => {
     const { code: found, out: findings } = await at(left, 'doctor');
     expect(found).toBe(1);
     expect(findings).toMatch(/^PROBLEM {2}if one more voter fails, writes are refused$/m);
-    expect(findings).toMatch(new RegExp(`^PROBLEM {2}${third.id} does not answer: `, 'm'));
+    expect(findings).toMatch(new RegExp(`^PROBLEM {2}${third.id}: does not answer: `, 'm'));
     await leader.kill();
     await eventually(
       'it knows that there is no leader',
@@ -208,8 +210,7 @@ describe('without a leader', () => {
     const { code, out } = await at(left, 'listpeers');
     expect(code).toBe(0);
     expect(out.split('\n')).toHaveLength(3);
-    const nobody =
-      /^No member leads\. 1 of 3 voters run: that is no majority, so writes are refused/;
+    const nobody = /^There is no leader\. 1 of 3 voters are up: no quorum, so writes are refused/;
     const { out: status } = await at(left, 'status');
     expect(status).toMatch(nobody);
     // Nobody knows how far a member is that does not answer.

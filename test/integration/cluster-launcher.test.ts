@@ -50,14 +50,14 @@ process.on('SIGTERM', () => {
 });
 `;
 const DRIVER = `
-import { Cluster } from ${module('cluster')};
+import { LocalCluster } from ${module('cluster')};
 import { planCluster } from ${module('cluster-plan')};
 import { loadClusterOptions } from ${module('cluster-options')};
 const plan = await planCluster(
   loadClusterOptions({ argv: process.argv.slice(2), env: {} }).config,
 );
 const programs = { atlasd: process.env.FAKE_ATLASD, smtp: process.env.FAKE_SMTP };
-const cluster = new Cluster(plan, (line) => console.log(line), programs);
+const cluster = new LocalCluster(plan, (line) => console.log(line), programs);
 process.on('SIGTERM', async () => {
   await cluster.stop();
   console.log('STOPPED');
@@ -141,7 +141,7 @@ it('gets ready, restarts a killed node, and stops mail nodes before atlasd', asy
   const pids = await readyPids();
   expect([...pids.keys()]).toEqual(['node-1', 'node-2', 'node-3', 'smtp-1', 'smtp-2']);
   process.kill(pids.get('node-2') ?? 0, 'SIGKILL');
-  await printed(/^node-2 ended \(signal SIGKILL\); starting it again in 0.25 s/m);
+  await printed(/^node-2 exited \(signal SIGKILL\); restarting in 0.25 s/m);
   const [, again] = await printed(/^node-2 is running again, pid (\d+)$/m);
   expect(isAlive(Number(again))).toBe(true);
   launcher?.kill('SIGTERM');
@@ -162,5 +162,5 @@ it('leaves no orphan when it is killed itself', async () => {
 
 it('fails and prints the log of a node that cannot start', async () => {
   launch({ BROKEN: '1' });
-  await printed(/^FAILED node-\d does not start:\nE_BROKEN: cannot open log/m);
+  await printed(/^FAILED node-\d failed to start:\nE_BROKEN: cannot open log/m);
 });

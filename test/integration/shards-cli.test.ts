@@ -39,12 +39,12 @@ const shown = (): Promise<readonly Shown[]> => jsonAt(first, 'shards');
 
 it('adds a group and evens out', async () => {
   const { out: alone } = await at(first, 'shards');
-  expect(alone).toMatch(
-    /^There is one group, which has all keys\..*CROSSSLOT.*\nmset +1 +"key:0" "key:1"$/s,
-  );
-  expect((await at(second, 'shards')).out).toBe('There is one group, which has all keys.');
+  expect(alone).toMatch(/^The cluster is not sharded\..*CROSSSLOT.*\nmset +1 +"key:0" "key:1"$/s);
+  expect((await at(second, 'shards')).out).toBe('The cluster is not sharded.');
   const { out: added } = await at(first, 'shards', 'add', `127.0.0.1:${second.port}`);
-  expect(added).toMatch(/^Group [\da-f]{8} was added\. It has no slots yet: "groups even"/);
+  expect(added).toMatch(
+    /^Shard [\da-f]{8} was added\. It has no slots yet: run "shards rebalance"/,
+  );
   const preview = await at(first, 'shards', 'rebalance', '--preview');
   expect(preview.out).toMatch(/^[\da-f]{8} -> [\da-f]{8}: 8,192 slots \(8192-16383\)$/);
   expect((await shown()).map(({ slots }) => slots)).toEqual(['0-16383', '']);
@@ -115,20 +115,20 @@ it('empties a group and removes it', async () => {
   const before = await shown();
   const [, other] = before;
   const tooEarly = await at(first, 'shards', 'remove', other!.id);
-  expect(tooEarly.error).toMatch(/has 8,192 slots: "groups empty [\da-f]{8}" moves them/);
+  expect(tooEarly.error).toMatch(/has 8,192 slots: run "shards drain [\da-f]{8}" first/);
   // Any node of any group will do.
   expect((await at(second, 'shards', 'drain', other!.id)).out).toBe('8,192 slots moved.');
   expect((await at(first, 'shards', 'remove', other!.id)).out).toMatch(/was removed\.$/);
-  expect((await at(first, 'shards')).out).toMatch(/^There is one group,/);
+  expect((await at(first, 'shards')).out).toMatch(/^The cluster is not sharded/);
   const keys = before.reduce((sum, group) => sum + group.keys, 0);
   expect(await ask(first.port, 'DBSIZE')).toBe(String(keys));
 });
 
 it('says what it does not know', async () => {
   const { code, error } = await at(first, 'shards', 'move', '0-99', 'nobody');
-  expect(error).toBe('helios-cli: there is no group nobody; "groups" lists them');
+  expect(error).toBe('helios-cli: there is no shard nobody; "shards" lists them');
   expect(code).toBe(1);
-  expect((await at(first, 'shards', 'move', '5-2', 'x')).error).toContain('are no slots');
+  expect((await at(first, 'shards', 'move', '5-2', 'x')).error).toContain('invalid slots');
 });
 
 it('lists the groups and ends their moves while one is away', async () => {
@@ -143,6 +143,6 @@ it('lists the groups and ends their moves while one is away', async () => {
   expect(list.out).toContain('10 copying to');
   expect(list.out).toContain(`${address} cannot be reached`);
   const stopped = await at(first, 'shards', 'stop');
-  expect(stopped.out).toMatch(/^1 move ended\.\n\ngroup [\da-f]{8}: .* cannot be reached/);
+  expect(stopped.out).toMatch(/^1 migration cancelled\.\n\nshard [\da-f]{8}: .* cannot be reached/);
   expect([list.code, stopped.code]).toEqual([1, 1]);
 });

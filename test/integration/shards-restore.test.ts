@@ -74,9 +74,7 @@ it('a restored group gets the slots that its former one had in the end', async (
   );
 
   await first.kill();
-  expect((await at(next, 'groups', 'claim')).out).toContain(
-    '8,093 slots more (0-99,200-8191,9000)',
-  );
+  expect((await at(next, 'groups', 'claim')).out).toContain('8,093 slots (0-99,200-8191,9000)');
   expect(await valuesAt([next, second], LOW)).toEqual(['low', 'MOVED']);
   expect(await valuesAt([next, second], MIDDLE)).toEqual(['MOVED', 'middle']);
   await eventually('no old keys', async () => (await ask(next.port, 'GROUPS MOVES')) === '');
@@ -143,14 +141,14 @@ it('a backup fails if slots move meanwhile', async () => {
     isMoving = false;
     return moves;
   });
-  expect(failed.out).toContain('Slots have moved meanwhile');
+  expect(failed.out).toContain('Slots migrated during the backup');
 });
 
 it('the slots of a group without a backup go to another one, without their keys', async () => {
   expect((await at(first, 'groups', 'claim', '8192-16383', '--force')).error).toContain('serves');
   await second.kill();
   const { error } = await at(first, 'groups', 'remove', ids[1]!);
-  const advice = /"(groups claim 8192-16383 --force)"$/.exec(error)![1]!;
+  const advice = /"(shards claim 8192-16383 --force)"$/.exec(error)![1]!;
   expect((await at(first, ...advice.split(' '))).code).toBe(0);
   await expectOwners([first], [ids[1]!], ['0-16383']);
   expect(await ask(first.port, `MGET ${LOW} ${HIGH}`)).toBe('low,');

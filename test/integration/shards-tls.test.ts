@@ -69,7 +69,9 @@ describe.skipIf(!CAN_RUN)('helios-cli with TLS', () => {
     expect(listed).toMatchObject({ code: 0, error: '' });
     expect(listed.out).toContain(at);
     expect(await withTls('status')).toMatchObject({ code: 0, error: '' });
-    expect((await withTls('doctor')).out).not.toMatch(/cannot be (?:asked|reached)|wrong version/);
+    expect((await withTls('doctor')).out).not.toMatch(
+      /is unavailable|cannot be reached|wrong version/,
+    );
     const backup = await withTls('backup', '--to', join(directory, 'backups'));
     expect(backup.out.match(/up to entry/g)).toHaveLength(2);
     expect((await withTls('groups', 'empty', at)).out).toBe('8,192 slots moved.');

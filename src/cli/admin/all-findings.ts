@@ -42,7 +42,7 @@ async function findingsOfUsers(
     )!;
     const what = `the mail nodes could not be checked: ${why}`;
     const advice =
-      code === 'NOPERM' ? 'Ask as a user who may read their keys.' : 'Ask another node.';
+      code === 'NOPERM' ? 'Log in as a user who may read the mail keys.' : 'Try another node.';
     return [{ level: 'warning', member: '', what, advice }];
   }
 }

@@ -1,4 +1,4 @@
-// Verbs that make, list and verify backups. The files go through this program: it needs the rights
+// Creates, lists and verifies backups. The files go through this program: it needs the rights
 // to the directory or the bucket, and the nodes do not.
 
 import { randomBytes } from 'node:crypto';
@@ -16,11 +16,11 @@ import { bytesText, table } from './table.js';
 const PLACE = 'directory, or s3://bucket/prefix';
 const FROM: SubcommandOption = { flags: '--from <place>', help: PLACE, isNeeded: true };
 
-export const BACKUP_VERBS: readonly Subcommand[] = [
+export const BACKUP_SUBCOMMANDS: readonly Subcommand[] = [
   {
     name: 'backup create',
     args: '',
-    help: 'make a backup of each group, from a follower; `create` can be left out',
+    help: 'back up each shard from a follower (the default subcommand)',
     options: [{ flags: '--to <place>', help: PLACE, isNeeded: true }],
     isDefault: true,
     run: (session, _, { to }) => createAll(session, String(to)),
@@ -36,36 +36,36 @@ export const BACKUP_VERBS: readonly Subcommand[] = [
   {
     name: 'backup verify',
     args: '',
-    help: 'load backups and compare them with what the members had',
+    help: 'load backups and check their integrity',
     options: [FROM],
     run: (session, _, { from }) => verify(session, String(from)),
   },
 ];
 
-export const LOG_VERB: Subcommand = {
+export const LOG_SUBCOMMAND: Subcommand = {
   name: 'log',
   args: '<key>',
-  help: 'print what happened to a key and when',
+  help: 'print the write history of a key',
   options: [{ ...FROM, flags: '--from <path>', help: `data directory, or backups: ${PLACE}` }],
   async run({ variable }, [key = ''], { from }) {
     const { keyLog } = await import('../restore/key-log.js');
     const events = await keyLog(String(from), key, variable);
     const data = events.map(({ line: _, ...event }) => event);
-    const none = [`${from} has nothing about ${key}`];
+    const none = [`${from} contains no writes to ${key}`];
     return { lines: events.length === 0 ? none : events.map(({ line }) => line), data };
   },
 };
 
-/** The keys of a slot that moves meanwhile may be in the backup of neither group. */
+/** The keys of a slot that moves meanwhile may be in the backup of neither shard. */
 async function createAll(session: CliSession, to: string): Promise<Answer> {
   const owners = async (): Promise<string> => {
-    const groups = await askAboutShards(session, 'LIST').catch(() => []);
-    return groups.map(({ id, slots }) => `${id} ${slots}`).join();
+    const shards = await askAboutShards(session, 'LIST').catch(() => []);
+    return shards.map(({ id, slots }) => `${id} ${slots}`).join();
   };
   const before = await owners();
-  const answer = await atEachShard(session, (group) => create(group, to));
+  const answer = await atEachShard(session, (shard) => create(shard, to));
   if ((await owners()) === before) return answer;
-  const why = 'Slots have moved meanwhile, and their keys may be missing: make the backup again.';
+  const why = 'Slots migrated during the backup, so their keys may be missing. Repeat the backup.';
   return { ...answer, lines: [...answer.lines, '', why], status: STATUS.failed };
 }
 
@@ -78,10 +78,11 @@ async function create(session: CliSession, to: string): Promise<Answer> {
   const { writeBackup } = await import('../../store/backup/write-backup.js');
   const copy = await remoteCopy(session);
   const { node } = copy.facts;
-  if (copy.isOfLeader) terminal.error(`No follower can be reached: ${node}, the leader, is asked`);
+  if (copy.isOfLeader)
+    terminal.error(`No follower can be reached: backing up from the leader, ${node}`);
   if (!copy.isCurrent) {
     terminal.error(
-      `There is no leader: the backup has what ${node} knows, maybe not the last writes`,
+      `There is no leader: the backup comes from ${node} and may lack the latest writes`,
     );
   }
   try {
@@ -109,7 +110,7 @@ async function list(session: CliSession, from: string): Promise<Answer> {
     return { backup: title, begins, ends, index: last.index, bytes, cluster: about.cluster };
   });
   const isMixed = new Set(data.map(({ cluster }) => cluster)).size > 1;
-  const heading = ['BACKUP', 'FROM', 'TO', 'SIZE', ...(isMixed ? ['GROUP'] : [])];
+  const heading = ['BACKUP', 'FROM', 'TO', 'SIZE', ...(isMixed ? ['SHARD'] : [])];
   const rows = data.map(({ backup, begins, ends, bytes, cluster }) =>
     [backup, begins!, ends!, bytesText(bytes), cluster.slice(0, 8)].slice(0, heading.length),
   );
@@ -121,7 +122,7 @@ async function verify(session: CliSession, from: string): Promise<Answer> {
   const { verify: verifyAll } = await import('../restore/verify.js');
   const data = await verifyAll(from, session.variable, (line) => session.terminal.error(line));
   const lines = data.map(({ backup, problem, keys, index, time }) =>
-    problem === '' ? `${backup} is whole: ${keys} keys at entry ${index} of ${time}` : problem,
+    problem === '' ? `${backup} is intact: ${keys} keys at entry ${index} of ${time}` : problem,
   );
   const isWhole = data.every(({ problem }) => problem === '');
   return { lines, data, status: isWhole ? STATUS.done : STATUS.failed };

@@ -90,7 +90,7 @@ export class ClusterWatch {
     } catch (error) {
       if (/unknown command/i.test((error as Error).message)) {
         const { address } = await this.#session.connected();
-        throw new Refusal(`${address} is no node of Helios, but a Redis or Valkey server`);
+        throw new Refusal(`${address} is a Redis or Valkey server, not a Helios node`);
       }
       for (const client of this.#clients.values()) {
         const reply = await client.ask(['RAFT.LISTPEERS'], ANSWER_MS).catch(() => null);
@@ -124,7 +124,7 @@ export class ClusterWatch {
     const known = this.#clients.get(address);
     if (known !== undefined) return known;
     const at = parseEndpoint(address, false);
-    if (at instanceof Wrong) throw new Error('its address for clients is not known');
+    if (at instanceof Wrong) throw new Error('its client address is unknown');
     const client = new NodeClient(at, this.#session.access, ANSWER_MS);
     this.#clients.set(address, client);
     await client.connect();

@@ -1,4 +1,4 @@
-// `completion`: a script that makes a shell complete the verbs and options of helios-cli.
+// `completion`: a script that makes a shell complete the subcommands and options of helios-cli.
 
 import type { Option } from 'commander';
 import { Refusal } from './errors.js';
@@ -6,16 +6,16 @@ import type { Subcommand } from './subcommand.js';
 
 const SHELLS = ['bash', 'zsh', 'fish'] as const;
 
-/** `options` are those that every verb takes. */
-export function completionVerb(
-  verbs: readonly Subcommand[],
+/** `options` are those that every subcommand takes. */
+export function completionSubcommand(
+  subcommands: readonly Subcommand[],
   options: readonly Option[],
 ): Subcommand {
-  const shown = verbs.filter(({ isHidden }) => isHidden !== true);
+  const shown = subcommands.filter(({ isHidden }) => isHidden !== true);
   return {
     name: 'completion',
     args: '<shell>',
-    help: 'print a script for bash, zsh or fish',
+    help: 'print a completion script for bash, zsh or fish',
     run: async (_, [shell]) => {
       const known = SHELLS.find((name) => name === shell);
       if (known === undefined) throw new Refusal(`${shell}: expected ${SHELLS.join(', ')}`);
@@ -27,17 +27,17 @@ export function completionVerb(
 
 /** What can follow the words typed so far, by their pattern. */
 function followers(
-  verbs: readonly Subcommand[],
+  subcommands: readonly Subcommand[],
   options: readonly Option[],
 ): Map<string, Set<string>> {
   const words = new Map([["''", new Set(options.map(({ long }) => long ?? ''))]]);
   const add = (after: string, word: string): void => {
     words.set(after, (words.get(after) ?? new Set()).add(word));
   };
-  for (const { name, options: own = [] } of verbs) {
-    const [group = '', word] = name.split(' ');
-    add("''", group);
-    if (word !== undefined) add(group, word);
+  for (const { name, options: own = [] } of subcommands) {
+    const [parent = '', word] = name.split(' ');
+    add("''", parent);
+    if (word !== undefined) add(parent, word);
     for (const { flags } of own) add(`'${name}'*`, /--[a-z-]+/.exec(flags)?.[0] ?? '');
   }
   add("''", 'completion');
@@ -45,8 +45,8 @@ function followers(
   return words;
 }
 
-function bash(verbs: readonly Subcommand[], options: readonly Option[]): string {
-  const cases = [...followers(verbs, options)].map(
+function bash(subcommands: readonly Subcommand[], options: readonly Option[]): string {
+  const cases = [...followers(subcommands, options)].map(
     ([after, words]) => `    ${after}) words='${[...words].join(' ')}' ;;`,
   );
   const withValue = options.filter(({ required }) => required);
@@ -69,23 +69,23 @@ ${cases.join('\n')}
 complete -o default -F _helios_cli helios-cli`;
 }
 
-function zsh(verbs: readonly Subcommand[], options: readonly Option[]): string {
+function zsh(subcommands: readonly Subcommand[], options: readonly Option[]): string {
   return `# eval "$(helios-cli completion zsh)"
 autoload -U +X compinit && compinit
 autoload -U +X bashcompinit && bashcompinit
-${bash(verbs, options).replace(/^.*\n/, '')}`;
+${bash(subcommands, options).replace(/^.*\n/, '')}`;
 }
 
-function fish(verbs: readonly Subcommand[]): string {
-  const groups = new Set<string>();
-  const lines = verbs.map(({ name, help }) => {
-    const [group = '', word] = name.split(' ');
+function fish(subcommands: readonly Subcommand[]): string {
+  const parents = new Set<string>();
+  const lines = subcommands.map(({ name, help }) => {
+    const [parent = '', word] = name.split(' ');
     const text = help.replaceAll("'", "\\'");
-    if (word === undefined) return `${FISH_FIRST} ${group} -d '${text}'`;
-    groups.add(group);
-    return `complete -c helios-cli -n '__fish_seen_subcommand_from ${group}' -f -a ${word} -d '${text}'`;
+    if (word === undefined) return `${FISH_FIRST} ${parent} -d '${text}'`;
+    parents.add(parent);
+    return `complete -c helios-cli -n '__fish_seen_subcommand_from ${parent}' -f -a ${word} -d '${text}'`;
   });
-  const starts = [...groups].map((group) => `${FISH_FIRST} ${group}`);
+  const starts = [...parents].map((parent) => `${FISH_FIRST} ${parent}`);
   return ['# helios-cli completion fish | source', ...starts, ...lines].join('\n');
 }
 

@@ -1,11 +1,11 @@
-// Verbs that read and write keys.
+// Subcommands that read and write keys.
 
 import type { CliSession } from './session.js';
 import type { Answer, Subcommand } from './subcommand.js';
 
-export const DATA_VERBS: readonly Subcommand[] = [
+export const DATA_SUBCOMMANDS: readonly Subcommand[] = [
   { name: 'get', args: '<key>', help: 'print the value of a key', run: get },
-  row('set', '<key> <value> [seconds]', 'set a key, for a number of seconds or for ever', setWords),
+  row('set', '<key> <value> [seconds]', 'set a key, optionally with a time to live', setWords),
   row('del', '<key...>', 'delete keys', (args) => ['DEL', ...args]),
   row('expire', '<key> <seconds>', 'set the time to live of a key', (args) => ['EXPIRE', ...args]),
   row('ttl', '<key>', 'print the time to live of a key; -1: unlimited, -2: no such key', (args) => [

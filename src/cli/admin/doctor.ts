@@ -8,15 +8,15 @@ import type { CliSession } from './session.js';
 import { atEachShard } from './shards/each-shard.js';
 import { summary } from './status.js';
 import { type Answer, STATUS, type Subcommand } from './subcommand.js';
-import { wrapped } from './table.js';
+import { amountText, wrapped } from './table.js';
 
 type Given = Readonly<Record<string, unknown>>;
 
-export const DOCTOR_VERB: Subcommand = {
+export const DOCTOR_SUBCOMMAND: Subcommand = {
   name: 'doctor',
   args: '',
   options: [NAMESPACE],
-  help: 'find what is wrong and say what to do; exit status 1 if there is a problem',
+  help: 'diagnose the cluster and suggest fixes; exits with 1 if there is a problem',
   run: doctor,
 };
 
@@ -31,11 +31,12 @@ async function examine(session: CliSession, namespace: string | null): Promise<A
     const findings = await allFindings(session, view, namespace);
     const found = findings.flatMap(({ level, member, what, advice }) => [
       '',
-      ...wrapped(`${level.toUpperCase()}  ${member}${member && ' '}${what}`, 0),
+      ...wrapped(`${level.toUpperCase()}  ${member}${member && ': '}${what}`, 0),
       ...wrapped(advice, 4),
     ]);
-    const count = findings.length === 0 ? 'nothing is wrong' : `${findings.length} found`;
-    const lines = [summary(view), ...found, '', `${CHECK_COUNT} checks of each member: ${count}.`];
+    const count =
+      findings.length === 0 ? 'nothing is wrong' : amountText(findings.length, 'finding');
+    const lines = [summary(view), ...found, '', `${CHECK_COUNT} checks per member: ${count}.`];
     const isBad = findings.some(({ level }) => level === 'problem');
     return { lines, data: { findings }, status: isBad ? STATUS.failed : STATUS.done };
   } finally {

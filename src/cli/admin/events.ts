@@ -10,11 +10,11 @@ import { stateOf } from './status.js';
 import type { Subcommand } from './subcommand.js';
 import { wholeNumber } from './values.js';
 
-export const EVENTS_VERB: Subcommand = {
+export const EVENTS_SUBCOMMAND: Subcommand = {
   name: 'events',
   args: '',
-  help: 'print what changes in the cluster, until Ctrl-C',
-  options: [{ flags: '-n, --count <n>', help: 'end after so many events', read: wholeNumber }],
+  help: 'print cluster events until Ctrl-C',
+  options: [{ flags: '-n, --count <n>', help: 'exit after this many events', read: wholeNumber }],
   run: events,
 };
 
@@ -66,7 +66,7 @@ function changes(before: StoreView, now: StoreView): ClusterEvent[] {
 
 function leaderChanges(before: StoreView, { leader, term }: StoreView): ClusterEvent[] {
   if (leader === '') {
-    const event = { event: 'leader-lost', member: '', text: 'no member leads' };
+    const event = { event: 'leader-lost', member: '', text: 'there is no leader' };
     return before.leader === '' ? [] : [event];
   }
   if (leader === before.leader && term === before.term) return [];
@@ -90,7 +90,11 @@ function memberChanges(old: MemberView | undefined, now: MemberView): ClusterEve
   }
   const isVoter = ({ role }: MemberView): boolean => role !== 'learner';
   if (isVoter(old) !== isVoter(now)) {
-    found.push({ event: 'role', member, text: isVoter(now) ? 'votes now' : 'does not vote now' });
+    found.push({
+      event: 'role',
+      member,
+      text: isVoter(now) ? 'is now a voter' : 'is no longer a voter',
+    });
   }
   const [saved, savedBefore] = [now, old].map(({ info }) => info?.get('rdb_last_save_time'));
   if (saved !== undefined && savedBefore !== undefined && saved !== savedBefore) {

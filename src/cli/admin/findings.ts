@@ -17,7 +17,7 @@ type Check = (view: StoreView) => readonly Finding[];
 
 const CLOCK_MS_MAX = 500;
 const KEY_TIME_MS_MAX = 1_000;
-/** Every write waits for a sync of a majority. */
+/** Every write waits for an fsync on a quorum. */
 const SYNC_MS_MAX = 20;
 /** The first ones are slow on any disk. */
 const SYNCS_JUDGED = 100;
@@ -81,8 +81,8 @@ function applicants(view: StoreView): Finding[] {
   return [...textsIn(view, 'raft_applicant')].map(([id, address]) => ({
     level: 'problem',
     member: '',
-    what: `${id} asks to join. To take it in: helios-cli addpeer ${id} ${address}`,
-    advice: 'It has members as its peers, which do not have it as theirs, and waits for them.',
+    what: `${id} asks to join. To add it: helios-cli addpeer ${id} ${address}`,
+    advice: 'The node lists members of this cluster as its peers, and waits until it is added.',
   }));
 }
 
@@ -103,12 +103,12 @@ function silentMembers(view: StoreView): Finding[] {
         return {
           level: 'problem',
           member: id,
-          what: `does not let another node in: ${refusal}`,
-          advice: 'That node serves no clients until then.',
+          what: `rejects another node: ${refusal}`,
+          advice: 'The rejected node serves no clients until this is fixed.',
         };
       }
       if (isConnected) {
-        const what = `runs, but this machine gets no answer: ${problem}`;
+        const what = `is up, but unreachable from this machine: ${problem}`;
         const advice =
           'The other members reach it. Check advertise_addr and the network from here.';
         return { level: 'warning', member: id, what, advice };
@@ -118,13 +118,13 @@ function silentMembers(view: StoreView): Finding[] {
         return { level: 'warning', member: id, what: 'was stopped', advice };
       }
       if (isNew) {
-        const advice = 'Start it. If it runs, its log says what it waits for.';
-        return { level: 'problem', member: id, what: 'has not been heard of yet', advice };
+        const advice = 'Start it. If it is already running, its log shows what it is waiting for.';
+        return { level: 'problem', member: id, what: 'has not connected yet', advice };
       }
       const what = `does not answer: ${problem}`;
       const instead = ` If its machine is lost, start a new node and use: helios-cli replace ${id} NEW-ID HOST:PORT`;
       // Without a leader nobody can be replaced.
-      const advice = `Start it again; the last lines of its log say why it ended.${view.leader && instead}`;
+      const advice = `Restart it. The end of its log shows why it exited.${view.leader && instead}`;
       return { level: 'problem', member: id, what, advice };
     });
 }
@@ -138,7 +138,7 @@ function quorum(view: StoreView): Finding[] {
     if (textsIn(view, 'raft_refusal').size > 0) return [];
     return about(
       'there is no cluster yet',
-      'It forms when all its members run and have said that they have no data.',
+      'The cluster forms once all initial members are up and have confirmed that they are empty.',
     );
   }
   const voters = members.filter(({ role }) => role !== 'learner');
@@ -146,30 +146,30 @@ function quorum(view: StoreView): Finding[] {
   const majority = Math.floor(voters.length / 2) + 1;
   if (up < majority) {
     return about(
-      `${up} of ${voters.length} voters run, which is no majority: writes are refused`,
-      'Start the others. If they are lost for good: helios-cli recover, after reading ' +
+      `${up} of ${voters.length} voters are up: no quorum, so writes are refused`,
+      'Start the other voters. If they are permanently lost: helios-cli recover, after reading ' +
         '"Permanent loss of quorum" in docs/operate/disaster-recovery.md.',
     );
   }
   if (leader === '' && members.every(({ info }) => info !== null)) {
     return about(
-      'no member leads',
-      'An election takes about a second. Look at the logs if it stays so.',
+      'there is no leader',
+      'An election takes about a second. If this persists, check the logs.',
     );
   }
   if (canSpare(members) <= 0 && voters.length > 2) {
     const missing = voters.filter((voter) => !canAcknowledge(voter)).map(({ id }) => id);
     return about(
       canSpare(members) < 0
-        ? 'writes wait: too few voters can store them'
+        ? 'writes are stalled: too few voters can store them'
         : 'if one more voter fails, writes are refused',
-      `Before you stop or upgrade another one, wait until ${missing.join(' and ')} has all data ` +
-        'again, or replace it.',
+      `Before you stop or upgrade another voter, wait for ${missing.join(' and ')} to catch up. ` +
+        'Replace any voter that is permanently lost.',
     );
   }
   if (voters.length % 2 === 0) {
     const what = `${voters.length} voters tolerate no more failures than ${voters.length - 1}`;
-    return [{ level: 'warning', member: '', what, advice: 'Add one: helios-cli addpeer.' }];
+    return [{ level: 'warning', member: '', what, advice: 'Add a voter: helios-cli addpeer.' }];
   }
   return [];
 }
@@ -179,7 +179,7 @@ function quarantine(info: Info): Found {
   return [
     'problem',
     `its data differs from the others: ${info.get('raft_quarantine_reason')}`,
-    'It loads the data of another member by itself. If that happens again, check its memory and disk.',
+    'It resyncs from another member automatically. If this happens again, check its memory and disk.',
   ];
 }
 
@@ -191,7 +191,7 @@ function lag(info: Info, member: MemberView): Found {
     isBehind ? 'problem' : 'warning',
     `is ${entries === 0 ? '' : `${countText(entries)} entries `}behind` +
       `${isBehind ? ', and refuses clients' : ''}`,
-    'It catches up by itself. If the number does not fall, its disk or network is too slow.',
+    'It catches up automatically. If the lag does not shrink, its disk or network is too slow.',
   ];
 }
 
@@ -205,7 +205,7 @@ function clocks({ members }: StoreView): Finding[] {
     const much = Math.abs(ahead) < 10_000 ? `${(Math.abs(ahead) / 1_000).toFixed(1)} s` : '';
     const what = `its clock is ${much || spanText(Math.abs(ahead))} ${ahead > 0 ? 'ahead' : 'behind'}`;
     const advice =
-      'Synchronise it (chronyc tracking, timedatectl). Keys expire by the clocks of a majority.';
+      'Synchronise it (chronyc tracking, timedatectl). Key expiry follows the clocks of a quorum.';
     return [{ level: 'warning', member: id, what, advice }];
   });
 }
@@ -217,8 +217,8 @@ function keyTime(info: Info): Found {
   const [place, effect] = ahead > 0 ? ['behind', 'only half'] : ['ahead of', 'twice'];
   return [
     'warning',
-    `the time by which keys expire is ${spanText(Math.abs(ahead))} ${place} the clocks`,
-    `A clock was wrong or has been set. Until the time is right, a key may live ${effect} as long as it should.`,
+    `the clock for key expiry is ${spanText(Math.abs(ahead))} ${place} the system clocks`,
+    `A system clock was wrong or has jumped. Until the clocks converge, a key may live ${effect} as long as it should.`,
   ];
 }
 
@@ -227,13 +227,13 @@ function disk(info: Info): Found {
   const needed = numberIn(info, 'aof_current_size');
   if (info.get('helios_disk_full') === '1') {
     const what = `its disk is full: ${bytesText(free)} are free`;
-    return ['problem', what, 'Free space on it. Everything resumes by itself then.'];
+    return ['problem', what, 'Free up disk space. The node then resumes automatically.'];
   }
   if (free <= 0 || free >= needed) return null;
   return [
     'warning',
-    `its disk has ${bytesText(free)} free, and log and snapshot have ${bytesText(needed)}`,
-    'Free space: the next snapshot may need as much as the last one.',
+    `its disk has ${bytesText(free)} free, and its log and snapshot use ${bytesText(needed)}`,
+    'Free up disk space: the next snapshot may need as much as the last one.',
   ];
 }
 
@@ -246,8 +246,8 @@ function slowDisk(info: Info): Found {
   return [
     stalled ? 'problem' : 'warning',
     stalled
-      ? 'its disk does not answer'
-      : `its disk is slow: half of the syncs take longer than ${Math.round(ms)} ms`,
+      ? 'its disk is stalled'
+      : `its disk is slow: median fsync latency is ${Math.round(ms)} ms`,
     'Look for other programs that write to it (iostat -x 1), and for errors in the kernel log.',
   ];
 }
@@ -260,8 +260,9 @@ function dataLimit({ members }: StoreView): Finding[] {
   if (limit === 0 || data <= limit * FULL) return [];
   const policy = info?.get('maxmemory_policy') ?? '';
   const next = policy === 'noeviction' ? 'writes are refused' : `keys are evicted (${policy})`;
-  const what = `the data has ${bytesText(data)}; above maxmemory, ${bytesText(limit)}, ${next}`;
-  const advice = 'Delete keys, or raise it: redis-cli CONFIG SET maxmemory BYTES, at any member.';
+  const what = `the data uses ${bytesText(data)}; above maxmemory (${bytesText(limit)}), ${next}`;
+  const advice =
+    'Delete keys, or raise the limit on any member: redis-cli CONFIG SET maxmemory BYTES';
   return [{ level: 'problem', member: '', what, advice }];
 }
 
@@ -303,8 +304,8 @@ function memory(info: Info): Found {
   if (total === 0 || used <= total * FULL) return null;
   return [
     'problem',
-    `it uses ${bytesText(used)} of the ${bytesText(total)} of its machine`,
-    'Set maxmemory, or give it more memory, before the system ends it.',
+    `it uses ${bytesText(used)} of its machine's ${bytesText(total)} of memory`,
+    'Set maxmemory, or add memory, before the OOM killer stops the node.',
   ];
 }
 
@@ -323,7 +324,7 @@ function connections(info: Info): Found {
   const most = numberIn(info, 'maxclients');
   if (most === 0 || clients <= most * FULL) return null;
   const what = `has ${countText(clients)} of at most ${countText(most)} clients`;
-  return ['warning', what, 'Find who opens so many (CLIENT LIST), or raise maxclients.'];
+  return ['warning', what, 'Check CLIENT LIST for a connection leak, or raise maxclients.'];
 }
 
 function certificate(info: Info): Found {
@@ -344,13 +345,17 @@ function snapshots(info: Info): Found {
   return [
     'warning',
     what,
-    'It tries again by itself. Its log says why; most often the disk was full.',
+    'The node retries automatically. Its log shows the cause, usually a full disk.',
   ];
 }
 
 function backups(info: Info): Found {
   if (info.get('backup_last_status') !== 'err') return null;
-  return ['warning', 'its last backup failed', 'Its log says why. It tries again by itself.'];
+  return [
+    'warning',
+    'its last backup failed',
+    'The node retries automatically. Its log shows the cause.',
+  ];
 }
 
 function versions({ members }: StoreView): Finding[] {
@@ -363,6 +368,7 @@ function versions({ members }: StoreView): Finding[] {
     const ids = found.filter(([one]) => one === version).map(([, id]) => id);
     return `${version} (${ids.join(', ')})`;
   });
-  const advice = 'Finish the upgrade: new features wait until all members have the same version.';
+  const advice =
+    'Finish the rolling upgrade: new features stay off until all members run the same version.';
   return [{ level: 'warning', member: '', what: `members run ${text.join(' and ')}`, advice }];
 }

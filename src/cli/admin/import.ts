@@ -9,8 +9,8 @@ import { askAboutShards } from './shards/shard-view.js';
 import type { Subcommand } from './subcommand.js';
 
 const SEVERAL =
-  'several groups share the keys, and an import needs a single one: give all others up with ' +
-  '"groups empty" and "groups remove", and add them again afterwards';
+  'an import needs an unsharded target: remove all shards but one with ' +
+  '"shards drain" and "shards remove", and add them again afterwards';
 
 interface Given {
   readonly from?: string;
@@ -21,17 +21,17 @@ interface Given {
   readonly cancel?: boolean;
 }
 
-export const IMPORT_VERB: Subcommand = {
+export const IMPORT_SUBCOMMAND: Subcommand = {
   name: 'import',
   args: '',
   help: 'migrate a running Redis or Valkey server, or a Redis Cluster',
   options: [
     { flags: '--from <url>', help: 'the server, as redis://user:password@host:port' },
-    { flags: '--sentinel-master <name>', help: '--from names Sentinels, which know this master' },
+    { flags: '--sentinel-master <name>', help: 'master name, if --from lists Sentinels' },
     { flags: '--cut-over', help: 'cut over without waiting for Enter' },
     { flags: '--scan', help: 'copy with SCAN instead of replication; stop all writers first' },
     { flags: '--users', help: 'also copy ACL users and passwords' },
-    { flags: '--cancel', help: 'end an import and delete what it has copied' },
+    { flags: '--cancel', help: 'cancel an import and delete what it has copied' },
   ],
   async run(session, _, given) {
     const {

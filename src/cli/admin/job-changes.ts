@@ -1,4 +1,4 @@
-// Verbs that change jobs in a queue, or delete it.
+// Subcommands that change jobs in a queue, or delete it.
 
 import { JsonText } from '../../client/jobs/json-text.js';
 import { moveJobs } from '../../client/jobs/move.js';
@@ -21,16 +21,16 @@ const STATE: SubcommandOption = {
   read: wordsOf(PLACES),
 };
 
-export const JOB_CHANGE_VERBS: readonly Subcommand[] = [
+export const JOB_CHANGE_SUBCOMMANDS: readonly Subcommand[] = [
   change('run', 'runNow', 'to run now', 'run delayed, held and dead jobs now'),
-  change('hold', 'hold', 'on hold', 'keep ready and delayed jobs from workers'),
-  change('release', 'release', 'released', 'give held jobs to workers'),
-  change('delete', 'remove', 'deleted', 'delete jobs, also those that somebody works on'),
+  change('hold', 'hold', 'on hold', 'put ready and delayed jobs on hold'),
+  change('release', 'release', 'released', 'release held jobs to workers'),
+  change('delete', 'remove', 'deleted', 'delete jobs, including leased jobs'),
   {
     name: 'jobs move',
     args: '<queue> <to> [id...]',
     options: [PREFIX, STATE],
-    help: 'move jobs to another queue, where they begin anew',
+    help: 'move jobs to another queue, where they start over',
     run: async (session, [name = '', to = '', ...ids], given) => {
       if (name === to) throw new Refusal('expected another queue');
       const from = await queueNamed(session, name, given);
@@ -57,13 +57,13 @@ export const JOB_CHANGE_VERBS: readonly Subcommand[] = [
     args: '',
     options: [PREFIX],
     run: test,
-    help: 'add a job, take it as a worker does, and end it',
+    help: 'enqueue, lease and acknowledge a test job',
   },
 ];
 
 function change(
   word: string,
-  verb: 'runNow' | 'hold' | 'release' | 'remove',
+  action: 'runNow' | 'hold' | 'release' | 'remove',
   done: string,
   help: string,
 ): Subcommand {
@@ -74,7 +74,7 @@ function change(
     options: [PREFIX, STATE],
     run: async (session, [name = '', ...ids], given) => {
       const queue = await queueNamed(session, name, given);
-      return changed(queue, ids, given, done, (some) => queue.admin[verb](some));
+      return changed(queue, ids, given, done, (some) => queue.admin[action](some));
     },
   };
 }
@@ -96,7 +96,7 @@ async function changed(
   const text = `${amountText(count, 'job')} ${done}`;
   const missing = ids.filter((_, at) => results[at] !== true);
   if (missing.length === 0) return { lines: [`${text}.`], data: { changed: count } };
-  const why = `not there, or in another state: ${missing.join(', ')}`;
+  const why = `not found, or in another state: ${missing.join(', ')}`;
   throw new Refusal(`${why}\n${text}`);
 }
 

@@ -1,4 +1,4 @@
-// Verbs about repeated jobs, and about results.
+// Subcommands about repeated jobs, and about results.
 
 import { JobQueue } from '../../client/jobs/queue.js';
 import { NoResult } from '../../client/jobs/results.js';
@@ -13,11 +13,11 @@ import { span, wholeNumber } from './values.js';
 
 type Given = Readonly<Record<string, unknown>>;
 
-export const JOB_SCHEDULE_VERBS: readonly Subcommand[] = [
+export const JOB_SCHEDULE_SUBCOMMANDS: readonly Subcommand[] = [
   {
     name: 'jobs schedules',
     args: '<queue>',
-    help: 'list repeated jobs, and when they are due',
+    help: 'list cron and interval jobs with their next run',
     options: [PREFIX],
     run: list,
   },
@@ -25,19 +25,26 @@ export const JOB_SCHEDULE_VERBS: readonly Subcommand[] = [
     name: 'jobs schedule',
     args: '<queue> <name> <payload>',
     run: schedule,
-    help: 'add a job again and again; the payload is JSON',
+    help: 'schedule a cron or interval job; the payload is JSON',
     options: [
       PREFIX,
-      { flags: '--cron <times>', help: 'minute hour day month weekday, as "0 3 * * *"' },
-      { flags: '--time-zone <name>', help: 'that of --cron, as Europe/Berlin (default: UTC)' },
-      { flags: '--every <time>', help: 'instead of --cron, as 10m', read: span },
-      { flags: '--attempts <n>', help: 'how often each is tried (default: 20)', read: wholeNumber },
+      { flags: '--cron <times>', help: 'minute hour day month weekday, such as "0 3 * * *"' },
+      {
+        flags: '--time-zone <name>',
+        help: 'time zone of --cron, such as Europe/Berlin (default: UTC)',
+      },
+      { flags: '--every <time>', help: 'interval instead of --cron, such as 10m', read: span },
+      {
+        flags: '--attempts <n>',
+        help: 'maximum attempts per job (default: 20)',
+        read: wholeNumber,
+      },
     ],
   },
   {
     name: 'jobs unschedule',
     args: '<queue> <name>',
-    help: 'end repeated jobs',
+    help: 'delete a schedule',
     options: [PREFIX],
     run: unschedule,
   },
@@ -45,8 +52,11 @@ export const JOB_SCHEDULE_VERBS: readonly Subcommand[] = [
     name: 'jobs result',
     args: '<queue> <id>',
     run: result,
-    help: 'print the result of a job that keeps it, or its progress',
-    options: [PREFIX, { flags: '--wait <time>', help: 'until it is done, as 30s', read: span }],
+    help: 'print the stored result of a job, or its progress',
+    options: [
+      PREFIX,
+      { flags: '--wait <time>', help: 'how long to wait for the result, such as 30s', read: span },
+    ],
   },
 ];
 
@@ -59,7 +69,7 @@ async function list(
   const all = await queue.slots.all();
   const now = await queue.admin.now();
   const found = all.map((each) => ({ ...each, next: nextOf(each, now) }));
-  if (found.length === 0) return { lines: [`${name} has no repeated jobs.`], data: [] };
+  if (found.length === 0) return { lines: [`${name} has no schedules.`], data: [] };
   const timeText = (ms: number | null): string => (ms === null ? 'never' : isoOf(ms));
   const rows = found.map(({ name: schedule, plan, last, next }) => {
     const { cron, timeZone = 'UTC', everyMs, job } = plan;
@@ -84,7 +94,7 @@ async function schedule(
   const next = nextOf({ name, plan, last: null }, await admin.now());
   const when = next === null ? 'never' : isoOf(next);
   return {
-    lines: [`The next one is due ${when}. Nodes with the HTTP API add it.`],
+    lines: [`The next job is due ${when}. Nodes that serve the HTTP API enqueue it.`],
     data: { next },
   };
 }
@@ -95,8 +105,8 @@ async function unschedule(
   given: Given,
 ): Promise<Answer> {
   const { slots } = await queueNamed(session, queue, given);
-  if (await slots.forget(name)) return { lines: [`${name} has ended.`], data: 'OK' };
-  throw new Refusal(`${queue} has no repeated jobs ${name}`);
+  if (await slots.forget(name)) return { lines: [`Schedule ${name} was deleted.`], data: 'OK' };
+  throw new Refusal(`${queue} has no schedule named ${name}`);
 }
 
 async function result(
@@ -114,7 +124,11 @@ async function result(
     if (!(error instanceof NoResult)) throw error;
     if (error.code !== 'E_JOB_LATE') throw new Refusal(error.message);
     const how = progress === undefined ? '' : ` Its progress is ${JSON.stringify(progress)}.`;
-    return { lines: [`It is not done.${how}`], data: { done: false, progress }, status: 1 };
+    return {
+      lines: [`The job has not finished.${how}`],
+      data: { done: false, progress },
+      status: 1,
+    };
   } finally {
     queue.close();
   }

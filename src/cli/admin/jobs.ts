@@ -1,4 +1,4 @@
-// Verbs about queues of jobs (src/client/jobs). The mail queue has verbs of its own: queue.ts.
+// Subcommands for job queues (src/client/jobs). For the mail queue, see queue.ts.
 
 import { JsonText } from '../../client/jobs/json-text.js';
 import { JobQueue } from '../../client/jobs/queue.js';
@@ -14,70 +14,74 @@ type Given = Readonly<Record<string, unknown>>;
 
 export const PREFIX: SubcommandOption = {
   flags: '--prefix <text>',
-  help: 'start of all keys of the queues (default: helios:jobs:)',
+  help: 'key prefix of the queues (default: helios:jobs:)',
 };
 export const PLACES: readonly JobState[] = ['ready', 'delayed', 'held', 'leased', 'dead'];
 const LISTED = 50;
 const NAMED = 10;
 
-export const JOB_VERBS: readonly Subcommand[] = [
+export const JOB_SUBCOMMANDS: readonly Subcommand[] = [
   {
     name: 'jobs list',
     args: '',
-    help: 'list all queues, those with most dead jobs first',
+    help: 'list all queues, largest dead-letter queue first',
     options: [PREFIX],
     run: list,
   },
   {
     name: 'jobs stats',
     args: '<queue>',
-    help: 'print the numbers of a queue, and who works on it',
+    help: 'print the job counts and workers of a queue',
     options: [PREFIX],
     run: stats,
   },
   {
     name: 'jobs show',
     args: '<queue> [id]',
-    help: 'show a job, or the first ones',
+    help: 'show a job, or the first jobs of a queue',
     options: [
       PREFIX,
       { flags: '--state <state>', help: `one of ${PLACES.join(', ')}`, read: wordsOf(PLACES) },
-      { flags: '--limit <n>', help: `most jobs (default: ${LISTED})`, read: wholeNumber },
+      {
+        flags: '--limit <n>',
+        help: `maximum number of jobs (default: ${LISTED})`,
+        read: wholeNumber,
+      },
     ],
     run: show,
   },
   {
     name: 'jobs dead',
     args: '<queue>',
-    help: 'show the jobs that have failed for good',
+    help: 'list the dead-letter queue',
     options: [PREFIX, { flags: '--limit <n>', help: 'most jobs', read: wholeNumber }],
     run: (session, args, given) => show(session, args, { ...given, state: ['dead'] }),
   },
   {
     name: 'jobs replay',
     args: '<queue> [id...]',
-    help: 'run dead jobs again, by default all',
+    help: 'retry jobs in the dead-letter queue (default: all)',
     options: [PREFIX],
     run: replay,
   },
   {
     name: 'jobs purge',
     args: '<queue> [id...]',
-    help: 'delete dead jobs, by default all',
+    help: 'delete jobs from the dead-letter queue (default: all)',
     options: [PREFIX],
     run: purge,
   },
   {
     name: 'jobs pause',
     args: '<queue>',
-    help: 'give no jobs to workers',
+    help: 'stop handing out jobs to workers',
     options: [PREFIX],
     run: pauseWith('pause'),
   },
   {
     name: 'jobs resume',
     args: '<queue>',
-    help: 'give jobs to workers again',
+    help: 'resume a paused queue',
     options: [PREFIX],
     run: pauseWith('resume'),
   },
@@ -141,7 +145,10 @@ async function stats(
     key,
     typeof value === 'number' ? countText(value) : value ? 'yes' : 'no',
   ]);
-  const age = oldest === null ? [] : [`The oldest job waits for ${spanText(Date.now() - oldest)}.`];
+  const age =
+    oldest === null
+      ? []
+      : [`The oldest job has been waiting for ${spanText(Date.now() - oldest)}.`];
   const names = workers.map(
     ({ name: who, jobs }) => `${who} has ${amountText(jobs.length, 'job')}.`,
   );
@@ -222,7 +229,9 @@ async function purge(
 function counted(done: readonly boolean[], ids: readonly string[]): number {
   const missing = ids.filter((_, at) => done[at] !== true);
   if (missing.length === 0) return ids.length;
-  throw new Refusal(`not dead, or not there: ${missing.join(', ')}; the others are done`);
+  throw new Refusal(
+    `not in the dead-letter queue: ${missing.join(', ')}; any other jobs were processed`,
+  );
 }
 
 function pauseWith(what: 'pause' | 'resume'): Subcommand['run'] {

@@ -22,16 +22,16 @@ export async function mailFindings(session: CliSession, namespace: string): Prom
     .map((node) => failure(node, isServed));
   const told = nodes.filter(({ isRunning }) => isRunning).flatMap(ownProblems);
   if (isServed) return [...failed, ...told];
-  const former = new LegacyQueue(store, namespace);
-  const [formerNodes, formerWaiting, { ready, leased, delayed }] = await Promise.all([
-    former.nodes(),
-    former.waiting(),
+  const legacy = new LegacyQueue(store, namespace);
+  const [legacyNodes, legacyWaiting, { ready, leased, delayed }] = await Promise.all([
+    legacy.nodes(),
+    legacy.waiting(),
     new JobQueue(store, 'q', { prefix: namespace }).admin.stats(),
   ]);
   // Programs that call SharedMail.start() without a server are no nodes, but they take what is due.
   // A node that has failed keeps what it had taken for a while.
   const isTaken = ready === 0 || (leased > 0 && failed.length === 0);
-  const count = (isTaken ? 0 : ready + leased + delayed) + (formerNodes === 0 ? formerWaiting : 0);
+  const count = (isTaken ? 0 : ready + leased + delayed) + (legacyNodes === 0 ? legacyWaiting : 0);
   if (count === 0) return [...failed, ...told];
   const what = `${amountText(count, 'message')} in the mail queue, and no SMTP node in service`;
   return [{ level: 'problem', member: '', what, advice: ADVICE }, ...failed, ...told];
@@ -44,7 +44,7 @@ function ownProblems({ id, facts: { problems } }: ClusterNode): Finding[] {
     const what = `SMTP node ${id}: ${String(problem)}`;
     const advice = String(problem).startsWith(OPEN_RELAY)
       ? OPEN_RELAY_ADVICE
-      : 'Fix the file that its settings name, then send SIGHUP to the node.';
+      : 'Fix the configured file, then send SIGHUP to the node.';
     return { level: 'warning', member: '', what, advice };
   });
 }
@@ -56,8 +56,8 @@ function failure({ id, until }: ClusterNode, isServed: boolean): Finding {
     member: '',
     what: `SMTP node ${id} has failed: silent for ${spanText(Math.max(0, Date.now() - until))}`,
     advice:
-      'Start it again; the last lines of its log say why it ended. ' +
-      (isServed ? 'The others deliver its mail. ' : '') +
-      `If it is gone for good: helios-cli smtp remove ${id}`,
+      'Restart it. The end of its log shows why it exited. ' +
+      (isServed ? 'The other nodes deliver its mail. ' : '') +
+      `If it is permanently lost: helios-cli smtp remove ${id}`,
   };
 }

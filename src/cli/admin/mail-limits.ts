@@ -10,12 +10,12 @@ import type { CliSession } from './session.js';
 import type { Answer, Subcommand } from './subcommand.js';
 import { amountText, countText, table } from './table.js';
 
-export const MAIL_LIMITS_VERB: Subcommand = {
+export const MAIL_LIMITS_SUBCOMMAND: Subcommand = {
   name: 'smtp limits',
   args: '',
   options: [NAMESPACE],
   run: show,
-  help: 'show what limits refused in ten minutes, also of Postfix',
+  help: 'show rate limit rejections of the last ten minutes, including Postfix',
 };
 
 async function show(
@@ -91,7 +91,7 @@ export async function policyFindings(session: CliSession, namespace: string): Pr
     .map(({ id }) => ({
       level: 'warning',
       member: '',
-      what: `helios-policy at ${id} has failed: Postfix there has no limits and no greylist`,
-      advice: 'Start it again; the last lines of its log say why it ended.',
+      what: `helios-policy at ${id} has failed: its Postfix runs without rate limits and greylisting`,
+      advice: 'Restart it. The end of its log shows why it exited.',
     }));
 }

@@ -1,4 +1,4 @@
-// Verbs about the SMTP nodes, which know each other in the store.
+// Subcommands about the SMTP nodes, which know each other in the store.
 
 import {
   forgetNode,
@@ -24,7 +24,7 @@ export const NAMESPACE: SubcommandOption = {
 const WAIT_MS = 660_000;
 const LOOK_MS = 250;
 
-export const MAIL_NODE_VERBS: readonly Subcommand[] = [
+export const MAIL_NODE_SUBCOMMANDS: readonly Subcommand[] = [
   {
     name: 'smtp list',
     args: '',
@@ -32,14 +32,18 @@ export const MAIL_NODE_VERBS: readonly Subcommand[] = [
     options: [NAMESPACE],
     run: show,
   },
-  change('leave', 'maintenance', 'take an SMTP node out of service, and wait until it is idle'),
+  change(
+    'leave',
+    'maintenance',
+    'put an SMTP node into maintenance mode and wait until it is idle',
+  ),
   change('return', 'active', 'put an SMTP node back into service'),
   {
     name: 'smtp remove',
     args: '<node>',
     options: [NAMESPACE],
     run: remove,
-    help: 'remove an SMTP node from the list that is gone for good',
+    help: 'remove a permanently lost SMTP node from the list',
   },
 ];
 
@@ -60,7 +64,7 @@ function change(word: string, state: WantedState, help: string): Subcommand {
       for (;;) {
         const node = find(await lookAtCluster(store, prefix), id);
         if (node === undefined || !node.isRunning) {
-          throw new Refusal(`${id} does not run; it will be ${WORDS[state]} when it starts`);
+          throw new Refusal(`${id} is not running; it will be ${WORDS[state]} when it starts`);
         }
         if (node.state === state) return { lines: [`${id} is ${WORDS[state]}.`], data: node };
         if (systemClock.monotonic() > deadline) throw new Refusal(`${id} is still ${node.state}`);
@@ -88,7 +92,9 @@ async function remove(
   const outcome = await forgetNode(await session.store(), prefixOf(given), id);
   if (outcome === 'unknown') throw new Refusal(`there is no SMTP node ${id}; "smtp" lists them`);
   if (outcome === 'removed') return { lines: [`${id} was removed.`], data: 'OK' };
-  throw new Refusal(`${id} runs. Stop it first: a node that is stopped leaves the list by itself`);
+  throw new Refusal(
+    `${id} is still running. Stop it first: a stopped node removes itself from the list`,
+  );
 }
 
 /** As in `failed 5 min ago`. */

@@ -15,11 +15,11 @@ import { table } from './table.js';
 
 type Given = Readonly<Record<string, unknown>>;
 
-export const MAIL_OVERRIDE_VERBS: readonly Subcommand[] = [
+export const MAIL_OVERRIDE_SUBCOMMANDS: readonly Subcommand[] = [
   {
     name: 'smtp overrides',
     args: '',
-    help: 'list the overrides of limits',
+    help: 'list rate limit overrides',
     options: [NAMESPACE],
     run: list,
   },

@@ -10,7 +10,7 @@ import { atEachShard } from './shards/each-shard.js';
 import type { Answer, Subcommand } from './subcommand.js';
 import { amountText } from './table.js';
 
-export const FORGET_RECIPIENTS_VERB: Subcommand = {
+export const FORGET_RECIPIENTS_SUBCOMMAND: Subcommand = {
   name: 'smtp forget-recipients',
   args: '[who]',
   help: 'clear the recipient verification cache: all of it, a domain or an address',

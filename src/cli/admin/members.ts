@@ -1,4 +1,4 @@
-// Verbs that list and change the members of a cluster.
+// Subcommands that list and change the members of a cluster.
 
 import { systemClock } from '../../platform/clock.js';
 import { pause } from '../../platform/deadline.js';
@@ -9,10 +9,10 @@ import type { Answer, Subcommand } from './subcommand.js';
 
 const WAIT = {
   flags: '--wait',
-  help: 'return when the node has all data and is a voter',
+  help: 'wait until the node has caught up and is a voter',
 } as const;
 
-export const MEMBER_VERBS: readonly Subcommand[] = [
+export const MEMBER_SUBCOMMANDS: readonly Subcommand[] = [
   {
     ...raft('addpeer', '<id> <addr>', 'add the node at this Raft address (host:port)'),
     run: add,
@@ -21,11 +21,15 @@ export const MEMBER_VERBS: readonly Subcommand[] = [
   raft('removepeer', '<id>', 'remove a member; its data is not deleted'),
   raft('promote', '<id>', 'make a learner a voter'),
   raft('demote', '<id>', 'make a voter a learner'),
-  raft('replace', '<old> <id> <addr>', 'replace a member by a new node'),
-  raft('readmit', '<id> [addr]', 'take a member in again whose disk is new, at this address'),
+  raft('replace', '<old> <id> <addr>', 'replace a member with a new node'),
+  raft(
+    'readmit',
+    '<id> [addr]',
+    'readmit a member that lost its disk, optionally at a new address',
+  ),
   raft('transfer', '[id]', 'transfer leadership to this voter, or to the most caught-up one'),
-  raft('reset', '<id>', 'delete the data of the node at --host and --port; <id> is a check'),
-  raft('recover', '<id>', 'go on with the data of this node: the other voters are lost for good'),
+  raft('reset', '<id>', 'delete the data of the node at --host and --port; <id> must match'),
+  raft('recover', '<id>', 'recover from permanent quorum loss with the data of this node'),
   raft('rotatekey', '<id>', 'give the node at --host and --port a new key'),
   {
     name: 'snapshot',
@@ -33,7 +37,12 @@ export const MEMBER_VERBS: readonly Subcommand[] = [
     help: 'write a snapshot on the node at --host and --port',
     run: async (session) => shown(await session.ask(['BGSAVE'])),
   },
-  { name: 'listpeers', args: '', help: 'list the members as the asked node sees them', run: list },
+  {
+    name: 'listpeers',
+    args: '',
+    help: 'list the members as the connected node sees them',
+    run: list,
+  },
 ];
 
 function raft(name: string, args: string, help: string): Subcommand {
@@ -77,9 +86,9 @@ async function add(
   for (let before = ''; ; ) {
     const peers = (await peerLines(session)).map(peerFields);
     const peer = peers.find(({ id }) => id === args[0]);
-    if (peer === undefined) throw new Refusal(`${args[0]} is no member any more`);
+    if (peer === undefined) throw new Refusal(`${args[0]} is no longer a member`);
     if (peer.role !== 'learner') return { lines: [`${args[0]} is a voter`], data: 'OK' };
-    const line = `${args[0]}: ${peer.match} entries received, ${peer.lag} to come`;
+    const line = `${args[0]}: ${peer.match} entries received, ${peer.lag} remaining`;
     if (line !== before) session.progress(line);
     before = line;
     await pause(systemClock, LOOK_MS);

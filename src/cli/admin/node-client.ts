@@ -94,11 +94,11 @@ export class NodeClient {
 
   #unreachable(reason: string): Unreachable {
     if (/WRONGPASS|NOAUTH|invalid password/.test(reason)) {
-      return new Unreachable(`${this.address} refuses the user or the password`, false);
+      return new Unreachable(`${this.address} rejected the username or password`, false);
     }
     if (/closed/.test(reason)) {
-      const ask = 'is it the port for Redis clients, and --tls as it should be?';
-      return new Unreachable(`${this.address} closes the connection: ${ask}`, false);
+      const ask = 'check that this is the Redis client port, and whether it needs --tls';
+      return new Unreachable(`${this.address} closed the connection: ${ask}`, false);
     }
     // The system names the address once more.
     const why = reason.replace(/^connect (E\w+) .*$/, '$1');

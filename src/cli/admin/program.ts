@@ -13,46 +13,51 @@ import { parseStoreUrl, type StoreAddress } from '../../client/connection/store-
 import { jsonOf } from '../../client/jobs/json-text.js';
 import { REDACTED } from '../../config/kinds.js';
 import { commandLine, hideInProcessList, packageVersion } from '../../platform/process.js';
-import { BACKUP_VERBS, LOG_VERB } from './backup.js';
-import { completionVerb } from './completion.js';
-import { DATA_VERBS } from './data.js';
-import { DOCTOR_VERB } from './doctor.js';
+import { BACKUP_SUBCOMMANDS, LOG_SUBCOMMAND } from './backup.js';
+import { completionSubcommand } from './completion.js';
+import { DATA_SUBCOMMANDS } from './data.js';
+import { DOCTOR_SUBCOMMAND } from './doctor.js';
 import { Refusal, Unreachable } from './errors.js';
-import { EVENTS_VERB } from './events.js';
-import { IMPORT_VERB } from './import.js';
-import { JOB_CHANGE_VERBS } from './job-changes.js';
-import { JOB_SCHEDULE_VERBS } from './job-schedules.js';
-import { JOB_VERBS } from './jobs.js';
-import { MAIL_LIMITS_VERB } from './mail-limits.js';
-import { MAIL_NODE_VERBS } from './mail-nodes.js';
-import { MAIL_OVERRIDE_VERBS } from './mail-overrides.js';
-import { FORGET_RECIPIENTS_VERB } from './mail-recipients.js';
-import { MEMBER_VERBS } from './members.js';
-import { QUEUE_VERBS } from './queue.js';
-import { RESTORE_VERB } from './restore.js';
+import { EVENTS_SUBCOMMAND } from './events.js';
+import { IMPORT_SUBCOMMAND } from './import.js';
+import { JOB_CHANGE_SUBCOMMANDS } from './job-changes.js';
+import { JOB_SCHEDULE_SUBCOMMANDS } from './job-schedules.js';
+import { JOB_SUBCOMMANDS } from './jobs.js';
+import { LEGACY_SUBCOMMANDS } from './legacy.js';
+import { MAIL_LIMITS_SUBCOMMAND } from './mail-limits.js';
+import { MAIL_NODE_SUBCOMMANDS } from './mail-nodes.js';
+import { MAIL_OVERRIDE_SUBCOMMANDS } from './mail-overrides.js';
+import { FORGET_RECIPIENTS_SUBCOMMAND } from './mail-recipients.js';
+import { MEMBER_SUBCOMMANDS } from './members.js';
+import { QUEUE_SUBCOMMANDS } from './queue.js';
+import { RESTORE_SUBCOMMAND } from './restore.js';
 import { CliSession } from './session.js';
-import { SHARDING_VERBS } from './sharding.js';
-import { GROUP_ALIASES, SHARD_VERBS } from './shards/shards.js';
-import { STATUS_VERB } from './status.js';
+import { GROUP_ALIASES, SHARD_SUBCOMMANDS } from './shards/shards.js';
+import { STATUS_SUBCOMMAND } from './status.js';
 import { STATUS, type Subcommand } from './subcommand.js';
 import type { Terminal } from './terminal.js';
-import { TOP_VERB } from './top.js';
+import { TOP_SUBCOMMAND } from './top.js';
 
 export { terminalOn } from './terminal.js';
 
-const GROUPS: readonly (readonly [heading: string, verbs: readonly Subcommand[]])[] = [
-  ['Cluster:', [STATUS_VERB, DOCTOR_VERB, TOP_VERB, EVENTS_VERB]],
-  ['Members:', MEMBER_VERBS],
-  ['Sharding:', SHARD_VERBS],
-  ['Backups:', [...BACKUP_VERBS, RESTORE_VERB, LOG_VERB]],
-  ['Keys:', [...DATA_VERBS, IMPORT_VERB]],
-  ['Mail queue:', QUEUE_VERBS],
+const SECTIONS: readonly (readonly [heading: string, subcommands: readonly Subcommand[]])[] = [
+  ['Cluster:', [STATUS_SUBCOMMAND, DOCTOR_SUBCOMMAND, TOP_SUBCOMMAND, EVENTS_SUBCOMMAND]],
+  ['Members:', MEMBER_SUBCOMMANDS],
+  ['Sharding:', SHARD_SUBCOMMANDS],
+  ['Backups:', [...BACKUP_SUBCOMMANDS, RESTORE_SUBCOMMAND, LOG_SUBCOMMAND]],
+  ['Keys:', [...DATA_SUBCOMMANDS, IMPORT_SUBCOMMAND]],
+  ['Mail queue:', QUEUE_SUBCOMMANDS],
   [
     'SMTP nodes:',
-    [...MAIL_NODE_VERBS, MAIL_LIMITS_VERB, ...MAIL_OVERRIDE_VERBS, FORGET_RECIPIENTS_VERB],
+    [
+      ...MAIL_NODE_SUBCOMMANDS,
+      MAIL_LIMITS_SUBCOMMAND,
+      ...MAIL_OVERRIDE_SUBCOMMANDS,
+      FORGET_RECIPIENTS_SUBCOMMAND,
+    ],
   ],
-  ['Job queues:', [...JOB_VERBS, ...JOB_CHANGE_VERBS, ...JOB_SCHEDULE_VERBS]],
-  ['Legacy commands:', [...GROUP_ALIASES, ...SHARDING_VERBS]],
+  ['Job queues:', [...JOB_SUBCOMMANDS, ...JOB_CHANGE_SUBCOMMANDS, ...JOB_SCHEDULE_SUBCOMMANDS]],
+  ['Legacy commands:', [...GROUP_ALIASES, ...LEGACY_SUBCOMMANDS]],
 ];
 
 interface Options {
@@ -73,39 +78,34 @@ interface Options {
 const PORT = 6379;
 
 const GLOBAL: readonly (readonly [flags: string, help: string])[] = [
-  [
-    '-u, --url <url>',
-    'the same as a URL, as in VALKEY_URL: valkey://:password@host:port,host:port',
-  ],
+  ['-u, --url <url>', 'connection URL (or VALKEY_URL): valkey://:password@host:port,host:port'],
   ['--user <name>', 'ACL user (default: default)'],
-  ['-a, --password <password>', 'its password (or HELIOS_PASSWORD)'],
+  ['-a, --password <password>', 'password (or HELIOS_PASSWORD)'],
   ['--tls', 'connect with TLS'],
-  ['--cacert <file>', 'authority of the certificates of the nodes, PEM'],
-  ['--cert <file>', 'own certificate, PEM'],
-  ['--key <file>', 'its private key, PEM'],
-  ['--insecure', 'accept any certificate of the nodes'],
+  ['--cacert <file>', 'CA certificate for verifying the nodes (PEM)'],
+  ['--cert <file>', 'client certificate for mTLS (PEM)'],
+  ['--key <file>', 'private key of the client certificate (PEM)'],
+  ['--insecure', 'skip certificate verification'],
   ['--json', 'print JSON'],
 ];
 
 const NOTES = `
-Without --host, --port and --url it asks the nodes in VALKEY_URL, or 127.0.0.1. One node is enough:
-it names the others.
+Without --host, --port or --url, helios-cli connects to VALKEY_URL, or else to 127.0.0.1.
+One node is enough: the other nodes are discovered automatically.
 
 Exit status:
-  0  done
-  1  refused, not reachable, or doctor found a problem
-  2  the command line is wrong
-  3  the outcome is unknown: look before you repeat it`;
+  0  success
+  1  the command failed, a node is unreachable, or doctor found a problem
+  2  usage error
+  3  the outcome is unknown: check the cluster before you retry`;
 
 /** Executes a command line and resolves with the exit status. */
 export async function runCli(args: readonly string[], terminal: Terminal): Promise<number> {
   let status: number = STATUS.done;
   const program = new Command('helios-cli')
-    .description('Shows and changes a Helios cluster, its mail queue and its job queues.')
+    .description('Manages a Helios cluster, its mail queue and its job queues.')
     .option('--host <hosts>', 'node to connect to, or several: host[:port],...')
-    .addOption(
-      new Option('-p, --port <port>', 'port for clients (default: 6379)').argParser(portOf),
-    )
+    .addOption(new Option('-p, --port <port>', 'client port (default: 6379)').argParser(portOf))
     .version(`helios-cli ${packageVersion()}`, '-v, --version', 'print the version')
     .exitOverride()
     .showSuggestionAfterError()
@@ -115,12 +115,15 @@ export async function runCli(args: readonly string[], terminal: Terminal): Promi
       writeErr: (text) => text.trimEnd().split('\n').forEach(terminal.error),
     });
   for (const [flags, help] of GLOBAL) program.option(flags, help);
-  const verbs = GROUPS.flatMap(([, some]) => some);
-  const groups = [...GROUPS, ['Shell:', [completionVerb(verbs, program.options)]] as const];
-  for (const [heading, some] of groups) {
-    for (const verb of some) {
-      declare(program, verb, heading, async (words, given) => {
-        status = await run(verb, words, given, program.opts<Options>(), terminal);
+  const subcommands = SECTIONS.flatMap(([, some]) => some);
+  const sections = [
+    ...SECTIONS,
+    ['Shell:', [completionSubcommand(subcommands, program.options)]] as const,
+  ];
+  for (const [heading, some] of sections) {
+    for (const subcommand of some) {
+      declare(program, subcommand, heading, async (words, given) => {
+        status = await run(subcommand, words, given, program.opts<Options>(), terminal);
       });
     }
   }
@@ -137,41 +140,44 @@ export async function runCli(args: readonly string[], terminal: Terminal): Promi
 
 type Action = (words: readonly string[], given: Readonly<Record<string, unknown>>) => Promise<void>;
 
-function declare(program: Command, verb: Subcommand, heading: string, action: Action): void {
-  const [first = '', second] = verb.name.split(' ');
-  const parent = second === undefined ? program : groupOf(program, first, heading);
-  const kind = { hidden: verb.isHidden === true, isDefault: verb.isDefault ?? second === 'list' };
-  const command = parent.command(`${second ?? first} ${verb.args}`.trim(), kind);
+function declare(program: Command, subcommand: Subcommand, heading: string, action: Action): void {
+  const [first = '', second] = subcommand.name.split(' ');
+  const parent = second === undefined ? program : parentOf(program, first, heading);
+  const kind = {
+    hidden: subcommand.isHidden === true,
+    isDefault: subcommand.isDefault ?? second === 'list',
+  };
+  const command = parent.command(`${second ?? first} ${subcommand.args}`.trim(), kind);
   if (second === undefined) command.helpGroup(heading);
-  command.description(verb.help).action(async () => action(command.args, command.opts()));
-  for (const { flags, help, read, isNeeded = false } of verb.options ?? []) {
+  command.description(subcommand.help).action(async () => action(command.args, command.opts()));
+  for (const { flags, help, read, isNeeded = false } of subcommand.options ?? []) {
     const option = new Option(flags, help).makeOptionMandatory(isNeeded);
     command.addOption(read === undefined ? option : option.argParser(read));
   }
 }
 
-const GROUP_HELP: Readonly<Record<string, string>> = {
+const PARENT_HELP: Readonly<Record<string, string>> = {
   shards: 'list, add, rebalance, drain and remove shards',
   groups: 'alias of "shards"',
-  backup: 'make, list and verify backups',
-  queue: 'list and change queued mail',
-  jobs: 'list and change queued jobs',
-  smtp: 'list SMTP nodes and what limits refused, take nodes out of service',
+  backup: 'create, list and verify backups',
+  queue: 'inspect and manage queued mail',
+  jobs: 'inspect and manage queued jobs',
+  smtp: 'manage SMTP nodes, maintenance mode and rate limits',
 };
 
-function groupOf(program: Command, name: string, heading: string): Command {
+function parentOf(program: Command, name: string, heading: string): Command {
   const known = program.commands.find((command) => command.name() === name);
   return (
     known ??
     program
       .command(name)
-      .description(GROUP_HELP[name] ?? '')
+      .description(PARENT_HELP[name] ?? '')
       .helpGroup(heading)
   );
 }
 
 async function run(
-  verb: Subcommand,
+  subcommand: Subcommand,
   words: readonly string[],
   given: Readonly<Record<string, unknown>>,
   options: Options,
@@ -181,7 +187,7 @@ async function run(
   try {
     const at = await addressOf(options, terminal.env.VALKEY_URL);
     session = openSession(options, terminal, at);
-    const answer = await verb.run(session, words, given);
+    const answer = await subcommand.run(session, words, given);
     if (answer === undefined) return STATUS.done;
     if (session.isJson) terminal.out(jsonOf(answer.data));
     else for (const line of answer.lines) terminal.out(line);
@@ -229,7 +235,7 @@ async function addressOf(
     const { service } = found;
     if (service === undefined) return found;
     const named = await hostsOf(service, []).catch((error: unknown) => {
-      throw new Refusal(`${service} names no nodes: ${reasonOf(error)}`);
+      throw new Refusal(`no nodes found for ${service}: ${reasonOf(error)}`);
     });
     return { ...found, hosts: named };
   }

@@ -1,4 +1,4 @@
-// Verbs about the mail queue of the SMTP nodes. They need the store only, not a mail node.
+// Subcommands about the mail queue of the SMTP nodes. They need the store only, not a mail node.
 
 import type {
   DestinationStatus,
@@ -29,20 +29,20 @@ const FILTER: readonly SubcommandOption[] = [
     help: `one or more of ${MAIL_STATES.join(', ')} (default: all but failed)`,
     read: wordsOf(MAIL_STATES),
   },
-  { flags: '--from <address>', help: 'of this sender; also a domain' },
-  { flags: '--to <address>', help: 'for this recipient; also a domain' },
-  { flags: '--older <age>', help: 'received longer ago, as 30m or 2d', read: span },
+  { flags: '--from <address>', help: 'filter by sender address or domain' },
+  { flags: '--to <address>', help: 'filter by recipient address or domain' },
+  { flags: '--older <age>', help: 'minimum age, such as 30m or 2d', read: span },
   NAMESPACE,
 ];
 const ALL: SubcommandOption = { flags: '--all', help: 'all messages' };
 const LISTED = 10_000;
 const LIMIT: SubcommandOption = {
   flags: '--limit <n>',
-  help: `most messages to list (default: ${LISTED})`,
+  help: `maximum number of messages to list (default: ${LISTED})`,
   read: wholeNumber,
 };
 
-export const QUEUE_VERBS: readonly Subcommand[] = [
+export const QUEUE_SUBCOMMANDS: readonly Subcommand[] = [
   {
     name: 'queue list',
     args: '',
@@ -54,7 +54,7 @@ export const QUEUE_VERBS: readonly Subcommand[] = [
     name: 'queue summary',
     args: '',
     help: 'count messages by domain and age in minutes',
-    options: [...FILTER, { flags: '--senders', help: 'by the domain of the sender' }],
+    options: [...FILTER, { flags: '--senders', help: 'group by sender domain' }],
     run: summary,
   },
   {
@@ -79,9 +79,9 @@ export const QUEUE_VERBS: readonly Subcommand[] = [
     run: cat,
   },
   change('retry', 'deliver deferred messages now', 'to be delivered now'),
-  change('hold', 'keep messages from being delivered', 'on hold'),
+  change('hold', 'put messages on hold', 'on hold'),
   change('release', 'deliver messages that are on hold', 'released'),
-  change('delete', 'delete messages; no sender is told', 'deleted'),
+  change('delete', 'delete messages without sending a bounce', 'deleted'),
   {
     name: 'queue flush',
     args: '',

@@ -23,21 +23,21 @@ export async function remoteCopy(session: CliSession): Promise<RemoteCopy> {
   const watch = new ClusterWatch(session, ['server', 'replication', 'raft']);
   const { members, leader } = await watch.look().finally(() => watch.close());
   const [member] = members.filter(({ info }) => info !== null).sort(byUse);
-  if (member === undefined) throw new Refusal('no member answers at its address for clients');
+  if (member === undefined) throw new Refusal('no member is reachable at its client address');
   const at = parseEndpoint(member.address, false);
   if (at instanceof Wrong) throw new Refusal(`the address of ${member.id} is not known`);
   const client = new NodeClient(at, session.access, CONNECT_MS);
   try {
     await client.connect();
     const facts = await begin(client, () =>
-      session.progress(`${member.id} takes a snapshot first`),
+      session.progress(`${member.id} is taking a snapshot first`),
     );
     const isOfLeader = members.length > 1 && member.id === leader;
     return { ...copyOf(client, facts), isOfLeader, isCurrent: facts.current === 1 };
   } catch (error) {
     client.close();
     if (!/unknown command/i.test((error as Error).message)) throw error;
-    throw new Refusal(`${member.id} is of an older version, which cannot make backups yet`);
+    throw new Refusal(`${member.id} runs an older version that does not support backups`);
   }
 }
 

@@ -10,28 +10,28 @@ import type { Subcommand, SubcommandOption } from './subcommand.js';
 
 const AT: SubcommandOption = {
   flags: '--at <time>',
-  help: 'as it was then: 2026-01-31T12:00:00, or the number of an entry (helios-cli log)',
+  help: 'point-in-time recovery: a time such as 2026-01-31T12:00:00, or a log index (see "log")',
   read(text) {
     const moment = parseMoment(text);
     if (moment !== null) return moment;
-    throw new InvalidArgumentError('expected a time as 2026-01-31T12:00:00Z, or an entry');
+    throw new InvalidArgumentError('expected a time such as 2026-01-31T12:00:00Z, or a log index');
   },
 };
 
-export const RESTORE_VERB: Subcommand = {
+export const RESTORE_SUBCOMMAND: Subcommand = {
   name: 'restore',
   args: '',
-  help: "make the data directory of a new cluster's first node from a backup",
+  help: "restore a backup into the data directory of a new cluster's first node",
   options: [
     {
       flags: '--from <path>',
-      help: 'backup or place with backups (directory, s3://bucket/prefix), data directory, RDB file, or redis.conf',
+      help: 'backup or backup location (directory, s3://bucket/prefix), data directory, RDB file, or redis.conf',
       isNeeded: true,
     },
     AT,
-    { flags: '--data-dir <path>', help: 'new directory', isNeeded: true },
+    { flags: '--data-dir <path>', help: 'data directory to create', isNeeded: true },
     { flags: '--node-id <id>', help: 'id of the node (default: node-1)', read: reading(nodeId()) },
-    { flags: '--alone', help: 'make a cluster of its own of one of several groups' },
+    { flags: '--alone', help: 'restore one shard as a separate, unsharded cluster' },
     {
       flags: '--skip-entry <marks>',
       help: 'as for helios-atlasd',
@@ -39,7 +39,7 @@ export const RESTORE_VERB: Subcommand = {
     },
   ],
   async run({ terminal, variable: env }, _, given) {
-    // The other verbs do not need the modules of a node.
+    // The other subcommands do not need the modules of a node.
     const { restore } = await import('../restore/restore.js');
     const { at: moment = null, ...named } = given;
     const defaults = { nodeId: 'node-1', skipEntry: [] };

@@ -1,4 +1,4 @@
-// What a verb works with: the nodes that the command line names, and the terminal.
+// What a subcommand works with: the nodes that the command line names, and the terminal.
 
 import type { ConnectionOptions } from 'node:tls';
 import { Store } from '../../client/connection/store.js';

@@ -16,11 +16,11 @@ import { atEachShard } from './shards/each-shard.js';
 import type { Answer, Subcommand } from './subcommand.js';
 import { bytesText, countText, table } from './table.js';
 
-export const STATUS_VERB: Subcommand = {
+export const STATUS_SUBCOMMAND: Subcommand = {
   name: 'status',
   args: '',
   options: [NAMESPACE],
-  help: 'show all members and what is wrong with them',
+  help: 'show the state and health of all members',
   run: status,
 };
 
@@ -52,7 +52,7 @@ async function show(session: CliSession, namespace: string | null): Promise<Answ
     const odd = new Set(findings.map(({ member }) => member));
     const rows = view.members.map((member) => [odd.has(member.id) ? '!' : '', ...rowOf(member)]);
     const notes = findings.map(({ member, what }) => `! ${member}${member && ': '}${what}`);
-    const advice = ['', ...notes, '', 'helios-cli doctor says what to do.'];
+    const advice = ['', ...notes, '', 'Run "helios-cli doctor" for suggested fixes.'];
     const lines = [summary(view), '', ...table(HEADING, rows), ...(notes.length > 0 ? advice : [])];
     const members = view.members.map(dataOf);
     const asked = session.isJson ? await ownStatus(session) : {};
@@ -74,11 +74,11 @@ export function summary({ members, leader, term }: StoreView): string {
   const voters = members.filter(({ role }) => role !== 'learner');
   const up = voters.filter(isUp).length;
   const spare = canSpare(members);
-  const leads = leader === '' ? 'No member leads' : `${leader} leads in term ${term}`;
-  const can = spare > 0 ? `${spare} more can fail` : 'none more can fail';
-  const isMajority = up > voters.length / 2;
-  const left = isMajority ? can : 'that is no majority, so writes are refused';
-  return `${leads}. ${up} of ${voters.length} voters run: ${left}.`;
+  const leads = leader === '' ? 'There is no leader' : `${leader} leads in term ${term}`;
+  const can = spare > 0 ? `${spare} more can fail` : 'the next failure stops writes';
+  const hasQuorum = up > voters.length / 2;
+  const left = hasQuorum ? can : 'no quorum, so writes are refused';
+  return `${leads}. ${up} of ${voters.length} voters are up: ${left}.`;
 }
 
 export function stateOf({ info, role, isConnected, isStopped }: MemberView): string {

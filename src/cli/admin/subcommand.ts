@@ -1,8 +1,8 @@
-// A verb of helios-cli is a row: how it is called, what it says about itself, and its function.
+// The declaration of a helios-cli subcommand: its name, arguments, help text and handler.
 
 import type { CliSession } from './session.js';
 
-/** What a verb prints: lines for people, or `data` with --json. */
+/** What a subcommand prints: lines for people, or `data` with --json. */
 export interface Answer {
   readonly lines: readonly string[];
   readonly data: unknown;
@@ -20,17 +20,17 @@ export interface SubcommandOption {
 }
 
 export interface Subcommand {
-  /** Of two words if the verb belongs to a group, as `queue list`. */
+  /** Two words for a nested subcommand, such as `queue list`. */
   readonly name: string;
   /** In the notation of commander, as `<id> [addr]`. */
   readonly args: string;
   readonly help: string;
   readonly options?: readonly SubcommandOption[];
-  /** Runs if only the name of the group is given; `list` does, if no other verb of it. */
+  /** Runs when only the parent command is given. Defaults to true for `list`. */
   readonly isDefault?: boolean;
   /** Not in --help. */
   readonly isHidden?: boolean;
-  /** Resolves with nothing if it has printed all itself. Rejects with what is wrong. */
+  /** Resolves with undefined if the handler printed its own output. */
   readonly run: (
     session: CliSession,
     args: readonly string[],

@@ -1,4 +1,4 @@
-// Where verbs print. A terminal shows control characters that others have sent; a pipe or a file
+// Program output. A terminal shows control characters that others have sent; a pipe or a file
 // gets all bytes as they are.
 
 import { StringDecoder } from 'node:string_decoder';

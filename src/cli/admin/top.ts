@@ -15,13 +15,13 @@ import type { Subcommand } from './subcommand.js';
 import { bytesText, countText, table } from './table.js';
 import { wholeNumber } from './values.js';
 
-export const TOP_VERB: Subcommand = {
+export const TOP_SUBCOMMAND: Subcommand = {
   name: 'top',
   args: '',
   help: 'show the load of all members, and their commands, until Ctrl-C',
   options: [
-    { flags: '-n, --count <n>', help: 'end after so many screens', read: wholeNumber },
-    { flags: '--every <seconds>', help: 'time between screens', read: wholeNumber },
+    { flags: '-n, --count <n>', help: 'exit after this many refreshes', read: wholeNumber },
+    { flags: '--every <seconds>', help: 'refresh interval', read: wholeNumber },
   ],
   run: top,
 };

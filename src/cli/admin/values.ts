@@ -6,7 +6,7 @@ import { parseDuration } from '../../config/duration.js';
 export function wholeNumber(text: string): number {
   const value = Number(text);
   if (Number.isSafeInteger(value) && value >= 1) return value;
-  throw new InvalidArgumentError('expected a whole number from 1');
+  throw new InvalidArgumentError('expected a positive integer');
 }
 
 /** Resolves with ms. */
@@ -25,6 +25,6 @@ export function wordsOf<const T extends string>(
     const words = text.split(',').map((word) => word.trim());
     const wrong = words.find((word) => !(known as readonly string[]).includes(word));
     if (wrong === undefined) return words as unknown as readonly T[];
-    throw new InvalidArgumentError(`"${wrong}" is none of ${known.join(', ')}`);
+    throw new InvalidArgumentError(`"${wrong}" is not one of ${known.join(', ')}`);
   };
 }

@@ -1,4 +1,4 @@
-// What the verbs that read data without a node print on the way, and when they fail.
+// What the subcommands that read data without a node print on the way, and when they fail.
 
 import { OperationalError } from '../../base/errors.js';
 import { formatText, type LogFields, type Logger } from '../../observe/logger.js';

@@ -40,14 +40,14 @@ export async function restore(request: RestoreRequest, warn: Warn): Promise<read
     const taken =
       plain === null || plain.why === '' ? '' : `: ${plain.description}, since ${plain.why}`;
     const lines = [`Restored ${keys} keys at index ${index} from ${from}${taken}.`];
-    if (time > 0) lines.push(`The last entry is of ${isoTime(time)}.`);
-    if (report.endsEarly) lines.push('The backup ends there: what was written later is not in it.');
-    if (expired > 0) lines.push(`Left out ${expired} keys that have expired since.`);
-    if (cutBytes > 0) lines.push(`Left out ${cutBytes} bytes of an unfinished write at the end.`);
-    for (const library of libraries) lines.push(`Left out the function library ${library}`);
+    if (time > 0) lines.push(`The last entry was written at ${isoTime(time)}.`);
+    if (report.endsEarly) lines.push('The backup ends there: it contains no later writes.');
+    if (expired > 0) lines.push(`Skipped ${expired} keys that have expired since.`);
+    if (cutBytes > 0) lines.push(`Skipped ${cutBytes} bytes of an unfinished write at the end.`);
+    for (const library of libraries) lines.push(`Skipped the function library ${library}`);
     lines.push(...report.users);
     if (report.isGroup) {
-      lines.push('It is one of several groups, and answers after "helios-cli groups claim".');
+      lines.push('This node belongs to a shard. It serves keys after "helios-cli shards claim".');
     }
     return [...lines, `Start it with -data-dir=${dataDir} -raft=true -raft-node-id=${nodeId}`];
   } catch (error) {

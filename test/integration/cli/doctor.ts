@@ -30,7 +30,7 @@ const FAULTS: readonly Fault[] = [
   },
   {
     name: 'a slow disk',
-    finds: /^its disk is slow: half of the syncs take longer than \d+ ms$/,
+    finds: /^its disk is slow: median fsync latency is \d+ ms$/,
     isProblem: false,
     cause: async (node) => {
       await playFault(node, 'slow 25');
@@ -43,7 +43,7 @@ const FAULTS: readonly Fault[] = [
   },
   {
     name: 'a disk that does not answer',
-    finds: /^its disk does not answer$/,
+    finds: /^its disk is stalled$/,
     isProblem: true,
     cause: async (node) => {
       await playFault(node, 'stall');
@@ -121,8 +121,8 @@ export function doctorTests(members: () => readonly Daemon[]): void {
     it('finds nothing in a healthy cluster', async () => {
       await leading();
       const { code, out } = await at(members()[0]!, 'doctor');
-      expect(out).toMatch(/^node-\d leads in term \d+\. 3 of 3 voters run: 1 more can fail\.$/m);
-      expect(out).toMatch(/checks of each member: nothing is wrong\.$/);
+      expect(out).toMatch(/^node-\d leads in term \d+\. 3 of 3 voters are up: 1 more can fail\.$/m);
+      expect(out).toMatch(/checks per member: nothing is wrong\.$/);
       expect(code).toBe(0);
     });
 
@@ -167,7 +167,7 @@ export function doctorTests(members: () => readonly Daemon[]): void {
       const found = all.filter(({ what }) => what.includes('maxmemory'));
       expect(code).toBe(1);
       expect(found.map(({ member }) => member)).toEqual(['']);
-      expect(found[0]?.what).toMatch(/^the data has \d+ KB; above maxmemory, \d+ KB, writes/);
+      expect(found[0]?.what).toMatch(/^the data uses \d+ KB; above maxmemory \(\d+ KB\), writes/);
       await ask(asked.port, 'CONFIG SET maxmemory-policy allkeys-lru');
       const policy = /^maxmemory_policy allkeys-lru may delete queued mail and jobs$/;
       expect((await findings(asked)).found.some(({ what }) => policy.test(what))).toBe(true);

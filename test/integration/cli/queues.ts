@@ -146,7 +146,7 @@ export function queueTests(asked: () => Daemon): void {
       expect((await jobs('run', 'new', 'b', 'x')).error).toMatch(
         /another state: x\n.*1 job to run now/,
       );
-      expect((await jobs('stats', 'new')).out).toMatch(/^The oldest job waits for/m);
+      expect((await jobs('stats', 'new')).out).toMatch(/^The oldest job has been waiting for/m);
       for (const name of ['old', 'new']) {
         expect((await jobs('drop', name)).out).toBe(`${name} was deleted.`);
       }
@@ -233,7 +233,9 @@ export function queueTests(asked: () => Daemon): void {
       );
       expect((await at(asked(), 'jobs', 'unschedule', 'letters', 'night')).code).toBe(0);
       const kept = await queue.enqueue({ payload: 3, keepResult: true });
-      expect((await at(asked(), 'jobs', 'result', 'letters', kept)).out).toBe('It is not done.');
+      expect((await at(asked(), 'jobs', 'result', 'letters', kept)).out).toBe(
+        'The job has not finished.',
+      );
       const missing = await at(asked(), 'jobs', 'stats', 'leters');
       expect(missing.error).toBe('helios-cli: there is no queue leters; there are letters');
       redis.disconnect();

@@ -51,14 +51,14 @@ describe('options', () => {
     '%s plans two shards',
     async (line) => {
       const plan = await planCluster(parse([...line.split(' '), '--nodes=2', '--ports-from=0']));
-      expect(plan.atlas.map(({ group }) => group)).toEqual([0, 0, 1, 1]);
+      expect(plan.atlas.map(({ shard }) => shard)).toEqual([0, 0, 1, 1]);
     },
   );
 
   it.each([
     ['--shards=5', '-shards: 5 is out of range'],
     ['--nodes=0', '-nodes: 0 is out of range; expected a whole number from 1 to 9'],
-    ['--base-port=1,2', '-base-port: has 2 ports for 3; expected one each'],
+    ['--base-port=1,2', '-base-port: has 2 ports for 3 nodes; expected one per node'],
     ['--base-port=70000', '-base-port: 70000 is out of range; expected a whole number from 0'],
     ['--next-hop=mx', '-next-hop: "mx" has no port; expected host:port'],
     ['--node=1', '-node: unknown option (did you mean "-nodes"?)'],

@@ -1,27 +1,27 @@
-// Runs a verb about members for each group that shares the keys, that of the asked node first.
+// Runs a subcommand on every shard, starting with the shard of the connected node.
 
 import type { CliSession } from '../session.js';
 import { type Answer, STATUS } from '../subcommand.js';
 import { amountText } from '../table.js';
 import { addressOf, askAboutShards } from './shard-view.js';
 
-/** `isFirst`: what is the same for all groups is to be shown. */
+/** `isFirst`: what is the same for all shards is to be shown. */
 type Run = (session: CliSession, isFirst: boolean) => Promise<Answer>;
 
-/** The data of the first group, and with several groups also `groups` with the data of each. */
+/** The data of the first shard, and with several shards also `groups` with the data of each. */
 export async function atEachShard(session: CliSession, run: Run): Promise<Answer> {
-  const groups = await askAboutShards(session, 'LIST').catch(() => []);
-  if (groups.length < 2) return run(session, true);
+  const shards = await askAboutShards(session, 'LIST').catch(() => []);
+  if (shards.length < 2) return run(session, true);
   const answers: (Answer & { readonly id: string })[] = [];
-  for (const { id = '', count, members = '' } of groups) {
+  for (const { id = '', count, members = '' } of shards) {
     const isFirst = answers.length === 0;
     const there = isFirst ? session : session.at(members.split(',').map(addressOf));
     try {
       const answer = await run(there, isFirst);
-      const heading = `Group ${id.slice(0, 8)}, ${amountText(Number(count), 'slot')}`;
+      const heading = `Shard ${id.slice(0, 8)}, ${amountText(Number(count), 'slot')}`;
       answers.push({ ...answer, id, lines: [...(isFirst ? [] : ['']), heading, ...answer.lines] });
     } catch (error) {
-      const why = `Group ${id.slice(0, 8)} cannot be asked: ${(error as Error).message}`;
+      const why = `Shard ${id.slice(0, 8)} is unavailable: ${(error as Error).message}`;
       answers.push({ id, lines: ['', why], data: { problem: why }, status: STATUS.failed });
     } finally {
       if (!isFirst) there.close();

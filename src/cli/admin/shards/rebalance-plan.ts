@@ -1,5 +1,5 @@
-// Which slots go where, so that groups have equal loads. What a single slot adds to the load of its
-// group is not known: each counts as much as the others of the group.
+// Plans the slot migrations of a rebalance or a drain. Load is not measured per slot, so all slots
+// of a shard are assumed to contribute equally.
 
 export interface ShardLoad {
   readonly id: string;
@@ -14,20 +14,20 @@ export interface PlannedMigration {
   readonly slots: readonly number[];
 }
 
-/** Differences below this share of a group's load are not worth a move. */
+/** Differences below this share of a shard's load are not worth a move. */
 const TOLERANCE = 0.02;
 
-/** Moves after which all groups have about the same load. */
-export function rebalancePlan(groups: readonly ShardLoad[]): readonly PlannedMigration[] {
-  const goal = sumOf(groups.map(({ load }) => load)) / groups.length;
-  const needs = groups
+/** Moves after which all shards have about the same load. */
+export function rebalancePlan(shards: readonly ShardLoad[]): readonly PlannedMigration[] {
+  const goal = sumOf(shards.map(({ load }) => load)) / shards.length;
+  const needs = shards
     .filter(({ load }) => load < goal * (1 - TOLERANCE))
     .map(({ id, load }) => ({ id, missing: goal - load }));
   const moves: PlannedMigration[] = [];
-  for (const { id: from, slots, load } of groups) {
+  for (const { id: from, slots, load } of shards) {
     if (load <= goal * (1 + TOLERANCE)) continue;
     const each = load / slots.length;
-    // The last ones: what remains is in one piece.
+    // Take slots from the end, so that the remaining range stays contiguous.
     let end = slots.length;
     let spare = load - goal;
     for (const need of needs) {
@@ -42,17 +42,17 @@ export function rebalancePlan(groups: readonly ShardLoad[]): readonly PlannedMig
   return moves;
 }
 
-/** Moves that leave a group without slots; the others get equal numbers of them. */
+/** Moves that leave a shard without slots; the others get equal numbers of them. */
 export function drainPlan(
-  groups: readonly Omit<ShardLoad, 'load'>[],
-  emptied: string,
+  shards: readonly Omit<ShardLoad, 'load'>[],
+  drained: string,
 ): readonly PlannedMigration[] {
-  const others = groups.filter(({ id }) => id !== emptied);
-  const slots = groups.find(({ id }) => id === emptied)?.slots ?? [];
+  const others = shards.filter(({ id }) => id !== drained);
+  const slots = shards.find(({ id }) => id === drained)?.slots ?? [];
   return others
     .map(({ id }, at) => {
       const [from, to] = [at, at + 1].map((n) => Math.round((n * slots.length) / others.length));
-      return { from: emptied, to: id, slots: slots.slice(from, to) };
+      return { from: drained, to: id, slots: slots.slice(from, to) };
     })
     .filter((move) => move.slots.length > 0);
 }

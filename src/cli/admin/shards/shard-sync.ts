@@ -19,7 +19,7 @@ const CONFIRM_MS = 10_000;
 const POLL_MS = 100;
 
 const CHECK_LINK =
-  'Check that both shards are up and can reach each other. If they share no secret, run "groups ' +
+  'Check that both shards are up and can reach each other. If they share no secret, run "shards ' +
   'rotate-secret". If a shard is permanently lost, restore or remove it.';
 const STALE_ACCESS = `Deleted users and old passwords may still work. ${CHECK_LINK}`;
 
@@ -37,14 +37,14 @@ export function shardLogin(session: CliSession, given: Given): readonly string[]
 
 export async function rotateSecret(
   session: CliSession,
-  groups: ShardClients,
+  clients: ShardClients,
   all: readonly ShardView[],
   given: Given,
 ): Promise<Answer> {
   const command = ['GROUPS', 'ROTATESECRET', ...shardLogin(session, given)];
   const generation = Number(await session.ask(command, START_MS));
   const isDone = async (shard: ShardView): Promise<boolean> => {
-    const [state] = await statusOf(groups.ask(shard, ['GROUPS', 'STATUS']));
+    const [state] = await statusOf(clients.ask(shard, ['GROUPS', 'STATUS']));
     return state?.secret === 'sealed' && Number(state.generation) >= generation;
   };
   const deadline = systemClock.monotonic() + CONFIRM_MS;
@@ -103,7 +103,7 @@ function findingOf({ secret, failing, shard = '', error }: Fields): Finding | nu
       return finding(
         'problem',
         'the leader does not have the shard secret',
-        'After a restore, run "groups claim" at this shard. Otherwise run "groups rotate-secret".',
+        'After a restore, run "shards claim" at this shard. Otherwise run "shards rotate-secret".',
       );
     case 'plain':
       return finding(

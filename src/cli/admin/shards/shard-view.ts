@@ -1,4 +1,4 @@
-// The groups that share the keys, and a connection to each. Any node names them all.
+// Discovers the shards through any node, and keeps a connection to each.
 
 import { parseSlots } from '../../../base/key-slot.js';
 import { parseEndpoint } from '../../../config/endpoint.js';
@@ -29,18 +29,18 @@ export interface Crossing {
   readonly keys: readonly string[];
 }
 
-/** What a group has and does. */
+/** The resource usage of a shard. */
 export interface ShardUsage {
   readonly keys: number;
   /** Bytes of one member. */
   readonly memory: number;
-  /** Seconds of processor time that its busiest member has used. */
+  /** Seconds of CPU time that its busiest member has used. */
   readonly cpu: number;
 }
 
 const CONNECT_MS = 2_000;
-/** Of a node whose version has one group only. */
-const ONE_GROUP = /unknown (?:sub)?command|needs feature level/;
+/** Errors from a node whose version does not support sharding. */
+const NO_SHARDING = /unknown (?:sub)?command|needs feature level/;
 
 /** The fields of each line of GROUPS LIST or MOVES. */
 export async function askAboutShards(
@@ -53,7 +53,7 @@ export async function askAboutShards(
       .map(peerFields);
   } catch (error) {
     const { message } = error as Error;
-    if (ONE_GROUP.test(message)) return [];
+    if (NO_SHARDING.test(message)) return [];
     if (message.includes('NOPERM') && (await isUnsharded(session))) return [];
     throw error;
   }
@@ -68,7 +68,7 @@ async function isUnsharded(session: CliSession): Promise<boolean> {
 /** Throws Unreachable. */
 export function addressOf(text: string): NodeAddress {
   const at = parseEndpoint(text, false);
-  if (at instanceof Wrong) throw new Unreachable(`${text} is no address`, false);
+  if (at instanceof Wrong) throw new Unreachable(`${text} is not a valid address`, false);
   return at;
 }
 
@@ -80,7 +80,7 @@ export class ShardClients {
     this.#session = session;
   }
 
-  /** Empty if there is only one. The group that was asked comes first. */
+  /** Empty if there is only one. The shard that was asked comes first. */
   async list(): Promise<readonly ShardView[]> {
     return (await askAboutShards(this.#session, 'LIST')).map((fields) => {
       const { id = '', slots = '', members = '' } = fields;
@@ -89,14 +89,14 @@ export class ShardClients {
   }
 
   /** The one whose id begins with `name`, or that has a member at this address. */
-  find(groups: readonly ShardView[], name: string): ShardView {
-    const found = groups.filter(({ id, members }) => id.startsWith(name) || members.includes(name));
+  find(shards: readonly ShardView[], name: string): ShardView {
+    const found = shards.filter(({ id, members }) => id.startsWith(name) || members.includes(name));
     if (found.length === 1) return found[0]!;
-    const why = found.length === 0 ? 'there is no group' : 'several groups are called';
-    throw new Refusal(`${why} ${name}; "groups" lists them`);
+    const why = found.length === 0 ? 'there is no shard' : 'more than one shard matches';
+    throw new Refusal(`${why} ${name}; "shards" lists them`);
   }
 
-  /** What the members of the only group have seen. Those that do not answer are left out. */
+  /** What the members of the only shard have seen. Those that do not answer are left out. */
   async crossings(session: CliSession): Promise<readonly Crossing[]> {
     const found = new Map<string, Crossing>();
     const peers = ((await session.ask(['RAFT.LISTPEERS'])) as readonly unknown[]).map(String);
@@ -112,43 +112,43 @@ export class ShardClients {
     return [...found.values()].sort((a, b) => b.count - a.count);
   }
 
-  /** Asks a member of the group. */
-  async ask(group: ShardView, words: Words): Promise<unknown> {
-    return (await this.#clientOf(group)).ask(words);
+  /** Asks a member of the shard. */
+  async ask(shard: ShardView, words: Words): Promise<unknown> {
+    return (await this.#clientOf(shard)).ask(words);
   }
 
-  /** Has `group` remove another one, if it knows that. */
-  async forget(group: ShardView, id: string, withinMs: number): Promise<void> {
-    const client = await this.#clientOf(group);
+  /** Has `shard` remove another one, if it knows that. */
+  async forget(shard: ShardView, id: string, withinMs: number): Promise<void> {
+    const client = await this.#clientOf(shard);
     const lines = (await client.ask(['GROUPS', 'LIST'])) as readonly unknown[];
     const known = lines.map(String).map(peerFields);
-    // A group that has ended may have left its address to another one.
-    if (known[0]?.id !== group.id || !known.some((each) => each.id === id)) return;
+    // Another shard may have taken over the address of a lost shard.
+    if (known[0]?.id !== shard.id || !known.some((each) => each.id === id)) return;
     await client.ask(['GROUPS', 'REMOVE', id], withinMs);
   }
 
-  /** As the group itself knows them: the others hear of a move a moment later. */
-  async slotsOf(group: ShardView): Promise<readonly number[]> {
-    const lines = (await this.ask(group, ['GROUPS', 'LIST'])) as readonly unknown[];
+  /** As the shard itself knows them: the others hear of a move a moment later. */
+  async slotsOf(shard: ShardView): Promise<readonly number[]> {
+    const lines = (await this.ask(shard, ['GROUPS', 'LIST'])) as readonly unknown[];
     const own = lines
       .map(String)
       .map(peerFields)
       .find(({ self }) => self === 'yes');
-    if (own?.id !== group.id) {
-      throw new Unreachable(`another shard has the address of ${group.id.slice(0, 8)}`, false);
+    if (own?.id !== shard.id) {
+      throw new Unreachable(`another shard has the address of ${shard.id.slice(0, 8)}`, false);
     }
     return parseSlots(own.slots ?? '') ?? [];
   }
 
-  async movesOf(group: ShardView): Promise<readonly MigrationStatus[]> {
-    const lines = (await this.ask(group, ['GROUPS', 'MOVES'])) as readonly unknown[];
+  async migrationsOf(shard: ShardView): Promise<readonly MigrationStatus[]> {
+    const lines = (await this.ask(shard, ['GROUPS', 'MOVES'])) as readonly unknown[];
     return lines.map(String).map(peerFields);
   }
 
   /** Why a shard cancelled a migration by itself. Empty if an operator cancelled it. */
-  async cancelReason(group: ShardView, number: number): Promise<string> {
+  async cancelReason(shard: ShardView, number: number): Promise<string> {
     // Only the member that led at the time knows.
-    for (const member of group.members) {
+    for (const member of shard.members) {
       const client = await this.#clientAt(member).catch(() => null);
       const status = await client?.ask(['GROUPS', 'STATUS']).catch(() => '');
       const [, attempt, reason = ''] = /^cancelled=(\d+) reason=(.*)$/m.exec(String(status)) ?? [];
@@ -157,9 +157,9 @@ export class ShardClients {
     return '';
   }
 
-  async useOf(group: ShardView): Promise<ShardUsage> {
+  async useOf(shard: ShardView): Promise<ShardUsage> {
     const infos = await Promise.all(
-      group.members.map(async (member) => {
+      shard.members.map(async (member) => {
         const client = await this.#clientAt(member).catch(() => null);
         return client === null ? null : infoOf(await client.ask(['INFO']));
       }),
@@ -186,7 +186,7 @@ export class ShardClients {
         failures.push((error as Error).message);
       }
     }
-    throw new Unreachable(`group ${id.slice(0, 8)}: ${failures.join('; ')}`, false);
+    throw new Unreachable(`shard ${id.slice(0, 8)}: ${failures.join('; ')}`, false);
   }
 
   async #clientAt(address: string): Promise<NodeClient> {

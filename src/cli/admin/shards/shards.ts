@@ -1,4 +1,4 @@
-// Verbs about the groups that share the keys.
+// `shards`: adds and removes shards, and migrates slots between them.
 
 import { formatSlots, parseSlots, SLOTS } from '../../../base/key-slot.js';
 import { systemClock } from '../../../platform/clock.js';
@@ -26,8 +26,8 @@ type Given = Readonly<Record<string, unknown>>;
 
 interface Known {
   readonly session: CliSession;
-  readonly groups: ShardClients;
-  /** Empty if there is only one. */
+  readonly clients: ShardClients;
+  /** Empty if the cluster is unsharded. */
   readonly all: readonly ShardView[];
 }
 
@@ -36,24 +36,24 @@ type Work = (known: Known, args: readonly string[], given: Given) => Promise<Ans
 const MEASURES = ['slots', 'memory', 'load'] as const;
 type Measure = (typeof MEASURES)[number];
 
-/** For which the processor time is measured. */
+/** How long `--by load` samples CPU time. */
 const LOAD_MS = 10_000;
 /**
- * Moved at a time: their keys take room at both groups, and what was moved stays if one is ended.
+ * Slots per migration. Batching limits the keys held on both shards and the work lost on a cancel.
  */
 const PART = 2048;
 const LOOK_MS = 25;
-/** After so long a problem is shown. */
+/** A migration that is stuck for this long is reported. */
 const PROBLEM_MS = 3000;
-/** A group waits for each member of a group that does not answer. */
+/** Timeout for commands in which the server tries every member of an unreachable shard. */
 const SILENCE_MS = 60_000;
 
 const PREVIEW = { flags: '--preview', help: 'print the plan without migrating any slots' } as const;
 
-export const SHARD_VERBS: readonly Subcommand[] = [
-  verb('list', '', 'list the shards with their slots, keys and migrations', list),
-  verb('add', '<addr>', 'add an empty cluster as a shard, given one member (host:port)', add),
-  verb('rebalance', '', 'migrate slots until the shards are balanced', rebalance, [
+export const SHARD_SUBCOMMANDS: readonly Subcommand[] = [
+  subcommand('list', '', 'list the shards with their slots, keys and migrations', list),
+  subcommand('add', '<addr>', 'add an empty cluster as a shard, given one member (host:port)', add),
+  subcommand('rebalance', '', 'migrate slots until the shards are balanced', rebalance, [
     {
       flags: '--by <measure>',
       help: 'slots, memory, or load (CPU time over ten seconds) (default: slots)',
@@ -61,16 +61,20 @@ export const SHARD_VERBS: readonly Subcommand[] = [
     },
     PREVIEW,
   ]),
-  verb('move', '<slots> <shard>', 'migrate slots, such as 0-99,200, to a shard', move, [PREVIEW]),
-  verb('drain', '<shard>', 'migrate all slots of a shard to the other shards', drain, [PREVIEW]),
-  verb('stop', '', 'cancel the running slot migrations', stop),
-  verb('remove', '<shard>', 'remove a drained shard', remove),
-  verb('claim', '[slots]', 'take ownership of slots after a restore or a lost shard', claim, [
+  subcommand('move', '<slots> <shard>', 'migrate slots, such as 0-99,200, to a shard', move, [
+    PREVIEW,
+  ]),
+  subcommand('drain', '<shard>', 'migrate all slots of a shard to the other shards', drain, [
+    PREVIEW,
+  ]),
+  subcommand('stop', '', 'cancel the running slot migrations', stop),
+  subcommand('remove', '<shard>', 'remove a drained shard', remove),
+  subcommand('claim', '[slots]', 'take ownership of slots after a restore or a lost shard', claim, [
     { flags: '--force', help: 'treat unreachable shards as permanently lost' },
     { flags: '--with <addr>', help: 'a member of another restored shard (host:port)' },
     SHARD_USER,
   ]),
-  verb('rotate-secret', '', 'replace the secret between shards', rotate, [SHARD_USER]),
+  subcommand('rotate-secret', '', 'replace the secret between shards', rotate, [SHARD_USER]),
 ];
 
 const LEGACY_NAMES: Readonly<Record<string, string>> = {
@@ -79,30 +83,30 @@ const LEGACY_NAMES: Readonly<Record<string, string>> = {
 };
 
 /** The same subcommands under their names in 0.3.0. */
-export const GROUP_ALIASES: readonly Subcommand[] = SHARD_VERBS.map((each) => ({
+export const GROUP_ALIASES: readonly Subcommand[] = SHARD_SUBCOMMANDS.map((each) => ({
   ...each,
   name: LEGACY_NAMES[each.name] ?? each.name.replace('shards', 'groups'),
   args: each.args.replace('<shard>', '<group>'),
   help: `alias of "${each.name}"`,
 }));
 
-/** Makes the clusters of these nodes groups that share the keys evenly, unless they are. */
-export async function joinGroups(session: CliSession, addresses: readonly string[]): Promise<void> {
-  const groups = new ShardClients(session);
+/** Adds the clusters at these addresses as shards and rebalances. Skips existing shards. */
+export async function joinShards(session: CliSession, addresses: readonly string[]): Promise<void> {
+  const clients = new ShardClients(session);
   try {
-    const before = await groups.list();
+    const before = await clients.list();
     const known = new Set(before.flatMap(({ members }) => members));
     const others = addresses.filter((address) => !known.has(address));
-    for (const address of others) await addGroup(session, address);
+    for (const address of others) await addShard(session, address);
     if (others.length === 0) return;
-    const all = await groups.list();
-    await carryOut({ session, groups, all }, rebalancePlan(all.map(bySlots)), {});
+    const all = await clients.list();
+    await carryOut({ session, clients, all }, rebalancePlan(all.map(bySlots)), {});
   } finally {
-    groups.close();
+    clients.close();
   }
 }
 
-function verb(
+function subcommand(
   name: string,
   args: string,
   help: string,
@@ -110,48 +114,52 @@ function verb(
   options: Subcommand['options'] = [],
 ): Subcommand {
   const run: Subcommand['run'] = async (session, words, given) => {
-    const groups = new ShardClients(session);
+    const clients = new ShardClients(session);
     try {
-      return await work({ session, groups, all: await groups.list() }, words, given);
+      return await work({ session, clients, all: await clients.list() }, words, given);
     } finally {
-      groups.close();
+      clients.close();
     }
   };
   return { name: `shards ${name}`, args, help, options, run };
 }
 
-/** As people see it. */
+/** The short form of a shard ID. */
 function nameOf(id: string): string {
   return id.slice(0, 8);
 }
 
-async function list({ session, groups, all }: Known): Promise<Answer> {
-  if (all.length === 0) return alone(session, groups);
+async function list({ session, clients, all }: Known): Promise<Answer> {
+  if (all.length === 0) return alone(session, clients);
   const shown = await Promise.all(
-    all.map(async (group) => {
-      const moves = await ifReached(groups.movesOf(group));
-      if (moves instanceof Unreachable) return { ...group, problem: moves.message };
-      return { ...group, ...(await groups.useOf(group)), moves };
+    all.map(async (shard) => {
+      const moves = await ifReached(clients.migrationsOf(shard));
+      if (moves instanceof Unreachable) return { ...shard, problem: moves.message };
+      return { ...shard, ...(await clients.useOf(shard)), moves };
     }),
   );
-  const rows = shown.map((group) => {
-    const { id, slots, members } = group;
+  const rows = shown.map((shard) => {
+    const { id, slots, members } = shard;
     const [keys, memory, moves] =
-      'problem' in group
+      'problem' in shard
         ? ['?', '?', 'unknown']
-        : [countText(group.keys), bytesText(group.memory), group.moves.map(moveText).join(', ')];
+        : [
+            countText(shard.keys),
+            bytesText(shard.memory),
+            shard.moves.map(migrationText).join(', '),
+          ];
     return [nameOf(id), countText(slots.length), keys, memory, members.join(' '), moves];
   });
-  const heading = ['GROUP', ' SLOTS', ' KEYS', ' MEMORY', 'MEMBERS', 'MOVES'];
-  const data = shown.map((group) => ({ ...group, slots: formatSlots(group.slots) }));
-  const problems = shown.flatMap((group) => ('problem' in group ? [group.problem] : []));
+  const heading = ['SHARD', ' SLOTS', ' KEYS', ' MEMORY', 'MEMBERS', 'MIGRATIONS'];
+  const data = shown.map((shard) => ({ ...shard, slots: formatSlots(shard.slots) }));
+  const problems = shown.flatMap((shard) => ('problem' in shard ? [shard.problem] : []));
   return withProblems({ lines: table(heading, rows), data }, problems);
 }
 
-/** Says which commands of clients would be refused by several groups. */
-async function alone(session: CliSession, groups: ShardClients): Promise<Answer> {
-  const lines = ['There is one group, which has all keys.'];
-  const crossings = await groups.crossings(session);
+/** Lists the client commands that would fail with CROSSSLOT after sharding. */
+async function alone(session: CliSession, clients: ShardClients): Promise<Answer> {
+  const lines = ['The cluster is not sharded.'];
+  const crossings = await clients.crossings(session);
   const data = [{ slots: `0-${SLOTS - 1}`, crossings }];
   if (crossings.length === 0) return { lines, data };
   const heading = ['COMMAND', ' COUNT', 'KEYS'];
@@ -161,12 +169,12 @@ async function alone(session: CliSession, groups: ShardClients): Promise<Answer>
     keys.map((key) => JSON.stringify(key)).join(' '),
   ]);
   const why =
-    'These commands had keys of several slots since the nodes were started. Several groups refuse ' +
-    'them (CROSSSLOT):';
+    'These commands have used keys in different slots since the nodes started. A sharded ' +
+    'cluster rejects them (CROSSSLOT):';
   return { lines: [...lines, '', why, ...table(heading, rows)], data };
 }
 
-/** What is done at each group goes on at the others if one cannot be reached. */
+/** Returns Unreachable as a value, so that the caller can continue with the other shards. */
 function ifReached<T>(asked: Promise<T>): Promise<T | Unreachable> {
   return asked.catch((error: unknown) => {
     if (error instanceof Unreachable) return error;
@@ -180,41 +188,41 @@ function withProblems(answer: Answer, problems: readonly string[]): Answer {
 }
 
 /** As `512 copying to 1f2e3d4c`. */
-function moveText({ state, to, from, count }: MigrationStatus): string {
+function migrationText({ state, to, from, count }: MigrationStatus): string {
   const other = to === undefined ? from && ` from ${nameOf(from)}` : ` to ${nameOf(to)}`;
   return `${count} ${state}${other ?? ''}`;
 }
 
 async function add({ session }: Known, [address = '']: readonly string[]): Promise<Answer> {
-  const id = await addGroup(session, address);
-  const line = `Group ${nameOf(id)} was added. It has no slots yet: "groups even" moves some.`;
+  const id = await addShard(session, address);
+  const line = `Shard ${nameOf(id)} was added. It has no slots yet: run "shards rebalance".`;
   return { lines: [line], data: { id } };
 }
 
-/** Resolves with its id. It gets the login of the session. */
-async function addGroup(session: CliSession, address: string): Promise<string> {
+/** Logs in to the new shard with the session's credentials. Resolves with its ID. */
+async function addShard(session: CliSession, address: string): Promise<string> {
   const { username, password } = session.access;
   const login = password === '' ? [] : ['AUTH', ...(username === '' ? [] : [username]), password];
   return String(await session.ask(['GROUPS', 'ADD', address, ...login]));
 }
 
-/** Each group has to forget it. */
-async function remove({ groups, all }: Known, [name = '']: readonly string[]): Promise<Answer> {
-  const { id, slots } = groups.find(all, name);
+/** Each shard has to forget it. */
+async function remove({ clients, all }: Known, [name = '']: readonly string[]): Promise<Answer> {
+  const { id, slots } = clients.find(all, name);
   if (slots.length > 0) {
     const has = `${nameOf(id)} has ${amountText(slots.length, 'slot')}`;
     throw new Refusal(
-      `${has}: "groups empty ${nameOf(id)}" moves them to the others. If it has ended for good, ` +
-        `restore its backup, or give up their keys: "groups claim ${formatSlots(slots)} --force"`,
+      `${has}: run "shards drain ${nameOf(id)}" first. If the shard is permanently lost, ` +
+        `restore its backup, or abandon its keys: "shards claim ${formatSlots(slots)} --force"`,
     );
   }
   const problems: string[] = [];
-  // The one that was asked is last: until then this can be repeated there.
-  for (const other of all.filter((group) => group.id !== id).reverse()) {
-    const asked = await ifReached(groups.forget(other, id, SILENCE_MS));
+  // The connected shard goes last, so that an interrupted removal can be retried there.
+  for (const other of all.filter((shard) => shard.id !== id).reverse()) {
+    const asked = await ifReached(clients.forget(other, id, SILENCE_MS));
     if (asked instanceof Unreachable && other.slots.length > 0) problems.push(asked.message);
   }
-  return withProblems({ lines: [`Group ${nameOf(id)} was removed.`], data: 'OK' }, problems);
+  return withProblems({ lines: [`Shard ${nameOf(id)} was removed.`], data: 'OK' }, problems);
 }
 
 async function claim({ session }: Known, args: readonly string[], given: Given): Promise<Answer> {
@@ -226,47 +234,48 @@ async function claim({ session }: Known, args: readonly string[], given: Given):
   if (status !== null) words.push(...shardLogin(session, given));
   const slots = String(await session.ask(words, SILENCE_MS));
   const count = amountText(parseSlots(slots)!.length, 'slot');
-  const line = `The group serves ${count} more (${slots}). "groups remove" takes out those that have ended.`;
+  const line = `Claimed ${count} (${slots}). Remove lost shards with "shards remove".`;
   return { lines: [line], data: { slots } };
 }
 
 function rotate(
-  { session, groups, all }: Known,
+  { session, clients, all }: Known,
   _args: readonly string[],
   given: Given,
 ): Promise<Answer> {
-  return rotateSecret(session, groups, all, given);
+  return rotateSecret(session, clients, all, given);
 }
 
-async function stop({ groups, all }: Known): Promise<Answer> {
+async function stop({ clients, all }: Known): Promise<Answer> {
   const ended = await Promise.all(
-    all.map(async (group) => {
-      const moves = await ifReached(groups.movesOf(group));
+    all.map(async (shard) => {
+      const moves = await ifReached(clients.migrationsOf(shard));
       if (moves instanceof Unreachable) return moves.message;
       if (!moves.some(isOpen)) return 0;
-      await groups.ask(group, ['GROUPS', 'CANCEL']);
+      await clients.ask(shard, ['GROUPS', 'CANCEL']);
       return 1;
     }),
   );
   const count = ended.filter((each) => each === 1).length;
   const problems = ended.filter((each) => typeof each === 'string');
   return withProblems(
-    { lines: [`${amountText(count, 'move')} ended.`], data: { count } },
+    { lines: [`${amountText(count, 'migration')} cancelled.`], data: { count } },
     problems,
   );
 }
 
-// Moves.
+// Slot migrations.
 
 async function move(
   known: Known,
   [text = '', name = '']: readonly string[],
   given: Given,
 ): Promise<Answer> {
-  const { groups, all } = known;
+  const { clients, all } = known;
   const wanted = new Set(parseSlots(text));
-  if (wanted.size === 0) throw new Refusal(`${text} are no slots; expected some such as 0-99,200`);
-  const { id: to } = groups.find(all, name);
+  if (wanted.size === 0)
+    throw new Refusal(`invalid slots "${text}"; expected a list such as 0-99,200`);
+  const { id: to } = clients.find(all, name);
   const moves = all
     .filter(({ id }) => id !== to)
     .map(({ id, slots }) => ({ from: id, to, slots: slots.filter((slot) => wanted.has(slot)) }));
@@ -274,8 +283,8 @@ async function move(
 }
 
 async function drain(known: Known, [name = '']: readonly string[], given: Given): Promise<Answer> {
-  const { groups, all } = known;
-  return carryOut(known, drainPlan(all, groups.find(all, name).id), given);
+  const { clients, all } = known;
+  return carryOut(known, drainPlan(all, clients.find(all, name).id), given);
 }
 
 async function rebalance(known: Known, _args: readonly string[], given: Given): Promise<Answer> {
@@ -283,23 +292,23 @@ async function rebalance(known: Known, _args: readonly string[], given: Given): 
   return carryOut(known, rebalancePlan(await loadsOf(known, by)), given);
 }
 
-function bySlots(group: ShardView): ShardLoad {
-  return { ...group, load: group.slots.length };
+function bySlots(shard: ShardView): ShardLoad {
+  return { ...shard, load: shard.slots.length };
 }
 
-async function loadsOf({ groups, all }: Known, by: Measure): Promise<readonly ShardLoad[]> {
+async function loadsOf({ clients, all }: Known, by: Measure): Promise<readonly ShardLoad[]> {
   if (by === 'slots') return all.map(bySlots);
   const uses = (): Promise<readonly ShardUsage[]> =>
-    Promise.all(all.map((group) => groups.useOf(group)));
+    Promise.all(all.map((shard) => clients.useOf(shard)));
   const before = await uses();
-  if (by === 'memory') return all.map((group, at) => ({ ...group, load: before[at]!.memory }));
+  if (by === 'memory') return all.map((shard, at) => ({ ...shard, load: before[at]!.memory }));
   await pause(systemClock, LOAD_MS);
   const after = await uses();
-  return all.map((group, at) => ({ ...group, load: after[at]!.cpu - before[at]!.cpu }));
+  return all.map((shard, at) => ({ ...shard, load: after[at]!.cpu - before[at]!.cpu }));
 }
 
 async function carryOut(
-  { session, groups, all }: Known,
+  { session, clients, all }: Known,
   moves: readonly PlannedMigration[],
   { preview }: Given,
 ): Promise<Answer> {
@@ -315,37 +324,37 @@ async function carryOut(
   }
   let done = 0;
   for (const { from, to, slots } of planned) {
-    const source = groups.find(all, from);
+    const source = clients.find(all, from);
     for (let at = 0; at < slots.length; at += PART) {
       const part = slots.slice(at, at + PART);
-      await moveSome(session, groups, source, to, part);
+      await migrateBatch(session, clients, source, to, part);
       done += part.length;
       session.progress(`${countText(done)} of ${amountText(total, 'slot')} moved`);
     }
   }
-  for (const { from } of planned) await oldKeysGone(groups, groups.find(all, from));
+  for (const { from } of planned) await oldKeysGone(clients, clients.find(all, from));
   return { lines: [`${amountText(total, 'slot')} moved.`], data };
 }
 
-/** Until then they count as keys and memory of the group, and their slots cannot come back. */
-async function oldKeysGone(groups: ShardClients, source: ShardView): Promise<void> {
-  while ((await groups.movesOf(source)).some(({ state }) => state === 'deleting')) {
+/** Waits until the source has deleted the migrated keys. Only then can the slots migrate back. */
+async function oldKeysGone(clients: ShardClients, source: ShardView): Promise<void> {
+  while ((await clients.migrationsOf(source)).some(({ state }) => state === 'deleting')) {
     await pause(systemClock, LOOK_MS);
   }
 }
 
-async function moveSome(
+async function migrateBatch(
   session: CliSession,
-  groups: ShardClients,
+  clients: ShardClients,
   source: ShardView,
   to: string,
   slots: readonly number[],
 ): Promise<void> {
   const text = formatSlots(slots);
-  const number = Number(await groups.ask(source, ['GROUPS', 'MOVE', text, to]));
+  const number = Number(await clients.ask(source, ['GROUPS', 'MOVE', text, to]));
   for (let isTold = false, since = Date.now(); ; ) {
     // The migration has succeeded only when the target has confirmed the decision.
-    const moves = await groups.movesOf(source);
+    const moves = await clients.migrationsOf(source);
     const move = moves.find((each) => each.to === to && each.slots === text);
     if (move === undefined) break;
     const warning = warningAbout(move);
@@ -356,8 +365,8 @@ async function moveSome(
     }
     await pause(systemClock, LOOK_MS);
   }
-  if (!(await groups.slotsOf(source)).includes(slots[0]!)) return;
-  const reason = await groups.cancelReason(source, number);
+  if (!(await clients.slotsOf(source)).includes(slots[0]!)) return;
+  const reason = await clients.cancelReason(source, number);
   throw new Refusal(`the migration was cancelled${reason === '' ? '' : `: ${reason}`}`);
 }
 
@@ -365,10 +374,10 @@ async function moveSome(
 function warningAbout({ state, problem }: MigrationStatus): string {
   if (state === 'given') return 'the target has not confirmed the handover. Run "doctor".';
   if (problem === undefined) return '';
-  return `${problem}. The source keeps the slots and retries. "groups stop" cancels the migration.`;
+  return `${problem}. The source keeps the slots and retries. "shards stop" cancels the migration.`;
 }
 
-/** The source may still end it. */
+/** True while the source can still cancel the migration. */
 function isOpen({ state }: MigrationStatus): boolean {
   return state === 'copying' || state === 'deciding';
 }

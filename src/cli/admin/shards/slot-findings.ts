@@ -24,28 +24,29 @@ const CONFIRM_MS = 2500;
 const ALL_SLOTS = Array.from({ length: SLOTS }, (_, slot) => slot);
 
 export async function slotFindings(session: CliSession): Promise<Finding[]> {
-  const groups = new ShardClients(session);
+  const clients = new ShardClients(session);
   try {
     // Other checks report a node that cannot answer.
-    const shards = await groups.list().catch(() => []);
+    const shards = await clients.list().catch(() => []);
     if (shards.length === 0) return [];
-    const survey = (): Promise<Survey> => Promise.all(shards.map((each) => reportOf(groups, each)));
+    const survey = (): Promise<Survey> =>
+      Promise.all(shards.map((each) => reportOf(clients, each)));
     const before = await survey();
     const isIdle = before.every(({ moves }) => moves.length === 0);
     if (isIdle && lastingFindings(before, before).length === 0) return [];
     await pause(systemClock, CONFIRM_MS);
     return lastingFindings(before, await survey());
   } finally {
-    groups.close();
+    clients.close();
   }
 }
 
-async function reportOf(groups: ShardClients, shard: ShardView): Promise<ShardReport> {
+async function reportOf(clients: ShardClients, shard: ShardView): Promise<ShardReport> {
   const { id } = shard;
   const address = shard.members[0] ?? '';
   try {
-    const slots = new Set(await groups.slotsOf(shard));
-    return { id, address, answers: true, slots, moves: await groups.movesOf(shard) };
+    const slots = new Set(await clients.slotsOf(shard));
+    return { id, address, answers: true, slots, moves: await clients.migrationsOf(shard) };
   } catch {
     return { id, address, answers: false, slots: new Set(shard.slots), moves: [] };
   }
@@ -107,14 +108,14 @@ function stuckFinding(shard: ShardReport, move: MigrationStatus, shards: Survey)
     return problem(
       `${migration} is stuck: ${move.problem ?? 'it had to restart'}`,
       'The source still serves the slots and keeps retrying; the log of its leader has the ' +
-        'details. Fix the cause, or cancel with "helios-cli groups stop".',
+        'details. Fix the cause, or cancel with "helios-cli shards stop".',
     );
   }
   const target = shards.find(({ id }) => id === to);
   if (target !== undefined && hasDiscarded(target, move)) {
     return problem(
       `slots ${slots} have no owner: the target lost their keys in a migration ${route}`,
-      `Run "helios-cli groups claim ${slots}" at ${target.address} to serve the slots again. To ` +
+      `Run "helios-cli shards claim ${slots}" at ${target.address} to serve the slots again. To ` +
         'recover the keys, open a backup from before the migration with "helios-cli restore --alone".',
     );
   }
@@ -134,8 +135,8 @@ function hasDiscarded(target: ShardReport, { slots = '' }: MigrationStatus): boo
 function unownedFinding(slots: string): Finding {
   return problem(
     `slots ${slots} have no owner`,
-    'If a restored shard has their keys, run "helios-cli groups claim" there. Otherwise ' +
-      `"helios-cli groups claim ${slots}" makes any shard serve them, without their keys.`,
+    'If a restored shard has their keys, run "helios-cli shards claim" there. Otherwise ' +
+      `"helios-cli shards claim ${slots}" makes any shard serve them, without their keys.`,
   );
 }
 
@@ -144,7 +145,7 @@ function doubledFinding(slots: readonly number[], shards: Survey): Finding {
   const names = [...owners].map(({ id, address }) => `${nameOf(id)} (${address})`).join(' and ');
   return problem(
     `slots ${formatSlots(slots)} have more than one owner: shards ${names}`,
-    'This split brain follows "groups claim --force" while the previous owner was still running. ' +
+    'This split brain follows "shards claim --force" while the previous owner was still running. ' +
       'Back up both shards and stop the previous owner. If the shards reconnect instead, the ' +
       'previous owner deletes its keys of these slots.',
   );

@@ -42,7 +42,7 @@ describe('findingsIn', () => {
     ],
     [
       { helios_disk_free_bytes: 2 ** 20, aof_current_size: 2 ** 21 },
-      'warning b: its disk has 1.0 MB free, and log and snapshot have 2.0 MB',
+      'warning b: its disk has 1.0 MB free, and its log and snapshot use 2.0 MB',
     ],
     [{ rdb_last_bgsave_status: 'err' }, 'warning b: its last snapshot failed, so its log grows'],
     [{ backup_last_status: 'err' }, 'warning b: its last backup failed'],
@@ -51,7 +51,7 @@ describe('findingsIn', () => {
     [{ raft_behind: 1 }, 'problem b: is behind, and refuses clients'],
     [
       { raft_state: 'Leader', raft_clocks_ahead_ms: -7_200_000 },
-      'warning b: the time by which keys expire is 2 h ahead of the clocks',
+      'warning b: the clock for key expiry is 2 h ahead of the system clocks',
     ],
   ])('%j', (info, text) => {
     // Two of them also leave no voter to spare.
@@ -68,13 +68,16 @@ describe('findingsIn', () => {
     expect(said(member('c', {}))).toEqual(['1 more can fail.']);
     const stopped = { ...member('c', {}), info: null, isConnected: false, isStopped: true };
     const risk = 'if one more voter fails, writes are refused';
-    expect(said(stopped)).toEqual(['none more can fail.', risk, 'was stopped']);
+    expect(said(stopped)).toEqual(['the next failure stops writes.', risk, 'was stopped']);
     for (const weak of [
       member('c', { raft_behind: 1 }),
       member('c', { helios_disk_stalled: 1 }),
       { ...member('c', {}), info: null, lag: 5_000 },
     ]) {
-      expect(said(weak).slice(0, 2)).toEqual(['none more can fail.', expect.any(String)]);
+      expect(said(weak).slice(0, 2)).toEqual([
+        'the next failure stops writes.',
+        expect.any(String),
+      ]);
       expect(said(weak)).toContain(risk);
     }
   });
@@ -88,7 +91,7 @@ describe('findingsIn', () => {
     const members = [member('a', full), member('b', full), member('c', full)];
     const found = findingsIn({ members, leader: 'a', term: 1, at: 0 });
     expect(found.map(({ what }) => what)).toEqual([
-      'the data has 1.0 MB; above maxmemory, 1.0 MB, writes are refused',
+      'the data uses 1.0 MB; above maxmemory (1.0 MB), writes are refused',
     ]);
   });
 
@@ -112,11 +115,11 @@ describe('findingsIn', () => {
     const whats = (...members: MemberView[]): string[] =>
       findingsIn({ members, leader: '', term: 1, at: 0 }).map(({ what }) => what);
     expect(whats(asked, b, member('c', {}))).toEqual([
-      `d asks to join. To take it in: ${command}`,
-      'no member leads',
+      `d asks to join. To add it: ${command}`,
+      'there is no leader',
     ]);
     expect(whats(silent, member('d', fields))).toEqual([
-      `does not let another node in: no member: ${command}`,
+      `rejects another node: no member: ${command}`,
     ]);
   });
 
@@ -124,7 +127,7 @@ describe('findingsIn', () => {
     const silent = { ...member('a', {}), info: null, isConnected: false };
     const members = [silent, { ...silent, id: 'b' }, member('c', { raft_standing: 'new' })];
     const found = findingsIn({ members, leader: '', term: 0, at: 0 });
-    const missing = 'has not been heard of yet';
+    const missing = 'has not connected yet';
     expect(found.map(({ what }) => what)).toEqual(['there is no cluster yet', missing, missing]);
   });
 
@@ -134,7 +137,7 @@ describe('findingsIn', () => {
     const advice = (leader: string): string | undefined =>
       findingsIn({ members, leader, term: 1, at: 0 }).find((found) => found.member === 'c')?.advice;
     expect(advice('a')).toContain('helios-cli replace c');
-    expect(advice('')).toMatch(/why it ended\.$/);
+    expect(advice('')).toMatch(/why it exited\.$/);
   });
 
   it('finds members of different versions', () => {
@@ -151,7 +154,7 @@ describe('findingsIn', () => {
     const members = ['a', 'b', 'c', 'd'].map((id) => member(id, {}));
     const texts = (leader: string): string[] =>
       findingsIn({ members, leader, term: 1, at: 0 }).map(({ what }) => what);
-    expect(texts('')).toEqual(['no member leads']);
+    expect(texts('')).toEqual(['there is no leader']);
     expect(texts('a')).toEqual(['4 voters tolerate no more failures than 3']);
   });
 });

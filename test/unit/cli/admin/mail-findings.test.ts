@@ -36,9 +36,9 @@ it('counts also what the last node had taken, and promises no help of others', a
     expect.stringMatching(/^3 messages in the mail queue, and no SMTP node in service/),
     expect.stringMatching(/^SMTP node a has failed/),
   ]);
-  expect((await found())[1]).not.toContain('The others deliver its mail');
+  expect((await found())[1]).not.toContain('The other nodes deliver its mail');
   await node('b', 60_000);
-  expect(await found()).toEqual([expect.stringContaining('The others deliver its mail')]);
+  expect(await found()).toEqual([expect.stringContaining('The other nodes deliver its mail')]);
   await node('b', 60_000, { problems: ['its certificate has expired'] });
   expect((await found()).at(-1)).toMatch(/^SMTP node b: its certificate has expired\. Fix/);
   queue.close();

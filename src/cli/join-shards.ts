@@ -1,16 +1,16 @@
-// Makes the groups of a new helios-cluster share the keys.
+// Joins the shards of a new helios-cluster and distributes the slots among them.
 
 import { CliSession } from './admin/session.js';
-import { joinGroups } from './admin/shards/shards.js';
-import { addressOf, type ClusterPlan, groupsOf, hostOf } from './cluster-plan.js';
+import { joinShards } from './admin/shards/shards.js';
+import { addressOf, type ClusterPlan, hostOf, shardsOf } from './cluster-plan.js';
 
 /** Nobody reads what it prints. */
 const SILENT = { out: () => {}, error: () => {}, write: () => {}, clear: () => {} };
 
-/** Does nothing if they did that before. */
-export async function joinPlannedGroups(plan: ClusterPlan): Promise<void> {
+/** Does nothing if the shards are already joined. */
+export async function joinPlannedShards(plan: ClusterPlan): Promise<void> {
   const { host, password } = plan;
-  const [first, ...others] = groupsOf(plan).map(([node]) => node!.port);
+  const [first, ...others] = shardsOf(plan).map(([node]) => node!.port);
   const at = {
     hosts: [{ host: hostOf(host), port: first! }],
     tls: false,
@@ -20,7 +20,7 @@ export async function joinPlannedGroups(plan: ClusterPlan): Promise<void> {
   };
   const session = new CliSession({ ...SILENT, isScreen: false, env: {} }, false, at, () => ({}));
   try {
-    await joinGroups(
+    await joinShards(
       session,
       others.map((port) => addressOf(host, port)),
     );

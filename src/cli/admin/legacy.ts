@@ -1,5 +1,4 @@
-// The verbs that earlier versions of Helios had for shards. Those that ask get a true answer; those
-// that would change something name the verb that does it now.
+// Legacy subcommands. The read-only ones still work; the others fail and name their replacement.
 
 import { keySlot } from '../../base/key-slot.js';
 import { Refusal } from './errors.js';
@@ -8,17 +7,17 @@ import type { CliSession } from './session.js';
 import { askAboutShards, ShardClients } from './shards/shard-view.js';
 import type { Answer, Subcommand } from './subcommand.js';
 
-export const SHARDING_VERBS: readonly Subcommand[] = [
+export const LEGACY_SUBCOMMANDS: readonly Subcommand[] = [
   refused('addnode', '[args...]', 'use addpeer', 'to add a member, use addpeer <id> <addr>'),
   refused('removenode', '[args...]', 'use removepeer', 'to remove a member, use removepeer <id>'),
-  { name: 'listnodes', args: '', help: 'list the members of the group', run: nodes },
-  { name: 'nodeforkey', args: '<key>', help: 'print the nodes that have a key', run: nodesFor },
-  refused('migrate', '[args...]', 'move keys between shards', 'use groups move <slots> <group>'),
-  { name: 'clusterstats', args: '', help: 'print numbers of nodes and keys', run: stats },
-  refused('rebalance', '', 'balance the shards', 'use groups even'),
-  migrations('activemigrations', 'list migrations that run'),
+  { name: 'listnodes', args: '', help: 'list the members of this shard', run: nodes },
+  { name: 'nodeforkey', args: '<key>', help: 'print the nodes that store a key', run: nodesFor },
+  refused('migrate', '[args...]', 'move keys between shards', 'use shards move <slots> <shard>'),
+  { name: 'clusterstats', args: '', help: 'print node and key counts', run: stats },
+  refused('rebalance', '', 'balance the shards', 'use shards rebalance'),
+  migrations('activemigrations', 'list running migrations'),
   migrations('allmigrations', 'list all migrations'),
-  refused('cancelmigration', '[args...]', 'end a migration', 'use groups stop'),
+  refused('cancelmigration', '[args...]', 'cancel a migration', 'use shards stop'),
   refused(
     'graphql',
     '[args...]',
@@ -51,15 +50,15 @@ async function nodes(session: CliSession): Promise<Answer> {
 }
 
 async function nodesFor(session: CliSession, [key = '']: readonly string[]): Promise<Answer> {
-  const groups = new ShardClients(session);
+  const shards = new ShardClients(session);
   try {
-    const all = await groups.list();
+    const all = await shards.list();
     const slot = keySlot(Buffer.from(key).latin1Slice());
     const owner = all.find(({ slots }) => slots.includes(slot));
     if (owner === undefined) return await nodes(session);
     return { lines: owner.members, data: owner.members.map((address) => ({ address })) };
   } finally {
-    groups.close();
+    shards.close();
   }
 }
 
