@@ -13,3 +13,10 @@ export class Unreachable extends Error {
     this.sent = sent;
   }
 }
+
+/** A node rejected the credentials. */
+export class LoginRejected extends Unreachable {
+  constructor(address: string) {
+    super(`${address} rejected the username or password`, false);
+  }
+}

@@ -3,7 +3,7 @@
 import type { ConnectionOptions } from 'node:tls';
 import { Redis } from 'ioredis';
 import { formatEndpoint } from '../../config/endpoint.js';
-import { Unreachable } from './errors.js';
+import { LoginRejected, Unreachable } from './errors.js';
 
 export interface NodeAddress {
   readonly host: string;
@@ -94,7 +94,7 @@ export class NodeClient {
 
   #unreachable(reason: string): Unreachable {
     if (/WRONGPASS|NOAUTH|invalid password/.test(reason)) {
-      return new Unreachable(`${this.address} rejected the username or password`, false);
+      return new LoginRejected(this.address);
     }
     if (/closed/.test(reason)) {
       const ask = 'check that this is the Redis client port, and whether it needs --tls';

@@ -2,7 +2,7 @@
 
 import { setTimeout as pause } from 'node:timers/promises';
 import { formatEndpoint } from '../../config/endpoint.js';
-import { Refusal, Unreachable } from '../admin/errors.js';
+import { LoginRejected, Refusal, Unreachable } from '../admin/errors.js';
 import {
   type NodeAddress,
   NodeClient,
@@ -131,7 +131,7 @@ async function masterAt(
     if (!Array.isArray(found)) throw new Refusal(`${client.address} knows no master "${name}"`);
     return { host: String(found[0]), port: Number(found[1]) };
   } catch (error) {
-    const isRefused = access.password !== '' && (error as Error).message.includes('refuses the');
+    const isRefused = access.password !== '' && error instanceof LoginRejected;
     if (!isRefused) throw error;
     const without = masterAt(at, { ...access, username: '', password: '' }, name);
     return await without.catch(() => {

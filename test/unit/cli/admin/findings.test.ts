@@ -38,7 +38,7 @@ describe('findingsIn', () => {
     ],
     [
       { total_system_memory: 2 ** 30, used_memory_rss: 2 ** 30 * 0.95 },
-      'problem b: it uses 973 MB of the 1.0 GB of its machine',
+      "problem b: it uses 973 MB of its machine's 1.0 GB of memory",
     ],
     [
       { helios_disk_free_bytes: 2 ** 20, aof_current_size: 2 ** 21 },
@@ -63,7 +63,10 @@ describe('findingsIn', () => {
     const b = member('b', {});
     const said = (c: MemberView): string[] => {
       const view = { members: [a, b, c], leader: 'a', term: 1, at: 0 };
-      return [summary(view).replace(/^.*run: /, ''), ...findingsIn(view).map(({ what }) => what)];
+      return [
+        summary(view).replace(/^.*are up: /, ''),
+        ...findingsIn(view).map(({ what }) => what),
+      ];
     };
     expect(said(member('c', {}))).toEqual(['1 more can fail.']);
     const stopped = { ...member('c', {}), info: null, isConnected: false, isStopped: true };
