@@ -204,7 +204,7 @@ describe.skipIf(!CAN_RUN)('a directory of redis-server', () => {
         copy,
       ]);
       expect(restored.output).toMatch(
-        /^Restored 1 keys at index 1 from .*\nLeft out the function library large: ERR Error reg/,
+        /^Restored 1 keys at index 1 from .*\nSkipped the function library large: ERR Error reg/,
       );
       const { port } = await start();
       expect(daemon!.output).toMatch(

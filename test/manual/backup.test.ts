@@ -94,7 +94,7 @@ describe.skipIf(reason !== null || !WITH_SLOW)('the page about backups', () => {
     await run('redis-cli DEL mykey friends');
     await run(command('helios-cli backup --to'));
     expect((await run(command('helios-cli backup list'))).trim().split('\n')).toHaveLength(3);
-    expect(await run(command('helios-cli backup verify'))).toMatch(/^(?:.* is whole: .*\n){2}$/);
+    expect(await run(command('helios-cli backup verify'))).toMatch(/^(?:.* is intact: .*\n){2}$/);
 
     const log = await run(command('helios-cli log'));
     const [, set, deleted] = /^(\S+)Z .*: SET mykey hello\n(\S+)Z .*: DEL mykey friends\n$/i.exec(
