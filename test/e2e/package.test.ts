@@ -114,7 +114,8 @@ it('has a campaign that sends each mail once, and tells how far it is', async ()
 
 /** The code on the page, by the words before it. */
 function linesOnPage(before: string): string[] {
-  const rows = readPage('docs/migrate/other-systems.md').matchAll(/^\| .* \| (.*?)`(.*?)`.* \|$/gm);
+  const [, guide] = readPage('docs/migrate/other-systems.md').split('## From Zetian');
+  const rows = guide!.matchAll(/^\| .* \| (.*?)`(.*?)`.* \|$/gm);
   return [...rows].filter(([, words]) => words === before).map(([, , code]) => code!);
 }
 

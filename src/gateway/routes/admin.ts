@@ -55,7 +55,7 @@ const changes: readonly Route[] = [
       method: 'POST',
       path: '/admin/cluster/snapshot',
       permission: 'bgsave',
-      summary: 'Starts a snapshot on this node; an event tells when it has ended',
+      summary: 'Starts a snapshot on this node; an event reports its completion',
       input: z.object({}),
     },
     async ({ data }) => ({ message: await changeMembers(data, 'bgsave') }),
@@ -67,7 +67,7 @@ const reload = route(
     method: 'POST',
     path: '/admin/config/reload',
     permission: 'config|set',
-    summary: 'Reads the configuration of this node again, and tells what it did not change',
+    summary: 'Reloads the configuration of this node, and lists changes that were not applied',
     input: z.object({}),
   },
   ({ caller, request, services }) => {
@@ -119,7 +119,7 @@ const reads: readonly Route[] = [
       method: 'GET',
       path: '/admin/cluster/status',
       permission: 'raft.status',
-      summary: 'This node, the leader, and how far each member is',
+      summary: 'This node, the leader, and the replication progress of each member',
       input: z.object({}),
     },
     async ({ server }) => {

@@ -16,7 +16,7 @@ export const authRoutes: readonly Route[] = [
       method: 'POST',
       path: '/api/v1/auth/login',
       permission: 'public',
-      summary: 'Gives a token for a user name and a password, also as a cookie',
+      summary: 'Logs in and returns a token, also as a cookie',
       input: z
         .object({
           username: z.string().default('default'),
@@ -47,7 +47,7 @@ export const authRoutes: readonly Route[] = [
       method: 'GET',
       path: '/api/v1/auth/challenge',
       permission: 'public',
-      summary: 'What a new node needs to prove the password without sending it',
+      summary: 'Returns the password challenge for a joining node',
       input: z.object({}),
     },
     ({ services: { authentication } }) => authentication.proofs.challenge(),
@@ -58,7 +58,7 @@ export const authRoutes: readonly Route[] = [
       path: '/api/v1/auth/code',
       permission: 'login',
       input: z.object({}),
-      summary: 'Gives a code that logs this user in once, at this node',
+      summary: 'Creates a one-time login code for this node',
     },
     ({ caller, services: { authentication } }) => ({
       code: authentication.codes.issue(caller!.user),
@@ -70,7 +70,7 @@ export const authRoutes: readonly Route[] = [
       method: 'POST',
       path: '/api/v1/auth/logout',
       permission: 'login',
-      summary: 'Ends the token of this request on all nodes',
+      summary: 'Revokes the current token on all nodes',
       input: z.object({}),
     },
     async ({ caller, request, services }) => {
@@ -84,7 +84,7 @@ export const authRoutes: readonly Route[] = [
       method: 'GET',
       path: '/api/v1/auth/me',
       permission: 'login',
-      summary: 'Who this request comes from, and what they may do',
+      summary: 'Returns the current user and their permissions',
       input: z.object({}),
     },
     ({ caller, server }) => {

@@ -30,7 +30,7 @@ const reads: readonly Route[] = [
     {
       ...read,
       path: '/v1/cluster/sharding',
-      summary: 'Which nodes have a queue: all of its group. Their order is a preference',
+      summary: 'Lists the nodes of the shard that holds a queue, in order of preference',
       input: z.object({ queue: z.string().optional() }),
     },
     ({ server, input: { queue } }) => shardingOf(server, queue),

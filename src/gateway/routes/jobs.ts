@@ -114,7 +114,7 @@ export const jobRoutes: readonly Route[] = [
     {
       ...change,
       path: '/v1/queues/{queue}/enqueue_batch',
-      summary: 'Adds jobs; the answer has the id of each, or why it was not added',
+      summary: 'Adds jobs, and returns an ID or an error for each',
       bodyMax: BATCH_BYTES_MAX,
       input: z.object({ queue, jobs: z.array(newJob).min(1).max(BATCH_MAX) }),
     },
@@ -129,7 +129,7 @@ export const jobRoutes: readonly Route[] = [
     {
       ...change,
       path: '/v1/queues/{queue}/lease',
-      summary: 'Takes jobs for some time',
+      summary: 'Leases jobs',
       input: z.object({
         queue,
         max_jobs: z.int().min(1).max(BATCH_MAX).default(1),
@@ -176,7 +176,7 @@ export const jobRoutes: readonly Route[] = [
     {
       ...change,
       path: '/v1/ack',
-      summary: 'A job is done',
+      summary: 'Acknowledges a job',
       bodyMax: JOB_BYTES_MAX,
       input: lease.extend({
         result: z
@@ -195,7 +195,7 @@ export const jobRoutes: readonly Route[] = [
       ...change,
       path: '/v1/ack_batch',
       bodyMax: BATCH_BYTES_MAX,
-      summary: 'Jobs are done; the answer says for each whether its lease was still valid',
+      summary: 'Acknowledges jobs, and reports whether each lease was still valid',
       input: z.object({ leases: z.array(lease).min(1).max(BATCH_MAX) }),
     },
     async ({ caller, input, services }) => {
@@ -217,7 +217,7 @@ export const jobRoutes: readonly Route[] = [
     {
       ...change,
       path: '/v1/nack',
-      summary: 'A job has failed: it is tried again later, or is dead after the last time',
+      summary: 'Fails an attempt; the job is retried or dead-lettered',
       input: lease.extend({
         reason: z.string().default(''),
         delay_ms: z.int().min(0).optional().describe('Overrides the exponential backoff'),
@@ -235,7 +235,7 @@ export const jobRoutes: readonly Route[] = [
       ...change,
       path: '/v1/progress',
       bodyMax: JOB_BYTES_MAX,
-      summary: 'Tells those who wait for the result of a job how far it is',
+      summary: 'Reports the progress of a job',
       input: lease.extend({
         progress: z.any().refine((value) => value !== undefined, 'is missing'),
       }),
@@ -250,7 +250,7 @@ export const jobRoutes: readonly Route[] = [
       method: 'GET',
       path: '/v1/queues/{queue}/jobs/{id}/result',
       permission: 'hget',
-      summary: 'The result of a job that keeps it, or its progress until then',
+      summary: 'Returns the result of a job, or its progress',
       input: z.object({
         queue,
         id: z.string(),
@@ -263,7 +263,7 @@ export const jobRoutes: readonly Route[] = [
     {
       ...change,
       path: '/v1/extend',
-      summary: 'Keeps a leased job for longer',
+      summary: 'Extends a lease',
       input: lease.extend({ visibility_ms: z.int().min(1).describe('From now') }),
     },
     async (call) => {

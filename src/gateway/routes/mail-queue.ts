@@ -35,7 +35,7 @@ const reads: readonly Route[] = [
     {
       ...read,
       path,
-      summary: 'The mail that waits, the oldest first',
+      summary: 'Lists queued mail, oldest first',
       input: z.object({
         ...filter,
         limit: limitField(100),
@@ -81,7 +81,7 @@ const SUMMARIES: Readonly<Record<MailChange, string>> = {
   retry: 'Delivers deferred messages now',
   hold: 'Keeps messages from being delivered',
   release: 'Delivers messages that are on hold',
-  delete: 'Deletes messages; no sender is told',
+  delete: 'Deletes messages without a bounce',
 };
 
 function change(what: MailChange): Route {

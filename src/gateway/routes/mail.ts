@@ -74,7 +74,7 @@ export const mailRoutes: readonly Route[] = [
       method: 'GET',
       path: '/v1/mail/nodes',
       permission: 'get',
-      summary: 'The mail nodes, also those that have failed',
+      summary: 'Lists the mail nodes, including failed nodes',
       input: z.object({ namespace }),
     },
     async (call) => ({
@@ -94,7 +94,7 @@ export const mailRoutes: readonly Route[] = [
       method: 'DELETE',
       path: '/v1/mail/nodes/{node}',
       permission: 'evalsha',
-      summary: 'Removes a mail node from the list that is gone for good',
+      summary: 'Removes a permanently failed mail node from the list',
       input: z.object({ node: z.string(), namespace }),
     },
     async (call) => {
@@ -115,8 +115,7 @@ export const mailRoutes: readonly Route[] = [
       path: '/v1/limits',
       permission: 'get',
       input: z.object({ namespace }),
-      summary:
-        'How often limits of mail nodes, Postfix and job queues refused something in ten minutes',
+      summary: 'Counts rate-limit refusals over the last ten minutes',
     },
     async (call) => {
       const { queues } = await call.services.queues.stats(call.caller!);

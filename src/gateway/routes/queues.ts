@@ -81,7 +81,7 @@ const reads: readonly Route[] = [
     {
       ...read,
       path: '/v1/queues/{queue}/stats',
-      summary: 'How many jobs are where',
+      summary: 'Counts the jobs in each state',
       input: z.object({ queue }),
     },
     async (call) => {
@@ -94,7 +94,7 @@ const reads: readonly Route[] = [
     {
       ...read,
       path: '/v1/queues/{queue}/workers',
-      summary: 'Who has jobs of a queue now',
+      summary: 'Lists the workers that hold leases',
       input: z.object({ queue }),
     },
     async (call) => ({
@@ -105,7 +105,7 @@ const reads: readonly Route[] = [
     {
       ...read,
       path: '/v1/queues/{queue}/jobs',
-      summary: 'The jobs in one place',
+      summary: 'Lists the jobs in one state',
       input: z.object({
         queue,
         ...page,
@@ -135,7 +135,7 @@ const reads: readonly Route[] = [
     {
       ...read,
       path: '/v1/queues/{queue}/jobs/{id}',
-      summary: 'A job that is not done',
+      summary: 'Returns an unfinished job',
       input: z.object({ queue, id: z.string() }),
     },
     async (call) => {
@@ -148,7 +148,7 @@ const reads: readonly Route[] = [
     {
       ...read,
       path: '/v1/queues/{queue}/dlq',
-      summary: 'Dead jobs, the newest first',
+      summary: 'Lists the dead-letter queue, newest first',
       input: z.object({ queue, ...page }),
     },
     async (call) => {
@@ -161,7 +161,7 @@ const reads: readonly Route[] = [
     {
       ...read,
       path: '/v1/queues/{queue}/rate_limit',
-      summary: 'How many jobs may be added',
+      summary: 'Returns the enqueue rate limit',
       input: z.object({ queue }),
     },
     async (call) => {
@@ -197,7 +197,7 @@ const changes: readonly Route[] = [
       method: 'DELETE',
       path: '/v1/queues/{queue}/jobs/{id}',
       permission: 'evalsha',
-      summary: 'Cancels a job, also a leased one',
+      summary: 'Cancels a job, even if it is leased',
       input: z.object({ queue, id: z.string() }),
     },
     async (call) => {
@@ -210,7 +210,7 @@ const changes: readonly Route[] = [
     {
       ...change,
       path: '/v1/queues/{queue}/dlq/replay',
-      summary: 'Makes dead jobs ready, with all their attempts',
+      summary: 'Requeues dead jobs and resets their attempts',
       input: z.object({ queue, job_ids: ids }),
     },
     async (call) => {
@@ -235,7 +235,7 @@ const changes: readonly Route[] = [
       ...change,
       path: '/v1/queues/{queue}/pause',
       input: z.object({ queue }),
-      summary: 'Jobs are still added, but not leased',
+      summary: 'Pauses leasing; jobs can still be added',
     },
     (call) => changing(call).admin.pause().then(success),
   ),
@@ -244,7 +244,7 @@ const changes: readonly Route[] = [
       ...change,
       path: '/v1/queues/{queue}/resume',
       input: z.object({ queue }),
-      summary: 'Ends a pause',
+      summary: 'Resumes leasing',
     },
     (call) => changing(call).admin.resume().then(success),
   ),
@@ -252,7 +252,7 @@ const changes: readonly Route[] = [
     {
       ...change,
       path: '/v1/queues/{queue}/rate_limit',
-      summary: 'Limits how many jobs may be added: so many at once, and then so many a second',
+      summary: 'Sets the enqueue rate limit: a burst size and a rate per second',
       input: z.object({
         queue,
         capacity: z.number().min(1).max(1e9),
@@ -287,10 +287,10 @@ async function changeJobs(call: Call<z.output<typeof some>>, change: Change): Pr
 }
 
 const JOB_CHANGES = {
-  run: ['runNow', 'Makes delayed, held and dead jobs ready now; dead ones have all their attempts'],
-  hold: ['hold', 'Keeps ready and delayed jobs from workers'],
+  run: ['runNow', 'Runs delayed, held or dead jobs now; resets the attempts of dead jobs'],
+  hold: ['hold', 'Puts ready or delayed jobs on hold'],
   release: ['release', 'Makes held jobs ready'],
-  delete: ['remove', 'Deletes jobs, also leased ones'],
+  delete: ['remove', 'Deletes jobs, even if they are leased'],
 } as const;
 
 const jobChanges: readonly Route[] = [
@@ -303,7 +303,7 @@ const jobChanges: readonly Route[] = [
     {
       ...change,
       path: '/v1/queues/{queue}/move',
-      summary: 'Moves jobs that nobody has leased to another queue, where they begin anew',
+      summary: 'Moves unleased jobs to another queue, where they start over',
       input: some.extend({ to: z.string().describe('Name of the other queue') }),
     },
     (call) => {

@@ -43,7 +43,7 @@ export const scheduleRoutes: readonly Route[] = [
       method: 'GET',
       path: '/v1/queues/{queue}/schedules',
       permission: 'hget',
-      summary: 'Repeated jobs; those without a payload are added by programs',
+      summary: 'Lists schedules; a schedule without a payload belongs to a library client',
       input: z.object({ queue }),
     },
     async ({ caller, input, services, server }) => {
@@ -57,7 +57,7 @@ export const scheduleRoutes: readonly Route[] = [
       ...change,
       method: 'PUT',
       path,
-      summary: 'Adds a job again and again',
+      summary: 'Creates or replaces a schedule',
       bodyMax: JOB_BYTES_MAX,
       input: schedule,
     },
@@ -77,7 +77,7 @@ export const scheduleRoutes: readonly Route[] = [
       ...change,
       method: 'DELETE',
       path,
-      summary: 'Ends repeated jobs',
+      summary: 'Deletes a schedule',
       input: z.object({ queue, name: z.string() }),
     },
     async ({ caller, input, services }) => {

@@ -31,7 +31,7 @@ export const userRoutes: readonly Route[] = [
       path: '/api/v1/auth/register',
       permission: 'acl|setuser',
       success: 201,
-      summary: 'Makes a user',
+      summary: 'Creates a user',
       input: z.object({
         username,
         password: z.string().min(8),
@@ -52,7 +52,7 @@ export const userRoutes: readonly Route[] = [
       method: 'DELETE',
       path: '/api/v1/users/{username}',
       permission: 'acl|deluser',
-      summary: 'Deletes a user, whose logins end',
+      summary: 'Deletes a user and revokes their tokens',
       input: z.object({ username }),
     },
     async ({ data, input }) => {

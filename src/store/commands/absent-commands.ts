@@ -14,9 +14,9 @@ const REASONS: Readonly<Record<string, readonly string[]>> = {
     'cluster|migrateslots',
     'cluster|syncslots',
   ],
-  '`SCAN` lists the keys of each group.': ['clusterscan'],
+  'Run `SCAN` on each shard.': ['clusterscan'],
   '`CLUSTER GETKEYSINSLOT` lists the keys to delete.': ['cluster|flushslot'],
-  'What clients do is not counted by slot.': ['cluster|slot-stats'],
+  'Helios keeps no per-slot statistics.': ['cluster|slot-stats'],
   [SLOWLOG]: [
     'commandlog',
     'commandlog|get',

@@ -96,7 +96,7 @@ export const importCommands: readonly Command[] = [
     },
     {
       level: IMPORT_LEVEL,
-      docs: ['7.2.0', 'O(N) for N keys', 'Empties the databases of an import and starts it anew.'],
+      docs: ['7.2.0', 'O(N) for N keys', 'Flushes the target databases and starts an import.'],
     },
   ),
   row(
@@ -114,7 +114,7 @@ export const importCommands: readonly Command[] = [
     },
     {
       level: IMPORT_LEVEL,
-      docs: ['7.2.0', 'O(N) for N commands', 'Carries out what continues the import.'],
+      docs: ['7.2.0', 'O(N) for N commands', 'Applies the next batch of an import.'],
     },
   ),
   row(
@@ -126,20 +126,20 @@ export const importCommands: readonly Command[] = [
     },
     {
       level: IMPORT_LEVEL,
-      docs: ['7.2.0', 'O(1)', 'The copy is complete: changes of the source follow.'],
+      docs: ['7.2.0', 'O(1)', 'Marks the initial copy as complete.'],
     },
   ),
   row('import|end', 4, FLAGS, (context, [, , id, offset]) => endOf(context, id!, offset!), {
     level: IMPORT_LEVEL,
-    docs: ['7.2.0', 'O(1)', 'Clients can write to the databases.'],
+    docs: ['7.2.0', 'O(1)', 'Completes the import and allows client writes.'],
   }),
   row('import|cancel', 2, FLAGS, (context) => hostOf(context).cancel(), {
     level: IMPORT_LEVEL,
-    docs: ['7.2.0', 'O(N) for N keys', 'Empties the databases of the import and ends it.'],
+    docs: ['7.2.0', 'O(N) for N keys', 'Cancels the import and flushes its databases.'],
   }),
   row('import|status', 2, ['readonly', 'admin', 'noscript'], statusOf, {
     level: IMPORT_LEVEL,
-    docs: ['7.2.0', 'O(1)', 'Returns how far the import is, as JSON.'],
+    docs: ['7.2.0', 'O(1)', 'Returns the progress of the import as JSON.'],
   }),
 ];
 

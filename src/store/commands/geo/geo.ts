@@ -64,7 +64,7 @@ export const geoCommands: readonly Command[] = [
   row('geoadd', -5, ['write', 'denyoom'], geoadd, {
     keys: [key(1, 'RW update')],
     level: GEO_LEVEL,
-    docs: ['3.2.0', 'O(log(N)) for each member', 'Adds places to a sorted set.'],
+    docs: ['3.2.0', 'O(log(N)) for each member', 'Adds locations to a geospatial index.'],
   }),
   row('geopos', -2, ['readonly'], geopos, {
     keys: [key(1, 'RO access')],
@@ -74,7 +74,7 @@ export const geoCommands: readonly Command[] = [
   row('geohash', -2, ['readonly'], geohash, {
     keys: [key(1, 'RO access')],
     level: GEO_LEVEL,
-    docs: ['3.2.0', 'O(1) for each member', 'Returns the places of members as geohash texts.'],
+    docs: ['3.2.0', 'O(1) for each member', 'Returns the locations of members as geohashes.'],
   }),
   row('geodist', -4, ['readonly'], geodist, {
     keys: [key(1, 'RO access')],

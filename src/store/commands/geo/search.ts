@@ -277,7 +277,7 @@ export const geoSearchCommands: readonly Command[] = [
   row('geosearch', -7, ['readonly'], searchWith(SEARCH), {
     keys: [key(1, 'RO access')],
     level: GEO_LEVEL,
-    differs: 'Around the outermost places of the map it finds what is there; Redis finds nothing.',
+    differs: 'It finds members at the edges of the map, which Redis misses. No `BYPOLYGON`.',
     docs: ['6.2.0', COST, 'Returns the members in a circle or a box.'],
   }),
   row(
@@ -294,21 +294,21 @@ export const geoSearchCommands: readonly Command[] = [
   row('georadius', -6, ['write', 'denyoom'], searchWith(PLACE), {
     keys: [key(1, 'RO access'), ...savedKeys(6)],
     level: GEO_LEVEL,
-    docs: ['3.2.0', COST, 'Returns or stores the members around a place.'],
+    docs: ['3.2.0', COST, 'Returns or stores the members near a location.'],
   }),
   row('georadius_ro', -6, ['readonly'], searchWith({ ...PLACE, maySave: false }), {
     keys: [key(1, 'RO access')],
     level: GEO_LEVEL,
-    docs: ['3.2.10', COST, 'Returns the members around a place.'],
+    docs: ['3.2.10', COST, 'Returns the members near a location.'],
   }),
   row('georadiusbymember', -5, ['write', 'denyoom'], searchWith(MEMBER), {
     keys: [key(1, 'RO access'), ...savedKeys(5)],
     level: GEO_LEVEL,
-    docs: ['3.2.0', COST, 'Returns or stores the members around another.'],
+    docs: ['3.2.0', COST, 'Returns or stores the members near a given member.'],
   }),
   row('georadiusbymember_ro', -5, ['readonly'], searchWith({ ...MEMBER, maySave: false }), {
     keys: [key(1, 'RO access')],
     level: GEO_LEVEL,
-    docs: ['3.2.10', COST, 'Returns the members around another.'],
+    docs: ['3.2.10', COST, 'Returns the members near a given member.'],
   }),
 ];

@@ -231,7 +231,7 @@ export const hashCommands: readonly Command[] = [
   row('hrandfield', -2, ['readonly'], hrandfield, {
     keys: [key(1, 'RO access')],
     tips: ['nondeterministic_output'],
-    differs: 'A negative count is at least -1,048,576.',
+    differs: 'The count cannot be less than -1,048,576.',
     docs: ['6.2.0', 'O(N) for N fields', 'Returns random fields.'],
   }),
   row('hscan', -3, ['readonly'], hscan, {

@@ -128,7 +128,7 @@ export const dumpCommands: readonly Command[] = [
     keys: [key(1, 'RO access')],
     tips: ['nondeterministic_output'],
     differs:
-      'Of a stream it leaves out when consumers were active, so that Redis 7.0 can restore it.',
+      'For streams, it omits the active times of consumers, so that Redis 7.0 can restore it.',
     docs: ['2.6.0', 'O(N) for N bytes', 'Returns a value in the format of RDB files.'],
   }),
   row('restore', -4, ['write', 'denyoom'], restore, {

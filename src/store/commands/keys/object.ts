@@ -114,13 +114,13 @@ export const objectCommands: readonly Command[] = [
   row('object|freq', 3, ['readonly'], freq, {
     keys: [key(2, 'RO')],
     tips: ['nondeterministic_output'],
-    differs: 'Scripts cannot call it: members use keys at different times.',
+    differs: 'Not allowed in scripts, because access statistics differ between members.',
     docs: ['4.0.0', 'O(1)', 'Returns how often a key is used, on a logarithmic scale.'],
   }),
   row('object|idletime', 3, ['readonly'], idletime, {
     keys: [key(2, 'RO')],
     tips: ['nondeterministic_output'],
-    differs: 'Scripts cannot call it: members use keys at different times.',
+    differs: 'Not allowed in scripts, because access statistics differ between members.',
     docs: ['2.2.3', 'O(1)', 'Returns the seconds since a key was used.'],
   }),
   row('object|refcount', 3, ['readonly'], refcount, {

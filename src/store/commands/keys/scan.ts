@@ -130,8 +130,7 @@ export const scanCommands: readonly Command[] = [
   }),
   row('scan', -2, ['readonly'], scan, {
     tips: ['nondeterministic_output', 'request_policy:special', 'response_policy:special'],
-    differs:
-      'In a script all keys come at once, in order, since members keep them at different places.',
+    differs: 'In a script, it returns all keys at once, sorted, so that all members agree.',
     databases: (_args, selected) => [selected],
     docs: ['2.8.0', 'O(1) for each call', 'Lists the keys of the database in steps.'],
   }),

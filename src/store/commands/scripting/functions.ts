@@ -121,7 +121,7 @@ const TO_ALL = ['request_policy:all_shards', 'response_policy:all_succeeded'];
 
 export const functionCommands: readonly Command[] = [
   row('fcall', -3, CALL_FLAGS, call(false), {
-    differs: 'It finds the variables of its library as they were after `FUNCTION LOAD`.',
+    differs: 'Each call starts with the library variables as they were after `FUNCTION LOAD`.',
     keys: [countedKeys(2, 'RW access update')],
     logged: true,
     level: FUNCTIONS_LEVEL,

@@ -199,7 +199,7 @@ export const setCommands: readonly Command[] = [
   row('srandmember', -2, ['readonly'], srandmember, {
     keys: [key(1, 'RO access')],
     tips: ['nondeterministic_output'],
-    differs: 'A negative count is at least -1,048,576.',
+    differs: 'The count cannot be less than -1,048,576.',
     docs: ['1.0.0', 'O(N) for N members', 'Returns random members.'],
   }),
   row('smove', 4, ['write', 'fast'], smove, {

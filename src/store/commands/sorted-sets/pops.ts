@@ -82,6 +82,10 @@ export const sortedSetPopCommands: readonly Command[] = [
   row('zmpop', -4, ['write'], zmpop, {
     keys: [countedKeys(1, 'RW access delete')],
     effects: asPopFrom(1, SCORE_POPS),
-    docs: ['7.0.0', 'O(M*log(N)) for M members', 'Pops members of the first one that exists.'],
+    docs: [
+      '7.0.0',
+      'O(M*log(N)) for M members',
+      'Pops members from the first non-empty sorted set.',
+    ],
   }),
 ];

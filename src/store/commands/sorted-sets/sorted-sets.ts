@@ -245,7 +245,7 @@ export const sortedSetCommands: readonly Command[] = [
   row('zrandmember', -2, ['readonly'], zrandmember, {
     keys: [key(1, 'RO access')],
     tips: ['nondeterministic_output'],
-    differs: 'A negative count is at least -1,048,576.',
+    differs: 'The count cannot be less than -1,048,576.',
     docs: ['6.2.0', 'O(M*log(N)) for M members', 'Returns random members.'],
   }),
   row('zscan', -3, ['readonly'], zscan, {

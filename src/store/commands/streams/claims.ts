@@ -281,10 +281,6 @@ export const streamClaimCommands: readonly Command[] = [
     keys: [key(1, 'RW delete')],
     tips: ['nondeterministic_output'],
     effects: xautoclaimEffects,
-    docs: [
-      '6.2.0',
-      'O(1) if COUNT is small',
-      'Gives entries to a consumer that were pending for long.',
-    ],
+    docs: ['6.2.0', 'O(1) if COUNT is small', 'Transfers idle pending entries to a consumer.'],
   }),
 ];

@@ -178,6 +178,6 @@ export const streamGroupCommands: readonly Command[] = [
   }),
   row('xack', -4, ['write', 'fast'], xack, {
     keys: [key(1, 'RW update')],
-    docs: ['5.0.0', 'O(1) for each id', 'Acknowledges entries, which are then not pending.'],
+    docs: ['5.0.0', 'O(1) for each id', 'Acknowledges pending entries.'],
   }),
 ];

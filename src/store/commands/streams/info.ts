@@ -207,7 +207,7 @@ export const streamInfoCommands: readonly Command[] = [
   }),
   row('xinfo|stream', -3, ['readonly'], stream, {
     keys: [key(2, 'RO access')],
-    differs: 'The numbers of radix tree nodes are others: entries are not kept in a tree.',
+    differs: 'The radix tree counts differ, because Helios does not store entries in a tree.',
     docs: ['5.0.0', 'O(1), with FULL O(N) for N entries shown', 'Describes a stream.'],
   }),
 ];

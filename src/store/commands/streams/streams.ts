@@ -229,7 +229,7 @@ export const streamCommands: readonly Command[] = [
   }),
   row('xsetid', -3, ['write', 'denyoom', 'fast'], xsetid, {
     keys: [key(1, 'RW update')],
-    differs: 'Counters end at 2^52.',
+    differs: 'Counters are limited to 2^52.',
     docs: ['5.0.0', 'O(1)', 'Sets the last id of a stream, which new ones must exceed.'],
   }),
 ];

@@ -87,6 +87,10 @@ export const throttleCommand: Command = rowsOf('string')(
   {
     keys: [key(1, 'RW access update')],
     effects: asValues,
-    docs: ['4.0.0', 'O(1)', 'Takes `quantity` of a limit of `count` in `period` seconds.'],
+    docs: [
+      '4.0.0',
+      'O(1)',
+      'Consumes `quantity` from a rate limit of `count` per `period` seconds.',
+    ],
   },
 );

@@ -182,7 +182,7 @@ export const aclCommands: readonly ServerCommand[] = [
     docs: ['7.0.0', 'O(1)', 'Returns whether a user may run a command.'],
   }),
   row('acl|log', -2, ADMIN, log, {
-    docs: ['6.0.0', 'O(N) for N entries', 'Lists what this node refused because of rules.'],
+    docs: ['6.0.0', 'O(N) for N entries', 'Lists recent ACL denials on this node.'],
   }),
   row('acl|setuser', -3, ADMIN, setUser, {
     audited: true,
@@ -193,7 +193,7 @@ export const aclCommands: readonly ServerCommand[] = [
     hides: (at) => at >= 2,
     // Whoever reads the audit log wants to know what the user may do now.
     auditHides: (at, args) => at >= 3 && !RIGHT.test(args[at]!),
-    docs: ['6.0.0', 'O(N) for N rules', 'Makes a user, or changes one.'],
+    docs: ['6.0.0', 'O(N) for N rules', 'Creates or modifies a user.'],
   }),
   row('acl|deluser', -3, ADMIN, delUser, {
     audited: true,

@@ -115,7 +115,7 @@ function latin1({ buffer, byteOffset, length }: Uint8Array): string {
 export const backupCommands: readonly ServerCommand[] = [
   row('backup|begin', 2, ADMIN, begin, {
     audited: true,
-    docs: ['7.2.0', 'O(1)', 'Begins a copy of the data of this node; nil: ask again.'],
+    docs: ['7.2.0', 'O(1)', 'Starts a backup of this node; retry if it returns nil.'],
   }),
   row('backup|snapshot', 2, ADMIN, part(snapshot), {
     docs: ['7.2.0', 'O(1)', 'Returns the next bytes of the snapshot; nil at the end.'],

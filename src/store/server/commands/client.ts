@@ -164,7 +164,7 @@ export const clientCommands: readonly ServerCommand[] = [
     docs: ['8.4.0', 'O(1)', 'Sets whether to tell this connection of planned stops and failovers.'],
   }),
   row('client|capa', -3, NO_SCRIPT, capabilities, {
-    docs: ['8.0.0', 'O(1)', 'Notes what clients of Valkey 8 announce; CLIENT LIST can ask for it.'],
+    docs: ['8.0.0', 'O(1)', 'Declares client capabilities, which CLIENT LIST can filter by.'],
   }),
   row('client|reply', 3, NO_SCRIPT, reply, {
     docs: ['3.2.0', 'O(1)', 'Turns replies on or off, or skips the next one.'],
@@ -194,7 +194,7 @@ export const clientCommands: readonly ServerCommand[] = [
   }),
   row('client|pause', -3, ADMIN, pause, {
     audited: true,
-    differs: 'With several members keys expire all the same: the log decides when, for all.',
+    differs: 'In a cluster, keys still expire during the pause.',
     docs: ['3.0.0', 'O(1)', 'Suspends commands on this node, or writes only.'],
   }),
   row('client|unpause', 2, ADMIN, unpause, {

@@ -327,6 +327,6 @@ export const clusterCommands: readonly ServerCommand[] = [
   ),
   row('asking', 1, ['fast'], () => OK, {
     categories: ['+connection'],
-    docs: ['3.0.0', 'O(1)', 'Has no effect: slots move at once, with all their keys.'],
+    docs: ['3.0.0', 'O(1)', 'Has no effect: slots migrate atomically.'],
   }),
 ];

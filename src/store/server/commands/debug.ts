@@ -158,8 +158,8 @@ export const debugCommands: readonly ServerCommand[] = [
     docs: ['1.0.0', 'O(1)', 'Returns an error with the text given.'],
   }),
   row('debug|set-active-expire', 3, ADMIN, setActiveExpire, {
-    differs: 'It concerns the leader. Any read makes all keys expire that have to.',
-    docs: ['1.0.0', 'O(1)', 'Lets keys expire in time, or not before something is read.'],
+    differs: 'It applies to the leader. Any read expires all keys that are due.',
+    docs: ['1.0.0', 'O(1)', 'Enables or disables active expiry.'],
   }),
   row('debug|set-disable-deny-scripts', 3, ADMIN, () => OK, {
     docs: ['1.0.0', 'O(1)', 'Does nothing.'],

@@ -210,7 +210,7 @@ export const migrateCommands: readonly ServerCommand[] = [
     categories: ['+dangerous'],
     tips: ['nondeterministic_output'],
     hides: (at, args) => optionsIn(args)?.secrets.has(at) ?? at >= OPTIONS,
-    differs: 'It connects only to the addresses in `migrate_to`, by TLS if there is a `tls_port`.',
+    differs: 'It connects only to addresses in `migrate_to`, over TLS if `tls_port` is set.',
     docs: ['2.6.0', 'O(N) for N bytes', 'Moves keys to another server.'],
   }),
 ];

@@ -120,8 +120,7 @@ export const persistenceCommands: readonly ServerCommand[] = [
   }),
   row('bgsave', -1, ['admin', 'noscript', 'no_async_loading'], bgsave, {
     audited: true,
-    differs:
-      'A snapshot never holds up clients, and the log before it is kept for members that are behind.',
+    differs: 'Snapshots do not block clients, and recent log entries are kept for lagging members.',
     docs: ['1.0.0', 'O(1)', 'Starts a snapshot, or stops the one that runs with CANCEL.'],
   }),
   row('bgrewriteaof', 1, ['admin', 'noscript', 'no_async_loading'], bgrewriteaof, {
@@ -137,6 +136,6 @@ export const persistenceCommands: readonly ServerCommand[] = [
   row('shutdown', -1, SHUTDOWN_FLAGS, shutdown, {
     audited: true,
     differs: '`NOW` and `FORCE` have no effect: the node never waits for replicas.',
-    docs: ['1.0.0', 'O(N) for N keys', 'Stops this node in good order.'],
+    docs: ['1.0.0', 'O(N) for N keys', 'Shuts this node down gracefully.'],
   }),
 ];

@@ -87,16 +87,16 @@ function help(_client: Client, _args: readonly string[], { commands }: Server): 
 type Change = readonly [name: string, arity: number, summary: string];
 
 const CHANGES: readonly Change[] = [
-  ['addpeer', -3, 'Adds a learner, which becomes a voter when it caught up.'],
+  ['addpeer', -3, 'Adds a learner, which becomes a voter once it has caught up.'],
   ['removepeer', 2, 'Removes a member, which may be the leader, and keeps its data.'],
   ['promote', 2, 'Makes a learner a voter.'],
-  ['demote', 2, 'Makes a voter a learner that stays one.'],
+  ['demote', 2, 'Demotes a voter to a permanent learner.'],
   ['replace', 4, 'Replaces a member by another in one step.'],
-  ['readmit', -2, 'Takes a member with a new disk in again.'],
+  ['readmit', -2, 'Readmits a member that has lost its disk.'],
   ['transfer', -1, 'Transfers leadership to a voter, by default the most up to date.'],
   ['listpeers', 1, 'Lists the members.'],
-  ['reset', 2, 'Deletes the data of this node, unless a member still counts on it.'],
-  ['recover', 2, 'Goes on with the data of this node; the other voters are lost.'],
+  ['reset', 2, 'Wipes this node, unless a cluster still depends on it.'],
+  ['recover', 2, 'Makes this node the only voter after a permanent loss of quorum.'],
   ['rotatekey', 2, 'Gives this node a new key.'],
 ];
 /** These exist without the prefix too. */

@@ -137,20 +137,16 @@ export const replicationCommands: readonly ServerCommand[] = [
   serverRow('failover', -1, ['admin', 'noscript', 'stale'], failover, {
     audited: true,
     docs: ['6.2.0', 'O(1)', 'Transfers leadership, to a certain member with TO.'],
-    differs: 'It answers when another member leads, at any node.',
+    differs: 'It works on any node, and replies once there is a new leader.',
   }),
   serverRow('replconf', -1, REPLCONF_FLAGS, replconf, {
-    docs: ['3.0.0', 'O(1)', 'Is sent by replicas: what they are, and how far.'],
+    docs: ['3.0.0', 'O(1)', 'Configures a replica connection or acknowledges an offset.'],
   }),
   serverRow('sync', 1, SYNC_FLAGS, sync, {
     docs: ['1.0.0', 'O(N) for N keys', 'Copies all data to the connection, then each change.'],
   }),
   serverRow('psync', -3, SYNC_FLAGS, psync, {
-    docs: [
-      '2.8.0',
-      'O(N) for N keys',
-      'Goes on with the changes after a broken connection, or does what SYNC does.',
-    ],
+    docs: ['2.8.0', 'O(N) for N keys', 'Resumes replication, or starts a full synchronization.'],
   }),
   serverRow('replicaof', 3, REPLICAOF_FLAGS, replicaOf, {
     docs: ['5.0.0', 'O(1)', 'Accepts only NO ONE, at the leader: the members elect their leader.'],

@@ -212,21 +212,21 @@ export const sentinelCommands: readonly ServerCommand[] = [
     docs: ['2.8.4', 'O(1)', 'Lists the scripts that a Sentinel has to run: none.'],
   }),
   row('sentinel|reset', 3, ALWAYS, reset, {
-    docs: ['2.8.4', 'O(1)', 'Counts the masters that match; nothing is remembered of them.'],
+    docs: ['2.8.4', 'O(1)', 'Counts the matching masters; there is no state to reset.'],
   }),
   row('sentinel|flushconfig', 2, ALWAYS, () => OK, {
     docs: ['2.8.4', 'O(1)', 'Has no effect: nothing is kept in a file.'],
   }),
   ...(['monitor', 'remove', 'set'] as const).map((name) =>
     row(`sentinel|${name}`, -3, ALWAYS, () => CANNOT_SET, {
-      docs: ['2.8.4', 'O(1)', 'Always fails: the members are those of the group.'],
+      docs: ['2.8.4', 'O(1)', 'Always fails: Raft manages the membership.'],
     }),
   ),
   row('sentinel|replicas', 3, ALWAYS, replicas, {
-    docs: ['5.0.0', 'O(N), N members', 'Describes the members that do not lead.'],
+    docs: ['5.0.0', 'O(N), N members', 'Describes the followers.'],
   }),
   row('sentinel|slaves', 3, ALWAYS, replicas, {
-    docs: ['2.8.0', 'O(N), N members', 'Describes the members that do not lead.'],
+    docs: ['2.8.0', 'O(N), N members', 'Describes the followers.'],
   }),
   row('sentinel|sentinels', 3, ALWAYS, sentinels, {
     docs: ['2.8.4', 'O(N), N members', 'Describes the other members, which all answer SENTINEL.'],

@@ -455,52 +455,52 @@ const BETWEEN_SHARDS: readonly CommandFlag[] = ['admin', 'noscript', 'no_multi']
 export const shardCommands: readonly ServerCommand[] = [
   row('groups|list', 2, ADMIN, list, {
     level: SHARDING_LEVEL,
-    docs: ['7.2.0', 'O(N) for N groups', 'Lists the groups that share the keys, and their slots.'],
+    docs: ['7.2.0', 'O(N) for N groups', 'Lists the shards and their slots.'],
   }),
   row('groups|moves', 2, ADMIN, listMigrations, {
     level: SHARDING_LEVEL,
-    docs: ['7.2.0', 'O(N) for N moves', 'Lists the slots that are on their way from or to here.'],
+    docs: ['7.2.0', 'O(N) for N moves', 'Lists the slot migrations from or to this shard.'],
   }),
   row('groups|crossslot', 2, ADMIN, crossings, {
     level: SHARDING_LEVEL,
     docs: [
       '7.2.0',
       'O(N) for N commands',
-      'Lists the commands that this node has got and that several groups would refuse.',
+      'Lists the cross-slot commands that this node has received.',
     ],
   }),
   row('groups|add', -3, ADMIN, forAdministrators(add), {
     level: SHARDING_LEVEL,
     audited: true,
     hides: (at) => at > 3,
-    docs: ['7.2.0', 'O(1)', 'Adds an empty group, which gets slots by GROUPS MOVE.'],
+    docs: ['7.2.0', 'O(1)', 'Adds an empty shard; GROUPS MOVE assigns it slots.'],
   }),
   row('groups|move', 4, ADMIN, forOperators(migrate), {
     level: SHARDING_LEVEL,
     audited: true,
-    docs: ['7.2.0', 'O(N) for N keys', 'Moves slots of this group to another one.'],
+    docs: ['7.2.0', 'O(N) for N keys', 'Migrates slots from this shard to another shard.'],
   }),
   row('groups|claim', -2, ADMIN, forAdministrators(claim), {
     hides: followsAuth,
     level: SHARDING_LEVEL,
     audited: true,
-    docs: ['7.2.0', 'O(N) for N slots', 'Gives slots that nobody serves to this group.'],
+    docs: ['7.2.0', 'O(N) for N slots', 'Claims unserved slots for this shard.'],
   }),
   row('groups|cancel', 2, ADMIN, forOperators(cancel), {
     level: SHARDING_LEVEL,
     audited: true,
-    docs: ['7.2.0', 'O(1)', 'Ends the move from here, unless it is decided.'],
+    docs: ['7.2.0', 'O(1)', 'Cancels a slot migration that is not yet decided.'],
   }),
   row('groups|remove', 3, ADMIN, forOperators(remove), {
     level: SHARDING_LEVEL,
     audited: true,
-    docs: ['7.2.0', 'O(1)', 'Removes a group that has no slots any more.'],
+    docs: ['7.2.0', 'O(1)', 'Removes a shard that owns no slots.'],
   }),
   row('groups|join', 3, ADMIN, forAdministrators(beAdded), {
     level: SHARDING_LEVEL,
     audited: true,
     hides: (at) => at > 1,
-    docs: ['7.2.0', 'O(1)', 'Is sent by GROUPS ADD: this group becomes one of several.'],
+    docs: ['7.2.0', 'O(1)', 'Joins this shard to a cluster; sent by GROUPS ADD.'],
   }),
   row('groups|status', 2, ADMIN, status, {
     level: SEALED_SECRETS_LEVEL,
@@ -524,27 +524,27 @@ export const shardCommands: readonly ServerCommand[] = [
   }),
   row('groups|hello', 4, HANDSHAKE, hello, {
     level: SHARDING_LEVEL,
-    docs: ['7.2.0', 'O(1)', 'Is sent by another group, which wants a proof of this one.'],
+    docs: ['7.2.0', 'O(1)', 'Starts authentication between two shards.'],
   }),
   row('groups|prove', 3, HANDSHAKE, prove, {
     level: SHARDING_LEVEL,
-    docs: ['7.2.0', 'O(1)', 'Is sent by another group, with its own proof.'],
+    docs: ['7.2.0', 'O(1)', 'Completes authentication between two shards.'],
   }),
   row('groups|news', 3, BETWEEN_SHARDS, forShards(news), {
     level: SHARDING_LEVEL,
-    docs: ['7.2.0', 'O(1)', 'Exchanges with another group who owns which slots.'],
+    docs: ['7.2.0', 'O(1)', 'Exchanges slot ownership with another shard.'],
   }),
   row('groups|fate', 3, BETWEEN_SHARDS, forShards(fate), {
     level: SHARDING_LEVEL,
-    docs: ['7.2.0', 'O(1)', 'Tells another group what became of a move from here.'],
+    docs: ['7.2.0', 'O(1)', 'Reports the outcome of a migration to another shard.'],
   }),
   row('groups|tell', -3, BETWEEN_SHARDS, forShards(tell), {
     level: SHARDING_LEVEL,
-    docs: ['7.2.0', 'O(N) for N slots', 'Records a step of a move from another group.'],
+    docs: ['7.2.0', 'O(N) for N slots', 'Records a step of an incoming migration.'],
   }),
   row('groups|log', -3, BETWEEN_SHARDS, forShards(log), {
     level: SHARDING_LEVEL,
-    docs: ['7.2.0', 'O(1)', 'Changes what all groups have, for the node of another group.'],
+    docs: ['7.2.0', 'O(1)', 'Changes shared state on behalf of another shard.'],
   }),
   row(
     'groups|piece',
@@ -553,7 +553,7 @@ export const shardCommands: readonly ServerCommand[] = [
     forShards((shards, args) => shards.write('piece', ...args)),
     {
       level: SHARDING_LEVEL,
-      docs: ['7.2.0', 'O(N) for N keys', 'Takes over keys of a move from another group.'],
+      docs: ['7.2.0', 'O(N) for N keys', 'Receives a batch of migrating keys.'],
     },
   ),
 ];

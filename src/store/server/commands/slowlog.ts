@@ -38,13 +38,13 @@ function reset(_client: Client, _args: readonly string[], server: Server): Reply
 export const slowlogCommands: readonly ServerCommand[] = [
   row('slowlog|get', -2, ['admin', 'loading', 'stale'], slowlogGet, {
     run: inScripts(() => []),
-    differs: 'A script gets none: each member has its own.',
+    differs: 'Returns no entries in a script, because each member has its own slow log.',
     tips: ['request_policy:all_nodes', 'nondeterministic_output'],
     docs: ['2.2.12', 'O(N) for N entries', 'Returns the latest entries of the slow log.'],
   }),
   row('slowlog|len', 2, ['admin', 'loading', 'stale'], length, {
     run: inScripts(() => 0),
-    differs: 'A script gets 0: each member has its own.',
+    differs: 'Returns 0 in a script, because each member has its own slow log.',
     tips: ['request_policy:all_nodes', 'response_policy:agg_sum', 'nondeterministic_output'],
     docs: ['2.2.12', 'O(1)', 'Counts the entries of the slow log.'],
   }),

@@ -146,8 +146,7 @@ const row = rowsOf('connection');
 
 export const trackingCommands: readonly ServerCommand[] = [
   row('client|tracking', -3, NO_SCRIPT, track, {
-    differs:
-      'With `NOLOOP` a client that has changed a key itself is told of the next change by others, too.',
+    differs: 'With `NOLOOP`, a key stays tracked after the client itself has changed it.',
     docs: ['6.0.0', 'O(1)', 'Sets whether this client is told when keys that it has read change.'],
   }),
   row('client|caching', 3, NO_SCRIPT, caching, {

@@ -78,7 +78,7 @@ export const waitCommands: readonly ServerCommand[] = [
     run: inScripts(() => NOT_YET),
     categories: ['+connection', '-keyspace'],
     tips: ['request_policy:all_shards', 'response_policy:agg_min'],
-    differs: 'Every write is on a majority before its reply; this counts further members.',
+    differs: 'Every acknowledged write is already on a quorum; this can wait for more members.',
     docs: ['3.0.0', 'O(1)', 'Waits until more members have the writes of this connection.'],
   }),
   row('waitaof', 4, ['noscript'], waitAof, {
