@@ -46,7 +46,7 @@ export function planReload<R extends Rows>(
 export function logReload<R extends Rows>(log: Logger, { changed, kept }: ReloadPlan<R>): void {
   log.info('Configuration reloaded', { changed: changed.join(' ') });
   if (kept.length === 0) return;
-  log.warn('Not changed by the reload', {
+  log.warn('Reload skipped a changed setting', {
     settings: kept.join(' '),
     needs: 'a restart',
   });

@@ -58,7 +58,7 @@ async function writeProbeFile(
   if (!path) return;
   await disk
     .replaceFile(path, Buffer.from(JSON.stringify(probeFileOf(config))))
-    .catch((error: unknown) => logger.warn('Address for the health check not saved', { error }));
+    .catch((error: unknown) => logger.warn('Failed to save the health check address', { error }));
 }
 
 function openLog({ logLevel: level, logFormat: format, logFile: file }: Config): ProcessLog {

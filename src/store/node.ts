@@ -62,7 +62,7 @@ export class Node {
     const changed = [...reload.changed, ...reload.written].map(({ path }) => path);
     logger.info('Configuration reloaded', { changed: changed.join(' ') });
     for (const { setting, needs } of reload.kept) {
-      logger.warn('Not changed by the reload', { setting, needs });
+      logger.warn('Reload skipped a changed setting', { setting, needs });
     }
     return { changed, kept: reload.kept };
   }

@@ -70,7 +70,7 @@ export const QUEUES: readonly Line[] = [
     command: `./rivetqd --raft --raft-node-id=node4 --raft-addr=:7003 \\
   --data-dir=./data4 --http-addr=:8083`,
     log: 'node4.log',
-    prints: /New key/,
+    prints: /Generated a new member key/,
     change: PROGRAM,
   },
   {

@@ -19,8 +19,8 @@ export const MEMBER_SUBCOMMANDS: readonly Subcommand[] = [
     options: [WAIT],
   },
   raft('removepeer', '<id>', 'remove a member; its data is not deleted'),
-  raft('promote', '<id>', 'make a learner a voter'),
-  raft('demote', '<id>', 'make a voter a learner'),
+  raft('promote', '<id>', 'promote a learner to voter'),
+  raft('demote', '<id>', 'demote a voter to learner'),
   raft('replace', '<old> <id> <addr>', 'replace a member with a new node'),
   raft(
     'readmit',

@@ -124,7 +124,7 @@ export class PolicyServer {
     }
     await this.#cluster.join();
     if (config.limits.length === 0 && config.greylistMs === 0) {
-      log.warn('All mail passes: there are no limits and no greylist (limits, smtp.greylist)');
+      log.warn('No rate limits or greylisting are set; allowing all mail (limits, smtp.greylist)');
     }
     if (config.dryRun) log.warn('Dry run: nothing is refused (policy.dry_run)');
     const at = typeof config.listen === 'string' ? config.listen : this.port;

@@ -71,7 +71,7 @@ export class ClientSession {
     if (error instanceof NodeRefused) return error.reply;
     if (error instanceof SessionOver) return replyOf(421, error.message);
     const { log } = this.#options;
-    if (error instanceof NoNode) log.warn('No node for a session', { reason: error.message });
+    if (error instanceof NoNode) log.warn('No mail node available', { reason: error.message });
     else log.error('A session failed', { reason: reasonOf(error) });
     return replyOf(421, '4.3.2 No server can go on with this session, please try again later');
   }

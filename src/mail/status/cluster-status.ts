@@ -15,7 +15,7 @@ export function logEvent(log: Logger, event: ClusterEvent): void {
   else if ('to' in event) log.info(STATES[event.to]);
   // Without one there is an election, or this node does not reach the store.
   else if ('leader' in event && event.leader !== null)
-    log.info('Leader of the SMTP nodes', { node: event.leader.id });
+    log.info('SMTP cluster leader changed', { node: event.leader.id });
 }
 
 const STATES: Readonly<Record<ClusterState, string>> = {

@@ -136,7 +136,7 @@ export class LagMonitor {
 
   #fellBehind(now: number): void {
     const { logger, onBehind } = this.#parts;
-    logger.warn('Behind: clients are refused until this member has caught up');
+    logger.warn('This member is lagging; refusing clients until it has caught up');
     this.#enter('behind', now);
     onBehind();
   }

@@ -193,7 +193,7 @@ describe('helios-policy', () => {
     expect(await client.ask(next())).toBe('DUNNO');
     expect(await client.ask(next())).toMatch(TOO_MANY);
     expect(await client.ask(next({ client_address: '192.0.2.7' }))).toBe('DUNNO');
-    const kept = lines.find(({ event }) => event.startsWith('Not changed by'));
+    const kept = lines.find(({ event }) => event.startsWith('Reload skipped'));
     expect(String(kept?.settings)).toMatch(/^node_id /);
   });
 

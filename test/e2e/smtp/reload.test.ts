@@ -97,7 +97,7 @@ it('sessions go on, and follow the new rules', async () => {
   const route = (to: Sink): string => `next_hop: { host: 127.0.0.1, port: ${to.port}, tls: none }`;
   const users = `auth: { users: ["${userWith('ann', 'pw')}"], allow_without_tls: yes }`;
   write(`relay_domains: [ours.test, new.test], port: 1, ${users}`, route(sink), '2s');
-  const log = await reload('Not changed by the reload');
+  const log = await reload('Reload skipped a changed setting');
   expect(log).toMatch(/Configuration reloaded \[changed .*smtp\.relay_domains smtp\.auth\.users/);
   // The flag of the process is for another port.
   expect(log).not.toContain('smtp.port');

@@ -440,7 +440,7 @@ export class Simulation {
     if (event.startsWith('Quarantine over')) host.checkCorruption();
     if (event.startsWith('QUARANTINE') && corrupt) host.corrupt = true;
     const anyDisk = this.#diskHarmed || this.hosts.some(({ disk }) => disk.faults > 0);
-    if (event === 'New key of this member' && !this.options.secret) readmitLater(this, host);
+    if (event === 'Generated a new member key' && !this.options.secret) readmitLater(this, host);
     const suspicion = suspicionOf(level, event, fields, { damaged, anyDisk, corrupt });
     if (suspicion !== null) this.fail(`${host.id} ${suspicion}`);
     this.line(`${host.id} ${level} ${event} ${JSON.stringify(fields ?? {})}`);

@@ -94,7 +94,7 @@ async function ownKey(
   }
   const made = { pem: keys.create(), endorsement: '' };
   await save(directory, disk, made);
-  logger.info('New key of this member', { key: keys.fingerprintOf(made.pem) });
+  logger.info('Generated a new member key', { key: keys.fingerprintOf(made.pem) });
   return made;
 }
 

@@ -297,7 +297,7 @@ async function openLog(
     if (!rejoining || !(foreign || isDamage(error))) throw error;
   }
   const kept = await discardLog(options.disk, options.directory);
-  logger.warn('The old log is not used any more', { kept });
+  logger.warn('Moved the unusable log aside to rejoin the cluster', { kept });
   return openLogStore(options);
 }
 

@@ -253,7 +253,7 @@ export class OwnSnapshots {
       () => space.refresh(),
       () => {},
     );
-    if (space.full) logger.warn('Removed the history of the log: the disk is full', { bytes });
+    if (space.full) logger.warn('Disk is full; removed the log history', { bytes });
     else logger.info('Disk space is low; removed the log history', { bytes });
   }
 

@@ -36,7 +36,7 @@ export class KnownUsers {
       users.load(JSON.parse(json) as UsersDump);
       access.lastKnown = users;
     } catch (error) {
-      this.#logger.warn('File with the last known users ignored', { path: this.#path, error });
+      this.#logger.warn('Ignoring the file of last known users', { path: this.#path, error });
     }
   }
 
