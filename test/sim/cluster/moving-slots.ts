@@ -8,11 +8,12 @@ import { NODE } from '../../../src/store/machine/acl/users.js';
 import { ServerPort } from '../../../src/store/replica/server-port.js';
 import { InternalWrite } from '../../../src/store/server/internal-write.js';
 import type { Shards } from '../../../src/store/server/sharding/shards.js';
+import { fixtureFor, randomCall } from '../../harness/every-write.js';
 import type { Operation, SimClient } from './client.js';
 import { SimProcess } from './host.js';
 import { configOf, PASSWORDS, placesOf } from './node-config.js';
 import { type Command, read } from './operations.js';
-import { SlotClients, SPARE_DATABASE, spareKey } from './slot-clients.js';
+import { KEYED_WRITES, SlotClients, SPARE_DATABASE, spareKey } from './slot-clients.js';
 import { playEpisodes, SETTLE_MS } from './slot-episodes.js';
 import { SLOTS, SlotGroup, TAGS } from './slot-groups.js';
 import { listenToMoves, type StepFault } from './slot-handover.js';
@@ -35,6 +36,8 @@ const ALL_STEPS = [
   'delete',
   'deleted',
 ];
+/** Random writes to each migrating slot between its copy and its freeze. */
+const LAST_WRITES = 15;
 /** The longest time for which a step stays broken. */
 const STEP_FAULT_MS = 1500;
 /** So long an operator waits for a reply. */
@@ -69,6 +72,7 @@ export class MovingSlotsRun extends Stage {
       hasLegacyTargets: this.#hasLegacyTargets,
       told: (target, change) => this.#disturb(target, change),
       faultOf: (step) => this.#faultOf(step),
+      freezes: (source) => this.#writeBeforeFreeze(source),
       decided: (source) => this.#followUp(source),
       decides: (source) => this.#overtake(source),
       fail: (what) => this.fail(what),
@@ -81,6 +85,7 @@ export class MovingSlotsRun extends Stage {
     const clients = Array.from({ length: CLIENTS }, (_, at) => this.#startClient(at + 1, work));
     const clocksJump = this.rng.below(3) === 0;
     this.#faults = true;
+    this.#createKeysOfEveryType();
     this.#repeat(300, () => this.#move());
     this.#repeat(1000, () => this.#breakStep());
     this.#repeat(3 * this.options.electionMs, () => this.#crash());
@@ -153,10 +158,29 @@ export class MovingSlotsRun extends Stage {
       watchMs: this.pick(0, 400),
       targets: this.#groups[number % this.#groups.length]!.hosts.map(({ address }) => address),
       replyTimeoutMs: 20_000,
-      nextPlan: () => work.next(),
+      nextPlan: () => work.next(number),
     });
     client.start();
     return client;
+  }
+
+  #createKeysOfEveryType(): void {
+    const oneOfEachType = new Map(KEYED_WRITES.map((command) => [command.group, command]));
+    for (const command of oneOfEachType.values()) {
+      const calls = TAGS.flatMap((tag) => fixtureFor(command, tag));
+      for (const call of calls) this.#write(this.#groups[0]!, call, 0);
+    }
+  }
+
+  /** Clients rarely hit the short time between the copy of a key and the freeze. */
+  #writeBeforeFreeze({ slots, server }: Shards): void {
+    if (!this.#faults) return;
+    for (const tag of TAGS.filter((_, at) => slots.leaving?.slots.has(SLOTS[at]!))) {
+      for (let count = 0; count < LAST_WRITES; count++) {
+        const call = randomCall(this.pick(...KEYED_WRITES), tag, this.rng);
+        server.group.write(new InternalWrite(call, 0, NODE, () => {}));
+      }
+    }
   }
 
   /** An operator asks any member of a group. */

@@ -17,7 +17,7 @@ const LIFE_ERROR_MS = 8000;
 export const SPARE_DATABASE = 1;
 
 /** Commands without keys, such as FLUSHDB, run only in the spare database. */
-const KEYED_WRITES = WRITE_COMMANDS.filter(({ keys }) => keys.length > 0);
+export const KEYED_WRITES = WRITE_COMMANDS.filter(({ keys }) => keys.length > 0);
 const WITH_UNDECLARED_KEY =
   "redis.call('APPEND', KEYS[1], ARGV[1]) return redis.call('INCR', ARGV[2])";
 /** The errors that cluster clients retry. */
@@ -45,13 +45,13 @@ export class SlotClients {
     this.#favourites = KEYED_WRITES.filter((command) => command.group === group);
   }
 
-  next(): Plan {
-    const tag = TAGS[this.#rng.below(TAGS.length)]!;
+  next(client: number): Plan {
+    const tag = this.#tagFor(client);
     const token = `${this.#token++},`;
-    const draw = this.#rng.below(340);
-    if (draw >= 230) return write(this.#anyWrite(tag));
+    const draw = this.#rng.below(320);
+    if (draw >= 260) return write(this.#anyWrite(tag));
     if (draw >= 200) {
-      const undeclared = `{${TAGS[this.#rng.below(TAGS.length)]}}undeclared`;
+      const undeclared = `{${this.#tagFor(client)}}undeclared`;
       return write([['EVAL', WITH_UNDECLARED_KEY, '1', `{${tag}}scripted`, token, undeclared]]);
     }
     if (draw < 70) return write([['APPEND', `{${tag}}list`, token]]);
@@ -72,6 +72,14 @@ export class SlotClients {
       key,
       next: (value) => [['MULTI'], ['SET', key, `${value}${token}`], ['EXEC']],
     };
+  }
+
+  /** Like a cluster client, it mostly uses the slots that its shard owns. */
+  #tagFor(client: number): string {
+    const { owned } = this.#groups[client % this.#groups.length]!;
+    const local = TAGS.filter((_, at) => owned[at]);
+    const tags = local.length > 0 && this.#rng.below(4) > 0 ? local : TAGS;
+    return tags[this.#rng.below(tags.length)]!;
   }
 
   /** slot-handover.ts checks the results of these commands. */

@@ -23,6 +23,8 @@ export interface MoveListener {
   readonly hasLegacyTargets: boolean;
   /** Called with each message to another shard. `change` begins with the name of the step. */
   told(target: string, change: readonly string[]): void;
+  /** Called before a leader freezes the slots, when it has copied their keys once. */
+  freezes(source: Shards): void;
   /** Called before and after a leader writes its decision to the log. */
   decides(source: Shards): void;
   decided(source: Shards): void;
@@ -70,6 +72,7 @@ Shards.prototype.exchangeNews = function (this: Shards, ...args) {
 
 Shards.prototype.write = function (this: Shards, step, ...args) {
   return withFault(this, step, async () => {
+    if (step === 'freeze') listener?.freezes(this);
     if (step === 'give') listener?.decides(this);
     const reply = await write.call(this, step, ...args);
     if (step === 'give') listener?.decided(this);
