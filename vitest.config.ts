@@ -68,8 +68,8 @@ export default defineConfig({
         0,
       ),
     ],
-    // Tests with processes spend half of their time waiting, so two cores have work for four.
-    maxWorkers: 4,
+    // Tests with processes spend some of their time waiting, so two cores have work for three.
+    maxWorkers: 3,
     isolate: false,
     globalSetup: ['test/harness/fresh-build.ts'],
     sequence: { sequencer: LongFirst },

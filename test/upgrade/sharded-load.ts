@@ -18,7 +18,8 @@ export interface Workload {
   finish(): Promise<void>;
 }
 
-const PAUSE_MS = 50;
+/** Between two operations of a workload. Nine processes share the machine with other tests. */
+const PAUSE_MS = 400;
 /** Longer than the lease of a job or message whose worker was stopped. */
 const DRAIN_MS = 120_000;
 

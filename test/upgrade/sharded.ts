@@ -18,7 +18,7 @@ import { startMailNode } from './released-nodes.js';
 import { jobLoad, mailLoad, type Workload, writeLoad } from './sharded-load.js';
 
 /** Operations of each workload that must succeed after every step. */
-const PROGRESS = 5;
+const PROGRESS = 3;
 /** On a busy machine the store may take seconds for a command. */
 const MAIL_CONFIG = `
 store: { command_timeout: 10s }

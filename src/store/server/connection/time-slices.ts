@@ -106,7 +106,7 @@ export class TimeSlices {
   }
 
   /** Whether a write of `client` may go into the log now. */
-  admitsWrite({ meanMicros }: Client): boolean {
+  admitsWrite({ meanMicros }: Pick<Client, 'meanMicros'>): boolean {
     if (meanMicros <= LONG_MICROS) return true;
     // Those that wait come first, or others could take the room again and again.
     return this.#hasRoom && (this.#resuming || this.#waiting.length === 0);
@@ -117,7 +117,7 @@ export class TimeSlices {
   }
 
   /** A write of `client` goes into the log. Returns what to give to `endWrite`. */
-  beginWrite({ meanMicros }: Client): number {
+  beginWrite({ meanMicros }: Pick<Client, 'meanMicros'>): number {
     if (meanMicros <= LONG_MICROS) return 0;
     const expected = Math.round(meanMicros);
     this.#writing += expected;
