@@ -57,6 +57,8 @@ export const BULK_WORK_LEVEL = 3;
 export const SCRIPT_SERVER_COMMANDS_LEVEL = 3;
 /** Members answer clock queries. Older members close the connection instead. */
 export const CLOCK_QUERY_LEVEL = 3;
+/** `redis.acl_check_cmd` and first-argument ACL rules always see the commands up to this level. */
+export const ACL_LOOKUP_LEVEL = 3;
 
 // Level 4: version 0.4.0.
 

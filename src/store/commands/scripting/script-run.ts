@@ -2,6 +2,7 @@
 // failed or was stopped stays, as in Redis; every member stops it at the same step.
 
 import { assert } from '../../../base/assert.js';
+import { ACL_LOOKUP_LEVEL } from '../../../base/feature-levels.js';
 import { WORK_PER_MS, work } from '../../keyspace/work.js';
 import type { LuaEngine, RunHandlers, StopReason } from '../../lua/lua-engine.js';
 import { type LuaVm, OutOfMemory } from '../../lua/lua-vm.js';
@@ -174,8 +175,9 @@ export class ScriptRun implements ScriptCalls {
 
   mayCall(args: readonly string[]): boolean | null {
     const command = this.#commands.find(args);
-    if (command === null) return null;
-    return denialInScript(this.#context!, command, args) === null;
+    const context = this.#context!;
+    if (command === null || command.level > Math.max(context.level, ACL_LOOKUP_LEVEL)) return null;
+    return denialInScript(context, command, args) === null;
   }
 }
 

@@ -1,7 +1,7 @@
 // A set of rights: which commands may be run, on which keys, and with which channels. A user has
 // one, and further ones that are written in brackets. One of them must allow all of a command.
 
-import { EXTENDED_ACL_RULES_LEVEL } from '../../../base/feature-levels.js';
+import { ACL_LOOKUP_LEVEL, EXTENDED_ACL_RULES_LEVEL } from '../../../base/feature-levels.js';
 import { globMatches } from '../../../base/glob.js';
 import { absentCommands } from '../../commands/absent-commands.js';
 import type { Catalogue } from '../../commands/catalogue.js';
@@ -245,7 +245,8 @@ export class Selector {
         this.#note(about, sign);
         return null;
       }
-      if (command === undefined) return sign === '+' ? this.#addFirstArgument(about) : UNKNOWN;
+      if (command === undefined)
+        return sign === '+' ? this.#addFirstArgument(about, level) : UNKNOWN;
       if (command.level > level) return UNKNOWN;
       this.#set(command, sign);
     }
@@ -254,10 +255,10 @@ export class Selector {
   }
 
   /** `+select|0`: the command is allowed with this first argument. */
-  #addFirstArgument(about: string): string | null {
+  #addFirstArgument(about: string, level: number): string | null {
     const at = about.lastIndexOf('|');
     const command = at < 0 ? undefined : this.#catalogue.get(about.slice(0, at));
-    if (command === undefined) return UNKNOWN;
+    if (command === undefined || command.level > Math.max(level, ACL_LOOKUP_LEVEL)) return UNKNOWN;
     if (command.name.includes('|')) return NESTED_ARGUMENT;
     const argument = about.slice(at + 1);
     if (argument === '' || HAS_SPACE.test(argument)) return SYNTAX_ERROR;
