@@ -192,20 +192,28 @@ export class Delivery {
     const hasUtf8Header = smtpUtf8 && headerOf(head).some((byte) => byte > 127);
     const letter = { from, eightBit, hasUtf8Header, sizeBytes: facts.sizeBytes, dsn };
     const results: SentTo[] = [];
+    const skipped: SentTo[] = [];
+    const pauses: Wait[] = [];
     const isLastAttempt = clock.now() - facts.receivedAt >= maxAgeMs;
     for (const [destination, recipients] of byDestination(routing, from, to)) {
       const request = { to: destination, recipients, isLastAttempt };
+      const deferred = (reason: string): SentTo => ({
+        ...allRefused(recipients, 0, reason),
+        server: '',
+      });
       if (results.length === 0) {
         const result = await this.#sendTo(job, letter, { ...request, job });
+        if (result !== null && 'is' in result && result.pauseMs > 0) {
+          // A paused destination must not hold up the other recipients.
+          pauses.push(result);
+          skipped.push(deferred(result.reason));
+          continue;
+        }
         if (result === null || 'is' in result) return result;
         results.push(result);
         continue;
       }
       // Earlier destinations may have the message, so the attempt has to be recorded.
-      const deferred = (reason: string): SentTo => ({
-        ...allRefused(recipients, 0, reason),
-        server: '',
-      });
       const result = await this.#sendTo(job, letter, { ...request, job: null }).catch(
         (error: unknown) => deferred(reasonOf(error)),
       );
@@ -213,7 +221,9 @@ export class Delivery {
         result === null || 'is' in result ? deferred(result?.reason ?? STOPPING) : result,
       );
     }
-    return joined(results);
+    const [shortestPause] = pauses.toSorted((a, b) => a.pauseMs - b.pauseMs);
+    if (results.length === 0 && shortestPause !== undefined) return shortestPause;
+    return joined([...results, ...skipped]);
   }
 
   async #sendTo(

@@ -207,6 +207,22 @@ describe('a destination that keeps failing', () => {
     await rig.logged('sent', 8);
   });
 
+  it('does not hold up a recipient whose route has changed', async () => {
+    const down = await rig.provider(unavailable);
+    const healthy = await rig.provider(() => undefined);
+    const host = `host: "${down.address}"`;
+    // The first node lacks the route, so it queues both recipients as one job.
+    await rig.start(host, 'concurrency: 0');
+    await rig.start(`${host}, routes: ["y.test:${healthy.address}"]`, 'destination_concurrency: 1');
+    await rig.send(5);
+    await rig.logged('deferred', 5);
+    await rig.send(1, { to: ['ann@x.test', 'bob@y.test'] });
+    await rig.logged('deferred', 6);
+    expect(rig.events('sent')).toMatchObject([{ to: 'bob@y.test' }]);
+    expect(rig.events('deferred').at(-1)).toMatchObject({ to: 'ann@x.test' });
+    expect(healthy.received).toHaveLength(1);
+  });
+
   it('is probed with one delivery', async () => {
     const hop = await rig.provider((verb) => (verb === 'AUTH' ? '535 5.7.8 no' : undefined));
     await rig.start(
