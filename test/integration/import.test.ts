@@ -206,6 +206,38 @@ describe.skipIf(!HAS_REDIS)('the cutover', () => {
     expect(await ask(source.port, 'CONFIG GET min-replicas-max-lag')).toMatch(/,0$/);
   });
 
+  it('prints the undo hint if an earlier attempt left the source fenced', async () => {
+    const source = await rig.redis('--min-replicas-to-write', '1000000000');
+    const from = await before('10000', source.port, () => ask(port, 'IMPORT CANCEL'));
+    expectFailure(await importNow(from), /again after: CONFIG SET min-replicas-to-write 0 /);
+  });
+
+  it('finishes despite SIGHUP', async () => {
+    const source = await rig.redis();
+    const hangUp = async (): Promise<void> => void importer.interrupt('SIGHUP');
+    const from = await before('1000000000', await before('10000', source.port, hangUp), hangUp);
+    const importer = rig.importer(from, port, '--cut-over');
+    expectSuccess(await importer.exited);
+  });
+
+  it.each([
+    ['CANCEL', false, /may have been cancelled.*accepts writes again/s],
+    ['END', true, /Imported 1 keys/],
+  ])('recognizes IMPORT %s after a lost connection', async (subcommand, succeeds, output) => {
+    const source = await rig.redis();
+    await send(source.port, 'SET a 1');
+    const to = await rig.proxy(port, async (chunk) => {
+      const status = chunk.includes('\nEND\r') ? await importStatus(port) : null;
+      if (status === null) return;
+      const args = subcommand === 'END' ? ` ${status.id} ${status.offset}` : '';
+      await send(port, `IMPORT ${subcommand}${args}`);
+      throw new Error('drop the connection');
+    });
+    const outcome = await rig.importer(source.port, to, '--cut-over').exited;
+    expect(outcome.output).toMatch(output);
+    expect(outcome.code === 0).toBe(succeeds);
+  });
+
   it('keeps a write that slips in between the pause and the fence', async () => {
     const source = await rig.redis();
     const from = await before('1000000000', source.port, () =>

@@ -46,14 +46,15 @@ export async function cutOver(cutover: Cutover): Promise<CutoverReport> {
     // Writes may have slipped in if the pause expired or someone lifted it.
     await catchUp();
     isEnding = true;
-    await target.end();
+    await target.end(keys);
     const notes = ['The source now refuses writes.', ...hints];
     return { keys, pauseMs: Date.now() - begun, notes };
   } catch (error) {
     if (isEnding && error instanceof Unreachable) {
       const advice =
         'The target may be accepting writes, so the source still refuses them. The cutover is ' +
-        'complete if IMPORT STATUS on the target returns null; otherwise repeat the command.';
+        'complete if IMPORT STATUS on the target returns null and the target has the keys; ' +
+        'otherwise repeat the command.';
       throw new Unreachable([error.message, advice, ...hints].join('\n'), true);
     }
     const results = await Promise.allSettled(fences.map((fence) => fence.reopen()));

@@ -24,7 +24,8 @@ const STEP_MS = 20;
 const LAG_BYTES_MAX = 1024 * 1024;
 /** Stored instead of a replication ID for several primaries, whose offsets are added up. */
 const CLUSTER = 'cluster';
-const SIGNALS = ['SIGINT', 'SIGTERM'] as const;
+const STILL_FENCED = 'The source still refuses writes because of an earlier cutover.';
+const SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const;
 
 export interface ImportJob {
   /** Identifies the source across attempts: its address, or its name at the Sentinels. */
@@ -41,6 +42,8 @@ export interface ImportJob {
 export class LiveImport {
   readonly #job: ImportJob;
   readonly #feeds: Feed[] = [];
+  /** Undo hints for the sources that an earlier attempt left fenced. */
+  readonly #undoHints: string[] = [];
   #applied = 0;
 
   constructor(job: ImportJob) {
@@ -49,9 +52,23 @@ export class LiveImport {
 
   /** `mayCutOver` is polled until it returns true. */
   async run(mayCutOver: () => boolean): Promise<CutoverReport> {
+    try {
+      return await this.#run(mayCutOver);
+    } catch (error) {
+      if (!(error instanceof Error)) throw error;
+      const hints = this.#undoHints.filter((hint) => !error.message.includes(hint));
+      if (hints.length > 0) error.message = [error.message, STILL_FENCED, ...hints].join('\n');
+      throw error;
+    }
+  }
+
+  async #run(mayCutOver: () => boolean): Promise<CutoverReport> {
     const { primaries, target } = this.#job;
     const { sources } = primaries;
-    for (const source of sources) await preflight(source);
+    for (const source of sources) {
+      const fence = await preflight(source);
+      if (fence.wasClosed) this.#undoHints.push(fence.undoHint);
+    }
     // The comparison needs these commands on the target.
     for (const name of [['DUMP'], ['PEXPIRETIME'], ['MEMORY', 'USAGE']])
       await target.ask([...name, '']);
@@ -61,12 +78,14 @@ export class LiveImport {
     });
     let isCuttingOver = false;
     const onSignal = (signal: NodeJS.Signals): void => {
-      // An interrupted cutover could leave both sides read-only. A second signal still exits.
+      // An interrupted cutover could leave both sides read-only. A second signal still exits,
+      // except for SIGHUP, which a closing terminal can send twice.
+      if (!isCuttingOver || signal !== 'SIGHUP') process.off(signal, onSignal);
       if (isCuttingOver) return;
       rmSync(directory, { recursive: true, force: true });
       process.kill(process.pid, signal);
     };
-    for (const signal of SIGNALS) process.once(signal, onSignal);
+    for (const signal of SIGNALS) process.on(signal, onSignal);
     try {
       for (const [at, source] of sources.entries()) {
         const role = sources.length === 1 ? 'only' : at === 0 ? 'first' : 'further';
@@ -182,7 +201,7 @@ export class LiveImport {
 }
 
 /** Checks, before the source has to fork, that it will allow the cutover. */
-async function preflight(source: Source): Promise<void> {
+async function preflight(source: Source): Promise<WriteFence> {
   await source.offset();
   const version = (await source.info()).redis_version ?? '';
   try {
@@ -190,9 +209,11 @@ async function preflight(source: Source): Promise<void> {
     if (!(Number.parseInt(version, 10) >= 7)) {
       throw new Refusal(`${source.address} runs version ${version}; a live import needs 7.0`);
     }
-    await (await WriteFence.of(source)).check();
+    const fence = await WriteFence.of(source);
+    await fence.check();
     await source.ask(['SELECT', 0]);
     await source.checkDump();
+    return fence;
   } catch (error) {
     throw error instanceof Refusal ? new Refusal(`${error.message}\n${SCAN_HINT}`) : error;
   }

@@ -59,7 +59,7 @@ export async function importByScan(job: ImportJob): Promise<CutoverReport> {
   }
   const counts = keyCounts([await target.info()]);
   const keys = target.databases.reduce((sum, db) => sum + (counts.get(db) ?? 0), 0);
-  await target.end();
+  await target.end(keys);
   return { keys, pauseMs: Date.now() - begun, notes };
 }
 

@@ -169,12 +169,19 @@ export class ImportTarget {
     this.offset = offset;
   }
 
-  /** Opens the databases for writes. Rejects with Unreachable if the outcome is unknown. */
-  async end(): Promise<void> {
+  /**
+   * Opens the databases for writes. `keys` is the size of the verified copy. Rejects with
+   * Unreachable if the outcome is unknown.
+   */
+  async end(keys: number): Promise<void> {
     let wasRetried = false;
     const isDone = async (): Promise<boolean> => {
       wasRetried = true;
-      return (await this.status()) === null;
+      if ((await this.status()) !== null) return false;
+      // IMPORT CANCEL also clears the status, but it deletes the copy.
+      const counts = keyCounts([await this.info()]);
+      if (keys === 0 || this.databases.some((db) => counts.has(db))) return true;
+      throw new Error('the copied keys are gone: the import may have been cancelled');
     };
     await this.ask(['IMPORT', 'END', this.#id, this.offset], isDone).catch((error: Error) => {
       throw wasRetried || !isErrorReply(error) ? new Unreachable(reasonOf(error), true) : error;

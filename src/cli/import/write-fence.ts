@@ -32,6 +32,11 @@ export class WriteFence {
     );
   }
 
+  /** True if an earlier attempt left the source fenced. `reopen` does not lift that fence. */
+  get wasClosed(): boolean {
+    return this.#minReplicas === NO_WRITES;
+  }
+
   /** Tells an operator how to make the source writable again. */
   get undoHint(): string {
     // An earlier attempt may have left the source fenced.

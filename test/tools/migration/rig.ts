@@ -35,7 +35,7 @@ export interface Importer {
   /** Waits until the initial copy is complete. Rejects if the importer exits first. */
   copied(): Promise<void>;
   cutOver(): Promise<Outcome>;
-  interrupt(): Promise<Outcome>;
+  interrupt(signal?: NodeJS.Signals): Promise<Outcome>;
 }
 
 export async function importStatus(port: number): Promise<ImportStatus | null> {
@@ -159,8 +159,8 @@ export class Rig {
         child.stdin.write('\n');
         return exited;
       },
-      interrupt() {
-        child.kill('SIGINT');
+      interrupt(signal = 'SIGINT') {
+        child.kill(signal);
         return exited;
       },
     };
