@@ -46,7 +46,7 @@ export async function storeTime(store: Pick<JobStore, 'command'>): Promise<numbe
   return micros === undefined ? systemClock.now() : Math.floor(Number(micros) / 1_000);
 }
 
-function nullIfDenied(error: unknown): null {
+export function nullIfDenied(error: unknown): null {
   if (error instanceof Error && error.message.startsWith('NOPERM')) return null;
   throw error;
 }

@@ -1,7 +1,7 @@
 // Which destinations are throttled or paused, for helios-cli, the dashboard and metrics.
 // slot-store.ts describes the keys.
 
-import type { JobStore } from '../../client/jobs/store.js';
+import { type JobStore, nullIfDenied } from '../../client/jobs/store.js';
 import type { DestinationStatus } from '../queue/mail-entry.js';
 
 type Commands = Pick<JobStore, 'command'>;
@@ -31,7 +31,8 @@ export function schedulerKey(namespace: string, name: string): string {
 /** Ends all pauses. */
 export async function resumeDestinations(store: Commands, namespace: string): Promise<void> {
   const keys = ['pauses', 'paused', 'pause-expiry'].map((name) => schedulerKey(namespace, name));
-  await store.command('del', ...keys);
+  // Users who may retry mail need not have DEL. For them, the pauses run their course.
+  await store.command('del', ...keys).catch(nullIfDenied);
 }
 
 /** Paused entries come first. */
