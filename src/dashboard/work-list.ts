@@ -154,7 +154,7 @@ export class WorkList<Item> {
     }
     const [, name = ''] = states.find(([state]) => state === this.state) ?? [];
     const isFiltered = Object.keys(this.#counts).length === 1;
-    setText(this.#none, `No ${what} ${isFiltered ? 'fits' : `is ${name.toLowerCase()}`}.`);
+    setText(this.#none, `No ${what} ${isFiltered ? 'matches' : `is ${name.toLowerCase()}`}.`);
   }
 
   #begin(action: Action): Promise<boolean> {

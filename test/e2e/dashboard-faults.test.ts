@@ -88,7 +88,7 @@ const STEPS: readonly Step[] = [
       const field = page.getByLabel('Address or domain');
       await field.fill('nowhere.example');
       await field.press('Enter');
-      await page.getByText('No message fits.').waitFor();
+      await page.getByText('No message matches.').waitFor();
       await field.fill('');
       await field.press('Enter');
       await page.locator('#mail-queue tbody tr').first().waitFor();

@@ -263,10 +263,11 @@ describe.skipIf(!HAS_BROWSER)('the dashboard', () => {
     expect(await sendOne(node.smtpPort, { to })).toMatch(/^250 /);
     const { page, errors } = await open(1);
     const message = page.getByRole('button', { name: '<b>ann</b>' });
-    await page.getByRole('cell', { name: 'ECONNREFUSED' }).waitFor();
+    // The table of throttled destinations shows the same reason.
+    await page.getByRole('row').filter({ has: message }).getByText('ECONNREFUSED').waitFor();
     await page.getByLabel('Address or domain').fill('elsewhere.example');
     await page.getByLabel('Address or domain').press('Enter');
-    await page.getByText('No message fits.').waitFor();
+    await page.getByText('No message matches.').waitFor();
     await page.getByLabel('Address or domain').fill('example.net');
     await page.getByLabel('Address or domain').press('Enter');
     await page.getByRole('button', { name: 'Delete all' }).click();
