@@ -1,6 +1,6 @@
 # For promtool test rules: each alert of examples/monitoring fires, and not too early.
 
-rule_files: [../../examples/monitoring/alerts.yml]
+rule_files: [../../../examples/monitoring/alerts.yml]
 evaluation_interval: 1m
 
 tests:

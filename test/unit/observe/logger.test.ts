@@ -108,7 +108,7 @@ describe('output', () => {
     logger.reopen();
     logger.info('after');
     const [error, after] = await settle(logger, 2, rotated);
-    expect(error).toMatch(/^\[ERROR\] helios: The log file cannot be opened again.*EISDIR/);
+    expect(error).toMatch(/^\[ERROR\] helios: Failed to reopen the log file.*EISDIR/);
     expect(after).toBe('[INFO] helios: after');
   });
 

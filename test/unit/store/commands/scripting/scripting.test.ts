@@ -156,7 +156,8 @@ describe('what a script may do', () => {
     expect(call("'slowlog', 'get'")).toEqual([]);
     expect(call("'wait', 1, 0")).toBe(0);
     expect(call("'command', 'getkeys', 'mset', 'a', 1, 'b', 2")).toEqual(['a', 'b']);
-    expect(call("'command', 'count'")).toBe(allCommands.firstWords.length);
+    const known = allCommands.firstWords.filter(({ level }) => level <= 3);
+    expect(call("'command', 'count'")).toBe(known.length);
     expect(call("'debug', 'protocol', 'integer'")).toBe(12345);
   });
 

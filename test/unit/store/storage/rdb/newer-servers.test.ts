@@ -164,7 +164,7 @@ it('a file is refused for each key that has no place here', async () => {
   await expect(load(REDIS_8!.expiring, LATER - 1)).rejects.toMatchObject({
     code: 'E_UNSUPPORTED',
     message: expect.stringMatching(
-      'dump.rdb holds .*: "vectors" in database 0 is a value of the module "vectorset"; ' +
+      'dump.rdb contains .*: "vectors" in database 0 is a value of the module "vectorset"; ' +
         '"numbers" .* array\\. Change or delete',
     ),
   });
