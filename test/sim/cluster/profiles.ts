@@ -364,7 +364,8 @@ const PROFILES = {
   groups: featured('groups'),
   users: featured('users'),
   formation: (_, rng) => ({ nodes: pick(rng, 2, 3, 3, 4, 5), faults: [] }),
-  slots: ({ net }, rng) => ({
+  slots: ({ net, workload }, rng) => ({
+    workload: { ...workload, scripts: true },
     // With messages cut into a few bytes each, a run is over before its first migration.
     net: { ...net, pieceMax: pick(rng, 0, 0, 200) },
     nodes: pick(rng, 1, 3, 3),

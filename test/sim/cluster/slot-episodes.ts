@@ -98,7 +98,7 @@ async function cutWhileFrozen(scene: Scene, host: SimHost): Promise<void> {
   expect((await free.call('SET {f}free x')) === OK, 'a write to another slot fails');
   await free.send("EVAL redis.call('INCR',KEYS[1]);redis.call('INCR','{e}undeclared') 1 {f}count");
   await until(scene, 'no reply to a script', () => free.heard.length > 0);
-  expect(!free.hasHeard('-TRYAGAIN'), 'a script that has written gets TRYAGAIN');
+  expect(/^:|migrating slot/.test(free.heard[0]!), `a script that has written gets ${free.heard}`);
   await scene.runFor(THAW_MS, () => held.heard.length > 0);
   expect(held.hasHeard(OK), `a write during the freeze gets ${held.heard[0] ?? 'no reply'}`);
 }
