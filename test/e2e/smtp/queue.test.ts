@@ -171,7 +171,11 @@ describe('mail queue', () => {
         if (address === 'slow@example.net' && refusals++ < 2) refuse(450, '4.2.0 later');
       },
     });
-    const yaml = testYaml({ queue: '{ retry_schedule: [300ms, 600ms] }' });
+    const yaml = testYaml({
+      queue: '{ retry_schedule: [300ms, 600ms] }',
+      // A refusal on a reused connection would be retried at once.
+      next_hop: '{ tls: none, limits: [{ mx: 127.0.0.1, messages_per_connection: 1 }] }',
+    });
     const node = await start('node-1', sink.port, yaml);
     const started = performance.now();
     await sendOne(node.smtpPort, { to: ['fast@example.net', 'slow@example.net'] });
