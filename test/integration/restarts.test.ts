@@ -75,7 +75,9 @@ it('a member that was away catches up by snapshot, or by log when little is miss
   const load = new Load([leader.port], 4);
   await eventually('the leader has dropped entries that the member needs', async () => {
     const { raft_first_log_index } = await raftInfo(leader.port);
-    return Number(raft_first_log_index) > from + 50;
+    // Entries leave the disk later than they leave memory.
+    const snapshots = leader.output.split('Snapshot written').length - 1;
+    return Number(raft_first_log_index) > from + 50 && snapshots >= 4;
   });
   await late.start();
   await eventually('a snapshot is installed', () => late.output.includes('Snapshot installed'));
