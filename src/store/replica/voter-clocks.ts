@@ -39,6 +39,8 @@ const PATIENCE_MS = 500;
 const TRIP_MS_MAX = 1000;
 /** A clock that steps forward by more may show that the machine has slept, ms. */
 const SLEEP_MS_MIN = 1000;
+/** Members report their clocks in whole milliseconds. */
+const RESOLUTION_MS = 1;
 /** So much less a comparison is worth with each later one. */
 const AGING = 1.2;
 /** A clock that is so far behind the time of the log is wrong, and not just imprecise, ms. */
@@ -76,6 +78,18 @@ export class VoterClocks {
    */
   get awaited(): boolean {
     return this.#canKnow && !this.#parts.time.isCurrent;
+  }
+
+  /** The network round trip to the nearest quorum of connected voters; 0 if it is unknown. */
+  get quorumTripMs(): number {
+    const { core, links } = this.#parts;
+    const { voters } = core.membership;
+    const trips = voters.flatMap((id) => {
+      if (id === core.id) return 0;
+      const known = this.#others.get(id);
+      return known !== undefined && links.isUp(id) ? known.tripMs - RESOLUTION_MS : [];
+    });
+    return trips.sort((a, b) => a - b)[majority(voters.length) - 1] ?? 0;
   }
 
   /** To be called often, and when the role or the leader has changed. */
@@ -132,7 +146,7 @@ export class VoterClocks {
     // The one with the shorter way is more precise, unless the clock has been set meanwhile.
     const agrees = Math.abs(atZero - (known?.atZero ?? 0)) <= (tripMs + (known?.tripMs ?? 0)) / 2;
     if (known === undefined || !agrees || tripMs <= known.tripMs) {
-      this.#others.set(from, { atZero, tripMs: tripMs + 1 });
+      this.#others.set(from, { atZero, tripMs: tripMs + RESOLUTION_MS });
     } else {
       known.tripMs *= AGING;
     }

@@ -33,31 +33,21 @@ const yieldToNode = setImmediate;
 
 /** Set by V8 when there may be microtasks. */
 let promisesMoved = false;
-promiseHooks.onInit(() => {
-  promisesMoved = true;
-});
-promiseHooks.onSettled(() => {
-  promisesMoved = true;
-});
 
 /** Called by code that queues a microtask directly. */
 export function expectMicrotasks(): void {
   promisesMoved = true;
 }
 
-/** The current run. Uncaught errors are reported for its current actor. */
-let running: Events | null = null;
-process.on('unhandledRejection', (error) => {
-  if (running === null) throw error;
-  running.caught(error);
-});
-process.on('uncaughtException', (error) => {
-  if (running === null) {
-    process.stderr.write(`${error.stack}\n`);
-    process.exit(70);
-  }
-  running.caught(error);
-});
+/** Watches the promises and uncaught errors of this process until the result is called. */
+function watchProcess(caught: (error: unknown) => void): () => void {
+  const unhook = promiseHooks.createHook({ init: expectMicrotasks, settled: expectMicrotasks });
+  process.on('unhandledRejection', caught).on('uncaughtException', caught);
+  return () => {
+    unhook();
+    process.off('unhandledRejection', caught).off('uncaughtException', caught);
+  };
+}
 
 export class Events {
   /** Microseconds since the run began. */
@@ -115,17 +105,17 @@ export class Events {
   /** Resolves once `done` returns true; it is called after every event. */
   run(done: () => boolean): Promise<void> {
     return new Promise((resolve, reject) => {
-      running = this;
+      const unwatch = watchProcess((error) => this.caught(error));
       const loop = (): void => {
         try {
           if (!this.#runSome(done)) {
             yieldToNode(loop);
             return;
           }
-          running = null;
+          unwatch();
           resolve();
         } catch (error) {
-          running = null;
+          unwatch();
           reject(error);
         }
       };

@@ -1,5 +1,6 @@
 // Decides when the leader makes an entry of the writes that wait. Every entry costs each member a
 // sync, so while one is being committed the next one usually waits and grows.
+// long-link-pace.ts allows more entries when the quorum is far away.
 
 /** Once this many bytes wait, more entries are sent. */
 const WORTH_AN_ENTRY_BYTES = 256 * 1024;

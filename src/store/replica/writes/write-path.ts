@@ -19,6 +19,7 @@ import type { EntryMaker } from './entry-maker.js';
 import { EntryPace } from './entry-pace.js';
 import { ExpiryTicker } from './expiry-ticker.js';
 import { Forwarded } from './forwarded.js';
+import { LongLinkPace } from './long-link-pace.js';
 import { type ProposalBatch, Proposals } from './proposals.js';
 import { Sequencer } from './sequencer.js';
 
@@ -50,6 +51,7 @@ export class WritePath {
   readonly #ticker: ExpiryTicker;
   readonly #forwarded: Forwarded;
   readonly #pace = new EntryPace();
+  readonly #longLink: LongLinkPace;
   #expiresInTime = true;
   /** The last tick of `expireNow`. */
   #tickIndex = 0;
@@ -63,6 +65,7 @@ export class WritePath {
     this.#machine = parts.machine;
     this.timer = new CommitTimer(parts.clock);
     this.#forwarded = new Forwarded(parts.nodeId);
+    this.#longLink = new LongLinkPace(parts.clock, parts.schedule);
     this.#ticker = new ExpiryTicker(parts.clock, parts.time, () => this.proposeEmpty('tick'));
   }
 
@@ -115,6 +118,7 @@ export class WritePath {
       this.#sequencer.drop();
       const writes = content.runs.reduce((sum, { count }) => sum + count, 0);
       this.#pace.made(writes, content.bytes);
+      this.#longLink.made(content.bytes, now);
       this.timer.appended(entry.index);
     }
   }
@@ -214,6 +218,7 @@ export class WritePath {
   /** Fails the writes that arrived before `before` and sends late ones again. */
   poll(now: number, before: number, leaderless: boolean): void {
     this.#now = now;
+    if (this.#core.role === 'leader') this.#longLink.roundTripMs = this.#parts.clocks.quorumTripMs;
     this.proposals.expire(before, leaderless);
     const sentAt = Math.max(this.proposals.oldestSent, this.#resentAt);
     if (now - sentAt > RESEND_MS && !this.#parts.links.isSending(this.#core.leader)) this.resend(0);
@@ -234,6 +239,7 @@ export class WritePath {
   }
 
   stop(): void {
+    this.#longLink.stop();
     this.#ticker.stop();
   }
 
@@ -271,6 +277,8 @@ export class WritePath {
 
   #pipelineFull(): boolean {
     const inFlight = this.#core.lastIndex - this.#core.commitIndex;
-    return !this.#pace.allows(inFlight, this.proposals.queuedBytes + this.#sequencer.bytes);
+    const waitingBytes = this.proposals.queuedBytes + this.#sequencer.bytes;
+    if (this.#pace.allows(inFlight, waitingBytes)) return false;
+    return waitingBytes === 0 || !this.#longLink.admits(inFlight);
   }
 }
