@@ -64,6 +64,8 @@ export const ACL_LOOKUP_LEVEL = 3;
 
 /** Entries carry memory limits. */
 export const MEMORY_LIMITS_LEVEL = 4;
+/** The roster has zones, priorities, spares and a replication factor. Older members drop them. */
+export const ZONES_LEVEL = 4;
 /** ACL checks in scripts use the selected database instead of database 0. */
 export const SCRIPT_DATABASE_LEVEL = 4;
 /** The scripts of a transaction share one fuel budget, and loading a library costs fuel. */

@@ -25,6 +25,7 @@ import { estimateCapacity } from './replica/capacity.js';
 import type { Group } from './replica/group.js';
 import { GroupMember, type RestartOrder } from './replica/group-member.js';
 import { LoadingGroup } from './replica/loading-group.js';
+import { placementProfile } from './replica/membership/declared-placement.js';
 import { formatAddress } from './replica/membership/member-addresses.js';
 import { buildUsers, ConfiguredUsers } from './server/acl/configured-users.js';
 import { KnownUsers } from './server/acl/known-users.js';
@@ -83,12 +84,14 @@ const READY_POLL_MS = 20;
 function profileOf({ config, platform, version: program }: LifecycleOptions): MemberProfile {
   const tlsPort = config.tlsPort === 0 ? '' : String(config.tlsPort);
   const capacity = String(estimateCapacity(config, platform.process));
-  return { httpUrl: httpUrlOf(config), program, tlsPort, capacity };
+  return { httpUrl: httpUrlOf(config), program, tlsPort, capacity, ...placementProfile(config) };
 }
 
 export class NodeLifecycle {
   readonly #options: LifecycleOptions;
   readonly #member: GroupMember;
+  /** Shared with the member, and updated in place when the zone or the priority changes. */
+  readonly #profile: MemberProfile;
   readonly #configuredUsers: ConfiguredUsers;
   #server: RespServer | null = null;
   /** Holds the clients that connect while the data is loading; null afterwards. */
@@ -115,10 +118,11 @@ export class NodeLifecycle {
       directory: options.config.raftDataDir,
       logger: options.logger,
     });
+    this.#profile = profileOf(options);
     this.#member = new GroupMember({
       ...options,
       commands: allCommands,
-      profile: profileOf(options),
+      profile: this.#profile,
       checkPorts: () => this.#checkPorts(),
       onTurnStart: () => this.#server?.arrivals.run(),
       onTurnEnd: () => {
@@ -406,6 +410,7 @@ export class NodeLifecycle {
         core.electionTicks = electionTicksOf({ ...config, raftElectionTimeout });
       }
       replica.requestTimeoutMs = writeTimeout;
+      Object.assign(this.#profile, placementProfile(settings.values));
       logger.setLevel(logLevel);
       memoryPolicy.reload();
     });

@@ -32,6 +32,11 @@ export interface MemberProfile {
   readonly tlsPort: string;
   /** Bytes of data that fit into its memory. Missing before version 0.4.0. */
   readonly capacity?: string;
+  /** Its placement settings; see declared-placement.ts. Missing before version 0.4.0. */
+  readonly zone?: string;
+  readonly priority?: string;
+  readonly role?: string;
+  readonly replication?: string;
 }
 
 export interface MemberIdentity extends Partial<MemberProfile> {
@@ -150,7 +155,16 @@ const IDENTITY_FIELDS = [
   'proofs',
   'vouchers',
 ] as const;
-const PROFILE_FIELDS = ['httpUrl', 'program', 'tlsPort', 'capacity'] as const;
+const PROFILE_FIELDS = [
+  'httpUrl',
+  'program',
+  'tlsPort',
+  'capacity',
+  'zone',
+  'priority',
+  'role',
+  'replication',
+] as const;
 /** Members refuse a greeting with a longer text. */
 export const FIELD_LENGTH_MAX = 4096;
 

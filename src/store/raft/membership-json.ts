@@ -1,6 +1,7 @@
 // Parses a membership from the JSON of a config entry, a snapshot or a snapshot stream, checking
 // each field.
 
+import { DEFAULT_PRIORITY, withPlacement, withReplication } from './placement.js';
 import type { Membership, Roster, RosterMember, Voucher } from './types.js';
 
 /** Null if `value` is not a membership. */
@@ -21,7 +22,9 @@ export function rosterFrom(value: unknown): Roster | null {
   if (!Number.isSafeInteger(level) || !Array.isArray(vouchers)) return null;
   const rows = members.map(memberFrom);
   if (rows.some((row) => row === null) || !vouchers.every(isVoucher)) return null;
-  return {
+  const { replication = 0 } = value;
+  if (!isCount(replication)) return null;
+  const roster = {
     clusterId,
     members: rows as RosterMember[],
     removed,
@@ -29,6 +32,7 @@ export function rosterFrom(value: unknown): Roster | null {
     level: Number(level),
     vouchers,
   };
+  return withReplication(roster, replication);
 }
 
 function isVoucher(value: unknown): value is Voucher {
@@ -41,7 +45,14 @@ function memberFrom(value: unknown): RosterMember | null {
   const { id, uuid, key, address, promote } = value;
   if (typeof id !== 'string' || typeof uuid !== 'string' || typeof key !== 'string') return null;
   if (typeof address !== 'string' || typeof promote !== 'boolean') return null;
-  return { id, uuid, key, address, promote };
+  const { zone = '', priority = DEFAULT_PRIORITY, spare = false } = value;
+  if (typeof zone !== 'string' || !isCount(priority) || typeof spare !== 'boolean') return null;
+  const member = withPlacement({ id, uuid, key, address, promote }, { zone, priority });
+  return spare ? { ...member, spare } : member;
+}
+
+function isCount(value: unknown): value is number {
+  return typeof value === 'number' && Number.isSafeInteger(value) && value >= 0;
 }
 
 function isObject(value: unknown): value is Record<string, unknown> {

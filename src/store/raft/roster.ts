@@ -88,12 +88,15 @@ export function sameRoster(a: Roster, b: Roster): boolean {
   if (a === b) return true;
   if (a.clusterId !== b.clusterId || a.removed.length !== b.removed.length) return false;
   if (a.members.length !== b.members.length || a.level !== b.level) return false;
+  if (a.replication !== b.replication) return false;
   return a.members.every((member, at) => sameRow(member, b.members[at]!));
 }
 
 function sameRow(a: RosterMember, b: RosterMember): boolean {
   const same = a.id === b.id && a.uuid === b.uuid && a.key === b.key;
-  return same && a.address === b.address && a.promote === b.promote;
+  const sameRole = a.promote === b.promote && a.spare === b.spare;
+  const samePlace = a.address === b.address && a.zone === b.zone && a.priority === b.priority;
+  return same && sameRole && samePlace;
 }
 
 /** The list with those that are new and not empty. */

@@ -48,6 +48,10 @@ export interface RosterMember {
   readonly address: string;
   /** A learner becomes a voter when it has caught up. */
   readonly promote: boolean;
+  /** These three exist from ZONES_LEVEL on; see placement.ts. */
+  readonly spare?: true;
+  readonly zone?: string;
+  readonly priority?: number;
 }
 
 /** Who the members are; see roster.ts. Sorted by id. */
@@ -63,6 +67,8 @@ export interface Roster {
   readonly level: number;
   /** Vouchers let a member with an outdated log authenticate newer members. Newest first. */
   readonly vouchers: readonly Voucher[];
+  /** The wanted number of voters, from ZONES_LEVEL on. If it is missing, every member votes. */
+  readonly replication?: number;
 }
 
 /** A leader's statement that a member has a certain key, signed with the leader's own. */

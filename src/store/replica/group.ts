@@ -38,7 +38,7 @@ export interface PendingRead {
 }
 
 /** The profile is empty for a member that this node has not met. */
-export interface PeerInfo extends MemberProfile {
+export interface PeerInfo extends Pick<MemberProfile, 'httpUrl' | 'program' | 'tlsPort' | 'zone'> {
   readonly id: string;
   /** Raft address, `host:port`. */
   readonly address: string;
@@ -52,6 +52,8 @@ export interface PeerInfo extends MemberProfile {
   readonly match: number;
   /** Entries behind the leader's last one; 0 if unknown. */
   readonly lag: number;
+  /** Age of the oldest entry that the member lacks. Only a leader of 0.4.0 or later knows it. */
+  readonly lagMs?: number | undefined;
 }
 
 /** The stages of writes are measured while this node leads. */
@@ -144,6 +146,10 @@ export interface MemberInfo extends PeerInfo {
   readonly leader: boolean;
   /** A learner becomes a voter by itself when it has caught up. */
   readonly promote: boolean;
+  /** A read replica that can replace a voter. Missing in the list of a leader before 0.4.0. */
+  readonly spare?: boolean;
+  /** Missing in the list of a leader before 0.4.0. */
+  readonly priority?: number;
   /** It is not connected since somebody has stopped it, as for maintenance. */
   readonly stopped: boolean;
 }

@@ -17,11 +17,12 @@ import {
   size,
   text,
 } from '../../config/kinds.js';
-import { programOf, type Setting, setting, type Values } from '../../config/setting.js';
+import { programOf, setting, type Values } from '../../config/setting.js';
 import { backupSettings } from './backup-settings.js';
 import { clientSettings } from './client-settings.js';
 import { entryMark } from './entry-mark.js';
 import { packingSettings } from './packing-settings.js';
+import { placementSettings } from './placement-settings.js';
 import { eventClasses, outputLimits, percentiles, sizeOrPercent } from './redis-kinds.js';
 import { redisSettings } from './redis-settings.js';
 
@@ -474,6 +475,7 @@ export const atlasSettings = {
     '3s',
     'without peers: how long to wait for a cluster before becoming a cluster of one',
   ),
+  ...placementSettings,
   gatewayListen: setting(
     'gateway.listen',
     optional(listenAddress(), 'off'),
@@ -526,14 +528,6 @@ export const atlasSettings = {
 export type AtlasSettings = typeof atlasSettings;
 export type AtlasValues = Values<AtlasSettings>;
 
-/** A setting of RivetQ that has no effect. */
-const RIVETQ_SETTINGS: readonly Setting[] = [
-  setting('', integer(1), '3', '', {
-    rivetq: 'cluster.replication',
-    noEffect: 'every member has all data',
-  }),
-];
-
 const grpcAddr = setting('', text('text', 'a line of text', /^/), '', '', {
   rivetq: 'server.grpc_addr',
   flag: 'grpc-addr',
@@ -552,7 +546,6 @@ export const ATLASD = programOf({
   summary: 'Redis-protocol server whose every write goes through a Raft log.',
   rows: atlasSettings,
   redisRows: redisSettings,
-  fileRows: RIVETQ_SETTINGS,
   former: [databases, grpcAddr],
   prefix: 'HELIOS_',
   fileVariable: 'HELIOS_CONFIG',

@@ -43,7 +43,7 @@ export const OTHER_DIRECTIVES: ReadonlyMap<string, DirectivePolicy> = new Map([
   ),
   ...ignore(
     'Raft handles replication and failover',
-    `availability-zone cluster-allow-pubsubshard-when-down cluster-allow-replica-migration
+    `cluster-allow-pubsubshard-when-down cluster-allow-replica-migration
     cluster-announce-bus-port cluster-announce-human-nodename cluster-blacklist-ttl
     cluster-compatibility-sample-ratio cluster-config-save-behavior cluster-databases
     cluster-link-sendbuf-limit cluster-manual-failover-timeout cluster-migration-barrier

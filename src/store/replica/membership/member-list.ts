@@ -1,10 +1,12 @@
 // The members as an operator sees them (RAFT.LISTPEERS, INFO, metrics).
 
+import { ZONES_LEVEL } from '../../../base/feature-levels.js';
 import type { LoggedRecord } from '../../../base/log-entry.js';
 import type { MemberProfile } from '../../peer/handshake.js';
 import type { PeerLinks } from '../../peer/links.js';
 import type { RaftCore } from '../../raft/core.js';
 import { allMembers, isJoint, sameMembership } from '../../raft/membership.js';
+import { priorityOf } from '../../raft/placement.js';
 import { rosterMember } from '../../raft/roster.js';
 import type { Membership } from '../../raft/types.js';
 import type { MemberInfo, MembershipStatus } from '../group.js';
@@ -42,6 +44,7 @@ export function listMembers(
       httpUrl = '',
       program = '',
       tlsPort = '',
+      zone = '',
     } = (own ? profile : links.identityOf(id)) ?? {};
     const match = own ? status.durableIndex : (progress?.match ?? 0);
     return {
@@ -56,6 +59,9 @@ export function listMembers(
       role: roleOf(membership, id),
       leader: id === status.leader,
       promote: row?.promote ?? true,
+      spare: row?.spare ?? false,
+      zone: membership.roster.level >= ZONES_LEVEL ? (row?.zone ?? '') : zone,
+      priority: priorityOf(membership.roster, id),
       connected,
       stopped: saidStopping && !connected,
       silentMs: own ? 0 : silentMs(links, id),

@@ -11,6 +11,7 @@ import { refusalOf } from '../../peer/handshake.js';
 import { allMembers } from '../../raft/membership.js';
 import { NO_ROSTER, rosterMember, vouchersFor } from '../../raft/roster.js';
 import type { Admission, Membership, Roster, RosterMember, Voucher } from '../../raft/types.js';
+import { type DeclaredPlacement, declaredPlacement } from './declared-placement.js';
 
 /** What a member said of itself in its last greeting. */
 export interface LastGreeting {
@@ -26,6 +27,7 @@ export interface LastGreeting {
   readonly members: string;
   /** See MemberProfile. */
   readonly capacity: string | undefined;
+  readonly declared: DeclaredPlacement;
   /** Monotonic ms. */
   readonly at: number;
 }
@@ -111,6 +113,7 @@ export class PeerCheck {
         address,
         members,
         capacity,
+        declared: declaredPlacement(member),
         at,
       });
     } else if (refusal === null) {

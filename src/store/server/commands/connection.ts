@@ -121,7 +121,8 @@ function hello(client: Client, args: readonly string[], server: Server): ServerR
 }
 
 function greeting(client: Client, server: Server): Reply {
-  return mapOf({
+  const zone = server.settings.values.availabilityZone;
+  const fields = {
     server: 'redis',
     version: REDIS_VERSION,
     proto: client.protocol,
@@ -129,7 +130,8 @@ function greeting(client: Client, server: Server): Reply {
     mode: modeFor(client, server.settings, server.group.machine.slots.map !== null),
     role: server.topology.isMaster ? 'master' : 'replica',
     modules: [],
-  });
+  };
+  return mapOf(zone === '' ? fields : { ...fields, availability_zone: zone });
 }
 
 function ping(client: Client, args: readonly string[]): Reply {

@@ -52,6 +52,7 @@ export function serverFields(server: Server, client: Connected): InfoField[] {
     ['executable', process.executable],
     ['config_file', identity.configFile],
     ['io_threads_active', 0],
+    ['availability_zone', settings.values.availabilityZone],
     ...[...plain, ...tls].map((text, at): InfoField => [`listener${at}`, text]),
     ...(tlsPort === 0 ? [] : [['tls_certificate_days_left', daysLeft(server)] as const]),
   ];
