@@ -19,6 +19,7 @@ export interface Fact {
 
 const UNKNOWN: Cell = { text: '–' };
 const LAG_ODD = 1000;
+const LAG_SECONDS_ODD = 10;
 
 function odd(isOdd: boolean, hint: string): Pick<Cell, 'tone' | 'hint'> {
   return isOdd ? { tone: 'odd', hint } : {};
@@ -38,7 +39,14 @@ function reported(name: string, cell: (report: Report, all: readonly Report[]) =
   };
 }
 
-function state({ status, stopped, is_leader: leads, role, report }: Member): Cell {
+function state({
+  status,
+  stopped,
+  is_leader: leads,
+  role,
+  wanted_role: wanted,
+  report,
+}: Member): Cell {
   if (stopped && status !== 'alive') {
     return {
       text: 'Stopped',
@@ -52,6 +60,8 @@ function state({ status, stopped, is_leader: leads, role, report }: Member): Cel
     return { text: 'Refuses clients', tone: 'odd', hint: report.problem };
   }
   if (leads) return { text: 'Leader', tone: 'good' };
+  if (role === 'learner' && wanted === 'spare') return { text: 'Spare replica', tone: 'good' };
+  if (role === 'learner' && wanted === 'replica') return { text: 'Read replica', tone: 'good' };
   return role === 'voter'
     ? { text: 'Follower', tone: 'good' }
     : { text: 'Learner', tone: 'odd', hint: 'Replicating data; not a voter yet' };
@@ -68,6 +78,7 @@ function snapshot({ snapshot, disk }: Report, now: number): Cell {
 
 export const nodeFacts: readonly Fact[] = [
   { name: 'State', cell: state },
+  { name: 'Zone', cell: ({ zone }) => (zone ? { text: zone } : UNKNOWN) },
   {
     name: 'Lag',
     cell: ({ lag }) =>
@@ -77,6 +88,16 @@ export const nodeFacts: readonly Fact[] = [
             text: lag === 0 ? 'none' : `${count(lag)} ${lag === 1 ? 'entry' : 'entries'}`,
             ...odd(lag > LAG_ODD, 'It is slower than the others'),
           },
+  },
+  {
+    name: 'Lag time',
+    cell: ({ lag_seconds: seconds }) =>
+      typeof seconds === 'number'
+        ? {
+            text: seconds < 60 ? `${seconds.toFixed(1)} s` : duration(seconds),
+            ...odd(seconds > LAG_SECONDS_ODD, 'Its data is out of date'),
+          }
+        : UNKNOWN,
   },
   reported('Writes per second', ({ writes_per_second: writes }) => ({ text: rate(writes) })),
   reported('Reads per second', ({ reads_per_second: reads }) => ({ text: rate(reads) })),

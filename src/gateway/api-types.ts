@@ -58,6 +58,11 @@ export interface ApiMember {
   /** 0 if this node has not heard of it since its start. */
   readonly last_seen_unix: number;
   readonly role: 'voter' | 'learner' | 'leaving';
+  /** The role that the member has once it has caught up. */
+  readonly wanted_role: 'voter' | 'spare' | 'replica';
+  /** Empty if unknown. */
+  readonly zone: string;
+  readonly priority: number;
   /** Fingerprint of its public key. */
   readonly key: string;
   /** The Helios version that the member runs. */
@@ -78,6 +83,8 @@ export type ClusterHealthName = 'healthy' | 'degraded' | 'no_quorum';
 export interface Member extends ApiMember {
   /** Entries behind the leader; null if unknown. */
   readonly lag: number | null;
+  /** Age of the oldest entry that the member lacks; null if unknown. */
+  readonly lag_seconds: number | null;
   /** Null if the member did not respond. */
   readonly report: Report | null;
 }

@@ -1,6 +1,6 @@
 // The members as the HTTP API shows them. Each node tells from its own connections who is alive.
 
-import type { PeerInfo } from '../store/replica/group.js';
+import type { MemberInfo, PeerInfo } from '../store/replica/group.js';
 import type { Server } from '../store/server/server.js';
 import type { ApiMember, ClusterHealthName, MemberState } from './api-types.js';
 
@@ -19,6 +19,11 @@ export function stateOf(
   return connected && silence < SUSPECT_MS ? 'alive' : 'suspect';
 }
 
+function wantedRole({ promote, spare }: MemberInfo): ApiMember['wanted_role'] {
+  if (promote) return 'voter';
+  return spare ? 'spare' : 'replica';
+}
+
 export function membersOf({ group, clock, stats }: Server): readonly ApiMember[] {
   const now = clock.now();
   return group.membership().members.map((member) => ({
@@ -32,6 +37,9 @@ export function membersOf({ group, clock, stats }: Server): readonly ApiMember[]
     is_leader: member.leader,
     last_seen_unix: member.silentMs === null ? 0 : Math.floor((now - member.silentMs) / 1000),
     role: member.role,
+    wanted_role: wantedRole(member),
+    zone: member.zone ?? '',
+    priority: member.priority ?? 1,
     key: member.key,
     version: member.program,
   }));

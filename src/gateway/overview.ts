@@ -16,6 +16,7 @@ export async function clusterOverview(server: Server): Promise<Overview> {
   const { nodeId, leaderId, term, commitIndex, voters } = group.status();
   const { clusterId, pending, transferee } = group.membership();
   const lags = reports.get(leaderId)?.lags ?? {};
+  const lagSeconds = reports.get(leaderId)?.lag_seconds ?? {};
   return {
     time: clock.now(),
     answered_by: nodeId,
@@ -32,7 +33,8 @@ export async function clusterOverview(server: Server): Promise<Overview> {
     },
     members: membersOf(server).map((member) => {
       const lag = member.is_leader ? 0 : (lags[member.id] ?? null);
-      return { ...member, lag, report: reports.get(member.id) ?? null };
+      const seconds = member.is_leader ? 0 : (lagSeconds[member.id] ?? null);
+      return { ...member, lag, lag_seconds: seconds, report: reports.get(member.id) ?? null };
     }),
     groups: shardsOf(server),
   };

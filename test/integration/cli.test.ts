@@ -51,7 +51,9 @@ describe('a command that succeeds', () => {
     expect(summary).toMatch(
       /^node-\d leads in term \d+\. 3 of 3 voters are up: 1 more can fail\.$/,
     );
-    expect(heading).toMatch(/^ +MEMBER +STATE +CLIENTS +LAG +TERM +VERSION +MEMORY +KEYS$/);
+    expect(heading).toMatch(
+      /^ +MEMBER +STATE +CLIENTS +LAG +TERM +VERSION +MEMORY +KEYS +LAG TIME$/,
+    );
     const ids = members.slice(0, 3).map((line) => /node-\d/.exec(line)?.[0]);
     expect(ids).toEqual(['node-1', 'node-2', 'node-3']);
     const { leader } = await jsonAt<{ leader: string }>(daemons[1]!, 'status');

@@ -4,6 +4,7 @@ import type { StoreView } from './cluster-view.js';
 import { type Finding, findingsIn } from './findings.js';
 import { mailFindings } from './mail-findings.js';
 import { policyFindings } from './mail-limits.js';
+import { placementFindings } from './placement-findings.js';
 import { queueSizeFindings } from './queue-size-findings.js';
 import type { CliSession } from './session.js';
 import { shardSyncFindings } from './shards/shard-sync.js';
@@ -18,7 +19,7 @@ export async function allFindings(
   const users = namespace === null ? [] : await findingsOfUsers(session, view, namespace);
   const slots = namespace === null ? [] : await slotFindings(session);
   const shared = await shardSyncFindings(session, view);
-  const found = [...slots, ...users, ...findingsIn(view), ...shared];
+  const found = [...slots, ...users, ...findingsIn(view), ...placementFindings(view), ...shared];
   return found.sort((a, b) => Number(b.level === 'problem') - Number(a.level === 'problem'));
 }
 

@@ -22,6 +22,13 @@ export interface MemberView {
   readonly isStopped: boolean;
   /** Entries that the leader has and it has not; null if the leader has not heard of it yet. */
   readonly lag: number | null;
+  /** Age of the oldest entry that it lacks; null if unknown. */
+  readonly lagSeconds: number | null;
+  /** Empty if unknown. */
+  readonly zone: string;
+  readonly priority: number;
+  /** The role that it has once it has caught up. */
+  readonly wantedRole: 'voter' | 'spare' | 'replica';
   /** All fields of INFO; null if it does not answer. */
   readonly info: Info | null;
   /** Why it does not answer. */
@@ -104,7 +111,7 @@ export class ClusterWatch {
     const { id = '', role = '', resp: address = '', connected, stopped } = peer;
     const lag = peer.match === '0' ? null : Number(peer.lag);
     const state = { isConnected: connected === 'yes', isStopped: stopped === 'yes' };
-    const known = { id, role, address, ...state, lag };
+    const known = { id, role, address, ...state, lag, ...placementIn(peer) };
     const silent = { info: null, clockAhead: 0, clockError: 0 };
     try {
       const client = await this.#clientAt(address);
@@ -130,6 +137,19 @@ export class ClusterWatch {
     await client.connect();
     return client;
   }
+}
+
+function placementIn(
+  peer: Record<string, string>,
+): Pick<MemberView, 'lagSeconds' | 'zone' | 'priority' | 'wantedRole'> {
+  const { lag_seconds: seconds, zone = '', priority = '1', stays, spare } = peer;
+  const replica = spare === 'yes' ? 'spare' : 'replica';
+  return {
+    lagSeconds: seconds === undefined ? null : Number(seconds),
+    zone: decodeURIComponent(zone),
+    priority: Number(priority),
+    wantedRole: stays === undefined ? 'voter' : replica,
+  };
 }
 
 /** Others know it of a member that does not answer here. */

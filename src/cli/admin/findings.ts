@@ -15,6 +15,7 @@ export interface Finding {
 
 type Check = (view: StoreView) => readonly Finding[];
 
+const LAG_SECONDS_MAX = 10;
 const CLOCK_MS_MAX = 500;
 const KEY_TIME_MS_MAX = 1_000;
 /** Every write waits for an fsync on a quorum. */
@@ -186,10 +187,13 @@ function quarantine(info: Info): Found {
 function lag(info: Info, member: MemberView): Found {
   const isBehind = info.get('raft_behind') === '1';
   const entries = member.lag ?? 0;
-  if (!isBehind && entries <= LAG_MAX) return null;
+  const seconds = member.lagSeconds ?? 0;
+  const isOld = seconds > LAG_SECONDS_MAX;
+  if (!isBehind && !isOld && entries <= LAG_MAX) return null;
   return [
     isBehind ? 'problem' : 'warning',
     `is ${entries === 0 ? '' : `${countText(entries)} entries `}behind` +
+      `${isOld ? ` (${spanText(seconds * 1_000)})` : ''}` +
       `${isBehind ? ', and refuses clients' : ''}`,
     'It catches up automatically. If the lag does not shrink, its disk or network is too slow.',
   ];

@@ -9,18 +9,34 @@ import type { Answer, Subcommand } from './subcommand.js';
 
 const WAIT = {
   flags: '--wait',
-  help: 'wait until the node has caught up and is a voter',
+  help: 'wait until the node has caught up and has its role',
+} as const;
+const REPLICA = { flags: '--replica', help: 'make it a permanent read replica' } as const;
+const SPARE = {
+  flags: '--spare',
+  help: 'make it a read replica that can replace a voter',
 } as const;
 
 export const MEMBER_SUBCOMMANDS: readonly Subcommand[] = [
   {
     ...raft('addpeer', '<id> <addr>', 'add the node at this Raft address (host:port)'),
     run: add,
-    options: [WAIT],
+    options: [WAIT, REPLICA, SPARE],
   },
   raft('removepeer', '<id>', 'remove a member; its data is not deleted'),
   raft('promote', '<id>', 'promote a learner to voter'),
-  raft('demote', '<id>', 'demote a voter to learner'),
+  {
+    ...raft('demote', '<id>', 'make a member a read replica'),
+    run: async (session, args, options) =>
+      shown(await session.ask(['RAFT.DEMOTE', ...args, ...(await roleOption(session, options))])),
+    options: [SPARE],
+  },
+  {
+    name: 'replication',
+    args: '[voters]',
+    help: 'show or set the replication factor; 0: every member votes',
+    run: replication,
+  },
   raft('replace', '<old> <id> <addr>', 'replace a member with a new node'),
   raft(
     'readmit',
@@ -74,6 +90,35 @@ export function peerFields(line: string): Record<string, string> {
   );
 }
 
+/** Rejects if the node is too old to know replication factors and roles. */
+async function replicationFactor(session: CliSession, feature: string): Promise<number> {
+  const found = /^raft_replication_factor:(\d+)/m.exec(String(await session.ask(['RAFT.STATUS'])));
+  if (found !== null) return Number(found[1]);
+  throw new Refusal(`${feature} needs version 0.4.0 or later on all members`);
+}
+
+async function replication(session: CliSession, args: readonly string[]): Promise<Answer> {
+  const factor = await replicationFactor(session, 'a replication factor');
+  if (args.length > 0) return shown(await session.ask(['RAFT.REPLICATION', ...args]));
+  return { lines: [factor === 0 ? '0 (unset)' : String(factor)], data: factor };
+}
+
+/** The command argument for --replica or --spare, if one is given. */
+async function roleOption(
+  session: CliSession,
+  options: Readonly<Record<string, unknown>>,
+): Promise<string[]> {
+  const roles = ['replica', 'spare'].filter((role) => options[role] === true);
+  if (roles.length > 1) throw new Refusal('use either --replica or --spare');
+  if (roles.length > 0) await replicationFactor(session, `--${roles[0]}`);
+  return roles;
+}
+
+/** A replica of a busy leader always lacks the latest entries. */
+function isCurrentReplica({ stays, state, lag, lag_seconds }: Record<string, string>): boolean {
+  return stays !== undefined && state === 'replicate' && (lag === '0' || Number(lag_seconds) < 1);
+}
+
 const LOOK_MS = 500;
 
 async function add(
@@ -81,13 +126,15 @@ async function add(
   args: readonly string[],
   options: Readonly<Record<string, unknown>>,
 ): Promise<Answer> {
-  const answer = shown(await session.ask(['RAFT.ADDPEER', ...args]));
+  const role = await roleOption(session, options);
+  const answer = shown(await session.ask(['RAFT.ADDPEER', ...args, ...role]));
   if (options.wait !== true) return answer;
   for (let before = ''; ; ) {
     const peers = (await peerLines(session)).map(peerFields);
     const peer = peers.find(({ id }) => id === args[0]);
     if (peer === undefined) throw new Refusal(`${args[0]} is no longer a member`);
     if (peer.role !== 'learner') return { lines: [`${args[0]} is a voter`], data: 'OK' };
+    if (isCurrentReplica(peer)) return { lines: [`${args[0]} is a read replica`], data: 'OK' };
     const line = `${args[0]}: ${peer.match} entries received, ${peer.lag} remaining`;
     if (line !== before) session.progress(line);
     before = line;

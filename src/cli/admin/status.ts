@@ -34,6 +34,7 @@ const HEADING = [
   'VERSION',
   ' MEMORY',
   ' KEYS',
+  ' LAG TIME',
 ] as const;
 
 function status(
@@ -50,10 +51,17 @@ async function show(session: CliSession, namespace: string | null): Promise<Answ
     const view = await watch.look();
     const findings = await allFindings(session, view, namespace);
     const odd = new Set(findings.map(({ member }) => member));
-    const rows = view.members.map((member) => [odd.has(member.id) ? '!' : '', ...rowOf(member)]);
+    const isPlaced = view.members.some(hasPlacement);
+    const heading = isPlaced ? [...HEADING, 'ZONE', ' PRIORITY', 'ROLE'] : HEADING;
+    const rows = view.members.map((member) => {
+      const { id, lagSeconds, zone, priority, wantedRole } = member;
+      const lag = lagSeconds === null ? '-' : `${lagSeconds.toFixed(1)} s`;
+      const placement = isPlaced ? [zone || '-', String(priority), wantedRole] : [];
+      return [odd.has(id) ? '!' : '', ...rowOf(member), lag, ...placement];
+    });
     const notes = findings.map(({ member, what }) => `! ${member}${member && ': '}${what}`);
     const advice = ['', ...notes, '', 'Run "helios-cli doctor" for suggested fixes.'];
-    const lines = [summary(view), '', ...table(HEADING, rows), ...(notes.length > 0 ? advice : [])];
+    const lines = [summary(view), '', ...table(heading, rows), ...(notes.length > 0 ? advice : [])];
     const members = view.members.map(dataOf);
     const asked = session.isJson ? await ownStatus(session) : {};
     return { lines, data: { ...asked, leader: view.leader, members, findings } };
@@ -86,6 +94,10 @@ export function stateOf({ info, role, isConnected, isStopped }: MemberView): str
   if (info.get('raft_quarantined') === '1') return 'quarantined';
   if (info.get('raft_behind') === '1') return 'catching up';
   return role === 'learner' ? 'learner' : (info.get('raft_state') ?? '').toLowerCase();
+}
+
+function hasPlacement({ zone, priority, wantedRole }: MemberView): boolean {
+  return zone !== '' || priority !== 1 || wantedRole !== 'voter';
 }
 
 function rowOf(member: MemberView): string[] {

@@ -17,11 +17,19 @@ const changes: readonly Route[] = [
       path,
       permission: 'raft.addpeer',
       success: 201,
-      summary: 'Adds a node, which becomes a voter when it has caught up',
-      input: z.object({ id, address: z.string().min(1).describe('Raft address of the node') }),
+      summary: 'Adds a node, which by default becomes a voter when it has caught up',
+      input: z.object({
+        id,
+        address: z.string().min(1).describe('Raft address of the node'),
+        role: z
+          .enum(['voter', 'replica', 'spare'])
+          .optional()
+          .describe('Its role; voter by default'),
+      }),
     },
     async ({ data, input }) => {
-      const message = await changeMembers(data, 'raft.addpeer', input.id, input.address);
+      const role = input.role === undefined || input.role === 'voter' ? [] : [input.role];
+      const message = await changeMembers(data, 'raft.addpeer', input.id, input.address, ...role);
       return json(201, { message, peer: input });
     },
   ),

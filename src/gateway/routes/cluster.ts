@@ -78,7 +78,7 @@ const changes: readonly Route[] = [
     {
       ...change,
       path: '/v1/cluster/join',
-      summary: 'Adds a node as a member',
+      summary: 'Adds a node; beyond the replication factor it becomes a spare replica',
       input: z.object({
         node_id: z.string().min(1),
         addr: z.string().default('').describe('Its HTTP address'),
@@ -86,9 +86,11 @@ const changes: readonly Route[] = [
         key: z.string().optional().describe('Fingerprint of the key that it must have'),
       }),
     },
-    async ({ data, input: { node_id, addr, raft_addr, key } }) => {
+    async ({ server, data, input: { node_id, addr, raft_addr, key } }) => {
       const host = raft_addr.startsWith(':') ? addr.replace(/:\d*$/, '') : '';
       const more = key === undefined ? [] : [key];
+      // The leader promotes the spare at once if the shard has too few voters.
+      if (server.group.membership().replication !== undefined) more.push('SPARE');
       await changeMembers(data, 'raft.addpeer', node_id, host + raft_addr, ...more);
       return { status: 'joined', node_id };
     },

@@ -364,7 +364,7 @@ slaveof <host port | NO ONE>
 slowlog|get [count]
 swapdb index1 index2
 
-addpeer id host:port [key]
+addpeer id host:port [key] [REPLICA | SPARE]
 cluster|addslots slot ...
 cluster|addslotsrange <start-slot end-slot> ...
 cluster|count-failure-reports node-id
@@ -396,13 +396,14 @@ groups|remove group
 groups|rotatesecret [AUTH [username] password]
 groups|secret generation secret
 groups|tell change [argument] ...
-raft.addpeer id host:port [key]
-raft.demote id
+raft.addpeer id host:port [key] [REPLICA | SPARE]
+raft.demote id [REPLICA | SPARE]
 raft.promote id
 raft.readmit id [host:port]
 raft.recover own-id
 raft.removepeer id
 raft.replace old-id new-id host:port
+raft.replication voters
 raft.reset own-id
 raft.rotatekey own-id
 raft.transfer [id]

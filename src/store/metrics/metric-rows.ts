@@ -217,6 +217,31 @@ const RAFT_ROWS: readonly MetricRow[] = [
     },
   },
   {
+    name: 'helios_raft_peer_lag_seconds',
+    help: 'Age of the oldest entry that a member lacks; only the leader reports it',
+    kind: 'gauge',
+    read: ({ status }, emit) => {
+      for (const { id, zone = '', lagMs } of status.peers) {
+        if (lagMs !== undefined) emit(lagMs / 1000, { peer: id, peer_zone: zone });
+      }
+    },
+  },
+  {
+    name: 'helios_raft_member_info',
+    help: '1 for each member, with its zone and role',
+    kind: 'gauge',
+    read: ({ server }, emit) => {
+      for (const { id, zone = '', role } of server.group.membership().members) {
+        emit(1, { member: id, member_zone: zone, role });
+      }
+    },
+  },
+  gauge(
+    'helios_raft_replication_factor',
+    'Wanted number of voters; 0: every member votes',
+    ({ info }) => Number(info.get('raft_replication_factor') ?? 0),
+  ),
+  {
     name: 'helios_raft_peer_connected',
     help: '1: connected to a member',
     kind: 'gauge',

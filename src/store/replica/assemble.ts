@@ -25,6 +25,7 @@ import { Applicants } from './membership/applicants.js';
 import { Formation } from './membership/formation.js';
 import { LeaderChanges } from './membership/leader-changes.js';
 import { formatAddress } from './membership/member-addresses.js';
+import { MemberHealth } from './membership/member-health.js';
 import { Members } from './membership/members.js';
 import { OwnCluster } from './membership/own-cluster.js';
 import type { PeerCheck } from './membership/peer-check.js';
@@ -117,11 +118,12 @@ export function assemble(options: AssemblyOptions): GroupParts {
   installMachineHooks(context);
   const membership = makeMembership(options, context);
   const { members, changes } = membership;
+  const dataPath = makeDataPath(options, context, time, maker);
   const parts = {
     ...context,
     ...membership,
-    ...makeDataPath(options, context, time, maker),
-    ...makeAdministration(options, context, membership),
+    ...dataPath,
+    ...makeAdministration(options, context, membership, dataPath),
     stable,
     space,
     time,
@@ -201,9 +203,14 @@ function makeAdministration(
   options: AssemblyOptions,
   context: GroupContext,
   membership: MembershipParts,
+  { lag, integrity, diskMonitor }: DataPathParts,
 ): Pick<GroupParts, 'administration' | 'applicants' | 'ownCluster' | 'formation'> {
   const { members } = membership;
-  const administration = new Administration({ ...options, ...context, ...membership });
+  const isHealthy = (): boolean => {
+    const { full, stalled } = diskMonitor.own;
+    return !(full || stalled || integrity.quarantined || lag.behind || lag.unsure);
+  };
+  const administration = new Administration({ ...options, ...context, ...membership, isHealthy });
   return {
     administration,
     applicants: new Applicants({ ...context, administration, members }),
@@ -249,6 +256,7 @@ function makeMembership(options: AssemblyOptions, context: GroupContext): Member
     respAddress: formatAddress(advertiseAddr.host, advertiseAddr.port),
     raftAddress: formatAddress(raftAdvertiseAddr.host, raftAdvertiseAddr.port),
     known: settled.members,
+    health: new MemberHealth(context),
     newUuid: () => platform.entropy.uuid(),
   };
   const members = new Members(parts);

@@ -113,6 +113,7 @@ export class GroupMember {
     });
     this.#peers = new PeerPort({
       nodeId,
+      isReplica: config.raftRole === 'replica',
       peerCheck: this.#peerCheck,
       demandsTrust,
       logger: logger.child('peer'),

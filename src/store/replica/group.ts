@@ -167,6 +167,8 @@ export interface MembershipStatus {
   readonly transferee: string;
   /** Number of removed UUIDs, which may not join again. */
   readonly removed: number;
+  /** The replication factor, if one is set. */
+  readonly replication?: number | undefined;
   readonly members: readonly MemberInfo[];
 }
 

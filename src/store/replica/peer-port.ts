@@ -1,6 +1,7 @@
 // Handles what arrives over the links to other members. A node listens before it runs a group, so
 // that a member can contact it (boot/contact.ts) or a cluster can ask it to join.
 
+import { ZONES_LEVEL } from '../../base/feature-levels.js';
 import type { Logger } from '../../observe/logger.js';
 import type { AcceptedLink } from '../peer/acceptor.js';
 import type { AdminRequest, AdminResponse } from '../peer/admin-codec.js';
@@ -26,12 +27,15 @@ import {
   type JoinAnswer,
   type OwnStanding,
 } from './membership/join-answer.js';
+import { needsUpgrade } from './membership/membership-requests.js';
 import { hasData } from './membership/own-cluster.js';
 import { type PeerCheck, untrusted } from './membership/peer-check.js';
 
 export interface PeerPortParts {
   readonly nodeId: string;
   readonly peerCheck: PeerCheck;
+  /** This node is configured to join as a read replica. */
+  readonly isReplica: boolean;
   /** See PeerNet. */
   readonly demandsTrust: () => boolean;
   readonly logger: Logger;
@@ -174,6 +178,10 @@ export class PeerPort implements LinkEvents {
     const { running } = this;
     const mayLeave = hello.trusted || !this.#parts.demandsTrust();
     if (hello.kind === 'join' && !mayLeave) return untrusted(hello.nodeId, this.#parts.nodeId);
+    // An older leader would make this node a voter.
+    if (hello.kind === 'join' && this.#parts.isReplica && hello.level < ZONES_LEVEL) {
+      return refusalOf(needsUpgrade('the role replica'));
+    }
     if (hello.kind === 'join' && running !== null) {
       const answer = answerJoin(hello, this.#standing(running));
       if (answer.refusal !== null) return this.#carryOut(answer);

@@ -3,6 +3,7 @@
 // membership change is answered when it is committed. One change runs at a time; the core refuses a
 // second one.
 
+import { ZONES_LEVEL } from '../../../base/feature-levels.js';
 import { waitUntil } from '../../../platform/wait-until.js';
 import {
   type AdminOutcome,
@@ -15,31 +16,40 @@ import {
 import type { GreetedMember, HandshakeRefusal } from '../../peer/handshake.js';
 import type { MemberAddress } from '../../peer/links.js';
 import { allMembers, isJoint } from '../../raft/membership.js';
+import { type WantedRole, wantedRole } from '../../raft/placement.js';
 import { rosterMember } from '../../raft/roster.js';
 import type { Membership, MembershipRefusal } from '../../raft/types.js';
 import { type Capacities, reportedCapacity } from '../capacity.js';
+import { declaredPlacement } from './declared-placement.js';
 import { askToJoin } from './join-request.js';
 import type { LeaderChanges } from './leader-changes.js';
 import { done, LeaderRequests, refused, unknown } from './leader-requests.js';
 import { formatAddress, parseAddress } from './member-addresses.js';
+import type { MemberLookup } from './member-facts.js';
 import { MemberReports, REPORT } from './member-reports.js';
-import type { MemberLookup } from './membership-plan.js';
 import {
   faultOf,
+  joiningRole,
   type Newcomer,
+  needsUpgrade,
   type Plan,
   planAdd,
   planAddAll,
   planDemote,
+  planPlacement,
   planPromote,
   planReadmit,
   planRemove,
   planReplace,
+  planReplication,
 } from './membership-requests.js';
 import { OwnOperations, type OwnOperationsParts } from './own-operations.js';
+import { HEALTH, OwnPlacement, type OwnPlacementParts, PLACE } from './own-placement.js';
 import { untrusted } from './peer-check.js';
 
-export interface AdministrationParts extends OwnOperationsParts {
+export interface AdministrationParts
+  extends OwnOperationsParts,
+    Pick<OwnPlacementParts, 'profile' | 'isHealthy'> {
   readonly capacities: Capacities;
   readonly changes: LeaderChanges;
 }
@@ -57,14 +67,16 @@ interface Operation {
   readonly run: (self: Administration, args: readonly string[]) => Promise<AdminOutcome>;
   /** Whether the membership already reflects the request; absent if that is undecidable. */
   readonly isDone?: (membership: Membership, args: readonly string[]) => boolean;
+  /** The request succeeds even if it changes nothing. */
+  readonly isRepeatable?: boolean;
 }
 
 const OPERATIONS: ReadonlyMap<string, Operation> = new Map<string, Operation>([
   [
     'addpeer',
     {
-      args: [2, 3],
-      run: (self, [id, address, key]) => self.add(id!, address!, key),
+      args: [2, 4],
+      run: (self, [id, address, ...options]) => self.add(id!, address!, options),
       isDone: ({ roster }, [id, address]) => rosterMember(roster, id!)?.address === address,
     },
   ],
@@ -88,10 +100,27 @@ const OPERATIONS: ReadonlyMap<string, Operation> = new Map<string, Operation>([
   [
     'demote',
     {
+      args: [1, 2],
+      run: (self, [id, option]) => self.demote(id!, option),
+      isDone: ({ learners, roster }, [id, option = 'replica']) =>
+        learners.includes(id!) && wantedRole(rosterMember(roster, id!)!) === roleNamed(option),
+    },
+  ],
+  [
+    'replication',
+    {
       args: [1, 1],
-      run: (self, [id]) => self.change((now, facts) => planDemote(now, facts, id!)),
-      isDone: ({ learners, roster }, [id]) =>
-        learners.includes(id!) && rosterMember(roster, id!)?.promote === false,
+      run: (self, [factor]) => self.change((now) => planReplication(now, factor!)),
+      isDone: ({ roster }, [factor]) => String(roster.replication ?? 0) === factor,
+      isRepeatable: true,
+    },
+  ],
+  [
+    PLACE,
+    {
+      args: [3, 3],
+      run: (self, [id, zone = '', priority = '']) =>
+        self.change((now) => planPlacement(now, id!, declaredPlacement({ zone, priority }))),
     },
   ],
   [
@@ -108,6 +137,23 @@ const OPERATIONS: ReadonlyMap<string, Operation> = new Map<string, Operation>([
   ['transfer', { args: [0, 1], run: (self, [id]) => self.transfer(id ?? null) }],
   ['listpeers', { args: [0, 0], run: async (self) => done(self.list()) }],
 ]);
+
+/** The role that an option of ADDPEER or DEMOTE names. */
+function roleNamed(option = ''): WantedRole | undefined {
+  const role = option.toLowerCase();
+  return role === 'replica' || role === 'spare' ? role : undefined;
+}
+
+function requestedRole([word, ...args]: readonly string[]): WantedRole | undefined {
+  if (word === 'addpeer') return roleNamed(args.slice(2).at(-1));
+  return word === 'demote' ? roleNamed(args[1]) : undefined;
+}
+
+const ADDED_AS: Readonly<Record<WantedRole, string>> = {
+  voter: 'a learner now and becomes a voter by itself when it has caught up',
+  spare: 'a spare replica now and becomes a voter when one is needed',
+  replica: 'a read replica now',
+};
 
 /** Announces a graceful shutdown. It has no response. */
 const STOPPING = 'stopping';
@@ -137,6 +183,7 @@ export class Administration {
   readonly #parts: AdministrationParts;
   readonly #requests: LeaderRequests;
   readonly #own: OwnOperations;
+  readonly #placement: OwnPlacement;
   readonly #send: (to: string, request: AdminRequest) => void;
   readonly reports: MemberReports;
   #lastId = 0;
@@ -155,6 +202,11 @@ export class Administration {
       leader: () => (core.role === 'leader' || links.isUp(core.leader) ? core.leader : ''),
       execute: (words, again) => this.#execute(words, again),
     });
+    this.#placement = new OwnPlacement({
+      ...parts,
+      askLeader: (words) => this.#requests.ask(words),
+      notify: (to, words) => this.#send(to, { id: ++this.#lastId, words }),
+    });
     this.reports = new MemberReports({
       ...asking,
       others: () => allMembers(core.membership).filter((id) => id !== nodeId && links.isUp(id)),
@@ -166,6 +218,12 @@ export class Administration {
     const [word = '', id = ''] = words;
     const fault = faultOfWords(words);
     if (fault !== null) return refused(fault);
+    // An older leader would misread the role, so this node must refuse it.
+    const role = requestedRole(words);
+    const { leader, membership } = this.#parts.core;
+    if (role !== undefined && leader !== '' && membership.roster.level < ZONES_LEVEL) {
+      return refused(needsUpgrade(`the role ${role}`));
+    }
     return this.#own.run(word, id) ?? this.#requests.ask(words);
   }
 
@@ -173,6 +231,10 @@ export class Administration {
     const { links, schedule, members } = this.#parts;
     if (words[0] === STOPPING) {
       members.stopping.add(from);
+      return;
+    }
+    if (words[0] === HEALTH) {
+      this.#parts.changes.health.onReport(from, words[1] === 'yes');
       return;
     }
     const isReport = words[0] === REPORT;
@@ -201,11 +263,13 @@ export class Administration {
 
   linkDown(nodeId: string): void {
     this.#requests.linkDown(nodeId);
+    this.#parts.changes.health.onReport(nodeId, false);
   }
 
-  /** Called often: passes requests on to a new leader. */
+  /** Called periodically. */
   poll(): void {
     this.#requests.follow();
+    this.#placement.poll();
   }
 
   /** `again`: an earlier leader may have executed the request. */
@@ -217,7 +281,8 @@ export class Administration {
     if (operation === undefined) return refused(`unknown request ${word.slice(0, 64)}`);
     const [least, most] = operation.args;
     if (args.length < least || args.length > most) return refused(`wrong arguments for ${word}`);
-    const before = again ? await this.#earlierOutcome(operation, args) : null;
+    const before =
+      again || operation.isRepeatable ? await this.#earlierOutcome(operation, args) : null;
     const outcome = before ?? (await operation.run(this, args));
     if (word !== 'listpeers') logger.info('Administration', { words: words.join(' '), ...outcome });
     return outcome;
@@ -237,17 +302,24 @@ export class Administration {
     return JSON.stringify(this.#parts.members.list());
   }
 
-  /** `expected`: the fingerprint of the node's key, if it is known. */
-  async add(id: string, address: string, expected?: string): Promise<AdminOutcome> {
+  /** `options`: the fingerprint of the node's key, then its role. Both are optional. */
+  async add(id: string, address: string, options: readonly string[]): Promise<AdminOutcome> {
+    const role = roleNamed(options.at(-1));
+    const [expected, extra] = role === undefined ? options : options.slice(0, -1);
+    if (extra !== undefined) return refused(`expected REPLICA or SPARE, not ${extra}`);
     const newcomer = await this.#ask(id, address);
     if (typeof newcomer === 'string') return refused(newcomer);
     const { key } = newcomer;
     if (key !== (expected ?? key)) return refused(`the node at ${address} has another key, ${key}`);
-    const outcome = await this.change((membership) => planAdd(membership, newcomer));
+    const outcome = await this.change((membership) => planAdd(membership, newcomer, role));
     if (outcome.outcome !== 'done') return outcome;
-    return done(
-      `${id} is a learner now and becomes a voter by itself when it has caught up; its key is ${key}`,
-    );
+    return done(`${id} is ${ADDED_AS[joiningRole(newcomer, role)]}; its key is ${key}`);
+  }
+
+  async demote(id: string, option = 'replica'): Promise<AdminOutcome> {
+    const role = roleNamed(option);
+    if (role === undefined) return refused(`expected REPLICA or SPARE, not ${option}`);
+    return this.change((membership, facts) => planDemote(membership, facts, id, role));
   }
 
   /** Adds all of these nodes, or none: each has to say first that it has no data. */
@@ -258,7 +330,8 @@ export class Administration {
     const faults = answers.filter((answer) => typeof answer === 'string');
     if (faults.length > 0) return refused(faults.join('; '));
     const newcomers = answers.filter((answer) => typeof answer !== 'string');
-    return this.change((membership) => planAddAll(membership, newcomers));
+    const { replication } = declaredPlacement(this.#parts.profile);
+    return this.change((membership) => planAddAll(membership, newcomers, replication));
   }
 
   /** `address`: where the member is now, if not where it was. */
@@ -295,7 +368,7 @@ export class Administration {
     const answer = await this.#askToJoin(to);
     if (typeof answer === 'string') return answer;
     // Prefer the operator's address: the advertised one may be unreachable from here.
-    return { id, uuid: answer.uuid, key: answer.key, address };
+    return { id, uuid: answer.uuid, key: answer.key, address, declared: declaredPlacement(answer) };
   }
 
   /** The operator vouches for the address, but where there is a secret, the node must know it. */

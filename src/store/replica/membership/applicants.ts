@@ -89,7 +89,8 @@ export class Applicants {
     if (this.#adding || core.leader === '' || clock.monotonic() < this.#addAt) return;
     this.#adding = true;
     const address = formatAddress(host, port);
-    const { outcome, text } = await administration.run(['addpeer', id, address]);
+    const role = core.membership.roster.replication === undefined ? [] : ['spare'];
+    const { outcome, text } = await administration.run(['addpeer', id, address, ...role]);
     this.#adding = false;
     this.#addAt = clock.monotonic() + PAUSE_MS;
     if (outcome === 'done') {

@@ -5,18 +5,19 @@ import { assert } from '../../../base/assert.js';
 import { allMembers } from '../../raft/membership.js';
 import { withVouchers } from '../../raft/roster.js';
 import type { Membership, PeerStatus, Roster } from '../../raft/types.js';
+import type { Config } from '../../settings/load.js';
 import type { Capacities } from '../capacity.js';
+import { declaredPlacement } from './declared-placement.js';
 import { formatAddress, parseAddress } from './member-addresses.js';
+import type { MemberFacts, MemberLookup, PlannedChange } from './member-facts.js';
+import { type MemberHealth, STEADY_MS } from './member-health.js';
 import type { Members, MembersParts } from './members.js';
-import {
-  firstRoster,
-  type MemberFacts,
-  type MemberLookup,
-  type PlannedChange,
-  planChange,
-} from './membership-plan.js';
+import { firstRoster, planChange } from './membership-plan.js';
+import { PreferredLeader } from './preferred-leader.js';
+import { planReplacement, wantedVoters } from './voter-plan.js';
 
 export interface LeaderChangesParts extends MembersParts {
+  readonly config: Pick<Config, 'raftReplaceAfter'>;
   readonly members: Members;
   readonly capacities: Capacities;
   readonly newUuid: () => string;
@@ -40,8 +41,16 @@ export class LeaderChanges {
   readonly #replicating = new Set<string>();
   /** Members that were reported as too small for the data. */
   readonly #tooSmall = new Set<string>();
+  /** The last logged reason for not replacing each unreachable voter. */
+  readonly #notReplaced = new Map<string, string>();
+  /** End of the cooldown after a replacement, monotonic ms. */
+  #replaceAt = 0;
+  readonly #preferred: PreferredLeader;
+  readonly health: MemberHealth;
 
   constructor(parts: LeaderChangesParts) {
+    this.#preferred = new PreferredLeader(parts);
+    this.health = parts.health;
     this.#parts = parts;
     this.#lookedAt = parts.clock.monotonic();
   }
@@ -87,25 +96,58 @@ export class LeaderChanges {
 
   /** Called often: makes the next change that is due, if this node leads. */
   poll(): void {
-    const { core, logger } = this.#parts;
+    const { core } = this.#parts;
     const led = this.#leads;
     this.#leads = core.role === 'leader';
+    const peers = this.#leads ? core.status().peers : [];
+    this.health.observe(peers);
+    this.#preferred.observe();
     if (!this.#leads) return;
     if (!led) {
       this.#caughtUp = new Set();
       this.#replicating.clear();
       this.#lastIndexThen = core.lastIndex;
     }
-    const { peers } = core.status();
     this.#logReplication(peers);
     this.#lookAtLearners(peers);
     this.#logTooSmall(peers);
-    const change = planChange(core.membership, this.#allFacts(peers));
-    if (change === null) return;
+    const facts = this.#allFacts(peers);
+    const change = planChange(core.membership, facts);
+    if (change !== null) this.#make(change);
+    this.#replaceLostVoter(facts);
+    this.#preferred.handOver(facts);
+  }
+
+  /** False if the core refuses the change for now. */
+  #make(change: PlannedChange): boolean {
+    const { core, logger } = this.#parts;
     assertAutomaticChange(core.membership, change);
     const { what, member } = change;
     const result = this.propose(change);
-    if (typeof result !== 'string') logger.info(what, { member, index: result.index });
+    if (typeof result === 'string') return false;
+    logger.info(what, { member, index: result.index });
+    return true;
+  }
+
+  /** The cooldown outlasts a failover, because a new leader measures unreachability from zero. */
+  #replaceLostVoter(facts: MemberLookup): void {
+    const { core, config, clock, logger } = this.#parts;
+    const { roster } = core.membership;
+    const afterMs = config.raftReplaceAfter;
+    if (roster.replication === undefined || afterMs === 0 || !core.membershipSettled) return;
+    if (clock.monotonic() < this.#replaceAt) return;
+    const lost = wantedVoters(roster).filter((id) => (facts(id).unreachableMs ?? 0) >= afterMs);
+    if (lost.length === 0) this.#notReplaced.clear();
+    for (const member of lost) {
+      const plan = planReplacement(core.membership, facts, member);
+      if (typeof plan !== 'string') {
+        if (this.#make(plan)) this.#replaceAt = clock.monotonic() + afterMs;
+        return;
+      }
+      if (this.#notReplaced.get(member) === plan) continue;
+      this.#notReplaced.set(member, plan);
+      logger.warn('Cannot replace an unreachable voter', { member, reason: plan });
+    }
   }
 
   /** The message is documented. */
@@ -153,7 +195,8 @@ export class LeaderChanges {
     const knownAddress = members.addressOf(id);
     if (id === nodeId) {
       const own = { uuid, key: net.key, address: raftAddress };
-      const seen = { ...own, admitted: true, level, fresh: true };
+      const declared = declaredPlacement(this.#parts.profile);
+      const seen = { ...own, admitted: true, level, fresh: true, declared };
       return { seen, alive: true, caughtUp: true, reachedAt: '', knownAddress };
     }
     const greeting = peerCheck.lastGreeting(id);
@@ -163,13 +206,18 @@ export class LeaderChanges {
       address: parseAddress(id, greeting.address) === null ? knownAddress : greeting.address,
       admitted: greeting.standing === 'admitted',
       level: greeting.level,
+      declared: greeting.declared,
       fresh: clock.monotonic() - greeting.at < FRESH_MS,
     };
     const alive = links.isUp(id) && (peer?.alive ?? false);
     const endpoint = links.endpointOf(id);
     const reachedAt = endpoint === null ? '' : formatAddress(endpoint.host, endpoint.port);
     const tooSmall = this.#parts.capacities.refusal(id);
-    return { seen, alive, caughtUp: this.#caughtUp.has(id), tooSmall, reachedAt, knownAddress };
+    const times = this.health.timesOf(id);
+    // Under load, a member behind a long link is always a round trip behind.
+    const caughtUp = this.#caughtUp.has(id) || (times.keepsUpMs ?? 0) >= STEADY_MS;
+    const healthyMs = tooSmall || members.stopping.has(id) ? null : times.healthyMs;
+    return { ...times, healthyMs, seen, alive, caughtUp, tooSmall, reachedAt, knownAddress };
   }
 }
 

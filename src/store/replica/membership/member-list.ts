@@ -10,6 +10,7 @@ import { priorityOf } from '../../raft/placement.js';
 import { rosterMember } from '../../raft/roster.js';
 import type { Membership } from '../../raft/types.js';
 import type { MemberInfo, MembershipStatus } from '../group.js';
+import type { MemberHealth } from './member-health.js';
 
 export interface ListSources {
   readonly nodeId: string;
@@ -18,6 +19,7 @@ export interface ListSources {
   readonly profile: MemberProfile;
   readonly core: RaftCore<LoggedRecord>;
   readonly links: PeerLinks;
+  readonly health: MemberHealth;
 }
 
 /** Additional state of a member, tracked by Members. */
@@ -29,7 +31,7 @@ export interface KnownOfMember {
 
 /** Only the leader knows how far each member is. */
 export function listMembers(
-  { nodeId, respAddress, profile, core, links }: ListSources,
+  { nodeId, respAddress, profile, core, links, health }: ListSources,
   known: (id: string) => KnownOfMember,
 ): MemberInfo[] {
   const { membership } = core;
@@ -68,6 +70,7 @@ export function listMembers(
       state: own ? 'self' : (progress?.state ?? 'unknown'),
       match,
       lag: own || progress !== undefined ? Math.max(0, status.lastIndex - match) : 0,
+      lagMs: own && id === status.leader ? 0 : progress && health.lagMs(progress),
     };
   });
 }

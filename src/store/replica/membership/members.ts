@@ -10,6 +10,7 @@ import type { Membership, Roster } from '../../raft/types.js';
 import type { MemberInfo, MembershipStatus } from '../group.js';
 import type { GroupContext } from '../group-context.js';
 import { formatAddress, formatMembers, parseAddress } from './member-addresses.js';
+import type { MemberHealth } from './member-health.js';
 import { listMembers, pendingChange } from './member-list.js';
 import type { PeerCheck } from './peer-check.js';
 
@@ -25,6 +26,7 @@ export interface MembersParts extends GroupContext {
   /** The configured peers. Their addresses are dialed in addition to those in the roster. */
   readonly known: readonly MemberAddress[];
   readonly peerCheck: PeerCheck;
+  readonly health: MemberHealth;
   /** This roster is committed. */
   readonly onCommitted: (roster: Roster) => void;
 }
@@ -137,6 +139,7 @@ export class Members {
       pending: pendingChange(core.membership, core.committedMembership),
       transferee: core.status().transferee,
       removed: roster.removed.length,
+      replication: roster.replication,
       members: this.list(),
     };
   }

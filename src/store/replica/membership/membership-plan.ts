@@ -6,50 +6,14 @@
 // entries and voted. If the new one counted at once, a deposed leader could commit entries with it
 // that contradict the committed ones.
 
+import { ZONES_LEVEL } from '../../../base/feature-levels.js';
 import { allMembers, isJoint } from '../../raft/membership.js';
+import { withPlacement, withReplication } from '../../raft/placement.js';
 import { majority } from '../../raft/quorum.js';
 import { rosterMember, withMember } from '../../raft/roster.js';
 import type { Membership, Roster, RosterMember } from '../../raft/types.js';
-
-/** What a leader knows of a member, or of itself. */
-export interface MemberFacts {
-  /** From its last greeting; null if there was none. */
-  readonly seen: SeenMember | null;
-  /** The member with the roster's UUID was heard within an election timeout. */
-  readonly alive: boolean;
-  /** It has what the log held a moment ago. */
-  readonly caughtUp: boolean;
-  /** Why the data does not fit into its memory, if it does not. */
-  readonly tooSmall?: string | null;
-  /** Raft address at which it answers; empty if it does not. */
-  readonly reachedAt: string;
-  /** Raft address to use if the roster has none. */
-  readonly knownAddress: string;
-}
-
-export interface SeenMember {
-  readonly uuid: string;
-  /** Fingerprint of the key that it has proven. */
-  readonly key: string;
-  readonly address: string;
-  /** It says that it is a full member. */
-  readonly admitted: boolean;
-  /** The highest feature level it supports. */
-  readonly level: number;
-  /** The greeting is recent, so the node is running. */
-  readonly fresh: boolean;
-}
-
-export interface PlannedChange {
-  readonly voters: readonly string[];
-  readonly learners: readonly string[];
-  readonly roster: Roster;
-  /** For the log message. */
-  readonly what: string;
-  readonly member: string;
-}
-
-export type MemberLookup = (id: string) => MemberFacts;
+import type { MemberLookup, PlannedChange } from './member-facts.js';
+import { planDemotion, planVacancy, withFirstSpares } from './voter-plan.js';
 
 /**
  * The roster in the first entry of a log, with the members that were seen. The leader was elected
@@ -59,10 +23,23 @@ export function firstRoster(initial: Membership, facts: MemberLookup, clusterId:
   const members = allMembers(initial).map((id): RosterMember => {
     const { seen, knownAddress } = facts(id);
     const { uuid = '', key = '', address = knownAddress } = seen ?? {};
-    return { id, uuid, key, address, promote: true };
+    return { id, uuid, key, address, promote: !seen?.declared?.isReplica };
   });
   const level = Math.max(initial.roster.level, commonLevel(members, facts));
-  return { ...initial.roster, clusterId, members, level };
+  const roster = { ...initial.roster, clusterId, members, level };
+  return level < ZONES_LEVEL ? roster : withDeclaredPlacement(roster, facts);
+}
+
+/** If the members declare different replication factors, the largest applies. */
+function withDeclaredPlacement(roster: Roster, facts: MemberLookup): Roster {
+  let replication = 0;
+  const members = roster.members.map((row) => {
+    const declared = facts(row.id).seen?.declared;
+    if (declared === undefined) return row;
+    replication = Math.max(replication, declared.replication);
+    return withPlacement(row, declared);
+  });
+  return withFirstSpares(withReplication({ ...roster, members }, replication));
 }
 
 /** The next change, or null if there is none to make. */
@@ -72,6 +49,8 @@ export function planChange(membership: Membership, facts: MemberLookup): Planned
     planIdentity(membership, facts) ??
     planNewDirectory(membership, facts) ??
     planPromotion(membership, facts) ??
+    planDemotion(membership, facts) ??
+    planVacancy(membership, facts) ??
     planLevel(membership, facts)
   );
 }
@@ -106,10 +85,12 @@ function planNewDirectory(membership: Membership, facts: MemberLookup): PlannedC
     const staying = voters.filter((id) => id !== row.id);
     if (!hasQuorum(staying, facts)) continue;
     const { uuid, key, address } = seen;
+    const isNewReplica = row.uuid === '' && row.key === '' && seen.declared?.isReplica;
+    const promote = row.promote && !isNewReplica;
     return {
       voters: staying,
       learners: [...learners.filter((id) => id !== row.id), row.id],
-      roster: withMember(roster, { ...row, uuid, key, address }),
+      roster: withMember(roster, { ...row, uuid, key, address, promote }),
       what: row.uuid === '' ? 'Member connected for the first time' : 'Member lost its data',
       member: row.id,
     };

@@ -1,12 +1,23 @@
 // Plans the membership changes that an operator requests, or explains a refusal. A change is
 // refused if the live voters would not form a quorum afterwards.
 
+import { ZONES_LEVEL } from '../../../base/feature-levels.js';
 import { FIELD_LENGTH_MAX } from '../../peer/handshake.js';
 import { allMembers } from '../../raft/membership.js';
+import {
+  type MemberPlacement,
+  type WantedRole,
+  wantedRole,
+  withPlacement,
+  withReplication,
+  withRole,
+} from '../../raft/placement.js';
 import { majority } from '../../raft/quorum.js';
 import { rosterMember, withMember } from '../../raft/roster.js';
 import type { Membership, Roster, RosterMember } from '../../raft/types.js';
-import type { MemberLookup, PlannedChange } from './membership-plan.js';
+import type { DeclaredPlacement } from './declared-placement.js';
+import type { MemberLookup, PlannedChange } from './member-facts.js';
+import { wantedVoters, withFirstSpares } from './voter-plan.js';
 
 /** A node that can join. */
 export interface Newcomer {
@@ -15,6 +26,7 @@ export interface Newcomer {
   /** Fingerprint of its key. */
   readonly key: string;
   readonly address: string;
+  readonly declared?: DeclaredPlacement;
 }
 
 /** A string is a refusal. */
@@ -22,21 +34,51 @@ export type Plan = PlannedChange | string;
 
 const MEMBERS_MAX = 32;
 
-export function planAdd(membership: Membership, newcomer: Newcomer): Plan {
+export function needsUpgrade(what: string): string {
+  return `${what} needs version 0.4.0 or later on all members: finish the upgrade first`;
+}
+
+/** Why the cluster cannot give a new member this role; null if it can. */
+export function faultOfRole({ level, replication }: Roster, role: WantedRole): string | null {
+  if (role === 'voter') return null;
+  if (level < ZONES_LEVEL) return needsUpgrade(`the role ${role}`);
+  if (role === 'replica' || replication !== undefined) return null;
+  return 'a spare replica needs a replication factor: set one with RAFT.REPLICATION';
+}
+
+/** A node that is configured as a read replica joins as one, whatever the request says. */
+export function joiningRole({ declared }: Newcomer, asked: WantedRole = 'voter'): WantedRole {
+  return declared?.isReplica ? 'replica' : asked;
+}
+
+function withNewcomer(roster: Roster, newcomer: Newcomer, role: WantedRole): Roster {
+  const { declared, ...identity } = newcomer;
+  const row = withRole({ ...identity, promote: true }, role);
+  const isPlaced = declared !== undefined && roster.level >= ZONES_LEVEL;
+  return withMember(roster, isPlaced ? withPlacement(row, declared) : row);
+}
+
+export function planAdd(membership: Membership, newcomer: Newcomer, asked?: WantedRole): Plan {
   const { voters, learners, roster } = membership;
-  const fault = faultOf(membership, newcomer) ?? faultOfKey(roster, newcomer);
+  const role = joiningRole(newcomer, asked);
+  const fault =
+    faultOf(membership, newcomer) ?? faultOfKey(roster, newcomer) ?? faultOfRole(roster, role);
   if (fault !== null) return fault;
   return {
     voters,
     learners: [...learners, newcomer.id],
-    roster: withMember(roster, { ...newcomer, promote: true }),
+    roster: withNewcomer(roster, newcomer, role),
     what: 'Member added as a learner',
     member: newcomer.id,
   };
 }
 
-/** Adds several in one change. */
-export function planAddAll(membership: Membership, newcomers: readonly Newcomer[]): Plan {
+/** Forms a cluster from a single node and its first peers. `configured`: its raft.replication. */
+export function planAddAll(
+  membership: Membership,
+  newcomers: readonly Newcomer[],
+  configured = 0,
+): Plan {
   let next: PlannedChange = { ...membership, what: 'Members added as learners', member: '' };
   for (const newcomer of newcomers) {
     const plan = planAdd({ ...membership, ...next }, newcomer);
@@ -44,7 +86,13 @@ export function planAddAll(membership: Membership, newcomers: readonly Newcomer[
     next = plan;
   }
   const member = newcomers.map(({ id }) => id).join(', ');
-  return { ...next, what: 'Members added as learners', member };
+  const factors = newcomers.map(({ declared }) => declared?.replication ?? 0);
+  const factor = next.roster.replication ?? Math.max(configured, ...factors);
+  const roster =
+    next.roster.level < ZONES_LEVEL
+      ? next.roster
+      : withFirstSpares(withReplication(next.roster, factor), membership.voters);
+  return { ...next, roster, what: 'Members added as learners', member };
 }
 
 /** Why the node cannot be added; null if it can. Its UUID is empty before it was asked. */
@@ -112,31 +160,42 @@ export function planPromote(membership: Membership, facts: MemberLookup, id: str
   const { voters, learners, roster } = membership;
   const row = rosterMember(roster, id);
   if (row === null) return unknown(membership, id);
-  if (voters.includes(id)) return `${id} is a voter already`;
+  if (voters.includes(id)) {
+    if (row.promote) return `${id} is a voter already`;
+    return { ...same(membership, withRole(row, 'voter')), what: 'Voter will not be demoted' };
+  }
   const { alive, caughtUp, tooSmall } = facts(id);
   if (tooSmall) return tooSmall;
   if (!alive) return `${id} cannot be reached at ${row.address}: bring it back first`;
   if (!caughtUp) {
     if (row.promote) return `${id} is not caught up; it becomes a voter by itself when it is`;
-    return { ...same(membership, { ...row, promote: true }), what: 'Learner is to become a voter' };
+    return { ...same(membership, withRole(row, 'voter')), what: 'Learner is to become a voter' };
   }
   return {
     voters: [...voters, id],
     learners: learners.filter((learner) => learner !== id),
-    roster: withMember(roster, { ...row, promote: true }),
+    roster: withMember(roster, withRole(row, 'voter')),
     what: 'Learner promoted',
     member: id,
   };
 }
 
-export function planDemote(membership: Membership, facts: MemberLookup, id: string): Plan {
+export function planDemote(
+  membership: Membership,
+  facts: MemberLookup,
+  id: string,
+  role: WantedRole = 'replica',
+): Plan {
   const { voters, learners, roster } = membership;
   const row = rosterMember(roster, id);
   if (row === null) return unknown(membership, id);
-  const stays = { ...row, promote: false };
+  const notSpare = role === 'spare' ? faultOfSpare(roster, row) : null;
+  if (notSpare !== null) return notSpare;
+  const stays = withRole(row, role);
   if (learners.includes(id)) {
-    if (!row.promote) return `${id} is a learner already and stays one`;
-    return { ...same(membership, stays), what: 'Learner will not be promoted' };
+    if (wantedRole(row) === role) return `${id} is a learner already and stays one`;
+    const what = stays.spare ? 'Learner becomes a spare replica' : 'Learner will not be promoted';
+    return { ...same(membership, stays), what };
   }
   const staying = voters.filter((voter) => voter !== id);
   const fault = faultOfVoters(membership, staying, facts, `with ${id} as a learner`);
@@ -150,15 +209,39 @@ export function planDemote(membership: Membership, facts: MemberLookup, id: stri
   };
 }
 
+function faultOfSpare(roster: Roster, { id, promote }: RosterMember): string | null {
+  const { replication = 0 } = roster;
+  if (!promote || wantedVoters(roster).length > replication) return faultOfRole(roster, 'spare');
+  return `${id} is needed for the replication factor of ${replication}: promote another member first`;
+}
+
+/** Sets the replication factor; 0 unsets it. No voter is demoted. */
+export function planReplication(membership: Membership, text: string): Plan {
+  const { voters, learners, roster } = membership;
+  if (roster.level < ZONES_LEVEL) return needsUpgrade('a replication factor');
+  if (!/^\d+$/.test(text) || Number(text) > MEMBERS_MAX) {
+    return `the replication factor is a number from 1 to ${MEMBERS_MAX}, or 0 to unset it`;
+  }
+  const changed = withReplication(roster, Number(text));
+  return { voters, learners, roster: changed, what: 'Replication factor changed', member: '' };
+}
+
+export function planPlacement(membership: Membership, id: string, to: MemberPlacement): Plan {
+  const row = rosterMember(membership.roster, id);
+  if (row === null) return unknown(membership, id);
+  if (membership.roster.level < ZONES_LEVEL) return needsUpgrade('a zone or priority');
+  return { ...same(membership, withPlacement(row, to)), what: 'Member has a new zone or priority' };
+}
+
 /** Readmits a member that lost its disk. The operator vouches for the node's identity. */
 export function planReadmit(membership: Membership, facts: MemberLookup, node: Newcomer): Plan {
   const { voters, learners, roster } = membership;
-  const { id, uuid, key } = node;
+  const { id, uuid, key, address } = node;
   const row = rosterMember(roster, id);
   if (row === null) return unknown(membership, id);
   const copied = faultOfKey(roster, node);
   if (copied !== null) return copied;
-  const changed = withMember(roster, { ...row, ...node });
+  const changed = withMember(roster, { ...row, uuid, key, address });
   if (row.uuid === uuid) {
     if (row.key === key) return `${id} has its key and its data: there is nothing to readmit`;
     return { voters, learners, roster: changed, what: 'Member has a new key', member: id };
@@ -186,10 +269,15 @@ export function planReplace(
 ): Plan {
   const { voters, learners, roster } = membership;
   if (!allMembers(membership).includes(old)) return unknown(membership, old);
-  const fault = faultOf(membership, newcomer) ?? faultOfKey(roster, newcomer);
+  const role = joiningRole(newcomer);
+  const fault =
+    faultOf(membership, newcomer) ?? faultOfKey(roster, newcomer) ?? faultOfRole(roster, role);
   if (fault !== null) return fault;
   const { id } = newcomer;
   const wasVoter = voters.includes(old);
+  if (wasVoter && role === 'replica') {
+    return `${old} is a voter, but ${id} was started with -raft-role=replica`;
+  }
   const next = voters.map((voter) => (voter === old ? id : voter));
   // The new node has no data yet: the others must be a majority without it.
   const withoutNew: MemberLookup = (member) =>
@@ -199,7 +287,7 @@ export function planReplace(
   return {
     voters: next,
     learners: [...learners.filter((learner) => learner !== old), ...(wasVoter ? [] : [id])],
-    roster: withMember(roster, { ...newcomer, promote: true }),
+    roster: withNewcomer(roster, newcomer, role),
     what: 'Member replaced',
     member: `${old} by ${id}`,
   };

@@ -1,6 +1,7 @@
 // RAFT.*: the members of the group as an operator sees and changes them, at any node. The leader
 // makes the changes; they are committed before the reply. A refusal means that nothing has changed.
 
+import { ZONES_LEVEL } from '../../../base/feature-levels.js';
 import { formatEndpoint, parseEndpoint } from '../../../config/endpoint.js';
 import { Wrong } from '../../../config/problem.js';
 import { NOT_IN_MULTI } from '../../commands/errors.js';
@@ -57,8 +58,18 @@ function lineOf(member: Member, client: Client, server: Server): Reply {
   return (
     `id=${id} role=${shown}${stays} addr=${address} resp=${placeOf(member, client, server)} ` +
     `connected=${connected ? 'yes' : 'no'}${stopped ? ' stopped=yes' : ''} state=${state} match=${match} lag=${lag} uuid=${uuid} ` +
-    `key=${key}`
+    `key=${key}${placementFields(member)}`
   );
+}
+
+/** The zone is percent-encoded, because it may contain spaces and equals signs. */
+function placementFields({ spare, zone, priority, lagMs }: Member): string {
+  return [
+    spare ? ' spare=yes' : '',
+    zone ? ` zone=${encodeURIComponent(zone)}` : '',
+    priority === undefined ? '' : ` priority=${priority}`,
+    lagMs === undefined ? '' : ` lag_seconds=${lagMs / 1000}`,
+  ].join('');
 }
 
 /** Where the client reaches it; empty if this node has not met it. */
@@ -87,10 +98,10 @@ function help(_client: Client, _args: readonly string[], { commands }: Server): 
 type Change = readonly [name: string, arity: number, summary: string];
 
 const CHANGES: readonly Change[] = [
-  ['addpeer', -3, 'Adds a learner, which becomes a voter once it has caught up.'],
+  ['addpeer', -3, 'Adds a read replica, or a learner that becomes a voter once it has caught up.'],
   ['removepeer', 2, 'Removes a member, which may be the leader, and keeps its data.'],
   ['promote', 2, 'Makes a learner a voter.'],
-  ['demote', 2, 'Demotes a voter to a permanent learner.'],
+  ['demote', -2, 'Makes a member a permanent or a spare read replica.'],
   ['replace', 4, 'Replaces a member by another in one step.'],
   ['readmit', -2, 'Readmits a member that has lost its disk.'],
   ['transfer', -1, 'Transfers leadership to a voter, by default the most up to date.'],
@@ -111,6 +122,11 @@ export const raftCommands: readonly ServerCommand[] = [
     const audited = word !== 'listpeers';
     const serve = audited ? administer : listPeers;
     return names.map((name) => row(name, arity, ADMIN, serve, { docs, audited }));
+  }),
+  row('raft.replication', 2, ADMIN, administer, {
+    level: ZONES_LEVEL,
+    audited: true,
+    docs: ['7.2.0', 'O(N) for N members', 'Sets the wanted number of voters; 0 unsets it.'],
   }),
   row('raft.status', 1, ALWAYS, status, {
     docs: ['7.2.0', 'O(1)', 'Returns the state of the Raft group as this node sees it.'],

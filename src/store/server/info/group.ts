@@ -96,6 +96,8 @@ export function raftFields(server: Server): InfoField[] {
     ['raft_voters', status.voters],
     ['raft_quorum', Math.floor(status.voters / 2) + 1],
     ['raft_learners', learners],
+    ['raft_replication_factor', membership.replication ?? 0],
+    ['raft_configured_role', server.settings.values.raftRole],
     ['raft_cluster_id', membership.clusterId],
     ['raft_node_uuid', membership.uuid],
     ['raft_standing', membership.standing],

@@ -39,6 +39,8 @@ export interface MemberReport {
   readonly backup_problem: string;
   /** Entries that the others are behind, by member, where the leader knows it. */
   readonly lags: Readonly<Record<string, number>>;
+  /** The same lags as times. Missing before version 0.4.0. */
+  readonly lag_seconds?: Readonly<Record<string, number>>;
 }
 
 export function memberReport(server: Server): MemberReport {
@@ -75,5 +77,8 @@ export function memberReport(server: Server): MemberReport {
     latency_us: group.latencies(),
     backup_problem: server.backups?.problem ?? '',
     lags: group.leads ? Object.fromEntries(heard.map(({ id, lag }) => [id, lag])) : {},
+    lag_seconds: Object.fromEntries(
+      status.peers.flatMap(({ id, lagMs }) => (lagMs === undefined ? [] : [[id, lagMs / 1000]])),
+    ),
   };
 }

@@ -13,6 +13,10 @@ function member(id: string, info: Readonly<Record<string, string | number>>): Me
     address: `${id}:6379`,
     isConnected: true,
     isStopped: false,
+    lagSeconds: 0,
+    zone: '',
+    priority: 1,
+    wantedRole: 'voter',
     lag: 0,
     problem: '',
   };

@@ -5,11 +5,13 @@
 import { describe, expect, it } from 'vitest';
 import { membershipOf } from '../../../../../src/store/raft/membership.js';
 import type { Membership, RosterMember } from '../../../../../src/store/raft/types.js';
+import type {
+  MemberFacts,
+  SeenMember,
+} from '../../../../../src/store/replica/membership/member-facts.js';
 import {
   firstRoster,
-  type MemberFacts,
   planChange,
-  type SeenMember,
 } from '../../../../../src/store/replica/membership/membership-plan.js';
 
 const row = (id: string, uuid = `${id}-1`, promote = true): RosterMember => {

@@ -4,7 +4,7 @@
 import { describe, expect, it } from 'vitest';
 import { membershipOf } from '../../../../../src/store/raft/membership.js';
 import type { Membership, RosterMember } from '../../../../../src/store/raft/types.js';
-import type { MemberFacts } from '../../../../../src/store/replica/membership/membership-plan.js';
+import type { MemberFacts } from '../../../../../src/store/replica/membership/member-facts.js';
 import {
   type Newcomer,
   planAdd,

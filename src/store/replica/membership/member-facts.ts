@@ -1,0 +1,46 @@
+// The input and the output of the functions that plan membership changes.
+
+import type { Roster } from '../../raft/types.js';
+import type { DeclaredPlacement } from './declared-placement.js';
+import type { HealthTimes } from './member-health.js';
+
+/** What a leader knows of a member, or of itself. */
+export interface MemberFacts extends Partial<HealthTimes> {
+  /** From its last greeting; null if there was none. */
+  readonly seen: SeenMember | null;
+  /** The member with the roster's UUID was heard within an election timeout. */
+  readonly alive: boolean;
+  /** It has what the log held a moment ago. */
+  readonly caughtUp: boolean;
+  /** Why the data does not fit into its memory, if it does not. */
+  readonly tooSmall?: string | null;
+  /** Raft address at which it answers; empty if it does not. */
+  readonly reachedAt: string;
+  /** Raft address to use if the roster has none. */
+  readonly knownAddress: string;
+}
+
+export interface SeenMember {
+  readonly uuid: string;
+  /** Fingerprint of the key that it has proven. */
+  readonly key: string;
+  readonly address: string;
+  /** It says that it is a full member. */
+  readonly admitted: boolean;
+  /** The highest feature level it supports. */
+  readonly level: number;
+  /** The greeting is recent, so the node is running. */
+  readonly fresh: boolean;
+  readonly declared?: DeclaredPlacement;
+}
+
+export interface PlannedChange {
+  readonly voters: readonly string[];
+  readonly learners: readonly string[];
+  readonly roster: Roster;
+  /** For the log message. */
+  readonly what: string;
+  readonly member: string;
+}
+
+export type MemberLookup = (id: string) => MemberFacts;

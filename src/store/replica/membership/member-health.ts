@@ -1,0 +1,104 @@
+// The leader's view of each member over time: its lag, and how long it has been unreachable or
+// healthy. These times restart with each term, so a new leader never acts on old observations.
+
+import type { PeerStatus } from '../../raft/types.js';
+import type { GroupContext } from '../group-context.js';
+import { LogAges } from './log-ages.js';
+
+/** A member must be healthy for this long before it gets leadership or a voter's place. */
+export const STEADY_MS = 3000;
+/** A member with more lag does not keep up. */
+const LAG_MS_MAX = 1000;
+/** A health report is valid for this long; see own-placement.ts. */
+const REPORT_MS = 1500;
+
+/** Each is the time for which a state has lasted, or null if the member is not in that state. */
+export interface HealthTimes {
+  readonly unreachableMs: number | null;
+  /** The member follows the log with little lag. */
+  readonly keepsUpMs: number | null;
+  /** The member keeps up and reports good health. */
+  readonly healthyMs: number | null;
+}
+
+/** Monotonic ms. */
+interface Observed {
+  readonly since: number;
+  unreachableSince: number | null;
+  keepsUpSince: number | null;
+  healthySince: number | null;
+  reportExpiresAt: number;
+}
+
+export class MemberHealth {
+  readonly #context: GroupContext;
+  readonly #ages = new LogAges();
+  readonly #members = new Map<string, Observed>();
+  #term = 0;
+  #observedAt = 0;
+
+  constructor(context: GroupContext) {
+    this.#context = context;
+  }
+
+  /** Called periodically on every node. `peers` is empty unless this node leads. */
+  observe(peers: readonly PeerStatus[]): void {
+    const { core, clock } = this.#context;
+    const now = clock.monotonic();
+    this.#ages.record(core.lastIndex, now);
+    if (core.term !== this.#term) this.#members.clear();
+    this.#term = core.term;
+    this.#observedAt = now;
+    for (const id of this.#members.keys()) {
+      if (!peers.some((peer) => peer.id === id)) this.#members.delete(id);
+    }
+    for (const peer of peers) this.#observePeer(peer, now);
+  }
+
+  onReport(id: string, isHealthy: boolean): void {
+    const member = this.#members.get(id);
+    if (member === undefined) return;
+    member.reportExpiresAt = isHealthy ? this.#context.clock.monotonic() + REPORT_MS : 0;
+    if (!isHealthy) member.healthySince = null;
+  }
+
+  timesOf(id: string): HealthTimes {
+    const member = this.#members.get(id);
+    const elapsed = (since: number | null = null): number | null =>
+      since === null ? null : this.#observedAt - since;
+    return {
+      unreachableMs: elapsed(member?.unreachableSince),
+      keepsUpMs: elapsed(member?.keepsUpSince),
+      healthyMs: elapsed(member?.healthySince),
+    };
+  }
+
+  /** Age of the oldest entry that the member lacks. */
+  lagMs({ id, match }: PeerStatus): number {
+    const { clock, links } = this.#context;
+    const now = clock.monotonic();
+    if (match > 0) return Math.round(this.#ages.ageAfter(match, now));
+    // The member has acknowledged nothing in this term, so its position is unknown.
+    const waited = now - (this.#members.get(id)?.since ?? now);
+    const silence = links.silenceOf(id);
+    return Math.round(Number.isFinite(silence) ? Math.max(silence, waited) : waited);
+  }
+
+  #observePeer({ id, alive, state, admitted, match }: PeerStatus, now: number): void {
+    const member = this.#members.get(id) ?? {
+      since: now,
+      unreachableSince: null,
+      keepsUpSince: null,
+      healthySince: null,
+      reportExpiresAt: 0,
+    };
+    this.#members.set(id, member);
+    const isReachable = alive && this.#context.links.isUp(id);
+    const follows = isReachable && admitted && state === 'replicate';
+    const keepsUp = follows && this.#ages.ageAfter(match, now) <= LAG_MS_MAX;
+    const isHealthy = keepsUp && now < member.reportExpiresAt;
+    member.unreachableSince = isReachable ? null : (member.unreachableSince ?? now);
+    member.keepsUpSince = keepsUp ? (member.keepsUpSince ?? now) : null;
+    member.healthySince = isHealthy ? (member.healthySince ?? now) : null;
+  }
+}

@@ -1,0 +1,109 @@
+// A member's own part in placement. It has the leader record its zone and priority, reports its
+// health while it is a candidate for leadership or promotion, and warns about settings that the
+// cluster does not follow.
+
+import { ZONES_LEVEL } from '../../../base/feature-levels.js';
+import type { LogFields } from '../../../observe/logger.js';
+import type { MemberProfile } from '../../peer/handshake.js';
+import { DEFAULT_PRIORITY, priorityOf, wantedRole, zoneOf } from '../../raft/placement.js';
+import { majority } from '../../raft/quorum.js';
+import { rosterMember } from '../../raft/roster.js';
+import type { GroupContext } from '../group-context.js';
+import { type DeclaredPlacement, declaredPlacement } from './declared-placement.js';
+
+/** `health yes|no` has no response. `place ID ZONE PRIORITY` is a membership change. */
+export const HEALTH = 'health';
+export const PLACE = 'place';
+
+const REPORT_MS = 250;
+/** Interval for comparing the settings with the roster. */
+const COMPARE_MS = 500;
+
+export interface OwnPlacementParts extends GroupContext {
+  readonly profile: MemberProfile;
+  /** This node is not full, stalled, quarantined or catching up. */
+  readonly isHealthy: () => boolean;
+  readonly askLeader: (words: readonly string[]) => Promise<unknown>;
+  readonly notify: (to: string, words: readonly string[]) => void;
+}
+
+export class OwnPlacement {
+  readonly #parts: OwnPlacementParts;
+  readonly #warnings = new Set<string>();
+  #wasHealthy = false;
+  #reportAt = 0;
+  #compareAt = 0;
+  #isAsking = false;
+
+  constructor(parts: OwnPlacementParts) {
+    this.#parts = parts;
+  }
+
+  /** Called periodically. */
+  poll(): void {
+    const { core, clock, nodeId, profile } = this.#parts;
+    const { roster } = core.membership;
+    if (core.leader === '' || rosterMember(roster, nodeId) === null) return;
+    const now = clock.monotonic();
+    this.#reportHealth(now);
+    // A node that is catching up has an outdated roster.
+    if (now < this.#compareAt || !this.#parts.isHealthy()) return;
+    this.#compareAt = now + COMPARE_MS;
+    const declared = declaredPlacement(profile);
+    if (!core.isAlone) this.#warnIfIgnored(declared);
+    if (roster.level >= ZONES_LEVEL) void this.#record(declared);
+  }
+
+  /** Below ZONES_LEVEL no member is a candidate, so older leaders get no reports. */
+  #reportHealth(now: number): void {
+    const { core, nodeId, links, notify } = this.#parts;
+    const { roster, voters } = core.membership;
+    const isCandidate = voters.includes(nodeId)
+      ? priorityOf(roster, nodeId) > priorityOf(roster, core.leader)
+      : rosterMember(roster, nodeId)?.spare;
+    if (!isCandidate || !links.isUp(core.leader)) return;
+    const reached = voters.filter((id) => id === nodeId || links.isUp(id));
+    const isHealthy = this.#parts.isHealthy() && reached.length >= majority(voters.length);
+    if (isHealthy === this.#wasHealthy && now < this.#reportAt) return;
+    this.#wasHealthy = isHealthy;
+    this.#reportAt = now + REPORT_MS;
+    notify(core.leader, [HEALTH, isHealthy ? 'yes' : 'no']);
+  }
+
+  async #record({ zone, priority }: DeclaredPlacement): Promise<void> {
+    const { core, nodeId, askLeader } = this.#parts;
+    const { roster } = core.membership;
+    const isRecorded = zoneOf(roster, nodeId) === zone && priorityOf(roster, nodeId) === priority;
+    if (isRecorded || this.#isAsking) return;
+    this.#isAsking = true;
+    await askLeader([PLACE, nodeId, zone, String(priority)]);
+    this.#isAsking = false;
+  }
+
+  #warnIfIgnored({ priority, isReplica, replication }: DeclaredPlacement): void {
+    const { core, nodeId } = this.#parts;
+    const { roster } = core.membership;
+    const role = wantedRole(rosterMember(roster, nodeId)!);
+    if (isReplica && role !== 'replica') {
+      this.#warnOnce('Ignoring raft.role: the cluster has recorded another role for this node', {
+        role,
+        next: `helios-cli demote ${nodeId}, or remove the setting`,
+      });
+    }
+    if (roster.level < ZONES_LEVEL) {
+      if (priority === DEFAULT_PRIORITY && replication === 0) return;
+      this.#warnOnce('raft.priority and raft.replication need version 0.4.0 on all members', {});
+    } else if (replication !== 0 && replication !== roster.replication) {
+      this.#warnOnce('Ignoring raft.replication: it applies only to a new cluster', {
+        cluster: roster.replication ?? 'unset',
+        next: `helios-cli replication ${replication}, or remove the setting`,
+      });
+    }
+  }
+
+  #warnOnce(message: string, fields: LogFields): void {
+    if (this.#warnings.has(message)) return;
+    this.#warnings.add(message);
+    this.#parts.logger.warn(message, fields);
+  }
+}
