@@ -57,7 +57,7 @@ describe('a cluster in three zones with a replication factor of 3', { timeout: 1
     ]);
     await Promise.all(cluster.daemons.map((daemon) => daemon.start()));
   }, WAIT_MS);
-  afterAll(() => cluster.stop());
+  afterAll(() => cluster.stop(/This node was removed/));
 
   it('forms with a voter in each zone, and the highest priority leads', async () => {
     await roles(node(1), 'voter voter voter spare');
