@@ -51,8 +51,8 @@ export interface ClusterOptions<Config = unknown, About = Facts> {
   /** Told at each heartbeat what wantState() was last called with for this member. */
   readonly onWanted: (state: WantedState) => void;
   /**
-   * Told when the store cannot be reached, when another process has the same id, and when what
-   * lead() runs fails.
+   * Called when the store is unreachable, another process has the same id, or the work of lead()
+   * fails. It also gets the errors of asynchronous writes if `writeFailed` has no listener.
    */
   readonly onError: (error: unknown) => void;
   readonly clock: Clock;
@@ -98,9 +98,16 @@ const WANTED: OptionKinds<{ readonly state: WantedState }> = {
 
 const WANT_MS = 5_000;
 
+/** An asynchronous `shared.set` of this process failed, or its outcome is unknown. */
+export interface WriteFailedEvent {
+  readonly event: 'writeFailed';
+  readonly key: string;
+  readonly error: unknown;
+}
+
 /** The name of each event, with what its listeners get. */
 export type ClusterEvents<Config = unknown, About = Facts> = {
-  [E in ClusterEvent<Config, About> as E['event']]: [E];
+  [E in ClusterEvent<Config, About> | WriteFailedEvent as E['event']]: [E];
 };
 
 type Answer = readonly [config: string, wanted: WantedState, listing: Listing] | readonly [];
@@ -196,7 +203,16 @@ export class Cluster<Config = unknown, About = Facts> extends EventEmitter<
     }
     this.#duties = new Duties((error) => this.#options.onError(error));
     this.locks = new Locks(store, this.#options.prefix, clock);
-    this.shared = new SharedState(store, this.#options.prefix, this.#options.copies, clock);
+    this.shared = new SharedState(
+      store,
+      this.#options.prefix,
+      this.#options.copies,
+      clock,
+      (key, error) => {
+        const isHandled = this.emit('writeFailed', { event: 'writeFailed', key, error });
+        if (!isHandled) this.#options.onError(error);
+      },
+    );
   }
 
   /** As of the last heartbeat. */
@@ -262,6 +278,8 @@ export class Cluster<Config = unknown, About = Facts> extends EventEmitter<
     this.#duties.follow(null);
     await this.#beating;
     this.#knownUntil = Number.NEGATIVE_INFINITY;
+    // The next leader must see this member's asynchronous writes.
+    await this.shared.flush();
     const keys = this.#keys('nodes', 'leader');
     const { clock, failureMs } = this.#options;
     const stays = this.#state === 'maintenance' ? 1 : 0;

@@ -8,6 +8,7 @@ export {
   type ClusterOptions,
   lookAtCluster,
   type WantedState,
+  type WriteFailedEvent,
   wantState,
 } from './cluster.js';
 export type { LeaderWork } from './duties.js';
@@ -15,6 +16,7 @@ export type { HoldOptions, Lock, Locks, WaitOptions } from './locks.js';
 export {
   type ChangeOptions,
   type Consistency,
+  type SharedSetOptions,
   type SharedState,
   TooFewCopies,
   type WatchOptions,

@@ -12,7 +12,8 @@ import {
 } from '../../base/options.js';
 import { type Clock, systemClock } from '../../platform/clock.js';
 import { systemEntropy } from '../../platform/entropy.js';
-import type { JobStore } from '../jobs/store.js';
+import { answeredWithin, type JobStore } from '../jobs/store.js';
+import { BackgroundWrites } from './background-writes.js';
 import { change, keyOf } from './scripts.js';
 
 /**
@@ -26,6 +27,14 @@ export interface ChangeOptions {
   readonly consistency?: Consistency;
   /** When the value expires; not at all by default. */
   readonly ttlMs?: number;
+}
+
+export interface SharedSetOptions extends ChangeOptions {
+  /**
+   * `sync` by default. With `async`, set() resolves before the store has acknowledged the write, so
+   * the write can be lost. The cluster emits `writeFailed` if it fails.
+   */
+  readonly mode?: 'sync' | 'async';
 }
 
 /** The change was made, and may still reach the missing copies. */
@@ -49,6 +58,7 @@ const CHANGE: OptionKinds<ChangeOptions> = {
   consistency: oneOf('one', 'two', 'three', 'quorum', 'all'),
   ttlMs: numberFrom(1),
 };
+const SET: OptionKinds<SharedSetOptions> = { ...CHANGE, mode: oneOf('sync', 'async') };
 const WATCH: OptionKinds<WatchOptions> = {
   everyMs: numberFrom(10),
   onError: aFunction,
@@ -56,6 +66,8 @@ const WATCH: OptionKinds<WatchOptions> = {
 };
 const TIMEOUT_MS = 5_000;
 const COPIES_MS = 1_000;
+/** For an asynchronous write, including the commands that count its copies. */
+const BACKGROUND_MS = 10_000;
 
 /** How many of all copies. */
 const COPIES = {
@@ -81,16 +93,26 @@ export class SharedState {
   readonly #prefix: string;
   readonly #known: number | null;
   readonly #clock: Clock;
+  readonly #background: BackgroundWrites;
 
-  constructor(store: JobStore, prefix: string, copies: number | null, clock = systemClock) {
+  constructor(
+    store: JobStore,
+    prefix: string,
+    copies: number | null,
+    clock = systemClock,
+    onWriteFailed: (key: string, error: unknown) => void = () => {},
+  ) {
     this.#store = store;
     this.#prefix = prefix;
     this.#known = copies;
     this.#clock = clock;
+    this.#background = new BackgroundWrites(onWriteFailed);
   }
 
   /** Null if there is none. */
   async get(key: string): Promise<string | null> {
+    const pending = this.#background.pending(key);
+    if (pending !== undefined) await pending;
     return (await this.#store.bytes(keyOf(this.#prefix, `value:${key}`)))?.toString() ?? null;
   }
 
@@ -132,8 +154,21 @@ export class SharedState {
     return end;
   }
 
-  async set(key: string, value: string, options: ChangeOptions = {}): Promise<void> {
-    await this.#change(key, ['set', textOf(value)], options);
+  async set(key: string, value: string, options: SharedSetOptions = {}): Promise<void> {
+    const { mode, ...rest } = checkOptions('E_SHARED', options, SET);
+    const what = ['set', textOf(value)] as const;
+    if (mode === 'async') {
+      await this.#background.add(key, () =>
+        answeredWithin(this.#clock, BACKGROUND_MS, this.#send(key, what, rest)),
+      );
+    } else {
+      await this.#change(key, what, rest);
+    }
+  }
+
+  /** Resolves when every earlier asynchronous write has been acknowledged or reported as failed. */
+  flush(): Promise<void> {
+    return this.#background.flush();
   }
 
   /** False if there was none. */
@@ -160,7 +195,19 @@ export class SharedState {
     return Number(await this.#change(key, ['add', String(by)], options));
   }
 
+  /** A synchronous write, ordered after the key's asynchronous writes. */
   async #change(
+    key: string,
+    what: readonly [string, string | Buffer],
+    options: ChangeOptions,
+    expected: readonly (string | Buffer)[] = [],
+  ): Promise<string> {
+    const pending = this.#background.pending(key);
+    if (pending !== undefined) await pending;
+    return this.#send(key, what, options, expected);
+  }
+
+  async #send(
     key: string,
     what: readonly [string, string | Buffer],
     options: ChangeOptions,
