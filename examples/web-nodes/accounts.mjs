@@ -1,18 +1,17 @@
-// Users and their sessions. A session is a key that expires, so a login at one node counts at all.
+// Users and logins. A token from one node is valid at all nodes, until it expires or is revoked.
 
-import { createHash, randomBytes, scrypt, timingSafeEqual } from 'node:crypto';
+import { randomBytes, scrypt, timingSafeEqual } from 'node:crypto';
 import { promisify } from 'node:util';
 import { Refusal } from './refusal.mjs';
 
-const SESSION_SECONDS = 24 * 3600;
 const hash = promisify(scrypt);
 const userKey = (email) => `web:user:${email.toLowerCase()}`;
-/** Who can read the store learns no token. */
-const sessionKey = (token) => `session:${createHash('sha256').update(token).digest('hex')}`;
+const revokedKey = ({ jti }) => `web:revoked:${jti}`;
 
 export class Accounts {
-  constructor(redis) {
+  constructor(redis, tokens) {
     this.redis = redis;
+    this.tokens = tokens;
   }
 
   async register({ email, full_name: name, password, password_confirmation: again }) {
@@ -40,19 +39,21 @@ export class Accounts {
     if (user === null || !timingSafeEqual(given, Buffer.from(user.secret, 'hex'))) {
       throw new Refusal(401, 'wrong email or password', 'unauthorized');
     }
-    const token = randomBytes(32).toString('base64url');
-    await this.redis.set(sessionKey(token), user.email, 'EX', SESSION_SECONDS);
-    return { access_token: token, expires_in: SESSION_SECONDS };
+    return this.tokens.issue({ sub: user.email, name: user.full_name });
   }
 
+  /** A stateless token cannot be deleted, so it stays on a revocation list until it expires. */
   async logout(token) {
-    return { ended: (await this.redis.del(sessionKey(token))) === 1 };
+    const claims = await this.tokens.verify(token);
+    const reply = claims && (await this.redis.set(revokedKey(claims), 1, 'EXAT', claims.exp, 'NX'));
+    return { ended: reply === 'OK' };
   }
 
   async userOf(token) {
-    const email = await this.redis.get(sessionKey(token));
-    const user = email && JSON.parse(await this.redis.get(userKey(email)));
-    if (!user) throw new Refusal(401, 'log in first', 'unauthorized');
-    return { email: user.email, full_name: user.full_name };
+    const claims = await this.tokens.verify(token);
+    if (claims === null || (await this.redis.exists(revokedKey(claims)))) {
+      throw new Refusal(401, 'log in first', 'unauthorized');
+    }
+    return { email: claims.sub, full_name: claims.name };
   }
 }

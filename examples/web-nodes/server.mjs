@@ -9,8 +9,10 @@ import { Cache } from './cache.mjs';
 import { Limit } from './limit.mjs';
 import { Payments } from './payments.mjs';
 import { Refusal } from './refusal.mjs';
+import { Tokens } from './tokens.mjs';
 
 const { PORT = '4001', NODE_NAME = `web-${PORT}`, HELIOS_PASSWORD: password } = process.env;
+const { LISTEN_HOST = '127.0.0.1', JWT_SECRET } = process.env;
 const nodes = (process.env.HELIOS_NODES ?? '127.0.0.1:6379,127.0.0.1:6380,127.0.0.1:6381')
   .split(',')
   .map((node) => ({ host: node.split(':')[0], port: Number(node.split(':')[1]) }));
@@ -27,7 +29,7 @@ const redis = new Redis({
 });
 redis.on('error', (error) => console.error(`${NODE_NAME}: ${error.message}`));
 
-const accounts = new Accounts(redis);
+const accounts = new Accounts(redis, new Tokens(redis, JWT_SECRET));
 const cache = new Cache(redis);
 const limit = new Limit(redis, { max: 100, windowSeconds: 60 });
 const payments = new Payments(redis, NODE_NAME);
@@ -109,8 +111,8 @@ const server = createServer(async (request, response) => {
   response.end(`${JSON.stringify(content)}\n`);
 });
 
-server.listen(Number(PORT), '127.0.0.1', () => {
-  console.log(`${NODE_NAME} listens on 127.0.0.1:${server.address().port}`);
+server.listen(Number(PORT), LISTEN_HOST, () => {
+  console.log(`${NODE_NAME} listens on ${LISTEN_HOST}:${server.address().port}`);
 });
 
 process.once('SIGTERM', async () => {

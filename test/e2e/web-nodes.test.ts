@@ -2,6 +2,7 @@
 // Helios nodes. These are the acceptance scenarios of such an application.
 
 import { type ChildProcess, spawn } from 'node:child_process';
+import { createHmac } from 'node:crypto';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { Redis } from 'ioredis';
@@ -176,6 +177,26 @@ describe.skipIf(!hasPrograms('nginx', 'redis-cli', 'curl'))('three web nodes', (
     for (const port of ports) {
       expect((await call(`http://127.0.0.1:${port}/api/auth/me`, { token })).status).toBe(401);
     }
+  });
+
+  it('the token is a stateless JWT: its signature and expiry decide', async () => {
+    const secret = (await clients[0]!.get('web:jwt-secret'))!;
+    const tokenOf = (claims: object, key = secret, alg = 'HS256'): string => {
+      const signed = [{ alg, typ: 'JWT' }, claims]
+        .map((part) => Buffer.from(JSON.stringify(part)).toString('base64url'))
+        .join('.');
+      return `${signed}.${createHmac('sha256', key).update(signed).digest('base64url')}`;
+    };
+    const statusOf = async (token: string): Promise<number> =>
+      (await call('auth/me', { token })).status;
+    const issued = await login();
+    const claims = JSON.parse(Buffer.from(issued.split('.')[1]!, 'base64url').toString());
+    expect(issued).toBe(tokenOf(claims));
+    expect(await statusOf(tokenOf({ ...claims, jti: 'unknown to the store' }))).toBe(200);
+    expect(await statusOf(tokenOf({ ...claims, exp: claims.iat - 1 }))).toBe(401);
+    expect(await statusOf(tokenOf(claims, 'another key'))).toBe(401);
+    expect(await statusOf(tokenOf(claims, secret, 'none'))).toBe(401);
+    expect(await statusOf('nonsense')).toBe(401);
   });
 
   it('cached values are the same at every node', async () => {
