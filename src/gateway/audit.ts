@@ -1,12 +1,13 @@
-// The audit log: who changed the cluster, a node, users or settings, from where, and with what
-// result, over HTTP or the Redis protocol. All nodes share it (store/machine/audit-log.ts), and it
-// is also a line in the log of the node.
+// Records administrative actions: who did what, from where, and with what result. Each action goes
+// to the node's log, and to the replicated audit log (store/machine/audit-log.ts) if any member
+// serves the HTTP API, which is the only way to read it.
 
 import type { Logger } from '../observe/logger.js';
 import { formatId, type StreamId } from '../store/keyspace/stream-id.js';
 import { AUDIT_DATABASE, type AuditEntry, auditCommand } from '../store/machine/audit-log.js';
 import { ErrorReply, SimpleString } from '../store/resp/reply.js';
 import type { Server } from '../store/server/server.js';
+import type { ReloadReport } from '../store/settings/reload.js';
 import { nameOf } from './access/roles.js';
 import { upToDate, write } from './group-calls.js';
 
@@ -23,13 +24,17 @@ export interface AuditAction {
   readonly result: string;
 }
 
+type Actor = Pick<AuditAction, 'user' | 'from'>;
+
 const TEXT_MAX = 500;
 
 export class Audit {
   readonly #server: Server;
   readonly #logger: Logger;
+  readonly #servesHttp: boolean;
 
-  constructor(server: Server, logger: Logger) {
+  constructor(server: Server, logger: Logger, servesHttp: boolean) {
+    this.#servesHttp = servesHttp;
     this.#server = server;
     this.#logger = logger;
     server.onAction = ({ user, remote }, args, reply) => {
@@ -49,10 +54,24 @@ export class Audit {
     const cut = (text: string): string => text.slice(0, TEXT_MAX);
     const noted = { node, user: cut(user), from, action: cut(action), result: cut(result) };
     this.#logger.info('Administration', noted);
+    if (!this.#servesHttp && group.membership().members.every(({ httpUrl }) => !httpUrl)) return;
     const command = auditCommand(Object.entries(noted).flat().map(latin1));
     write(group, command, AUDIT_DATABASE).catch((error: unknown) => {
       this.#logger.warn('Failed to write to the cluster audit log', { ...noted, error });
     });
+  }
+
+  /** Runs `reload`, and records the names of the changed settings, or the error. */
+  noteReload(actor: Actor, reload: () => ReloadReport): ReloadReport {
+    const action = 'reload of the configuration';
+    try {
+      const report = reload();
+      this.note({ ...actor, action, result: `changed: ${report.changed.join(' ')}` });
+      return report;
+    } catch (error) {
+      this.note({ ...actor, action, result: String(error) });
+      throw error;
+    }
   }
 
   /** The newest first. `before`: an id. */

@@ -37,7 +37,7 @@ export async function main(config: Config, platform: Platform = systemPlatform):
           await writeProbeFile(config, platform, logger);
         },
         stop: () => node.stop(false),
-        reload: () => node.reload(),
+        reload: () => node.reloadOnSignal(),
         alwaysFinishesShutdown: true,
       };
     },

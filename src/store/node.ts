@@ -67,6 +67,13 @@ export class Node {
     return { changed, kept: reload.kept };
   }
 
+  /** Like reload(), and records the reload in the audit log. A signal has no ACL user. */
+  reloadOnSignal(): void {
+    const { audit } = this.#lifecycle;
+    if (audit === null) this.reload();
+    else audit.noteReload({ user: '(signal)', from: 'SIGHUP' }, () => this.reload());
+  }
+
   /** Restarts in-process. Ignored while an earlier restart is still in progress. */
   restart(order: RestartOrder): void {
     if (this.#restarting || this.#stopping) return;

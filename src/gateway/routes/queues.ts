@@ -1,10 +1,12 @@
 // Queues: what is in them, their limits, and what an operator does with their jobs.
 
 import { z } from 'zod';
+import { reasonOf } from '../../base/errors.js';
 import type { JobInfo, JobQueue, QueueStats } from '../../client/jobs/jobs.js';
 import { moveJobs } from '../../client/jobs/move.js';
 import { HttpFault } from '../../platform/http.js';
 import { jsonText } from '../../service/response.js';
+import { nameOf } from '../access/roles.js';
 import type { ApiJob, ApiJobBrief, Queue, QueueList, Worker } from '../api-types.js';
 import { jobsAnswer, jobText } from '../job-text.js';
 import { type Call, type Route, route } from '../route.js';
@@ -172,6 +174,39 @@ const reads: readonly Route[] = [
   ),
 ];
 
+/** Runs an operation on a whole queue, and records its outcome in the audit log. */
+async function audited(call: About, verb: string, run: () => Promise<void>): Promise<object> {
+  const { caller, input, request, services } = call;
+  const note = (result: string): void =>
+    services.audit.note({
+      user: nameOf(caller!.user),
+      from: request.connection.remote,
+      action: `${verb} queue ${input.queue}`,
+      result,
+    });
+  try {
+    await run();
+  } catch (error) {
+    // An HttpFault is a refusal. After any other error, the queue may have changed.
+    if (!(error instanceof HttpFault)) note(reasonOf(error));
+    throw error;
+  }
+  note('OK');
+  return success();
+}
+
+async function deleteQueue({
+  caller,
+  input,
+  services,
+}: About<{ only_empty: string }>): Promise<void> {
+  const { queue: name, only_empty: onlyEmpty } = input;
+  const outcome = await services.queues.delete(caller!, name, onlyEmpty === 'true');
+  if (outcome === 'deleted') return;
+  if (outcome === 'in use') throw new HttpFault(409, `the queue ${name} has jobs`);
+  throw new HttpFault(404, `there is no queue ${name}; it may have been deleted`);
+}
+
 const changes: readonly Route[] = [
   route(
     {
@@ -184,13 +219,7 @@ const changes: readonly Route[] = [
         only_empty: flag.describe('Refuses to delete a queue that has jobs'),
       }),
     },
-    async ({ caller, input, services: { queues } }) => {
-      const { queue: name, only_empty: onlyEmpty } = input;
-      const outcome = await queues.delete(caller!, name, onlyEmpty === 'true');
-      if (outcome === 'deleted') return { success: true };
-      if (outcome === 'in use') throw new HttpFault(409, `the queue ${name} has jobs`);
-      throw new HttpFault(404, `there is no queue ${name}; it may have been deleted`);
-    },
+    (call) => audited(call, 'delete', () => deleteQueue(call)),
   ),
   route(
     {
@@ -237,7 +266,7 @@ const changes: readonly Route[] = [
       input: z.object({ queue }),
       summary: 'Pauses leasing; jobs can still be added',
     },
-    (call) => changing(call).admin.pause().then(success),
+    (call) => audited(call, 'pause', () => changing(call).admin.pause()),
   ),
   route(
     {
@@ -246,7 +275,7 @@ const changes: readonly Route[] = [
       input: z.object({ queue }),
       summary: 'Resumes leasing',
     },
-    (call) => changing(call).admin.resume().then(success),
+    (call) => audited(call, 'resume', () => changing(call).admin.resume()),
   ),
   route(
     {

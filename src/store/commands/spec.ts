@@ -113,6 +113,8 @@ interface OptionalFacts {
    * (machine/sharding/common-state.ts).
    */
   readonly changesCommon: boolean;
+  /** An administrative command, which the audit log records through `Server.onAction`. */
+  readonly audited: boolean;
   /** What it waits for when it finds nothing; null if it never waits. */
   readonly waits: Waits | null;
   /**
@@ -193,6 +195,7 @@ const DEFAULTS: OptionalFacts = {
   tips: [],
   logged: false,
   changesCommon: false,
+  audited: false,
   waits: null,
   hides: () => false,
   times: null,

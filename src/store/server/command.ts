@@ -29,8 +29,6 @@ export interface ServerFacts {
    * how they are written (PING, SELECT).
    */
   readonly immediate: boolean;
-  /** Administers the cluster, this node or other clients: `Server.onAction` is told of it. */
-  readonly audited: boolean;
   /** What `onAction` is not told, if that is less than `hides`; null if it is the same. */
   readonly auditHides: Command['hides'] | null;
   /** Changes what all members share, through the log. */

@@ -71,6 +71,7 @@ export const databaseCommands: readonly Command[] = [
     docs: ['1.0.0', 'O(1)', 'Counts the keys of the database.'],
   }),
   row('flushdb', -1, ['write'], flushdb, {
+    audited: true,
     categories: ['+dangerous', '+keyspace'],
     tips: ['request_policy:all_shards', 'response_policy:all_succeeded'],
     databases: (_args, selected) => [selected],
@@ -78,6 +79,7 @@ export const databaseCommands: readonly Command[] = [
     docs: ['1.0.0', 'O(1)', 'Deletes all keys of the database.'],
   }),
   row('flushall', -1, ['write'], flushall, {
+    audited: true,
     categories: ['+dangerous', '+keyspace'],
     tips: ['request_policy:all_shards', 'response_policy:all_succeeded'],
     databases: () => Array.from({ length: DATABASE_COUNT }, (_, i) => i),
@@ -85,6 +87,7 @@ export const databaseCommands: readonly Command[] = [
     docs: ['1.0.0', 'O(1)', 'Deletes all keys of all databases.'],
   }),
   row('swapdb', 3, ['write', 'fast'], swapdb, {
+    audited: true,
     categories: ['+dangerous', '+keyspace'],
     databases: (args) => args.slice(1).map(Number),
     docs: ['4.0.0', 'O(1)', 'Exchanges two databases.'],

@@ -21,7 +21,6 @@ export const ALWAYS: readonly CommandFlag[] = ['loading', 'stale'];
 const DEFAULTS: ServerFacts = {
   route: 'server',
   immediate: false,
-  audited: false,
   auditHides: null,
   throughLog: false,
   withoutGroup: false,

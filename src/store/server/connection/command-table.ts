@@ -39,6 +39,8 @@ export class CommandEntry {
   readonly skipSlowlog: boolean;
   /** It runs a script or a function. */
   readonly runsScript: boolean;
+  /** It is audited, or it runs other commands, which may be. */
+  readonly mayBeAudited: boolean;
   /** MONITOR shows it. */
   readonly isShown: boolean;
   readonly whileSubscribed: boolean;
@@ -78,6 +80,7 @@ export class CommandEntry {
     this.isQuick = server === null && (this.fast || command.complexity === 'O(1)');
     this.skipSlowlog = has('skip_slowlog');
     this.runsScript = has('skip_monitor');
+    this.mayBeAudited = command.audited || this.runsScript || this.route === 'exec';
     this.isShown = !has('admin');
     this.whileSubscribed = server?.whileSubscribed === true;
     this.times = command.times;

@@ -15,6 +15,7 @@ import { redact } from '../instruments/slowlog.js';
 import { CommandStats, type ServerStats } from '../instruments/stats.js';
 import type { Server } from '../server.js';
 import type { Settings } from '../settings/settings.js';
+import type { WriteAction } from '../write-actions.js';
 import type { CommandEntry } from './command-table.js';
 import type { QueuedRead } from './reply-queue.js';
 import { SMALL_MICROS, type TimeSlices } from './time-slices.js';
@@ -33,6 +34,8 @@ export class Executor {
   #certain = 0;
   /** For whom a read runs, if that user may not do everything. */
   reader: Client | null = null;
+  /** Audited actions of the scripts in the write that is being applied. */
+  readonly scriptActions: WriteAction[] = [];
   /** Monotonic ms at which the last read of this turn ended; 0 when none did. */
   #lastReadEnd = 0;
 

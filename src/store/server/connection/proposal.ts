@@ -6,6 +6,7 @@ import { Undecided } from '../../machine/sharding/slot-guard.js';
 import type { PendingWrite } from '../../replica/group.js';
 import { ErrorReply, type Reply } from '../../resp/reply.js';
 import { nextCommand } from '../../resp/request.js';
+import { ACTIONS_PER_WRITE_MAX, commandAction } from '../write-actions.js';
 import type { CommandEntry } from './command-table.js';
 import type { Session } from './session.js';
 import type { Transaction } from './transaction.js';
@@ -86,6 +87,7 @@ export class Proposal implements PendingWrite {
     const args = executor.isSlow(micros) ? nextCommand(this.chunk, this.start).args : null;
     const failed = reply instanceof ErrorReply;
     executor.record(session, this.entry, micros, failed, args);
+    if (this.entry.mayBeAudited) audit(this, reply);
     if (session.closed) return;
     session.lastWriteIndex = group.machine.appliedIndex;
     const transaction = this.transaction;
@@ -105,8 +107,22 @@ export class Proposal implements PendingWrite {
   onFailed(error: ErrorReply): void {
     const session = this.session;
     session.server.slices.endWrite(this.expectedMicros);
+    if (this.entry.mayBeAudited) audit(this, error);
     if (session.closed) return;
     session.server.executor.reject(this.entry);
     session.replies.fill(this.slot, error, this.held);
+  }
+}
+
+/** Reports the audited actions of a write, even if its client has disconnected. */
+function audit({ session, entry, transaction, chunk, start, db }: Proposal, reply: Reply): void {
+  const { access, executor, onAction } = session.server;
+  if (executor.scriptActions.length === 0 && !(transaction ?? entry.row).audited) return;
+  const actions = executor.scriptActions.splice(0).concat(transaction?.actions(reply) ?? []);
+  if (entry.row.audited) actions.push(commandAction(nextCommand(chunk, start).args, db, reply));
+  // The HTTP API runs queue scripts as the node, and records the real caller itself.
+  if (session.user === access.users.node) return;
+  for (const action of actions.slice(0, ACTIONS_PER_WRITE_MAX)) {
+    onAction?.(session, action.words, action.reply);
   }
 }

@@ -9,6 +9,7 @@ import { ErrorReply, OK, type Reply } from '../../resp/reply.js';
 import { nextCommand } from '../../resp/request.js';
 import type { Client } from '../client.js';
 import { LATER, NOTHING } from '../command.js';
+import { commandAction, type WriteAction } from '../write-actions.js';
 import type { CommandEntry } from './command-table.js';
 import type { Executor } from './executor.js';
 import type { Watch } from './watches.js';
@@ -35,6 +36,8 @@ export class Transaction {
   writes = false;
   /** One of the commands does. */
   needsRoom = false;
+  /** One of the data commands is audited. */
+  audited = false;
   readonly #commands: Queued[] = [];
   /** The bytes of those for the log; commands that follow each other are one part. */
   readonly #parts: { readonly chunk: Buffer; readonly start: number; end: number }[] = [];
@@ -93,6 +96,7 @@ export class Transaction {
       }
     }
     if (entry.route === 'write') this.mayWrite = true;
+    if (logged && entry.row.audited) this.audited = true;
     if (entry.denyOom) this.denyOom = true;
     if (entry.writes) this.writes = true;
     if (entry.needsRoom) this.needsRoom = true;
@@ -167,6 +171,23 @@ export class Transaction {
       executor.record(client, command.entry, share, own instanceof ErrorReply, null);
       return counted(own, executor);
     });
+  }
+
+  /** The audited data commands with their results. `reply` is the machine's reply to EXEC. */
+  actions(reply: Reply): WriteAction[] {
+    const actions: WriteAction[] = [];
+    const hasRun = Array.isArray(reply);
+    // WATCH aborted the transaction.
+    if (!hasRun && !(reply instanceof ErrorReply)) return actions;
+    let next = this.#hiddenSelect ? 1 : 0;
+    let db = this.#dbAtMulti;
+    for (const { entry, chunk, start } of this.#commands.filter(({ logged }) => logged)) {
+      const result = hasRun ? (reply[next++] as Reply) : reply;
+      if (entry.route === 'select') db = Number(nextCommand(chunk, start).args[1]);
+      if (entry.row.audited)
+        actions.push(commandAction(nextCommand(chunk, start).args, db, result));
+    }
+    return actions;
   }
 
   /** Runs a transaction that only reads, on the present state of this node. */
