@@ -39,6 +39,8 @@ await build([
       cli: 'dist/cli/admin/program.js',
     },
     platform: 'node',
+    // These packages read their own files at run time, and load only if gRPC is on.
+    external: [/^@grpc\//],
     plugins: [nativeModule, compilerMaps],
     output: {
       ...output,

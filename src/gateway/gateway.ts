@@ -2,6 +2,9 @@
 // which route is it, who sends it, may they, is the input right. Then the route's function runs.
 
 import { assert } from '../base/assert.js';
+import { reasonOf } from '../base/errors.js';
+import { type Endpoint, formatEndpoint } from '../config/endpoint.js';
+import { Wrong } from '../config/problem.js';
 import type { Logger } from '../observe/logger.js';
 import type { Entropy } from '../platform/entropy.js';
 import {
@@ -12,54 +15,90 @@ import {
   type HttpResponse,
   listenHttp,
 } from '../platform/http.js';
+import { listenOrExplain } from '../platform/listen.js';
 import { type Response, responseOf } from '../service/response.js';
 import { Router } from '../service/router.js';
 import { Metrics } from '../store/metrics/metrics.js';
 import type { RespServer } from '../store/server/connection/resp-server.js';
+import { grpcEndpointOf } from '../store/settings/grpc-address.js';
 import { type ApiCaller, Authentication } from './access/authentication.js';
 import { sharingHeaders } from './access/origin.js';
 import { Rights } from './access/rights.js';
 import { type Signer, Tokens } from './access/tokens.js';
-import { Audit } from './audit.js';
+import type { Audit } from './audit.js';
 import { CachedValue } from './cached-value.js';
 import { DataClients } from './data-clients.js';
 import { Events } from './events.js';
 import { asFault } from './faults.js';
 import { clusterHistory } from './history.js';
 import { IGNORED_HEADER } from './ignored.js';
-import { readInput } from './input.js';
+import { type Input, readInput } from './input.js';
 import { JobQueues } from './job-queues.js';
 import { MailQueues } from './mail-queues.js';
 import { clusterOverview } from './overview.js';
+import type { Route } from './route.js';
 import { allRoutes } from './routes/all-routes.js';
 import type { Services } from './services.js';
 
 export interface GatewayOptions {
   readonly server: RespServer;
+  readonly audit: Audit;
   readonly signer: Signer;
   readonly entropy: Entropy;
   readonly logger: Logger;
   readonly reload: Services['reload'];
   /** Null for HTTP without TLS. */
   readonly tls: Handshakes | null;
+  /** The value of the setting; empty for no gRPC API. */
+  readonly grpcAddr: string;
 }
 
-/** Rejects with the system's error when the port cannot be opened. */
+interface GatewayListener extends HttpListener {
+  /** Null if gRPC is off. */
+  readonly grpcPort: number | null;
+}
+
+/** Rejects with the system's error when the HTTP port cannot be opened. */
 export async function openGateway(
   at: { host: string; port: number },
   options: GatewayOptions,
-): Promise<HttpListener> {
+): Promise<GatewayListener> {
   const { tls, logger } = options;
   const onError = (error: unknown): void => logger.error('Request failed', { error });
   const gateway = new Gateway(options);
   const listener = await listenHttp({ ...at, tls, onError }, (request) => gateway.answer(request));
+  const grpc = await openGrpc(gateway, at, options);
   return {
     port: listener.port,
-    close: () => {
+    grpcPort: grpc?.port ?? null,
+    async close() {
       gateway.close();
-      return listener.close();
+      await Promise.all([listener.close(), grpc?.close()]);
     },
   };
+}
+
+/** Null if gRPC is off. A port that cannot be opened is only a warning; see grpc-address.ts. */
+async function openGrpc(
+  gateway: Gateway,
+  gatewayListen: Endpoint,
+  { grpcAddr, tls, logger }: GatewayOptions,
+): Promise<HttpListener | null> {
+  const at = grpcEndpointOf({ grpcAddr, gatewayListen });
+  // The configuration loader has already warned about an unusable address.
+  if (at === null || at instanceof Wrong) return null;
+  const onError = (error: unknown): void => logger.error('gRPC call failed', { error });
+  try {
+    const { openQueueService } = await import('./grpc/queue-service.js');
+    const listener = await listenOrExplain(at, '-grpc-addr', (each) =>
+      openQueueService({ ...each, tls, onError }, (...call) => gateway.answerRoute(...call)),
+    );
+    logger.info('gRPC API', { address: formatEndpoint({ host: at.host, port: listener.port }) });
+    return listener;
+  } catch (error) {
+    logger.warn('gRPC is off', { reason: reasonOf(error) });
+    return null;
+  }
 }
 
 class Gateway {
@@ -71,10 +110,9 @@ class Gateway {
     (path) => `${path} not found; /openapi.json lists the paths`,
   );
 
-  constructor({ server, signer, entropy, logger, reload }: GatewayOptions) {
+  constructor({ server, audit, signer, entropy, logger, reload }: GatewayOptions) {
     const tokens = new Tokens(server, signer, entropy);
     const authentication = new Authentication(server, tokens, entropy);
-    const audit = new Audit(server, logger);
     this.#server = server;
     this.#services = {
       authentication,
@@ -115,17 +153,35 @@ class Gateway {
     }
   }
 
-  async #answer(request: HttpRequest): Promise<HttpResponse> {
-    const { authentication, rights } = this.#services;
-    authentication.admit(request);
+  /** For gRPC, which selects the route and decodes the input itself. */
+  answerRoute(
+    request: HttpRequest,
+    route: Route,
+    read: () => Promise<Input>,
+  ): Promise<HttpResponse> {
+    this.#services.authentication.admit(request);
+    return this.#run(request, route, read);
+  }
+
+  #answer(request: HttpRequest): Promise<HttpResponse> {
+    this.#services.authentication.admit(request);
     const { route, fields } = this.#router.find(request.method, request.path);
+    return this.#run(request, route, () => readInput(request, route, fields));
+  }
+
+  async #run(
+    request: HttpRequest,
+    route: Route,
+    read: () => Promise<Input>,
+  ): Promise<HttpResponse> {
+    const { authentication, rights } = this.#services;
     const { permission } = route;
     let caller = permission === 'public' ? null : await authentication.identify(request);
     if (caller !== null) {
       request.connection.trusted = true;
       rights.check(caller, permission);
     }
-    const { ignored, ...input } = await readInput(request, route, fields);
+    const { ignored, ...input } = await read();
     // The body may have taken long.
     if (caller !== null) caller = rights.check(caller, permission);
     const clients = this.#clients;

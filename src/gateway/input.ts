@@ -24,11 +24,20 @@ export async function readInput(
 ): Promise<Input> {
   const isInBody = row.method === 'POST' || row.method === 'PUT';
   const query = Object.fromEntries(request.query);
-  const text = row.method === 'GET' ? '' : await bodyText(request, row.bodyMax ?? BODY_MAX_DEFAULT);
+  const text = row.method === 'GET' ? '' : await bodyText(request, bodyMaxOf(row));
   const given = { ...(isInBody ? {} : query), ...objectIn(text) };
   const unused = isInBody ? Object.keys(query).map((name) => `${name} (not in the body)`) : [];
   const ignored = listOf([...unused, ...ignoredFields(row, given)]);
-  const parsed = row.input.safeParse({ ...given, ...fields });
+  return validInput(row, { ...given, ...fields }, text, ignored);
+}
+
+export function bodyMaxOf(row: RouteSpec): number {
+  return row.bodyMax ?? BODY_MAX_DEFAULT;
+}
+
+/** Validates the fields and applies their defaults. Throws an HttpFault. */
+export function validInput(row: RouteSpec, fields: object, text: string, ignored = ''): Input {
+  const parsed = row.input.safeParse(fields);
   if (parsed.success) return { input: parsed.data, text, ignored };
   const hint = ignored === '' ? '' : `; not known: ${ignored}`;
   throw new HttpFault(400, parsed.error.issues.map(textOf).join('; ') + hint);

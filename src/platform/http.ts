@@ -83,7 +83,8 @@ export interface HttpListener {
 
 /** Does the TLS handshake with a client that has connected. */
 export interface Handshakes {
-  begin(socket: Socket, accept: (secured: Socket) => void): void;
+  /** `alpn`: the protocol to negotiate; none by default. */
+  begin(socket: Socket, accept: (secured: Socket) => void, alpn?: 'h2'): void;
 }
 
 export interface HttpOptions {
@@ -99,18 +100,18 @@ export interface HttpOptions {
 
 const CONNECTIONS_MAX_DEFAULT = 1000;
 /** ms to receive a request; its head has to arrive within the first part. */
-const REQUEST_MS_MAX = 30_000;
+export const REQUEST_MS_MAX = 30_000;
 const HEAD_MS_MAX = 10_000;
 const CHECK_MS = 2000;
 /** ms without any byte in either direction after which a connection is closed. */
-const SILENCE_MS_MAX = 120_000;
+export const SILENCE_MS_MAX = 120_000;
 /** Longer than proxies keep idle connections, which would send requests into closed ones. */
 const IDLE_MS_MAX = 75_000;
-const CLOSE_MS_MAX = 5000;
+export const CLOSE_MS_MAX = 5000;
 
 /** Rejects with the system's error (EADDRINUSE, EACCES, ...). */
 export function listenHttp(options: HttpOptions, handler: HttpHandler): Promise<HttpListener> {
-  const connections = new Connections(options.connectionsMax ?? CONNECTIONS_MAX_DEFAULT);
+  const connections = new Connections(options.connectionsMax);
   const limits = {
     requestTimeout: REQUEST_MS_MAX,
     headersTimeout: HEAD_MS_MAX,
@@ -177,14 +178,15 @@ function close(server: Server): Promise<void> {
   });
 }
 
-class Connections {
+/** Enforces the connection limit of one port. */
+export class Connections {
   readonly #max: number;
   /** The oldest first. */
   readonly #open = new Map<Socket, HttpConnection>();
   /** Those of them on which a request has waited. */
   readonly #waiting = new Set<Socket>();
 
-  constructor(max: number) {
+  constructor(max = CONNECTIONS_MAX_DEFAULT) {
     this.#max = max;
   }
 

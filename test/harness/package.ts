@@ -2,7 +2,7 @@
 
 import { execFile, execFileSync } from 'node:child_process';
 import { cpSync, mkdirSync, readFileSync, symlinkSync } from 'node:fs';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { promisify } from 'node:util';
 import { REPOSITORY } from './repository.js';
 
@@ -18,11 +18,8 @@ export function installPackage(directory: string): string {
   const unpack = ['-xzf', join(directory, filename), '--strip-components=1'];
   execFileSync('tar', unpack, { cwd: installed });
   const { dependencies } = JSON.parse(readFileSync(join(REPOSITORY, 'package.json'), 'utf8'));
-  for (const name of Object.keys(dependencies)) {
-    symlinkSync(join(REPOSITORY, 'node_modules', name), join(packages, name));
-  }
-  mkdirSync(join(packages, '@types'));
-  for (const name of ['@types/node', '@types/nodemailer']) {
+  for (const name of [...Object.keys(dependencies), '@types/node', '@types/nodemailer']) {
+    mkdirSync(dirname(join(packages, name)), { recursive: true });
     symlinkSync(join(REPOSITORY, 'node_modules', name), join(packages, name));
   }
   return installed;

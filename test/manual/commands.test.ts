@@ -30,6 +30,7 @@ const ALONE = [
   ['docs/deploy/cluster.md', 'docs/operate/members.md', 'docs/operate/disaster-recovery.md'],
   ['docs/migrate/redis.md'],
   ['docs/deploy/tls.md'],
+  ['docs/jobs/grpc.md'],
 ];
 const OTHER_TESTS: Readonly<Record<string, string>> = {
   'docs/operate/backup.md':
@@ -56,6 +57,7 @@ const LEFT_OUT: Readonly<Record<string, string>> = {
 const ENDLESS: Readonly<Record<string, RegExp>> = {
   'npm start': /^Dashboard: http/m,
   'bin/helios-atlasd -tls': /Ready to accept connections/,
+  'bin/helios-atlasd -grpc': /Ready to accept connections/,
   'bin/helios-cli top': /\bnode-1\b/,
   'bin/helios-cli events': /snapshot/,
   'curl -N ': /^event: /m,

@@ -1,6 +1,7 @@
 // The real HTTP API over the real server, without a cluster. Requests come from 127.0.0.1.
 
-import { openGateway } from '../../../src/gateway/gateway.js';
+import { Audit } from '../../../src/gateway/audit.js';
+import { type GatewayOptions, openGateway } from '../../../src/gateway/gateway.js';
 import { silentLogger } from '../../../src/observe/logger.js';
 import { systemClock } from '../../../src/platform/clock.js';
 import { systemEntropy } from '../../../src/platform/entropy.js';
@@ -20,6 +21,7 @@ export interface Answer {
 
 export interface TestGateway extends Pick<TestServer, 'group' | 'server'> {
   readonly url: string;
+  readonly grpcPort: number | null;
   /** `body`: sent as JSON, unless it is a string. */
   call(method: string, path: string, body?: unknown, headers?: Headers): Promise<Answer>;
   /** Makes a user; the rules are those of ACL SETUSER. Returns headers that log in as this user. */
@@ -27,7 +29,7 @@ export interface TestGateway extends Pick<TestServer, 'group' | 'server'> {
   close(): Promise<void>;
 }
 
-export async function startGateway(): Promise<TestGateway> {
+export async function startGateway(options: Partial<GatewayOptions> = {}): Promise<TestGateway> {
   const lua = LuaInterpreter.of(readLuaBinary());
   const { group, server } = makeServer([], systemClock, lua);
   group.machine.users.level = FEATURE_LEVEL;
@@ -38,13 +40,16 @@ export async function startGateway(): Promise<TestGateway> {
       server,
       entropy: systemEntropy,
       logger: silentLogger,
+      audit: new Audit(server, silentLogger, true),
       tls: null,
+      grpcAddr: '',
       reload: () => ({ changed: [], kept: [] }),
       signer: {
         key: systemKeys.fingerprintOf(key),
         sign: (purpose, text) => systemKeys.endorse(key, purpose + text),
         signerOf: (signature, purpose, text) => systemKeys.endorserOf(signature, purpose + text),
       },
+      ...options,
     },
   );
   const url = `http://127.0.0.1:${listener.port}`;
@@ -52,6 +57,7 @@ export async function startGateway(): Promise<TestGateway> {
     group,
     server,
     url,
+    grpcPort: listener.grpcPort,
     async call(method, path, body, headers = {}) {
       const text = body === undefined || typeof body === 'string' ? body : JSON.stringify(body);
       const response = await fetch(url + path, { method, headers, body: text ?? null });

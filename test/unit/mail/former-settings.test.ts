@@ -39,3 +39,12 @@ it('prefers flags and variables of today', () => {
   expect(config.relayDomains).toEqual(['b.test']);
   expect(config.limits[0]).toMatchObject({ name: 'ip', of: 'connections', max: 5 });
 });
+
+it('says what to use instead of ELEMTA_CONFIG_PATH', () => {
+  const loaded = (path: string) =>
+    loadMailConfig({ argv: [], env: { ELEMTA_CONFIG_PATH: path } }, 'machine');
+  expect(loaded('/app/config/elemta.toml')).toMatchObject({
+    config: { notes: [expect.stringMatching(/^ELEMTA_CONFIG_PATH: .* HELIOS_SMTP_CONFIG/)] },
+  });
+  expect(loaded('')).toMatchObject({ config: { notes: [] } });
+});

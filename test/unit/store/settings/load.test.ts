@@ -121,7 +121,6 @@ describe('the quick start', () => {
     expect(config.raftAdvertiseAddr.port).toBe(7000);
     expect(isWildcard(config.raftAdvertiseAddr.host)).toBe(false);
     expect(config.notes).toEqual([
-      expect.stringMatching(/^--grpc-addr: has no effect: .* HTTP API/),
       expect.stringMatching(/is all interfaces; other members connect to .*:7000 unless/),
     ]);
     expect(load(['--http-addr=:8081', '-raft-bootstrap']).gatewayListen?.port).toBe(8081);

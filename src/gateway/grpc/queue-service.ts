@@ -1,0 +1,105 @@
+// The gRPC service of proto/queue.proto. Each method runs an HTTP route, so both APIs have the same
+// authentication, permissions, validation and limits.
+
+import { assert } from '../../base/assert.js';
+import { type GrpcCall, listenGrpc } from '../../platform/grpc.js';
+import type { HttpListener, HttpOptions, HttpRequest, HttpResponse } from '../../platform/http.js';
+import { bodyMaxOf, type Input, validInput } from '../input.js';
+import { elementsOf, fieldOf } from '../json-source.js';
+import type { Method, Route } from '../route.js';
+import { allRoutes } from '../routes/all-routes.js';
+import { toStored, toWire, type WireContent } from './payload.js';
+
+/** Authorizes the request, calls `read` for the input, and runs the route. */
+type RunRoute = (
+  request: HttpRequest,
+  route: Route,
+  read: () => Promise<Input>,
+) => Promise<HttpResponse>;
+
+interface RouteFields {
+  readonly fields: object;
+  /** For a route that takes its payload from the text of the body. */
+  readonly text?: string;
+}
+
+/** By default, messages have the same fields as the route's input and response. */
+interface Rpc {
+  readonly route: Route;
+  request?(message: object): RouteFields;
+  response?(body: string): object;
+}
+
+interface EnqueueRequest extends WireContent {
+  readonly retry_policy: { readonly max_retries: number } | null;
+}
+
+interface LeaseRequest {
+  readonly max_jobs: number;
+  readonly visibility_ms: number;
+}
+
+const RPCS: Readonly<Record<string, Rpc>> = {
+  Enqueue: { route: routeAt('POST', '/v1/queues/{queue}/enqueue'), request: enqueueFields },
+  Lease: {
+    route: routeAt('POST', '/v1/queues/{queue}/lease'),
+    request: leaseFields,
+    response: leasedJobs,
+  },
+  Ack: { route: routeAt('POST', '/v1/ack') },
+  Nack: { route: routeAt('POST', '/v1/nack') },
+  Stats: { route: routeAt('GET', '/v1/queues/{queue}/stats') },
+  ListQueues: { route: routeAt('GET', '/v1/queues/') },
+  SetRateLimit: { route: routeAt('POST', '/v1/queues/{queue}/rate_limit') },
+  GetRateLimit: { route: routeAt('GET', '/v1/queues/{queue}/rate_limit') },
+};
+
+export function openQueueService(options: HttpOptions, run: RunRoute): Promise<HttpListener> {
+  return listenGrpc(options, {
+    file: 'queue.proto',
+    name: 'rivetq.QueueService',
+    messageMax: Math.max(...Object.values(RPCS).map(({ route }) => bodyMaxOf(route))),
+    async handle(method, call) {
+      const rpc = RPCS[method]!;
+      const { body } = await run(call.request, rpc.route, () => inputOf(call, rpc));
+      assert(typeof body === 'string', 'queue routes respond with JSON text');
+      return rpc.response?.(body) ?? (JSON.parse(body) as object);
+    },
+  });
+}
+
+function routeAt(method: Method, path: string): Route {
+  const found = allRoutes.find((route) => route.method === method && route.path === path);
+  assert(found !== undefined, 'every gRPC method has a route');
+  return found;
+}
+
+async function inputOf(call: GrpcCall, rpc: Rpc): Promise<Input> {
+  const message: { queue_name?: string } = await call.message(bodyMaxOf(rpc.route));
+  const { fields, text = '' } = rpc.request?.(message) ?? { fields: message };
+  return validInput(rpc.route, { ...fields, queue: message.queue_name }, text);
+}
+
+function enqueueFields(message: EnqueueRequest): RouteFields {
+  const { payload, headers } = toStored(message);
+  return {
+    fields: { ...message, headers, max_retries: message.retry_policy?.max_retries },
+    text: `{"payload":${payload}}`,
+  };
+}
+
+/** Protobuf decodes an omitted number as 0, which selects the route's default here. */
+function leaseFields({ max_jobs: max, visibility_ms: leaseMs }: LeaseRequest): RouteFields {
+  return { fields: { max_jobs: max || undefined, visibility_ms: leaseMs || undefined } };
+}
+
+function leasedJobs(body: string): object {
+  const jobs = elementsOf(fieldOf(body, 'jobs')!).map((text) => {
+    const job = JSON.parse(text) as { readonly headers?: WireContent['headers'] };
+    return {
+      ...job,
+      ...toWire({ payload: fieldOf(text, 'payload')!, headers: job.headers ?? {} }),
+    };
+  });
+  return { jobs };
+}

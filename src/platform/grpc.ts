@@ -1,0 +1,200 @@
+// A server for unary gRPC calls. It accepts its own sockets and hands them to grpc-js, so that it
+// has the connection limit, timeouts and reloadable certificate of the HTTP server (http.ts).
+
+import { createServer, type Socket } from 'node:net';
+import { fileURLToPath } from 'node:url';
+import {
+  Metadata,
+  Server,
+  ServerCredentials,
+  type ServerReadableStream,
+  type StatusObject,
+  type sendUnaryData,
+  status,
+} from '@grpc/grpc-js';
+import { loadSync, type MethodDefinition, type ServiceDefinition } from '@grpc/proto-loader';
+import { reasonOf } from '../base/errors.js';
+import {
+  CLOSE_MS_MAX,
+  Connections,
+  type HttpConnection,
+  HttpFault,
+  type HttpListener,
+  type HttpOptions,
+  type HttpRequest,
+  REQUEST_MS_MAX,
+  SILENCE_MS_MAX,
+} from './http.js';
+import { listenOn } from './net.js';
+
+export interface GrpcCall {
+  /** The call as an HTTP request, with its metadata as headers. */
+  readonly request: HttpRequest;
+  /** Receives and decodes the message. Rejects with an HttpFault if it exceeds `max` bytes. */
+  message(max: number): Promise<object>;
+}
+
+export interface GrpcService {
+  /** A file in the package's proto/ folder. */
+  readonly file: string;
+  readonly name: string;
+  /** The size limit of the largest request message, in bytes. */
+  readonly messageMax: number;
+  /** Resolves with the response message. An HttpFault becomes the matching gRPC status. */
+  handle(method: string, call: GrpcCall): Promise<object>;
+}
+
+type Stream = ServerReadableStream<Buffer, object>;
+type RpcDefinition = MethodDefinition<object, object>;
+
+/** Concurrent calls per connection. Clients queue further calls. */
+const STREAMS_MAX = 100;
+
+/** By HTTP status. */
+const CODES: Readonly<Record<number, status>> = {
+  400: status.INVALID_ARGUMENT,
+  401: status.UNAUTHENTICATED,
+  403: status.PERMISSION_DENIED,
+  404: status.NOT_FOUND,
+  408: status.DEADLINE_EXCEEDED,
+  409: status.FAILED_PRECONDITION,
+  413: status.RESOURCE_EXHAUSTED,
+  429: status.RESOURCE_EXHAUSTED,
+  503: status.UNAVAILABLE,
+  504: status.DEADLINE_EXCEEDED,
+  507: status.RESOURCE_EXHAUSTED,
+};
+/** Error messages may quote the request, and clients limit the size of trailers. */
+const DETAILS_BYTES_MAX = 1000;
+
+/** Rejects with the system's error (EADDRINUSE, EACCES, ...). */
+export async function listenGrpc(
+  options: HttpOptions,
+  service: GrpcService,
+): Promise<HttpListener> {
+  const connections = new Connections(options.connectionsMax);
+  // grpc-js identifies a call's connection only by the peer's address and port.
+  const byPeer = new Map<string, HttpConnection>();
+  const server = serverFor(service, byPeer, options);
+  const injector = server.createConnectionInjector(ServerCredentials.createInsecure());
+  const accept = (socket: Socket): void => {
+    const peer = `${socket.remoteAddress}:${socket.remotePort}`;
+    if (byPeer.has(peer) || !connections.add(socket)) {
+      socket.destroy();
+      return;
+    }
+    byPeer.set(peer, connections.of(socket));
+    socket.once('close', () => byPeer.delete(peer));
+    injector.injectConnection(socket);
+  };
+  const sockets = new Set<Socket>();
+  const acceptor = createServer({ noDelay: true, keepAlive: true }, (socket) => {
+    sockets.add(socket);
+    socket.once('close', () => sockets.delete(socket));
+    socket.on('error', () => {});
+    if (options.tls) options.tls.begin(socket, accept, 'h2');
+    else accept(socket);
+  });
+  const listener = await listenOn(acceptor, options);
+  acceptor.on('error', (error) => options.onError?.(error));
+  return {
+    port: listener.port,
+    async close() {
+      const limit = setTimeout(() => {
+        for (const socket of sockets) socket.destroy();
+      }, CLOSE_MS_MAX);
+      // Sends GOAWAY; calls in progress still finish.
+      injector.destroy();
+      await listener.close();
+      clearTimeout(limit);
+    },
+  };
+}
+
+function serverFor(
+  service: GrpcService,
+  byPeer: ReadonlyMap<string, HttpConnection>,
+  { onError }: HttpOptions,
+): Server {
+  const file = fileURLToPath(new URL(`../../proto/${service.file}`, import.meta.url));
+  const definitions = loadSync(file, { keepCase: true, longs: Number, defaults: true });
+  const server = new Server({
+    'grpc.enable_channelz': 0,
+    'grpc.max_concurrent_streams': STREAMS_MAX,
+    'grpc.max_connection_idle_ms': SILENCE_MS_MAX,
+    'grpc.max_receive_message_length': service.messageMax,
+  });
+  for (const [name, rpc] of Object.entries(definitions[service.name] as ServiceDefinition)) {
+    const serve = async (stream: Stream, reply: sendUnaryData<object>): Promise<void> => {
+      try {
+        const connection = byPeer.get(stream.getPeer());
+        if (connection === undefined) throw new HttpFault(503, 'the connection is closed');
+        reply(null, await service.handle(name, callOf(stream, rpc, connection)));
+      } catch (error) {
+        if (!(error instanceof HttpFault)) onError?.(error);
+        reply(statusOf(error));
+      }
+    };
+    // On the wire, a unary call is a client stream with one message. A stream handler starts before
+    // that message is read, so an unauthenticated client cannot make the server buffer it.
+    server.register(rpc.path, serve, rpc.responseSerialize, (bytes) => bytes, 'clientStream');
+  }
+  return server;
+}
+
+function callOf(stream: Stream, rpc: RpcDefinition, connection: HttpConnection): GrpcCall {
+  const request: HttpRequest = {
+    method: 'POST',
+    path: rpc.path,
+    query: new URLSearchParams(),
+    connection,
+    header: (name) =>
+      name === 'host' ? stream.getHost() : stream.metadata.get(name).join(', ') || undefined,
+    // Only the Proof scheme reads the body, and it does so before the client is authenticated.
+    body: () => Promise.reject(new HttpFault(401, 'expected Basic or Bearer credentials')),
+    get left() {
+      const leaving = new AbortController();
+      if (stream.cancelled) leaving.abort();
+      else stream.once('cancelled', () => leaving.abort());
+      return leaving.signal;
+    },
+  };
+  return {
+    request,
+    async message(max) {
+      const bytes = await firstMessage(stream);
+      if (bytes.length > max) {
+        throw new HttpFault(413, `the message is too large; expected at most ${max} bytes`);
+      }
+      try {
+        return rpc.requestDeserialize(bytes);
+      } catch (error) {
+        throw new HttpFault(400, `the message is not valid protobuf: ${reasonOf(error)}`);
+      }
+    },
+  };
+}
+
+function firstMessage(stream: Stream): Promise<Buffer> {
+  let timer: NodeJS.Timeout;
+  return new Promise<Buffer>((resolve, reject) => {
+    const missing = (): void => reject(new HttpFault(400, 'the call has no request message'));
+    const late = (): void => reject(new HttpFault(408, 'the request did not arrive in time'));
+    timer = setTimeout(late, REQUEST_MS_MAX);
+    if (stream.cancelled) missing();
+    stream.once('end', missing).once('cancelled', missing);
+    stream.once('data', (bytes: Buffer) => {
+      stream.off('end', missing).off('cancelled', missing);
+      resolve(bytes);
+    });
+  }).finally(() => clearTimeout(timer));
+}
+
+function statusOf(error: unknown): Partial<StatusObject> {
+  if (!(error instanceof HttpFault)) return { code: status.INTERNAL, details: 'internal error' };
+  const metadata = new Metadata();
+  const retryAfter = error.headers['retry-after'];
+  if (retryAfter !== undefined) metadata.set('retry-after', retryAfter);
+  const details = Buffer.from(error.message).toString('utf8', 0, DETAILS_BYTES_MAX);
+  return { code: CODES[error.status] ?? status.UNKNOWN, details, metadata };
+}
