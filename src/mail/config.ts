@@ -21,6 +21,10 @@ import { MAIL, type MailSettings, mailSettings } from './settings.js';
 type Mail = Loaded<MailSettings>;
 type Key = keyof MailSettings;
 
+const ELEMTA_NOTE =
+  "ELEMTA_CONFIG_PATH: has no effect: Helios does not read Elemta's TOML file; pass a YAML file " +
+  `with -config or ${MAIL.fileVariable} (see docs/migrate/other-systems.md)`;
+
 /** Throws ConfigError with all problems. `machineName` is the default for the names of the node. */
 export function loadMailConfig(
   invocation: Invocation,
@@ -28,6 +32,7 @@ export function loadMailConfig(
 ): ParsedInvocation<Mail> {
   return readCommand(MAIL, invocation, (sources, options) => {
     sources.takeOptions(options);
+    if (invocation.env.ELEMTA_CONFIG_PATH?.trim()) sources.notes.push(ELEMTA_NOTE);
     return finish(sources, machineName);
   });
 }

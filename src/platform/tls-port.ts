@@ -45,14 +45,19 @@ export class TlsPort {
   expiresAt = 0;
   /** Does the handshakes. It does not listen itself, so that another one can take its place. */
   #server: TlsServer | null = null;
+  /** The same for gRPC, whose clients require ALPN. The other ports must not offer HTTP/2. */
+  #http2Server: TlsServer | null = null;
   /** By the ends of the connection. */
   readonly #handshakes = new Map<string, Handshake>();
 
   /** Handshakes from now on use these files. Throws E_TLS, and changes nothing then. */
   use(files: TlsFiles): void {
     const { server, expiresAt } = openTls(files);
+    const { server: http2Server } = openTls(files, 'h2');
     server.on('secureConnection', (socket) => this.#secured(socket));
+    http2Server.on('secureConnection', (socket) => this.#secured(socket));
     this.#server = server;
+    this.#http2Server = http2Server;
     this.expiresAt = expiresAt;
   }
 
@@ -74,7 +79,7 @@ export class TlsPort {
   }
 
   /** Does the handshake with a client that has connected, and passes the secured socket on. */
-  begin(socket: Socket, accept: (secured: TLSSocket) => void): void {
+  begin(socket: Socket, accept: (secured: TLSSocket) => void, alpn?: 'h2'): void {
     const ends = endsOf(socket);
     const timer = setTimeout(() => socket.destroy(), HANDSHAKE_MS_MAX);
     const handshake = { socket, timer, accept };
@@ -88,7 +93,8 @@ export class TlsPort {
       const [oldest] = this.#handshakes.values();
       oldest!.socket.destroy();
     }
-    this.#server!.emit('connection', socket);
+    const server = alpn === 'h2' ? this.#http2Server : this.#server;
+    server!.emit('connection', socket);
   }
 
   #secured(socket: TLSSocket): void {
@@ -109,7 +115,7 @@ function endsOf(socket: Socket): string {
 }
 
 /** Throws E_TLS when the files cannot be used. */
-export function openTls(files: TlsFiles): { server: TlsServer; expiresAt: number } {
+export function openTls(files: TlsFiles, alpn?: 'h2'): { server: TlsServer; expiresAt: number } {
   const cert = read(files.cert);
   const key = read(files.key);
   const ca = files.ca === '' ? {} : { ca: read(files.ca) };
@@ -118,6 +124,7 @@ export function openTls(files: TlsFiles): { server: TlsServer; expiresAt: number
       cert,
       key,
       ...ca,
+      ALPNProtocols: alpn && [alpn],
       requestCert: files.clientCertificates !== 'no',
       rejectUnauthorized: files.clientCertificates === 'yes',
     });

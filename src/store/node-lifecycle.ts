@@ -5,6 +5,7 @@
 
 import { Rng } from '../base/rng.js';
 import { sha1Hex } from '../base/sha1.js';
+import { Audit } from '../gateway/audit.js';
 import type { LogOutput } from '../observe/logger.js';
 import type { Timer } from '../platform/clock.js';
 import { pause } from '../platform/deadline.js';
@@ -45,7 +46,7 @@ import { MaintenanceNews } from './server/pubsub/maintenance-notifications.js';
 import { PubSub } from './server/pubsub/pubsub.js';
 import { followReplicas } from './server/replication/min-replicas.js';
 import type { ScheduledBackups } from './server/scheduled-backups.js';
-import { countScriptCalls } from './server/script-stats.js';
+import { observeScriptCalls } from './server/script-stats.js';
 import { Settings } from './server/settings/settings.js';
 import { Shards } from './server/sharding/shards.js';
 import { SharedSettings } from './server/shared-settings.js';
@@ -88,6 +89,8 @@ function profileOf({ config, platform, version: program }: LifecycleOptions): Me
 }
 
 export class NodeLifecycle {
+  /** Null until the node takes part in the group. */
+  audit: Audit | null = null;
   readonly #options: LifecycleOptions;
   readonly #member: GroupMember;
   /** Shared with the member, and updated in place when the zone or the priority changes. */
@@ -152,6 +155,7 @@ export class NodeLifecycle {
     if (group === null) return;
     const server = this.#makeServer(group);
     this.#server = server;
+    this.audit = new Audit(server, logger.child('http'), config.gatewayListen !== null);
     server.readiness.loading = true;
     const shared = await this.#shareSettings(server);
     if (this.#stopping) return;
@@ -246,7 +250,7 @@ export class NodeLifecycle {
   }
 
   async #openGateway(server: RespServer, at: { host: string; port: number }): Promise<void> {
-    const { logger, platform, reload } = this.#options;
+    const { config, logger, platform, reload } = this.#options;
     // Loaded only where it is used: it takes time and memory.
     const { openGateway } = await import('../gateway/gateway.js');
     const options = {
@@ -255,6 +259,8 @@ export class NodeLifecycle {
       entropy: platform.entropy,
       logger: logger.child('http'),
       tls: this.#tls,
+      grpcAddr: config.grpcAddr,
+      audit: this.audit!,
       reload,
     };
     this.#gateway = await listenOrExplain(at, '-gateway-listen', (each) =>
@@ -391,7 +397,7 @@ export class NodeLifecycle {
     new Tracking(server);
     followUsers(server);
     this.#configuredUsers.guard(server);
-    countScriptCalls(server);
+    observeScriptCalls(server, server.executor.scriptActions);
     followReplicas(server);
     announceLeaders(server);
     this.#maintenance = new MaintenanceNews(server);

@@ -80,15 +80,7 @@ const reload = route(
   },
   ({ caller, request, services }) => {
     const who = { user: nameOf(caller!.user), from: request.connection.remote };
-    const action = 'reload of the configuration';
-    try {
-      const report = services.reload();
-      services.audit.note({ ...who, action, result: `changed: ${report.changed.join(' ')}` });
-      return report;
-    } catch (error) {
-      services.audit.note({ ...who, action, result: String(error) });
-      throw error;
-    }
+    return services.audit.noteReload(who, services.reload);
   },
 );
 

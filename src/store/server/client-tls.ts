@@ -47,8 +47,8 @@ export class ClientTls {
   }
 
   /** As that of TlsPort, for a port that another server opens. */
-  begin(socket: Socket, accept: (secured: Socket) => void): void {
-    this.#port.begin(socket, accept);
+  begin(socket: Socket, accept: (secured: Socket) => void, alpn?: 'h2'): void {
+    this.#port.begin(socket, accept, alpn);
   }
 
   reload(): void {

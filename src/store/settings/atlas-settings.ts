@@ -483,6 +483,14 @@ export const atlasSettings = {
     'where the HTTP API answers; with `tls_cert_file` it is HTTPS',
     { rivetq: 'server.http_addr', alias: 'http-addr' },
   ),
+  // Any text is accepted; grpc-address.ts says why.
+  grpcAddr: setting(
+    'gateway.grpc_addr',
+    text('text', 'a line of text', /^/),
+    '',
+    'address of the gRPC API for job queues, such as `:50051`; requires `gateway.listen`',
+    { rivetq: 'server.grpc_addr', flag: 'grpc-addr' },
+  ),
   gatewayWorkersMax: setting(
     'gateway.workers_max',
     integer(0),
@@ -528,13 +536,6 @@ export const atlasSettings = {
 export type AtlasSettings = typeof atlasSettings;
 export type AtlasValues = Values<AtlasSettings>;
 
-const grpcAddr = setting('', text('text', 'a line of text', /^/), '', '', {
-  rivetq: 'server.grpc_addr',
-  flag: 'grpc-addr',
-  isFormer: true,
-  noEffect: 'there is no gRPC; the HTTP API has the same calls',
-});
-
 /** It never had an effect: 16 are part of the format of the data. */
 const databases = setting('atlas.databases', integer(1, 16_384), '16', '', {
   isFormer: true,
@@ -546,7 +547,7 @@ export const ATLASD = programOf({
   summary: 'Redis-protocol server whose every write goes through a Raft log.',
   rows: atlasSettings,
   redisRows: redisSettings,
-  former: [databases, grpcAddr],
+  former: [databases],
   prefix: 'HELIOS_',
   fileVariable: 'HELIOS_CONFIG',
 });

@@ -3,6 +3,7 @@
 import { assert } from '../../base/assert.js';
 import { type Endpoint, formatEndpoint, isWildcard } from '../../config/endpoint.js';
 import type { Peer } from '../../config/peers.js';
+import { Wrong } from '../../config/problem.js';
 import type { Setting } from '../../config/setting.js';
 import {
   type Derived,
@@ -16,6 +17,7 @@ import { outsideAddress } from '../../platform/process.js';
 import { ATLASD, type AtlasSettings, type AtlasValues } from './atlas-settings.js';
 import { RULES } from './check.js';
 import { areHere, hasPlainPort, UNIX_SOCKET_RULE, usualListen } from './client-ports.js';
+import { grpcEndpointOf } from './grpc-address.js';
 import { type RedisCommandLine, readRedisCommandLine } from './redis-command-line.js';
 import { type RedisOptions, takeRedisOptions } from './redis-options.js';
 
@@ -80,6 +82,8 @@ function finish(
         '-raft-advertise-addr says otherwise',
     );
   }
+  const grpc = grpcEndpointOf(values);
+  if (grpc instanceof Wrong) notes.push(`${origins.grpcAddr.label}: gRPC is off: ${grpc.what}`);
   const definesDefault = redis.users?.some(({ name }) => name === 'default') === true;
   if (definesDefault && values.requirepass !== '') {
     notes.push(

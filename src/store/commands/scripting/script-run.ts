@@ -63,7 +63,7 @@ export class ScriptRun implements ScriptCalls {
   /** Called with each command that a script runs, if somebody wants to know. */
   onCall: ((command: Command, args: readonly string[], db: number) => void) | null = null;
   /** Called with the reply of each command that a script has run. */
-  onReply: (command: Command, reply: Reply) => void = () => {};
+  onReply: (command: Command, reply: Reply, args: readonly string[], db: number) => void = () => {};
   readonly budget: ScriptBudget;
   readonly #commands: Catalogue;
   readonly #execute: Execute;
@@ -154,7 +154,7 @@ export class ScriptRun implements ScriptCalls {
     this.onCall?.(command, args, context.db.index);
     const before = work.units;
     const reply = this.#execute(command, context, args);
-    this.onReply(command, reply);
+    this.onReply(command, reply, args, context.db.index);
     const vm = this.#vm!;
     vm.charge(work.units - before);
     if (vm.fuel < this.#longBelow) this.#goOn(vm);
