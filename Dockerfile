@@ -26,7 +26,6 @@ COPY --from=build /app/dist ./dist
 COPY bin ./bin
 COPY cluster-configs ./cluster-configs
 COPY docs ./docs
-COPY proto ./proto
 # Without -data-dir the data is in ./data.
 RUN mkdir /data && chown node:node /data && ln -s /data data \
   && ln -s /app/bin/helios-atlasd /usr/bin/redis-server && ln -s redis-server /usr/bin/valkey-server

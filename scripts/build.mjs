@@ -12,6 +12,7 @@ function run(program, ...args) {
 function compile() {
   run(process.execPath, 'scripts/embed-lua.mjs');
   run('tsc', '-p', 'tsconfig.build.json');
+  copyFileSync('src/gateway/grpc/queue.proto', 'dist/gateway/grpc/queue.proto');
   run(process.execPath, 'scripts/write-commit.mjs');
 }
 

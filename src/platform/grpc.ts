@@ -35,7 +35,7 @@ export interface GrpcCall {
 }
 
 export interface GrpcService {
-  /** A file in the package's proto/ folder. */
+  /** The .proto file, relative to src/. The build copies it to the same path in dist/. */
   readonly file: string;
   readonly name: string;
   /** The size limit of the largest request message, in bytes. */
@@ -116,7 +116,7 @@ function serverFor(
   byPeer: ReadonlyMap<string, HttpConnection>,
   { onError }: HttpOptions,
 ): Server {
-  const file = fileURLToPath(new URL(`../../proto/${service.file}`, import.meta.url));
+  const file = fileURLToPath(new URL(`../${service.file}`, import.meta.url));
   const definitions = loadSync(file, { keepCase: true, longs: Number, defaults: true });
   const server = new Server({
     'grpc.enable_channelz': 0,

@@ -1,4 +1,4 @@
-// A gRPC client that grpc-js generates from proto/queue.proto.
+// A gRPC client that grpc-js generates from queue.proto.
 
 import { join } from 'node:path';
 import {
@@ -10,7 +10,7 @@ import {
 import { loadSync, type ServiceDefinition } from '@grpc/proto-loader';
 import { REPOSITORY } from './repository.js';
 
-export const PROTO_FOLDER = join(REPOSITORY, 'proto');
+export const PROTO_FOLDER = join(REPOSITORY, 'src/gateway/grpc');
 export const SERVICE = 'rivetq.QueueService';
 
 export interface GrpcJob {

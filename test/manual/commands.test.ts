@@ -30,8 +30,8 @@ const ALONE = [
   ['docs/deploy/cluster.md', 'docs/operate/members.md', 'docs/operate/disaster-recovery.md'],
   ['docs/migrate/redis.md'],
   ['docs/deploy/tls.md'],
-  ['docs/jobs/grpc.md'],
 ];
+const GRPC_PAGE = 'docs/jobs/grpc.md';
 const OTHER_TESTS: Readonly<Record<string, string>> = {
   'docs/operate/backup.md':
     'test/manual/backup.test.ts, and test/e2e/backup.test.ts while clients write',
@@ -189,10 +189,14 @@ describe.skipIf(reason !== null)('the commands of the manual', () => {
   it.runIf(WITH_SLOW).each(ALONE)('work on %s', async (...pages) => {
     await runPages(pages);
   });
+
+  it.skipIf(!hasPrograms('grpcurl'))(`work on ${GRPC_PAGE}`, async () => {
+    await runPages([GRPC_PAGE]);
+  });
 });
 
 it('are all run, or there is a reason', () => {
-  const known = [...WITH_CLUSTER, ...ALONE.flat(), ...Object.keys(OTHER_TESTS)];
+  const known = [...WITH_CLUSTER, ...ALONE.flat(), GRPC_PAGE, ...Object.keys(OTHER_TESTS)];
   expect(PAGES.filter((page) => commandsOf(page).length > 0).sort()).toEqual(known.sort());
   expect(PAGES.flatMap(commandsOf)).toEqual(expect.arrayContaining(Object.keys(LEFT_OUT)));
 });

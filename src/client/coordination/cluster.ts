@@ -98,16 +98,9 @@ const WANTED: OptionKinds<{ readonly state: WantedState }> = {
 
 const WANT_MS = 5_000;
 
-/** An asynchronous `shared.set` of this process failed, or its outcome is unknown. */
-export interface WriteFailedEvent {
-  readonly event: 'writeFailed';
-  readonly key: string;
-  readonly error: unknown;
-}
-
 /** The name of each event, with what its listeners get. */
 export type ClusterEvents<Config = unknown, About = Facts> = {
-  [E in ClusterEvent<Config, About> | WriteFailedEvent as E['event']]: [E];
+  [E in ClusterEvent<Config, About> as E['event']]: [E];
 };
 
 type Answer = readonly [config: string, wanted: WantedState, listing: Listing] | readonly [];
@@ -203,16 +196,8 @@ export class Cluster<Config = unknown, About = Facts> extends EventEmitter<
     }
     this.#duties = new Duties((error) => this.#options.onError(error));
     this.locks = new Locks(store, this.#options.prefix, clock);
-    this.shared = new SharedState(
-      store,
-      this.#options.prefix,
-      this.#options.copies,
-      clock,
-      (key, error) => {
-        const isHandled = this.emit('writeFailed', { event: 'writeFailed', key, error });
-        if (!isHandled) this.#options.onError(error);
-      },
-    );
+    const { prefix, copies, onError } = this.#options;
+    this.shared = new SharedState(store, prefix, copies, clock, onError);
   }
 
   /** As of the last heartbeat. */

@@ -8,7 +8,6 @@ export {
   type ClusterOptions,
   lookAtCluster,
   type WantedState,
-  type WriteFailedEvent,
   wantState,
 } from './cluster.js';
 export type { LeaderWork } from './duties.js';
@@ -20,6 +19,7 @@ export {
   type SharedState,
   TooFewCopies,
   type WatchOptions,
+  type WriteFailedEvent,
 } from './shared-state.js';
 export type {
   ClusterEvent,

@@ -1,6 +1,7 @@
 // Values that all members of a cluster see. A change is done once, also if its reply is lost and it
 // is sent again.
 
+import { EventEmitter } from 'node:events';
 import { OperationalError } from '../../base/errors.js';
 import {
   aFunction,
@@ -32,7 +33,7 @@ export interface ChangeOptions {
 export interface SharedSetOptions extends ChangeOptions {
   /**
    * `sync` by default. With `async`, set() resolves before the store has acknowledged the write, so
-   * the write can be lost. The cluster emits `writeFailed` if it fails.
+   * the write can be lost. A failure is emitted as `writeFailed`.
    */
   readonly mode?: 'sync' | 'async';
 }
@@ -88,7 +89,13 @@ function textOf(value: unknown): string | Buffer {
   throw new OperationalError('E_SHARED', text);
 }
 
-export class SharedState {
+/** An asynchronous write failed, or its outcome is unknown. */
+export interface WriteFailedEvent {
+  readonly key: string;
+  readonly error: unknown;
+}
+
+export class SharedState extends EventEmitter<{ writeFailed: [WriteFailedEvent] }> {
   readonly #store: JobStore;
   readonly #prefix: string;
   readonly #known: number | null;
@@ -100,13 +107,16 @@ export class SharedState {
     prefix: string,
     copies: number | null,
     clock = systemClock,
-    onWriteFailed: (key: string, error: unknown) => void = () => {},
+    onError: (error: unknown) => void = () => {},
   ) {
+    super();
     this.#store = store;
     this.#prefix = prefix;
     this.#known = copies;
     this.#clock = clock;
-    this.#background = new BackgroundWrites(onWriteFailed);
+    this.#background = new BackgroundWrites((key, error) => {
+      if (!this.emit('writeFailed', { key, error })) onError(error);
+    });
   }
 
   /** Null if there is none. */

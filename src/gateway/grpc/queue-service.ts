@@ -1,4 +1,4 @@
-// The gRPC service of proto/queue.proto. Each method runs an HTTP route, so both APIs have the same
+// The gRPC service of queue.proto. Each method runs an HTTP route, so both APIs have the same
 // authentication, permissions, validation and limits.
 
 import { assert } from '../../base/assert.js';
@@ -56,7 +56,7 @@ const RPCS: Readonly<Record<string, Rpc>> = {
 
 export function openQueueService(options: HttpOptions, run: RunRoute): Promise<HttpListener> {
   return listenGrpc(options, {
-    file: 'queue.proto',
+    file: 'gateway/grpc/queue.proto',
     name: 'rivetq.QueueService',
     messageMax: Math.max(...Object.values(RPCS).map(({ route }) => bodyMaxOf(route))),
     async handle(method, call) {

@@ -63,14 +63,14 @@ it('keeps the writes of a key in order, and skips superseded values', async () =
 it('reports a failure as an event, or to onError without a listener', async () => {
   await server.store.redis.acl('SETUSER', 'default', '-evalsha');
   const listener = vi.fn();
-  cluster.once('writeFailed', listener);
+  cluster.shared.once('writeFailed', listener);
   for (const key of ['k', 'other']) {
     await cluster.shared.set(key, 'v', ASYNC);
     await cluster.shared.flush();
   }
   await server.store.redis.acl('SETUSER', 'default', '+@all');
   const error = expect.objectContaining({ message: expect.stringMatching(/^NOPERM/) });
-  expect(listener.mock.calls).toEqual([[{ event: 'writeFailed', key: 'k', error }]]);
+  expect(listener.mock.calls).toEqual([[{ key: 'k', error }]]);
   expect(onError.mock.calls).toEqual([[error]]);
 });
 
