@@ -47,7 +47,7 @@ function split(column: string): string[] {
 export function lossesIn(released: readonly Offer[], present: readonly Offer[]): string[] {
   const byName = new Map(present.map((each) => [each.name, each]));
   return released.flatMap(({ name, facts }) => {
-    const now = byName.get(name) ?? present.find((other) => hasFlagOf(other, name));
+    const now = byName.get(name) ?? present.find((other) => hasAlias(other, name));
     if (now === undefined) return [name];
     // `is` is the text of a declaration. types.test.ts has the compiler compare those.
     const kept = [...facts].filter(([word]) => word !== 'needs' && word !== 'is');
@@ -67,10 +67,11 @@ export function lossesIn(released: readonly Offer[], present: readonly Offer[]):
   });
 }
 
-/** Whether an option of redis-server has become a setting. */
-function hasFlagOf({ name, facts }: Offer, option: string): boolean {
-  const [program = '', kind = '', flag = ''] = option.split(' ');
-  return name.startsWith(`${program} ${kind} `) && facts.get('flag')?.includes(flag) === true;
+/** Whether a released option or YAML key is now another name of this setting. */
+function hasAlias({ name, facts }: Offer, released: string): boolean {
+  const [program = '', kind = '', alias = ''] = released.split(' ');
+  const isListed = ['flag', 'file'].some((fact) => facts.get(fact)?.includes(alias));
+  return name.startsWith(`${program} ${kind} `) && isListed;
 }
 
 /** `?` are the labels of a metric without values. */
