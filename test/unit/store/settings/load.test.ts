@@ -439,7 +439,10 @@ describe('wrong files', () => {
     ],
     ['zzz: 1\n', 'c.yaml:1:1: zzz: unknown key; expected atlas, gateway, observability'],
     ['- 1\n', 'c.yaml:1:1: the file is not a map; expected atlas, gateway, observability'],
-    ['gateway: x\n', 'c.yaml:1:10: gateway: this is not a map; expected listen, grpc_addr, workers_max'],
+    [
+      'gateway: x\n',
+      'c.yaml:1:10: gateway: this is not a map; expected listen, grpc_addr, workers_max',
+    ],
     [
       'atlas:\n  maxclients: [1]\n',
       'c.yaml:2:15: atlas.maxclients: is a list or map; expected one value',
