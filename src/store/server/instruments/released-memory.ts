@@ -23,6 +23,11 @@ const QUIET_CHECKS = 6;
 const SOON_CHECKS = 300;
 /** Nothing else runs during a collection, which takes about 1 ms for each MB that is left. */
 const LEFT_MAX = 128 * 2 ** 20;
+/**
+ * A busy node postpones the collection of this much garbage until it is quiet. A queue that has
+ * just drained still needs its compiled code, and will soon need the memory again.
+ */
+const BUSY_GARBAGE_MAX = 256 * 2 ** 20;
 
 type Runtime = Pick<ProcessFacts, 'collectGarbage' | 'keepCode' | 'cpu' | 'memory'>;
 
@@ -112,6 +117,7 @@ export class ReleasedMemory {
       this.#pause = 0;
       return;
     }
+    if (this.#quiet === 0 && used < needed + BUSY_GARBAGE_MAX) return;
     this.#collect();
     this.#pause *= 2;
     this.#wait = this.#pause;

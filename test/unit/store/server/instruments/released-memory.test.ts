@@ -9,12 +9,12 @@ const MB = 2 ** 20;
  * Checks data of these sizes, MB, and returns at which checks garbage was collected. Until
  * `freeFrom`, something refers to what was deleted.
  */
-function collections(sizes: readonly number[], freeFrom = 0): number[] {
+function collections(sizes: readonly number[], freeFrom = 0, busyUntil = 0): number[] {
   const found: number[] = [];
   let check = 0;
   let used = 0;
   const released = new ReleasedMemory({
-    cpu: () => ({ user: 0, system: 0 }),
+    cpu: () => ({ user: Math.min(check, busyUntil), system: 0 }),
     memory: () => ({ used, rss: used, heapUsed: used, heapTotal: used, external: 0 }),
     collectGarbage: () => {
       found.push(check);
@@ -38,6 +38,11 @@ it('it is collected again, ever more seldom, while something refers to it', () =
   const flushed = [500, ...new Array<number>(200).fill(0)];
   expect(collections(flushed, 10)).toEqual([1, 3, 7, 15]);
   expect(collections(flushed, 1000)).toEqual([1, 3, 7, 15, 31, 63]);
+});
+
+it('a busy node waits for a quiet second, unless there is much garbage', () => {
+  expect(collections([100, 1, 1, 1, 1, 1], 0, 3)).toEqual([4]);
+  expect(collections([500, 1, 1, 1, 1, 1], 0, 3)).toEqual([1]);
 });
 
 it('it is left to V8 when little was deleted, or more is left', () => {
