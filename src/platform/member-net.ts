@@ -60,6 +60,8 @@ const BINDING_BYTES = 32;
 
 /** Bytes that are encrypted at a time. */
 const PIECE_BYTES = 2 ** 18;
+/** Behind a pending write, joining takes new memory. Larger blocks would be mapped each time. */
+const QUEUED_JOIN_BYTES = 120 * 1024;
 
 /**
  * A socket with TLS copies all buffers that wait to one before it encrypts them. With a large value
@@ -67,24 +69,43 @@ const PIECE_BYTES = 2 ** 18;
  * written in pieces, one after the other.
  */
 class MemberConnection extends SocketConnection {
+  /** Memory for joining buffers. It is free whenever no write is pending. */
+  #scratch: Buffer | null = null;
+
   constructor(socket: TLSSocket, remote?: string) {
     super(socket, remote);
     Object.assign(socket, { _writev: null });
   }
 
   override writev(buffers: readonly Uint8Array[]): boolean {
+    let group: Uint8Array[] = [];
     let bytes = 0;
-    for (const buffer of buffers) bytes += buffer.length;
-    if (bytes <= PIECE_BYTES) {
-      return this.write(buffers.length === 1 ? buffers[0]! : Buffer.concat(buffers, bytes));
-    }
-    let hasRoom = true;
     for (const buffer of buffers) {
       for (let at = 0; at < buffer.length; at += PIECE_BYTES) {
-        hasRoom = this.write(buffer.subarray(at, at + PIECE_BYTES));
+        const piece = buffer.length > PIECE_BYTES ? buffer.subarray(at, at + PIECE_BYTES) : buffer;
+        const limit = this.pendingBytes === 0 ? PIECE_BYTES : QUEUED_JOIN_BYTES;
+        if (bytes > 0 && bytes + piece.length > limit) {
+          this.write(this.#join(group, bytes));
+          group = [];
+          bytes = 0;
+        }
+        group.push(piece);
+        bytes += piece.length;
       }
     }
-    return hasRoom;
+    return bytes === 0 || this.write(this.#join(group, bytes));
+  }
+
+  #join(group: readonly Uint8Array[], bytes: number): Uint8Array {
+    if (group.length === 1) return group[0]!;
+    if (this.pendingBytes > 0) return Buffer.concat(group, bytes);
+    this.#scratch ??= Buffer.allocUnsafeSlow(PIECE_BYTES);
+    let at = 0;
+    for (const buffer of group) {
+      this.#scratch.set(buffer, at);
+      at += buffer.length;
+    }
+    return this.#scratch.subarray(0, bytes);
   }
 }
 

@@ -274,7 +274,9 @@ describe('a connection of a member', () => {
       const payload = Buffer.from(text, 'latin1');
       const runs = [{ firstSeq: 1, count: 1, watchIndex: 0, user: 0 }];
       // From an earlier incarnation, so that the machine ignores payloads that are valid by chance.
-      await client.deliver(Buffer.concat(encodeProposal({ incarnation: 0, runs, payload })));
+      await client.deliver(
+        Buffer.concat(encodeProposal({ incarnation: 0, runs, chunks: [payload] })),
+      );
     }
     await repeat(async () => {
       const sound = Buffer.from('*3\r\n$3\r\nSET\r\n$7\r\ndamaged\r\n$1\r\n1\r\n');
@@ -282,7 +284,9 @@ describe('a connection of a member', () => {
       const runs = [
         { firstSeq: 1 + random.below(9), count: 1 + random.below(3), watchIndex: 0, user: 0 },
       ];
-      await client.deliver(Buffer.concat(encodeProposal({ incarnation: 0, runs, payload })));
+      await client.deliver(
+        Buffer.concat(encodeProposal({ incarnation: 0, runs, chunks: [payload] })),
+      );
     });
     expect(await harm(leader, residentMax)).toBeNull();
     expect(await ask(leader.port, 'EXISTS damaged')).toBe('0');
@@ -348,7 +352,7 @@ describe('a refusal', () => {
     [
       'proposal',
       'raft',
-      () => Buffer.concat(encodeProposal({ ...wrongWrites, payload: Buffer.from('*') })),
+      () => Buffer.concat(encodeProposal({ ...wrongWrites, chunks: [Buffer.from('*')] })),
       /proposal of \S+ refused/,
     ],
     ['snapshot', 'bulk', () => Buffer.concat(encodeChunk(5, Buffer.alloc(9))), /refused/],

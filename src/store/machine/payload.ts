@@ -14,6 +14,8 @@ import { DATABASE_COUNT } from '../keyspace/keyspace.js';
 import { encodeCommand, nextCommand } from '../resp/request.js';
 
 const ARGUMENTS_MAX = 1024 * 1024;
+/** Below this average size, joining slices costs less than checksumming them one by one. */
+const SLICE_BYTES_MIN = 2048;
 
 const MULTI = encodeCommand(['MULTI']);
 const EXEC = encodeCommand(['EXEC']);
@@ -44,11 +46,25 @@ export interface BuiltPayload {
   readonly payload: Buffer;
 }
 
-/**
- * Joins writes into one payload; they get the sequence numbers from `firstSeq` on. Neighbours in
- * the same chunk become one slice, so bytes are copied once at most.
- */
+/** A payload in pieces, which are joined only when they are copied into an entry or a socket. */
+export interface GatheredPayload {
+  readonly runs: readonly WriteRun[];
+  readonly chunks: readonly Buffer[];
+  /** The total length of the chunks. */
+  readonly bytes: number;
+}
+
+/** Like gatherPayload, in one buffer. */
 export function buildPayload(writes: readonly WriteBytes[], firstSeq: number): BuiltPayload {
+  const { runs, chunks } = gatherPayload(writes, firstSeq);
+  return { runs, payload: chunks.length === 1 ? chunks[0]! : Buffer.concat(chunks) };
+}
+
+/**
+ * Makes one payload of the writes; they get the sequence numbers from `firstSeq` on. Neighbours in
+ * the same chunk become one slice, and large writes are not copied.
+ */
+export function gatherPayload(writes: readonly WriteBytes[], firstSeq: number): GatheredPayload {
   const slices: Buffer[] = [];
   const runs: WriteRun[] = [];
   let db = 0;
@@ -78,7 +94,10 @@ export function buildPayload(writes: readonly WriteBytes[], firstSeq: number): B
   }
   if (chunk !== null) slices.push(chunk.subarray(start, end));
   if (db !== 0) slices.push(SELECTS[0]!);
-  return { runs, payload: slices.length === 1 ? slices[0]! : Buffer.concat(slices) };
+  let bytes = 0;
+  for (const slice of slices) bytes += slice.length;
+  const joins = slices.length > 1 && bytes < slices.length * SLICE_BYTES_MIN;
+  return { runs, chunks: joins ? [Buffer.concat(slices, bytes)] : slices, bytes };
 }
 
 /**

@@ -38,6 +38,7 @@ import {
   encodeNack,
   encodeProposal,
   type ForwardedBatch,
+  type OutgoingBatch,
   type ProposeNack,
 } from './proposal-codec.js';
 import { decodeRaft, type EntryDecoder, encodeRaft, type PeerMessage } from './raft-codec.js';
@@ -228,7 +229,7 @@ export class PeerLinks {
   }
 
   /** Queues a proposal; false if the member is not connected. */
-  sendProposal(to: string, proposal: ForwardedBatch): boolean {
+  sendProposal(to: string, proposal: OutgoingBatch): boolean {
     if (!this.isUp(to)) return false;
     this.#queue(to, encodeProposal(proposal));
     return true;

@@ -18,6 +18,11 @@ export interface ForwardedBatch {
   readonly payload: Buffer;
 }
 
+/** A batch to send. Its payload is the concatenation of `chunks`. */
+export interface OutgoingBatch extends Omit<ForwardedBatch, 'payload'> {
+  readonly chunks: readonly Buffer[];
+}
+
 /**
  * Why a leader refused a proposal: it does not lead, has too many pending writes, or lacks earlier
  * writes of the sender.
@@ -34,9 +39,10 @@ export interface ProposeNack {
 const RUN_BYTES = 28;
 const NACK_BYTES = 9;
 
-export function encodeProposal(proposal: ForwardedBatch): Buffer[] {
+export function encodeProposal(proposal: OutgoingBatch): Buffer[] {
   const fixed = 8 + RUN_BYTES * proposal.runs.length + 4;
-  const head = frameHead(FrameKind.propose, fixed + proposal.payload.length, fixed);
+  const bodyBytes = proposal.chunks.reduce((bytes, chunk) => bytes + chunk.length, fixed);
+  const head = frameHead(FrameKind.propose, bodyBytes, fixed);
   const writer = new FieldWriter(head, BODY_AT);
   writer.u32(proposal.incarnation);
   writer.u32(proposal.runs.length);
@@ -47,8 +53,8 @@ export function encodeProposal(proposal: ForwardedBatch): Buffer[] {
     writer.number(run.user);
   }
   const own = crc32(head.subarray(BODY_AT, writer.at));
-  writer.u32(crc32(proposal.payload, own));
-  return [head, proposal.payload];
+  writer.u32(proposal.chunks.reduce((sum, chunk) => crc32(chunk, sum), own));
+  return [head, ...proposal.chunks];
 }
 
 export function decodeProposal(body: Buffer): ForwardedBatch | string {

@@ -4,19 +4,16 @@
 // once.
 
 import { assert } from '../../../base/assert.js';
-import type { WriteRun } from '../../../base/log-entry.js';
 import { RingBuffer } from '../../../base/ring-buffer.js';
 import type { ResultSink } from '../../machine/machine.js';
-import { buildPayload } from '../../machine/payload.js';
+import { type GatheredPayload, gatherPayload } from '../../machine/payload.js';
 import type { ErrorReply, Reply } from '../../resp/reply.js';
 import { CLUSTER_DOWN, UNKNOWN_OUTCOME, UNKNOWN_RESULT } from '../errors.js';
 import type { PendingWrite } from '../group.js';
 
 /** Writes with consecutive sequence numbers that travel together. */
-export interface ProposalBatch {
+export interface ProposalBatch extends GatheredPayload {
   readonly firstSeq: number;
-  readonly runs: readonly WriteRun[];
-  readonly payload: Buffer;
   /** Entries become null when their client was answered before they were applied. */
   readonly writes: (PendingWrite | null)[];
   /** When the oldest write arrived, in the time of `expire`. */
@@ -73,20 +70,20 @@ export class Proposals implements ResultSink {
     const arrivedAt = this.#arrivals.peek();
     if (arrivedAt === undefined) return null;
     const writes: PendingWrite[] = [];
-    let bytes = 0;
-    while (this.#queue.length > 0 && bytes < BATCH_BYTES_MAX) {
+    let taken = 0;
+    while (this.#queue.length > 0 && taken < BATCH_BYTES_MAX) {
       const write = this.#queue.shift()!;
       this.#arrivals.shift();
-      bytes += write.end - write.start;
+      taken += write.end - write.start;
       writes.push(write);
     }
-    this.#queuedBytes -= bytes;
+    this.#queuedBytes -= taken;
     const firstSeq = this.#nextSeq;
     assert(this.#queue.length === this.#arrivals.length, 'each queued write has an arrival time');
     this.#nextSeq += writes.length;
-    const { runs, payload } = buildPayload(writes, firstSeq);
-    this.#batchedBytes += payload.length;
-    const batch: ProposalBatch = { firstSeq, runs, payload, writes, arrivedAt };
+    const { runs, chunks, bytes } = gatherPayload(writes, firstSeq);
+    this.#batchedBytes += bytes;
+    const batch: ProposalBatch = { firstSeq, runs, chunks, bytes, writes, arrivedAt };
     this.#batches.push(batch);
     return batch;
   }
@@ -186,7 +183,7 @@ export class Proposals implements ResultSink {
       this.firstUnapplied === batch.firstSeq + batch.writes.length,
       'sequence numbers have no gap',
     );
-    this.#batchedBytes -= batch.payload.length;
+    this.#batchedBytes -= batch.bytes;
     assert(this.#batches.length > 0 || this.#batchedBytes === 0, 'retired batches hold no bytes');
   }
 }

@@ -5,12 +5,11 @@
 
 import { assert } from '../../../base/assert.js';
 import type { LogRecord, OriginRun, WriteRun } from '../../../base/log-entry.js';
+import type { GatheredPayload } from '../../machine/payload.js';
 
-export interface Contribution {
+export interface Contribution extends GatheredPayload {
   readonly node: string;
   readonly incarnation: number;
-  readonly runs: readonly WriteRun[];
-  readonly payload: Buffer;
 }
 
 /** What goes into one entry. */
@@ -74,7 +73,7 @@ export class Sequencer {
     const end = runs[runs.length - 1]!;
     if (end.firstSeq + end.count - 1 <= last) return TAKEN;
     this.#waiting.push(contribution);
-    this.bytes += contribution.payload.length;
+    this.bytes += contribution.bytes;
     this.#lastSeq.set(key, end.firstSeq + end.count - 1);
     return TAKEN;
   }
@@ -88,12 +87,13 @@ export class Sequencer {
     const chunks: Buffer[] = [];
     let bytes = 0;
     let used = 0;
-    for (const { node, incarnation, runs: proposed, payload } of this.#waiting) {
-      const full = bytes + payload.length > ENTRY_BYTES_MAX;
+    for (const waiting of this.#waiting) {
+      const { node, incarnation, runs: proposed } = waiting;
+      const full = bytes + waiting.bytes > ENTRY_BYTES_MAX;
       if (used > 0 && (full || runs.length + proposed.length > ENTRY_RUNS_MAX)) break;
       for (const run of proposed) append(runs, run, node, incarnation);
-      chunks.push(payload);
-      bytes += payload.length;
+      for (const chunk of waiting.chunks) chunks.push(chunk);
+      bytes += waiting.bytes;
       used++;
     }
     this.#peeked = used;
@@ -104,7 +104,7 @@ export class Sequencer {
   drop(): void {
     assert(this.#peeked > 0, 'only writes that went into an entry are dropped');
     const gone = this.#waiting.splice(0, this.#peeked);
-    for (const { payload } of gone) this.bytes -= payload.length;
+    for (const { bytes } of gone) this.bytes -= bytes;
     assert(!this.empty || this.bytes === 0, 'an empty sequencer holds no bytes');
     this.#peeked = 0;
   }

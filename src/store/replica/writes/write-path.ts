@@ -149,7 +149,8 @@ export class WritePath {
     this.#pace.urge();
     const { incarnation, runs, payload } = proposal;
     const node = originName(from, links.identityOf(from)?.uuid ?? '');
-    const result = this.#sequencer.offer({ node, incarnation, runs, payload });
+    const bytes = payload.length;
+    const result = this.#sequencer.offer({ node, incarnation, runs, chunks: [payload], bytes });
     if (result.taken) return;
     links.sendNack(from, { reason: NackReason.gap, expectedSeq: result.expectedSeq });
   }
@@ -253,12 +254,12 @@ export class WritePath {
     return leader !== '' && this.#parts.links.isUp(leader);
   }
 
-  #hand({ runs, payload }: ProposalBatch): void {
+  #hand({ runs, chunks, bytes }: ProposalBatch): void {
     const { origin, incarnation, links } = this.#parts;
     if (this.#core.role === 'leader') {
-      this.#sequencer.offer({ node: origin, incarnation, runs, payload });
+      this.#sequencer.offer({ node: origin, incarnation, runs, chunks, bytes });
     } else {
-      links.sendProposal(this.#core.leader, { incarnation, runs, payload });
+      links.sendProposal(this.#core.leader, { incarnation, runs, chunks });
     }
   }
 

@@ -17,7 +17,8 @@ const PROPOSAL: ForwardedBatch = {
 };
 
 function bodyOf(proposal: ForwardedBatch): Buffer {
-  return Buffer.concat(encodeProposal(proposal)).subarray(5);
+  const chunks = [proposal.payload.subarray(0, 3), proposal.payload.subarray(3)];
+  return Buffer.concat(encodeProposal({ ...proposal, chunks })).subarray(5);
 }
 
 describe('a proposal', () => {

@@ -169,7 +169,13 @@ describe('proposals of this node', () => {
 describe("the leader's sequencer", () => {
   const payload = Buffer.from('x');
   const offer = (s: Sequencer, firstSeq: number, count: number, node = 'n') =>
-    s.offer({ node, incarnation: 1, runs: [{ firstSeq, count, watchIndex: 0, user: 0 }], payload });
+    s.offer({
+      node,
+      incarnation: 1,
+      runs: [{ firstSeq, count, watchIndex: 0, user: 0 }],
+      chunks: [payload],
+      bytes: payload.length,
+    });
 
   it('keeps repeats out and names the gap', () => {
     const sequencer = new Sequencer();
