@@ -5,6 +5,8 @@
 import type { Clock } from '../../platform/clock.js';
 import type { LinkProof } from '../../platform/member-net.js';
 import type { Connection, Listener } from '../../platform/net.js';
+import { isBlock } from './block-codec.js';
+import { BlockReader } from './block-reader.js';
 import { FRAME_BYTES_MAX, FrameDecoder, FrameKind } from './frame.js';
 import {
   decodeHello,
@@ -107,14 +109,14 @@ export class Acceptor {
     if (this.#unauthenticated.size >= UNAUTHENTICATED_MAX) oldest!.destroy();
     this.#unauthenticated.add(connection);
     this.#open.add(connection);
-    let link: AcceptedLink | null = null;
+    let link: IncomingLink | null = null;
     let pongs: PongLimiter | null = null;
     const limit = this.#clock.after(GREETING_MS_MAX, () => {
       if (this.#unauthenticated.has(connection)) connection.destroy();
     });
     const decoder = new FrameDecoder((kind, body) => {
       if (link !== null) {
-        this.#events.onFrame(link, kind, body);
+        link.receive(kind, body);
         return;
       }
       if (kind === FrameKind.pulse) {
@@ -155,6 +157,7 @@ export class Acceptor {
       this.#open.delete(connection);
       this.#unauthenticated.delete(connection);
       if (link === null) return;
+      link.stop();
       this.#links.delete(link);
       this.#events.onClose(link);
     });
@@ -166,7 +169,7 @@ export class Acceptor {
     kind: number,
     body: Buffer,
     stop: () => void,
-  ): AcceptedLink | null {
+  ): IncomingLink | null {
     const fields = kind === FrameKind.hello ? decodeHello(body) : NO_HELLO;
     const hello =
       'reason' in fields ? fields : { ...fields, ...this.#net.examine(proof, fields, 'dialer') };
@@ -181,7 +184,7 @@ export class Acceptor {
     connection.write(encodeJson(FrameKind.welcome, welcome));
     // Starts the sender's Pinger.
     if (hello.kind === 'raft') connection.write(PONG);
-    return linkOver(connection, hello, stop);
+    return new IncomingLink(hello, { connection, clock: this.#clock, events: this.#events, stop });
   }
 }
 
@@ -191,16 +194,68 @@ function isSameSender(one: AcceptedLink, other: AcceptedLink): boolean {
   return a.kind === 'raft' && b.kind === 'raft' && a.nodeId === b.nodeId;
 }
 
-/** `stop` drops frames that have arrived but were not delivered. */
-function linkOver(connection: Connection, hello: Hello, stop: () => void): AcceptedLink {
-  return {
-    hello,
-    send: (frame) => void connection.write(frame),
-    pause: () => connection.pause(),
-    resume: () => connection.resume(),
-    close: () => {
-      stop();
-      connection.destroy();
-    },
-  };
+interface IncomingLinkParts {
+  readonly connection: Connection;
+  readonly clock: Clock;
+  readonly events: AcceptorEvents;
+  /** Stops the connection's frame decoder. */
+  readonly stop: () => void;
+}
+
+class IncomingLink implements AcceptedLink {
+  readonly hello: Hello;
+  readonly #parts: IncomingLinkParts;
+  /** Null until the dialer sends a block. After that, only its pings arrive outside of blocks. */
+  #blocks: BlockReader | null = null;
+
+  constructor(hello: Hello, parts: IncomingLinkParts) {
+    this.hello = hello;
+    this.#parts = parts;
+  }
+
+  receive(kind: number, body: Buffer): void {
+    // A `join` connection is not authenticated, so nothing from it is inflated.
+    if (isBlock(kind) && this.hello.kind !== 'join') {
+      this.#blocks ??= this.#openBlocks();
+      this.#blocks.push(kind, body);
+    } else {
+      this.#parts.events.onFrame(this, kind, body);
+    }
+  }
+
+  send(frame: Uint8Array): void {
+    this.#parts.connection.write(frame);
+  }
+
+  pause(): void {
+    (this.#blocks ?? this.#parts.connection).pause();
+  }
+
+  resume(): void {
+    (this.#blocks ?? this.#parts.connection).resume();
+  }
+
+  /** Drops frames that have arrived but were not delivered. */
+  stop(): void {
+    this.#parts.stop();
+    this.#blocks?.stop();
+  }
+
+  close(): void {
+    this.stop();
+    this.#parts.connection.destroy();
+  }
+
+  #openBlocks(): BlockReader {
+    const { connection, clock, events } = this.#parts;
+    return new BlockReader({
+      connection,
+      clock,
+      onFrame: (kind, body) => events.onFrame(this, kind, body),
+      onFault: (reason) => {
+        events.onFault(connection.remote, 'frame', reason);
+        this.close();
+      },
+    });
+  }
 }

@@ -5,6 +5,8 @@
 import type { Clock, Timer } from '../../platform/clock.js';
 import type { LinkProof } from '../../platform/member-net.js';
 import type { Connection } from '../../platform/net.js';
+import { isCompressed } from './block-codec.js';
+import { BlockWriter } from './block-writer.js';
 import { FrameDecoder, FrameKind } from './frame.js';
 import {
   decodeRefusal,
@@ -63,6 +65,8 @@ export class Dialer {
   readonly #events: DialerEvents;
   readonly #check: (member: GreetedMember) => HandshakeRefusal | null;
   #connection: Connection | null = null;
+  /** Null unless the present connection is compressed. */
+  #blocks: BlockWriter | null = null;
   #up = false;
   #retryMs = RETRY_MS_MIN;
   #retry: Timer | null = null;
@@ -113,14 +117,14 @@ export class Dialer {
   }
 
   get pendingBytes(): number {
-    return this.#connection?.pendingBytes ?? 0;
+    return this.#output?.pendingBytes ?? 0;
   }
 
   /** Sends complete frames; false if they were dropped. */
   send(buffers: readonly Uint8Array[]): boolean {
-    if (!this.#up || this.#connection!.pendingBytes > PENDING_BYTES_MAX) return false;
+    if (!this.#up || this.pendingBytes > PENDING_BYTES_MAX) return false;
     for (const { length } of buffers) this.sentBytes += length;
-    this.#connection!.writev(buffers);
+    this.#output!.writev(buffers);
     return true;
   }
 
@@ -145,7 +149,7 @@ export class Dialer {
 
   /** Sends what is queued and closes for good. */
   finish(): void {
-    if (this.#up) this.#connection?.end();
+    if (this.#up) this.#output?.end();
     else this.#connection?.destroy();
     this.#closed = true;
     this.#up = false;
@@ -158,6 +162,10 @@ export class Dialer {
     this.#pinger.stop();
     this.#retry?.cancel();
     this.#connection?.destroy();
+  }
+
+  get #output(): BlockWriter | Connection | null {
+    return this.#blocks ?? this.#connection;
   }
 
   #dial(): void {
@@ -221,6 +229,7 @@ export class Dialer {
       return;
     }
     decoder.bytesMax = 2 ** 20;
+    if (isCompressed(this.#self(), member)) this.#blocks = new BlockWriter(this.#connection!);
     this.#up = true;
     this.heardAt = this.#clock.monotonic();
     this.#retryMs = RETRY_MS_MIN;
@@ -247,6 +256,8 @@ export class Dialer {
     this.#up = false;
     this.#pinger.stop();
     this.#connection = null;
+    this.#blocks?.stop();
+    this.#blocks = null;
     if (wasUp) this.#events.onDown();
     if (this.#closed) return;
     this.#retry = this.#clock.after(this.#retryMs, () => this.#dial());

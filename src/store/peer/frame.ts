@@ -31,6 +31,9 @@ export const FrameKind = {
   /** See clock-codec.ts. Only for members that know them: others close the connection. */
   clockQuestion: 20,
   clockAnswer: 21,
+  /** See block-codec.ts. Only for members that offer compression. */
+  deflatedBlock: 22,
+  storedBlock: 23,
 } as const;
 
 export type FrameKindCode = (typeof FrameKind)[keyof typeof FrameKind];

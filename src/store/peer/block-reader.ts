@@ -1,0 +1,88 @@
+// The receiving side of a compressed link; see block-codec.ts. A few kilobytes on the wire can
+// inflate to megabytes. So each turn of the event loop inflates a limited amount, and the
+// connection is not read while blocks are waiting.
+
+import { RingBuffer } from '../../base/ring-buffer.js';
+import type { Clock } from '../../platform/clock.js';
+import type { Connection } from '../../platform/net.js';
+import { decodeBlock } from './block-codec.js';
+import { FRAME_BYTES_MAX, FrameDecoder } from './frame.js';
+
+/** Node reads this much from an uncompressed connection in one turn. */
+const TURN_BYTES_MAX = 2 * 2 ** 20;
+
+export interface BlockReaderParts {
+  readonly connection: Pick<Connection, 'pause' | 'resume'>;
+  readonly clock: Pick<Clock, 'endOfTurn'>;
+  readonly onFrame: (kind: number, body: Buffer) => void;
+  /** The data is invalid. No more frames follow. */
+  readonly onFault: (reason: string) => void;
+}
+
+export class BlockReader {
+  readonly #parts: BlockReaderParts;
+  readonly #decoder: FrameDecoder;
+  readonly #blocks = new RingBuffer<{ kind: number; body: Buffer }>();
+  /** Bytes that may be inflated before the event loop has to run. */
+  #budget = TURN_BYTES_MAX;
+  /** The consumer of the frames has asked for a pause. */
+  #isHeld = false;
+  #isReading = true;
+  #isStopped = false;
+
+  constructor(parts: BlockReaderParts) {
+    this.#parts = parts;
+    this.#decoder = new FrameDecoder(parts.onFrame);
+    this.#decoder.bytesMax = FRAME_BYTES_MAX;
+  }
+
+  push(kind: number, body: Buffer): void {
+    this.#blocks.push({ kind, body });
+    this.#deliver();
+  }
+
+  /** Takes effect after the current block. */
+  pause(): void {
+    this.#isHeld = true;
+  }
+
+  resume(): void {
+    this.#isHeld = false;
+    this.#parts.clock.endOfTurn(() => this.#deliver());
+  }
+
+  /** Delivers no more frames, even if they have arrived. */
+  stop(): void {
+    this.#isStopped = true;
+    this.#decoder.stop();
+  }
+
+  #deliver(): void {
+    while (this.#blocks.length > 0 && this.#budget > 0 && !this.#isHeld && !this.#isStopped) {
+      const fault = this.#deliverBlock();
+      if (fault === null) continue;
+      this.stop();
+      this.#parts.onFault(fault);
+    }
+    const reads = this.#blocks.length === 0;
+    if (this.#isStopped || reads === this.#isReading) return;
+    this.#isReading = reads;
+    if (reads) this.#parts.connection.resume();
+    else this.#parts.connection.pause();
+  }
+
+  /** Returns what is wrong with the first block, or null. */
+  #deliverBlock(): string | null {
+    const { kind, body } = this.#blocks.shift()!;
+    const bytes = decodeBlock(kind, body);
+    if (typeof bytes === 'string') return bytes;
+    this.#budget -= bytes.length;
+    if (this.#budget <= 0) this.#parts.clock.endOfTurn(this.#renewBudget);
+    return this.#decoder.push(bytes);
+  }
+
+  readonly #renewBudget = (): void => {
+    this.#budget = TURN_BYTES_MAX;
+    this.#deliver();
+  };
+}
