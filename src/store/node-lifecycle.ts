@@ -18,6 +18,7 @@ import { tlsConnector } from '../platform/tls-connector.js';
 import { listenUnix } from '../platform/unix-listener.js';
 import { waitUntil } from '../platform/wait-until.js';
 import { listenMetrics, Metrics } from './metrics/metrics.js';
+import { DEFLATE } from './peer/block-codec.js';
 import type { MemberProfile } from './peer/handshake.js';
 import type { GroupParts } from './replica/assemble.js';
 import { loadSealingKey } from './replica/boot/sealing-key.js';
@@ -85,7 +86,15 @@ const READY_POLL_MS = 20;
 function profileOf({ config, platform, version: program }: LifecycleOptions): MemberProfile {
   const tlsPort = config.tlsPort === 0 ? '' : String(config.tlsPort);
   const capacity = String(estimateCapacity(config, platform.process));
-  return { httpUrl: httpUrlOf(config), program, tlsPort, capacity, ...placementProfile(config) };
+  const compression = config.raftCompression ? DEFLATE : '';
+  return {
+    httpUrl: httpUrlOf(config),
+    program,
+    tlsPort,
+    capacity,
+    compression,
+    ...placementProfile(config),
+  };
 }
 
 export class NodeLifecycle {

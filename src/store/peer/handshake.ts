@@ -32,6 +32,8 @@ export interface MemberProfile {
   readonly tlsPort: string;
   /** Bytes of data that fit into its memory. Missing before version 0.4.0. */
   readonly capacity?: string;
+  /** The compression that it offers for links between zones. Missing before version 0.4.0. */
+  readonly compression?: string;
   /** Its placement settings; see declared-placement.ts. Missing before version 0.4.0. */
   readonly zone?: string;
   readonly priority?: string;
@@ -160,6 +162,7 @@ const PROFILE_FIELDS = [
   'program',
   'tlsPort',
   'capacity',
+  'compression',
   'zone',
   'priority',
   'role',

@@ -413,6 +413,12 @@ export const atlasSettings = {
     'a member starts an election after 1 to 2 times this long without a leader',
     { set: 'live' },
   ),
+  raftCompression: setting(
+    'atlas.raft.compression',
+    boolean(),
+    'true',
+    'compress the log and snapshots on links to members in other zones',
+  ),
   raftLeaseReads: setting(
     'atlas.raft.lease_reads',
     boolean(),

@@ -43,6 +43,8 @@ export function configOf(
     `-listen=${address}:${RESP_PORT}`,
     '-raft=true',
     '-disk-reserve=0',
+    // zlib's threads run outside of simulated time.
+    '-raft-compression=false',
     `-requirepass=${PASSWORDS[options.workload.limitsMemory ? number % PASSWORDS.length : 0]}`,
     `-raft-node-id=${id}`,
     `-raft-addr=${address}:${RAFT_PORT}`,
