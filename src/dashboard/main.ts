@@ -16,6 +16,7 @@ import { MailQueuePanel } from './mail-queue-panel.js';
 import { NodeActions } from './node-actions.js';
 import { NodesPanel } from './nodes-panel.js';
 import { QueuesPanel } from './queues-panel.js';
+import { ShardsPanel } from './shards-panel.js';
 import { shardsText, summaryOf } from './summary.js';
 
 const REFRESH_MS = 1000;
@@ -47,6 +48,7 @@ const panels: readonly (readonly [id: string, panel: { refresh(): Promise<void> 
   ['mail-queue-panel', mailQueue],
   ['destinations-panel', new DestinationsPanel(connection)],
   ['mail-panel', mail],
+  ['shards-panel', new ShardsPanel(connection, () => shardsText(overview) !== '')],
   ['limits-panel', new LimitsPanel(connection)],
 ];
 const refreshing = new Set<string>();

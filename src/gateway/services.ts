@@ -1,5 +1,6 @@
 // What the routes share besides the server.
 
+import type { RebalanceStatus } from '../base/rebalance-status.js';
 import type { Logger } from '../observe/logger.js';
 import type { Metrics } from '../store/metrics/metrics.js';
 import type { ReloadReport } from '../store/settings/reload.js';
@@ -20,6 +21,7 @@ export interface Services {
   readonly audit: Audit;
   readonly events: Events;
   readonly overview: CachedValue<Overview>;
+  readonly shards: CachedValue<RebalanceStatus>;
   readonly history: CachedValue<ApiHistory>;
   readonly queues: JobQueues;
   readonly mail: MailQueues;

@@ -11,6 +11,7 @@ import { kvRoutes } from './kv.js';
 import { mailRoutes } from './mail.js';
 import { mailQueueRoutes } from './mail-queue.js';
 import { queueRoutes } from './queues.js';
+import { rebalanceRoutes } from './rebalance.js';
 import { scheduleRoutes } from './schedules.js';
 import { userRoutes } from './users.js';
 
@@ -22,6 +23,7 @@ const rows: readonly Route[] = [
   ...queueRoutes,
   ...scheduleRoutes,
   ...clusterRoutes,
+  ...rebalanceRoutes,
   ...adminRoutes,
   ...mailRoutes,
   ...mailQueueRoutes,

@@ -105,7 +105,9 @@ export interface Server {
    * Called when an administrative command is answered, with its arguments without secrets; null
    * while nobody listens.
    */
-  onAction: ((client: Client, args: readonly string[], reply: Reply) => void) | null;
+  onAction:
+    | ((client: Pick<Client, 'user' | 'remote'>, args: readonly string[], reply: Reply) => void)
+    | null;
   /**
    * Takes over a command that waits for keys, until it answers it with `Client.resolve`. Null: such
    * commands run once.

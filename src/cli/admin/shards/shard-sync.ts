@@ -93,6 +93,14 @@ function findingOf({ secret, failing, shard = '', error }: Fields): Finding | nu
       return finding('problem', `users and functions do not arrive from ${cause}`, STALE_ACCESS);
     case 'rotation':
       return finding('warning', `the old shard secret stays valid because of ${cause}`, CHECK_LINK);
+    case 'policy':
+      return finding('warning', `the rebalancing policy cannot be sent to ${cause}`, CHECK_LINK);
+    case 'rebalance':
+      return finding(
+        'warning',
+        `rebalancing is blocked: ${error}`,
+        'It continues once the cause is fixed. "shards stop" cancels it.',
+      );
     case 'keyring':
       return finding(
         'problem',

@@ -65,6 +65,11 @@ async function isUnsharded(session: CliSession): Promise<boolean> {
   return /^(?:cluster_enabled|helios_sharded):0/m.test(String(info));
 }
 
+/** The short form of a shard ID. */
+export function nameOf(id: string): string {
+  return id.slice(0, 8);
+}
+
 /** Throws Unreachable. */
 export function addressOf(text: string): NodeAddress {
   const at = parseEndpoint(text, false);

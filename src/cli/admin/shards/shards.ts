@@ -1,6 +1,15 @@
 // `shards`: adds and removes shards, and migrates slots between them.
 
 import { formatSlots, parseSlots, SLOTS } from '../../../base/key-slot.js';
+import {
+  BATCH_SLOTS,
+  drainPlan,
+  evenSlotsPlan,
+  type PlanConstraints,
+  type PlannedMigration,
+  rebalancePlan,
+  type ShardLoad,
+} from '../../../base/rebalance-plan.js';
 import { systemClock } from '../../../platform/clock.js';
 import { pause } from '../../../platform/deadline.js';
 import { Refusal, Unreachable } from '../errors.js';
@@ -9,14 +18,17 @@ import { type Answer, STATUS, type Subcommand } from '../subcommand.js';
 import { amountText, bytesText, countText, table } from '../table.js';
 import { wordsOf } from '../values.js';
 import {
-  drainPlan,
-  type PlannedMigration,
-  rebalancePlan,
-  type ShardLoad,
-} from './rebalance-plan.js';
+  controlRebalancer,
+  isRebalancing,
+  REBALANCER_SUBCOMMANDS,
+  startInBackground,
+  statusIfSupported,
+  transferText,
+} from './rebalancer.js';
 import { rotateSecret, SHARD_USER, shardLogin } from './shard-sync.js';
 import {
   type MigrationStatus,
+  nameOf,
   ShardClients,
   type ShardUsage,
   type ShardView,
@@ -38,10 +50,6 @@ type Measure = (typeof MEASURES)[number];
 
 /** How long `--by load` samples CPU time. */
 const LOAD_MS = 10_000;
-/**
- * Slots per migration. Batching limits the keys held on both shards and the work lost on a cancel.
- */
-const PART = 2048;
 const LOOK_MS = 25;
 /** A migration that is stuck for this long is reported. */
 const PROBLEM_MS = 3000;
@@ -50,7 +58,9 @@ const SILENCE_MS = 60_000;
 
 const PREVIEW = { flags: '--preview', help: 'print the plan without migrating any slots' } as const;
 
-export const SHARD_SUBCOMMANDS: readonly Subcommand[] = [
+const UNCONSTRAINED: PlanConstraints = { draining: [], pinned: [] };
+
+const ALIASED_SUBCOMMANDS: readonly Subcommand[] = [
   subcommand('list', '', 'list the shards with their slots, keys and migrations', list),
   subcommand('add', '<addr>', 'add an empty cluster as a shard, given one member (host:port)', add),
   subcommand('rebalance', '', 'migrate slots until the shards are balanced', rebalance, [
@@ -59,15 +69,17 @@ export const SHARD_SUBCOMMANDS: readonly Subcommand[] = [
       help: 'slots, memory, or load (CPU time over ten seconds) (default: slots)',
       read: wordsOf(MEASURES),
     },
+    { flags: '--background', help: 'let the cluster migrate the slots, and return at once' },
     PREVIEW,
   ]),
   subcommand('move', '<slots> <shard>', 'migrate slots, such as 0-99,200, to a shard', move, [
     PREVIEW,
   ]),
   subcommand('drain', '<shard>', 'migrate all slots of a shard to the other shards', drain, [
+    { flags: '--background', help: 'mark the shard for removal, and let the cluster drain it' },
     PREVIEW,
   ]),
-  subcommand('stop', '', 'cancel the running slot migrations', stop),
+  subcommand('stop', '', 'stop rebalancing and cancel the running slot migrations', stop),
   subcommand('remove', '<shard>', 'remove a drained shard', remove),
   subcommand('claim', '[slots]', 'take ownership of slots after a restore or a lost shard', claim, [
     { flags: '--force', help: 'treat unreachable shards as permanently lost' },
@@ -77,13 +89,15 @@ export const SHARD_SUBCOMMANDS: readonly Subcommand[] = [
   subcommand('rotate-secret', '', 'replace the secret between shards', rotate, [SHARD_USER]),
 ];
 
+export const SHARD_SUBCOMMANDS = [...ALIASED_SUBCOMMANDS, ...REBALANCER_SUBCOMMANDS];
+
 const LEGACY_NAMES: Readonly<Record<string, string>> = {
   'shards rebalance': 'groups even',
   'shards drain': 'groups empty',
 };
 
 /** The same subcommands under their names in 0.3.0. */
-export const GROUP_ALIASES: readonly Subcommand[] = SHARD_SUBCOMMANDS.map((each) => ({
+export const GROUP_ALIASES: readonly Subcommand[] = ALIASED_SUBCOMMANDS.map((each) => ({
   ...each,
   name: LEGACY_NAMES[each.name] ?? each.name.replace('shards', 'groups'),
   args: each.args.replace('<shard>', '<group>'),
@@ -99,8 +113,8 @@ export async function joinShards(session: CliSession, addresses: readonly string
     const others = addresses.filter((address) => !known.has(address));
     for (const address of others) await addShard(session, address);
     if (others.length === 0) return;
-    const all = await clients.list();
-    await carryOut({ session, clients, all }, rebalancePlan(all.map(bySlots)), {});
+    if (isRebalancing(await statusIfSupported(session))) return;
+    await rebalance({ session, clients, all: await clients.list() }, [], {});
   } finally {
     clients.close();
   }
@@ -122,11 +136,6 @@ function subcommand(
     }
   };
   return { name: `shards ${name}`, args, help, options, run };
-}
-
-/** The short form of a shard ID. */
-function nameOf(id: string): string {
-  return id.slice(0, 8);
 }
 
 async function list({ session, clients, all }: Known): Promise<Answer> {
@@ -195,8 +204,12 @@ function migrationText({ state, to, from, count }: MigrationStatus): string {
 
 async function add({ session }: Known, [address = '']: readonly string[]): Promise<Answer> {
   const id = await addShard(session, address);
-  const line = `Shard ${nameOf(id)} was added. It has no slots yet: run "shards rebalance".`;
-  return { lines: [line], data: { id } };
+  const status = await statusIfSupported(session);
+  const next =
+    status?.auto === true || isRebalancing(status)
+      ? 'It receives slots in the background: see "shards status".'
+      : 'It has no slots yet: run "shards rebalance".';
+  return { lines: [`Shard ${nameOf(id)} was added. ${next}`], data: { id } };
 }
 
 /** Logs in to the new shard with the session's credentials. Resolves with its ID. */
@@ -246,7 +259,21 @@ function rotate(
   return rotateSecret(session, clients, all, given);
 }
 
-async function stop({ clients, all }: Known): Promise<Answer> {
+/** Stops the rebalancer first, because it would restart a cancelled migration. */
+async function stop(known: Known): Promise<Answer> {
+  const status = await statusIfSupported(known.session);
+  const hasWork = isRebalancing(status) || (status?.remaining_slots ?? 0) > 0;
+  if (!hasWork) return cancelMigrations(known);
+  const failures = await controlRebalancer(known.session, ['STOP']).then(
+    () => [],
+    (error: Error) => [`Rebalancing was not stopped: ${error.message}`],
+  );
+  const answer = await cancelMigrations(known);
+  if (failures.length > 0) return withProblems(answer, failures);
+  return { ...answer, lines: ['Rebalancing was stopped.', ...answer.lines] };
+}
+
+async function cancelMigrations({ clients, all }: Known): Promise<Answer> {
   const ended = await Promise.all(
     all.map(async (shard) => {
       const moves = await ifReached(clients.migrationsOf(shard));
@@ -266,6 +293,17 @@ async function stop({ clients, all }: Known): Promise<Answer> {
 
 // Slot migrations.
 
+/** Throws if the cluster is rebalancing, because the two plans would interfere. */
+async function manualConstraints({ session }: Known, given: Given): Promise<PlanConstraints> {
+  const status = await statusIfSupported(session);
+  if (status === null) return UNCONSTRAINED;
+  if (isRebalancing(status) && status.remaining_slots > 0 && given.preview !== true) {
+    throw new Refusal('the cluster is rebalancing: wait, or run "shards pause" or "shards stop"');
+  }
+  const draining = status.shards.filter(({ state }) => state !== 'active').map(({ id }) => id);
+  return { draining, pinned: status.pinned_slots };
+}
+
 async function move(
   known: Known,
   [text = '', name = '']: readonly string[],
@@ -276,6 +314,11 @@ async function move(
   if (wanted.size === 0)
     throw new Refusal(`invalid slots "${text}"; expected a list such as 0-99,200`);
   const { id: to } = clients.find(all, name);
+  if ((await manualConstraints(known, given)).draining.includes(to)) {
+    throw new Refusal(
+      `${nameOf(to)} is marked for removal: run "shards undrain ${nameOf(to)}" first`,
+    );
+  }
   const moves = all
     .filter(({ id }) => id !== to)
     .map(({ id, slots }) => ({ from: id, to, slots: slots.filter((slot) => wanted.has(slot)) }));
@@ -283,21 +326,34 @@ async function move(
 }
 
 async function drain(known: Known, [name = '']: readonly string[], given: Given): Promise<Answer> {
-  const { clients, all } = known;
-  return carryOut(known, drainPlan(all, clients.find(all, name).id), given);
+  const { session, clients, all } = known;
+  const drained = clients.find(all, name).id;
+  if (given.background === true) return startInBackground(session, drained, given.preview === true);
+  const { draining } = await manualConstraints(known, given);
+  const involved = all.filter(({ id }) => id === drained || !draining.includes(id));
+  if (involved.length === 1) throw new Refusal('no other shard could take its slots');
+  return carryOut(known, drainPlan(involved, drained), given);
 }
 
 async function rebalance(known: Known, _args: readonly string[], given: Given): Promise<Answer> {
   const [by = 'slots'] = (given.by ?? []) as readonly Measure[];
-  return carryOut(known, rebalancePlan(await loadsOf(known, by)), given);
+  if (given.background === true) {
+    if (by !== 'slots') throw new Refusal('--background balances by slots only');
+    return startInBackground(known.session, null, given.preview === true);
+  }
+  const constraints = await manualConstraints(known, given);
+  if (by === 'slots') return carryOut(known, evenSlotsPlan(known.all, constraints), given);
+  const pinned = new Set(constraints.pinned);
+  const loads = (await loadsOf(known, by))
+    .filter(({ id }) => !constraints.draining.includes(id))
+    .map((shard) => ({ ...shard, slots: shard.slots.filter((slot) => !pinned.has(slot)) }));
+  return carryOut(known, rebalancePlan(loads), given);
 }
 
-function bySlots(shard: ShardView): ShardLoad {
-  return { ...shard, load: shard.slots.length };
-}
-
-async function loadsOf({ clients, all }: Known, by: Measure): Promise<readonly ShardLoad[]> {
-  if (by === 'slots') return all.map(bySlots);
+async function loadsOf(
+  { clients, all }: Known,
+  by: Exclude<Measure, 'slots'>,
+): Promise<readonly ShardLoad[]> {
   const uses = (): Promise<readonly ShardUsage[]> =>
     Promise.all(all.map((shard) => clients.useOf(shard)));
   const before = await uses();
@@ -318,15 +374,15 @@ async function carryOut(
   if (total === 0) return { lines: ['There is nothing to move.'], data };
   if (preview === true) {
     const lines = planned.map(({ from, to, slots }) => {
-      return `${nameOf(from)} -> ${nameOf(to)}: ${amountText(slots.length, 'slot')} (${formatSlots(slots)})`;
+      return transferText({ from, to, count: slots.length, slots: formatSlots(slots) });
     });
     return { lines, data };
   }
   let done = 0;
   for (const { from, to, slots } of planned) {
     const source = clients.find(all, from);
-    for (let at = 0; at < slots.length; at += PART) {
-      const part = slots.slice(at, at + PART);
+    for (let at = 0; at < slots.length; at += BATCH_SLOTS) {
+      const part = slots.slice(at, at + BATCH_SLOTS);
       await migrateBatch(session, clients, source, to, part);
       done += part.length;
       session.progress(`${countText(done)} of ${amountText(total, 'slot')} moved`);

@@ -3,6 +3,7 @@
 import { STEP_GUARDS_LEVEL } from '../../../base/feature-levels.js';
 import { formatSlots, parseSlots, SLOTS } from '../../../base/key-slot.js';
 import { OK, type Reply } from '../../resp/reply.js';
+import { dropFromPolicy } from './rebalance-changes.js';
 import { type Owned, type ShardLocation, SlotMap } from './slot-map.js';
 import { type Handover, refusal, type SlotState, type SlotsDump } from './slot-state.js';
 
@@ -23,10 +24,12 @@ export function joinCluster(state: SlotState, invitation: SlotsDump): Reply {
     return refusal(`it has ${state.keyspace.size} keys: only an empty group can be added`);
   }
   const { self, secret, owned, groups } = invitation;
+  const isRetry = state.map !== null;
   state.map = new SlotMap(owned, groups);
   // The cluster's users, functions and settings replace the local ones, even if never changed.
   state.common.version = 0;
   state.secrets.load(undefined);
+  if (!isRetry) state.rebalance.load(undefined);
   Object.assign(state, { self, secret });
   return OK;
 }
@@ -39,6 +42,7 @@ export function leaveCluster(state: SlotState): Reply {
   if (own > 0 && own < SLOTS) return refusal(`it owns ${own} slots: move them first`);
   if (own === 0 && state.keyspace.size > 0) return refusal('old keys are still being deleted');
   if (own > 0 && map.shards.size > 0) return refusal('there are other groups: remove them first');
+  state.rebalance.keepOnlyAuto();
   state.load(null);
   return OK;
 }
@@ -56,6 +60,7 @@ export function forgetShard(state: SlotState, shard: string, level: number): Rep
   state.map!.shards.delete(shard);
   // If the shard is added again, it numbers its migrations from 1.
   if (level >= STEP_GUARDS_LEVEL) state.seen.delete(shard);
+  dropFromPolicy(state, shard);
   return OK;
 }
 

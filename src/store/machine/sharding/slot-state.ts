@@ -10,6 +10,7 @@ import { ErrorReply } from '../../resp/reply.js';
 import { ArrivingValue } from '../../storage/rdb/migrated-value.js';
 import type { Part } from '../parts.js';
 import type { CommonProgress, CommonState } from './common-state.js';
+import { RebalanceState } from './rebalance-state.js';
 import type { ShardSecretsDump } from './shard-secrets.js';
 import { ShardSecrets } from './shard-secrets.js';
 import { type Owned, type ShardLocation, SlotMap } from './slot-map.js';
@@ -29,6 +30,8 @@ interface Migration {
 
 export interface Leaving extends Migration {
   readonly frozen: boolean;
+  /** Set if the rebalancer started the migration. */
+  readonly planned?: true;
 }
 
 export interface Arriving extends Migration {
@@ -85,6 +88,8 @@ export class SlotState implements Part {
   /** The founding secret: see shard-secrets.ts. */
   secret = '';
   readonly secrets = new ShardSecrets();
+  /** A separate part of the snapshot, because it also exists in an unsharded cluster. */
+  readonly rebalance = new RebalanceState();
   leaving: Leaving | null = null;
   arriving: Arriving | null = null;
   given: readonly Handover[] = [];
@@ -110,6 +115,11 @@ export class SlotState implements Part {
 
   owns(slot: number): boolean {
     return this.self !== '' && this.map?.ownerOf(slot) === this.self;
+  }
+
+  /** All shards including this one, sorted. Empty if the cluster is unsharded. */
+  get shardIds(): readonly string[] {
+    return this.map === null ? [] : [this.self, ...this.map.shards.keys()].sort();
   }
 
   /** The other shard that owns users, functions and settings; empty if this shard does. */

@@ -20,6 +20,7 @@ import { monitorCommands } from './monitor.js';
 import { persistenceCommands } from './persistence.js';
 import { pubsubCommands } from './pubsub.js';
 import { raftCommands } from './raft.js';
+import { rebalanceCommands } from './rebalance.js';
 import { replicationCommands } from './replication.js';
 import { sentinelCommands } from './sentinel.js';
 import { shardCommands } from './shards.js';
@@ -48,6 +49,7 @@ export const serverRows: readonly ServerCommand[] = [
   ...raftCommands,
   ...clusterCommands,
   ...shardCommands,
+  ...rebalanceCommands,
   ...aclCommands,
   ...debugCommands,
   ...pubsubCommands,

@@ -15,7 +15,7 @@ import { movedParts } from '../../storage/rdb/migrated-value.js';
 import { ClockOffset, type ClockSample } from './clock-offset.js';
 import type { ShardsHost } from './host.js';
 import { Refused, sentence } from './link.js';
-import { checkRoom } from './target-memory.js';
+import { NoRoom } from './target-memory.js';
 
 /** The size of one piece: the number of keys, and the bytes of keys and values. */
 const PIECE_KEYS = 200;
@@ -85,6 +85,7 @@ export class SlotMigration {
       await this.#attempt();
     } catch (error) {
       if (slots.leaving?.number !== this.#number) {
+        this.#host.problem = '';
         // If this request is lost, the target asks for the outcome itself.
         if (slots.fateOf(this.#number) === 'void') await this.#drop();
         return;
@@ -135,6 +136,11 @@ export class SlotMigration {
     const reason = `not enough memory at the target (${sentence(error)})`;
     host.problem = '';
     host.cancelled = { number, reason };
+    if (host.slots.leaving?.planned === true) {
+      const needed = error instanceof NoRoom ? Math.ceil(error.needed) : 0;
+      const now = Math.floor(host.server.group.now());
+      await host.write('rebalance', 'full', this.#target, String(needed), String(now));
+    }
     await host.write('cancel', String(number));
     host.logger.warn('Slot migration cancelled', { number, to: this.#target, reason });
     await this.#drop();
@@ -162,7 +168,7 @@ export class SlotMigration {
     await host.write('freeze', number);
     // Keys can still expire or be evicted during the freeze.
     while (this.#changed.size > 0) await this.#sendChanged();
-    if (this.#slots.has(COMMON_SLOT)) await this.#retry(() => host.tellCommon(this.#target));
+    if (this.#slots.has(COMMON_SLOT)) await this.#sendSharedState();
     assert(this.#piece.length === 0, 'every key is sent before the copy is declared complete');
     await this.#tell('complete', String(this.#next));
     this.#check();
@@ -173,6 +179,15 @@ export class SlotMigration {
       to: this.#target,
       slots: this.#slots.size,
     });
+  }
+
+  /** Sends the state that belongs to the owner of slot 0. It cannot change during the freeze. */
+  async #sendSharedState(): Promise<void> {
+    const host = this.#host;
+    await this.#retry(() => host.tellCommon(this.#target));
+    const { policy } = host.slots.rebalance;
+    if (policy.version === 0) return;
+    await this.#retry(() => host.ask(this.#target, 'BALANCER', 'adopt', JSON.stringify(policy)));
   }
 
   /**
@@ -220,7 +235,7 @@ export class SlotMigration {
       needed += bytes;
       return null;
     });
-    checkRoom(needed, room);
+    if (needed > room) throw new NoRoom(needed, room);
   }
 
   async #sendAll(): Promise<void> {

@@ -16,9 +16,18 @@ export function roomForMigration(server: Server): number {
   return Math.max(0, Math.floor(limit * (1 - HEADROOM) - server.group.machine.keyspace.bytes));
 }
 
-/** Throws if the keys do not fit. */
-export function checkRoom(needed: number, room: number): void {
-  if (needed <= room) return;
+/** The keys of a migration do not fit into its target. */
+export class NoRoom extends Refused {
+  /** Bytes. */
+  readonly needed: number;
+
+  constructor(needed: number, room: number) {
+    super(`OOM ${shortageText(needed, room)}`);
+    this.needed = needed;
+  }
+}
+
+export function shortageText(needed: number, room: number): string {
   const mb = (bytes: number): string => `${(bytes / 2 ** 20).toFixed(1)} MB`;
-  throw new Refused(`OOM the keys need ${mb(needed)}, and the target has room for ${mb(room)}`);
+  return `the keys need ${mb(needed)}, and the target has room for ${mb(room)}`;
 }

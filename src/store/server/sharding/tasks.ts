@@ -18,6 +18,8 @@ const WARNINGS = {
   receive: 'Users, settings or functions of this shard may be out of date',
   rotation: 'Another shard has not confirmed the new shard secret',
   keyring: 'Cannot store the shard secret',
+  policy: 'Cannot send the rebalancing policy to another shard',
+  rebalance: 'Rebalance is blocked',
 } as const;
 
 export type TaskKind = keyof typeof WARNINGS;

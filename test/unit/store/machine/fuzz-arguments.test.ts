@@ -99,7 +99,9 @@ function shardLife({ machine, time }: Subject, rng: Rng): readonly Call[] {
   const shard = { id: 'B', members };
   const value = machine.keyspace.database(0).peek(pick(rng, KEYS), time)!;
   const { common } = machine.slots;
-  const steps = `found A s; common overtake 5; group SHARD; forget B; leave; join FACTS
+  const steps = `found A s; common overtake 5; group SHARD; rebalance pin 5 B
+    rebalance progress 1 placed 5; rebalance drain B; rebalance full B 1 1; rebalance adopt POLICY
+    rebalance migrate 9 0 B 5; rebalance stop; forget B; leave; join FACTS
     adopt 2 COMMON; common users 3 d 0 LENGTH COMMON; common functions 3 d 0 LENGTH COMMON
     common same-functions 4 DIGEST; common users 5 d 0 9 [; secret recipient n HEX
     secret add 1 HEX HEX x; secret retire-founding; secret retire-before HEX; secret recipient n
@@ -112,6 +114,7 @@ function shardLife({ machine, time }: Subject, rng: Rng): readonly Call[] {
     COMMON: common.dump(),
     LENGTH: String(common.dump().length),
     DIGEST: common.functionsDigest,
+    POLICY: JSON.stringify({ ...machine.slots.rebalance.policy, version: 9 }),
     HEX: 'a'.repeat(64),
     SLOT: String(keySlot('k')),
     VALUE: [...movedParts(value, 0)].join(''),
@@ -190,6 +193,7 @@ describe.each([3, FEATURE_LEVEL])('malformed arguments at feature level %i', (le
       const { machine } = subject;
       const slots = machine.slots.dump();
       const common = machine.slots.common.dump();
+      const rebalance = machine.slots.rebalance.dump();
       const rounds = step.some((arg) => arg.length > 64) ? 100 : 15;
       for (let round = 0; round < rounds * SCALE; round++) {
         subject.attempt(step[1]!, damaged(rng, step, round === 0 ? 1 : 2));
@@ -197,6 +201,7 @@ describe.each([3, FEATURE_LEVEL])('malformed arguments at feature level %i', (le
         machine.loadState(JSON.parse(JSON.stringify(machine.dumpState())));
         machine.slots.common.adopt(Number.POSITIVE_INFINITY, common);
         machine.slots.load(slots);
+        machine.slots.rebalance.load(rebalance);
       }
       const reply = subject.attempt(step[1]!, step);
       if (level === FEATURE_LEVEL) expect(reply, step.join(' ')).not.toBeInstanceOf(ErrorReply);

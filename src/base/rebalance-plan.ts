@@ -1,5 +1,5 @@
-// Plans the slot migrations of a rebalance or a drain. Load is not measured per slot, so all slots
-// of a shard are assumed to contribute equally.
+// Plans the slot migrations of a rebalance or a drain, for helios-cli and for the rebalancer. Load
+// is not measured per slot, so all slots of a shard are assumed to contribute equally.
 
 export interface ShardLoad {
   readonly id: string;
@@ -14,8 +14,49 @@ export interface PlannedMigration {
   readonly slots: readonly number[];
 }
 
+export interface PlanConstraints {
+  /** Shards that must end up without slots. */
+  readonly draining: readonly string[];
+  /** Slots that stay on their shard unless it is draining. */
+  readonly pinned: readonly number[];
+}
+
+/** Slots per migration. This limits the keys held on both shards and the work lost on a cancel. */
+export const BATCH_SLOTS = 2048;
+
 /** Differences below this share of a shard's load are not worth a move. */
 const TOLERANCE = 0.02;
+
+/**
+ * The fewest moves after which all remaining shards have the same number of slots, give or take
+ * one. Planning again after any part of the plan never moves a slot twice.
+ */
+export function evenSlotsPlan(
+  shards: readonly Omit<ShardLoad, 'load'>[],
+  { draining, pinned }: PlanConstraints,
+): readonly PlannedMigration[] {
+  const total = sumOf(shards.map(({ slots }) => slots.length));
+  const staying = shards.filter(({ id }) => !draining.includes(id));
+  // The largest shards keep the remainder of the division.
+  const bySize = staying.toSorted((a, b) => b.slots.length - a.slots.length);
+  const quotas = new Map(bySize.map(({ id }, at) => [id, Math.ceil((total - at) / bySize.length)]));
+  const needs = staying.map(({ id, slots }) => ({ id, missing: quotas.get(id)! - slots.length }));
+  const fixed = new Set(pinned);
+  const moves: PlannedMigration[] = [];
+  for (const { id: from, slots } of shards) {
+    const movable = quotas.has(from) ? slots.filter((slot) => !fixed.has(slot)) : [...slots];
+    let spare = slots.length - (quotas.get(from) ?? 0);
+    for (const need of needs) {
+      const count = Math.min(spare, need.missing, movable.length);
+      if (count <= 0) continue;
+      // Taking slots from the end keeps ranges contiguous, and moves slot 0 last.
+      moves.push({ from, to: need.id, slots: movable.splice(-count) });
+      spare -= count;
+      need.missing -= count;
+    }
+  }
+  return moves;
+}
 
 /** Moves after which all shards have about the same load. */
 export function rebalancePlan(shards: readonly ShardLoad[]): readonly PlannedMigration[] {

@@ -1,7 +1,7 @@
 // Which slots move so that groups are even or empty.
 
 import { describe, expect, it } from 'vitest';
-import { drainPlan, rebalancePlan } from '../../../../../src/cli/admin/shards/rebalance-plan.js';
+import { drainPlan, rebalancePlan } from '../../../src/base/rebalance-plan.js';
 
 const range = (from: number, to: number): number[] =>
   Array.from({ length: to - from + 1 }, (_, at) => from + at);

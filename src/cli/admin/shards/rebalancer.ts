@@ -1,0 +1,218 @@
+// The `shards` subcommands that control the cluster's own rebalancer. The cluster does the work, so
+// interrupting one of these commands does not stop it.
+
+import { formatSlots, keySlot, parseSlots } from '../../../base/key-slot.js';
+import type { RebalanceStatus, SlotTransfer } from '../../../base/rebalance-status.js';
+import { queueName } from '../../../client/jobs/queue-names.js';
+import { systemClock } from '../../../platform/clock.js';
+import { pause } from '../../../platform/deadline.js';
+import { Refusal } from '../errors.js';
+import type { CliSession } from '../session.js';
+import { type Answer, STATUS, type Subcommand } from '../subcommand.js';
+import { amountText, bytesText, countText, table } from '../table.js';
+import { nameOf, ShardClients } from './shard-view.js';
+
+const POLL_MS = 200;
+/** A waiting command tolerates a blocked rebalance for this long, which covers a failover. */
+const BLOCKED_MS = 10_000;
+/** A node waits for unavailable shards before it replies. */
+const REPLY_MS = 30_000;
+const TOO_OLD = /unknown (?:sub)?command|needs feature level/;
+const PAUSED = 'Rebalancing is paused: run "shards resume".';
+
+export const REBALANCER_SUBCOMMANDS: readonly Subcommand[] = [
+  {
+    name: 'shards status',
+    args: '',
+    help: 'show the progress of background rebalancing',
+    options: [{ flags: '--wait', help: 'wait until it has finished, is paused or stays blocked' }],
+    run: showStatus,
+  },
+  {
+    name: 'shards auto',
+    args: '<on|off>',
+    help: 'rebalance automatically whenever a shard is added',
+    run: (session, [value = '']) =>
+      confirm(session, ['AUTO', value], `Automatic rebalancing is ${value.toLowerCase()}.`),
+  },
+  {
+    name: 'shards pause',
+    args: '',
+    help: 'pause background rebalancing',
+    run: (session) => confirm(session, ['PAUSE'], 'Rebalancing is paused.'),
+  },
+  {
+    name: 'shards resume',
+    args: '',
+    help: 'resume background rebalancing',
+    run: (session) => confirm(session, ['RESUME'], 'Rebalancing is no longer paused.'),
+  },
+  {
+    name: 'shards undrain',
+    args: '<shard>',
+    help: 'let a shard that is marked for removal receive slots again',
+    run: (session, [shard = '']) =>
+      confirm(session, ['UNDRAIN', shard], 'The shard is no longer marked for removal.'),
+  },
+  {
+    name: 'shards move-queue',
+    args: '<queue> <shard>',
+    help: 'migrate a job queue to a shard and pin it there',
+    run: moveQueue,
+  },
+  {
+    name: 'shards unpin-queue',
+    args: '<queue>',
+    help: 'let rebalancing move a pinned queue again',
+    run: (session, [queue = '']) =>
+      confirm(session, ['UNPIN', String(slotOf(queue))], `Queue ${queue} is no longer pinned.`),
+  },
+];
+
+function slotOf(queue: string): number {
+  return keySlot(queueName(queue));
+}
+
+async function askRebalancer(session: CliSession, words: readonly string[]): Promise<string> {
+  try {
+    return String(await session.ask(['GROUPS', ...words], REPLY_MS));
+  } catch (error) {
+    if (!TOO_OLD.test((error as Error).message)) throw error;
+    throw new Refusal('background rebalancing needs version 0.4.0 or later on all nodes');
+  }
+}
+
+export async function controlRebalancer(
+  session: CliSession,
+  action: readonly string[],
+): Promise<void> {
+  await askRebalancer(session, ['REBALANCE', ...action]);
+}
+
+async function readStatus(
+  session: CliSession,
+  options: readonly string[] = [],
+): Promise<RebalanceStatus> {
+  return JSON.parse(await askRebalancer(session, ['PLAN', ...options]));
+}
+
+/** Null if the node has no rebalancer, or if the user's ACL rules do not cover it. */
+export async function statusIfSupported(session: CliSession): Promise<RebalanceStatus | null> {
+  try {
+    return JSON.parse(String(await session.ask(['GROUPS', 'PLAN'], REPLY_MS)));
+  } catch (error) {
+    const { message } = error as Error;
+    if (TOO_OLD.test(message) || message.includes('NOPERM')) return null;
+    throw error;
+  }
+}
+
+export function isRebalancing(status: RebalanceStatus | null): boolean {
+  return status?.state === 'running' || status?.state === 'blocked';
+}
+
+async function confirm(
+  session: CliSession,
+  action: readonly string[],
+  line: string,
+): Promise<Answer> {
+  await controlRebalancer(session, action);
+  return { lines: [line], data: 'OK' };
+}
+
+/** `--background` of `rebalance`, and of `drain` if `drained` names a shard. */
+export async function startInBackground(
+  session: CliSession,
+  drained: string | null,
+  isPreview: boolean,
+): Promise<Answer> {
+  const drain = drained === null ? [] : ['DRAIN', drained];
+  if (isPreview) {
+    const { plan } = await readStatus(session, drain);
+    const lines = plan.length === 0 ? ['There is nothing to move.'] : plan.map(transferText);
+    return { lines, data: plan };
+  }
+  await controlRebalancer(session, drained === null ? ['START'] : drain);
+  const status = await readStatus(session);
+  const marked = drained === null ? [] : [`Shard ${nameOf(drained)} is marked for removal.`];
+  const started = 'The cluster is rebalancing in the background: see "shards status".';
+  return { lines: [...marked, status.state === 'paused' ? PAUSED : started], data: status };
+}
+
+/** Polls until `isDone`, or until the rebalancer is idle, paused or persistently blocked. */
+async function waitFor(
+  session: CliSession,
+  isDone: (status: RebalanceStatus) => boolean,
+): Promise<RebalanceStatus> {
+  for (let progressAt = systemClock.monotonic(); ; await pause(systemClock, POLL_MS)) {
+    const status = await readStatus(session);
+    if (isDone(status) || !isRebalancing(status)) return status;
+    if (status.state === 'running') progressAt = systemClock.monotonic();
+    if (systemClock.monotonic() - progressAt > BLOCKED_MS) return status;
+    session.progress(headline(status));
+  }
+}
+
+async function moveQueue(
+  session: CliSession,
+  [queue = '', name = '']: readonly string[],
+): Promise<Answer> {
+  const slot = slotOf(queue);
+  const clients = new ShardClients(session);
+  const shard = clients.find(await clients.list(), name).id;
+  const hasArrived = ({ shards }: RebalanceStatus): boolean =>
+    shards.some(({ id, slots }) => id === shard && parseSlots(slots)?.includes(slot) === true);
+  await controlRebalancer(session, ['PIN', String(slot), shard]);
+  const status = await waitFor(session, hasArrived);
+  const data = { queue, slot, shard, moved: hasArrived(status) };
+  if (data.moved) {
+    return { lines: [`Queue ${queue} (slot ${slot}) is pinned to shard ${nameOf(shard)}.`], data };
+  }
+  if (status.state === 'idle') throw new Refusal('the migration was cancelled');
+  const pending = `The queue has not moved yet. "shards unpin-queue ${queue}" cancels the request.`;
+  return { lines: [headline(status), pending], data, status: STATUS.failed };
+}
+
+async function showStatus(
+  session: CliSession,
+  _args: readonly string[],
+  { wait }: Readonly<Record<string, unknown>>,
+): Promise<Answer> {
+  const status = await waitFor(session, () => wait !== true);
+  const { state, auto, shards, migrations, pinned_slots: pinned } = status;
+  const rows = shards.map(({ id, state, count, usage }) => [
+    nameOf(id),
+    usage === null ? `${state}, unavailable` : state,
+    countText(count),
+    usage === null ? '?' : bytesText(usage.memory),
+    usage === null ? '?' : countText(usage.ops_per_second),
+  ]);
+  const lines = [
+    headline(status),
+    `Automatic rebalancing is ${auto ? 'on' : 'off'}.`,
+    ...(pinned.length === 0 ? [] : [`Pinned slots: ${formatSlots(pinned)}`]),
+    ...migrations.map((migration) => `${transferText(migration)}, ${migration.state}`),
+    '',
+    ...table(['SHARD', 'STATE', ' SLOTS', ' DATA', ' OPS/S'], rows),
+  ];
+  const hasFailed = state === 'blocked' || (wait === true && status.remaining_slots > 0);
+  return { lines, data: status, status: hasFailed ? STATUS.failed : STATUS.done };
+}
+
+function headline({ state, problem, remaining_slots }: RebalanceStatus): string {
+  const left = `${amountText(remaining_slots, 'slot')} left`;
+  switch (state) {
+    case 'idle':
+      return 'No rebalance is running.';
+    case 'running':
+      return `Rebalancing: ${left}.`;
+    case 'paused':
+      return `Rebalancing is paused with ${left}: run "shards resume".`;
+    case 'blocked':
+      return `Rebalancing is blocked with ${left}: ${problem}.`;
+  }
+}
+
+export function transferText({ from, to, count, slots }: SlotTransfer): string {
+  return `${nameOf(from)} -> ${nameOf(to)}: ${amountText(count, 'slot')} (${slots})`;
+}

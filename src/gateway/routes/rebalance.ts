@@ -1,0 +1,139 @@
+// Shards and rebalancing. Changes run GROUPS REBALANCE as the caller, so they have the same
+// permissions and audit log entries as the command.
+
+import { z } from 'zod';
+import type { RebalanceStatus } from '../../base/rebalance-status.js';
+import { queueName } from '../../client/jobs/queue-names.js';
+import { within } from '../../platform/deadline.js';
+import { HttpFault } from '../../platform/http.js';
+import { json } from '../../service/response.js';
+import { ReplyError } from '../exchange.js';
+import { type Call, type Route, route } from '../route.js';
+import { queueDistribution, queueSlot, rebalanceStatus } from '../sharding.js';
+
+const PATH = '/v1/cluster/rebalance';
+/** The status must stay readable while the shard that lists the queues is unavailable. */
+const QUEUE_NAMES_MS = 3000;
+
+const read = { method: 'GET', permission: 'raft.status', input: z.object({}) } as const;
+const change = { permission: 'groups|rebalance', input: z.object({}) } as const;
+const shard = z.string().min(1).describe('A prefix of the shard ID, or the address of a member');
+
+/** Resolves with the status after the change. */
+async function control(
+  { data, server }: Call,
+  ...action: readonly string[]
+): Promise<RebalanceStatus> {
+  try {
+    await data.call('GROUPS', 'REBALANCE', ...action);
+  } catch (error) {
+    if (!(error instanceof ReplyError)) throw error;
+    if (error.code === 'TRYAGAIN') throw new HttpFault(503, error.message, { 'retry-after': '1' });
+    throw error.code === 'ERR' ? new HttpFault(409, error.message.replace(/^ERR /, '')) : error;
+  }
+  return rebalanceStatus(server);
+}
+
+export const rebalanceRoutes: readonly Route[] = [
+  route(
+    {
+      ...read,
+      path: '/v1/cluster/shards',
+      summary: 'All shards with their slots, memory, load and migrations; cached for a second',
+    },
+    ({ services }) => services.shards.get(),
+  ),
+  route(
+    {
+      ...read,
+      path: PATH,
+      summary: 'The progress and the plan of rebalancing, and the shard of each queue',
+    },
+    async ({ server, services, caller }) => {
+      const [status, names] = await Promise.all([
+        rebalanceStatus(server),
+        within(server.clock, services.queues.names(caller!), QUEUE_NAMES_MS).catch(() => null),
+      ]);
+      return names === null ? status : { ...status, ...queueDistribution(server, status, names) };
+    },
+  ),
+  route(
+    {
+      ...change,
+      method: 'POST',
+      path: PATH,
+      summary: 'Starts or previews a rebalance; `drain` also marks a shard for removal',
+      success: 202,
+      // Strict, because a misspelt `preview` would start a rebalance.
+      input: z.strictObject({
+        drain: shard.optional(),
+        preview: z.boolean().default(false).describe('Returns the plan and changes nothing'),
+      }),
+    },
+    async (call) => {
+      const { drain, preview } = call.input;
+      if (call.request.query.size > 0) {
+        throw new HttpFault(400, 'send the options as JSON in the body, not in the query');
+      }
+      if (preview) return rebalanceStatus(call.server, drain);
+      const action = drain === undefined ? ['START'] : ['DRAIN', drain];
+      return json(202, await control(call, ...action));
+    },
+  ),
+  route(
+    {
+      ...change,
+      method: 'PUT',
+      path: PATH,
+      summary: 'Turns automatic rebalancing on or off',
+      input: z.object({ auto: z.boolean() }),
+    },
+    (call) => control(call, 'AUTO', call.input.auto ? 'ON' : 'OFF'),
+  ),
+  route(
+    { ...change, method: 'DELETE', path: PATH, summary: 'Stops the running rebalance' },
+    (call) => control(call, 'STOP'),
+  ),
+  route(
+    { ...change, method: 'POST', path: `${PATH}/pause`, summary: 'Pauses rebalancing' },
+    (call) => control(call, 'PAUSE'),
+  ),
+  route(
+    { ...change, method: 'POST', path: `${PATH}/resume`, summary: 'Resumes rebalancing' },
+    (call) => control(call, 'RESUME'),
+  ),
+  route(
+    {
+      ...change,
+      method: 'POST',
+      path: `${PATH}/undrain`,
+      summary: 'Lets a shard that is marked for removal receive slots again',
+      input: z.object({ shard }),
+    },
+    (call) => control(call, 'UNDRAIN', call.input.shard),
+  ),
+  route(
+    {
+      ...change,
+      method: 'PUT',
+      path: '/v1/queues/{queue}/shard',
+      summary: 'Migrates a queue to a shard in the background and pins it there',
+      success: 202,
+      input: z.object({ queue: z.string(), shard }),
+    },
+    async (call) => {
+      const slot = queueSlot(queueName(call.input.queue));
+      return json(202, await control(call, 'PIN', String(slot), call.input.shard));
+    },
+  ),
+  route(
+    {
+      ...change,
+      method: 'DELETE',
+      path: '/v1/queues/{queue}/shard',
+      summary: 'Unpins a queue, so that rebalancing may move it',
+      input: z.object({ queue: z.string() }),
+    },
+    (call) => control(call, 'UNPIN', String(queueSlot(queueName(call.input.queue)))),
+  ),
+];

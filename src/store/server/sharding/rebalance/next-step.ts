@@ -1,0 +1,108 @@
+// Decides what the rebalancer does next. The decision is a pure function of a survey, so every
+// node can explain it.
+
+import { SLOTS } from '../../../../base/key-slot.js';
+import {
+  BATCH_SLOTS,
+  evenSlotsPlan,
+  type PlannedMigration,
+} from '../../../../base/rebalance-plan.js';
+import { wantsBalance } from '../../../machine/sharding/rebalance-state.js';
+import { shortageText } from '../target-memory.js';
+import type { Survey, SurveyedShard } from './survey.js';
+
+export type RebalanceStep =
+  | { readonly kind: 'migrate'; readonly migration: PlannedMigration }
+  /** These pinned slots have reached their shards. */
+  | { readonly kind: 'placed'; readonly slots: readonly number[] }
+  /** A migration is in progress. */
+  | { readonly kind: 'wait' }
+  | { readonly kind: 'blocked'; readonly problem: string }
+  | { readonly kind: 'done' };
+
+/** The migrations that operators have asked for, most urgent first. */
+export function pendingPlan(survey: Survey): readonly PlannedMigration[] {
+  const ids = survey.shards.map(({ id }) => id);
+  return wantsBalance(survey.policy, ids) ? fullPlan(survey) : placementPlan(survey);
+}
+
+/** The migrations that place the pinned slots and then balance the cluster. */
+export function fullPlan(survey: Survey): readonly PlannedMigration[] {
+  const placements = placementPlan(survey);
+  const placed = new Set(placements.flatMap(({ slots }) => slots));
+  const afterwards = survey.shards.map(({ id, slots }) => {
+    const arriving = placements.filter(({ to }) => to === id).flatMap((each) => each.slots);
+    return { id, slots: [...slots.filter((slot) => !placed.has(slot)), ...arriving] };
+  });
+  return [...placements, ...evenSlotsPlan(afterwards, survey.policy)];
+}
+
+function placementPlan({ policy, shards }: Survey): readonly PlannedMigration[] {
+  return policy.placements.flatMap(({ slot, shard: to }) => {
+    const from = shards.find(({ slots }) => slots.includes(slot))?.id ?? to;
+    return from !== to && shards.some(({ id }) => id === to) ? [{ from, to, slots: [slot] }] : [];
+  });
+}
+
+export function nextStep(survey: Survey): RebalanceStep {
+  const { policy, shards } = survey;
+  const waiting = awaitMigrations(shards);
+  if (waiting !== null) return waiting;
+  const owned = shards.flatMap(({ slots }) => slots);
+  if (owned.length !== SLOTS || new Set(owned).size !== SLOTS) {
+    return { kind: 'blocked', problem: 'some slots do not have exactly one owner' };
+  }
+  const unplaced = new Set(placementPlan(survey).flatMap(({ slots }) => slots));
+  const placed = policy.placements.map(({ slot }) => slot).filter((slot) => !unplaced.has(slot));
+  if (placed.length > 0) return { kind: 'placed', slots: placed };
+  const byId = new Map(shards.map((shard) => [shard.id, shard]));
+  const obstacleTo = ({ from, to }: PlannedMigration): string =>
+    obstacle(byId.get(from)!, byId.get(to)!);
+  const plan = pendingPlan(survey);
+  if (plan.length === 0) return { kind: 'done' };
+  // A drain does not wait for a full target if another shard has room.
+  const staying = shards.filter(({ id }) => !policy.draining.includes(id));
+  staying.sort((a, b) => a.slots.length - b.slots.length);
+  const detours = plan
+    .filter(({ from, to }) => policy.draining.includes(from) && byId.get(to)!.report !== null)
+    .flatMap((migration) => staying.map(({ id }) => ({ ...migration, to: id })));
+  const next = [...plan, ...detours].find((migration) => obstacleTo(migration) === '');
+  if (next === undefined) return { kind: 'blocked', problem: obstacleTo(plan[0]!) };
+  return { kind: 'migrate', migration: { ...next, slots: next.slots.slice(-BATCH_SLOTS) } };
+}
+
+/** The rebalancer runs one migration at a time, and manual migrations take precedence. */
+function awaitMigrations(shards: readonly SurveyedShard[]): RebalanceStep | null {
+  const reports = shards.flatMap(({ report }) => report ?? []);
+  const outgoing = reports.flatMap((report) => report.outgoing);
+  const sources = reports.map(({ incoming }) => incoming).filter((id) => id !== '');
+  const peers = new Set([...sources, ...outgoing.map(({ to }) => to)]);
+  const missing = shards.find(({ id, report }) => report === null && peers.has(id));
+  if (missing !== undefined) return { kind: 'blocked', problem: unavailable(missing) };
+  const stalled = outgoing.find(({ problem }) => problem !== '');
+  if (stalled !== undefined) {
+    const problem = `the migration to ${nameOf(stalled.to)} is stalled: ${stalled.problem}`;
+    return { kind: 'blocked', problem };
+  }
+  return peers.size > 0 || reports.some(({ isDeleting }) => isDeleting) ? { kind: 'wait' } : null;
+}
+
+/** Why slots cannot migrate between these shards now; empty if they can. */
+function obstacle(source: SurveyedShard, target: SurveyedShard): string {
+  if (source.report === null) return unavailable(source);
+  if (target.report === null) return unavailable(target);
+  const { room } = target.report;
+  const needed = source.report.fullTargets.find(({ shard }) => shard === target.id)?.needed;
+  const isShort = `${nameOf(target.id)} does not have enough memory`;
+  // Even empty slots stay away from a full shard, which would refuse writes to them.
+  if (room === 0 || needed === 0) return isShort;
+  return needed !== undefined && needed > room ? `${isShort}: ${shortageText(needed, room)}` : '';
+}
+
+export function unavailable({ id, problem }: SurveyedShard): string {
+  return `${nameOf(id)} is unavailable: ${problem}`;
+}
+
+function nameOf(id: string): string {
+  return `shard ${id.slice(0, 8)}`;
+}

@@ -1,0 +1,59 @@
+// Turns a survey into the status that operators see.
+
+import { formatSlots } from '../../../../base/key-slot.js';
+import type { RebalanceStatus, ShardSummary } from '../../../../base/rebalance-status.js';
+import { drainEdit } from '../../../machine/sharding/rebalance-changes.js';
+import { hasWork } from '../../../machine/sharding/rebalance-state.js';
+import { ErrorReply } from '../../../resp/reply.js';
+import { Refused } from '../link.js';
+import { fullPlan, nextStep, pendingPlan, unavailable } from './next-step.js';
+import type { Survey, SurveyedShard } from './survey.js';
+
+/** With `drained`, the plan assumes that this shard is marked for removal too. Throws Refused. */
+export function statusOf(survey: Survey, drained?: string): RebalanceStatus {
+  const { policy, shards } = survey;
+  const ids = shards.map(({ id }) => id);
+  const edit = drained === undefined ? {} : drainEdit(policy, ids, drained);
+  if (edit instanceof ErrorReply) throw new Refused(edit.text);
+  const plan = fullPlan({ shards, policy: { ...policy, ...edit } });
+  return {
+    ...stateOf(survey, ids),
+    auto: policy.auto,
+    remaining_slots: pendingPlan(survey).reduce((sum, { slots }) => sum + slots.length, 0),
+    plan: plan.map(({ from, to, slots }) => {
+      return { from, to, count: slots.length, slots: formatSlots(slots) };
+    }),
+    migrations: shards.flatMap(({ report }) => report?.outgoing ?? []),
+    pinned_slots: policy.pinned,
+    shards: shards.map((shard) => summaryOf(shard, policy.draining.includes(shard.id))),
+  };
+}
+
+function stateOf(
+  survey: Survey,
+  ids: readonly string[],
+): Pick<RebalanceStatus, 'state' | 'problem'> {
+  if (survey.policy.paused) return { state: 'paused', problem: '' };
+  if (!hasWork(survey.policy, ids)) return { state: 'idle', problem: '' };
+  const coordinator = survey.shards.find(({ slots }) => slots[0] === 0);
+  if (coordinator?.report === null) return { state: 'blocked', problem: unavailable(coordinator) };
+  const step = nextStep(survey);
+  if (step.kind === 'blocked') return { state: 'blocked', problem: step.problem };
+  return { state: 'running', problem: '' };
+}
+
+function summaryOf(shard: SurveyedShard, isMarked: boolean): ShardSummary {
+  const { id, slots, nodes, report, problem } = shard;
+  const isBusy =
+    report !== null && (report.isDeleting || report.incoming !== '' || report.outgoing.length > 0);
+  const markedState = slots.length > 0 || isBusy ? 'draining' : 'drained';
+  return {
+    id,
+    count: slots.length,
+    slots: formatSlots(slots),
+    state: isMarked ? markedState : 'active',
+    nodes,
+    usage: report?.usage ?? null,
+    problem,
+  };
+}
