@@ -93,6 +93,8 @@ export const POPULATE_LEVEL = 4;
 export const CHECKED_IMPORT_LEVEL = 4;
 /** Shards exchange users and functions in chunked sections instead of one message. */
 export const COMMON_SECTIONS_LEVEL = 4;
+/** Adds the rebalancer and its replicated policy. */
+export const REBALANCER_LEVEL = 4;
 /** Shard secrets are stored encrypted and can be rotated. */
 export const SEALED_SECRETS_LEVEL = 4;
 /** `apply` itself rejects slot migration steps that are late or out of order. */

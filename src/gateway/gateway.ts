@@ -39,6 +39,7 @@ import { clusterOverview } from './overview.js';
 import type { Route } from './route.js';
 import { allRoutes } from './routes/all-routes.js';
 import type { Services } from './services.js';
+import { rebalanceStatus } from './sharding.js';
 
 export interface GatewayOptions {
   readonly server: RespServer;
@@ -124,6 +125,9 @@ class Gateway {
       events: new Events(server, audit),
       overview: new CachedValue(server.clock, () => clusterOverview(server), {
         subject: () => server.group.status().leaderId,
+      }),
+      shards: new CachedValue(server.clock, () => rebalanceStatus(server), {
+        subject: () => server.group.machine.slots.shardIds.join(),
       }),
       history: new CachedValue(server.clock, () => clusterHistory(server)),
       queues: new JobQueues(server, logger),

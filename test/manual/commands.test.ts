@@ -27,6 +27,7 @@ const WITH_CLUSTER = [
 /** Sequences of pages. The commands of the first page start the nodes. */
 const ALONE = [
   ['docs/operate/sharding.md'],
+  ['docs/operate/rebalancing.md'],
   ['docs/deploy/cluster.md', 'docs/operate/members.md', 'docs/operate/disaster-recovery.md'],
   ['docs/migrate/redis.md'],
   ['docs/deploy/tls.md'],

@@ -44,7 +44,7 @@ export const MAY_IMPORT: Readonly<Record<string, string>> = {
     store/machine/acl/users store/resp store/replica/group store/metrics store/settings
     mail/queue/queue-api mail/queue/queue-control service ${SHARED}`,
   // Only types, which a browser does not load.
-  dashboard: 'gateway/api-types mail/queue/mail-entry',
+  dashboard: 'base/rebalance-status gateway/api-types mail/queue/mail-entry',
   cli: `store/backup store/settings mail ${MAIL}`,
   testing: `client/jobs store/machine store/server/commands/registry store/lua store/resp base
     platform`,

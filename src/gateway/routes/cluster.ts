@@ -30,10 +30,10 @@ const reads: readonly Route[] = [
     {
       ...read,
       path: '/v1/cluster/sharding',
-      summary: 'Lists the nodes of the shard that holds a queue, in order of preference',
+      summary: 'Lists the nodes of the shard that holds a queue, with the leader first',
       input: z.object({ queue: z.string().optional() }),
     },
-    ({ server, input: { queue } }) => shardingOf(server, queue),
+    ({ server, services, input: { queue } }) => shardingOf(server, services.shards, queue),
   ),
   route(
     {

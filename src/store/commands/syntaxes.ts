@@ -383,6 +383,7 @@ cluster|set-config-epoch config-epoch
 cluster|setslot slot <IMPORTING node-id | MIGRATING node-id | NODE node-id | STABLE>
 cluster|slaves node-id
 groups|add host:port [AUTH [username] password]
+groups|balancer step [argument] ...
 groups|claim [slots] [FORCE] [WITH host:port] [AUTH [username] password]
 groups|fate move
 groups|hello group nonce
@@ -391,7 +392,9 @@ groups|log command [argument] ...
 groups|move slots group
 groups|news facts
 groups|piece move group number [db key expiry value] ...
+groups|plan [DRAIN shard]
 groups|prove proof
+groups|rebalance action [argument] ...
 groups|remove group
 groups|rotatesecret [AUTH [username] password]
 groups|secret generation secret

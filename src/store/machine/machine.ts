@@ -214,6 +214,7 @@ export class Machine {
       this.audit,
       imports,
       this.slots,
+      this.slots.rebalance,
     ];
   }
 

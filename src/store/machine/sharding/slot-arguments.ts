@@ -32,7 +32,7 @@ export function objectOf(fields: Readonly<Record<string, Check<unknown>>>): Chec
     Object.entries(fields).every(([name, check]) => check(Reflect.get(value, name)));
 }
 
-function jsonOf(check: Check<unknown>): Check<string> {
+export function jsonOf(check: Check<unknown>): Check<string> {
   return (text) => {
     try {
       return check(JSON.parse(text));
@@ -102,9 +102,10 @@ const CHECKS = {
   delete: startsWith(isDatabase),
   deleted: startsWith(isSlotList),
   adopt: startsWith(isNumeral, isText),
-  // common-state.ts and shard-secrets.ts validate the arguments of their steps.
+  // common-state.ts, shard-secrets.ts and rebalance-changes.ts validate their own steps.
   common: startsWith(isName),
   secret: startsWith(isName),
+  rebalance: startsWith(isName),
   publish: startsWith(isText, isText),
 };
 

@@ -31,6 +31,7 @@ import {
   storePiece,
   takeSlots,
 } from './migration-target.js';
+import { changeRebalance } from './rebalance-changes.js';
 import {
   forgetShard,
   foundCluster,
@@ -53,6 +54,8 @@ const ALONE = refusal('there is only one group');
 
 /** Changes that do not affect slot ownership, so listeners are not notified. */
 const QUIET: ReadonlySet<string> = new Set(['piece', 'delete', 'adopt', 'common', 'publish']);
+
+const WHILE_UNSHARDED: ReadonlySet<string> = new Set(['found', 'join', 'rebalance']);
 
 type Change = (args: readonly string[], context: CommandContext) => Reply;
 
@@ -94,6 +97,7 @@ export class Slots extends SlotState {
     adopt: ([version, dump]) => this.#adopt(Number(version), dump!),
     common: (args, { level }) => this.common.change(args, level, this.owns(COMMON_SLOT)),
     secret: (args, { level }) => this.secrets.change(args, level),
+    rebalance: (args, { level }) => changeRebalance(this, args, level),
     publish: ([channel, message], context) => this.#publish(channel!, message!, context),
   };
 
@@ -122,7 +126,7 @@ export class Slots extends SlotState {
   change(args: readonly string[], context: CommandContext): Reply {
     const [, name = '', ...rest] = args;
     if (!isWellFormed(name, rest)) return MALFORMED;
-    if (this.map === null && name !== 'found' && name !== 'join') return ALONE;
+    if (this.map === null && !WHILE_UNSHARDED.has(name)) return ALONE;
     const reply = this.#changes[name](rest, context);
     if (!QUIET.has(name)) this.changed();
     return reply;
@@ -176,6 +180,7 @@ export class Slots extends SlotState {
       const keys = [...database.table.slots()].map((at) => database.table.keyAt(at)!);
       for (const key of keys) if (this.old.has(keySlot(key))) database.delete(key, 'left');
     }
+    this.rebalance.keepOnlyAuto();
     this.load(null);
   }
 }

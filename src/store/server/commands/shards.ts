@@ -54,7 +54,7 @@ function errorOf(error: unknown): ErrorReply {
 }
 
 /** Wraps an operator's subcommand. `work` gets the arguments after the subcommand name. */
-function forOperators(work: Work): ServerCommand['serve'] {
+export function forOperators(work: Work): ServerCommand['serve'] {
   return (client, args, server) => {
     if (client.inMulti) return NOT_IN_MULTI;
     const refused = operatorRefusal(client);
@@ -378,7 +378,7 @@ function prove(client: Client, [, , proof]: Args, server: Server): Reply {
   return OK;
 }
 
-function forShards(work: Work): ServerCommand['serve'] {
+export function forShards(work: Work): ServerCommand['serve'] {
   return (client, args, server) => {
     if (client.user !== server.group.machine.users.node) return NOT_A_SHARD;
     if (client.inMulti) return NOT_IN_MULTI;

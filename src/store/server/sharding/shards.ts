@@ -23,6 +23,7 @@ import { InboundLinks } from './inbound-links.js';
 import { Keyring } from './keyring.js';
 import { type Connector, Refused, ShardLink, sentence } from './link.js';
 import { deleteOldKeys } from './old-keys.js';
+import { Rebalancer } from './rebalance/rebalancer.js';
 import { SecretRotation } from './secret-rotation.js';
 import { SlotMigration } from './slot-migration.js';
 import { roomForMigration } from './target-memory.js';
@@ -54,6 +55,7 @@ export class Shards implements ShardsHost {
   readonly slots: Slots;
   readonly keyring: Keyring;
   readonly inbound: InboundLinks;
+  readonly rebalancer: Rebalancer;
   readonly tasks: ShardTasks;
   readonly commonSync: CommonSync;
   problem = '';
@@ -91,6 +93,7 @@ export class Shards implements ShardsHost {
     this.tasks = new ShardTasks(this.server.clock, this.logger);
     this.commonSync = new CommonSync(this, this.tasks, this.#heard);
     this.#rotation = new SecretRotation(this, this.keyring, this.tasks);
+    this.rebalancer = new Rebalancer(this, this.tasks);
     byServer.set(parts.server, this);
     this.#relayMessages();
     this.slots.onChange(() => this.#follow());
@@ -163,6 +166,7 @@ export class Shards implements ShardsHost {
     }
     this.commonSync.tick(now);
     if (this.keyring.isSupported) this.#rotation.tick(this.#heard);
+    this.rebalancer.tick();
     this.tellDecisions();
     if (slots.arriving !== null) this.#askForDecision(slots.arriving);
     if (slots.leaving !== null) this.#do('migration', () => new SlotMigration(this).run());
