@@ -9,6 +9,7 @@
 //   <ns>recipient:<address>  string, a cached result of recipient verification
 //   <ns>proxy-key          string, the key of the connections between proxies and nodes
 //   <ns>removed            list, ids of deleted messages for the mail log
+//   <ns>{q}:test:<token>   string, a node's report to `helios-cli smtp test`
 
 import type { Store } from '../client/connection/store.js';
 
@@ -27,6 +28,7 @@ export interface MailKeys {
   recipient(address: string): string;
   session(id: string): string;
   stsPolicy(domain: string): string;
+  test(token: string): string;
 }
 
 /** `namespace` ends with a separator, as in `helios:mail:`. */
@@ -39,5 +41,6 @@ export function mailKeys(namespace: string): MailKeys {
     recipient: (address) => `${namespace}recipient:${address}`,
     session: (id) => `${namespace}session:${id}`,
     stsPolicy: (domain) => `${namespace}mta-sts:${domain}`,
+    test: (token) => `${namespace}{q}:test:${token}`,
   };
 }

@@ -28,6 +28,7 @@ import { MAIL_LIMITS_SUBCOMMAND } from './mail-limits.js';
 import { MAIL_NODE_SUBCOMMANDS } from './mail-nodes.js';
 import { MAIL_OVERRIDE_SUBCOMMANDS } from './mail-overrides.js';
 import { FORGET_RECIPIENTS_SUBCOMMAND } from './mail-recipients.js';
+import { MAIL_TEST_SUBCOMMAND } from './mail-test.js';
 import { MEMBER_SUBCOMMANDS } from './members.js';
 import { QUEUE_SUBCOMMANDS } from './queue.js';
 import { RESTORE_SUBCOMMAND } from './restore.js';
@@ -51,6 +52,7 @@ const SECTIONS: readonly (readonly [heading: string, subcommands: readonly Subco
     'SMTP nodes:',
     [
       ...MAIL_NODE_SUBCOMMANDS,
+      MAIL_TEST_SUBCOMMAND,
       MAIL_LIMITS_SUBCOMMAND,
       ...MAIL_OVERRIDE_SUBCOMMANDS,
       FORGET_RECIPIENTS_SUBCOMMAND,

@@ -192,6 +192,31 @@ export class RateLimits {
     return (await settledWithin(clock, recorded, Math.max(0, withinMs))) ? recorded : null;
   }
 
+  /**
+   * Counts towards a limit of one request in `perMs`, which applies to no client. True if it
+   * is allowed. Rejects if the store does not decide.
+   */
+  async takeOnce(subject: string, perMs: number): Promise<boolean> {
+    const { prefix, owner, commandTimeoutMs } = this.#options;
+    const limit: Limit = {
+      name: '_test',
+      of: 'connections',
+      by: 'cluster',
+      max: 1,
+      perMs,
+      algorithm: 'sliding-window',
+      burst: 1,
+      lockoutMs: 0,
+      ipv6Prefix: 64,
+      whenStoreIsAway: 'closed',
+    };
+    const key = `${prefix()}${limit.name}:${subject}`;
+    const unit = { limit, subject, key, member: `${owner}:${++this.#sequence}` };
+    const answer = await this.#taker.take([unit], 1, commandTimeoutMs, false);
+    if (typeof answer === 'string') throw new Error(answer);
+    return answer.exceeded === undefined;
+  }
+
   async #carry(units: readonly UsedUnit[]): Promise<void> {
     const { prefix, ratePrefix } = this.#options;
     this.#leases.rename(this.#presentKey);

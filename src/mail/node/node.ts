@@ -246,6 +246,8 @@ export class SmtpNode {
         proxy_address: config.proxyAddress,
         proxy_port: this.#proxyPort.port,
         smtp_port: this.smtpPort,
+        implicit_tls: this.#listener.userPorts.submissions === this.smtpPort,
+        proxy_from: this.#config.proxyFrom,
         http_port: this.httpPort,
         started_at: startedAt,
         connections: this.#listener.active,

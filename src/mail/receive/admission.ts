@@ -48,7 +48,7 @@ export class ClientAdmission {
   readonly #deny: AccessList;
   readonly #proxies: ReadonlySet<string>;
   /** What open connections have taken. */
-  readonly #connections: Map<string, Promise<Taken>>;
+  readonly #connections: Map<string, Promise<Taken | Receipt>>;
   /** The last login of each client, until it is decided. */
   readonly #logins = new Map<string, Promise<SmtpReply | null>>();
 
@@ -77,6 +77,13 @@ export class ClientAdmission {
     const taken = this.#take(['connections', 'open-connections'], { client });
     this.#connections.set(id, taken);
     return this.#refusalOf(await taken);
+  }
+
+  /** Removes an open connection from the rate limits that have counted it. */
+  async refundConnection(id: string, withinMs: number): Promise<void> {
+    const taken = await this.#connections.get(id);
+    if (taken === undefined || !('charges' in taken) || taken.charges.length === 0) return;
+    await this.#options.limits.settle(`connection:${id}`, 'abandoned', taken.charges, withinMs);
   }
 
   disconnect(id: string): void {

@@ -34,6 +34,7 @@ import { isText, offerLogins, protocolOptions } from './protocol.js';
 import { ProxiedSessions } from './proxied-sessions.js';
 import type { SenderRules } from './sender-rules.js';
 import type { SessionRegistry } from './sessions.js';
+import { probeTokenIn, type TestProbe } from './test-probe.js';
 
 export interface CallbacksOptions {
   readonly config: MailConfig;
@@ -45,6 +46,7 @@ export interface CallbacksOptions {
   readonly capacity: QueueCapacity;
   readonly senders: SenderRules;
   readonly hiddenProxies: HiddenProxies;
+  readonly testProbe: TestProbe;
   readonly intake: IntakeOptions;
   readonly metrics: SmtpMetrics;
   readonly clock: Clock;
@@ -191,6 +193,14 @@ export class SmtpCallbacks {
     done: Done,
   ): Promise<void> {
     const { sessions, admission, hiddenProxies } = this.#options;
+    const token = probeTokenIn(address.address);
+    if (token !== null) {
+      const reply = await this.#options.testProbe.answer(token, session);
+      // A test is not logged as a rejection, so that fail2ban does not count it.
+      this.#logged.add(session);
+      done(reply);
+      return;
+    }
     const refusal = await this.#refuseSender(address, session, needsLogin);
     if (refusal !== null) {
       this.#refuse(done, { session, verb: 'MAIL', address: address.address }, refusal);

@@ -5,6 +5,7 @@ import type { Socket } from 'node:net';
 import { SMTPServer, type SMTPServerOptions, type SMTPServerSession } from 'smtp-server';
 import { SMTPConnection, type SMTPConnectionOptions } from 'smtp-server/lib/smtp-connection.js';
 import { readPath } from '../address/path.js';
+import { probeTokenIn } from './test-probe.js';
 
 /** A refused command, or CONNECT. */
 export interface RefusedCommand {
@@ -74,6 +75,12 @@ class MailConnection extends SMTPConnection {
   override _onCommand(command: Buffer, callback?: Done): void {
     this.#command = this._nextHandler ? AUTH : commandIn(command.toString());
     super._onCommand(command, callback);
+  }
+
+  /** The library demands a login only where AUTH is supported. `smtp test` needs no login. */
+  override _isSupported(name: string): boolean {
+    const isProbe = this.#command?.verb === 'MAIL' && probeTokenIn(this.#command.address) !== null;
+    return !(isProbe && name === 'AUTH') && super._isSupported(name);
   }
 
   override handler_MAIL(command: Buffer, callback: Done): void {

@@ -1,0 +1,166 @@
+// `smtp test`: shows that the SMTP nodes share one rate limit and one queue, and that a load
+// balancer passes on its clients' addresses. mail/receive/test-probe.ts is the nodes' part.
+
+import { randomBytes } from 'node:crypto';
+import { reasonOf } from '../../base/errors.js';
+import type { Store } from '../../client/connection/store.js';
+import { lookAtCluster } from '../../client/coordination/cluster.js';
+import type { ClusterNode } from '../../client/coordination/view.js';
+import { formatEndpoint, parseEndpoint } from '../../config/endpoint.js';
+import { Wrong } from '../../config/problem.js';
+import { mailKeys } from '../../mail/keys.js';
+import {
+  PROBE_MS,
+  type ProbeReport,
+  probeAddress,
+  UNKNOWN_TEST,
+} from '../../mail/receive/test-probe.js';
+import { Refusal } from './errors.js';
+import { NAMESPACE, prefixOf } from './mail-nodes.js';
+import { type NodeVisit, visitProblems } from './mail-test-problems.js';
+import type { CliSession } from './session.js';
+import { type SmtpTestTarget, sendProbe } from './smtp-probe.js';
+import { type Answer, STATUS, type Subcommand } from './subcommand.js';
+import { amountText, countText, table } from './table.js';
+
+export const MAIL_TEST_SUBCOMMAND: Subcommand = {
+  name: 'smtp test',
+  args: '[address...]',
+  help: 'check that the SMTP nodes share one rate limit and one queue, also through a load balancer',
+  options: [
+    NAMESPACE,
+    { flags: '--no-direct', help: 'connect only to the given addresses, not to each node' },
+  ],
+  run,
+};
+
+const SMTP_PORT = 25;
+const IMPLICIT_TLS_PORT = 465;
+const HEADING = ['NODE', 'THROUGH', 'CLIENT SEEN', 'TEST LIMIT OF 1', ' QUEUED'];
+
+/** Makes one connection at a time, so that the test never holds more than one unit of a real limit. */
+class SmtpTest {
+  readonly visits: NodeVisit[] = [];
+  readonly failures: string[] = [];
+  readonly #store: Store;
+  readonly #token = randomBytes(16).toString('hex');
+  readonly #key: string;
+
+  constructor(store: Store, namespace: string) {
+    this.#store = store;
+    this.#key = mailKeys(namespace).test(this.#token);
+  }
+
+  async visitNode({ id, facts }: ClusterNode): Promise<void> {
+    if (!Array.isArray(facts.proxy_from)) {
+      this.failures.push(`${id} does not support this test. Upgrade it to 0.4.0 or later.`);
+      return;
+    }
+    const target = {
+      host: String(facts.proxy_address),
+      port: Number(facts.smtp_port),
+      hasImplicitTls: facts.implicit_tls === true,
+      proxyFrom: facts.proxy_from.map(String),
+    };
+    const visit = await this.#visit(target, id);
+    if (visit === null || visit.node === id) return;
+    this.failures.push(`${visit.node} answers at the address of ${id}. Check proxy.address.`);
+  }
+
+  /** Stops at the first failure, because only a successful connection is refunded. */
+  async visitBalancer(target: SmtpTestTarget, nodeCount: number): Promise<void> {
+    const reached = new Set<string>();
+    for (let tries = 0; tries < 2 * nodeCount && reached.size < nodeCount; tries++) {
+      const visit = await this.#visit(target, null);
+      if (visit === null) return;
+      reached.add(visit.node);
+    }
+  }
+
+  async close(): Promise<void> {
+    await this.#store.command('del', this.#key);
+  }
+
+  /** `id` is null for an address from the command line. */
+  async #visit(target: SmtpTestTarget, id: string | null): Promise<NodeVisit | null> {
+    const address = formatEndpoint(target);
+    await this.#store.command('set', this.#key, '', 'PX', PROBE_MS);
+    try {
+      const { reply, ...local } = await sendProbe(target, probeAddress(this.#token));
+      const report = await this.#store.command('get', this.#key);
+      if (!report) throw new Error(explain(reply));
+      const visit = {
+        ...(JSON.parse(String(report)) as ProbeReport),
+        ...local,
+        address,
+        isDirect: id !== null,
+      };
+      this.visits.push(visit);
+      return visit;
+    } catch (error) {
+      this.failures.push(`${id === null ? address : `${id} at ${address}`}: ${reasonOf(error)}`);
+      return null;
+    }
+  }
+}
+
+function explain(reply: string): string {
+  if (reply.includes(UNKNOWN_TEST.message)) {
+    return 'the node uses another queue. Compare store.url and store.namespace.';
+  }
+  return reply.startsWith('2') ? 'the server is not an SMTP node of Helios 0.4.0 or later.' : reply;
+}
+
+function targetOf(text: string): SmtpTestTarget {
+  const at = parseEndpoint(/^[^:]*$|\]$/.test(text) ? `${text}:${SMTP_PORT}` : text, false);
+  if (at instanceof Wrong || /^\d+$/.test(text)) {
+    throw new Refusal(`${text} is not an address; expected host or host:port`);
+  }
+  return { ...at, hasImplicitTls: at.port === IMPLICIT_TLS_PORT, proxyFrom: [] };
+}
+
+async function run(
+  session: CliSession,
+  addresses: readonly string[],
+  given: Readonly<Record<string, unknown>>,
+): Promise<Answer> {
+  const balancers = addresses.map(targetOf);
+  const isDirect = given.direct !== false;
+  if (!isDirect && balancers.length === 0) throw new Refusal('--no-direct needs an address');
+  const store = await session.store();
+  const { nodes } = await lookAtCluster(store, prefixOf(given));
+  const active = nodes.filter(({ state, isRunning }) => isRunning && state === 'active');
+  if (active.length === 0) throw new Refusal('no SMTP node is in service; "smtp list" shows them');
+  const test = new SmtpTest(store, prefixOf(given));
+  for (const node of isDirect ? active : []) await test.visitNode(node);
+  for (const target of balancers) await test.visitBalancer(target, active.length);
+  await test.close();
+  return answerOf(test, nodes);
+}
+
+function answerOf({ visits, failures }: SmtpTest, nodes: readonly ClusterNode[]): Answer {
+  const problems = [...failures, ...visitProblems(visits, nodes)];
+  const reached = new Set(visits.map(({ node }) => node));
+  const untested = nodes
+    .filter(({ id }) => !reached.has(id))
+    .map(({ id, state }) => ({ id, state }));
+  const rows = visits.map(({ node, address, clientAddress, rateLimit, queue }) => [
+    node,
+    address,
+    clientAddress,
+    rateLimit,
+    countText(queue.pending + queue.leased),
+  ]);
+  const passed =
+    reached.size === 1
+      ? 'Passed: 1 node keeps its rate limits and its queue in this store.'
+      : `Passed: ${reached.size} nodes share one rate limit and one queue.`;
+  const lines = [
+    ...(rows.length === 0 ? [] : table(HEADING, rows)),
+    ...untested.map(({ id, state }) => `Not tested: ${id} (${state}).`),
+    ...problems.map((problem) => `Problem: ${problem}`),
+    problems.length === 0 ? passed : `Failed: ${amountText(problems.length, 'problem')}.`,
+  ];
+  const status = problems.length === 0 ? STATUS.done : STATUS.failed;
+  return { lines, data: { visits, untested, problems }, status };
+}

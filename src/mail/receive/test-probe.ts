@@ -1,0 +1,83 @@
+// The node's part of `helios-cli smtp test`. The CLI creates a key with a random token next to the
+// queue, and sends the token in MAIL FROM. A node that finds the key writes its report there. The
+// command is always refused, so no message can follow.
+
+import type { SMTPServerSession } from 'smtp-server';
+import type { Store } from '../../client/connection/store.js';
+import { canonicalIp } from '../address/ip-address.js';
+import { mailKeys } from '../keys.js';
+import type { RateLimits } from '../limits/limits.js';
+import type { MailQueue, QueueDepth } from '../queue/queue.js';
+import type { MailConfig } from '../settings.js';
+import { SmtpReply } from '../smtp-reply.js';
+import type { ClientAdmission } from './admission.js';
+
+export interface ProbeReport {
+  readonly node: string;
+  /** The client as the node sees it. */
+  readonly clientAddress: string;
+  readonly clientPort: number;
+  /** Whether that address may relay without a login. */
+  readonly mayRelay: boolean;
+  readonly ratePrefix: string;
+  /** The decision of the test's own rate limit, which allows one request. */
+  readonly rateLimit: 'allowed' | 'refused';
+  readonly queue: QueueDepth;
+}
+
+export interface TestProbeParts {
+  readonly config: Pick<MailConfig, 'nodeId' | 'namespace' | 'ratePrefix' | 'commandTimeoutMs'>;
+  readonly store: Store;
+  readonly limits: RateLimits;
+  readonly admission: ClientAdmission;
+  readonly queue: Pick<MailQueue, 'depth'>;
+}
+
+/** The lifetime of a test's keys. */
+export const PROBE_MS = 600_000;
+export const UNKNOWN_TEST = new SmtpReply(550, '5.7.1 This test is unknown here');
+const REPORTED = new SmtpReply(550, '5.7.0 Test complete; no mail is accepted from this sender');
+const FAILED = new SmtpReply(451, '4.3.0 The store is unavailable or refuses writes');
+
+export function probeAddress(token: string): string {
+  return `${token}@smtp-test.invalid`;
+}
+
+export function probeTokenIn(address: string): string | null {
+  return /^([\da-f]{32})@smtp-test\.invalid$/.exec(address)?.[1] ?? null;
+}
+
+export class TestProbe {
+  readonly #parts: TestProbeParts;
+  /** A session gets one lookup, since no rate limit applies to it. */
+  readonly #asked = new WeakSet<SMTPServerSession>();
+
+  constructor(parts: TestProbeParts) {
+    this.#parts = parts;
+  }
+
+  async answer(token: string, session: SMTPServerSession): Promise<SmtpReply> {
+    if (this.#asked.has(session)) return UNKNOWN_TEST;
+    this.#asked.add(session);
+    return this.#report(token, session).catch(() => FAILED);
+  }
+
+  async #report(token: string, session: SMTPServerSession): Promise<SmtpReply> {
+    const { config, store, limits, admission, queue } = this.#parts;
+    const key = mailKeys(config.namespace).test(token);
+    if ((await store.command('exists', key)) === 0) return UNKNOWN_TEST;
+    // Real clients may share the address, for example behind a load balancer.
+    await admission.refundConnection(session.id, config.commandTimeoutMs);
+    const report: ProbeReport = {
+      node: config.nodeId,
+      clientAddress: canonicalIp(session.remoteAddress),
+      clientPort: session.remotePort,
+      mayRelay: admission.isOwn({ client: session.remoteAddress, user: '' }),
+      ratePrefix: config.ratePrefix,
+      rateLimit: (await limits.takeOnce(token, PROBE_MS)) ? 'allowed' : 'refused',
+      queue: await queue.depth(),
+    };
+    await store.command('set', key, JSON.stringify(report), 'XX', 'PX', PROBE_MS);
+    return REPORTED;
+  }
+}
