@@ -1,6 +1,7 @@
 // The configuration of one SMTP node, from its command line, variables and YAML file, and what must
 // hold between its settings.
 
+import { discoverySecretProblem } from '../client/connection/store-url.js';
 import { Wrong } from '../config/problem.js';
 import {
   type Derived,
@@ -81,6 +82,10 @@ function derivedFor(machineName: string): Derived<MailSettings> {
 export const STORE_RULES = [
   ...together('storeCert', 'storeKey'),
   rule(['storeUrl', 'storeCluster', 'storeCa'], storeFits),
+  rule(['storeUrl', 'storeDiscoverySecret'], ({ values, origins, problems }) => {
+    const problem = discoverySecretProblem(values.storeUrl, values.storeDiscoverySecret);
+    if (problem !== null) problems.add(origins.storeDiscoverySecret.label, problem);
+  }),
 ];
 
 /** Of the settings that helios-proxy has too. */

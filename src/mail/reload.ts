@@ -9,6 +9,8 @@ const AT_START: ReadonlySet<keyof MailSettings> = new Set([
   'storeUrl',
   'storeCluster',
   'storeDns',
+  'storeDiscoverySecret',
+  'storeZone',
   'commandTimeoutMs',
   'ratePrefix',
   'namespace',

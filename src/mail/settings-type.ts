@@ -18,14 +18,18 @@ export interface SharedMailSettings {
   readonly node_id?: string | undefined;
   readonly store?: {
     /**
-     * The store: valkey[s]://[user:password@]host:port[,host:port...][/db], or
-     * valkey[s]+srv://name. Default: valkey://127.0.0.1:6379
+     * The store: valkey[s]://[user:password@]host:port[,host:port...][/db], or a name after
+     * valkey[s]+srv:// or +mdns://. Default: valkey://127.0.0.1:6379
      */
     readonly url?: string | undefined;
     /** Connect to store.url as a Redis Cluster; also detected automatically. Default: false */
     readonly cluster?: boolean | undefined;
     /** DNS servers for valkey+srv://, as address or address:port; empty: the system resolvers. */
     readonly dns?: Texts | undefined;
+    /** Discovery.secret of the store, for valkey+mdns://; list several during rotation. */
+    readonly discovery_secret?: Texts | undefined;
+    /** Prefer store nodes with this availability_zone; empty: no preference. */
+    readonly zone?: string | undefined;
     /** Timeout of a store command. Default: 1s */
     readonly command_timeout?: Duration | undefined;
     /** Prefix of rate limit keys. Default: elemta:ratelimit: */
@@ -44,6 +48,8 @@ export interface SharedMailSettings {
     };
     /** A file with store.url. */
     readonly url_file?: string | undefined;
+    /** A file with store.discovery_secret. */
+    readonly discovery_secret_file?: string | undefined;
   };
   readonly smtp?: {
     /** Address to listen on; 0.0.0.0: all of IPv4; :: all of IPv4 and IPv6. Default: 127.0.0.1 */

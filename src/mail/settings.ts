@@ -114,7 +114,7 @@ export const mailSettings = {
     'store.url',
     storeUrl,
     'valkey://127.0.0.1:6379',
-    'the store: valkey[s]://[user:password@]host:port[,host:port...][/db], or valkey[s]+srv://name',
+    'the store: valkey[s]://[user:password@]host:port[,host:port...][/db], or a name after valkey[s]+srv:// or +mdns://',
     { flag: 'valkey-url', secret: true },
   ),
   storeCluster: setting(
@@ -128,6 +128,19 @@ export const mailSettings = {
     list(dnsServer),
     '',
     'DNS servers for valkey+srv://, as address or address:port; empty: the system resolvers',
+  ),
+  storeDiscoverySecret: setting(
+    'store.discovery_secret',
+    list(password()),
+    '',
+    'discovery.secret of the store, for valkey+mdns://; list several during rotation',
+    { secret: true },
+  ),
+  storeZone: setting(
+    'store.zone',
+    text('name', 'the name of a zone, or nothing', /^/),
+    '',
+    'prefer store nodes with this availability_zone; empty: no preference',
   ),
   commandTimeoutMs: setting(
     'store.command_timeout',

@@ -12,6 +12,7 @@ import {
 } from 'node:tls';
 import { OperationalError } from '../base/errors.js';
 import { asciiText } from '../base/text-encoding.js';
+import { tlsKeyOf } from './discovery-proof.js';
 import {
   type Connection,
   type ListenAt,
@@ -43,6 +44,8 @@ interface Handshake {
 export class TlsPort {
   /** When the certificate expires, ms since 1970. */
   expiresAt = 0;
+  /** The fingerprint of the certificate's key. */
+  tlsKey = '';
   /** Does the handshakes. It does not listen itself, so that another one can take its place. */
   #server: TlsServer | null = null;
   /** The same for gRPC, whose clients require ALPN. The other ports must not offer HTTP/2. */
@@ -52,13 +55,14 @@ export class TlsPort {
 
   /** Handshakes from now on use these files. Throws E_TLS, and changes nothing then. */
   use(files: TlsFiles): void {
-    const { server, expiresAt } = openTls(files);
+    const { server, expiresAt, tlsKey } = openTls(files);
     const { server: http2Server } = openTls(files, 'h2');
     server.on('secureConnection', (socket) => this.#secured(socket));
     http2Server.on('secureConnection', (socket) => this.#secured(socket));
     this.#server = server;
     this.#http2Server = http2Server;
     this.expiresAt = expiresAt;
+    this.tlsKey = tlsKey;
   }
 
   /** As that of Net, after `use`. */
@@ -115,10 +119,13 @@ function endsOf(socket: Socket): string {
 }
 
 /** Throws E_TLS when the files cannot be used. */
-export function openTls(files: TlsFiles, alpn?: 'h2'): { server: TlsServer; expiresAt: number } {
-  const cert = read(files.cert);
-  const key = read(files.key);
-  const ca = files.ca === '' ? {} : { ca: read(files.ca) };
+export function openTls(
+  files: TlsFiles,
+  alpn?: 'h2',
+): { server: TlsServer; expiresAt: number; tlsKey: string } {
+  const cert = readPem(files.cert);
+  const key = readPem(files.key);
+  const ca = files.ca === '' ? {} : { ca: readPem(files.ca) };
   try {
     const server = createTlsServer({
       cert,
@@ -128,7 +135,8 @@ export function openTls(files: TlsFiles, alpn?: 'h2'): { server: TlsServer; expi
       requestCert: files.clientCertificates !== 'no',
       rejectUnauthorized: files.clientCertificates === 'yes',
     });
-    return { server, expiresAt: Date.parse(new X509Certificate(cert).validTo) };
+    const certificate = new X509Certificate(cert);
+    return { server, expiresAt: Date.parse(certificate.validTo), tlsKey: tlsKeyOf(certificate) };
   } catch (error) {
     const names = [files.cert, files.key, files.ca].filter((name) => name !== '').join(', ');
     const what = `cannot use ${names}: ${(error as Error).message}`;
@@ -136,7 +144,8 @@ export function openTls(files: TlsFiles, alpn?: 'h2'): { server: TlsServer; expi
   }
 }
 
-function read(file: string): string {
+/** Throws E_TLS. */
+export function readPem(file: string): string {
   try {
     return asciiText(readFileSync(file));
   } catch (error) {

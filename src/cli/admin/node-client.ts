@@ -2,6 +2,7 @@
 
 import type { ConnectionOptions } from 'node:tls';
 import { Redis } from 'ioredis';
+import { challengingConnector } from '../../client/connection/challenge.js';
 import { formatEndpoint } from '../../config/endpoint.js';
 import { LoginRejected, Unreachable } from './errors.js';
 
@@ -17,6 +18,8 @@ export interface NodeCredentials {
   readonly password: string;
   /** Null without TLS. */
   readonly tls: ConnectionOptions | null;
+  /** If there are any, each node must prove one of them before it gets the password. */
+  readonly discoverySecrets?: readonly string[];
 }
 
 /** A command. */
@@ -34,7 +37,7 @@ export class NodeClient {
 
   /** `connectMs` also limits how long the node may take to accept the login. */
   constructor(at: NodeAddress, access: NodeCredentials, connectMs: number) {
-    const { username, password, tls } = access;
+    const { username, password, tls, discoverySecrets: secrets = [] } = access;
     this.at = at;
     this.#connectMs = connectMs;
     this.address = formatEndpoint(at);
@@ -43,6 +46,7 @@ export class NodeClient {
       ...(username === '' ? {} : { username }),
       ...(password === '' ? {} : { password }),
       ...(tls === null ? {} : { tls }),
+      ...(secrets.length === 0 ? {} : { Connector: challengingConnector(secrets) }),
       connectionName: 'helios-cli',
       lazyConnect: true,
       connectTimeout: connectMs,

@@ -1,8 +1,15 @@
 // What a subcommand works with: the nodes that the command line names, and the terminal.
 
 import type { ConnectionOptions } from 'node:tls';
+import { reasonOf } from '../../base/errors.js';
+import { discoverNodes, usableHosts } from '../../client/connection/discovery.js';
 import { Store } from '../../client/connection/store.js';
-import type { StoreAddress } from '../../client/connection/store-url.js';
+import {
+  describeStore,
+  discoverySecretProblem,
+  type StoreAddress,
+  secretsIn,
+} from '../../client/connection/store-url.js';
 import { silentLogger } from '../../observe/logger.js';
 import { systemClock } from '../../platform/clock.js';
 import { Refusal, Unreachable } from './errors.js';
@@ -10,6 +17,7 @@ import { type NodeAddress, NodeClient, type NodeCredentials, type Words } from '
 import type { Terminal } from './terminal.js';
 
 const CONNECT_MS = 5_000;
+const DISCOVERY_ATTEMPTS = 3;
 const PROGRESS_MS = 1_000;
 /** Errors of a node that has done nothing, and that another one may not have. */
 const ASK_ANOTHER = /^(?:CLUSTERDOWN|LOADING|MASTERDOWN|READONLY) /;
@@ -20,8 +28,8 @@ export class CliSession {
   readonly access: NodeCredentials;
   /** What the command line says about certificates. Throws Refusal. */
   readonly certificates: () => ConnectionOptions;
-  readonly #hosts: readonly NodeAddress[];
-  readonly #db: number;
+  readonly #address: StoreAddress;
+  #hosts: readonly NodeAddress[];
   #client: NodeClient | null = null;
   #store: Store | null = null;
   #toldAt = 0;
@@ -36,15 +44,16 @@ export class CliSession {
     this.isJson = isJson;
     this.certificates = certificates;
     const { username, password } = at;
-    this.access = { username, password, tls: at.tls ? certificates() : null };
+    const discoverySecrets =
+      at.discoveryNames === undefined ? [] : secretsIn(terminal.env.STORE_DISCOVERY_SECRET);
+    this.access = { username, password, tls: at.tls ? certificates() : null, discoverySecrets };
     this.#hosts = at.hosts;
-    this.#db = at.db;
+    this.#address = at;
   }
 
   /** The same at other nodes. */
   at(hosts: readonly NodeAddress[]): CliSession {
-    const { username, password, tls } = this.access;
-    const address = { hosts, username, password, tls: tls !== null, db: this.#db };
+    const address = { ...this.#address, hosts };
     return new CliSession(this.terminal, this.isJson, address, this.certificates);
   }
 
@@ -80,8 +89,25 @@ export class CliSession {
 
   /** The connection to the first node that can be reached. */
   async connected(): Promise<NodeClient> {
+    const problem = discoverySecretProblem(this.#address, this.access.discoverySecrets ?? []);
+    if (problem !== null) throw new Refusal(`STORE_DISCOVERY_SECRET ${problem}`);
+    if (this.#hosts.length === 0) this.#hosts = await this.#discover();
     this.#client ??= await this.#first(this.#hosts);
     return this.#client;
+  }
+
+  async #discover(): Promise<NodeAddress[]> {
+    const { discoveryNames: names } = this.#address;
+    if (names === undefined) return [];
+    const { discoverySecrets: secrets = [], tls } = this.access;
+    for (let attempt = 1; ; attempt++) {
+      try {
+        return usableHosts(await discoverNodes({ names, secrets, tls }));
+      } catch (error) {
+        if (attempt < DISCOVERY_ATTEMPTS) continue;
+        throw new Refusal(`no nodes found for ${describeStore(this.#address)}: ${reasonOf(error)}`);
+      }
+    }
   }
 
   /** For queues, whose steps may be repeated: it follows the nodes that answer. */
@@ -92,9 +118,10 @@ export class CliSession {
     const info = String(await client.ask(['INFO']));
     // With `cluster-enabled` every member of Helios serves all keys all the same.
     const cluster = /^cluster_enabled:1/m.test(info) && !/^server_name:helios/m.test(info);
-    const { username, password, tls } = this.access;
+    const { tls, discoverySecrets = [] } = this.access;
     this.#store = new Store({
-      address: { hosts, tls: tls !== null, username, password, db: this.#db },
+      address: { ...this.#address, hosts },
+      discoverySecrets,
       cluster,
       commandTimeoutMs: CONNECT_MS,
       tls: {

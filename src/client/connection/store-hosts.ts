@@ -1,10 +1,10 @@
-// The hosts of a store, which take turns. DNS may name them, in SRV records: that is how headless
-// services of Kubernetes and the catalogue of Consul tell which members there are now.
+// The hosts of a store: listed in its URL, or looked up again after each failure. SRV records are
+// how headless services in Kubernetes and the Consul catalog list the current members.
 
 import { Resolver } from 'node:dns/promises';
 import { reasonOf } from '../../base/errors.js';
 import type { Logger } from '../../observe/logger.js';
-import type { StoreAddress, StoreHost } from './store-url.js';
+import { describeStore, type StoreAddress, type StoreHost } from './store-url.js';
 
 const LOOKUP = { timeout: 1_000, tries: 2 };
 
@@ -32,39 +32,51 @@ async function addressesOf({ host: name, port }: StoreHost, dns: Resolver): Prom
 }
 
 export class StoreHosts {
-  readonly #service: string | null;
-  readonly #dns: readonly string[];
+  /** Empty until the first lookup succeeds. */
+  all: readonly StoreHost[];
+  readonly #address: StoreAddress;
+  readonly #lookup: (() => Promise<StoreHost[]>) | null;
   readonly #log: Logger;
-  #hosts: readonly StoreHost[];
-  #turn = 0;
+  #refreshing: Promise<void> | null = null;
+  #lastFailure = '';
 
-  constructor({ hosts, service }: StoreAddress, dns: readonly string[], log: Logger) {
-    this.#hosts = hosts;
-    this.#service = service ?? null;
+  /** `lookup` is null for a static list. */
+  constructor(address: StoreAddress, lookup: (() => Promise<StoreHost[]>) | null, log: Logger) {
+    this.all = address.hosts;
+    this.#address = address;
+    this.#lookup = lookup;
     this.#log = log;
-    this.#dns = dns;
   }
 
-  get count(): number {
-    return this.#hosts.length;
+  /** Whether leaving a host can help. Multicast may find nodes that have joined since. */
+  get mayHaveOthers(): boolean {
+    return this.all.length > 1 || this.#address.discoveryNames !== undefined;
   }
 
-  /** Null while DNS has not named any. */
-  next(): StoreHost | null {
-    const at = this.#hosts[this.#turn % Math.max(1, this.#hosts.length)];
-    this.#turn += 1;
-    return at ?? null;
+  indexOf({ host, port }: StoreHost): number {
+    return this.all.findIndex((each) => each.host === host && each.port === port);
   }
 
-  /** Asks DNS. The hosts remain if it does not answer. */
+  /** Keeps the previous hosts if the lookup fails. Concurrent calls share one lookup. */
   async refresh(): Promise<void> {
-    if (this.#service === null) return;
+    this.#refreshing ??= this.#refresh().finally(() => {
+      this.#refreshing = null;
+    });
+    await this.#refreshing;
+  }
+
+  async #refresh(): Promise<void> {
+    if (this.#lookup === null) return;
     try {
-      this.#hosts = await hostsOf(this.#service, this.#dns);
+      this.all = await this.#lookup();
     } catch (error) {
-      const facts = { service: this.#service, reason: reasonOf(error) };
-      if (this.count === 0) this.#log.warn('SRV lookup of the store failed', facts);
-      else this.#log.debug('SRV lookup of the store failed', facts);
+      const reason = reasonOf(error);
+      const level = this.all.length === 0 && reason !== this.#lastFailure ? 'warn' : 'debug';
+      this.#lastFailure = reason;
+      const { service } = this.#address;
+      const store = describeStore(this.#address);
+      if (service === undefined) this.#log[level]('No store node discovered', { store, reason });
+      else this.#log[level]('SRV lookup of the store failed', { service, reason });
     }
   }
 }

@@ -4,12 +4,14 @@
 //   [/db]
 //
 // With `+srv` behind the scheme there is one name without a port, whose SRV records name the hosts.
+// With `+mdns` there are discovery names instead, one for each shard.
 //
 // Schemes that end in s use TLS. User and password are percent-decoded. IPv6 addresses are written
 // in brackets. Errors never contain a part of the password, also where it was not encoded or the
 // host is missing: they quote nothing but the scheme.
 
 import { splitHostPort } from '../../base/host-port.js';
+import { DISCOVERY_NAME, DISCOVERY_SECRET_LENGTH_MIN } from '../../platform/discovery-proof.js';
 
 export interface StoreHost {
   /** A name or an address. */
@@ -17,12 +19,16 @@ export interface StoreHost {
   /** The name of an address, which its certificate has. */
   readonly name?: string;
   readonly port: number;
+  /** The cluster in which multicast discovery found the node. */
+  readonly clusterId?: string;
 }
 
 export interface StoreAddress {
   readonly hosts: readonly StoreHost[];
   /** A name with SRV records. There are no hosts then. */
   readonly service?: string;
+  /** The names to find by multicast. Every connection then begins with a challenge. */
+  readonly discoveryNames?: readonly string[];
   readonly tls: boolean;
   readonly username: string;
   readonly password: string;
@@ -47,8 +53,8 @@ export function parseStoreUrl(text: string): StoreAddress | string {
   if (shape === null) return `not a store URL: expected scheme://host:port, ${EXAMPLE}`;
   const [scheme = '', way] = (shape[1] ?? '').toLowerCase().split('+', 2);
   const tls = TLS_BY_SCHEME[scheme];
-  if (tls === undefined || (way !== undefined && way !== 'srv')) {
-    const known = 'valkey, valkeys, redis or rediss, also with +srv';
+  if (tls === undefined || (way !== undefined && way !== 'srv' && way !== 'mdns')) {
+    const known = 'valkey, valkeys, redis or rediss, also with +srv or +mdns';
     return `unknown scheme "${shape[1]}": expected ${known}, ${EXAMPLE}`;
   }
   const [, , login, places = '', path = '', more] = shape;
@@ -65,14 +71,42 @@ export function parseStoreUrl(text: string): StoreAddress | string {
     if (/^[\w.-]+$/.test(places)) return { hosts: [], service: places, ...rest };
     return 'bad name: expected one name with SRV records, without a port';
   }
+  if (way === 'mdns') {
+    const discoveryNames = places.split(',').map((name) => name.trim());
+    const isValid = discoveryNames.every((name) => DISCOVERY_NAME.test(name));
+    if (isValid) return { hosts: [], discoveryNames, ...rest };
+    return "bad name: expected the store's discovery.name without a port, as in valkey+mdns://helios";
+  }
   const hosts = parseHosts(places);
   return typeof hosts === 'string' ? hosts : { hosts, ...rest };
+}
+
+/** Splits a list of discovery secrets as the configuration does. */
+export function secretsIn(text = ''): string[] {
+  return text
+    .split(/[\n,]/)
+    .map((secret) => secret.trim())
+    .filter(Boolean);
+}
+
+/** Why the secrets do not suffice for this address, or null. The setting is the implied subject. */
+export function discoverySecretProblem(
+  { discoveryNames }: StoreAddress,
+  secrets: readonly string[],
+): string | null {
+  if (discoveryNames === undefined) return null;
+  if (secrets.length === 0)
+    return "is required for a +mdns URL; expected the store's discovery.secret";
+  if (secrets.every(({ length }) => length >= DISCOVERY_SECRET_LENGTH_MIN)) return null;
+  return `is too short; expected at least ${DISCOVERY_SECRET_LENGTH_MIN} characters`;
 }
 
 /** The URL without user and password, for the log. */
 export function describeStore(address: StoreAddress): string {
   const scheme = address.tls ? 'valkeys' : 'valkey';
   if (address.service !== undefined) return `${scheme}+srv://${address.service}/${address.db}`;
+  const names = address.discoveryNames?.join(',');
+  if (names !== undefined) return `${scheme}+mdns://${names}/${address.db}`;
   const hosts = address.hosts.map((at) => describeHost(at)).join(',');
   return `${scheme}://${hosts}/${address.db}`;
 }

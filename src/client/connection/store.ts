@@ -4,11 +4,10 @@
 // twice; ioredis must not resend anything. A store that answers MOVED has its keys at several
 // places, even if nobody said so: from then on it is asked as a Cluster.
 
-import { Cluster, Redis, type RedisOptions } from 'ioredis';
+import { Cluster, type Redis } from 'ioredis';
 import { OperationalError, reasonOf } from '../../base/errors.js';
-import type { Logger } from '../../observe/logger.js';
 import type { Clock } from '../../platform/clock.js';
-import { pause, settledWithin } from '../../platform/deadline.js';
+import { settledWithin } from '../../platform/deadline.js';
 import type { Script } from '../jobs/lua.js';
 import {
   evaluate,
@@ -20,30 +19,25 @@ import {
   type Waiter,
   waiterOn,
 } from '../jobs/store.js';
-import { StoreHosts } from './store-hosts.js';
-import { describeStore, type StoreAddress, type StoreHost } from './store-url.js';
+import { CommandGate } from './command-gate.js';
+import {
+  connects,
+  type StoreClient,
+  type StoreClientOptions,
+  StoreClients,
+  type StoreTls,
+} from './store-clients.js';
+import { describeHost, describeStore } from './store-url.js';
+import { ZonePreference } from './zone-preference.js';
 
-export type StoreClient = Redis | Cluster;
+export type { StoreClient, StoreTls };
 
-export interface StoreTls {
-  readonly ca: string | undefined;
-  readonly cert: string | undefined;
-  readonly key: string | undefined;
-  readonly verify: boolean;
-}
-
-export interface StoreOptions {
-  readonly address: StoreAddress;
-  /** DNS servers for an address that DNS resolves; none: those of the system. */
-  readonly dns?: readonly string[];
+export interface StoreOptions extends StoreClientOptions {
   readonly cluster: boolean;
-  readonly commandTimeoutMs: number;
-  readonly tls: StoreTls;
-  readonly clientName: string;
-  /** What the log says when the store is lost; by default what that means for mail nodes. */
+  /** Prefer nodes in this availability zone. */
+  readonly zone?: string;
+  /** The log message when the store is lost. The default describes the effect on mail nodes. */
   readonly whenLost?: string;
-  readonly clock: Clock;
-  readonly log: Logger;
   /** Called after each command with its name, its duration, and whether it failed. */
   readonly observe: (command: string, ms: number, failed: boolean) => void;
 }
@@ -51,19 +45,27 @@ export interface StoreOptions {
 /** The command was not executed, or its outcome is unknown. */
 export class StoreUnavailable extends OperationalError {}
 
-/** Error replies that another host of the URL might not give. */
-const WRONG_HOST = /^(READONLY|CLUSTERDOWN|MASTERDOWN) /;
-
 /** Nothing was done, since the keys are at several places. */
 const ELSEWHERE = /^(MOVED|CROSSSLOT) /;
 
-const DNS_PAUSE_MS = 500;
 /** Limit for a command that waits. */
 const WAIT_MS = 10_000;
 
+interface WaiterConnection {
+  /** The store's client at the time this connection was opened. */
+  readonly main: StoreClient;
+  readonly client: StoreClient;
+  readonly waiter: Waiter;
+}
+
 export class Store implements JobStore {
-  readonly #options: Omit<StoreOptions, 'tls' | 'cluster'> & { tls: StoreTls; cluster: boolean };
+  readonly #options: StoreOptions;
+  readonly #clients: StoreClients;
+  readonly #zone: ZonePreference | null = null;
+  readonly #gate = new CommandGate();
   #client: StoreClient;
+  /** The cluster client, while it connects. */
+  #nextClient: StoreClient | null = null;
   /** Settled when the store is asked as a Cluster, if it was not from the start. */
   #spread: Promise<void> | null = null;
   /** Since when that is so, monotonic ms. */
@@ -78,15 +80,40 @@ export class Store implements JobStore {
   readonly #waiting = new Set<() => void>();
 
   constructor(options: StoreOptions) {
-    this.#options = { ...options };
-    this.#clock = options.clock;
-    this.#downSince = options.clock.monotonic();
-    this.#client = this.#open(this.#options);
+    const { clock, log, cluster, zone = '' } = options;
+    const clients = new StoreClients(options);
+    this.#options = options;
+    this.#clock = clock;
+    this.#downSince = clock.monotonic();
+    this.#clients = clients;
+    this.#client = this.#watch(cluster ? clients.cluster(new Map()) : clients.single());
+    if (zone === '') return;
+    this.#zone = new ZonePreference({
+      zone,
+      clients,
+      clock,
+      log,
+      current: () => this.#client,
+      move: (from, to) => this.#gate.whenIdle(() => this.#move(from, to)),
+    });
   }
 
-  /** What it tells counts while it is the one in use. */
-  #open(options: StoreOptions): StoreClient {
-    const client = open(options);
+  #move(from: StoreClient, to: StoreClient): boolean {
+    if (this.#closed || from !== this.#client || to.status !== 'ready') return false;
+    this.#use(this.#watch(to));
+    return true;
+  }
+
+  /** Replaces the client with a connected one. */
+  #use(client: StoreClient): void {
+    const before = this.#client;
+    this.#client = client;
+    before.disconnect();
+    if (!this.#up) this.#wentUp();
+  }
+
+  /** Follows the client's events while it is the one in use. */
+  #watch(client: StoreClient): StoreClient {
     const on = (event: 'ready' | 'close' | 'error', run: (error: unknown) => void): void => {
       client.on(event, (error?: unknown) => {
         if (client === this.#client) run(error);
@@ -104,7 +131,7 @@ export class Store implements JobStore {
 
   /** Its keys are at several places, so those of a step must have a common hash tag. */
   get isCluster(): boolean {
-    return this.#options.cluster;
+    return this.#client.isCluster;
   }
 
   /** How long the store has been down; 0 if it is up. */
@@ -114,7 +141,7 @@ export class Store implements JobStore {
 
   /** For connections from now on, but not those to the members of a Redis Cluster. */
   useTls(tls: StoreTls): void {
-    this.#options.tls = tls;
+    this.#clients.tls = tls;
   }
 
   /** True if the store is up within `ms`. */
@@ -137,10 +164,12 @@ export class Store implements JobStore {
     let failed = true;
     try {
       if (!this.#up) throw new StoreUnavailable('E_STORE_DOWN', 'the store is not connected');
-      const reply = await this.#following(() => send(this.#client));
+      const attempt = (): Promise<T> => this.#following(() => send(this.#client));
+      const reply = await (this.#zone === null ? attempt() : this.#gate.run(attempt));
       failed = false;
       return reply;
     } catch (error) {
+      if (isTemporary(error)) this.#zone?.fallBack();
       throw explain(name, error);
     } finally {
       this.#options.observe(name, this.#clock.monotonic() - started, failed);
@@ -165,6 +194,10 @@ export class Store implements JobStore {
   }
 
   command(name: string, ...args: readonly StoreValue[]): Promise<unknown> {
+    // In cluster mode ioredis subscribes on a separate connection, which would skip the challenge.
+    if (this.#options.address.discoveryNames !== undefined && /subscribe$/i.test(name)) {
+      return Promise.reject(new TypeError(`${name} is not supported on this connection`));
+    }
     return this.run(name, (client) => (client as RedisClient).call(name, ...args));
   }
 
@@ -173,28 +206,49 @@ export class Store implements JobStore {
   }
 
   openWaiter(): Waiter {
-    let waiter: Waiter | null = null;
-    let asked = this.#client;
-    const opened = (): Waiter => {
-      // The store is asked in another way now.
-      if (asked !== this.#client) waiter?.close();
-      if (asked !== this.#client || waiter === null) {
-        const client = open({ ...this.#options, commandTimeoutMs: WAIT_MS });
-        waiter = waiterOn(client as RedisClient, this.#clock);
+    let open: WaiterConnection | null = null;
+    let isClosed = false;
+    const opened = async (): Promise<Waiter> => {
+      if (isClosed) throw new StoreUnavailable('E_STORE_DOWN', 'the connection is closed');
+      if (open === null || this.#isOutdated(open)) {
+        open?.waiter.close();
+        open = this.#connectWaiter();
+        await connects(open.client, this.#clock, this.#options.commandTimeoutMs);
       }
-      asked = this.#client;
-      return waiter;
+      return open.waiter;
     };
     return {
-      ask: (...words) => this.#following(() => opened().ask!(...words)),
-      pop: (...words) => this.#following(() => opened().pop(...words)),
-      close: () => waiter?.close(),
+      ask: (...words) => this.#following(async () => (await opened()).ask!(...words)),
+      pop: (...words) => this.#following(async () => (await opened()).pop(...words)),
+      close: () => {
+        isClosed = true;
+        open?.waiter.close();
+      },
     };
+  }
+
+  #connectWaiter(): WaiterConnection {
+    const clients = this.#clients;
+    const main = this.#client;
+    const client =
+      main instanceof Cluster
+        ? clients.cluster(this.#zone?.routes ?? new Map(), WAIT_MS)
+        : clients.single(this.#up ? clients.hostOf(main) : undefined, WAIT_MS);
+    return { main, client, waiter: waiterOn(client as RedisClient, this.#clock) };
+  }
+
+  /** True if the main client was replaced, or if the waiter may have failed over out of the zone. */
+  #isOutdated({ main, client }: WaiterConnection): boolean {
+    if (main !== this.#client) return true;
+    if (this.#zone === null || !this.#up || this.isCluster) return false;
+    const hostOf = (each: StoreClient): string => describeHost(this.#clients.hostOf(each as Redis));
+    return hostOf(client) !== hostOf(main);
   }
 
   /** Sends again what was refused because a key is elsewhere. */
   async #following<T>(send: () => Promise<T>): Promise<T> {
-    const { cluster, commandTimeoutMs } = this.#options;
+    const cluster = this.isCluster;
+    const { commandTimeoutMs } = this.#options;
     try {
       return await send();
     } catch (error) {
@@ -208,18 +262,15 @@ export class Store implements JobStore {
   /** Resolves when it is asked as a Cluster. */
   #becomeCluster(): Promise<void> {
     const { address, log } = this.#options;
-    const before = this.#client as Redis;
-    const { host = '', port = 0 } = before.options;
-    const hosts = address.hosts.length > 0 ? address.hosts : [{ host, port }];
     log.info('The store is sharded; switching to cluster mode', { store: describeStore(address) });
-    const client = this.#open({ ...this.#options, address: { ...address, hosts }, cluster: true });
+    const client = this.#watch(this.#clients.cluster(new Map()));
+    this.#nextClient = client;
     return new Promise((resolve) => {
       client.once('ready', () => {
-        before.disconnect();
-        this.#options.cluster = true;
+        this.#nextClient = null;
         this.spreadAt = this.#clock.monotonic();
-        this.#client = client;
         if (this.#closed) client.disconnect();
+        else this.#use(client);
         resolve();
       });
     });
@@ -227,6 +278,8 @@ export class Store implements JobStore {
 
   close(): void {
     this.#closed = true;
+    this.#zone?.close();
+    this.#nextClient?.disconnect();
     this.#client.disconnect();
     // Their timers would keep the process from ending.
     for (const finish of this.#waiting) finish();
@@ -244,6 +297,7 @@ export class Store implements JobStore {
   #wentUp(): void {
     this.#up = true;
     this.#reasons.clear();
+    this.#zone?.connected();
     this.#options.log.info('Store connected', { store: describeStore(this.#options.address) });
     for (const finish of this.#waiting) finish();
   }
@@ -273,97 +327,4 @@ function whyOf(error: unknown): string {
 function explain(name: string, error: unknown): unknown {
   if (error instanceof StoreUnavailable || !isTemporary(error)) return error;
   return new StoreUnavailable('E_STORE_UNKNOWN', `${name}: ${whyOf(error)}`, { cause: error });
-}
-
-/** With exactOptionalPropertyTypes the types of ioredis require `replyMapping`. */
-type ClientOptions = RedisOptions & { replyMapping: 'legacy' };
-
-function commonOptions(options: StoreOptions): ClientOptions {
-  const { address, commandTimeoutMs } = options;
-  const common: ClientOptions = {
-    replyMapping: 'legacy',
-    db: address.db,
-    connectionName: options.clientName,
-    commandTimeout: commandTimeoutMs,
-    connectTimeout: Math.max(commandTimeoutMs, 1_000),
-    // If a host accepts the connection but does not respond, try the next one.
-    socketTimeout: commandTimeoutMs * 2,
-    maxRetriesPerRequest: 0,
-    enableOfflineQueue: false,
-    autoResendUnfulfilledCommands: false,
-    maxLoadingRetryTime: 200,
-    keepAlive: 5_000,
-  };
-  if (address.username !== '') common.username = address.username;
-  if (address.password !== '') common.password = address.password;
-  return common;
-}
-
-function tlsFor(options: StoreOptions, at: StoreHost): NonNullable<RedisOptions['tls']> {
-  const { ca, cert, key, verify } = options.tls;
-  const tls: NonNullable<RedisOptions['tls']> = { rejectUnauthorized: verify };
-  if (ca !== undefined) tls.ca = ca;
-  if (cert !== undefined) tls.cert = cert;
-  if (key !== undefined) tls.key = key;
-  const { host, name = host } = at;
-  // SNI is only for host names (RFC 6066 section 3).
-  if (!/^[\d.]+$|:/.test(name)) tls.servername = name;
-  return tls;
-}
-
-function open(options: StoreOptions): StoreClient {
-  return options.cluster ? openCluster(options) : openSingle(options);
-}
-
-function openSingle(options: StoreOptions): Redis {
-  const { address, dns = [], log, clock } = options;
-  const hosts = new StoreHosts(address, dns, log);
-  const aim = (target: RedisOptions): void => {
-    const at = hosts.next();
-    if (at === null) return;
-    target.host = at.host;
-    target.port = at.port;
-    if (address.tls) target.tls = tlsFor(options, at);
-  };
-  const settings = commonOptions(options);
-  aim(settings);
-  settings.lazyConnect = true;
-  settings.reconnectOnError = (error) => hosts.count > 1 && WRONG_HOST.test(error.message);
-  settings.retryStrategy = (times) => {
-    void hosts.refresh();
-    // ioredis reads host and port from its options for each connection, so this selects the next
-    // host.
-    aim(client.options);
-    const round = Math.ceil(times / hosts.count);
-    return Math.min(50 * round, 1_000);
-  };
-  const client: Redis = new Redis(settings);
-  const connect = async (): Promise<void> => {
-    while (hosts.count === 0 && client.status !== 'end') {
-      await hosts.refresh();
-      if (hosts.count === 0) await pause(clock, DNS_PAUSE_MS);
-      else aim(client.options);
-    }
-    // It reports failures as events, and tries again by itself.
-    if (client.status === 'wait') await client.connect().catch(() => {});
-  };
-  void connect();
-  return client;
-}
-
-function openCluster(options: StoreOptions): Cluster {
-  const { hosts, tls } = options.address;
-  const redisOptions = commonOptions(options);
-  const first = hosts[0];
-  if (tls && first !== undefined) redisOptions.tls = tlsFor(options, first);
-  return new Cluster(
-    hosts.map((at) => ({ host: at.host, port: at.port })),
-    {
-      redisOptions,
-      enableOfflineQueue: false,
-      maxRedirections: 16,
-      slotsRefreshTimeout: Math.max(options.commandTimeoutMs, 1_000),
-      clusterRetryStrategy: (times) => Math.min(50 * times, 1_000),
-    },
-  );
 }

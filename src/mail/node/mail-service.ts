@@ -42,6 +42,7 @@ import { HiddenProxies } from '../receive/hidden-proxies.js';
 import { RelayPolicy } from '../receive/relay-policy.js';
 import { SenderRules } from '../receive/sender-rules.js';
 import { SessionRegistry } from '../receive/sessions.js';
+import { TestProbe } from '../receive/test-probe.js';
 import { KnownRecipients } from '../recipients/known-recipients.js';
 import { type FileContents, RecipientFile } from '../recipients/recipient-file.js';
 import { ASK_MS, probeSenderOf, RecipientVerification } from '../recipients/verification.js';
@@ -306,6 +307,8 @@ export class MailService {
     return new Store({
       address: config.storeUrl,
       dns: config.storeDns,
+      discoverySecrets: config.storeDiscoverySecret,
+      zone: config.storeZone,
       cluster: config.storeCluster,
       commandTimeoutMs: config.commandTimeoutMs,
       tls: storeTls,
@@ -383,6 +386,13 @@ export class MailService {
       names: this.#names,
       senders: new SenderRules(config.authSenders, config.authUsers),
       hiddenProxies: this.#hiddenProxies,
+      testProbe: new TestProbe({
+        config,
+        store,
+        queue,
+        limits: this.limits,
+        admission: this.#admission,
+      }),
       intake: {
         queue,
         clock,

@@ -42,6 +42,8 @@ export interface PolicyParts {
 /** Parts that are made once take these. */
 const AT_START: ReadonlySet<keyof PolicySettings> = new Set([
   ...(['nodeId', 'storeUrl', 'storeCluster', 'storeDns', 'commandTimeoutMs'] as const),
+  'storeDiscoverySecret',
+  'storeZone',
   ...(['ratePrefix', 'namespace', 'storeCa', 'storeCert', 'storeKey', 'storeVerify'] as const),
   ...(['listen', 'metricsHost', 'metricsPort', 'logFormat'] as const),
 ]);
@@ -176,6 +178,8 @@ export class PolicyServer {
     return new Store({
       address: config.storeUrl,
       dns: config.storeDns,
+      discoverySecrets: config.storeDiscoverySecret,
+      zone: config.storeZone,
       cluster: config.storeCluster,
       commandTimeoutMs: config.commandTimeoutMs,
       tls: storeTls,

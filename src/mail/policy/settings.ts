@@ -34,6 +34,8 @@ export const policySettings = {
   nodeId,
   storeUrl,
   storeDns,
+  storeDiscoverySecret: mailSettings.storeDiscoverySecret,
+  storeZone: mailSettings.storeZone,
   storeCluster,
   commandTimeoutMs,
   ratePrefix,

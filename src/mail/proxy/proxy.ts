@@ -55,6 +55,8 @@ export class SmtpProxy {
     this.#store = new Store({
       address: config.storeUrl,
       dns: config.storeDns,
+      discoverySecrets: config.storeDiscoverySecret,
+      zone: config.storeZone,
       cluster: config.storeCluster,
       commandTimeoutMs: config.commandTimeoutMs,
       tls: storeTls,

@@ -12,6 +12,8 @@ const { proxyFrom, metricsHost, logLevel, logFormat } = mailSettings;
 export const proxySettings = {
   storeUrl,
   storeDns,
+  storeDiscoverySecret: mailSettings.storeDiscoverySecret,
+  storeZone: mailSettings.storeZone,
   storeCluster,
   commandTimeoutMs,
   namespace,

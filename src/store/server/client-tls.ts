@@ -33,6 +33,7 @@ export class ClientTls {
   follow(server: Server): void {
     this.#server = server;
     server.instruments.certificateExpiresAt = this.#port.expiresAt;
+    server.instruments.tlsKey = this.#port.tlsKey;
     const concerns = (rows: readonly Setting[]): boolean => rows.some((row) => FILES.includes(row));
     server.settings.onCheck((next, rows) => {
       if (concerns(rows)) openTls(tlsFilesOf(next));
@@ -62,6 +63,7 @@ export class ClientTls {
 
   #use(values: AtlasValues): void {
     this.#port.use(tlsFilesOf(values));
+    this.#server.instruments.tlsKey = this.#port.tlsKey;
     this.#server.instruments.certificateExpiresAt = this.#port.expiresAt;
   }
 }

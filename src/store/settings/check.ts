@@ -7,6 +7,7 @@ import type { Loaded, Rule } from '../../config/sources.js';
 import type { AtlasValues } from './atlas-settings.js';
 import { type AtlasSettings, atlasSettings } from './atlas-settings.js';
 import { TLS_RULES } from './client-ports.js';
+import { DISCOVERY_RULE } from './discovery-rules.js';
 
 type Atlas = Loaded<AtlasSettings>;
 type Key = keyof AtlasSettings;
@@ -29,6 +30,7 @@ export const RULES: readonly Rule<AtlasSettings>[] = [
     check: distinctListeners,
   },
   ...TLS_RULES,
+  DISCOVERY_RULE,
 ];
 
 function isSet({ origins }: Atlas, key: Key): boolean {

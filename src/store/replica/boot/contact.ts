@@ -28,6 +28,12 @@ export class Contact {
     this.#timer = graceMs === null ? null : clock.after(graceMs, () => this.#settle('none'));
   }
 
+  /** Ends the wait as the grace period would: the node forms a cluster of one. */
+  giveUp(): void {
+    this.#timer?.cancel();
+    this.#settle('none');
+  }
+
   stopWaiting(): void {
     this.#timer?.cancel();
     this.#settle('stopped');

@@ -1,6 +1,7 @@
 // What the server measures about itself beside plain counters: rates over the last seconds, the
 // peak of memory, the slow log and latencies. Also what identifies it.
 
+import type { ProvenIdentity } from '../../../platform/discovery-proof.js';
 import type { ProcessFacts } from '../../../platform/process.js';
 import type { Settings } from '../settings/settings.js';
 import { AclLog } from './acl-log.js';
@@ -66,6 +67,10 @@ export class Instruments {
   dataPeak = 0;
   /** Of the certificate for clients, ms since 1970; 0 without one. */
   certificateExpiresAt = 0;
+  /** The fingerprint of that certificate's key. */
+  tlsKey = '';
+  /** What the answer to a discovery challenge says about this node. */
+  discoveryIdentity: (() => ProvenIdentity) | null = null;
   #sampledAt = 0;
 
   constructor(settings: Settings, process: ProcessFacts, identity: Identity) {

@@ -1,0 +1,83 @@
+// The export `helios-atlas/store`: a connection for the job and coordination libraries, with the
+// failover, discovery and zone preference of an SMTP node.
+
+import { OperationalError } from '../../base/errors.js';
+import type { LogFields, Logger } from '../../observe/logger.js';
+import { systemClock } from '../../platform/clock.js';
+import type { JobStore } from '../jobs/store.js';
+import { Store } from './store.js';
+import { describeStore, discoverySecretProblem, parseStoreUrl, secretsIn } from './store-url.js';
+
+export interface ConnectOptions {
+  /** Prefer store nodes with this `availability_zone`. */
+  readonly zone?: string | undefined;
+  /** The store's `discovery.secret`. Required for a `+mdns` URL. */
+  readonly discoverySecret?: string | undefined;
+  /** For `valkeys://`. Certificates and the key are PEM text. `verify` defaults to true. */
+  readonly tls?: {
+    readonly ca?: string | undefined;
+    readonly cert?: string | undefined;
+    readonly key?: string | undefined;
+    readonly verify?: boolean | undefined;
+  };
+  /** How long to wait for the first connection. Default: 10,000 */
+  readonly connectTimeoutMs?: number | undefined;
+  /** Default: 5,000 */
+  readonly commandTimeoutMs?: number | undefined;
+  /** Called when the store is unreachable, or the zone has no healthy node. */
+  readonly onWarning?: ((message: string) => void) | undefined;
+}
+
+export interface StoreConnection extends JobStore {
+  /** False while the connection is being restored. */
+  readonly up: boolean;
+  close(): void;
+}
+
+/**
+ * `url` has the form of `store.url`. Rejects with a TypeError for invalid arguments, and with
+ * E_STORE_DOWN if the store cannot be reached in time. Afterwards it reconnects until close().
+ */
+export async function connectStore(
+  url: string,
+  options: ConnectOptions = {},
+): Promise<StoreConnection> {
+  const { zone = '', tls = {}, connectTimeoutMs = 10_000, commandTimeoutMs = 5_000 } = options;
+  const address = parseStoreUrl(url);
+  if (typeof address === 'string') throw new TypeError(address);
+  const discoverySecrets = secretsIn(options.discoverySecret);
+  const problem = discoverySecretProblem(address, discoverySecrets);
+  if (problem !== null) throw new TypeError(`discoverySecret ${problem}`);
+  if (options.tls !== undefined && !address.tls) {
+    throw new TypeError('tls is set for a plaintext URL; expected valkeys://');
+  }
+  for (const [name, ms] of Object.entries({ connectTimeoutMs, commandTimeoutMs })) {
+    if (!(ms > 0 && ms < 2 ** 30))
+      throw new TypeError(`${name} is ${ms}; expected 1 ms to 12 days`);
+  }
+  let lastReason = 'no answer in time';
+  const warn = (event: string, { reason }: LogFields = {}): void => {
+    if (reason !== undefined) lastReason = String(reason);
+    options.onWarning?.(reason === undefined ? event : `${event}: ${lastReason}`);
+  };
+  const log: Logger = { child: () => log, debug() {}, info() {}, warn, error: warn };
+  const store = new Store({
+    address,
+    zone,
+    discoverySecrets,
+    cluster: false,
+    commandTimeoutMs,
+    tls: { ca: tls.ca, cert: tls.cert, key: tls.key, verify: tls.verify ?? true },
+    clientName: 'helios-library',
+    whenLost: 'Store lost',
+    clock: systemClock,
+    log,
+    observe: () => {},
+  });
+  if (await store.waitUntilUp(connectTimeoutMs)) return store;
+  store.close();
+  throw new OperationalError(
+    'E_STORE_DOWN',
+    `cannot reach ${describeStore(address)}: ${lastReason}`,
+  );
+}

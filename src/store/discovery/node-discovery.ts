@@ -1,0 +1,193 @@
+// Multicast discovery in a store node. It advertises the node, joins a new node to its cluster, and
+// finds members whose address has changed. It is loaded only if `discovery.mdns` is on.
+
+import { reasonOf } from '../../base/errors.js';
+import {
+  type DiscoveredNode,
+  type DiscoveryQuery,
+  type DiscoveryResult,
+  discoverNodes,
+} from '../../client/connection/discovery.js';
+import type { LogFields, Logger } from '../../observe/logger.js';
+import type { Clock, Timer } from '../../platform/clock.js';
+import type { ProvenIdentity } from '../../platform/discovery-proof.js';
+import { MdnsResponder } from '../../platform/mdns.js';
+import { readPem } from '../../platform/tls-port.js';
+import type { GroupMember } from '../replica/group-member.js';
+import type { AtlasValues } from '../settings/atlas-settings.js';
+import type { Config } from '../settings/load.js';
+import { joinThrough } from './join-cluster.js';
+import { planJoin } from './join-plan.js';
+import { identityOf } from './own-identity.js';
+
+export interface NodeDiscoveryParts {
+  readonly config: Config;
+  /** The current values: a reload can change secrets and certificates. */
+  readonly settings: () => AtlasValues;
+  readonly member: GroupMember;
+  readonly clock: Clock;
+  readonly logger: Logger;
+}
+
+const POLL_MS = 700;
+/** Interval between a member's lookups while another member is unreachable, and otherwise. */
+const SEARCH_MS = 3_000;
+const IDLE_MS = 60_000;
+/** Multicast is lossy, so a bootstrap needs this many empty lookups in a row. */
+const EMPTY_LOOKUPS_MIN = 3;
+
+export class NodeDiscovery {
+  readonly #parts: NodeDiscoveryParts;
+  readonly #responder: MdnsResponder;
+  /** Monotonic ms. */
+  readonly #startedAt: number;
+  #lookedAt = Number.NEGATIVE_INFINITY;
+  #emptyLookups = 0;
+  #hasSeenCluster = false;
+  #timer: Timer | null = null;
+  #isStopped = false;
+  /** By message: the fields that were logged last. */
+  readonly #logged = new Map<string, string>();
+
+  constructor(parts: NodeDiscoveryParts) {
+    const { discoveryName: name, listen, tlsPort, bind } = parts.config;
+    const hosts = (bind.length > 0 ? bind : [listen]).map(({ host }) => host);
+    this.#parts = parts;
+    this.#responder = new MdnsResponder({ name, port: listen.port, tlsPort }, hosts);
+    this.#startedAt = parts.clock.monotonic();
+    parts.logger.info('Multicast discovery is on', { name });
+    void this.#poll();
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    this.#timer?.cancel();
+    this.#responder.close();
+  }
+
+  get #self(): ProvenIdentity {
+    return identityOf(this.#parts.member, this.#parts.config);
+  }
+
+  /** A node with a list of peers forms its cluster with those. */
+  get #isSeeking(): boolean {
+    const { state } = this.#self;
+    return (
+      (state === 'founder' || state === 'outside') && this.#parts.config.raftMembers.length === 0
+    );
+  }
+
+  async #poll(): Promise<void> {
+    try {
+      await this.#responder.update();
+      if (this.#isSeeking || this.#isLookupDue()) await this.#lookUp();
+    } catch (error) {
+      this.#emptyLookups = 0;
+      this.#log('warn', 'Multicast discovery failed; retrying', { reason: reasonOf(error) });
+    }
+    if (!this.#isStopped) this.#timer = this.#parts.clock.after(POLL_MS, () => void this.#poll());
+  }
+
+  #isLookupDue(): boolean {
+    if (this.#self.state !== 'member') return false;
+    const interval = this.#unreachable().length > 0 ? SEARCH_MS : IDLE_MS;
+    return this.#parts.clock.monotonic() - this.#lookedAt >= interval;
+  }
+
+  #unreachable(): string[] {
+    const { members, nodeId } = this.#self;
+    const links = this.#parts.member.parts?.links;
+    return members.map(({ id }) => id).filter((id) => id !== nodeId && !links?.isUp(id));
+  }
+
+  #query(): DiscoveryQuery {
+    const { discoveryName, discoverySecret, tlsPort, tlsCertFile, tlsKeyFile } =
+      this.#parts.settings();
+    // The proof authenticates the other node's key. The configured CA is the one for clients.
+    const tls =
+      tlsPort === 0
+        ? null
+        : { cert: readPem(tlsCertFile), key: readPem(tlsKeyFile), rejectUnauthorized: false };
+    return { names: [discoveryName], secrets: discoverySecret, tls };
+  }
+
+  async #lookUp(): Promise<void> {
+    const { clock, member } = this.#parts;
+    this.#lookedAt = clock.monotonic();
+    const { nodes: all, ignored } = await discoverNodes(this.#query());
+    if (this.#isStopped) return;
+    if (ignored.length > 0) {
+      const reasons = ignored.map(({ address, reason }) => `${address}: ${reason}`);
+      this.#log('warn', 'Ignoring discovered nodes', { nodes: reasons.sort().join('; ') });
+    }
+    const nodes = all.filter(({ key }) => key !== member.key);
+    if (this.#isSeeking) await this.#seek({ nodes, ignored });
+    else if (this.#self.state === 'member') this.#follow(nodes);
+  }
+
+  async #seek(found: DiscoveryResult): Promise<void> {
+    const { config, member, clock, logger } = this.#parts;
+    const keys = found.nodes.flatMap(({ members }) => members.map(({ key }) => key));
+    if (keys.length > 0) {
+      this.#hasSeenCluster = true;
+      member.acceptInvitationsFrom(keys);
+    }
+    const self = this.#self;
+    const mayBootstrap = self.state === 'founder' && !this.#hasSeenCluster;
+    const plan = planJoin({ ...self, mayBootstrap }, found);
+    this.#emptyLookups = plan.action === 'bootstrap' ? this.#emptyLookups + 1 : 0;
+    if (plan.action !== 'bootstrap') {
+      const reason = plan.action === 'join' ? await this.#join(plan.seeds) : plan.reason;
+      if (reason !== '') this.#log('warn', 'Waiting to join a cluster', { reason });
+      return;
+    }
+    const isGraceOver = clock.monotonic() - this.#startedAt >= config.raftBootstrapGrace;
+    if (!isGraceOver || this.#emptyLookups < EMPTY_LOOKUPS_MIN) return;
+    logger.info('No cluster discovered; bootstrapping a new one');
+    member.contact?.giveUp();
+  }
+
+  /** Resolves with the refusals, or with an empty string once a seed has added this node. */
+  async #join(seeds: readonly DiscoveredNode[]): Promise<string> {
+    const { config, member, logger } = this.#parts;
+    const refusals = new Set<string>();
+    for (const seed of seeds) {
+      if (this.#isStopped) return '';
+      try {
+        await joinThrough(seed, this.#query(), config, member.key);
+        logger.info('Joined the discovered cluster', { through: seed.nodeId });
+        return '';
+      } catch (error) {
+        refusals.add(reasonOf(error));
+      }
+    }
+    return [...refusals].sort().join('; ');
+  }
+
+  /** The addresses are only hints: member links authenticate their peers by key. */
+  #follow(nodes: readonly DiscoveredNode[]): void {
+    const { clusterId } = this.#self;
+    const unreachable = this.#unreachable();
+    const moved = nodes.filter(
+      ({ nodeId, state }) => unreachable.includes(nodeId) && state !== 'removed',
+    );
+    this.#parts.member.parts?.members.alsoDial(
+      new Map(moved.map((node) => [node.nodeId, node.raftAddress])),
+    );
+    const rivals = nodes.filter((node) => node.state === 'member' && node.clusterId !== clusterId);
+    if (rivals.length === 0) return;
+    this.#log('error', 'Another cluster has the same discovery name and secret', {
+      nodes: rivals
+        .map(({ nodeId, at }) => `${nodeId} (${at.host})`)
+        .sort()
+        .join(', '),
+      next: 'give each cluster and shard its own name, or reset a node that bootstrapped by mistake',
+    });
+  }
+
+  #log(level: 'warn' | 'error', message: string, fields: LogFields): void {
+    const text = JSON.stringify(fields);
+    if (this.#logged.get(message) !== text) this.#parts.logger[level](message, fields);
+    this.#logged.set(message, text);
+  }
+}
