@@ -17,6 +17,8 @@ import { environment } from '../platform/process.js';
 import { tlsConnector } from '../platform/tls-connector.js';
 import { listenUnix } from '../platform/unix-listener.js';
 import { waitUntil } from '../platform/wait-until.js';
+import type { NodeDiscovery } from './discovery/node-discovery.js';
+import { identityOf } from './discovery/own-identity.js';
 import { listenMetrics, Metrics } from './metrics/metrics.js';
 import { DEFLATE } from './peer/block-codec.js';
 import type { MemberProfile } from './peer/handshake.js';
@@ -120,6 +122,7 @@ export class NodeLifecycle {
   #timer: Timer | null = null;
   #shared: SharedSettings | null = null;
   #backups: ScheduledBackups | null = null;
+  #discovery: NodeDiscovery | null = null;
   #stopping = false;
 
   constructor(options: LifecycleOptions) {
@@ -160,6 +163,7 @@ export class NodeLifecycle {
     const { config, logger } = this.#options;
     if (config.metricsEnabled) await this.#openMetrics();
     await this.#openLobby();
+    if (config.discoveryMdns) await this.#startDiscovery();
     const group = await this.#startMember();
     if (group === null) return;
     const server = this.#makeServer(group);
@@ -239,6 +243,19 @@ export class NodeLifecycle {
     }
   }
 
+  async #startDiscovery(): Promise<void> {
+    const { config, logger, platform } = this.#options;
+    const { NodeDiscovery } = await import('./discovery/node-discovery.js');
+    if (this.#stopping) return;
+    this.#discovery = new NodeDiscovery({
+      config,
+      settings: () => (this.#server ?? this.#lobby!).settings.values,
+      member: this.#member,
+      clock: platform.clock,
+      logger: logger.child('discovery'),
+    });
+  }
+
   async #startMember(): Promise<Group | null> {
     try {
       return await this.#member.start();
@@ -300,6 +317,7 @@ export class NodeLifecycle {
   /** Resolves when all connections are gone. */
   async #closeListeners(): Promise<void> {
     this.#configuredUsers.close();
+    this.#discovery?.stop();
     const all = [...this.#listeners, ...(this.#gateway === null ? [] : [this.#gateway])];
     await Promise.all(all.map((listener) => listener.close()));
   }
@@ -314,6 +332,7 @@ export class NodeLifecycle {
     const { config } = reload;
     buildUsers(config.users, allCommands);
     this.#shared?.reload(reload);
+    this.#lobby?.settings.reload(config, reload.changed);
     this.#configuredUsers.reload(config.users);
     this.#tls?.reload();
     this.#member.reload(config).catch((error: unknown) => {
@@ -381,13 +400,15 @@ export class NodeLifecycle {
     const runId = entropy.bytes(20).toString('hex');
     const settings = new Settings(config);
     const identity = { version, runId, replicationId, configFile };
+    const instruments = new Instruments(settings, process, identity);
+    instruments.discoveryIdentity = () => identityOf(this.#member, config);
     return new RespServer({
       clock,
       group,
       settings,
       commands: allCommands,
       seed: entropy.seed48(),
-      instruments: new Instruments(settings, process, identity),
+      instruments,
       shutdown: ({ save }) => shutdown(save),
       warn: (message) => logger.child('server').warn(message),
     });

@@ -31,6 +31,7 @@ export const MAY_IMPORT: Readonly<Record<string, string>> = {
     store/storage/rdb/migrated-value store/replica/group store/backup store/settings ${SHARED}`,
   'store/metrics': `store/server/server store/server/info/process store/server/info/sections
     store/replica/group service base platform observe`,
+  'store/discovery': `store/replica store/settings client/connection ${SHARED}`,
   // The files directly in store/ assemble helios-atlasd.
   store: `store/ gateway cli client/ service ${SHARED}`,
   'client/jobs': 'base platform',

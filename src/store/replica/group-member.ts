@@ -164,6 +164,21 @@ export class GroupMember {
     return this.#group;
   }
 
+  /** Set while a new node waits for a cluster. */
+  get contact(): Contact | null {
+    return this.#peers.contact;
+  }
+
+  /** The fingerprint of this member's key; empty until the directories are open. */
+  get key(): string {
+    return this.#net?.key ?? '';
+  }
+
+  /** Lets the nodes with these keys add this node to their cluster. */
+  acceptInvitationsFrom(keys: readonly string[]): void {
+    this.#peerCheck.invitedBy = keys;
+  }
+
   /** Reads the secrets and certificates of the operator again. Rejects if one cannot be used. */
   async reload(config: Config): Promise<void> {
     if (this.#net === null) return;
@@ -253,7 +268,7 @@ export class GroupMember {
 
   async #awaitContact(): Contact['result'] {
     const { config, platform } = this.#options;
-    const graceMs = seeksCluster(config) ? null : config.raftBootstrapGrace;
+    const graceMs = seeksCluster(config) || config.discoveryMdns ? null : config.raftBootstrapGrace;
     const contact = new Contact(config.raftNodeId, graceMs, platform.clock);
     this.#peers.contact = contact;
     const result = await contact.result;
@@ -290,6 +305,8 @@ export class GroupMember {
     if (roster.clusterId !== '') this.#peerCheck.storedRoster = roster;
     const isNew = members.length === 0;
     if (isNew && seeksCluster(config) && config.requirepass !== '') this.#peerCheck.invitedBy = [];
+    if (isNew && config.discoveryMdns && config.raftMembers.length === 0)
+      this.acceptInvitationsFrom([]);
     const security = await readSecurity(config, platform, logger);
     const net = new PeerNet({
       nodeId: config.raftNodeId,

@@ -20,6 +20,7 @@ import {
 import { programOf, setting, type Values } from '../../config/setting.js';
 import { backupSettings } from './backup-settings.js';
 import { clientSettings } from './client-settings.js';
+import { discoverySettings } from './discovery-settings.js';
 import { entryMark } from './entry-mark.js';
 import { packingSettings } from './packing-settings.js';
 import { placementSettings } from './placement-settings.js';
@@ -482,6 +483,7 @@ export const atlasSettings = {
     'without peers: how long to wait for a cluster before becoming a cluster of one',
   ),
   ...placementSettings,
+  ...discoverySettings,
   gatewayListen: setting(
     'gateway.listen',
     optional(listenAddress(), 'off'),

@@ -114,6 +114,7 @@ function parametersIn(sources: Sources<AtlasSettings>): ReadonlyMap<Setting, unk
 const LOCAL = '127.0.0.1';
 
 const DERIVED: Derived<AtlasSettings> = {
+  raftAddr: ({ values }) => (values.discoveryMdns ? ':7000' : ATLASD.rows.raftAddr.fallback),
   listen: ({ values, origins }) =>
     usualListen(values, origins.gatewayListen.label === '--http-addr'),
   raftDataDir: ({ values }) => `${values.dataDir.replace(/\/+$/, '')}/raft`,

@@ -48,6 +48,7 @@ export class Members {
   /** The value of PeerCheck.changes when the links were last updated. */
   #greeted = 0;
   #targets: readonly MemberAddress[] = [];
+  #discovered: ReadonlyMap<string, string> = new Map();
   /** When the links to removed members are closed, monotonic ms; 0 for never. */
   #closeOldAt = 0;
   /** Another member said that this node was removed. */
@@ -144,6 +145,13 @@ export class Members {
     };
   }
 
+  /** By member ID: Raft addresses from discovery, which are dialed in addition to the roster's. */
+  alsoDial(addresses: ReadonlyMap<string, string>): void {
+    this.#discovered = addresses;
+    this.#membership = null;
+    this.#parts.schedule();
+  }
+
   /** At the end of a turn: makes the links follow the membership in force. */
   updateLinks(): void {
     const { core, peerCheck, links } = this.#parts;
@@ -220,7 +228,8 @@ export class Members {
     return [...targets.values()].map((target) => {
       const { id } = target;
       const heard = parseAddress(id, peerCheck.lastGreeting(id)?.address ?? '');
-      const others = [heard, known.find((member) => member.id === id)];
+      const discovered = parseAddress(id, this.#discovered.get(id) ?? '');
+      const others = [discovered, heard, known.find((member) => member.id === id)];
       const other = others.find((at) => at && (at.host !== target.host || at.port !== target.port));
       return other ? { ...target, alternative: other } : target;
     });

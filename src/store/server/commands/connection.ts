@@ -8,6 +8,7 @@ import { ErrorReply, OK, PONG, type Reply, SimpleString } from '../../resp/reply
 import { noteRefused } from '../acl/denials.js';
 import type { Client } from '../client.js';
 import { LATER, NOTHING, type Serve, type ServerCommand, type ServerResult } from '../command.js';
+import { isChallenge, replyToChallenge } from '../discovery-challenge.js';
 import { modeFor } from '../instruments/client-port.js';
 import { REDIS_VERSION } from '../instruments/instruments.js';
 import { LongWork } from '../long-work.js';
@@ -108,6 +109,7 @@ function hello(client: Client, args: readonly string[], server: Server): ServerR
   const version = args.length < 2 ? 0 : parseInt64(args[1]!);
   if (version === null) return NOT_A_VERSION;
   if (args.length >= 2 && version !== 2 && version !== 3) return NO_PROTOCOL;
+  if (isChallenge(args)) return replyToChallenge(client, args, server);
   const options = helloOptions(args);
   if (options instanceof ErrorReply) return options;
   const { user, name } = options;
