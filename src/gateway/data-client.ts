@@ -18,10 +18,13 @@ export class DataClient {
   /** Closes when it has all answers. */
   #ending = false;
   readonly login: Login;
+  /** The node's `read_level` when this client connected. */
+  readonly readLevel: string;
 
   /** `remote`: `address:port` of whom it works for. */
   constructor(server: RespServer, remote: string, login: Login) {
     this.login = login;
+    this.readLevel = server.settings.values.readLevel;
     this.#others = new OtherShards(server);
     this.#wire = new Wire(server.clock, remote, (bytes) => {
       this.#exchange.take(bytes);

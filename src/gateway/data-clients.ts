@@ -16,7 +16,8 @@ export class DataClients {
 
   of(connection: HttpConnection, login: Login): DataClient {
     const found = this.#open.get(connection);
-    if (found !== undefined && !found.ended && isSame(found.login, login)) return found;
+    const { readLevel } = this.#server.settings.values;
+    if (found?.readLevel === readLevel && !found.ended && isSame(found.login, login)) return found;
     found?.end();
     const made = new DataClient(this.#server, connection.remote, login);
     this.#open.set(connection, made);

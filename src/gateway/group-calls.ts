@@ -1,5 +1,6 @@
 // What the node itself asks of the group, as promises. They reject with a ReplyError.
 
+import { pause } from '../platform/deadline.js';
 import { NODE } from '../store/machine/acl/users.js';
 import type { Group } from '../store/replica/group.js';
 import { ErrorReply } from '../store/resp/reply.js';
@@ -7,6 +8,9 @@ import { InternalWrite } from '../store/server/internal-write.js';
 import type { Server } from '../store/server/server.js';
 import { Shards } from '../store/server/sharding/shards.js';
 import { ReplyError } from './exchange.js';
+
+/** The polling interval while the age of the data is unknown, which lasts a second at most. */
+const RECHECK_MS = 20;
 
 /** Resolves when the data of this node are up to date. */
 export function upToDate(group: Group): Promise<void> {
@@ -17,6 +21,18 @@ export function upToDate(group: Group): Promise<void> {
       onFailed: ({ text }) => reject(new ReplyError(text)),
     });
   });
+}
+
+/** Resolves when the data of this node may be read at its `read_level`. */
+export async function readable({ group, settings, clock }: Server): Promise<void> {
+  if (settings.values.readLevel !== 'local') return upToDate(group);
+  let stale = group.staleRefusal;
+  while (stale === 'waits') {
+    await pause(clock, RECHECK_MS);
+    stale = group.staleRefusal;
+  }
+  const refusal = group.quarantine ?? stale;
+  if (refusal !== null) throw new ReplyError(refusal.text);
 }
 
 /** Sends a command through the log. Resolves when it was carried out. */

@@ -19,7 +19,7 @@ import type { RespServer } from '../store/server/connection/resp-server.js';
 import type { ApiCaller } from './access/authentication.js';
 import { nameOf } from './access/roles.js';
 import { CachedValue } from './cached-value.js';
-import { upToDate } from './group-calls.js';
+import { readable } from './group-calls.js';
 import { HttpWorkers } from './http-workers.js';
 import { LocalReads } from './local-reads.js';
 import { OwnClient } from './own-client.js';
@@ -57,7 +57,9 @@ export class JobQueues {
   readonly #server: RespServer;
   readonly #client: OwnClient;
   readonly #store: RedisJobStore;
-  readonly #ready = new Map<string, JobQueue>();
+  /** Reads have their own connection, so they do not wait behind writes that lack a quorum. */
+  readonly #readStore: RedisJobStore;
+  readonly #ready = { read: new Map<string, JobQueue>(), write: new Map<string, JobQueue>() };
   readonly #stats: CachedValue<AllStats>;
   readonly #localReads: LocalReads;
   readonly workers = new HttpWorkers();
@@ -67,12 +69,13 @@ export class JobQueues {
     this.#server = server;
     this.#client = new OwnClient(server);
     this.#store = new RedisJobStore(this.#client, server.clock);
+    this.#readStore = new RedisJobStore(new OwnClient(server), server.clock);
     this.#localReads = new LocalReads(server);
     this.#stats = new CachedValue(server.clock, () => this.#allStats(), {
       share: STATS_SHARE,
       keptMax: STATS_MS_MAX,
     });
-    const open = (name: string): JobQueue => this.#open(name);
+    const open = (name: string): JobQueue => this.#open(name, this.#store);
     const { clock } = server;
     this.#scheduled = new ScheduledJobs({
       reads: () => this.#reads,
@@ -85,13 +88,13 @@ export class JobQueues {
 
   /** Several groups have the queues: the one that is asked may be elsewhere. */
   get #reads(): Pick<JobStore, 'command'> {
-    return this.#server.group.machine.slots.map === null ? this.#localReads : this.#store;
+    return this.#server.group.machine.slots.map === null ? this.#localReads : this.#readStore;
   }
 
   /** Throws an HttpFault if the caller may not do this, and E_JOB for a name that cannot be. */
   of(caller: ApiCaller, name: string, use: keyof typeof RIGHTS): JobQueue {
     if (!this.#allows(caller, name, use)) throw this.#refusal(caller, name, use);
-    return this.#get(name);
+    return this.#get(name, use);
   }
 
   #refusal({ user }: ApiCaller, name: string, use: keyof typeof RIGHTS): HttpFault {
@@ -110,6 +113,8 @@ export class JobQueues {
 
   /** The same with their statistics. The more queues there are, the older these may be. */
   async stats(caller: ApiCaller): Promise<AllStats> {
+    // The cache must not hide that this node has exceeded its staleness limit.
+    if (this.#server.settings.values.readLevel === 'local') await readable(this.#server);
     const { time, queues } = await this.#stats.get();
     const allowed = queues.filter(([name]) => this.#allows(caller, name, 'read'));
     return { time, queues: allowed.map(([name, stats]) => [shownName(name), stats]) };
@@ -162,17 +167,22 @@ export class JobQueues {
   close(): void {
     this.workers.close();
     this.#scheduled.close();
-    for (const queue of this.#ready.values()) queue.close();
+    for (const ready of Object.values(this.#ready)) {
+      for (const queue of ready.values()) queue.close();
+    }
   }
 
   async #names(): Promise<readonly string[]> {
-    const names = (await this.#client.call('smembers', `${PREFIX}queues`)) as readonly string[];
+    const names = (await this.#readStore.command(
+      'smembers',
+      `${PREFIX}queues`,
+    )) as readonly string[];
     return [...names].sort();
   }
 
   async #allStats(): Promise<AllStats> {
     const { group } = this.#server;
-    await upToDate(group);
+    await readable(this.#server);
     const names = await this.#names();
     const queues: Named[] = [];
     for (const name of names) queues.push(await this.#look(name));
@@ -188,23 +198,25 @@ export class JobQueues {
     return new QueueView(this.#reads, new QueueKeys(PREFIX, queueName(name)));
   }
 
-  #get(name: string): JobQueue {
-    const queue = this.#ready.get(name) ?? this.#open(name);
-    this.#ready.delete(name);
-    this.#ready.set(name, queue);
-    const [oldest] = this.#ready.keys();
-    if (this.#ready.size > READY_MAX && oldest !== undefined) {
-      this.#ready.get(oldest)?.close();
-      this.#ready.delete(oldest);
+  #get(name: string, use: keyof typeof RIGHTS): JobQueue {
+    const ready = this.#ready[use];
+    const queue =
+      ready.get(name) ?? this.#open(name, use === 'read' ? this.#readStore : this.#store);
+    ready.delete(name);
+    ready.set(name, queue);
+    const [oldest] = ready.keys();
+    if (ready.size > READY_MAX && oldest !== undefined) {
+      ready.get(oldest)?.close();
+      ready.delete(oldest);
     }
     return queue;
   }
 
-  #open(name: string): JobQueue {
+  #open(name: string, store: JobStore): JobQueue {
     const { clock } = this.#server;
     const delays = { backoffMs: 100, backoffMaxMs: 60_000 };
     const options = { prefix: PREFIX, timeoutMs: TIMEOUT_MS, ...delays, clock };
-    return new JobQueue(this.#store, name, options);
+    return new JobQueue(store, name, options);
   }
 
   #allows({ user }: ApiCaller, name: string, use: keyof typeof RIGHTS): boolean {

@@ -8,7 +8,7 @@ import type { Server } from '../store/server/server.js';
 import type { ApiCaller } from './access/authentication.js';
 import { CachedValue } from './cached-value.js';
 import type { DataClient } from './data-client.js';
-import { upToDate } from './group-calls.js';
+import { readable } from './group-calls.js';
 import { LocalReads } from './local-reads.js';
 
 /** A request about the mail nodes with these keys. */
@@ -42,7 +42,7 @@ export class MailQueues {
   async read(call: About): Promise<QueueControl> {
     if (this.#server.group.machine.slots.map !== null)
       return this.#control(call, this.#store(call));
-    await upToDate(this.#server.group);
+    await readable(this.#server);
     const local = new LocalReads(this.#server, call.caller!.user.permissions);
     const refuse = (): never => {
       throw new Error('the queue is only read here');

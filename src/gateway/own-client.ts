@@ -37,7 +37,10 @@ export class OwnClient implements RedisClient {
   }
 
   #connected(): DataClient {
-    if (this.#client === null || this.#client.ended) this.#client = this.#connect();
+    const { readLevel } = this.#server.settings.values;
+    if (this.#client?.readLevel === readLevel && !this.#client.ended) return this.#client;
+    this.#client?.end();
+    this.#client = this.#connect();
     return this.#client;
   }
 

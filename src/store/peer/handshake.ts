@@ -2,6 +2,7 @@
 // dialer sends a hello; the acceptor answers with a welcome, or with a refusal and its reason, and
 // then closes. No other frame is read before. Bodies are JSON, and each field is checked.
 
+import { isTimeline, type Timeline } from '../raft/timeline.js';
 import type { Admission } from '../raft/types.js';
 import { FrameKind, type FrameKindCode, frameHead } from './frame.js';
 import type { Evidence, Proven } from './peer-net.js';
@@ -17,8 +18,12 @@ export const PROTOCOL_VERSION = 7;
 export type LinkKind = 'raft' | 'bulk' | 'join';
 const LINK_KINDS: readonly unknown[] = ['raft', 'bulk', 'join'] satisfies LinkKind[];
 
-/** `removed`: the dialer is no longer a member. `again`: it may be accepted later. */
-export type RefusalCode = '' | 'removed' | 'again';
+/**
+ * `removed`: the dialer is no longer a member. `superseded`: the cluster was recovered without it.
+ * `again`: it may be accepted later.
+ */
+export type RefusalCode = '' | 'removed' | 'superseded' | 'again';
+const REFUSAL_CODES: readonly RefusalCode[] = ['removed', 'superseded', 'again'];
 
 const ADMISSIONS: readonly unknown[] = ['new', 'joining', 'admitted'] satisfies Admission[];
 
@@ -47,6 +52,8 @@ export interface MemberIdentity extends Partial<MemberProfile> {
   readonly uuid: string;
   /** Empty until the cluster is known. */
   readonly clusterId: string;
+  /** Missing unless the cluster has been recovered. */
+  readonly timeline?: Timeline | undefined;
   readonly standing: Admission;
   /** The highest feature level that this member supports. */
   readonly level: number;
@@ -141,7 +148,7 @@ export function encodeRefusal({ reason, code }: HandshakeRefusal): Buffer {
 export function decodeRefusal(body: Buffer): HandshakeRefusal {
   const fields = parseFields(body, ['reason', 'code']);
   if (typeof fields === 'string') return refusalOf('no reason given', '', 'refused');
-  const code = fields.code === 'removed' || fields.code === 'again' ? fields.code : '';
+  const code = REFUSAL_CODES.find((each) => each === fields.code) ?? '';
   return refusalOf(String(fields.reason), code, 'refused');
 }
 
@@ -197,5 +204,7 @@ function parseFields(body: Buffer, names: readonly string[]): Record<string, unk
     const field = (value as Record<string, unknown>)[name];
     if (typeof field === 'string' && field.length <= FIELD_LENGTH_MAX) fields[name] = field;
   }
-  return fields;
+  const { timeline } = value as Record<string, unknown>;
+  if (timeline === undefined) return fields;
+  return isTimeline(timeline) ? { ...fields, timeline } : 'greeting without a valid timeline';
 }

@@ -10,7 +10,7 @@ import { checkHandlers, dispatch } from './handlers.js';
 import { appendMembership, leaderDurable, leaderTick, propose } from './leader.js';
 import { leaseMsLeft } from './leader-reads.js';
 import { resign, transferLeadership } from './leadership-transfer.js';
-import { isJoint, membershipOf, sameMembership, stepTowards } from './membership.js';
+import { allMembers, isJoint, membershipOf, sameMembership, stepTowards } from './membership.js';
 import type { Message } from './messages.js';
 import { type Ready, Reporter } from './ready.js';
 import { commitNotices } from './replication.js';
@@ -423,11 +423,13 @@ export class RaftCore<B> {
   /**
    * Disaster recovery: this node continues as the only voter, with its own log. Entries that only
    * the lost voters had are gone. `roster` describes this node and the learners. Returns false if
-   * this node is not a voter or knows a leader.
+   * this node knows a leader, is not a full member, or cannot use its data. It may be a learner.
    */
   recover(learners: readonly string[], roster: Roster): boolean {
     const state = this.#state;
-    if (state.fault !== '' || state.leader !== '' || !state.promotable) return false;
+    if (state.fault !== '' || state.leader !== '' || state.admission !== 'admitted') return false;
+    if (state.pendingSnapshot !== null || state.quarantined || state.stalled) return false;
+    if (!allMembers(state.membership).includes(state.id)) return false;
     state.recovery = membershipOf([state.id], learners, roster);
     startElection(state, false);
     return true;

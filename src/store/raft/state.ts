@@ -134,6 +134,7 @@ export class RaftState<B> {
   get promotable(): boolean {
     if (this.pendingSnapshot !== null || this.quarantined || this.stalled) return false;
     if (!this.mayVoteFor(this.log.lastIndex, '')) return false;
+    if (this.recovery !== null) return true;
     const { current, currentIndex } = this.memberships;
     if (isVoter(current, this.id)) return true;
     if (currentIndex <= this.commitIndex) return false;

@@ -29,6 +29,7 @@ import { MemberHealth } from './membership/member-health.js';
 import { Members } from './membership/members.js';
 import { OwnCluster } from './membership/own-cluster.js';
 import type { PeerCheck } from './membership/peer-check.js';
+import type { TimelineGuard } from './membership/timeline-guard.js';
 import { Reads } from './reads.js';
 import { Replica, type ReplicaParts } from './replica.js';
 import { DataCopies } from './snapshots/data-copies.js';
@@ -38,6 +39,7 @@ import { ServedSnapshots } from './snapshots/served-snapshots.js';
 import { SnapshotBase } from './snapshots/snapshot-base.js';
 import { SnapshotSchedule } from './snapshots/snapshot-schedule.js';
 import { StateTransfer } from './snapshots/state-transfer.js';
+import { Staleness } from './staleness.js';
 import { SubscriberCounts } from './subscriber-counts.js';
 import { VoterClocks } from './voter-clocks.js';
 import { Applier } from './writes/applier.js';
@@ -59,6 +61,7 @@ export interface AssemblyOptions {
   readonly links: PeerLinks;
   readonly net: PeerNet;
   readonly peerCheck: PeerCheck;
+  readonly timelines: TimelineGuard;
   /** Called when a roster is committed. */
   readonly onCommitted: (roster: Roster) => void;
   /** RAFT.RESET: restarts this node without a cluster. */
@@ -123,10 +126,11 @@ export function assemble(options: AssemblyOptions): GroupParts {
     ...context,
     ...membership,
     ...dataPath,
-    ...makeAdministration(options, context, membership, dataPath),
+    ...makeAdministration(options, context, membership, dataPath, time),
     stable,
     space,
     time,
+    staleness: new Staleness(context),
     subscribers: new SubscriberCounts(context),
     onTurnStart: options.onTurnStart,
     onTurnEnd: options.onTurnEnd,
@@ -204,13 +208,21 @@ function makeAdministration(
   context: GroupContext,
   membership: MembershipParts,
   { lag, integrity, diskMonitor }: DataPathParts,
+  time: ClusterTime,
 ): Pick<GroupParts, 'administration' | 'applicants' | 'ownCluster' | 'formation'> {
   const { members } = membership;
   const isHealthy = (): boolean => {
     const { full, stalled } = diskMonitor.own;
     return !(full || stalled || integrity.quarantined || lag.behind || lag.unsure);
   };
-  const administration = new Administration({ ...options, ...context, ...membership, isHealthy });
+  const administration = new Administration({
+    ...options,
+    ...context,
+    ...membership,
+    isHealthy,
+    time,
+    newUuid: () => options.platform.entropy.uuid(),
+  });
   return {
     administration,
     applicants: new Applicants({ ...context, administration, members }),
@@ -266,7 +278,7 @@ function makeMembership(options: AssemblyOptions, context: GroupContext): Member
 
 function makeSnapshots(
   parts: Omit<GroupParts, keyof SnapshotParts | 'replica'>,
-  { config, limits, opened, peerCheck, profile }: AssemblyOptions,
+  { config, limits, opened, peerCheck, profile, timelines }: AssemblyOptions,
 ): SnapshotParts {
   const { clock, machine, store, members, links, reads, writes } = parts;
   const entriesKept = config.raftSnapshotThreshold;
@@ -305,6 +317,8 @@ function makeSnapshots(
   };
   const { program } = profile;
   const copies = new DataCopies({ ...parts, base, own, program, status: () => members.status() });
-  const transfer = new StateTransfer({ ...parts, base, due, onInstalled });
+  const sharesTimeline = (id: string): boolean =>
+    links.identityOf(id)?.timeline?.id === timelines.current?.id;
+  const transfer = new StateTransfer({ ...parts, base, due, onInstalled, sharesTimeline });
   return { base, own, served, transfer, copies };
 }

@@ -12,6 +12,10 @@ export const CLUSTER_DOWN = new ErrorReply(
 export const READ_TIMEOUT = new ErrorReply(
   'CLUSTERDOWN No quorum confirmed the read within the time limit; use READONLY for local reads',
 );
+export const TOO_STALE = new ErrorReply(
+  'CLUSTERDOWN The data of this node may be older than read_max_staleness; the command was not ' +
+    'executed. Connect to another node',
+);
 export const REMOVED = new ErrorReply(
   'CLUSTERDOWN This node was removed from the cluster; the command was not executed. Connect to ' +
     'another node',

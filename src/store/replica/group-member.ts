@@ -19,13 +19,14 @@ import type { LogStore } from '../storage/log-store.js';
 import { assemble, type GroupParts } from './assemble.js';
 import { Contact } from './boot/contact.js';
 import { forgetKey, type MemberSecurity, readSecurity, replaceKey } from './boot/member-key.js';
-import { type OpenedMember, openMember } from './boot/open-member.js';
+import { newestMembership, type OpenedMember, openMember } from './boot/open-member.js';
 import { SeedNodes, seeksCluster } from './boot/seed-nodes.js';
 import { configuredMembers, type SettledMembers, settleMembers } from './boot/settle-members.js';
 import { type ReplicationLimits, tickMsOf } from './boot/start-core.js';
 import type { Group } from './group.js';
 import { formatAddress, formatMembers, formatRoster } from './membership/member-addresses.js';
 import { PeerCheck } from './membership/peer-check.js';
+import { type GuardedLog, TimelineGuard } from './membership/timeline-guard.js';
 import { PeerPort } from './peer-port.js';
 import { ServerPort } from './server-port.js';
 import { decodeEntry } from './writes/core-entry.js';
@@ -83,6 +84,7 @@ export class GroupMember {
   readonly #options: GroupMemberOptions;
   readonly #peers: PeerPort;
   readonly #peerCheck: PeerCheck;
+  readonly #timelines: TimelineGuard;
   #opened: OpenedMember | null = null;
   #security: MemberSecurity | null = null;
   #net: PeerNet | null = null;
@@ -104,8 +106,21 @@ export class GroupMember {
     this.#outOfRoom = new Promise((resolve) => {
       this.#giveUpLog = () => resolve(false);
     });
+    this.#timelines = new TimelineGuard({
+      nodeId,
+      uuid: () => this.#opened!.uuid,
+      log: () => this.#guardedLog(),
+      closeLinks: () => this.#links?.recheck(() => false),
+      resync: (reason) => {
+        // A node that is still starting resynchronizes when the peer dials again.
+        if (this.parts !== null) restart({ reason, kind: 'rejoin' });
+      },
+      now: () => clock.monotonic(),
+      logger: logger.child('raft'),
+    });
     this.#peerCheck = new PeerCheck({
       nodeId,
+      timelines: this.#timelines,
       membership: () => this.parts?.core.membership ?? NO_MEMBERS,
       committed: () => this.parts?.core.committedMembership ?? NO_MEMBERS,
       demandsTrust,
@@ -115,6 +130,7 @@ export class GroupMember {
       nodeId,
       isReplica: config.raftRole === 'replica',
       peerCheck: this.#peerCheck,
+      timelines: this.#timelines,
       demandsTrust,
       logger: logger.child('peer'),
       leaveCluster: () => {
@@ -355,6 +371,7 @@ export class GroupMember {
       links: this.#links!,
       net: this.#net!,
       peerCheck: this.#peerCheck,
+      timelines: this.#timelines,
       logger: logger.child('raft'),
       onCommitted: (roster) => {
         const { clusterId } = roster;
@@ -384,6 +401,24 @@ export class GroupMember {
     }
   }
 
+  #guardedLog(): GuardedLog {
+    if (this.parts !== null) {
+      const { lastIndex, lastTerm, membership, admission, role } = this.parts.core;
+      const isAdmitted = admission === 'admitted';
+      return {
+        lastIndex,
+        lastTerm,
+        roster: membership.roster,
+        isAdmitted,
+        leads: role === 'leader',
+      };
+    }
+    const { entries, snapshot, admission } = this.#opened!;
+    const { index: lastIndex = 0, term: lastTerm = 0 } = entries.at(-1) ?? snapshot ?? {};
+    const { roster } = newestMembership(entries, snapshot) ?? NO_MEMBERS;
+    return { lastIndex, lastTerm, roster, isAdmitted: admission === 'admitted', leads: false };
+  }
+
   /** What this node says of itself to other nodes. */
   #identity(): MemberIdentity {
     if (this.parts !== null) return this.parts.members.identity();
@@ -399,6 +434,7 @@ export class GroupMember {
       nodeId,
       uuid,
       clusterId,
+      timeline: this.#timelines.current,
       standing,
       level,
       respAddress,

@@ -44,6 +44,7 @@ export class LoadingGroup implements Group {
   readonly leaderId = '';
   onCurrent: () => void = () => {};
   readonly canReadNow = false;
+  readonly staleRefusal = null;
   readonly waitingBytes = 0;
   readonly quarantine = null;
   readonly #nodeId: string;

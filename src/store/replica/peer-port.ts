@@ -30,12 +30,14 @@ import {
 import { needsUpgrade } from './membership/membership-requests.js';
 import { hasData } from './membership/own-cluster.js';
 import { type PeerCheck, untrusted } from './membership/peer-check.js';
+import type { TimelineGuard } from './membership/timeline-guard.js';
 
 export interface PeerPortParts {
   readonly nodeId: string;
   readonly peerCheck: PeerCheck;
   /** This node is configured to join as a read replica. */
   readonly isReplica: boolean;
+  readonly timelines: TimelineGuard;
   /** See PeerNet. */
   readonly demandsTrust: () => boolean;
   readonly logger: Logger;
@@ -57,6 +59,12 @@ export class PeerPort implements LinkEvents {
   onMessage(message: PeerMessage): void {
     const { running } = this;
     if (running === null || running.capacities.outgrown) return;
+    const { timelines } = this.#parts;
+    // A fenced node must not help the rest of the lost site to a quorum.
+    if (timelines.fenced) return;
+    // Until the recovery is in its log, this node would count votes by the old membership.
+    const isVote = message.type === 'preVoteResponse' || message.type === 'voteResponse';
+    if (isVote && timelines.isPending) return;
     const { replica, core } = running;
     replica.tellTime();
     core.step(message);
@@ -158,8 +166,9 @@ export class PeerPort implements LinkEvents {
   onRefused(nodeId: string, { code, reason }: HandshakeRefusal, key: string): void {
     this.#parts.peerCheck.refusals.set(nodeId, reason);
     // Anyone can answer at the address of a member that is down.
-    if (code !== 'removed' || !this.#parts.peerCheck.hasKey(nodeId, key)) return;
-    this.running?.members.noteRemoved();
+    if (!this.#parts.peerCheck.hasKey(nodeId, key)) return;
+    if (code === 'removed') this.running?.members.noteRemoved();
+    else if (code === 'superseded') this.#parts.timelines.fence(reason);
   }
 
   onNotice(text: string): void {

@@ -27,8 +27,12 @@ interface ConfirmedBatch {
   readonly reads: readonly PendingRead[];
 }
 
-/** A request is repeated after this time without an answer, ms. */
-const ASK_AGAIN_MS = 200;
+/**
+ * Bounds of the time after which an unanswered request is repeated. The time follows the round
+ * trip, because a late answer is ignored: on a long link, no read would finish otherwise.
+ */
+const RETRY_MS_MIN = 200;
+const RETRY_MS_MAX = 1600;
 
 export class Reads {
   #onCurrent: () => void = () => {};
@@ -36,6 +40,8 @@ export class Reads {
   readonly #ask: (id: number) => void;
   #turn: PendingRead[] = [];
   #nextId = 1;
+  #retryMs = RETRY_MS_MIN;
+  #polledAt = 0;
   /** Dispatched in this turn. */
   #fresh: ReadBatch | null = null;
   /** The last batch could have run early. A member that is behind would do its reads twice. */
@@ -95,6 +101,7 @@ export class Reads {
     const batch = this.#asked.get(id);
     if (batch === undefined) return;
     this.#asked.delete(id);
+    if (index >= 0) this.#retryAfter(2 * (this.#polledAt - batch.askedAt));
     this.#wasInTime = index >= 0 && index <= batch.earlyIndex;
     if (index < 0) {
       this.#refused.push(batch);
@@ -116,8 +123,10 @@ export class Reads {
 
   /** Called often: repeats requests, and fails reads that arrived before `before`. */
   poll(now: number, before: number): void {
+    this.#polledAt = now;
     for (const [id, batch] of this.#asked) {
-      if (now - batch.askedAt < ASK_AGAIN_MS && batch.arrivedAt >= before) continue;
+      if (now - batch.askedAt < this.#retryMs && batch.arrivedAt >= before) continue;
+      this.#retryAfter(2 * this.#retryMs);
       this.#asked.delete(id);
       this.#refused.push(batch);
     }
@@ -157,6 +166,10 @@ export class Reads {
   #run(reads: readonly PendingRead[], earlyCounts: boolean): void {
     this.becomeCurrent();
     for (const read of reads) read.onReadable(earlyCounts);
+  }
+
+  #retryAfter(ms: number): void {
+    this.#retryMs = Math.min(Math.max(ms, RETRY_MS_MIN), RETRY_MS_MAX);
   }
 
   #send(batch: ReadBatch, now: number): void {

@@ -30,6 +30,7 @@ import type { Integrity } from './snapshots/integrity.js';
 import type { OwnSnapshots } from './snapshots/own-snapshots.js';
 import type { ServedSnapshots } from './snapshots/served-snapshots.js';
 import type { StateTransfer } from './snapshots/state-transfer.js';
+import { FIRST_PROBE_ID, type Staleness } from './staleness.js';
 import type { SubscriberCounts } from './subscriber-counts.js';
 import type { VoterClocks } from './voter-clocks.js';
 import type { Applier } from './writes/applier.js';
@@ -59,6 +60,7 @@ export interface ReplicaParts extends GroupContext {
   readonly applier: Applier;
   readonly diskMonitor: DiskMonitor;
   readonly lag: LagMonitor;
+  readonly staleness: Staleness;
   readonly integrity: Integrity;
   readonly own: OwnSnapshots;
   readonly served: ServedSnapshots;
@@ -216,6 +218,7 @@ export class Replica {
       this.#makeDurable(ready);
       for (const { id, index } of ready.reads) {
         if (id < 0) this.#parts.lag.answered(id, index);
+        else if (id >= FIRST_PROBE_ID) this.#parts.staleness.answered(id, index);
         else this.#reads.answered(id, index, this.#machine.appliedIndex);
       }
       for (const peer of ready.sendSnapshotTo) void this.#parts.served.sendTo(peer);
@@ -313,6 +316,7 @@ export class Replica {
     this.#polledAt = now;
     const before = this.#awakeMs - this.requestTimeoutMs;
     this.#reads.poll(this.#awakeMs, before);
+    this.#parts.staleness.poll(now);
     this.#writes.poll(this.#awakeMs, before, this.leaderless);
     own.takeIfDue();
     own.trimMemory();

@@ -19,6 +19,7 @@ import {
   QUARANTINED,
   REMOVED,
   SHUTTING_DOWN,
+  TOO_STALE,
 } from './errors.js';
 import type {
   Group,
@@ -133,9 +134,18 @@ export class ServerPort implements Group {
   }
 
   get canReadNow(): boolean {
-    if (!this.#reads.isCurrent) return false;
+    if (!this.#reads.isCurrent || this.#members.gone) return false;
     this.#replica.tellTime();
     return this.#parts.core.canReadNow;
+  }
+
+  get staleRefusal(): Group['staleRefusal'] {
+    const { staleness } = this.#parts;
+    if (staleness.limitMs === 0 || this.canReadNow) return null;
+    if (this.#members.gone) return REMOVED;
+    const verdict = staleness.verdict();
+    if (verdict === 'fresh') return null;
+    return verdict === 'unknown' ? 'waits' : TOO_STALE;
   }
 
   get quarantine(): ErrorReply | null {

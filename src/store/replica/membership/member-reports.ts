@@ -34,7 +34,7 @@ export class MemberReports implements Reports {
     const { nodeId, others } = this.#parts;
     const reports = new Map([[nodeId, this.own(what)]]);
     const ask = async (id: string): Promise<void> => {
-      const response = await this.#ask(id, what);
+      const response = await this.askMember(id, what, ANSWER_MS);
       if (response?.outcome === 'done') reports.set(id, response.text);
     };
     await Promise.all(others().map(ask));
@@ -46,11 +46,11 @@ export class MemberReports implements Reports {
   }
 
   /** Null if the member does not answer in time. */
-  #ask(to: string, what: string): Promise<AdminResponse | null> {
+  askMember(to: string, what: string, withinMs: number): Promise<AdminResponse | null> {
     const { newId, send, clock } = this.#parts;
     const id = newId();
     return new Promise((resolve) => {
-      const limit = clock.after(ANSWER_MS, () => this.#waiting.get(id)?.(null));
+      const limit = clock.after(withinMs, () => this.#waiting.get(id)?.(null));
       this.#waiting.set(id, (response) => {
         limit.cancel();
         this.#waiting.delete(id);

@@ -13,6 +13,7 @@ import { formatAddress, formatMembers, parseAddress } from './member-addresses.j
 import type { MemberHealth } from './member-health.js';
 import { listMembers, pendingChange } from './member-list.js';
 import type { PeerCheck } from './peer-check.js';
+import type { TimelineGuard } from './timeline-guard.js';
 
 export interface MembersParts extends GroupContext {
   readonly uuid: string;
@@ -27,6 +28,7 @@ export interface MembersParts extends GroupContext {
   readonly known: readonly MemberAddress[];
   readonly peerCheck: PeerCheck;
   readonly health: MemberHealth;
+  readonly timelines: TimelineGuard;
   /** This roster is committed. */
   readonly onCommitted: (roster: Roster) => void;
 }
@@ -72,6 +74,7 @@ export class Members {
       nodeId,
       uuid,
       clusterId,
+      timeline: this.#parts.timelines.current,
       standing,
       level,
       respAddress,
@@ -110,7 +113,8 @@ export class Members {
 
   /** Whether this node knows that it has been removed. */
   get removed(): boolean {
-    const { core, nodeId } = this.#parts;
+    const { core, nodeId, timelines } = this.#parts;
+    if (timelines.fenced) return true;
     const { committedMembership, admission } = core;
     if (admission !== 'admitted' || committedMembership.roster.clusterId === '') return false;
     // After a start it may not know yet that the entry that added it is committed.
@@ -131,11 +135,16 @@ export class Members {
   }
 
   status(): MembershipStatus {
-    const { core, uuid, peerCheck } = this.#parts;
+    const { core, uuid, peerCheck, timelines } = this.#parts;
     const { roster } = core.membership;
     return {
       clusterId: peerCheck.clusterId || roster.clusterId,
       uuid,
+      timeline: {
+        id: timelines.current?.id ?? '',
+        fenced: timelines.fenced,
+        rivals: timelines.rivals,
+      },
       standing: this.removed ? 'removed' : core.admission,
       pending: pendingChange(core.membership, core.committedMembership),
       transferee: core.status().transferee,

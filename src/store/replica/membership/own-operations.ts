@@ -1,13 +1,11 @@
-// Administrative operations on this node: reset, disaster recovery and key rotation. Each command
-// must name the node, which guards against running it on the wrong one.
+// Administrative operations on this node: reset and key rotation. Each command must name the node,
+// which guards against running it on the wrong one.
 
-import { waitUntil } from '../../../platform/wait-until.js';
 import type { AdminOutcome } from '../../peer/admin-codec.js';
 import { allMembers } from '../../raft/membership.js';
-import { rosterMember, withMember } from '../../raft/roster.js';
-import type { Roster } from '../../raft/types.js';
+import { rosterMember } from '../../raft/roster.js';
 import type { GroupContext } from '../group-context.js';
-import { done, refused, unknown } from './leader-requests.js';
+import { done, refused } from './leader-requests.js';
 import type { Members } from './members.js';
 
 export interface OwnOperationsParts extends GroupContext {
@@ -22,10 +20,6 @@ export interface OwnOperationsParts extends GroupContext {
 
 /** Between the reply to RAFT.RESET and the reset. */
 const RESET_DELAY_MS = 50;
-/** How long to wait for members that are shutting down to disconnect. */
-const STOP_MS = 5_000;
-/** How long a recovery may take to be committed on this node's disk. */
-const RECOVERY_MS = 15_000;
 
 export class OwnOperations {
   readonly #parts: OwnOperationsParts;
@@ -37,7 +31,6 @@ export class OwnOperations {
   /** Null if the word is none of these operations. */
   run(word: string, id: string): Promise<AdminOutcome> | null {
     if (word === 'reset') return this.#reset(id);
-    if (word === 'recover') return this.#recover(id);
     return word === 'rotatekey' ? this.#rotateKey(id) : null;
   }
 
@@ -56,37 +49,6 @@ export class OwnOperations {
       else logger.warn('Reset cancelled: this node has become a member', { node: nodeId });
     });
     return done(`${nodeId} deletes its data and waits to be added to a cluster`);
-  }
-
-  /** Disaster recovery: this node becomes the only voter, with the data that it has. */
-  async #recover(id: string): Promise<AdminOutcome> {
-    const { nodeId, core, links, logger, schedule, clock, members } = this.#parts;
-    if (id !== nodeId) return refused(`this node is ${nodeId}: RAFT.RECOVER ${nodeId}`);
-    const { membership } = core;
-    const lost = allMembers(membership).filter((member) => member !== nodeId);
-    const reached = (): string[] => lost.filter((member) => links.isUp(member));
-    // The operator may have stopped the other members only a moment ago.
-    const isStopping = (): boolean => reached().some((member) => members.stopping.has(member));
-    await waitUntil(clock, STOP_MS, () => !isStopping());
-    const alive = reached();
-    if (alive.length > 0) {
-      return refused(
-        `${alive.join(', ')} can be reached. Only if a majority is lost: stop all but the node with ` +
-          'the highest raft_last_log_index (INFO), and recover that one',
-      );
-    }
-    if (lost.length === 0 || !core.recover(lost, withoutData(membership.roster, lost))) {
-      return refused(`${nodeId} is no voter that waits for others, or it has a leader`);
-    }
-    logger.warn('Recovering without the other voters', { lost: lost.join(',') });
-    schedule();
-    if (!(await waitUntil(clock, RECOVERY_MS, () => core.membershipSettled))) {
-      return unknown('the recovery was not finished in time');
-    }
-    return done(
-      `${nodeId} goes on alone. What only ${lost.join(', ')} had is lost: never start their old ` +
-        `data again. With new disks they return by the secret of the cluster, or by RAFT.READMIT`,
-    );
   }
 
   async #rotateKey(id: string): Promise<AdminOutcome> {
@@ -112,10 +74,4 @@ export class OwnOperations {
     if (!isIn || members.removed) return [];
     return allMembers(membership).filter((member) => member !== nodeId);
   }
-}
-
-/** Their present data directories can never be members again. */
-function withoutData(roster: Roster, lost: readonly string[]): Roster {
-  const rows = roster.members.filter(({ id }) => lost.includes(id));
-  return rows.reduce((so, row) => withMember(so, { ...row, uuid: '', promote: true }), roster);
 }

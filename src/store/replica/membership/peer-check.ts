@@ -12,6 +12,7 @@ import { allMembers } from '../../raft/membership.js';
 import { NO_ROSTER, rosterMember, vouchersFor } from '../../raft/roster.js';
 import type { Admission, Membership, Roster, RosterMember, Voucher } from '../../raft/types.js';
 import { type DeclaredPlacement, declaredPlacement } from './declared-placement.js';
+import type { TimelineGuard } from './timeline-guard.js';
 
 /** What a member said of itself in its last greeting. */
 export interface LastGreeting {
@@ -37,6 +38,7 @@ export interface PeerCheckParts {
   /** In force, committed or not. */
   readonly membership: () => Membership;
   readonly committed: () => Membership;
+  readonly timelines: Pick<TimelineGuard, 'compare' | 'meet'>;
   /** A cluster secret or a CA is configured; see PeerNet. */
   readonly demandsTrust: () => boolean;
   /** Monotonic ms. */
@@ -95,7 +97,13 @@ export class PeerCheck {
 
   /** Notes the greeting. Returns null if the node is accepted. */
   check(member: GreetedMember): HandshakeRefusal | null {
-    const refusal = this.#refusalFor(member);
+    const byRoster = this.#refusalFor(member);
+    if (this.#isFullMember(member, byRoster)) {
+      // This comes first, because the rosters of two timelines each list the other's as removed.
+      const byTimeline = this.#parts.timelines.meet(member);
+      if (byTimeline !== null && byTimeline.code !== 'again') return byTimeline;
+    }
+    const refusal = byRoster ?? this.#parts.timelines.compare(member);
     // It has not proven that it is this member, or is its old directory.
     if (refusal?.cause === 'key' || refusal?.code === 'removed') return refusal;
     const { nodeId: id, uuid, key, clusterId, standing, level, members } = member;
@@ -166,6 +174,13 @@ export class PeerCheck {
       return refusalOf(`${id} is about to be removed`, 'again', 'identity');
     }
     return this.#refusalByData(member, row);
+  }
+
+  /** True if the peer is an authenticated, admitted member of this cluster, on any timeline. */
+  #isFullMember(member: GreetedMember, byRoster: HandshakeRefusal | null): boolean {
+    if (byRoster === null) return member.standing === 'admitted';
+    const row = rosterMember(this.#orStored(this.#parts.membership()), member.nodeId);
+    return this.#isFellowMember(member, row, this.#orStored(this.#parts.committed()));
   }
 
   #isInvited({ key, trusted }: GreetedMember): boolean {

@@ -24,6 +24,8 @@ export interface TransferParts extends SnapshotParts {
   readonly due: SnapshotSchedule;
   /** The machine has jumped to a later index. */
   readonly onInstalled: () => void;
+  /** False if a recovery has separated this node from the member since it last connected. */
+  readonly sharesTimeline: (id: string) => boolean;
 }
 
 const STOPPING = 'this node is stopping';
@@ -150,6 +152,10 @@ export class StateTransfer {
         );
       }
       if (base.closed) return STOPPING;
+      if (!this.#parts.sharesTimeline(from)) {
+        await sink.abort();
+        return 'the cluster was recovered during the transfer';
+      }
       if (this.#staged !== null) {
         // The staged one waits until earlier writes are durable, which takes long on a slow disk.
         await sink.abort();

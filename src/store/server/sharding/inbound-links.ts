@@ -12,10 +12,14 @@ export class InboundLinks {
   readonly #keyring: Keyring;
   readonly #secrets = new Map<Client, string>();
   readonly #closing = new Map<Client, Timer>();
+  #shardId: string;
 
   constructor(server: Server, keyring: Keyring) {
     this.#server = server;
     this.#keyring = keyring;
+    const { slots } = server.group.machine;
+    this.#shardId = slots.self;
+    slots.onChange(() => this.#closeAfterRecovery());
     server.onClientClosed((client) => {
       this.#secrets.delete(client);
       this.#closing.get(client)?.cancel();
@@ -25,6 +29,14 @@ export class InboundLinks {
 
   add(client: Client, secret: string): void {
     this.#secrets.set(client, secret);
+  }
+
+  /** A recovered shard has a new id, and must not answer requests that are meant for the old one. */
+  #closeAfterRecovery(): void {
+    const { self, former } = this.#server.group.machine.slots;
+    const wasRecovered = former !== '' && former === this.#shardId && self !== former;
+    this.#shardId = self;
+    if (wasRecovered) for (const client of [...this.#secrets.keys()]) client.close('now');
   }
 
   /** Requests that are under way get time to finish. */

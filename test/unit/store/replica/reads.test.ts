@@ -132,3 +132,18 @@ it('tells a listener that is set after the member became current', () => {
   reads.becomeCurrent();
   expect(calls).toBe(1);
 });
+
+it('finishes reads over a link with a round trip of 300 ms, later ones with a single request', () => {
+  const sentAt: number[] = [];
+  const log: string[] = [];
+  let now = 0;
+  const reads = new Reads(() => void sentAt.push(now));
+  for (; now < 3000; now += 50) {
+    if (now % 1000 === 0) reads.add(read(log, `at ${now}`));
+    reads.dispatch(now);
+    reads.poll(now, -1);
+    reads.answered(sentAt.indexOf(now - 300) + 1, 1, 1);
+  }
+  expect(log).toEqual(['at 0', 'at 1000', 'at 2000']);
+  expect(sentAt).toEqual([0, 200, 1000, 2000]);
+});

@@ -159,6 +159,7 @@ export class FakeGroup implements Group {
   leads = true;
   waitingBytes = 0;
   canReadNow = true;
+  readonly staleRefusal = null;
   onCurrent: () => void = () => {};
   refused: ErrorReply | null = null;
   /** Requests of RAFT.* commands, and their outcome. */

@@ -27,6 +27,7 @@ function checkBy(
   demandsTrust = false,
 ): PeerCheck {
   const check = new PeerCheck({
+    timelines: { compare: () => null, meet: () => null },
     nodeId: 'a',
     membership: () => membership,
     committed: () => committed,

@@ -1,53 +1,151 @@
-// RAFT.RECOVER waits for members that have just been told to stop, and refuses while others answer.
+// Disaster recovery with whole nodes: who may be promoted, and what becomes of the other members.
 
-import { expect, it } from 'vitest';
-import type { Clock } from '../../../../../src/platform/clock.js';
-import { membershipOf } from '../../../../../src/store/raft/membership.js';
-import {
-  Administration,
-  type AdministrationParts,
-} from '../../../../../src/store/replica/membership/administration.js';
+import { rmSync } from 'node:fs';
+import { afterEach, expect, it } from 'vitest';
+import { keySlot } from '../../../../../src/base/key-slot.js';
+import type { StoreView } from '../../../../../src/cli/admin/cluster-view.js';
+import { recoveryFindings } from '../../../../../src/cli/admin/recovery-findings.js';
+import { fieldsOf } from '../../../../harness/resp-client.js';
+import { eventually } from '../../../../harness/waiting.js';
+import { PartitionedNodes } from '../partitioned-nodes.js';
 
-/** Node a with b, which can be reached for some polls. */
-function nodeA(polls: number, stopping: readonly string[]) {
-  let now = 0;
-  const recovered: string[] = [];
-  const clock = {
-    monotonic: () => now,
-    after: (ms: number, run: () => void) => {
-      now += ms;
-      polls -= 1;
-      run();
-    },
-  } as unknown as Clock;
-  const core = {
-    membership: membershipOf(['a', 'b'], []),
-    membershipSettled: true,
-    recover: (lost: readonly string[]) => recovered.push(...lost) > 0,
-  };
-  const parts = {
-    nodeId: 'a',
-    clock,
-    core,
-    members: { stopping: new Set(stopping) },
-    links: { isUp: () => polls > 0 },
-    logger: { warn: () => {} },
-    schedule: () => {},
-  } as unknown as AdministrationParts;
-  return { recovered, recover: () => new Administration(parts).run(['recover', 'a']) };
+const started: PartitionedNodes[] = [];
+afterEach(() => Promise.all(started.splice(0).map(({ group }) => group.stop())));
+
+/** Every member has `SET key shared`. */
+async function start(voters: number, replicas: number): Promise<PartitionedNodes> {
+  const nodes = new PartitionedNodes();
+  started.push(nodes);
+  await nodes.start(voters, replicas);
+  await nodes.answers(1, 'SET key shared', 'OK');
+  for (let at = 1; at <= voters + replicas; at++) await nodes.answers(at, 'GET key', 'shared');
+  return nodes;
 }
 
-it('waits until a member that stops is gone', async () => {
-  const { recovered, recover } = nodeA(3, ['b']);
-  expect((await recover()).outcome).toBe('done');
-  expect(recovered).toEqual(['b']);
+function uuidOf(nodes: PartitionedNodes, number: number): string {
+  return nodes.node(number).parts.members.status().uuid;
+}
+
+async function doctorSays(nodes: PartitionedNodes, number: number): Promise<string> {
+  const info = new Map(Object.entries(fieldsOf(await nodes.ask(number, 'INFO raft'))));
+  const view = { members: [{ id: `node-${number}`, info }] } as unknown as StoreView;
+  return recoveryFindings(view)[0]?.what ?? '';
+}
+
+it('promotes a replica, keeps the roles of the survivors, and fences the old site', async () => {
+  const nodes = await start(3, 2);
+  const uuids = [uuidOf(nodes, 3), uuidOf(nodes, 5)];
+  nodes.partition([1, 2], [3, 4, 5]);
+  await nodes.answers(1, 'SET key lost', 'OK');
+  expect(await nodes.ask(4, 'RAFT.RECOVER node-4')).toMatch(
+    /last entry is \d+ of 20\S+Z, \d+\.\d s old.*members: node-3, node-5\. Lost members: node-1, node-2/,
+  );
+  await eventually('the surviving voter votes again', () => nodes.roles(5).voters.length === 2);
+  expect(nodes.roles(5).voters).toEqual(['node-3', 'node-4']);
+  expect(await nodes.ask(5, 'SET key new GET')).toBe('shared');
+  expect([uuidOf(nodes, 3), uuidOf(nodes, 5)]).toEqual(uuids);
+
+  // One contact costs the old site its quorum.
+  nodes.partition([1, 2], [3, 4, 5], [2, 5]);
+  await nodes.answers(2, 'GET key', 'removed from the cluster');
+  await eventually('node-1 has no leader', () => nodes.node(1).parts.core.leader === '');
+  expect(await doctorSays(nodes, 2)).toContain('from before a disaster recovery');
+  nodes.heal();
+  await nodes.answers(1, 'SET key old', 'removed from the cluster');
+  for (const number of [1, 2]) {
+    expect(await nodes.ask(number, `RAFT.RESET node-${number}`)).toContain('deletes its data');
+    await nodes.answers(number, 'GET key', 'new');
+  }
+  await eventually('the old voters vote again', () => nodes.roles(5).voters.length === 4);
+  expect(nodes.roles(5).learners).toEqual(['node-5']);
 });
 
-it('refuses at once while another member can be reached', async () => {
-  const { recovered, recover } = nodeA(3, []);
-  expect(await recover()).toMatchObject({
-    outcome: 'refused',
-    text: expect.stringContaining('b can be reached'),
-  });
-  expect(recovered).toEqual([]);
+it('needs a lost leader and the newest log, and resynchronizes a survivor that is ahead', async () => {
+  const nodes = await start(1, 3);
+  const ahead = uuidOf(nodes, 3);
+  const behind = uuidOf(nodes, 4);
+  expect(await nodes.ask(2, 'RAFT.RECOVER node-2 NOW')).toContain('syntax error');
+  expect(await nodes.ask(2, 'RAFT.RECOVER node-2 FORCE')).toContain('the leader node-1 answers');
+  nodes.partition([1, 2, 3]);
+  await nodes.answers(2, 'SET other 1', 'OK');
+  nodes.partition([1, 3], [2, 3]);
+  expect(await nodes.ask(2, 'RAFT.RECOVER node-2 FORCE')).toContain('still answers node-3');
+  await nodes.answers(3, 'SET key lost', 'OK');
+  nodes.partition([2, 3]);
+  expect(await nodes.ask(2, 'RAFT.RECOVER node-2')).toContain('node-3 has a newer log');
+  expect(await nodes.ask(2, 'RAFT.RECOVER node-2 FORCE')).toContain('goes on alone');
+  await nodes.answers(3, 'GET key', 'shared');
+  expect(uuidOf(nodes, 3)).not.toBe(ahead);
+
+  nodes.heal();
+  await nodes.answers(4, 'MGET key other', 'shared,1');
+  expect(uuidOf(nodes, 4)).toBe(behind);
+  expect(nodes.roles(2).voters).toEqual(['node-2']);
+  // The only voter of the old site needs no quorum to read.
+  await nodes.answers(1, 'GET key', 'removed from the cluster');
+});
+
+it('keeps two separately promoted replicas apart, also after a restart', async () => {
+  const nodes = await start(1, 2);
+  await nodes.group.end('node-1');
+  const recoverBoth = () => Promise.all([2, 3].map((n) => nodes.ask(n, `RAFT.RECOVER node-${n}`)));
+  nodes.partition();
+  for (const reply of await recoverBoth()) expect(reply).toContain('goes on alone');
+  for (const number of [2, 3]) await nodes.answers(number, `SET key side-${number}`, 'OK');
+  await nodes.answers(3, 'SAVE', 'OK');
+  await nodes.group.end('node-3');
+  nodes.heal();
+  const { dataDir } = await nodes.group.run('node-3');
+  for (const number of [2, 3]) {
+    await eventually('doctor reports it', async () =>
+      /split brain/.test(await doctorSays(nodes, number)),
+    );
+    expect(nodes.node(number).log.lines.join()).toContain('Split brain');
+    expect(await nodes.ask(number, 'GET key')).toBe(`side-${number}`);
+  }
+  await nodes.group.end('node-3');
+  rmSync(dataDir, { recursive: true });
+  await nodes.group.run('node-3');
+  await nodes.answers(3, 'GET key', 'side-2');
+});
+
+it('does not serve a slot that migrated away within the lag of the replica', async () => {
+  const [nodes, other] = await Promise.all([start(1, 1), start(1, 0)]);
+  const target = other.node(1).parts.respAddress;
+  await other.ask(1, 'FLUSHALL');
+  expect(await nodes.ask(1, `GROUPS ADD ${target}`)).not.toMatch(/^ERR/);
+  await nodes.answers(2, 'SET kept here', 'OK');
+  nodes.partition();
+  await nodes.ask(1, `GROUPS MOVE ${keySlot('key')} ${target}`);
+  await other.answers(1, 'SET key moved', 'OK');
+  await nodes.group.end('node-1');
+
+  const reply = await nodes.ask(2, 'RAFT.RECOVER node-2');
+  expect(reply).toContain('has claimed its slots');
+  expect(await nodes.ask(2, 'GET kept')).toBe('here');
+  expect(await nodes.ask(2, 'GET key')).toBe(`MOVED ${keySlot('key')} ${target}`);
+  await other.answers(1, 'GET kept', nodes.node(2).parts.respAddress);
+  expect(await other.ask(1, `GROUPS REMOVE ${reply.split(' ').at(-1)}`)).not.toMatch(/^ERR/);
+});
+
+it('recovers every shard after the loss of their common home site', async () => {
+  const [one, two] = await Promise.all([start(1, 1), start(1, 1)]);
+  const target = two.node(1).parts.respAddress;
+  await two.ask(1, 'FLUSHALL');
+  await one.ask(1, `GROUPS ADD ${target}`);
+  await one.answers(2, 'SET kept here', 'OK');
+  one.partition();
+  await one.ask(1, `GROUPS MOVE ${keySlot('key')} ${target}`);
+  await two.answers(2, 'SET key moved', 'OK');
+  await Promise.all([one, two].map(({ group }) => group.end('node-1')));
+
+  for (const shard of [one, two]) {
+    expect(await shard.ask(2, 'RAFT.RECOVER node-2')).toContain('serves no slots until');
+  }
+  const promoted = two.node(2).parts.respAddress;
+  expect(await one.ask(2, `GROUPS CLAIM FORCE WITH ${promoted}`)).toMatch(/^0-/);
+  expect(await two.ask(2, 'GROUPS CLAIM FORCE')).toBe(String(keySlot('key')));
+  expect(await one.ask(2, 'GET kept')).toBe('here');
+  expect(await two.ask(2, 'GET key')).toBe('moved');
+  await one.answers(2, 'GET key', promoted);
 });

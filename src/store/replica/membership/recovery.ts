@@ -1,0 +1,213 @@
+// RAFT.RECOVER: makes this voter or read replica the only voter, on a new timeline, after checking
+// that neither it nor any member that it reaches still has a leader.
+
+import { TIMELINES_LEVEL } from '../../../base/feature-levels.js';
+import { isoTime } from '../../../platform/iso-time.js';
+import { waitUntil } from '../../../platform/wait-until.js';
+import type { AdminOutcome } from '../../peer/admin-codec.js';
+import { allMembers, isVoter } from '../../raft/membership.js';
+import { uuidOf } from '../../raft/roster.js';
+import { ancestorsAfter, type Timeline } from '../../raft/timeline.js';
+import type { Capacities } from '../capacity.js';
+import type { ClusterTime } from '../cluster-time.js';
+import type { GroupContext } from '../group-context.js';
+import { done, refused, unknown } from './leader-requests.js';
+import type { MemberReports } from './member-reports.js';
+import type { Members } from './members.js';
+import {
+  recoveredRoster,
+  recoveryRefusal,
+  type SurvivorReport,
+  survivorsOf,
+} from './recovery-plan.js';
+import type { TimelineGuard } from './timeline-guard.js';
+
+export interface RecoveryParts extends GroupContext {
+  readonly members: Members;
+  readonly capacities: Capacities;
+  readonly timelines: TimelineGuard;
+  readonly time: ClusterTime;
+  readonly newUuid: () => string;
+}
+
+/** The subject of a request for a SurvivorReport. */
+export const SURVIVOR_REPORT = 'survivor';
+
+/** No leader may be heard for this long. A new or flapping link needs that time to connect. */
+const QUIET_MS = 1500;
+const REPORT_MS = 2000;
+/** How long to wait for the links to stopping or silent members to close. */
+const DISCONNECT_MS = 5000;
+/** How long a recovery may take to be committed on this node's disk. */
+const COMMIT_MS = 15_000;
+
+export class Recovery {
+  readonly #parts: RecoveryParts;
+  readonly #reports: Pick<MemberReports, 'askMember'>;
+  #isRunning = false;
+
+  constructor(parts: RecoveryParts, reports: Pick<MemberReports, 'askMember'>) {
+    this.#parts = parts;
+    this.#reports = reports;
+  }
+
+  /** This node's SurvivorReport, as JSON. */
+  report(): string {
+    const { leader, lastIndex, lastTerm } = this.#parts.core;
+    const report: SurvivorReport = { leader, lastIndex, lastTerm, isRecovering: this.#isRunning };
+    return JSON.stringify(report);
+  }
+
+  /** Takes the arguments `ID [FORCE]`. The id guards against recovering the wrong node. */
+  async run([id, ...options]: readonly string[]): Promise<AdminOutcome> {
+    const { nodeId } = this.#parts;
+    if (id !== nodeId) return refused(`this node is ${nodeId}: RAFT.RECOVER ${nodeId}`);
+    const force = options.join(' ').toLowerCase() === 'force';
+    if (options.length > 0 && !force) return refused('syntax error: RAFT.RECOVER id [FORCE]');
+    if (this.#isRunning) return refused('a recovery is already running on this node');
+    this.#isRunning = true;
+    try {
+      return await this.#recover(force);
+    } finally {
+      this.#isRunning = false;
+    }
+  }
+
+  async #recover(force: boolean): Promise<AdminOutcome> {
+    const { nodeId, core, clock, members, timelines } = this.#parts;
+    const before = timelines.current?.id;
+    // The operator may have stopped the other members only a moment ago.
+    await this.#awaitDisconnect((id) => members.stopping.has(id));
+    await waitUntil(clock, QUIET_MS, () => core.leader === '');
+    await waitUntil(clock, QUIET_MS, () => core.leader !== '');
+    const unfit = this.#ownRefusal();
+    if (unfit !== null) return refused(unfit);
+    const reports = await this.#collectReports();
+    if (timelines.current?.id !== before) return refused('another member has just been recovered');
+    const refusal =
+      this.#ownRefusal() ??
+      recoveryRefusal({ nodeId, membership: core.membership, log: core, reports, force });
+    if (refusal !== null) return refused(refusal);
+    const silent = this.#connected().find((id) => !reports.has(id));
+    if (silent !== undefined) {
+      return refused(`${silent} is connected but does not answer: stop it, or try again`);
+    }
+    return this.#promote([nodeId, ...reports.keys()]);
+  }
+
+  #ownRefusal(): string | null {
+    const { nodeId, core, capacities, timelines, machine } = this.#parts;
+    if (timelines.fenced) return `the cluster was already recovered without ${nodeId}`;
+    if (core.leader !== '') return `the leader ${core.leader} answers, so the quorum is not lost`;
+    if (capacities.outgrown) return 'the data has outgrown this replica: give it more memory first';
+    if (this.#hasTimelines) return null;
+    const connected = this.#connected();
+    if (connected.length > 0) {
+      return (
+        `${connected.join(', ')} can be reached. Until all members are upgraded, stop all but ` +
+        'the node with the highest raft_last_log_index (INFO), and recover that one'
+      );
+    }
+    if (machine.slots.map === null || isVoter(core.membership, nodeId)) return null;
+    return (
+      'a replica of a shard can be promoted only after all members were upgraded: stop it, and ' +
+      'use its data directory as the backup for helios-cli restore'
+    );
+  }
+
+  get #hasTimelines(): boolean {
+    return this.#parts.core.membership.roster.level >= TIMELINES_LEVEL;
+  }
+
+  #others(): string[] {
+    const { core, nodeId } = this.#parts;
+    return allMembers(core.membership).filter((id) => id !== nodeId);
+  }
+
+  #connected(): string[] {
+    return this.#others().filter((id) => this.#parts.links.isUp(id));
+  }
+
+  async #awaitDisconnect(isLeaving: (id: string) => boolean): Promise<void> {
+    await waitUntil(this.#parts.clock, DISCONNECT_MS, () => !this.#connected().some(isLeaving));
+  }
+
+  async #collectReports(): Promise<ReadonlyMap<string, SurvivorReport>> {
+    const reports = new Map<string, SurvivorReport>();
+    const ask = async (id: string): Promise<void> => {
+      const response = await this.#reports.askMember(id, SURVIVOR_REPORT, REPORT_MS);
+      const report = parseReport(response?.text ?? '');
+      if (report !== null) reports.set(id, report);
+    };
+    await Promise.all(this.#connected().map(ask));
+    // A link to a machine that has lost power stays open until its keep-alive expires.
+    await this.#awaitDisconnect((id) => !reports.has(id));
+    return reports;
+  }
+
+  async #promote(running: readonly string[]): Promise<AdminOutcome> {
+    const { nodeId, core, machine, links, logger, schedule, clock } = this.#parts;
+    const { membership, lastIndex } = core;
+    const others = this.#others();
+    const survivors = this.#hasTimelines ? survivorsOf(membership, running) : [nodeId];
+    const roster = recoveredRoster(membership, nodeId, survivors);
+    const next = this.#hasTimelines ? { ...roster, timeline: this.#fork(survivors) } : roster;
+    const lastEntry = this.#describeLastEntry();
+    if (others.length === 0 || !core.recover(others, next)) {
+      return refused(
+        `${nodeId} cannot be promoted: it is not a full member, its data is being replaced, or ` +
+          'its disk is stalled',
+      );
+    }
+    // Every link must show its timeline again.
+    links.recheck(() => false);
+    const lost = others.filter((id) => !survivors.includes(id));
+    logger.warn('Recovering without the other voters', { lost: lost.join(','), lastEntry });
+    schedule();
+    const isApplied = (): boolean => machine.appliedIndex > lastIndex;
+    if (!(await waitUntil(clock, COMMIT_MS, isApplied))) {
+      return unknown('the recovery was not finished in time');
+    }
+    const kept = others.filter((id) => survivors.includes(id));
+    return done(
+      `${nodeId} goes on alone as the only voter. Its last entry is ${lastEntry}; later writes ` +
+        `are lost. Surviving members: ${kept.join(', ') || 'none'}. Lost members: ` +
+        `${lost.join(', ')}. They can rejoin with empty data directories.`,
+    );
+  }
+
+  #fork(survivors: readonly string[]): Timeline {
+    const { nodeId, core, timelines, newUuid } = this.#parts;
+    const { lastIndex, lastTerm, commitIndex } = core;
+    const { roster } = core.membership;
+    return {
+      id: newUuid(),
+      ancestors: ancestorsAfter(timelines.current),
+      node: nodeId,
+      uuid: uuidOf(roster, nodeId),
+      fork: { lastIndex, lastTerm, commitIndex, timelineId: roster.timeline?.id ?? '' },
+      survivors,
+      lost: roster.members.filter(({ id }) => !survivors.includes(id)).map(({ uuid }) => uuid),
+    };
+  }
+
+  /** Every write that was acknowledged before the time of this entry survives. */
+  #describeLastEntry(): string {
+    const { core, machine, time } = this.#parts;
+    const [last] = core.tailFrom(core.lastIndex);
+    const at = last?.body.record.time ?? machine.time;
+    if (at === 0) return `${core.lastIndex}, from before the first write`;
+    const seconds = Math.ceil(Math.max(0, time.now() - at) / 100) / 10;
+    return `${core.lastIndex} of ${isoTime(at)}, ${seconds.toFixed(1)} s old`;
+  }
+}
+
+function parseReport(text: string): SurvivorReport | null {
+  try {
+    const report = JSON.parse(text) as SurvivorReport;
+    const hasLog = Number.isSafeInteger(report.lastIndex) && Number.isSafeInteger(report.lastTerm);
+    return hasLog && typeof report.leader === 'string' ? report : null;
+  } catch {
+    return null;
+  }
+}

@@ -1,0 +1,31 @@
+// A recovered shard gives up its slots, because it may have missed a migration. RAFT.RECOVER then
+// claims them back, which succeeds if every other shard confirms that it does not own them.
+
+import { within } from '../../../platform/deadline.js';
+import type { Server } from '../server.js';
+import { claimSlots } from './claim.js';
+import { sentence } from './link.js';
+import { awaitCommonState, reconnectShards } from './reconnect.js';
+import { Shards } from './shards.js';
+
+/** The reply to RAFT.RECOVER waits this long. A slower claim continues in the background. */
+const CLAIM_MS = 5000;
+
+/** Resolves with a sentence for the operator; empty if no slots were given up. Never rejects. */
+export async function claimAfterRecovery(server: Server): Promise<string> {
+  const shards = Shards.of(server);
+  if (shards === null || shards.slots.map === null || shards.slots.self !== '') return '';
+  try {
+    const late = (): Error => new Error('another shard has not answered');
+    await within(server.clock, claim(shards), CLAIM_MS, late);
+    return `This shard has claimed its slots. Next: helios-cli shards remove ${shards.slots.former}`;
+  } catch (error) {
+    const reason = sentence(error).replace(/^ERR /, '');
+    return `This shard serves no slots until helios-cli shards claim succeeds: ${reason}`;
+  }
+}
+
+async function claim(shards: Shards): Promise<void> {
+  await awaitCommonState(shards, await reconnectShards(shards, [], null));
+  await claimSlots(shards, { slots: null, force: false, with: null });
+}
