@@ -62,6 +62,8 @@ export const ACL_LOOKUP_LEVEL = 3;
 
 // Level 4: version 0.4.0.
 
+/** A recovery starts a timeline, which links check, and makes a shard give up its slots. */
+export const TIMELINES_LEVEL = 4;
 /** Entries carry memory limits. */
 export const MEMORY_LIMITS_LEVEL = 4;
 /** The roster has zones, priorities, spares and a replication factor. Older members drop them. */

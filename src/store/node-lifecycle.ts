@@ -38,6 +38,7 @@ import { BlockedClients } from './server/blocking/blocked-clients.js';
 import { ClientTls } from './server/client-tls.js';
 import { allCommands } from './server/commands/registry.js';
 import { listenOnAll } from './server/connection/listener.js';
+import { limitStaleness } from './server/connection/local-reads.js';
 import { MovedConnection } from './server/connection/moved-connection.js';
 import { RespServer } from './server/connection/resp-server.js';
 import { MemoryPolicy } from './server/eviction/memory-policy.js';
@@ -426,6 +427,7 @@ export class NodeLifecycle {
     this.#blocked = new BlockedClients(server, new Rng(entropy.seed48()));
     new Tracking(server);
     followUsers(server);
+    limitStaleness(server, this.#member.parts!.staleness);
     this.#configuredUsers.guard(server);
     observeScriptCalls(server, server.executor.scriptActions);
     followReplicas(server);

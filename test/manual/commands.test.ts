@@ -36,6 +36,7 @@ const GRPC_PAGE = 'docs/jobs/grpc.md';
 const OTHER_TESTS: Readonly<Record<string, string>> = {
   'docs/operate/backup.md':
     'test/manual/backup.test.ts, and test/e2e/backup.test.ts while clients write',
+  'docs/deploy/regions.md': 'test/manual/regions.test.ts',
   'docs/reference/commands.md': 'has commands of clients, and test/compat sends them',
   'docs/start/installation.md': 'needs the registry: test/manual/installation.test.ts',
   'docs/deploy/kubernetes.md': 'needs Kubernetes: npm run test:kubernetes',

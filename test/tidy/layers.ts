@@ -24,7 +24,7 @@ export const MAY_IMPORT: Readonly<Record<string, string>> = {
     store/settings/cluster-settings config/problem store/storage/rdb/migrated-value`,
   'store/storage': 'base platform',
   'store/backup': 'base platform store/storage',
-  'store/peer': 'base platform store/raft/messages store/raft/membership-json',
+  'store/peer': 'base platform store/raft/messages store/raft/membership-json store/raft/timeline',
   'store/replica': BELOW_REPLICA,
   'store/server': `store/resp store/commands store/keyspace store/machine/machine
     store/machine/payload store/machine/acl/users store/machine/sharding/

@@ -6,6 +6,7 @@ import { mailFindings } from './mail-findings.js';
 import { policyFindings } from './mail-limits.js';
 import { placementFindings } from './placement-findings.js';
 import { queueSizeFindings } from './queue-size-findings.js';
+import { recoveryFindings } from './recovery-findings.js';
 import type { CliSession } from './session.js';
 import { shardSyncFindings } from './shards/shard-sync.js';
 import { slotFindings } from './shards/slot-findings.js';
@@ -19,7 +20,14 @@ export async function allFindings(
   const users = namespace === null ? [] : await findingsOfUsers(session, view, namespace);
   const slots = namespace === null ? [] : await slotFindings(session);
   const shared = await shardSyncFindings(session, view);
-  const found = [...slots, ...users, ...findingsIn(view), ...placementFindings(view), ...shared];
+  const found = [
+    ...recoveryFindings(view),
+    ...slots,
+    ...users,
+    ...findingsIn(view),
+    ...placementFindings(view),
+    ...shared,
+  ];
   return found.sort((a, b) => Number(b.level === 'problem') - Number(a.level === 'problem'));
 }
 

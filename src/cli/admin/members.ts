@@ -45,7 +45,14 @@ export const MEMBER_SUBCOMMANDS: readonly Subcommand[] = [
   ),
   raft('transfer', '[id]', 'transfer leadership to this voter, or to the most caught-up one'),
   raft('reset', '<id>', 'delete the data of the node at --host and --port; <id> must match'),
-  raft('recover', '<id>', 'recover from permanent quorum loss with the data of this node'),
+  {
+    name: 'recover',
+    args: '<id>',
+    help: 'make this voter or read replica the only voter after a permanent loss of quorum',
+    options: [{ flags: '--force', help: 'recover even if another survivor has newer data' }],
+    run: async (session, args, { force }) =>
+      shown(await session.ask(['RAFT.RECOVER', ...args, ...(force === true ? ['FORCE'] : [])])),
+  },
   raft('rotatekey', '<id>', 'give the node at --host and --port a new key'),
   {
     name: 'snapshot',

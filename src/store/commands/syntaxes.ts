@@ -403,7 +403,7 @@ raft.addpeer id host:port [key] [REPLICA | SPARE]
 raft.demote id [REPLICA | SPARE]
 raft.promote id
 raft.readmit id [host:port]
-raft.recover own-id
+raft.recover own-id [FORCE]
 raft.removepeer id
 raft.replace old-id new-id host:port
 raft.replication voters

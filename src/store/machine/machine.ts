@@ -87,7 +87,10 @@ export type OnDenied = (...denied: [...DeniedCall, context: 'toplevel' | 'multi'
 
 /** What the machine reads of a config entry. */
 interface ConfigPayload {
-  readonly roster: { readonly level: number };
+  readonly roster: {
+    readonly level: number;
+    readonly timeline?: { readonly fork: { readonly lastIndex: number } };
+  };
   /** Alternating names and values. */
   readonly settings?: readonly string[];
 }
@@ -237,7 +240,7 @@ export class Machine {
     this.#begin(record);
     this.keyspace.deleteExpired(this.time, RECLAIM_PER_ENTRY);
     this.#effects?.endExpiry();
-    if (record.kind === 'config') this.#applyConfig(record.payload);
+    if (record.kind === 'config') this.#applyConfig(record);
     this.#effects?.endWrite(this.time);
     if (record.kind !== 'batch') return;
     for (const run of record.runs) this.writes += run.count;
@@ -350,11 +353,13 @@ export class Machine {
    * The Raft core handles the membership. The machine reads only the feature level, and the first
    * settings of a new cluster, which only the first entry of a log has.
    */
-  #applyConfig(payload: Uint8Array): void {
+  #applyConfig({ index, payload }: LogRecord): void {
     const { roster, settings } = JSON.parse(Buffer.from(payload).toString()) as ConfigPayload;
     this.#setLevel(roster.level);
     this.audit.setLevel(roster.level, this.time);
     if (settings !== undefined) this.settings.set(settings);
+    // The first entry after a recovery. Rosters have a timeline only from TIMELINES_LEVEL on.
+    if (roster.timeline?.fork.lastIndex === index - 1) this.slots.disownAfterRecovery();
   }
 
   #setLevel(level: number): void {

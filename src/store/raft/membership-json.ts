@@ -2,6 +2,7 @@
 // each field.
 
 import { DEFAULT_PRIORITY, withPlacement, withReplication } from './placement.js';
+import { isTimeline } from './timeline.js';
 import type { Membership, Roster, RosterMember, Voucher } from './types.js';
 
 /** Null if `value` is not a membership. */
@@ -22,8 +23,9 @@ export function rosterFrom(value: unknown): Roster | null {
   if (!Number.isSafeInteger(level) || !Array.isArray(vouchers)) return null;
   const rows = members.map(memberFrom);
   if (rows.some((row) => row === null) || !vouchers.every(isVoucher)) return null;
-  const { replication = 0 } = value;
+  const { replication = 0, timeline } = value;
   if (!isCount(replication)) return null;
+  if (timeline !== undefined && !isTimeline(timeline)) return null;
   const roster = {
     clusterId,
     members: rows as RosterMember[],
@@ -32,7 +34,7 @@ export function rosterFrom(value: unknown): Roster | null {
     level: Number(level),
     vouchers,
   };
-  return withReplication(roster, replication);
+  return withReplication(timeline ? { ...roster, timeline } : roster, replication);
 }
 
 function isVoucher(value: unknown): value is Voucher {

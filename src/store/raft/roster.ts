@@ -88,7 +88,7 @@ export function sameRoster(a: Roster, b: Roster): boolean {
   if (a === b) return true;
   if (a.clusterId !== b.clusterId || a.removed.length !== b.removed.length) return false;
   if (a.members.length !== b.members.length || a.level !== b.level) return false;
-  if (a.replication !== b.replication) return false;
+  if (a.replication !== b.replication || a.timeline?.id !== b.timeline?.id) return false;
   return a.members.every((member, at) => sameRow(member, b.members[at]!));
 }
 

@@ -3,6 +3,7 @@
 
 import type { EntryKind } from '../../base/log-entry.js';
 import type { LeaseConfig } from './read-lease.js';
+import type { Timeline } from './timeline.js';
 
 /** A log entry. `body` belongs to the driver; the core never reads it. */
 export interface Entry<B> {
@@ -58,6 +59,8 @@ export interface RosterMember {
 export interface Roster {
   /** Empty until the first leader creates it. */
   readonly clusterId: string;
+  /** Set by the latest disaster recovery, from TIMELINES_LEVEL on. */
+  readonly timeline?: Timeline;
   readonly members: readonly RosterMember[];
   /** UUIDs that can never be members again. */
   readonly removed: readonly string[];

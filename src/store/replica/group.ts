@@ -157,6 +157,12 @@ export interface MemberInfo extends PeerInfo {
 export interface MembershipStatus {
   /** Empty while this node belongs to no cluster. */
   readonly clusterId: string;
+  /** See timeline-guard.ts. The id is empty unless the cluster has been recovered. */
+  readonly timeline?: {
+    readonly id: string;
+    readonly fenced: boolean;
+    readonly rivals: readonly string[];
+  };
   /** Of this node's data directory. */
   readonly uuid: string;
   /** Whether this node is a full member; see Admission of the core. */
@@ -237,6 +243,8 @@ export interface Group {
   onCurrent: () => void;
   /** A linearizable read may run at once: this is a group of one, or the lease is valid. */
   readonly canReadNow: boolean;
+  /** The error for a local read beyond `read_max_staleness`; `waits` while that is unknown. */
+  readonly staleRefusal: ErrorReply | 'waits' | null;
   /** Bytes of this node's writes that are not applied yet. */
   readonly waitingBytes: number;
   write(write: PendingWrite): void;

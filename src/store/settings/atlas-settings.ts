@@ -121,6 +121,13 @@ export const atlasSettings = {
     'read consistency: all acknowledged writes, or local data (clients always see their own writes)',
     { set: 'live', redis: 'helios-default-read-level' },
   ),
+  readMaxStaleness: setting(
+    'atlas.read_max_staleness',
+    duration('1ms', '24h', 'no limit'),
+    '0s',
+    'local reads are refused while the data of this node may be older than this',
+    { set: 'live', redis: 'helios-read-max-staleness-ms' },
+  ),
   writeTimeout: setting(
     'atlas.write_timeout',
     duration('10ms', '1h'),

@@ -173,6 +173,14 @@ export class Slots extends SlotState {
     Object.assign(this, { self: '', former: self || this.former, leaving: null, given: [] });
   }
 
+  /** The entries that a disaster recovery has lost may have migrated slots. */
+  disownAfterRecovery(): void {
+    if (this.map === null) return;
+    this.disown();
+    this.keyspace.ownersChanged();
+    this.changed();
+  }
+
   /** Turns a restored shard into an unsharded cluster with the keys that the shard served. */
   standAlone(): void {
     this.disown();

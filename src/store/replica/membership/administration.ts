@@ -46,9 +46,11 @@ import {
 import { OwnOperations, type OwnOperationsParts } from './own-operations.js';
 import { HEALTH, OwnPlacement, type OwnPlacementParts, PLACE } from './own-placement.js';
 import { untrusted } from './peer-check.js';
+import { Recovery, type RecoveryParts, SURVIVOR_REPORT } from './recovery.js';
 
 export interface AdministrationParts
   extends OwnOperationsParts,
+    RecoveryParts,
     Pick<OwnPlacementParts, 'profile' | 'isHealthy'> {
   readonly capacities: Capacities;
   readonly changes: LeaderChanges;
@@ -184,6 +186,7 @@ export class Administration {
   readonly #requests: LeaderRequests;
   readonly #own: OwnOperations;
   readonly #placement: OwnPlacement;
+  readonly #recovery: Recovery;
   readonly #send: (to: string, request: AdminRequest) => void;
   readonly reports: MemberReports;
   #lastId = 0;
@@ -211,6 +214,7 @@ export class Administration {
       ...asking,
       others: () => allMembers(core.membership).filter((id) => id !== nodeId && links.isUp(id)),
     });
+    this.#recovery = new Recovery(parts, this.reports);
   }
 
   /** A request of a client of this node. Never rejects. */
@@ -224,6 +228,7 @@ export class Administration {
     if (role !== undefined && leader !== '' && membership.roster.level < ZONES_LEVEL) {
       return refused(needsUpgrade(`the role ${role}`));
     }
+    if (word === 'recover') return this.#recovery.run(words.slice(1));
     return this.#own.run(word, id) ?? this.#requests.ask(words);
   }
 
@@ -239,10 +244,14 @@ export class Administration {
     }
     const isReport = words[0] === REPORT;
     const outcome = isReport
-      ? done(this.reports.own(words[1] ?? ''))
+      ? done(this.#report(words[1] ?? ''))
       : await this.#execute(words, again ?? false);
     links.sendFrame(from, encodeAdminResponse({ id, ...outcome }));
     schedule();
+  }
+
+  #report(what: string): string {
+    return what === SURVIVOR_REPORT ? this.#recovery.report() : this.reports.own(what);
   }
 
   /** Tells the other members that this node is shutting down gracefully. */

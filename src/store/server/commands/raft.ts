@@ -12,6 +12,7 @@ import { raftFields } from '../info/group.js';
 import { reachedBy } from '../instruments/client-port.js';
 import type { Server } from '../server.js';
 import { operatorRefusal } from '../settings/access.js';
+import { claimAfterRecovery } from '../sharding/recovered-claim.js';
 import { helpReply } from './help.js';
 import { ADMIN, ALWAYS, refusal, rowsOf } from './row.js';
 
@@ -38,8 +39,14 @@ export function ask(client: Client, request: readonly string[], server: Server):
   if (client.inMulti) return NOT_IN_MULTI;
   const refused = operatorRefusal(client);
   if (refused !== null) return refused;
-  void server.group.administer(request).then((outcome) => client.resolve(replyTo(outcome)));
+  void execute(request, server).then((outcome) => client.resolve(replyTo(outcome)));
   return LATER;
+}
+
+async function execute(request: readonly string[], server: Server): Promise<Outcome> {
+  const result = await server.group.administer(request);
+  if (request[0] !== 'recover' || result.outcome !== 'done') return result;
+  return { ...result, text: `${result.text} ${await claimAfterRecovery(server)}`.trimEnd() };
 }
 
 function listPeers(client: Client, _args: readonly string[], server: Server): ServerResult {
@@ -107,7 +114,7 @@ const CHANGES: readonly Change[] = [
   ['transfer', -1, 'Transfers leadership to a voter, by default the most up to date.'],
   ['listpeers', 1, 'Lists the members.'],
   ['reset', 2, 'Wipes this node, unless a cluster still depends on it.'],
-  ['recover', 2, 'Makes this node the only voter after a permanent loss of quorum.'],
+  ['recover', -2, 'Makes this node the only voter after a permanent loss of quorum.'],
   ['rotatekey', 2, 'Gives this node a new key.'],
 ];
 /** These exist without the prefix too. */

@@ -20,6 +20,7 @@ import type { CommandEntry, CommandRoute } from './command-table.js';
 import { abortExec, dispatchDiscard, dispatchExec, dispatchMulti, dispatchWatch } from './exec.js';
 import { HOLD } from './hold.js';
 import { waitsForData } from './loading.js';
+import { checkStaleness } from './local-reads.js';
 import { Proposal } from './proposal.js';
 import type { Session, SessionServer } from './session.js';
 import { noteCrossing, placeOf } from './slot-routing.js';
@@ -84,7 +85,10 @@ export function dispatch(server: SessionServer, session: Session): void {
     session.postpone(HOLD.GATE);
     return;
   }
-  accept(server, session, entry!, request);
+  const stale = session.readOnlyMode ? checkStaleness(session, entry!) : null;
+  if (stale === null) accept(server, session, entry!, request);
+  else if (stale === 'waits') session.postpone(HOLD.GATE);
+  else reject(server, session, entry, stale);
 }
 
 function accept(

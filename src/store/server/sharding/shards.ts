@@ -239,7 +239,8 @@ export class Shards implements ShardsHost {
     const { leader, members } = topology;
     const others = members.filter(({ id }) => id !== leader.id);
     others.sort((a, b) => (a.id < b.id ? -1 : 1));
-    const id = this.slots.self || group.membership().clusterId;
+    // A recovered shard takes a new id, as a restored shard does.
+    const id = this.slots.self || group.membership().timeline?.id || group.membership().clusterId;
     return { id, members: [leader, ...others].map(placeOf) };
   }
 
