@@ -1,5 +1,6 @@
 // Faults in consensus, storage and exactly-once writes, followed by those in features.
 
+import { ZONE_MUTANTS } from './zone-mutants.js';
 import { FEATURE_MUTANTS } from './feature-mutants.js';
 import type { Mutant } from './mutant.js';
 import { SLOT_MUTANTS } from './slot-mutants.js';
@@ -522,5 +523,6 @@ export const MUTANTS: readonly Mutant[] = [
     profile: 'strangers',
   },
   ...FEATURE_MUTANTS,
+  ...ZONE_MUTANTS,
   ...SLOT_MUTANTS,
 ];

@@ -1,5 +1,8 @@
 // Features that have clients of their own in the profiles named after them.
 
+import type { LogFields } from '../../../src/observe/logger.js';
+import type { SimProcess } from './host.js';
+import { Zones } from './zones.js';
 import { Caches } from './caches.js';
 import { Consumers } from './consumers.js';
 import type { Simulation } from './simulation.js';
@@ -13,6 +16,7 @@ export interface FeatureClients {
   /** When all nodes serve: waits until the clients have what they are owed. */
   untilServed(): Promise<void>;
   close(): void;
+  onLog?(process: SimProcess, event: string, fields?: LogFields): void;
   /** `witness` has replayed the log. */
   judge(witness: Witness): void;
 }
@@ -26,6 +30,8 @@ const CLIENTS = {
 } as const;
 
 export function makeFeatureClients(simulation: Simulation): FeatureClients | null {
+  const { layout } = simulation.options;
+  if (layout !== undefined) return new Zones(simulation, layout);
   const { feature } = simulation.options.workload;
   return feature === null ? null : new CLIENTS[feature](simulation);
 }

@@ -2,6 +2,7 @@
 
 import { type Config, loadConfig } from '../../../src/store/settings/load.js';
 import type { Options } from './options.js';
+import { placementFlags } from './zone-layouts.js';
 
 export const RESP_PORT = 6379;
 export const RAFT_PORT = 7000;
@@ -53,6 +54,7 @@ export function configOf(
     `-raft-election-timeout=${options.electionMs}ms`,
     `-write-timeout=${options.writeTimeoutMs}ms`,
     ...(options.secret ? ['-cluster-secret=simulated'] : []),
+    ...(options.layout === undefined ? [] : placementFlags(options.layout, number)),
     `-raft-lease-reads=${options.leases}`,
     `-snapshot-interval-cmds=${options.snapshotWrites}`,
     `-snapshot-min-interval=${options.snapshotMinMs}ms`,

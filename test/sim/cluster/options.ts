@@ -5,6 +5,7 @@ import type { Rng } from '../../../src/base/rng.js';
 import type { ReplicationLimits } from '../../../src/store/replica/boot/start-core.js';
 import type { DiskOptions } from './disk.js';
 import type { NetOptions } from './net.js';
+import type { ZoneLayout } from './zone-layouts.js';
 
 export const FAULTS = [
   'powerCut',
@@ -113,6 +114,8 @@ export interface Options {
   readonly nodes: number;
   /** Nodes waiting to be added. */
   readonly spares: number;
+  /** Zones, priorities and roles of the nodes. With it, leaders change the voters by themselves. */
+  readonly layout?: ZoneLayout;
   /** There is a second cluster whose members have the same ids. */
   readonly strangers: boolean;
   /** In the end, members outside of the healed core stay cut off in one direction. */

@@ -2,6 +2,7 @@
 
 import type { Rng } from '../../../src/base/rng.js';
 import { drawSwarm, type Feature, type Options, pick, type WorkloadOptions } from './options.js';
+import { ZONE_LAYOUTS } from './zone-layouts.js';
 
 type Narrowing = (options: Options, rng: Rng) => Partial<Options>;
 
@@ -379,6 +380,22 @@ const PROFILES = {
     faultEveryMs: pick(rng, 2000, 5000),
     workload: { ...options.workload, scripts: true },
   }),
+  /** Zones, priorities, read replicas, and spares that replace voters during long faults. */
+  zones: ({ net, workload }, rng) => {
+    const layout = pick(rng, ...ZONE_LAYOUTS);
+    return {
+      layout,
+      nodes: layout.nodes.length,
+      electionMs: 1000,
+      heartbeatMs: 250,
+      readingCost: 1,
+      net: { ...net, pieceMax: 0, delayMax: pick(rng, net.delayMax, 30_000) },
+      faults: ['pause', 'pause', 'pauseLeader', 'partition', 'oneWay', 'powerCut', 'restart', 'stall', 'transfer', 'heal'],
+      faultEveryMs: pick(rng, 1000, 3000),
+      pauseMaxMs: 15_000,
+      workload: { ...workload, clientsPerNode: 1, largeValue: 0 },
+    };
+  },
 } satisfies Record<string, Narrowing>;
 
 export type ProfileName = keyof typeof PROFILES;

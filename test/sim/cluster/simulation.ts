@@ -189,7 +189,9 @@ export class Simulation {
   #atlas(): Atlas {
     const known = this.hosts.map(({ inForce }) => inForce).filter((each) => each !== null);
     const inForce = [this.#invariants.membership, ...known];
-    return { hosts: this.hosts, inForce, votersChange: this.options.faults.some(isOfMembership) };
+    const { layout, faults } = this.options;
+    const votersChange = layout !== undefined || faults.some(isOfMembership);
+    return { hosts: this.hosts, inForce, votersChange };
   }
 
   #isMember({ id }: SimHost): boolean {
@@ -407,6 +409,7 @@ export class Simulation {
     const { host } = process;
     const { damaged } = host;
     this.count(`log ${event}`);
+    this.#featured?.onLog?.(process, event, fields);
     if (event === 'Starting election') this.#crashMembersAtElection(host);
     if (isSetAside(event)) host.admitted = false;
     // The node answers no votes or appends until it is admitted again under a new UUID.
