@@ -1,9 +1,9 @@
 // Faults in consensus, storage and exactly-once writes, followed by those in features.
 
-import { ZONE_MUTANTS } from './zone-mutants.js';
 import { FEATURE_MUTANTS } from './feature-mutants.js';
 import type { Mutant } from './mutant.js';
 import { SLOT_MUTANTS } from './slot-mutants.js';
+import { ZONE_MUTANTS } from './zone-mutants.js';
 
 export const MUTANTS: readonly Mutant[] = [
   // Votes and terms.

@@ -3,26 +3,81 @@
 import type { Mutant } from './mutant.js';
 
 export const ZONE_MUTANTS: readonly Mutant[] = [
-{
-name:'replica-votes',file:'store/replica/membership/membership-plan.ts',from:"promote: !seen?.declared?.isReplica",to:"promote: true",profile:'zones'},
-{
-name:'swap-ignores-zones',file:'store/replica/membership/voter-plan.ts',from:"!concentrates(roster, before, lost, id)",to:"id !== ''",profile:'zones'},
-{
-name:'dead-spare-is-promoted',file:'store/replica/membership/voter-plan.ts',from:"return caughtUp && healthyMs !== null && healthyMs >= healthyMsMin;",to:"return true;",profile:'zones'},
-{
-name:'replaced-voter-votes-again',file:'store/replica/membership/voter-plan.ts',from:"lost)!, 'spare')",to:"lost)!, 'voter')",profile:'zones'},
-{
-name:'voter-is-replaced-at-once',file:'store/replica/membership/leader-changes.ts',from:"?? 0) >= afterMs",to:"?? 0) > 0",profile:'zones'},
-{
-name:'swap-without-cooldown',file:'store/replica/membership/leader-changes.ts',from:"if (clock.monotonic() < this.#replaceAt) return;",to:"",profile:'zones'},
-{
-name:'dead-voter-stays',file:'store/replica/membership/leader-changes.ts',from:"this.#replaceLostVoter(facts);",to:"",profile:'zones'},
-{
-name:'priority-is-ignored',file:'store/replica/membership/leader-changes.ts',from:"this.#preferred.handOver(facts);",to:"",profile:'zones'},
-{
-name:'handover-without-backoff',file:'store/replica/membership/preferred-leader.ts',from:"if (backoff === undefined) return true;",to:"return true;",profile:'zones'},
-{
-name:'handover-to-a-full-disk',file:'store/replica/assemble.ts',from:"!(full || stalled ||",to:"!(stalled ||",profile:'zones'},
-{
-name:'zone-is-lost-in-transit',file:'store/raft/membership-json.ts',from:"{ zone, priority });",to:"{ zone: '', priority });",profile:'zones'},
+  {
+    name: 'replica-votes',
+    file: 'store/replica/membership/membership-plan.ts',
+    from: 'promote: !seen?.declared?.isReplica',
+    to: 'promote: true',
+    profile: 'zones',
+  },
+  {
+    name: 'swap-ignores-zones',
+    file: 'store/replica/membership/voter-plan.ts',
+    from: '!concentrates(roster, before, lost, id)',
+    to: "id !== ''",
+    profile: 'zones',
+  },
+  {
+    name: 'dead-spare-is-promoted',
+    file: 'store/replica/membership/voter-plan.ts',
+    from: 'return caughtUp && healthyMs !== null && healthyMs >= healthyMsMin;',
+    to: 'return true;',
+    profile: 'zones',
+  },
+  {
+    name: 'replaced-voter-votes-again',
+    file: 'store/replica/membership/voter-plan.ts',
+    from: "lost)!, 'spare')",
+    to: "lost)!, 'voter')",
+    profile: 'zones',
+  },
+  {
+    name: 'voter-is-replaced-at-once',
+    file: 'store/replica/membership/leader-changes.ts',
+    from: '?? 0) >= afterMs',
+    to: '?? 0) > 0',
+    profile: 'zones',
+  },
+  {
+    name: 'swap-without-cooldown',
+    file: 'store/replica/membership/leader-changes.ts',
+    from: 'if (clock.monotonic() < this.#replaceAt) return;',
+    to: '',
+    profile: 'zones',
+  },
+  {
+    name: 'dead-voter-stays',
+    file: 'store/replica/membership/leader-changes.ts',
+    from: 'this.#replaceLostVoter(facts);',
+    to: '',
+    profile: 'zones',
+  },
+  {
+    name: 'priority-is-ignored',
+    file: 'store/replica/membership/leader-changes.ts',
+    from: 'this.#preferred.handOver(facts);',
+    to: '',
+    profile: 'zones',
+  },
+  {
+    name: 'handover-without-backoff',
+    file: 'store/replica/membership/preferred-leader.ts',
+    from: 'if (backoff === undefined) return true;',
+    to: 'return true;',
+    profile: 'zones',
+  },
+  {
+    name: 'handover-to-a-full-disk',
+    file: 'store/replica/assemble.ts',
+    from: '!(full || stalled ||',
+    to: '!(stalled ||',
+    profile: 'zones',
+  },
+  {
+    name: 'zone-is-lost-in-transit',
+    file: 'store/raft/membership-json.ts',
+    from: '{ zone, priority });',
+    to: "{ zone: '', priority });",
+    profile: 'zones',
+  },
 ];

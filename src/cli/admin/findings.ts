@@ -98,7 +98,7 @@ function silentMembers(view: StoreView): Finding[] {
   const isNew = isForming(view);
   return view.members
     .filter(({ info }) => info === null)
-    .map(({ id, problem, isConnected, isStopped }) => {
+    .map(({ id, problem, isConnected, isStopped, wantedRole }) => {
       const refusal = refusals.get(id);
       if (refusal !== undefined) {
         return {
@@ -123,7 +123,9 @@ function silentMembers(view: StoreView): Finding[] {
         return { level: 'problem', member: id, what: 'has not connected yet', advice };
       }
       const what = `does not answer: ${problem}`;
-      const instead = ` If its machine is lost, start a new node and use: helios-cli replace ${id} NEW-ID HOST:PORT`;
+      const commands =
+        wantedRole === 'voter' ? `replace ${id}` : `removepeer ${id}, then addpeer --${wantedRole}`;
+      const instead = ` If its machine is lost, start a new node and use: helios-cli ${commands} NEW-ID HOST:PORT`;
       // Without a leader nobody can be replaced.
       const advice = `Restart it. The end of its log shows why it exited.${view.leader && instead}`;
       return { level: 'problem', member: id, what, advice };

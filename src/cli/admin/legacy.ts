@@ -71,7 +71,7 @@ async function stats(session: CliSession): Promise<Answer> {
     online_nodes: all.filter(({ connected }) => connected === 'yes').length,
     total_keys: counts.reduce((sum, count) => sum + count, 0),
     sharding_enabled: (await askAboutShards(session, 'LIST')).length > 0,
-    replication_factor: all.length,
+    replication_factor: all.filter(({ stays }) => stays === undefined).length,
     active_migrations: (await askAboutShards(session, 'MOVES')).length,
   };
   return { lines: Object.entries(data).map(([name, value]) => `${name}: ${value}`), data };

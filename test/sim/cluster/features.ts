@@ -1,15 +1,15 @@
 // Features that have clients of their own in the profiles named after them.
 
 import type { LogFields } from '../../../src/observe/logger.js';
-import type { SimProcess } from './host.js';
-import { Zones } from './zones.js';
 import { Caches } from './caches.js';
 import { Consumers } from './consumers.js';
+import type { SimProcess } from './host.js';
 import type { Simulation } from './simulation.js';
 import { Subscribers } from './subscribers.js';
 import { ChangingUsers } from './users.js';
 import { WaitingClients } from './waiting.js';
 import type { Witness } from './witness.js';
+import { Zones } from './zones.js';
 
 export interface FeatureClients {
   start(): void;

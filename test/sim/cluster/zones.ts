@@ -136,7 +136,9 @@ export class Zones implements FeatureClients {
     const dead = this.#voters().filter(({ running }) => !running);
     return hosts.some(({ id, running }) => {
       if (!running || voters.includes(id) || this.#nodeOf(id).isReplica) return false;
-      return dead.some((lost) => !this.#concentrates(voters, voters.with(voters.indexOf(lost.id), id)));
+      return dead.some(
+        (lost) => !this.#concentrates(voters, voters.with(voters.indexOf(lost.id), id)),
+      );
     });
   }
 

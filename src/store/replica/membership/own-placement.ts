@@ -92,7 +92,9 @@ export class OwnPlacement {
     }
     if (roster.level < ZONES_LEVEL) {
       if (priority === DEFAULT_PRIORITY && replication === 0) return;
-      this.#warnOnce('raft.priority and raft.replication need version 0.4.0 on all members', {});
+      this.#warnOnce('raft.priority and raft.replication need version 0.4.0 on all members', {
+        next: 'upgrade the older members, and start or remove any that have never connected',
+      });
     } else if (replication !== 0 && replication !== roster.replication) {
       this.#warnOnce('Ignoring raft.replication: it applies only to a new cluster', {
         cluster: roster.replication ?? 'unset',

@@ -3,6 +3,7 @@
 import { describe, expect, it } from 'vitest';
 import type { MemberView, StoreView } from '../../../../src/cli/admin/cluster-view.js';
 import { findingsIn } from '../../../../src/cli/admin/findings.js';
+import { placementFindings } from '../../../../src/cli/admin/placement-findings.js';
 import { summary } from '../../../../src/cli/admin/status.js';
 
 function member(id: string, info: Readonly<Record<string, string | number>>): MemberView {
@@ -16,7 +17,7 @@ function member(id: string, info: Readonly<Record<string, string | number>>): Me
     lagSeconds: 0,
     zone: '',
     priority: 1,
-    wantedRole: 'voter',
+    wantedRole: 'voter' as const,
     lag: 0,
     problem: '',
   };
@@ -163,5 +164,51 @@ describe('findingsIn', () => {
       findingsIn({ members, leader, term: 1, at: 0 }).map(({ what }) => what);
     expect(texts('')).toEqual(['there is no leader']);
     expect(texts('a')).toEqual(['4 voters tolerate no more failures than 3']);
+  });
+});
+
+describe('findings about placement', () => {
+  const REPLICA = { role: 'learner', wantedRole: 'replica' } as const;
+  const SPARE = { role: 'learner', wantedRole: 'spare' } as const;
+  const inZones = (...zones: string[]) => zones.map((zone) => ({ zone }));
+
+  function viewOf(changes: readonly Partial<MemberView>[], factor = 0): StoreView {
+    const info = { raft_replication_factor: factor };
+    const members = changes.map((change, at) => ({ ...member(`n${at + 1}`, info), ...change }));
+    return { members, leader: 'n1', term: 1, at: 0 };
+  }
+
+  it.each<[string, Partial<MemberView>[], number, RegExp]>([
+    ['no zones', [{}, {}, {}], 0, /^$/],
+    ['one zone', inZones('a', 'a', 'a'), 0, /^$/],
+    ['2 + 2 + 1 voters', inZones('a', 'a', 'b', 'b', 'c'), 5, /^$/],
+    ['2 + 2 voters', inZones('a', 'a', 'b', 'b'), 0, /losing zone a .* 2 of 4.*losing zone b/],
+    ['a remote replica', [{ zone: 'a' }, { ...REPLICA, zone: 'b' }], 0, /zone a .* 1 of 1 voters$/],
+    ['a missing zone', inZones('a', 'b', ''), 0, /^n3 has no zone/],
+    [
+      'only priority 0',
+      [{ priority: 0 }, { priority: 0 }, REPLICA],
+      0,
+      /all voters have priority 0/,
+    ],
+    ['a preferred follower', [{}, { priority: 2 }, {}], 0, /n1 leads, but n2/],
+    ['a preferred spare', [{}, { ...SPARE, priority: 2 }], 1, /^n2 has a higher priority/],
+    ['an even factor', [{}, {}, SPARE], 2, /no more failures than 1$/],
+    ['too large a factor', [{}, {}, REPLICA], 3, /only 2 of the members can vote$/],
+    ['extra voters', [{}, {}, {}], 1, /3 members vote$/],
+    ['an ignored role', [member('n1', { raft_configured_role: 'replica' })], 0, /^n1 votes/],
+  ])('judge a layout with %s', (_name, members, factor, expected) => {
+    const findings = placementFindings(viewOf(members, factor));
+    expect(findings.map(({ member: id, what }) => `${id} ${what}`).join()).toMatch(expected);
+  });
+
+  it('report a replica that lacks few but old entries', () => {
+    const [finding] = findingsIn(viewOf([{}, { ...REPLICA, lag: 3, lagSeconds: 30 }]));
+    expect(finding?.what).toMatch(/^is 3 entries behind \(30/);
+  });
+
+  it('do not suggest a voter in place of a lost replica', () => {
+    const [finding] = findingsIn(viewOf([{}, { ...REPLICA, info: null, isConnected: false }]));
+    expect(finding?.advice).toContain('addpeer --replica');
   });
 });
