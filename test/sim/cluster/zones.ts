@@ -10,7 +10,7 @@ import type { Simulation } from './simulation.js';
 import { type NodePlacement, REPLACE_AFTER_MS, type ZoneLayout } from './zone-layouts.js';
 
 /** Longer than the backoff that the faults of a run can cause. */
-const SETTLE_MS = 200_000;
+const SETTLE_MS = 120_000;
 /** Long enough for any transfer or replacement that is due. */
 const QUIET_MS = 10_000;
 /** With waits of 6, 12 and 24 s, two transfers fit into this time. Without backoff, five do. */
@@ -104,7 +104,7 @@ export class Zones implements FeatureClients {
     await simulation.runFor(SETTLE_MS, isSettled);
     // The leader must hear from the members that have just returned.
     await simulation.runFor(1000, () => false);
-    await simulation.runFor(SETTLE_MS, isSettled);
+    await simulation.runFor(3 * QUIET_MS, isSettled);
     if (isSettled()) return;
     simulation.fail(`Z5 ${simulation.leaderHost()?.id} leads ${simulation.membership.voters}`);
   }
@@ -122,11 +122,11 @@ export class Zones implements FeatureClients {
     for (const host of lost) host.crash(rng.below(2) === 0);
     this.#replaceFrom = this.#now + REPLACE_MS_MIN;
     await simulation.runFor(QUIET_MS, () => false);
-    await simulation.runFor(SETTLE_MS, () => !this.#canReplace());
-    if (this.#canReplace()) simulation.fail('Z5 a dead voter is not replaced');
     if (learners.length > 0 && this.#replacements > before) {
       simulation.fail('Z3 a dead spare replaces a voter');
     }
+    await simulation.runFor(3 * QUIET_MS, () => !this.#canReplace());
+    if (this.#canReplace()) simulation.fail('Z5 a dead voter is not replaced');
     for (const host of lost) host.start();
   }
 
