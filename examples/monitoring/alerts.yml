@@ -9,20 +9,52 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} does not answer"
+      # Each shard has its own cluster_id. A node that has not joined a shard yet has none.
       - alert: HeliosNoLeader
-        expr: sum by (job) (helios_raft_is_leader{job="helios"}) == 0 or absent(helios_raft_is_leader{job="helios"})
+        expr: |
+          sum by (job, cluster_id) (
+            helios_raft_info{job="helios", cluster_id!=""} * on (job, instance) group_left helios_raft_is_leader
+          ) == 0
+            or on (job) sum by (job) (helios_raft_is_leader{job="helios"}) == 0
+            or absent(helios_raft_is_leader{job="helios"})
         for: 30s
         labels: {severity: critical}
         annotations:
-          summary: No node leads, so nothing can be written
+          summary: A shard has no leader and accepts no writes
       - alert: HeliosMajorityAtRisk
         expr: |
-          sum by (job) (up{job="helios"}) <= floor(max by (job) (helios_raft_voters{job="helios"}) / 2) + 1
-            and max by (job) (helios_raft_voters{job="helios"}) > 2
+          max by (job, cluster_id) (
+            helios_raft_info{job="helios"} * on (job, instance) group_left ()
+            (helios_raft_voters_connected{job="helios"} - floor((helios_raft_voters{job="helios"} > 2) / 2))
+          ) <= 1
         for: 5m
         labels: {severity: critical}
         annotations:
-          summary: If one more node fails, nothing can be written
+          summary: A shard cannot tolerate the failure of another voter
+      - alert: HeliosSlotsUnavailable
+        expr: max by (job) (redis_cluster_slots_fail{job="helios"} and helios_raft_is_leader == 1) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $value }} slots belong to an unreachable shard"
+      - alert: HeliosSlotsUnowned
+        expr: 16384 - min by (job) (redis_cluster_slots_assigned{job="helios"}) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $value }} slots have no owner"
+      - alert: HeliosMigrationStuck
+        expr: avg_over_time(helios_slot_migration_blocked{job="helios"}[2m]) > 0.5 and helios_raft_is_leader == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "A slot migration at {{ $labels.instance }} is stuck"
+      - alert: HeliosBackupFails
+        expr: helios_backup_last_ok{job="helios"} == 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "Scheduled backups fail on {{ $labels.instance }}"
       - alert: HeliosMemberBehind
         expr: helios_behind{job="helios"} == 1
         for: 5m

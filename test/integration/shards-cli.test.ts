@@ -106,9 +106,8 @@ it('has the same users, functions and settings in both groups, and passes messag
     return user === 'OK' && (await ask(second.port, 'FCALL f 0')) === '5';
   });
   expect(await ask(second.port, 'CONFIG GET set-max-intset-entries')).toContain('77');
-  const elsewhere = `MOVED 0 127.0.0.1:${first.port}`;
-  expect(await ask(second.port, 'ACL DELUSER ann')).toContain(elsewhere);
-  expect(await ask(second.port, 'FUNCTION FLUSH')).toContain(elsewhere);
+  expect(await ask(second.port, 'ACL DELUSER ann')).toBe('1');
+  expect(await ask(second.port, 'FUNCTION FLUSH')).toBe('OK');
 });
 
 it('empties a group and removes it', async () => {
@@ -135,7 +134,7 @@ it('lists the groups and ends their moves while one is away', async () => {
   const address = `127.0.0.1:${second.port}`;
   const itself = await at(first, 'shards', 'add', `127.0.0.1:${first.port}`);
   expect(itself.error).toMatch(/^helios-cli: 127\.0\.0\.1:\d+: it is a node of this group/);
-  expect((await at(first, 'shards', 'add', address)).code).toBe(0);
+  expect(await at(first, 'shards', 'add', address)).toMatchObject({ code: 0, error: '' });
   const [, { id }] = (await shown()) as [Shown, Shown];
   await second.kill();
   expect(await ask(first.port, `GROUPS MOVE 0-9 ${id}`)).toMatch(/^\d+$/);

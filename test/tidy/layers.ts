@@ -30,7 +30,7 @@ export const MAY_IMPORT: Readonly<Record<string, string>> = {
     store/machine/payload store/machine/acl/users store/machine/sharding/
     store/storage/rdb/migrated-value store/replica/group store/backup store/settings ${SHARED}`,
   'store/metrics': `store/server/server store/server/info/process store/server/info/sections
-    store/replica/group service base platform observe`,
+    store/server/sharding/cluster-view store/replica/group service base platform observe`,
   'store/discovery': `store/replica store/settings client/connection ${SHARED}`,
   // The files directly in store/ assemble helios-atlasd.
   store: `store/ gateway cli client/ service ${SHARED}`,

@@ -7,6 +7,7 @@ import { OperationalError } from '../../base/errors.js';
 import {
   BASE_LEVEL,
   CHECKED_IMPORT_LEVEL,
+  FORWARDING_LEVEL,
   FUNCTIONS_LEVEL,
   MEMORY_LIMITS_LEVEL,
   SHARED_BUDGET_LEVEL,
@@ -43,6 +44,7 @@ import { Origins } from './origins.js';
 import { fieldOf, type Part } from './parts.js';
 import { isSelect, PayloadReader } from './payload.js';
 import { CommonState } from './sharding/common-state.js';
+import { FORWARDED_COMMAND, ForwardedChanges } from './sharding/forwarded-change.js';
 import { withoutRetry } from './sharding/slot-guard.js';
 import { SLOTS_COMMAND, Slots } from './sharding/slots.js';
 
@@ -161,6 +163,7 @@ export class Machine {
   readonly #commands: Catalogue;
   readonly #levelMax: number;
   readonly #origins = new Origins();
+  readonly #forwarded: ForwardedChanges;
   readonly #parts: readonly Part[];
   readonly #reader = new PayloadReader();
   readonly #writeContext: ExecutionContext;
@@ -202,6 +205,13 @@ export class Machine {
       keyspace,
       new CommonState(settings, users, scripting?.functions ?? null),
     );
+    this.#forwarded = new ForwardedChanges({
+      slots: this.slots,
+      users,
+      functions: scripting?.functions ?? null,
+      catalogue: commands,
+      run: (args) => this.#run(args),
+    });
     const level: Part = {
       name: 'level',
       dump: () => this.level,
@@ -367,6 +377,7 @@ export class Machine {
     this.level = level;
     this.users.level = level;
     this.imports.level = level;
+    this.slots.guard.level = level;
     if (this.scripting !== null) this.scripting.level = level;
     if (level >= WATCH_HISTORY_LIMIT_LEVEL) this.keyspace.touches.limitLength();
     this.#writeContext.level = level;
@@ -486,6 +497,9 @@ export class Machine {
     if (command === null) {
       if (args[0] === EVICT) return evict(context, args);
       if (args[0] === SLOTS_COMMAND && this.#user === null) return this.#changeSlots(args);
+      if (args[0] === FORWARDED_COMMAND && this.#user === null && this.level >= FORWARDING_LEVEL) {
+        return this.#forwarded.apply(args.slice(1), this.time);
+      }
       return new ErrorReply(`ERR unknown command '${args[0]!.slice(0, 128)}'`);
     }
     if (this.appliesForeign && command.waits !== null) this.onRival();

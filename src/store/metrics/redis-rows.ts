@@ -3,6 +3,7 @@
 // in _duration_sec, are not among them.
 
 import type { Server } from '../server/server.js';
+import { CLUSTER_ROWS } from './cluster-rows.js';
 import { type Emit, gauge, type Labels, type MetricRow, type Sample } from './metric-row.js';
 
 type Names = Readonly<Record<string, string>>;
@@ -299,6 +300,7 @@ const COMMAND_ROWS: readonly MetricRow[] = [
 
 export const REDIS_ROWS: readonly MetricRow[] = [
   ...NODE_ROWS,
+  ...CLUSTER_ROWS,
   ...DATABASE_ROWS,
   ...COMMAND_ROWS,
   ...fieldRows(GAUGES, 'gauge'),

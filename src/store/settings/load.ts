@@ -30,6 +30,8 @@ export interface Config extends AtlasValues, Omit<RedisOptions, 'announced'> {
    * one); empty when not: then the node waits `raftBootstrapGrace` to be contacted.
    */
   readonly raftMembers: readonly Peer[];
+  /** False if `advertiseAddr` has a default host. */
+  readonly hasAdvertisedHost: boolean;
   /** Empty when there is none. */
   readonly configFile: string;
   readonly origins: Loaded<AtlasSettings>['origins'];
@@ -96,6 +98,7 @@ function finish(
     requirepass: definesDefault ? '' : values.requirepass,
     raftPeers,
     raftMembers,
+    hasAdvertisedHost: origins.advertiseAddr.source !== 'default' || announced.host !== undefined,
     configFile: yamlFile || commandLine.file,
     origins,
     notes,

@@ -78,7 +78,6 @@ const REPLICATION = known(
     'repl-disable-tcp-nodelay': NO,
     'shutdown-timeout': [integer(0), '10'],
     'cluster-node-timeout': [count, '15000'],
-    'cluster-require-full-coverage': YES,
     'cluster-allow-reads-when-down': NO,
     'tls-replication': NO,
     'tls-cluster': NO,
@@ -110,6 +109,11 @@ const FILE_NAMES =
   'the names of files are fixed, except of those that a first start takes over from Redis';
 
 const OTHERS = [
+  known(
+    {},
+    { 'cluster-require-full-coverage': YES },
+    'CLUSTER INFO reports `fail` while any slot is unavailable; the other slots are served either way',
+  ),
   known(
     { noEffect: 'members prove themselves on the peer port', secret: true },
     { masterauth: NONE, masteruser: NONE },

@@ -11,6 +11,8 @@ tests:
       - {series: 'up{job="helios", instance="b"}', values: "1x20"}
       - {series: 'up{job="helios", instance="c"}', values: "1x4 0x16"}
       - {series: 'helios_raft_voters{job="helios", instance="a"}', values: "3x20"}
+      - {series: 'helios_raft_voters_connected{job="helios", instance="a"}', values: "3x4 2x16"}
+      - {series: 'helios_raft_info{job="helios", instance="a", cluster_id="A"}', values: "1x20"}
       - {series: 'helios_raft_is_leader{job="helios", instance="a"}', values: "1x20"}
       - {series: 'helios_behind{job="helios", instance="b"}', values: "1x20"}
     alert_rule_test:
@@ -24,8 +26,8 @@ tests:
       - eval_time: 12m
         alertname: HeliosMajorityAtRisk
         exp_alerts:
-          - exp_labels: {job: helios, severity: critical}
-            exp_annotations: {summary: "If one more node fails, nothing can be written"}
+          - exp_labels: {job: helios, cluster_id: A, severity: critical}
+            exp_annotations: {summary: A shard cannot tolerate the failure of another voter}
       - {eval_time: 4m, alertname: HeliosMemberBehind}
       - eval_time: 6m
         alertname: HeliosMemberBehind
@@ -39,6 +41,8 @@ tests:
     input_series:
       - {series: 'up{job="helios", instance="a"}', values: "1x20"}
       - {series: 'helios_raft_voters{job="helios", instance="a"}', values: "1x20"}
+      - {series: 'helios_raft_voters_connected{job="helios", instance="a"}', values: "1x20"}
+      - {series: 'helios_raft_info{job="helios", instance="a", cluster_id="A"}', values: "1x20"}
     alert_rule_test:
       - {eval_time: 12m, alertname: HeliosMajorityAtRisk}
 
@@ -53,7 +57,63 @@ tests:
         alertname: HeliosNoLeader
         exp_alerts:
           - exp_labels: {job: helios, severity: critical}
-            exp_annotations: {summary: "No node leads, so nothing can be written"}
+            exp_annotations: {summary: A shard has no leader and accepts no writes}
+
+  - name: a healthy shard does not hide the problems of another
+    interval: 1m
+    input_series:
+      - {series: 'helios_raft_info{job="helios", instance="a", cluster_id="A"}', values: "1x20"}
+      - {series: 'helios_raft_info{job="helios", instance="b", cluster_id="B"}', values: "1x20"}
+      - {series: 'helios_raft_info{job="helios", instance="joining"}', values: "1x20"}
+      - {series: 'helios_raft_is_leader{job="helios", instance="a"}', values: "1x20"}
+      - {series: 'helios_raft_is_leader{job="helios", instance="b"}', values: "0x20"}
+      - {series: 'helios_raft_is_leader{job="helios", instance="joining"}', values: "0x20"}
+      - {series: 'helios_raft_voters{job="helios", instance="a"}', values: "3x20"}
+      - {series: 'helios_raft_voters{job="helios", instance="b"}', values: "3x20"}
+      - {series: 'helios_raft_voters_connected{job="helios", instance="a"}', values: "3x20"}
+      - {series: 'helios_raft_voters_connected{job="helios", instance="b"}', values: "1x20"}
+      - {series: 'redis_cluster_slots_fail{job="helios", instance="a"}', values: "8000x20"}
+      - {series: 'redis_cluster_slots_assigned{job="helios", instance="a"}', values: "16000x20"}
+      - {series: 'helios_slot_migration_blocked{job="helios", instance="a"}', values: "1x20"}
+      - {series: 'helios_backup_last_ok{job="helios", instance="a"}', values: "1x20"}
+      - {series: 'helios_backup_last_ok{job="helios", instance="b"}', values: "0x20"}
+    alert_rule_test:
+      - {eval_time: 0m, alertname: HeliosNoLeader}
+      - eval_time: 18m
+        alertname: HeliosNoLeader
+        exp_alerts:
+          - exp_labels: {job: helios, cluster_id: B, severity: critical}
+            exp_annotations: {summary: A shard has no leader and accepts no writes}
+      - {eval_time: 0m, alertname: HeliosMajorityAtRisk}
+      - eval_time: 18m
+        alertname: HeliosMajorityAtRisk
+        exp_alerts:
+          - exp_labels: {job: helios, cluster_id: B, severity: critical}
+            exp_annotations: {summary: A shard cannot tolerate the failure of another voter}
+      - {eval_time: 0m, alertname: HeliosSlotsUnavailable}
+      - eval_time: 18m
+        alertname: HeliosSlotsUnavailable
+        exp_alerts:
+          - exp_labels: {job: helios, severity: critical}
+            exp_annotations: {summary: 8000 slots belong to an unreachable shard}
+      - {eval_time: 0m, alertname: HeliosSlotsUnowned}
+      - eval_time: 18m
+        alertname: HeliosSlotsUnowned
+        exp_alerts:
+          - exp_labels: {job: helios, severity: critical}
+            exp_annotations: {summary: 384 slots have no owner}
+      - {eval_time: 0m, alertname: HeliosMigrationStuck}
+      - eval_time: 18m
+        alertname: HeliosMigrationStuck
+        exp_alerts:
+          - exp_labels: {job: helios, instance: a, severity: warning}
+            exp_annotations: {summary: A slot migration at a is stuck}
+      - {eval_time: 0m, alertname: HeliosBackupFails}
+      - eval_time: 18m
+        alertname: HeliosBackupFails
+        exp_alerts:
+          - exp_labels: {job: helios, instance: b, severity: warning}
+            exp_annotations: {summary: Scheduled backups fail on b}
 
   - name: memory, data and disks
     interval: 1m

@@ -7,6 +7,7 @@ import type { FunctionLibraries } from '../../commands/scripting/function-librar
 import { ErrorReply, OK, type Reply } from '../../resp/reply.js';
 import type { Users } from '../acl/users.js';
 import type { ClusterSettings } from '../cluster-settings.js';
+import { type ChangeReceipt, ChangeReceipts } from './change-receipts.js';
 import { type CommonDump, parseCommonDump } from './common-dump.js';
 
 /** `users` includes the cluster settings. */
@@ -31,11 +32,13 @@ interface Transfer {
 export interface CommonProgress {
   readonly versions: SectionVersions;
   readonly transfers: readonly (readonly [Section, Transfer])[];
+  readonly receipts?: readonly ChangeReceipt[];
 }
 
 export class CommonState {
   /** For each section, the owner's `version` at the time that the section was copied. */
   versions: SectionVersions = { users: 1, functions: 1 };
+  readonly receipts = new ChangeReceipts();
   #transfers = new Map<Section, Transfer>();
   readonly #settings: ClusterSettings;
   readonly #users: Users;
@@ -147,13 +150,18 @@ export class CommonState {
 
   /** Empty if `version` says it all, so that snapshots and digests match those of 0.3.0. */
   dumpProgress(): { readonly commonProgress?: CommonProgress } {
-    if (this.version === this.completeVersion && this.#transfers.size === 0) return {};
-    return { commonProgress: { versions: this.versions, transfers: [...this.#transfers] } };
+    const receipts = this.receipts.dump();
+    const isSettled = this.version === this.completeVersion && this.#transfers.size === 0;
+    if (isSettled && receipts.length === 0) return {};
+    return {
+      commonProgress: { versions: this.versions, transfers: [...this.#transfers], receipts },
+    };
   }
 
   loadProgress(version: number, progress: CommonProgress | undefined): void {
     this.versions = progress?.versions ?? { users: version, functions: version };
     this.#transfers = new Map(progress?.transfers);
+    this.receipts.load(progress?.receipts);
   }
 }
 

@@ -56,7 +56,7 @@ function isOwnership(value: unknown): boolean {
 }
 
 const isMember = objectOf({ id: isText, host: isText, port: isPort, tlsPort: isPort });
-const isShard = objectOf({ id: isName, members: listOf(isMember) });
+export const isShard = objectOf({ id: isName, members: listOf(isMember) });
 const isInvitation = objectOf({
   self: isName,
   secret: isName,
@@ -84,6 +84,7 @@ const CHECKS = {
   join: startsWith(jsonOf(isInvitation)),
   leave: startsWith(),
   group: startsWith(jsonOf(isShard)),
+  reachable: startsWith(isName, (text) => text === 'yes' || text === 'no'),
   forget: startsWith(isName),
   claim: startsWith(isName, isNumeral, isSlotList),
   learn: startsWith(jsonOf(isOwnership)),

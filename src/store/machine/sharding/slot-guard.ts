@@ -1,5 +1,6 @@
 // Checks, when a command runs, that this shard owns its keys and that no migration has frozen them.
 
+import { BASE_LEVEL, SHARD_CHANNELS_LEVEL } from '../../../base/feature-levels.js';
 import { KeySpan, keySlot } from '../../../base/key-slot.js';
 import { arityMatches } from '../../commands/catalogue.js';
 import { keyPositions } from '../../commands/key-specifications.js';
@@ -26,6 +27,8 @@ const NOT_LOCAL = new ErrorReply(
 );
 
 export class SlotGuard {
+  /** The feature level of the cluster. */
+  level = BASE_LEVEL;
   readonly #state: SlotState;
   /** Caches the keys of the last command if they are writable, which holds for its whole script. */
   readonly #writable = new KeySpan();
@@ -70,6 +73,10 @@ export class SlotGuard {
       if (refused !== null) return refused;
     }
     if (!writes) return null;
+    if (command.name === 'spublish' && this.level >= SHARD_CHANNELS_LEVEL) {
+      // Subscribers stay here while the slot is frozen, so only a handover refuses the message.
+      return this.refusalOf(keySlot(args[1] ?? ''), false);
+    }
     if (command.changesCommon) return this.refusalOf(COMMON_SLOT, true);
     return changesAll(command) && this.#state.isUndecided ? new Undecided(-1) : null;
   }
@@ -79,10 +86,13 @@ export class SlotGuard {
     if (this.#state.owns(slot))
       return writes && this.#state.isFrozen(slot) ? new Undecided(slot) : null;
     const member = map.shards.get(map.ownerOf(slot))?.members[0];
-    if (member === undefined) return NO_OWNER;
-    const host = member.host.includes(':') ? `[${member.host}]` : member.host;
-    return new ErrorReply(`MOVED ${slot} ${host}:${member.port}`);
+    return member === undefined ? NO_OWNER : movedTo(slot, member);
   }
+}
+
+/** As in Redis, an IPv6 address has no brackets: clients split at the last colon. */
+export function movedTo(slot: number, { host, port }: { host: string; port: number }): ErrorReply {
+  return new ErrorReply(`MOVED ${slot} ${host}:${port}`);
 }
 
 /**

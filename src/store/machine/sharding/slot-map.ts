@@ -12,12 +12,21 @@ export interface MemberLocation {
   readonly tlsPort: number;
   /** The port for Raft traffic within its shard. */
   readonly peerPort: number;
+  /** True if its leader has no connection to it. */
+  readonly isDown?: boolean;
+  /** True if it knows no outside address of its own (server/sharding/addresses.ts). */
+  readonly usesReachedHost?: boolean;
 }
 
+/** Nodes of 0.3.0 send none of the optional fields, but store them unchanged. */
 export interface ShardLocation {
   readonly id: string;
   /** The leader first. */
   readonly members: readonly MemberLocation[];
+  /** Its feature level. */
+  readonly level?: number;
+  /** True if it does not answer the gossip of the shard that holds this record. */
+  readonly isUnreachable?: boolean;
 }
 
 /** An inclusive slot range, its owner (empty for none) and its epoch. */

@@ -9,7 +9,7 @@
 // 4. `give`: the source decides. Until this entry, it can cancel on its own.
 // 5. `take`: the target records the decision and serves the slots.
 
-import { STEP_GUARDS_LEVEL } from '../../../base/feature-levels.js';
+import { SHARD_HEALTH_LEVEL, STEP_GUARDS_LEVEL } from '../../../base/feature-levels.js';
 import { keySlot, parseSlots } from '../../../base/key-slot.js';
 import type { Command, CommandContext } from '../../commands/spec.js';
 import { type ErrorReply, OK, type Reply } from '../../resp/reply.js';
@@ -70,6 +70,7 @@ export class Slots extends SlotState {
     join: ([invitation]) => joinCluster(this, JSON.parse(invitation!) as SlotsDump),
     leave: () => leaveCluster(this),
     group: ([location]) => recordShard(this, JSON.parse(location!) as ShardLocation),
+    reachable: ([shard, answer], { level }) => this.#setReachable(shard!, answer === 'yes', level),
     forget: ([shard], { level }) => forgetShard(this, shard!, level),
     claim: ([self, epoch, slots]) => recordClaim(this, self!, Number(epoch), slots!),
     learn: ([owned]) => learnOwners(this, JSON.parse(owned!) as readonly Owned[]),
@@ -130,6 +131,12 @@ export class Slots extends SlotState {
     const reply = this.#changes[name](rest, context);
     if (!QUIET.has(name)) this.changed();
     return reply;
+  }
+
+  #setReachable(shard: string, isReachable: boolean, level: number): Reply {
+    if (level < SHARD_HEALTH_LEVEL) return MALFORMED;
+    const known = this.map!.shards.get(shard);
+    return known === undefined ? OK : recordShard(this, { ...known, isUnreachable: !isReachable });
   }
 
   // Old keys.

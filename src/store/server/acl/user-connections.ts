@@ -10,7 +10,10 @@ export function followUsers(server: Server): void {
   const { clients, clock, group } = server;
   const check = (): void => {
     for (const client of [...clients.values()]) {
-      if (client.user.deleted || hasLostChannel(client, server)) client.close('soon');
+      if (!client.user.deleted && !hasLostChannel(client, server)) continue;
+      // In a sharded cluster, a client that deletes its own user is still waiting for the reply.
+      if (client.blocked && client.lastCommand === 'acl|deluser') client.closesAfterReply = true;
+      else client.close('soon');
     }
   };
   // Not while the entry is applied: the reply to ACL DELUSER comes first.

@@ -16,6 +16,7 @@ import type { AclLogEntry } from '../instruments/acl-log.js';
 import { InternalWrite } from '../internal-write.js';
 import type { Server } from '../server.js';
 import { operatorRefusal } from '../settings/access.js';
+import { forwardChange, forwardsChanges } from '../sharding/forwarding.js';
 import { ADMIN, mapOf, NO_SCRIPT, refusal, rowsOf } from './row.js';
 
 const row = rowsOf('server');
@@ -117,16 +118,18 @@ function logReply(entry: AclLogEntry, now: number): Reply {
 /** Sends a change through the log; `present` puts an error as the client expects it. */
 function change(
   client: Client,
-  { group }: Server,
+  server: Server,
   command: readonly string[],
   present = (error: ErrorReply): ErrorReply => error,
 ): ServerResult {
+  const { group } = server;
   if (client.inMulti) return refusal('users cannot be changed in MULTI');
   const refused = operatorRefusal(client) ?? group.refusal();
   if (refused !== null) return refused;
   const onEnd = (reply: Reply): void =>
     client.resolve(reply instanceof ErrorReply ? present(reply) : reply);
-  group.write(new InternalWrite(command, 0, client.user.number, onEnd));
+  if (forwardsChanges(server)) forwardChange(server, client, [command], onEnd);
+  else group.write(new InternalWrite(command, 0, client.user.number, onEnd));
   return LATER;
 }
 

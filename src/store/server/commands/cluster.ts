@@ -1,17 +1,23 @@
 // CLUSTER, for clients in Cluster mode (`cluster-enabled`): each group is a shard, whose master is
 // the leader, and the other members are its replicas. A group that is alone owns all slots.
 
-import { keySlot, rangesOf, SLOTS } from '../../../base/key-slot.js';
+import { keySlot, SLOTS } from '../../../base/key-slot.js';
 import { sha1Hex } from '../../../base/sha1.js';
 import { integer } from '../../commands/arguments.js';
 import type { CommandFacts, CommandFlag } from '../../commands/spec.js';
 import { MapReply, OK, type Reply, SimpleString, VerbatimReply } from '../../resp/reply.js';
 import type { Client } from '../client.js';
 import type { Serve, ServerCommand } from '../command.js';
-import { reachedBy } from '../instruments/client-port.js';
-import type { TopologyMember } from '../instruments/topology.js';
 import type { Server } from '../server.js';
+import {
+  clusterInfo,
+  isInClusterMode,
+  shardsSeenBy,
+  type ViewedMember,
+  type ViewedShard,
+} from '../sharding/cluster-view.js';
 import { ALWAYS, mapOf, refusal, rowsOf } from './row.js';
+import { meetShard } from './shards.js';
 
 const row = rowsOf('cluster');
 
@@ -22,81 +28,50 @@ const FIXED = refusal(
 const BAD_SLOT = refusal('Invalid slot');
 const BAD_COUNT = refusal('Invalid slot or number of keys');
 
-/**
- * A group, its members with the leader first, and its slots from the first to the last of each
- * range.
- */
-interface Shard {
-  readonly members: readonly ShardMember[];
-  readonly ranges: readonly (readonly [number, number])[];
+function ownMembers(server: Server, client: Client): readonly ViewedMember[] {
+  const { self } = server.group.machine.slots;
+  return shardsSeenBy(server, client).find(({ id }) => id === self)!.members;
 }
 
-interface ShardMember
-  extends Pick<TopologyMember, 'host' | 'port' | 'peerPort' | 'match' | 'connected' | 'isSelf'> {
-  /** As CLUSTER names it. */
-  readonly name: string;
-}
-
-/** Members of different shards may have the same id. */
-function nameOf(group: string, id: string): string {
-  return sha1Hex(group === '' ? id : `${group} ${id}`);
-}
-
-function ownMembers({ topology, group }: Server, client: Client): readonly ShardMember[] {
-  const { leader, members } = topology.seenBy(client);
-  const { map, self } = group.machine.slots;
-  const all = [leader, ...members.filter(({ id }) => id !== leader.id)];
-  return all.map((member) => ({ ...member, name: nameOf(map === null ? '' : self, member.id) }));
-}
-
-/** The own group first. */
-function shardsSeen(server: Server, client: Client): readonly Shard[] {
-  const { map, self } = server.group.machine.slots;
-  const members = ownMembers(server, client);
-  if (map === null) return [{ members, ranges: [[0, SLOTS - 1]] }];
-  const others = [...map.shards.values()].map((shard): Shard => {
-    return {
-      ranges: rangesOf(map.slotsOf(shard.id)),
-      members: shard.members.map((member) => ({
-        ...reachedBy(client, server.settings, member),
-        name: nameOf(shard.id, member.id),
-        match: 0,
-        connected: true,
-        isSelf: false,
-      })),
-    };
-  });
-  return [{ members, ranges: self === '' ? [] : rangesOf(map.slotsOf(self)) }, ...others];
-}
-
+/** As in Redis, failed replicas are left out, but a range always names its primary. */
 function slots(server: Server, client: Client): Reply {
-  return shardsSeen(server, client).flatMap(({ members, ranges }) => {
-    const nodes = members.map(
-      ({ host, port, name }): Reply => [host, port, name, new MapReply([])],
-    );
-    return ranges.map(([first, last]): Reply => [first, last, ...nodes]);
+  const rows = shardsSeenBy(server, client).flatMap(({ members, ranges }) => {
+    const nodes = members
+      .filter(({ connected }, i) => connected || i === 0)
+      .map(({ host, port, name }): Reply => [host, port, name, new MapReply([])]);
+    return ranges.map(([first, last]) => ({ first, last, nodes }));
   });
+  rows.sort((a, b) => a.first - b.first);
+  return rows.map(({ first, last, nodes }) => [first, last, ...nodes]);
 }
 
 function shards(server: Server, client: Client): Reply {
-  return shardsSeen(server, client).map(({ members, ranges }) => {
-    const nodes = members.map(({ name, host, port, match, connected }, i) =>
-      mapOf({
-        id: name,
-        port,
-        ip: host,
-        endpoint: host,
+  return shardsSeenBy(server, client).map(({ members, ranges }) => {
+    const nodes = members.map((member, i) =>
+      presentFields({
+        id: member.name,
+        port: member.plainPort,
+        'tls-port': member.tlsPort || undefined,
+        ip: member.host,
+        endpoint: member.host,
         role: i === 0 ? 'master' : 'replica',
-        'replication-offset': match,
-        health: connected ? 'online' : 'fail',
+        'replication-offset': member.match,
+        health: member.connected ? 'online' : 'fail',
       }),
     );
     return mapOf({ slots: ranges.flat(), nodes });
   });
 }
 
+function presentFields(fields: Readonly<Record<string, Reply | undefined>>): MapReply {
+  const entries = Object.entries(fields);
+  return new MapReply(
+    entries.flatMap(([name, value]) => (value === undefined ? [] : [name, value])),
+  );
+}
+
 /** One line for each member of a group, in the format of Redis' nodes.conf. */
-function linesOf({ members, ranges }: Shard, epoch: number): string[] {
+function linesOf({ members, ranges }: ViewedShard, epoch: number): string[] {
   const [leader] = members;
   return members.map((member) => {
     const { name, host, port, peerPort, isSelf, connected } = member;
@@ -121,29 +96,11 @@ function linesOf({ members, ranges }: Shard, epoch: number): string[] {
 
 function nodeLines(server: Server, client: Client): string[] {
   const { term } = server.group.status();
-  return shardsSeen(server, client).flatMap((shard) => linesOf(shard, term));
+  return shardsSeenBy(server, client).flatMap((shard) => linesOf(shard, term));
 }
 
 function info(server: Server): Reply {
-  const { term } = server.group.status();
-  const { map } = server.group.machine.slots;
-  const others = [...(map?.shards.values() ?? [])];
-  const assigned = map === null ? SLOTS : SLOTS - map.slotsOf('').length;
-  const isWhole = assigned === SLOTS && server.group.refusal() === null;
-  const fields = {
-    cluster_state: isWhole ? 'ok' : 'fail',
-    cluster_slots_assigned: assigned,
-    cluster_slots_ok: assigned,
-    cluster_slots_pfail: 0,
-    cluster_slots_fail: 0,
-    cluster_known_nodes: others.reduce(
-      (sum, { members }) => sum + members.length,
-      server.topology.members.length,
-    ),
-    cluster_size: map === null ? 1 : map.shares().size,
-    cluster_current_epoch: term,
-    cluster_my_epoch: term,
-  };
+  const fields = clusterInfo(server);
   return text(Object.entries(fields).map(([name, value]) => `${name}:${value}\r\n`));
 }
 
@@ -168,7 +125,7 @@ function getKeysInSlot(server: Server, _client: Client, args: readonly string[])
 
 function replicas(server: Server, client: Client, [, , id]: readonly string[]): Reply {
   const wanted = id!.toLowerCase();
-  const all = shardsSeen(server, client);
+  const all = shardsSeenBy(server, client);
   const shard = all.find(({ members }) => members.some(({ name }) => name === wanted));
   if (shard === undefined) return refusal(`Unknown node ${id}`);
   if (shard.members[0]!.name !== wanted) return refusal('The specified node is not a master');
@@ -176,16 +133,18 @@ function replicas(server: Server, client: Client, [, , id]: readonly string[]): 
 }
 
 /** The connections that this node has opened to other members. */
-function links(server: Server): Reply {
-  return server.topology.members
+function links(server: Server, client: Client): Reply {
+  return ownMembers(server, client)
     .filter(({ isSelf, connected }) => connected && !isSelf)
-    .map(({ id }) => mapOf({ direction: 'to', node: sha1Hex(id) }));
+    .map(({ name }) => mapOf({ direction: 'to', node: name }));
 }
 
 /** Only this node reports: the members do not tell each other whom they miss. */
-function countFailureReports(server: Server, _client: Client, args: readonly string[]): Reply {
+function countFailureReports(server: Server, client: Client, args: readonly string[]): Reply {
   const wanted = args[2]!.toLowerCase();
-  const member = server.topology.members.find(({ id }) => sha1Hex(id) === wanted);
+  const member = shardsSeenBy(server, client)
+    .flatMap(({ members }) => members)
+    .find(({ name }) => name === wanted);
   if (member === undefined) return refusal(`Unknown node ${args[2]}`);
   return member.connected ? 0 : 1;
 }
@@ -199,12 +158,19 @@ const VARIES: Partial<CommandFacts> = { tips: ['nondeterministic_output'] };
 
 function enabled(answer: Answer): Serve {
   return (client, args, server) =>
-    server.settings.values.clusterEnabled || server.group.machine.slots.map !== null
-      ? answer(server, client, args)
-      : DISABLED;
+    isInClusterMode(server) ? answer(server, client, args) : DISABLED;
 }
 
+const meet: Serve = (client, args, server) => {
+  if (server.group.machine.slots.map !== null) return meetShard(client, args, server);
+  return isInClusterMode(server) ? FIXED : DISABLED;
+};
+
 const answers: readonly ServerCommand[] = [
+  row('cluster|meet', -4, CHANGES, meet, {
+    audited: true,
+    docs: ['3.0.0', 'O(1)', 'Tells this shard the new address of another shard.'],
+  }),
   row('cluster|info', 2, ASKS, enabled(info), {
     ...VARIES,
     docs: ['3.0.0', 'O(1)', 'Returns the state of the cluster.'],
@@ -304,7 +270,6 @@ const REFUSED: readonly Refused[] = [
   ['delslotsrange', -4, CHANGES, '7.0.0'],
   ['flushslots', 2, CHANGES, '3.0.0'],
   ['setslot', -4, CHANGES, '3.0.0'],
-  ['meet', -4, CHANGES, '3.0.0'],
   ['forget', 3, CHANGES, '3.0.0'],
   ['replicate', 3, CHANGES, '3.0.0'],
   ['failover', -2, CHANGES, '3.0.0'],

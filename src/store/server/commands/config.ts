@@ -14,6 +14,7 @@ import { internalTransaction } from '../internal-write.js';
 import type { Server } from '../server.js';
 import { hashOf, operatorRefusal } from '../settings/access.js';
 import type { SettingChange } from '../settings/settings.js';
+import { forwardChange, forwardsChanges } from '../sharding/forwarding.js';
 import { ADMIN, refusal, rowsOf } from './row.js';
 
 const row = rowsOf('server');
@@ -71,8 +72,10 @@ function configSet(client: Client, args: readonly string[], server: Server): Ser
   const changesPassword = changes.some(({ row }) => row === atlasSettings.requirepass);
   const refused = (changesPassword ? passwordRefusal(client, server) : null) ?? group.refusal();
   if (refused !== null) return refused;
-  const onEnd = (error: ErrorReply | null): void => client.resolve(error ?? setOwn());
-  group.write(internalTransaction(shared, client.user.number, onEnd));
+  const onEnd = (reply: Reply): void =>
+    client.resolve(reply instanceof ErrorReply ? reply : setOwn());
+  if (forwardsChanges(server)) forwardChange(server, client, shared, onEnd);
+  else group.write(internalTransaction(shared, client.user.number, onEnd));
   return LATER;
 }
 

@@ -1,6 +1,7 @@
 // SUBSCRIBE and its relatives, and PUBSUB. PUBLISH is a data command (commands/pubsub.ts).
 
 import { globMatches } from '../../../base/glob.js';
+import { keySlot } from '../../../base/key-slot.js';
 import { shardChannels } from '../../commands/key-specifications.js';
 import type { CommandFlag } from '../../commands/spec.js';
 import { type Reply, SeveralReplies } from '../../resp/reply.js';
@@ -16,8 +17,11 @@ const REPLIES_AT_ONCE = 1000;
 
 function subscribe(kind: SubscriptionKind): Serve {
   return (client, args, server) => {
+    const names = args.slice(1);
     const run = (): ServerResult =>
-      answerEach(client, server, PubSub.of(server).subscribe(client, kind, args.slice(1)));
+      kind === 'shardChannels'
+        ? subscribeInShard(client, server, names)
+        : answerEach(client, server, PubSub.of(server).subscribe(client, kind, names));
     // A connection that is subscribed already has been at a node that was up to date.
     if (client.subscribed || client.inExec || server.group.canReadNow) return run();
     whenUpToDate(client, server, () => {
@@ -26,6 +30,18 @@ function subscribe(kind: SubscriptionKind): Serve {
     });
     return LATER;
   };
+}
+
+/** Dispatch has checked the slot, but it can migrate while the command waits or runs. */
+function subscribeInShard(client: Client, server: Server, names: readonly string[]): ServerResult {
+  const { slots } = server.group.machine;
+  const redirection = (): Reply => slots.map && slots.guard.refusalOf(keySlot(names[0]!), false);
+  function* replies(): Generator<Reply> {
+    const pubsub = PubSub.of(server);
+    yield* pubsub.subscribe(client, 'shardChannels', names);
+    if (redirection() !== null) yield* pubsub.unsubscribe(client, 'shardChannels', names);
+  }
+  return redirection() ?? answerEach(client, server, replies());
 }
 
 /** There may be a million replies: they are made and sent in several turns. */

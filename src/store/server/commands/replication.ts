@@ -7,6 +7,7 @@ import { OK, type Reply } from '../../resp/reply.js';
 import type { Client } from '../client.js';
 import { NOTHING, type ServerCommand, type ServerResult } from '../command.js';
 import { replicasOf } from '../info/group.js';
+import { hostFor } from '../instruments/client-port.js';
 import { RedisReplicas } from '../replication/redis-replicas.js';
 import type { Server } from '../server.js';
 import { ask } from './raft.js';
@@ -16,18 +17,18 @@ const serverRow = rowsOf('server');
 
 type Args = readonly string[];
 
-function role(_client: Client, _args: Args, server: Server): Reply {
+function role(client: Client, _args: Args, server: Server): Reply {
   const { group, topology, replication } = server;
   const status = group.status();
   const { leader } = topology;
   if (topology.isMaster) {
-    const replicas = replicasOf(server)
+    const replicas = replicasOf(server, client)
       .filter(({ state }) => state === 'online')
       .map(({ host, port, offset }): Reply => [host, String(port), String(offset)]);
     return ['master', replication?.offset ?? status.lastIndex, replicas];
   }
   const link = status.leaderId === '' ? 'connect' : 'connected';
-  return ['slave', leader.host, leader.port, link, status.appliedIndex];
+  return ['slave', hostFor(client, leader), leader.port, link, status.appliedIndex];
 }
 
 const NO_FAILOVER = refusal('No failover in progress.');
@@ -44,7 +45,9 @@ function failover(client: Client, args: readonly string[], server: Server): Serv
     } else if (word === 'to' && at + 2 < args.length) {
       const host = args[++at]!;
       const port = Number(args[++at]);
-      const found = server.topology.members.find((one) => one.host === host && one.port === port);
+      const found = server.topology.members.find(
+        (one) => [one.host, hostFor(client, one)].includes(host) && one.port === port,
+      );
       if (found === undefined) return NO_TARGET;
       target = [found.id];
     } else if (word !== 'force' || target.length === 0) {

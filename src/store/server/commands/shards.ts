@@ -2,7 +2,11 @@
 // of the shard concerned. Shards use the remaining subcommands to talk to each other.
 
 import { reasonOf } from '../../../base/errors.js';
-import { SEALED_SECRETS_LEVEL, SHARDING_LEVEL } from '../../../base/feature-levels.js';
+import {
+  FORWARDING_LEVEL,
+  SEALED_SECRETS_LEVEL,
+  SHARDING_LEVEL,
+} from '../../../base/feature-levels.js';
 import { formatSlots, parseSlots, SLOTS } from '../../../base/key-slot.js';
 import { type Endpoint, formatEndpoint, parseEndpoint } from '../../../config/endpoint.js';
 import { Wrong } from '../../../config/problem.js';
@@ -15,10 +19,12 @@ import type { Slots } from '../../machine/sharding/slots.js';
 import { ErrorReply, OK, type Reply } from '../../resp/reply.js';
 import type { Client } from '../client.js';
 import { LATER, type ServerCommand, type ServerResult } from '../command.js';
-import { reachedBy } from '../instruments/client-port.js';
+import { hostOf, reachedBy } from '../instruments/client-port.js';
 import type { Server } from '../server.js';
 import { operatorRefusal } from '../settings/access.js';
+import { locatedAt } from '../sharding/addresses.js';
 import { type Claim, claimSlots } from '../sharding/claim.js';
+import { acceptChange } from '../sharding/forwarding.js';
 import { type Gossip, ownedBy } from '../sharding/host.js';
 import { acceptInvitation, isShardSecret, secretsForInvitation } from '../sharding/invitation.js';
 import { proofOf, Refused, type ShardLink, sentence } from '../sharding/link.js';
@@ -179,12 +185,45 @@ async function add(shards: Shards, [address, ...auth]: Args): Promise<Reply> {
   try {
     if (login.length > 0) await askThere('AUTH', ...login);
     // A dry run, before anything changes here.
-    await askThere('GROUPS', 'JOIN', shards.place.id);
+    try {
+      await askThere('GROUPS', 'JOIN', shards.place.id);
+    } catch (error) {
+      const moved = link.closed ? null : await relocated(shards, at);
+      if (moved === null) throw error;
+      return moved;
+    }
     return await join(shards, at, link, (invitation) => askThere('GROUPS', 'JOIN', invitation));
   } finally {
     link.close();
   }
 }
+
+/** The id of the shard that has moved to this address; null if none has. */
+async function relocated(shards: Shards, at: Endpoint): Promise<string | null> {
+  const { map, self } = shards.slots;
+  if (map === null) return null;
+  const before = new Map(map.shards);
+  const shard = await shards.relocate(at).catch(() => self);
+  const addresses = before
+    .get(shard)
+    ?.members.map((each) => formatEndpoint(shards.endpointOf(each)));
+  return addresses === undefined || addresses.includes(formatEndpoint(at)) ? null : shard;
+}
+
+/** CLUSTER MEET `host port [bus-port]`, in a sharded cluster. */
+export const meetShard = forOperators(async (shards, [host = '', port = '', ...rest]) => {
+  if (rest.length > 1) return SYNTAX;
+  const at = parseEndpoint(host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`, false);
+  if (at instanceof Wrong) return refusal(`Invalid node address specified: ${at.what}`);
+  try {
+    await shards.relocate(at);
+    return OK;
+  } catch (error) {
+    return refusal(
+      `${sentence(error)}. MEET finds a shard that has moved; GROUPS ADD adds a new one`,
+    );
+  }
+});
 
 async function join(
   shards: Shards,
@@ -201,7 +240,7 @@ async function join(
     const known = [place, ...slots.map!.shards.values()];
     const invitation = { secret: slots.secret, secrets, groups: known, owned: slots.map!.dump() };
     const added = JSON.parse(await ask(JSON.stringify(invitation))) as ShardLocation;
-    await shards.write('group', JSON.stringify(added));
+    await shards.write('group', JSON.stringify(locatedAt(added, at.host)));
     // A rotation may have completed before the new shard was recorded here.
     const { newest } = shards.keyring;
     if (canSeal && newest !== null && newest.text !== secrets?.valid.at(-1)?.text) {
@@ -227,7 +266,7 @@ async function supportsSealing(link: ShardLink): Promise<boolean> {
 }
 
 /** GROUPS JOIN, at the new shard. A shard id instead of an invitation requests a dry run. */
-async function beAdded(shards: Shards, [invitation = '']: Args): Promise<Reply> {
+async function beAdded(shards: Shards, [invitation = '']: Args, client: Client): Promise<Reply> {
   const { place, slots, server } = shards;
   if (invitation === place.id) return refusal('it is a node of this group itself');
   const { size } = server.group.machine.keyspace;
@@ -235,7 +274,7 @@ async function beAdded(shards: Shards, [invitation = '']: Args): Promise<Reply> 
   if (!invitation.startsWith('{')) {
     return slots.map === null || slots.canJoinAgain(invitation) ? OK : refusal(JOINED);
   }
-  await acceptInvitation(shards, invitation);
+  await acceptInvitation(shards, invitation, hostOf(client.remote));
   return JSON.stringify(place);
 }
 
@@ -398,11 +437,11 @@ function readBarrier({ server }: Shards): Promise<void> {
   });
 }
 
-async function news(shards: Shards, [theirs]: Args): Promise<Reply> {
+async function news(shards: Shards, [theirs]: Args, client: Client): Promise<Reply> {
   await readBarrier(shards);
   if (shards.slots.map === null) return UNSHARDED;
   const asked = JSON.parse(theirs!) as Gossip;
-  await shards.learn(asked);
+  await shards.learn(asked, hostOf(client.remote));
   return JSON.stringify(shards.news(asked));
 }
 
@@ -541,6 +580,11 @@ export const shardCommands: readonly ServerCommand[] = [
   row('groups|tell', -3, BETWEEN_SHARDS, forShards(tell), {
     level: SHARDING_LEVEL,
     docs: ['7.2.0', 'O(N) for N slots', 'Records a step of an incoming migration.'],
+  }),
+  row('groups|forward', -3, BETWEEN_SHARDS, forShards(acceptChange), {
+    level: FORWARDING_LEVEL,
+    hides: (at) => at > 1,
+    docs: ['7.2.0', 'O(N) for N shards', "Applies a client's change that another shard forwards."],
   }),
   row('groups|log', -3, BETWEEN_SHARDS, forShards(log), {
     level: SHARDING_LEVEL,

@@ -3,7 +3,6 @@
 // dispatched again.
 
 import { keySlot } from '../../../base/key-slot.js';
-import { formatEndpoint } from '../../../config/endpoint.js';
 import { arityMatches } from '../../commands/catalogue.js';
 import { withEarlierTimes } from '../../commands/client-times.js';
 import { NOT_IN_MULTI, OUT_OF_MEMORY, wrongArity } from '../../commands/errors.js';
@@ -11,11 +10,13 @@ import { importRefusal } from '../../commands/import.js';
 import { keysOf } from '../../commands/key-specifications.js';
 import { noPermission } from '../../commands/permissions.js';
 import { wouldWrite } from '../../commands/scripting/script-run.js';
+import { movedTo } from '../../machine/sharding/slot-guard.js';
 import type { RequestDecoder } from '../../resp/decoder.js';
 import { ErrorReply, QUEUED, type Reply } from '../../resp/reply.js';
 import { encodeCommand } from '../../resp/request.js';
 import { noteDenial } from '../acl/denials.js';
 import { LATER, NOTHING } from '../command.js';
+import { forwardChange, forwardsChanges } from '../sharding/forwarding.js';
 import type { CommandEntry, CommandRoute } from './command-table.js';
 import { abortExec, dispatchDiscard, dispatchExec, dispatchMulti, dispatchWatch } from './exec.js';
 import { HOLD } from './hold.js';
@@ -103,7 +104,8 @@ function accept(
     return;
   }
   const waiting = entry.waits === null ? null : waitingArguments(server, session, entry, request);
-  if (session.replies.length > 0 && (waiting !== null || needsReplies(entry))) {
+  const forwards = entry.changesFunctions && forwardsChanges(server);
+  if (session.replies.length > 0 && (waiting !== null || forwards || needsReplies(entry))) {
     session.postpone(HOLD.ORDER);
     return;
   }
@@ -118,6 +120,7 @@ function accept(
   const isShown = onCommand !== null && entry.isShown;
   if (isShown && entry.runsScript) onCommand(session, request.arguments());
   if (waiting !== null) dispatchWait(server, session, entry, request, waiting);
+  else if (forwards) dispatchForward(server, session, entry, request);
   else if (route === 'write') dispatchWrite(server, session, entry, request);
   else if (route === 'read') dispatchRead(server, session, entry, request);
   else HANDLERS[route](server, session, entry, request);
@@ -368,7 +371,7 @@ function redirectToLeader(
   const [key] = keysOf(row.keys, args);
   const { leader } = session.server.topology.seenBy(session);
   if (key === undefined || leader.isSelf) return null;
-  return new ErrorReply(`MOVED ${keySlot(args[key.at]!)} ${formatEndpoint(leader)}`);
+  return movedTo(keySlot(args[key.at]!), leader);
 }
 
 // Routes.
@@ -419,6 +422,23 @@ function dispatchWrite(
   const { db } = session;
   const { chunk, start, end } = timesMoved(server, entry, request) ?? request;
   server.group.write(new Proposal(session, entry, chunk, start, end, db, db, 0, null));
+}
+
+function dispatchForward(
+  server: SessionServer,
+  session: Session,
+  entry: CommandEntry,
+  request: RequestDecoder,
+): void {
+  const refusal = writeRefusal(server, entry);
+  if (refusal !== null) {
+    reject(server, session, entry, refusal);
+    return;
+  }
+  const args = request.arguments();
+  server.executor.record(session, entry, 0, false, null);
+  session.answerLater(entry, args, request.end - request.start);
+  forwardChange(server, session, [args], (reply) => session.resolve(reply));
 }
 
 /** The error for a write; null if it may enter the log. */

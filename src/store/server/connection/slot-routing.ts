@@ -10,11 +10,15 @@ import type { Slots } from '../../machine/sharding/slots.js';
 import type { RequestDecoder } from '../../resp/decoder.js';
 import { ErrorReply } from '../../resp/reply.js';
 import { nextCommand } from '../../resp/request.js';
+import { forwardsChanges } from '../sharding/forwarding.js';
 import type { CommandEntry } from './command-table.js';
 import type { Session } from './session.js';
 import type { Transaction } from './transaction.js';
 
 const CROSS_SLOT = new ErrorReply("CROSSSLOT Keys in request don't hash to the same slot");
+const FORWARD_IN_MULTI = new ErrorReply(
+  'ERR functions can be changed in MULTI only on the shard that owns slot 0',
+);
 
 /** What a request, or all commands of a transaction, use. */
 class Use {
@@ -27,7 +31,7 @@ class Use {
 
   add(row: Command, args: readonly string[]): void {
     this.changesAll ||= changesAll(row);
-    for (const at of keyPositions(row.keys, args)) {
+    for (const at of routedPositions(row, args)) {
       const key = args[at]!;
       const slot = keySlot(key);
       if (this.slot >= 0 && this.slot !== slot) this.crossing ??= [this.#key, key];
@@ -45,7 +49,7 @@ class Use {
     this.changesAll = changesAll(row);
     const slots = new SlotsInBytes(request.chunk);
     let before = 0;
-    for (const at of keyPositions(row.keys, placingWords(row, request))) {
+    for (const at of routedPositions(row, placingWords(row, request))) {
       const slot = slots.slotOf(request.argumentStart(at), request.argumentEnd(at));
       if (this.slot >= 0 && this.slot !== slot) {
         this.crossing ??= [request.argument(before), request.argument(at)];
@@ -54,6 +58,14 @@ class Use {
       before = at;
     }
   }
+}
+
+/** The positions of keys and shard channels. SUNSUBSCRIBE is local, so it is never redirected. */
+function routedPositions({ name, keys }: Command, args: readonly string[]): readonly number[] {
+  const positions = keyPositions(keys, args);
+  if (positions.length > 0) return positions;
+  if (name === 'ssubscribe') return [...args.keys()].slice(1);
+  return name === 'spublish' ? [1] : positions;
 }
 
 /** The arguments that say where the keys are. The others may be missing. */
@@ -101,6 +113,8 @@ export function placeOf(session: Session, entry: CommandEntry): ErrorReply | 'wa
   const use = useOf(session, entry);
   if (use.crossing !== null) return CROSS_SLOT;
   const isQueued = transaction !== null && entry.route !== 'exec';
+  const needsOwner = isQueued && entry.changesFunctions && slots.commonElsewhere !== '';
+  if (needsOwner && forwardsChanges(server)) return FORWARD_IN_MULTI;
   const writes = !isQueued && (entry.mayWrite || transaction?.mayWrite === true);
   const isUndecided = !isQueued && waits(slots, use, writes);
   if (isUndecided && server.undecided.mayWait) return 'waits';

@@ -1,10 +1,9 @@
 // Holds requests, and the replies to refused writes, until the migration of their slot is decided.
 // That takes a few milliseconds unless a shard has no leader.
 
-import { formatEndpoint } from '../../../config/endpoint.js';
 import type { Timer } from '../../../platform/clock.js';
-import type { Undecided } from '../../machine/sharding/slot-guard.js';
-import { ErrorReply } from '../../resp/reply.js';
+import { movedTo, type Undecided } from '../../machine/sharding/slot-guard.js';
+import type { ErrorReply } from '../../resp/reply.js';
 import { type Connected, reachedBy } from '../instruments/client-port.js';
 import type { Server } from '../server.js';
 
@@ -44,7 +43,7 @@ export class UndecidedSlots {
     if (!this.#server.group.machine.slots.isUndecided) this.#look();
   }
 
-  /** Rewrites MOVED to name the TLS port if the client uses TLS. */
+  /** Rewrites MOVED to name the host and port that this client can reach. */
   errorFor(client: Connected, error: ErrorReply): ErrorReply {
     const { settings, group } = this.#server;
     const { map } = group.machine.slots;
@@ -52,7 +51,7 @@ export class UndecidedSlots {
     const slot = Number(error.text.split(' ')[1]);
     const member = map.shards.get(map.ownerOf(slot))?.members[0];
     if (member === undefined) return error;
-    return new ErrorReply(`MOVED ${slot} ${formatEndpoint(reachedBy(client, settings, member))}`);
+    return movedTo(slot, reachedBy(client, settings, member));
   }
 
   stop(): void {

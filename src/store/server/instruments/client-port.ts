@@ -1,5 +1,7 @@
-// Through which port of this node a client came: what it is told depends on it.
+// The addresses that a client is told depend on the host and port at which it reached this node.
 
+import { splitHostPort } from '../../../base/host-port.js';
+import type { MemberLocation } from '../../machine/sharding/slot-map.js';
 import type { Settings } from '../settings/settings.js';
 
 export interface Connected {
@@ -12,14 +14,34 @@ export function cameThrough({ local }: Connected, port: number): boolean {
   return port !== 0 && local.endsWith(`:${port}`);
 }
 
-/** A member as this client reaches it: with TLS, at its port with TLS. */
-export function reachedBy<M extends { readonly port: number; readonly tlsPort: number }>(
+/** True for the usual names of this machine, which mean another machine to a remote client. */
+export function isLocalhost(host: string): boolean {
+  return host === '127.0.0.1' || host === '::1' || host === 'localhost';
+}
+
+/** The IP address of one end of a connection; 127.0.0.1 for a Unix socket. */
+export function hostOf(address: string): string {
+  if (!/^(?:\[.+\]|[\d.]+):\d+$/.test(address)) return '127.0.0.1';
+  return splitHostPort(address).host.replace(/^::ffff:(?=\d+\.)/, '');
+}
+
+type Reachable = Pick<MemberLocation, 'host' | 'port' | 'tlsPort' | 'usesReachedHost'>;
+
+/** A member on this machine that knows no outside address has the one that the client reached. */
+export function hostFor({ local }: Connected, { host, usesReachedHost }: Reachable): string {
+  if (!usesReachedHost || !isLocalhost(host)) return host;
+  const reached = hostOf(local);
+  return isLocalhost(reached) ? host : reached;
+}
+
+/** A member with the address that this client can reach. A TLS client gets the TLS port. */
+export function reachedBy<M extends Reachable>(
   client: Connected,
   { values }: Settings,
   member: M,
 ): M {
-  if (!cameThrough(client, values.tlsPort)) return member;
-  return { ...member, port: member.tlsPort || member.port };
+  const port = (cameThrough(client, values.tlsPort) && member.tlsPort) || member.port;
+  return { ...member, host: hostFor(client, member), port };
 }
 
 /**

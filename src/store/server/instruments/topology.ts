@@ -6,7 +6,7 @@ import { Wrong } from '../../../config/problem.js';
 import type { Clock, Timer } from '../../../platform/clock.js';
 import type { Group, PeerInfo } from '../../replica/group.js';
 import type { Settings } from '../settings/settings.js';
-import { type Connected, reachedBy } from './client-port.js';
+import { type Connected, isLocalhost, reachedBy } from './client-port.js';
 
 /** A member, and where clients reach it. */
 export interface TopologyMember extends Endpoint, Pick<PeerInfo, 'id' | 'connected' | 'match'> {
@@ -15,6 +15,8 @@ export interface TopologyMember extends Endpoint, Pick<PeerInfo, 'id' | 'connect
   /** Where clients with TLS reach it; 0 for none. */
   readonly tlsPort: number;
   readonly isSelf: boolean;
+  /** True if `host` is only a loopback default: see `hostFor`. */
+  readonly usesReachedHost: boolean;
 }
 
 interface Places {
@@ -85,17 +87,34 @@ export class Topology {
   }
 
   /**
-   * Where clients in Sentinel and Cluster mode are sent; with TLS, to the ports with TLS. If the
-   * leader cannot be reached, but a majority can, this node stands in for it: it takes writes, and
-   * they wait for the next leader.
+   * Where Sentinel and Cluster clients send writes. If this node reaches a quorum but not the
+   * leader, it stands in: it accepts writes, and they wait for the next leader.
    */
+  get primary(): TopologyMember {
+    const { leader } = this;
+    return !leader.connected && this.reachesQuorum ? this.members[0]! : leader;
+  }
+
+  /** The primary and the members, with the addresses that this client can reach. */
   seenBy(client: Connected): Places {
-    const { leader, members } = this;
-    const reached = members.filter(({ connected }) => connected).length;
-    const standsIn = !leader.connected && 2 * reached > members.length;
     const seen = (member: TopologyMember): TopologyMember =>
       reachedBy(client, this.#settings, member);
-    return { leader: seen(standsIn ? members[0]! : leader), members: members.map(seen) };
+    return { leader: seen(this.primary), members: this.members.map(seen) };
+  }
+
+  get reachesQuorum(): boolean {
+    return 2 * this.connectedVoters > this.#group.status().voters;
+  }
+
+  /** Includes this node if it votes. Read replicas do not count. */
+  get connectedVoters(): number {
+    const { nodeId, peers } = this.#group.status();
+    const reached = new Set(peers.filter(({ connected }) => connected).map(({ id }) => id));
+    reached.add(nodeId);
+    for (const { id, role } of this.#group.membership().members) {
+      if (role !== 'voter') reached.delete(id);
+    }
+    return reached.size;
   }
 
   /** This node first, then the others whose address for clients is known. */
@@ -103,13 +122,18 @@ export class Topology {
     const { nodeId: id, appliedIndex: match, peers } = this.#group.status();
     const { advertiseAddr, raftAdvertiseAddr, tlsPort } = this.#settings.values;
     const peerPort = raftAdvertiseAddr.port;
-    return [
+    const members = [
       { ...advertiseAddr, id, match, peerPort, tlsPort, connected: true, isSelf: true },
       ...peers.flatMap((peer) => {
         const place = parseEndpoint(peer.respAddress, false);
         return place instanceof Wrong ? [] : [{ ...place, ...ofPeer(peer) }];
       }),
     ];
+    const { infersHost } = this.#settings;
+    return members.map((each) => ({
+      ...each,
+      usesReachedHost: infersHost && isLocalhost(each.host),
+    }));
   }
 
   /** The last one known, or this node, which takes writes too. */
@@ -141,7 +165,7 @@ export class Topology {
   }
 }
 
-function ofPeer(peer: PeerInfo): Omit<TopologyMember, keyof Endpoint> {
+function ofPeer(peer: PeerInfo): Omit<TopologyMember, keyof Endpoint | 'usesReachedHost'> {
   const { id, connected, match, address, tlsPort } = peer;
   const place = parseEndpoint(address, false);
   const peerPort = place instanceof Wrong ? 0 : place.port;

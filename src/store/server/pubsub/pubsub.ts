@@ -3,6 +3,8 @@
 // changes of the leader. Where a member may miss some, it closes the connections that subscribe.
 
 import { GlobIndex } from '../../../base/glob-index.js';
+import { keySlot } from '../../../base/key-slot.js';
+import type { Slots } from '../../machine/sharding/slots.js';
 import type { SubscribersElsewhere } from '../../replica/group.js';
 import { PushReply, type Reply } from '../../resp/reply.js';
 import { SharedPush } from '../../resp/shared-push.js';
@@ -44,6 +46,7 @@ export class PubSub implements SubscriptionCounts {
       if (client.subscribed) LongWork.of(server).do(this.leave(client), () => {});
     });
     server.onGap(() => this.#closeAll(server));
+    this.#followSlots(server);
     machine.onPublish = (channel, message, toShard) => {
       if (toShard) return this.#publishToShard(channel, message);
       return this.publish(channel, message) + this.#receiversElsewhere(channel);
@@ -122,7 +125,41 @@ export class PubSub implements SubscriptionCounts {
     for (const client of [...server.clients.values()]) if (client.subscribed) client.close('soon');
   }
 
+  /** After a migration, `sunsubscribe` tells clients to subscribe again at the slot's new owner. */
+  #followSlots(server: Server): void {
+    const { slots } = server.group.machine;
+    let owners = slots.map?.dump();
+    slots.onChange(() => {
+      if (slots.map?.dump() === owners) return;
+      owners = slots.map?.dump();
+      server.clock.endOfTurn(() => LongWork.of(server).do(this.#dropMigrated(slots), () => {}));
+    });
+  }
+
+  *#dropMigrated(slots: Slots): Generator<void, void> {
+    for (const [channel, clients] of this.#kinds.shardChannels.byName) {
+      for (const client of clients) {
+        if (slots.map === null || slots.owns(keySlot(channel))) break;
+        for (const push of this.unsubscribe(client, 'shardChannels', [channel])) client.push(push);
+        yield;
+      }
+      yield;
+    }
+  }
+
   // Messages.
+
+  /** Sends each subscriber on this node its own version of a message. */
+  publishEach(channel: string, messageFor: (client: Client) => string): void {
+    const { channels, patterns } = this.#kinds;
+    const sendEach = (clients: Iterable<Client>, ...head: readonly string[]): void => {
+      for (const client of clients) client.push(new PushReply([...head, messageFor(client)]));
+    };
+    sendEach(channels.byName.get(channel) ?? [], 'message', channel);
+    patterns.byName.forEachMatch(channel, (clients, pattern) => {
+      sendEach(clients, 'pmessage', pattern, channel);
+    });
+  }
 
   /** Sends a message to the subscribers on this node; returns how many times it was sent. */
   publish(channel: string, message: string): number {

@@ -2,7 +2,7 @@
 
 import { OperationalError } from '../../../base/errors.js';
 import { globMatches } from '../../../base/glob.js';
-import { isWildcard } from '../../../config/endpoint.js';
+import { isLoopback, isWildcard } from '../../../config/endpoint.js';
 import { REDACTED } from '../../../config/kinds.js';
 import { ConfigError, Wrong } from '../../../config/problem.js';
 import { namesOf, type Setting } from '../../../config/setting.js';
@@ -37,15 +37,19 @@ type Listener = (values: AtlasValues, changed: readonly Setting[]) => void;
 export class Settings {
   /** Replaced as a whole by each change. */
   values: AtlasValues;
+  /** True if other machines can connect, and the operator has not named a host for them. */
+  readonly infersHost: boolean;
   /** Of parameters that have no row in atlasSettings. */
   readonly #others = new Map(OTHERS);
   readonly #checks: Listener[] = [];
   readonly #listeners: Listener[] = [];
 
-  constructor(values: AtlasValues & Pick<Config, 'parameters' | 'bind'>) {
+  constructor(values: AtlasValues & Pick<Config, 'parameters' | 'bind' | 'hasAdvertisedHost'>) {
     this.values = values;
     for (const [row, value] of values.parameters) this.#others.set(row, value);
     const { host, port } = values.listen;
+    const isExposed = [values.listen, ...values.bind].some((each) => !isLoopback(each.host));
+    this.infersHost = isExposed && !values.hasAdvertisedHost;
     this.#others.set(parameter('port')!, port);
     const all = values.bind.map((each) => (each.isOptional ? `-${each.host}` : each.host));
     const only = isWildcard(host) ? '*' : host;

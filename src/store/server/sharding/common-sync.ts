@@ -26,6 +26,8 @@ export class CommonSync {
   readonly #heard: ReadonlyMap<string, Gossip>;
   /** By shard: since when it has been behind this one, in monotonic ms. */
   readonly #behindSince = new Map<string, number>();
+  /** The transfers in progress, by section and shard. */
+  readonly #sending = new Map<string, Promise<void>>();
   /** The owner's version that this shard has to reach next, and when it was announced. */
   #goal: { readonly news: Gossip | undefined; readonly at: number } | null = null;
 
@@ -48,7 +50,19 @@ export class CommonSync {
 
   /** Resolves when the shard has the present state. */
   async sendAll(shard: string): Promise<void> {
-    for (const section of SECTIONS) await this.#send(shard, section);
+    for (const section of SECTIONS) await this.deliver(shard, section);
+  }
+
+  /** Resolves when the shard has the present state of a section. Callers share transfers. */
+  async deliver(shard: string, section: Section): Promise<void> {
+    const name = `${section} ${shard}`;
+    // A transfer that is already running may carry an older version.
+    await this.#sending.get(name)?.catch(() => {});
+    const transfer =
+      this.#sending.get(name) ??
+      this.#send(shard, section).finally(() => this.#sending.delete(name));
+    this.#sending.set(name, transfer);
+    await transfer;
   }
 
   /** True if this shard has everything that the sender of `news` had. */
@@ -75,7 +89,7 @@ export class CommonSync {
     this.#behindSince.set(shard, since);
     if (!isOwner && now - since < RELAY_AFTER_MS) return;
     for (const section of outdated) {
-      this.#tasks.attempt(section, shard, () => this.#send(shard, section));
+      this.#tasks.attempt(section, shard, () => this.deliver(shard, section));
     }
   }
 

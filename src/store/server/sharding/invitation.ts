@@ -1,6 +1,9 @@
 // Hands the shard secrets to a shard that is being added (GROUPS ADD, GROUPS JOIN).
 
 import { isHex256 } from '../../machine/sharding/shard-secrets.js';
+import { isShard } from '../../machine/sharding/slot-arguments.js';
+import type { ShardLocation } from '../../machine/sharding/slot-map.js';
+import { locatedAt } from './addresses.js';
 import type { ShardSecret } from './keyring.js';
 import { Refused } from './link.js';
 import type { Shards } from './shards.js';
@@ -43,11 +46,18 @@ function areSecrets(value: unknown): value is InvitationSecrets {
   return typeof acceptsFounding === 'boolean' && Array.isArray(valid) && valid.every(isShardSecret);
 }
 
-/** Makes this empty shard part of the cluster that has sent `invitation`, a JSON object. */
-export async function acceptInvitation(shards: Shards, invitation: string): Promise<void> {
+/** Makes this empty shard part of the cluster whose node at `host` has sent the JSON `invitation`. */
+export async function acceptInvitation(
+  shards: Shards,
+  invitation: string,
+  host: string,
+): Promise<void> {
   const { secrets, ...facts } = JSON.parse(invitation) as Record<string, unknown>;
   if (secrets !== undefined && !(areSecrets(secrets) && shards.keyring.isSupported)) {
     throw new Refused('ERR this shard cannot use the secrets of the invitation');
+  }
+  if (Array.isArray(facts.groups) && facts.groups.every(isShard)) {
+    facts.groups = facts.groups.map((shard: ShardLocation) => locatedAt(shard, host));
   }
   await shards.write('join', JSON.stringify({ ...facts, self: shards.place.id }));
   if (secrets === undefined) return;

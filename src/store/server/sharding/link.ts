@@ -47,6 +47,9 @@ interface PendingRequest {
 }
 
 export class ShardLink {
+  readonly host: string;
+  /** The timeout for the replies to later requests. */
+  answerMs: number;
   closed = false;
   #onEnd: () => void = () => {};
   #take = (chunk: Buffer): void => {
@@ -54,7 +57,6 @@ export class ShardLink {
     this.#read();
   };
   readonly #clock: Clock;
-  readonly #answerMs: number;
   readonly #connection: Connection;
   readonly #pending: PendingRequest[] = [];
   #received = Buffer.alloc(0);
@@ -67,8 +69,9 @@ export class ShardLink {
     to: { host: string; port: number },
     answerMs = ANSWER_MS_MAX,
   ) {
+    this.host = to.host;
     this.#clock = clock;
-    this.#answerMs = answerMs;
+    this.answerMs = answerMs;
     this.#connection = net.connect(to, () => {
       for (const bytes of this.#unsent ?? []) this.#connection.write(bytes);
       this.#unsent = null;
@@ -84,8 +87,8 @@ export class ShardLink {
         reject(new Error('the connection has ended'));
         return;
       }
-      const timer = this.#clock.after(this.#answerMs, () => {
-        this.#end(new Error(`no answer for ${this.#answerMs / 1000} s`));
+      const timer = this.#clock.after(this.answerMs, () => {
+        this.#end(new Error(`no answer for ${this.answerMs / 1000} s`));
       });
       this.#pending.push({ resolve, reject, timer });
       const bytes = encodeCommand(words);
@@ -103,13 +106,13 @@ export class ShardLink {
     this.#connection.write(bytes);
   }
 
-  /** Authenticates both sides. `other`: the expected shard id, or null for any. */
+  /** Authenticates both sides, and returns the other's id. `other`: the expected id, if any. */
   async prove(
     self: string,
     other: string | null,
     secrets: LinkSecrets,
     nonce: string,
-  ): Promise<void> {
+  ): Promise<string> {
     const hello = await this.ask('GROUPS', 'HELLO', self, nonce);
     const [theirs = '', proof = '', id = '', generation, ...proofs] = hello.split(' ');
     const answerFor = (secret: string): string => proofOf(secret, 'answer', id, nonce, theirs);
@@ -125,6 +128,7 @@ export class ShardLink {
     });
     if (secret === undefined) throw new NoSharedSecret(id, Number(generation ?? 0));
     await this.ask('GROUPS', 'PROVE', proofOf(secret, 'question', self, theirs, nonce));
+    return id;
   }
 
   /** `run` is called when the connection ends, or now if it has. */

@@ -2,7 +2,7 @@
 // slots, runs slot migrations (resharding), and deletes the keys that they leave behind. None of
 // this runs in an unsharded cluster.
 
-import { COMMON_SECTIONS_LEVEL } from '../../../base/feature-levels.js';
+import { COMMON_SECTIONS_LEVEL, SHARD_HEALTH_LEVEL } from '../../../base/feature-levels.js';
 import { formatSlots } from '../../../base/key-slot.js';
 import { type Endpoint, formatEndpoint } from '../../../config/endpoint.js';
 import type { Logger } from '../../../observe/logger.js';
@@ -17,7 +17,9 @@ import { SLOTS_COMMAND, type Slots } from '../../machine/sharding/slots.js';
 import { ErrorReply, type Reply } from '../../resp/reply.js';
 import { InternalWrite } from '../internal-write.js';
 import type { Server } from '../server.js';
+import { locatedAt, newAddresses, ownLocation, recordedHost } from './addresses.js';
 import { CommonSync } from './common-sync.js';
+import { ShardFailureDetector } from './failure-detector.js';
 import { type Gossip, ownedBy, type ShardsHost } from './host.js';
 import { InboundLinks } from './inbound-links.js';
 import { Keyring } from './keyring.js';
@@ -58,6 +60,8 @@ export class Shards implements ShardsHost {
   readonly rebalancer: Rebalancer;
   readonly tasks: ShardTasks;
   readonly commonSync: CommonSync;
+  /** Gossip messages since the start. */
+  readonly messages = { sent: 0, received: 0 };
   problem = '';
   cancelled: ShardsHost['cancelled'] = null;
   readonly #rotation: SecretRotation;
@@ -65,6 +69,7 @@ export class Shards implements ShardsHost {
   /** By shard id. */
   readonly #links = new Map<string, Promise<ShardLink>>();
   readonly #toldAt = new Map<string, number>();
+  readonly #detector = new ShardFailureDetector();
   /** Names of the work that is under way. */
   readonly #running = new Set<string>();
   /** By shard: its latest news. */
@@ -108,6 +113,7 @@ export class Shards implements ShardsHost {
   #follow(): void {
     // The others hear of a change at the next tick.
     this.#toldAt.clear();
+    this.#detector.retain((shard) => this.slots.map?.shards.has(shard) === true);
     if (!this.#stopped) this.#followSecrets();
     const runs = this.slots.map !== null && !this.#stopped;
     if (runs && this.#timer === null) {
@@ -140,6 +146,7 @@ export class Shards implements ShardsHost {
     const now = this.server.clock.monotonic();
     if (this.keyring.isSupported && now >= this.#keyringDueAt) this.#maintainKeyring(now);
     if (this.leads && this.server.group.refusal() === null) this.#lead(now);
+    else this.#detector.retain(() => false);
     this.tasks.dropObsolete();
   }
 
@@ -158,10 +165,11 @@ export class Shards implements ShardsHost {
   #lead(now: number): void {
     const { slots } = this;
     for (const id of slots.map!.shards.keys()) {
+      this.#recordHealth(id, now);
       if (now - (this.#toldAt.get(id) ?? Number.NEGATIVE_INFINITY) < NEWS_MS) continue;
       this.#do(`news for ${id}`, async () => {
         this.#toldAt.set(id, now);
-        await this.exchangeNews(id);
+        await this.#gossip(id, now);
       });
     }
     this.commonSync.tick(now);
@@ -171,6 +179,40 @@ export class Shards implements ShardsHost {
     if (slots.arriving !== null) this.#askForDecision(slots.arriving);
     if (slots.leaving !== null) this.#do('migration', () => new SlotMigration(this).run());
     if (slots.old.size > 0) this.#do('old keys', () => deleteOldKeys(this));
+  }
+
+  async #gossip(shard: string, now: number): Promise<void> {
+    try {
+      await this.exchangeNews(shard);
+      this.#detector.succeeded(shard);
+    } catch (error) {
+      // A shard whose disk is full, or that is overloaded, still serves its slots.
+      if (error instanceof Refused && /^(?:MISCONF|BUSY)$/.test(error.code)) {
+        this.#detector.succeeded(shard);
+      } else {
+        this.#detector.failed(shard, now);
+        // The member may be partitioned from the rest of its shard.
+        void this.#links.get(shard)?.then((link) => link.drain(), ignore);
+        this.#links.delete(shard);
+      }
+      throw error;
+    }
+  }
+
+  /** The verdict goes through the log, so that all members tell their clients the same. */
+  #recordHealth(shard: string, now: number): void {
+    const isReachable = this.#detector.isReachable(shard, now);
+    const wasReachable = !this.slots.map!.shards.get(shard)!.isUnreachable;
+    if (isReachable === null || isReachable === wasReachable || !this.#recordsHealth) return;
+    this.#do(`health of ${shard}`, async () => {
+      await this.write('reachable', shard, isReachable ? 'yes' : 'no');
+      if (isReachable) this.logger.info('Another shard is reachable again', { shard });
+      else this.logger.warn('Another shard is unreachable', { shard });
+    });
+  }
+
+  get #recordsHealth(): boolean {
+    return this.server.group.machine.level >= SHARD_HEALTH_LEVEL;
   }
 
   tellCommon(shard: string): Promise<void> {
@@ -235,17 +277,12 @@ export class Shards implements ShardsHost {
   // This shard.
 
   get place(): ShardLocation {
-    const { group, topology } = this.server;
-    const { leader, members } = topology;
-    const others = members.filter(({ id }) => id !== leader.id);
-    others.sort((a, b) => (a.id < b.id ? -1 : 1));
-    // A recovered shard takes a new id, as a restored shard does.
-    const id = this.slots.self || group.membership().timeline?.id || group.membership().clusterId;
-    return { id, members: [leader, ...others].map(placeOf) };
+    return ownLocation(this.server);
   }
 
   /** `asked`: the news that it answers. */
   news(asked?: Gossip): Gossip {
+    this.messages.sent += 1;
     const { map, common } = this.slots;
     const { place, server } = this;
     const { versions, functionsDigest, completeVersion: version } = common;
@@ -300,10 +337,23 @@ export class Shards implements ShardsHost {
   }
 
   async meet(at: Endpoint): Promise<void> {
+    const shard = await this.#introduce(at, () => true);
+    if (shard !== this.place.id) return;
+    throw new Error(`${formatEndpoint(at)}: it is a node of this group itself`);
+  }
+
+  /** Records the new address of a shard of this cluster, and returns the shard's id. */
+  relocate(at: Endpoint): Promise<string> {
+    return this.#introduce(at, (id) => id === this.place.id || this.slots.map!.shards.has(id));
+  }
+
+  async #introduce(at: Endpoint, accepts: (shard: string) => boolean): Promise<string> {
     const link = this.connect(at);
     try {
-      await this.prove(link, null);
-      await this.exchangeOn(link);
+      const shard = await this.prove(link, null);
+      if (!accepts(shard)) throw new Error('it is not a shard of this cluster');
+      if (shard !== this.place.id) await this.exchangeOn(link, true);
+      return shard;
     } catch (error) {
       throw new Error(`${formatEndpoint(at)}: ${sentence(error).replace(/^ERR /, '')}`);
     } finally {
@@ -311,27 +361,35 @@ export class Shards implements ShardsHost {
     }
   }
 
-  async exchangeOn(link: ShardLink): Promise<Gossip> {
+  async exchangeOn(link: ShardLink, isIntroduction = false): Promise<Gossip> {
     const news = JSON.parse(
       await link.ask('GROUPS', 'NEWS', JSON.stringify(this.news())),
     ) as Gossip;
-    await this.learn(news);
+    await this.learn(news, link.host, isIntroduction);
     return news;
   }
 
-  /** Writes to the log whatever is new in another shard's gossip. */
-  async learn(news: Gossip): Promise<void> {
+  /**
+   * Writes to the log whatever is new in another shard's gossip. `host`: the other end of the
+   * connection. An introduction replaces the recorded address, even if a follower answers.
+   */
+  async learn(news: Gossip, host: string, isIntroduction = false): Promise<void> {
+    this.messages.received += 1;
     const { place, isSure } = news;
     if (place.id === this.place.id) throw new Error('it is a node of this group itself');
     const { sections } = news;
     if (sections !== undefined && !sections?.versions) throw new Error('its news is malformed');
     const owned = ownedBy(news);
     const map = this.slots.map!;
-    const known = map.shards.get(place.id);
-    const isNews = JSON.stringify(known) !== JSON.stringify(place);
-    if (isNews && (isSure || known === undefined)) {
-      await this.write('group', JSON.stringify(place));
+    const known = isIntroduction ? undefined : map.shards.get(place.id);
+    const location = JSON.stringify({
+      ...locatedAt(place, recordedHost(known) ?? host),
+      isUnreachable: this.#recordsHealth ? map.shards.get(place.id)?.isUnreachable : undefined,
+    });
+    if (known === undefined || (isSure && JSON.stringify(known) !== location)) {
+      await this.write('group', location);
     }
+    for (const reported of [place, ...news.others]) this.#lookFor(reported, host);
     const isNew = owned.some(([from, to, , epoch]) => {
       for (let slot = from; slot <= to; slot++) {
         if (map.epochOf(slot) < epoch) return true;
@@ -343,6 +401,19 @@ export class Shards implements ShardsHost {
     this.#heard.set(place.id, { ...news, common: [version] });
     if (dump === undefined || this.slots.owns(COMMON_SLOT)) return;
     await this.write('adopt', String(version), dump);
+  }
+
+  /** Tries the addresses that gossip reports for an unreachable shard. */
+  #lookFor(reported: ShardLocation, from: string): void {
+    const known = this.slots.map?.shards.get(reported.id);
+    if (!known?.isUnreachable || reported.isUnreachable) return;
+    const candidates = newAddresses(known, locatedAt(reported, from));
+    if (candidates.length === 0) return;
+    this.#do(`address of ${known.id}`, async () => {
+      // A shard that has returned at its recorded address keeps it.
+      if (await this.exchangeNews(known.id).catch(ignore)) return;
+      await Promise.any(candidates.map((member) => this.relocate(this.endpointOf(member))));
+    });
   }
 
   #linkTo(shard: string): Promise<ShardLink> {
@@ -375,9 +446,9 @@ export class Shards implements ShardsHost {
   }
 
   /** Authenticates both ends of a link. `shard`: the expected id, or null for any. */
-  async prove(link: ShardLink, shard: string | null): Promise<void> {
+  async prove(link: ShardLink, shard: string | null): Promise<string> {
     if (this.slots.secrets.valid.length > 0) await this.keyring.unlock();
-    await link.prove(this.place.id, shard, this.keyring.forLinks, this.randomText());
+    return link.prove(this.place.id, shard, this.keyring.forLinks, this.randomText());
   }
 
   endpointOf({ host, port, tlsPort }: MemberLocation): Endpoint {
@@ -392,10 +463,6 @@ export class Shards implements ShardsHost {
   randomText(): string {
     return this.#parts.entropy.bytes(32).toString('hex');
   }
-}
-
-function placeOf({ id, host, port, tlsPort, peerPort }: MemberLocation): MemberLocation {
-  return { id, host, port, tlsPort, peerPort };
 }
 
 function ignore(): void {}

@@ -3,6 +3,8 @@
 import { describe, expect, it } from 'vitest';
 import { keySlot } from '../../../../../src/base/key-slot.js';
 import { sha1Hex } from '../../../../../src/base/sha1.js';
+import { SlotMap } from '../../../../../src/store/machine/sharding/slot-map.js';
+import { Metrics } from '../../../../../src/store/metrics/metrics.js';
 import { plain } from '../../../../harness/plain-reply.js';
 import { settingsOf } from '../../../../harness/settings.js';
 import { errorOf, FakeServer } from '../fake-server.js';
@@ -53,5 +55,63 @@ describe('slots', () => {
     expect(errorOf(server.run(me, 'cluster', 'countkeysinslot', '16384'))).toMatch(
       /ERR Invalid slot/,
     );
+  });
+});
+
+describe('with another shard', () => {
+  const member = { id: 'a', host: '10.0.1.1', port: 6379, tlsPort: 6380, peerPort: 7000 };
+  const members = [member, { ...member, id: 'b', host: '10.0.1.2', port: 6380, isDown: true }];
+
+  function shard(): void {
+    const { slots } = server.group.machine;
+    slots.self = 'A';
+    slots.map = new SlotMap(
+      [
+        [0, 9, 'B', 2],
+        [10, 99, 'A', 1],
+        [100, 16_383, 'B', 2],
+      ],
+      [{ id: 'B', members }],
+    );
+  }
+
+  it('SLOTS is in slot order and omits failed replicas', () => {
+    shard();
+    const rows = ours('slots') as [number, number, ...string[][]][];
+    expect(rows.map(([first, , ...nodes]) => [first, ...nodes.map(([host]) => host)])).toEqual([
+      [0, '10.0.1.1'],
+      [10, '127.0.0.1', '10.0.0.2'],
+      [100, '10.0.1.1'],
+    ]);
+  });
+
+  it('the metrics count failed and unowned slots, and show a blocked handover', async () => {
+    shard();
+    const metrics = async () => (await new Metrics(server).text()).split('\n');
+    expect(await metrics()).toEqual(
+      expect.arrayContaining(['redis_cluster_state 1', 'helios_slot_migration_blocked 0']),
+    );
+    const { slots } = server.group.machine;
+    slots.map!.shards.set('B', { id: 'B', members, isUnreachable: true });
+    slots.map!.set(10, '', 1);
+    slots.given = [{ number: 1, group: 'B', slots: new Set([0]), epoch: 2 }];
+    expect(await metrics()).toEqual(
+      expect.arrayContaining([
+        'redis_cluster_state 0',
+        'redis_cluster_slots_assigned 16383',
+        'redis_cluster_slots_ok 89',
+        'redis_cluster_slots_fail 16294',
+        'helios_slot_migration_blocked 1',
+      ]),
+    );
+  });
+
+  it('SHARDS shows the health and the ports that each member has', () => {
+    shard();
+    const [[, , , nodes]] = ours('shards') as [[string, unknown, string, string[][]]];
+    expect(nodes.map((node) => node.slice(2).join(' '))).toEqual([
+      expect.stringMatching(/^port 6379 tls-port 6380 ip .* health online/),
+      expect.stringMatching(/^tls-port 6380 ip .* health fail/),
+    ]);
   });
 });

@@ -1,9 +1,12 @@
 // Who says that it is the master, and what clients that speak Sentinel are told.
 
 import { beforeEach, describe, expect, it } from 'vitest';
+import { Topology } from '../../../../../src/store/server/instruments/topology.js';
+import { clusterInfo } from '../../../../../src/store/server/sharding/cluster-view.js';
 import { atlasSettings } from '../../../../../src/store/settings/atlas-settings.js';
 import { plain } from '../../../../harness/plain-reply.js';
-import { LEADER } from '../fake-group.js';
+import { settingsOf } from '../../../../harness/settings.js';
+import { LEADER, MEMBERSHIP } from '../fake-group.js';
 import { FakeServer } from '../fake-server.js';
 
 const ELECTION_TIMEOUT_MS = 500;
@@ -45,10 +48,45 @@ it('a node stands in for a leader that it cannot reach, unless it is cut off its
   const [up, down] = LEADER.peers;
   const follower = { ...LEADER, role: 'Follower', leaderId: down!.id } as const;
   server.group.leads = false;
+  server.group.membership = () => ({
+    ...MEMBERSHIP,
+    members: MEMBERSHIP.members.map((member) => ({ ...member, role: 'voter' })),
+  });
   server.group.current = follower;
   expect(master()).toEqual(['127.0.0.1', '6379']);
   server.group.current = { ...follower, peers: [{ ...up!, connected: false }, down!] };
   expect(master()).toEqual(['10.0.0.3', '7000']);
+});
+
+it('read replicas neither make nor break a quorum', () => {
+  const { group } = server;
+  const [up, down] = LEADER.peers;
+  const seen = (isVoterUp: boolean, areReplicasUp: boolean): unknown[] => {
+    const replicas = ['r1', 'r2', 'r3'].map((id) => {
+      return { ...MEMBERSHIP.members[0]!, id, role: 'learner', connected: areReplicasUp } as const;
+    });
+    group.membership = () => ({ ...MEMBERSHIP, members: replicas });
+    const peers = [{ ...up!, connected: isVoterUp }, down!, ...replicas];
+    group.current = { ...LEADER, role: 'Follower', leaderId: down!.id, peers };
+    return [server.topology.primary.id, clusterInfo(server).cluster_state];
+  };
+  group.leads = false;
+  expect(seen(false, true)).toEqual(['node-3', 'fail']);
+  expect(seen(true, false)).toEqual(['node-1', 'ok']);
+});
+
+it.each([
+  ['-listen=:6379', '10.1.2.3:6379', '10.1.2.3'],
+  ['-listen=:6379', '[::ffff:10.1.2.3]:6379', '10.1.2.3'],
+  ['-listen=:6379', '[fd00::1]:6379', 'fd00::1'],
+  ['-listen=:6379', '/run/helios.sock:0', '127.0.0.1'],
+  ['--bind 127.0.0.1 10.1.2.3', '10.1.2.3:6379', '10.1.2.3'],
+  ['-advertise-addr=127.0.0.1:6379', '10.1.2.3:6379', '127.0.0.1'],
+  ['--cluster-announce-ip 127.0.0.1', '10.1.2.3:6379', '127.0.0.1'],
+])('with %s, a client that reached %s is sent to %s', (flags, local, host) => {
+  const topology = new Topology(server.group, server.clock, settingsOf(...flags.split(' ')));
+  const hosts = topology.seenBy({ local }).members.map((member) => member.host);
+  expect(hosts).toEqual([host, '10.0.0.2', '10.0.0.3']);
 });
 
 describe('clients with TLS', () => {

@@ -1,0 +1,59 @@
+// The health of shards: CLUSTER INFO under the names of redis_exporter, quorums and migrations.
+
+import {
+  clusterInfo,
+  isInClusterMode,
+  isMigrationBlocked,
+} from '../server/sharding/cluster-view.js';
+import { gauge, type MetricRow } from './metric-row.js';
+
+type Field = keyof ReturnType<typeof clusterInfo>;
+
+/** Like redis_exporter, it reports no value outside Cluster mode. */
+function infoRow(field: Field, help: string, name = `redis_${field}`): MetricRow {
+  return {
+    name,
+    help,
+    kind: name.endsWith('_total') ? 'counter' : 'gauge',
+    read({ server }, emit) {
+      if (!isInClusterMode(server)) return;
+      const value = clusterInfo(server)[field];
+      emit(typeof value === 'number' ? value : Number(value === 'ok'));
+    },
+  };
+}
+
+export const CLUSTER_ROWS: readonly MetricRow[] = [
+  gauge('redis_cluster_enabled', '1: this node answers clients in Cluster mode', ({ server }) =>
+    Number(isInClusterMode(server)),
+  ),
+  infoRow('cluster_state', '1: CLUSTER INFO reports ok'),
+  infoRow('cluster_slots_assigned', 'Slots that have an owner'),
+  infoRow('cluster_slots_ok', 'Slots whose shard is available'),
+  infoRow('cluster_slots_pfail', 'Always 0: unavailable slots count as failed'),
+  infoRow('cluster_slots_fail', 'Slots whose shard is unreachable or has no quorum'),
+  infoRow('cluster_known_nodes', 'Members of all shards'),
+  infoRow('cluster_size', 'Shards that own slots'),
+  infoRow('cluster_current_epoch', 'Current term of this shard'),
+  infoRow('cluster_my_epoch', 'Current term of this shard'),
+  infoRow(
+    'cluster_stats_messages_sent',
+    'Gossip messages sent to other shards',
+    'redis_cluster_messages_sent_total',
+  ),
+  infoRow(
+    'cluster_stats_messages_received',
+    'Gossip messages received from other shards',
+    'redis_cluster_messages_received_total',
+  ),
+  gauge(
+    'helios_raft_voters_connected',
+    'Voters that this node reaches, including itself',
+    ({ server }) => server.topology.connectedVoters,
+  ),
+  gauge(
+    'helios_slot_migration_blocked',
+    '1: a slot migration is failing, or waits for the other shard to complete the handover',
+    ({ server }) => Number(isMigrationBlocked(server)),
+  ),
+];

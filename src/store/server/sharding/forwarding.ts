@@ -1,0 +1,193 @@
+// Forwards a client's change of users, settings or functions to the shard that owns slot 0, where
+// machine/sharding/forwarded-change.ts applies it. The client gets its reply once the change has
+// propagated back to this node. Nodes of the owner take the same path without a link.
+
+import { FORWARDING_LEVEL } from '../../../base/feature-levels.js';
+import { pause, settledWithin, within } from '../../../platform/deadline.js';
+import { waitUntil } from '../../../platform/wait-until.js';
+import { SYNTAX } from '../../commands/errors.js';
+import type { ChangeOutcome } from '../../machine/sharding/change-receipts.js';
+import type { Section } from '../../machine/sharding/common-state.js';
+import {
+  decodeChange,
+  encodeChange,
+  FORWARDED_COMMAND,
+  type ForwardedChange,
+  OWNER_CHANGED,
+  replyOf,
+} from '../../machine/sharding/forwarded-change.js';
+import { COMMON_SLOT } from '../../machine/sharding/slot-state.js';
+import { ErrorReply, type Reply } from '../../resp/reply.js';
+import type { Client } from '../client.js';
+import type { Server } from '../server.js';
+import { Refused, type ShardLink, sentence } from './link.js';
+import { Shards } from './shards.js';
+
+type Commands = ForwardedChange['commands'];
+
+const RETRY_MS = 100;
+/** How long the owner recognizes retries and repeats of a change. */
+const RECEIPT_MS = 60_000;
+/** The longest that the owner's reply waits for other shards. */
+const PROPAGATION_MS = 2000;
+/** After these errors the owner has not executed the attempt, and a later one may succeed. */
+const TRANSIENT = /^(?:TRYAGAIN|CLUSTERDOWN|LOADING|BUSY)$/;
+
+const UNCONFIRMED = new ErrorReply(
+  'UNKNOWN outcome: the shard that owns slot 0 did not answer in time; the change may or may not ' +
+    'have been applied',
+);
+const NOT_PROPAGATED = new ErrorReply(
+  'UNKNOWN outcome: the shard that owns slot 0 applied the change, but it has not reached this node',
+);
+
+/** True if the cluster has several shards, and all of them support forwarding. */
+export function forwardsChanges(server: Server): boolean {
+  const { slots, level } = server.group.machine;
+  const { map, self } = slots;
+  if (map === null || level < FORWARDING_LEVEL || Shards.of(server) === null) return false;
+  if (self === '' || map.shards.size === 0 || map.ownerOf(COMMON_SLOT) === '') return false;
+  return [...map.shards.values()].every((shard) => (shard.level ?? 0) >= FORWARDING_LEVEL);
+}
+
+/** The caller has checked the client's permissions and `forwardsChanges`. */
+export function forwardChange(
+  server: Server,
+  client: Client,
+  commands: Commands,
+  onEnd: (reply: Reply) => void,
+): void {
+  void new Forwarding(Shards.of(server)!, client, commands).run().then((reply) => {
+    client.lastWriteIndex = server.group.appliedIndex;
+    onEnd(reply);
+  });
+}
+
+/**
+ * GROUPS FORWARD: applies a change at the owner, and sends the result to the reachable shards. It
+ * waits up to `waitMs` for them.
+ */
+export async function acceptChange(
+  shards: Shards,
+  [waitMs = '', ...words]: readonly string[],
+): Promise<string> {
+  const { group, clock, commands: catalogue } = shards.server;
+  const change = decodeChange(words, catalogue);
+  if (change === null || !/^\d{1,4}$/.test(waitMs)) throw new Refused(SYNTAX.text);
+  const grows = change.commands.some((args) => catalogue.find(args)!.flags.includes('denyoom'));
+  const refusal = group.refusal() ?? (grows ? group.growthRefusal : null);
+  if (refusal !== null) throw new Refused(refusal.text);
+  const answer = String(await shards.writeToLog([FORWARDED_COMMAND, ...words]));
+  if ((JSON.parse(answer) as ChangeOutcome).isError) return answer;
+  const deliveries = [...(shards.slots.map?.shards.values() ?? [])]
+    .filter(({ isUnreachable }) => !isUnreachable)
+    .map(({ id }) => shards.commonSync.deliver(id, sectionOf(change.commands)));
+  await settledWithin(clock, Promise.allSettled(deliveries), Number(waitMs));
+  return answer;
+}
+
+function sectionOf([first]: Commands): Section {
+  return first![0]!.toLowerCase() === 'function' ? 'functions' : 'users';
+}
+
+interface Request {
+  readonly owner: string;
+  readonly words: readonly string[];
+}
+
+/** One change, with its retries until `write_timeout`. */
+class Forwarding {
+  readonly #shards: Shards;
+  readonly #change: Omit<ForwardedChange, 'epoch' | 'expiresAt'>;
+  readonly #deadline: number;
+  /** A request that may have been applied. Only its owner knows, so retries must go there. */
+  #inDoubt: Request | null = null;
+  #problem = 'no answer';
+  #hasEnded = false;
+
+  constructor(shards: Shards, { user, db }: Client, commands: Commands) {
+    const { clock, settings } = shards.server;
+    this.#shards = shards;
+    this.#change = { id: shards.randomText().slice(0, 32), user, db, commands };
+    this.#deadline = clock.monotonic() + settings.values.writeTimeout;
+  }
+
+  get #timeLeft(): number {
+    return Math.max(0, this.#deadline - this.#shards.server.clock.monotonic());
+  }
+
+  /** Never rejects. */
+  async run(): Promise<Reply> {
+    const { server, slots } = this.#shards;
+    const { clock } = server;
+    try {
+      const outcome = await within(clock, this.#retry(), this.#timeLeft);
+      const section = sectionOf(this.#change.commands);
+      const isDone = (): boolean =>
+        outcome.isError || slots.common.versions[section] >= outcome.version;
+      return (await waitUntil(clock, this.#timeLeft, isDone)) ? replyOf(outcome) : NOT_PROPAGATED;
+    } catch (error) {
+      this.#hasEnded = true;
+      if (this.#inDoubt !== null) return UNCONFIRMED;
+      if (error instanceof Refused) return new ErrorReply(sentence(error));
+      return new ErrorReply(
+        `CLUSTERDOWN The shard that owns slot 0 is unavailable (${this.#problem}); the command was not executed`,
+      );
+    }
+  }
+
+  async #retry(): Promise<ChangeOutcome> {
+    for (;;) {
+      try {
+        return JSON.parse(await this.#attempt()) as ChangeOutcome;
+      } catch (error) {
+        const hasMoved = error instanceof Refused && error.message === OWNER_CHANGED.text;
+        if (hasMoved) this.#inDoubt = null;
+        const isFinal = error instanceof Refused && !hasMoved && !TRANSIENT.test(error.code);
+        if (this.#hasEnded || (isFinal && this.#inDoubt === null)) throw error;
+        this.#problem = sentence(error);
+      }
+      await pause(this.#shards.server.clock, RETRY_MS);
+    }
+  }
+
+  async #attempt(): Promise<string> {
+    const shards = this.#shards;
+    const { slots } = shards;
+    // Until then, the client's user is one from before this shard was added.
+    if (slots.common.versions.users === 0) throw new Error('its users have not arrived here');
+    const owner = this.#inDoubt?.owner ?? (slots.commonElsewhere || slots.self);
+    if (owner === slots.self) return this.#send(owner, shards.server.group.now(), null);
+    // On the shared link, a slow change would delay gossip, migrations and other changes.
+    const link = await shards.openLink(owner);
+    try {
+      const { now } = await shards.exchangeOn(link).catch((error: unknown) => {
+        throw new Error(sentence(error));
+      });
+      return await this.#send(owner, now, link);
+    } finally {
+      link.close();
+    }
+  }
+
+  /** `now`: the owner's time. `link` is null if this shard is the owner. */
+  async #send(owner: string, now: number, link: ShardLink | null): Promise<string> {
+    if (this.#hasEnded) throw new Error('the client already has its reply');
+    const earlier = this.#inDoubt;
+    const epoch = this.#shards.slots.map?.epochOf(COMMON_SLOT) ?? 0;
+    const expiresAt = Math.ceil(now) + RECEIPT_MS;
+    const words = earlier?.words ?? encodeChange({ ...this.#change, epoch, expiresAt });
+    this.#inDoubt = { owner, words };
+    // A slow third shard must not turn a successful change into a timeout.
+    const waitMs = Math.floor(Math.min(PROPAGATION_MS, this.#timeLeft / 4));
+    const args = [String(waitMs), ...words];
+    try {
+      if (link === null) return await acceptChange(this.#shards, args);
+      link.answerMs += waitMs;
+      return await link.ask('GROUPS', 'FORWARD', ...args);
+    } catch (error) {
+      if (error instanceof Refused && error.code !== 'UNKNOWN') this.#inDoubt = earlier;
+      throw error;
+    }
+  }
+}
