@@ -97,6 +97,12 @@ export const CHECKED_IMPORT_LEVEL = 4;
 export const COMMON_SECTIONS_LEVEL = 4;
 /** Adds the rebalancer and its replicated policy. */
 export const REBALANCER_LEVEL = 4;
+/** Every shard accepts changes of users, settings and functions, and forwards them to slot 0. */
+export const FORWARDING_LEVEL = 4;
+/** `apply` refuses SPUBLISH if another shard owns the channel's slot. */
+export const SHARD_CHANNELS_LEVEL = 4;
+/** The log records which other shards are unreachable. */
+export const SHARD_HEALTH_LEVEL = 4;
 /** Shard secrets are stored encrypted and can be rotated. */
 export const SEALED_SECRETS_LEVEL = 4;
 /** `apply` itself rejects slot migration steps that are late or out of order. */

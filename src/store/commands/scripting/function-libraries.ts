@@ -87,6 +87,18 @@ export class FunctionLibraries implements FunctionHost {
     return this.#functions.size;
   }
 
+  /** The name of the library that has exactly this code; null if none has. */
+  nameOfCode(code: string): string | null {
+    return this.libraries.find((library) => library.code === code)?.name ?? null;
+  }
+
+  /** True if every library of a FUNCTION DUMP payload is loaded, with the same code. */
+  hasAllOf(payload: string): boolean {
+    const codes = restoreLibraries(payload);
+    const loaded = new Set(this.dump());
+    return typeof codes !== 'string' && codes.every((code) => loaded.has(code));
+  }
+
   rightsOf(functionName: string): ScriptRights | null {
     return this.#functions.get(functionName.toLowerCase())?.rights ?? null;
   }

@@ -41,6 +41,8 @@ export class CommandEntry {
   readonly runsScript: boolean;
   /** It is audited, or it runs other commands, which may be. */
   readonly mayBeAudited: boolean;
+  /** It changes the function libraries, which all shards share. */
+  readonly changesFunctions: boolean;
   /** MONITOR shows it. */
   readonly isShown: boolean;
   readonly whileSubscribed: boolean;
@@ -81,6 +83,7 @@ export class CommandEntry {
     this.skipSlowlog = has('skip_slowlog');
     this.runsScript = has('skip_monitor');
     this.mayBeAudited = command.audited || this.runsScript || this.route === 'exec';
+    this.changesFunctions = server === null && command.changesCommon;
     this.isShown = !has('admin');
     this.whileSubscribed = server?.whileSubscribed === true;
     this.times = command.times;

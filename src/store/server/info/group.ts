@@ -3,6 +3,7 @@
 
 import type { Database } from '../../keyspace/database.js';
 import type { GroupStatus, Latencies } from '../../replica/group.js';
+import { type Connected, hostFor } from '../instruments/client-port.js';
 import type { Topology } from '../instruments/topology.js';
 import type { ReplicaStatus, Server } from '../server.js';
 import type { InfoField } from './format.js';
@@ -12,7 +13,7 @@ import type { InfoField } from './format.js';
  * follow this node are replicas too. While there are some, all offsets are theirs, in bytes: a
  * member counts as one byte behind for each entry that it lacks.
  */
-export function replicationFields(server: Server): InfoField[] {
+export function replicationFields(server: Server, client: Connected): InfoField[] {
   const { group, topology, instruments, replication } = server;
   const status = group.status();
   const { isMaster } = topology;
@@ -20,8 +21,8 @@ export function replicationFields(server: Server): InfoField[] {
   const kept = replication?.keptBytes ?? Math.max(0, lastIndex - firstIndex + 1);
   return [
     ['role', isMaster ? 'master' : 'slave'],
-    ...(isMaster ? [] : masterFields(topology, status)),
-    ...replicaFields(server),
+    ...(isMaster ? [] : masterFields(topology, status, client)),
+    ...replicaFields(server, client),
     ['master_failover_state', 'no-failover'],
     ['master_replid', replication?.id ?? instruments.identity.replicationId],
     ['master_replid2', '0'.repeat(40)],
@@ -35,11 +36,16 @@ export function replicationFields(server: Server): InfoField[] {
 }
 
 /** The other members, if this node is the master, and the servers that follow it. */
-export function replicasOf({ group, topology, replication }: Server): ReplicaStatus[] {
+export function replicasOf(
+  { group, topology, replication }: Server,
+  client: Connected,
+): ReplicaStatus[] {
   const members = topology.isMaster ? topology.members.filter(({ isSelf }) => !isSelf) : [];
   const ahead = replication === null ? 0 : replication.offset - group.status().lastIndex;
   return [
-    ...members.map(({ host, port, connected, match }): ReplicaStatus => {
+    ...members.map((member): ReplicaStatus => {
+      const { port, connected, match } = member;
+      const host = hostFor(client, member);
       const state = connected ? 'online' : 'wait_bgsave';
       return { host, port, state, offset: match + ahead, lagSeconds: connected ? 0 : 1 };
     }),
@@ -47,8 +53,8 @@ export function replicasOf({ group, topology, replication }: Server): ReplicaSta
   ];
 }
 
-function replicaFields(server: Server): InfoField[] {
-  const rows = replicasOf(server);
+function replicaFields(server: Server, client: Connected): InfoField[] {
+  const rows = replicasOf(server, client);
   const members = server.topology.isMaster ? server.topology.members : [];
   const away = members.filter(({ isSelf, connected }) => !isSelf && !connected).length;
   return [
@@ -60,11 +66,11 @@ function replicaFields(server: Server): InfoField[] {
   ];
 }
 
-function masterFields({ leader }: Topology, status: GroupStatus): InfoField[] {
+function masterFields({ leader }: Topology, status: GroupStatus, client: Connected): InfoField[] {
   // After a reconnect some clients (node-redis 3) send nothing before the link is up.
   const down = status.leaderId === '' || status.behind || status.unsure;
   return [
-    ['master_host', leader.host],
+    ['master_host', hostFor(client, leader)],
     ['master_port', leader.port],
     ['master_link_status', down ? 'down' : 'up'],
     ['master_last_io_seconds_ago', status.leaderId === '' ? -1 : 0],
