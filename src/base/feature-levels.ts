@@ -72,6 +72,8 @@ export const ZONES_LEVEL = 4;
 export const SCRIPT_DATABASE_LEVEL = 4;
 /** The scripts of a transaction share one fuel budget, and loading a library costs fuel. */
 export const SHARED_BUDGET_LEVEL = 4;
+/** A script that returns a plain array uses no fuel for looking up fields such as `err` in it. */
+export const ARRAY_REPLY_LEVEL = 4;
 /** Liveness messages say whether a script is running. Older members would close the connection. */
 export const SCRIPT_PULSE_LEVEL = 4;
 /**

@@ -46,6 +46,17 @@ const SINGLE: Readonly<Record<string, Token>> = {
   ',': 'T_COMMA',
 };
 
+const QUOTE = 0x22;
+const BACKSLASH = 0x5c;
+const ZERO = 0x30;
+/** Integers with up to this many digits are exact. */
+const EXACT_DIGITS = 15;
+/** A loop finds the end of a short string faster than a regular expression does. */
+const SHORT_STRING = 32;
+
+/** The tokens of one character, by character code. */
+const PUNCTUATION = Array.from({ length: 256 }, (_, code) => SINGLE[String.fromCharCode(code)]);
+
 const WORDS: readonly (readonly [text: string, token: Token, value: number])[] = [
   ['true', 'T_BOOLEAN', 1],
   ['false', 'T_BOOLEAN', 0],
@@ -174,21 +185,23 @@ export class JsonDecoder {
 
   #next(): Token {
     this.#vm.charge(FUEL_PER_TOKEN);
-    const text = this.#text;
-    const first = text.charCodeAt(this.#at);
+    const first = this.#codeAt(this.#at);
     if (first === 32 || (first >= 9 && first <= 13)) this.#at += this.#match(BLANK)!.length;
     this.#index = this.#at;
-    const char = text[this.#at];
-    if (char === undefined) return 'T_END';
-    const single = SINGLE[char];
+    const code = this.#codeAt(this.#at);
+    const single = PUNCTUATION[code];
     if (single !== undefined) {
       this.#at++;
       return single;
     }
-    if (char === '"') return this.#readString();
-    // lua-cjson reads C strings, which end at NUL.
-    if (char === '\0') return 'T_END';
-    return this.#readWord(char);
+    if (code === QUOTE) return this.#readString();
+    if (code === 0) return 'T_END';
+    return this.#readWord(this.#text[this.#at]!);
+  }
+
+  /** lua-cjson reads C strings, so NUL and the end of the text mean the same. */
+  #codeAt(at: number): number {
+    return at < this.#text.length ? this.#text.charCodeAt(at) : 0;
   }
 
   #readWord(char: string): Token {
@@ -211,7 +224,24 @@ export class JsonDecoder {
     return this.#error('invalid token');
   }
 
+  /** The common case of #readNumber: a few digits, followed by punctuation. */
+  #readSmallInteger(): boolean {
+    let value = 0;
+    for (let at = this.#at; at <= this.#at + EXACT_DIGITS; at++) {
+      const code = this.#codeAt(at);
+      if (PUNCTUATION[code] !== undefined) {
+        this.#at = at;
+        this.#number = value;
+        return true;
+      }
+      if (code < ZERO || code > ZERO + 9) break;
+      value = 10 * value + (code - ZERO);
+    }
+    return false;
+  }
+
   #readNumber(): Token {
+    if (this.#readSmallInteger()) return 'T_NUMBER';
     const word = this.#match(NUMBER);
     if (word === null) return this.#error('invalid number');
     this.#at += word.length;
@@ -219,13 +249,25 @@ export class JsonDecoder {
     return 'T_NUMBER';
   }
 
+  /** The position of the next quote, backslash or NUL. */
+  #endOfPlain(): number {
+    const limit = this.#at + SHORT_STRING;
+    for (let at = this.#at; at < limit; at++) {
+      const code = this.#codeAt(at);
+      if (code === QUOTE || code === BACKSLASH || code === 0) return at;
+    }
+    PLAIN.lastIndex = limit;
+    PLAIN.test(this.#text);
+    return PLAIN.lastIndex;
+  }
+
   #readString(): Token {
     this.#at++;
     let text = '';
     for (;;) {
-      const plain = this.#match(PLAIN)!;
-      this.#at += plain.length;
-      text += plain;
+      const end = this.#endOfPlain();
+      text += this.#text.slice(this.#at, end);
+      this.#at = end;
       const char = this.#text[this.#at];
       if (char === '"') {
         this.#at++;

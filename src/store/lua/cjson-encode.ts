@@ -51,10 +51,10 @@ export class JsonEncoder {
   }
 
   #value(depth: number): void {
-    const { lua } = this.#vm;
+    const { lua, memory } = this.#vm;
     this.#vm.charge(FUEL_PER_VALUE);
     this.#vm.countCopy();
-    const type = lua.lua_type(this.#state, -1);
+    const type = memory.typeAt(this.#state, -1);
     switch (type) {
       case LUA_TSTRING:
         this.#string();
@@ -91,7 +91,7 @@ export class JsonEncoder {
   }
 
   #number(): void {
-    const value = this.#vm.lua.lua_tonumber(this.#state, -1);
+    const value = this.#vm.memory.numberAt(this.#state, -1);
     const { encodeInvalid, precision } = this.#settings;
     if (!Number.isFinite(value)) {
       if (encodeInvalid === false) this.#fail(LUA_TNUMBER, 'must not be NaN or Inf');
@@ -130,19 +130,19 @@ export class JsonEncoder {
   }
 
   #array(length: number, depth: number): void {
-    const { lua } = this.#vm;
+    const { lua, memory } = this.#vm;
     this.#text += '[';
     for (let i = 1; i <= length; i++) {
       if (i > 1) this.#text += ',';
       lua.lua_rawgeti(this.#state, -1, i);
       this.#value(depth);
-      lua.lua_settop(this.#state, -2);
+      memory.pop(this.#state);
     }
     this.#text += ']';
   }
 
   #object(depth: number): void {
-    const { lua } = this.#vm;
+    const { lua, memory } = this.#vm;
     const state = this.#state;
     let separator = '{';
     lua.lua_pushnil(state);
@@ -151,16 +151,16 @@ export class JsonEncoder {
       separator = ',';
       this.#key();
       this.#value(depth);
-      lua.lua_settop(state, -2);
+      memory.pop(state);
     }
     this.#text += separator === '{' ? '{}' : '}';
   }
 
   /** Encodes the key below the value on top of the stack. */
   #key(): void {
-    const { lua } = this.#vm;
+    const { lua, memory } = this.#vm;
     const state = this.#state;
-    const type = lua.lua_type(state, -2);
+    const type = memory.typeAt(state, -2);
     if (type !== LUA_TSTRING && type !== LUA_TNUMBER) {
       this.#fail(type, 'table key must be a number or string');
     }
@@ -172,7 +172,7 @@ export class JsonEncoder {
       this.#number();
       this.#text += '"';
     }
-    lua.lua_settop(state, -2);
+    memory.pop(state);
     this.#text += ':';
   }
 }

@@ -59,7 +59,11 @@ const FUNCTIONS: Readonly<Record<string, readonly Parameter[]>> = {
   decode_invalid_numbers: [{ setting: 'decodeInvalid' }],
 };
 
-export function settingFunctions(vm: LuaVm, settings: JsonSettings): Record<string, HostFunction> {
+export function settingFunctions(
+  vm: LuaVm,
+  settings: JsonSettings,
+  onChange: () => void,
+): Record<string, HostFunction> {
   const functions: Record<string, HostFunction> = {};
   for (const [name, parameters] of Object.entries(FUNCTIONS)) {
     functions[name] = (state) => {
@@ -72,6 +76,7 @@ export function settingFunctions(vm: LuaVm, settings: JsonSettings): Record<stri
         if (i >= given || vm.lua.lua_type(state, i + 1) === LUA_TNIL) continue;
         const value = readSetting(vm, state, { at: i + 1, name, parameter });
         Object.assign(settings, { [parameter.setting]: value });
+        onChange();
       }
       for (const { setting } of parameters) push(vm, state, settings[setting]);
       return parameters.length;

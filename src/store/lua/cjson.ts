@@ -9,8 +9,9 @@ import type { LuaVm } from './lua-vm.js';
 
 export function cjson(vm: LuaVm): Library {
   const settings = defaultSettings();
+  let isChanged = false;
   const oneArgument = (state: number, name: string): void => {
-    if (vm.lua.lua_gettop(state) !== 1) {
+    if (vm.memory.count(state) !== 1) {
       vm.raise(state, `bad argument #1 to '${name}' (expected 1 argument)`);
     }
   };
@@ -18,7 +19,10 @@ export function cjson(vm: LuaVm): Library {
     name: 'cjson',
     nulls: ['null'],
     constants: { _NAME: 'cjson', _VERSION: '2.1.0' },
-    begin: () => void Object.assign(settings, defaultSettings()),
+    begin: () => {
+      if (isChanged) Object.assign(settings, defaultSettings());
+      isChanged = false;
+    },
     functions: {
       encode: (state) => {
         oneArgument(state, 'encode');
@@ -30,7 +34,9 @@ export function cjson(vm: LuaVm): Library {
         new JsonDecoder(vm, state, settings, vm.textArgument(state, 1, 'decode')).decode();
         return 1;
       },
-      ...settingFunctions(vm, settings),
+      ...settingFunctions(vm, settings, () => {
+        isChanged = true;
+      }),
     },
   };
 }

@@ -2,12 +2,11 @@
 // WebAssembly functions, so a small generated module imports each function (type i32 -> i32) and
 // exports it again.
 
-import { name, section, u32, vector } from './wasm-bytes.js';
+import { moduleOf, name, section, u32, vector } from './wasm-bytes.js';
 
 /** A lua_CFunction: gets the lua_State and returns the number of results on its stack. */
 export type HostFunction = (state: number) => number;
 
-const MAGIC = [0x00, 0x61, 0x73, 0x6d, 0x01, 0x00, 0x00, 0x00];
 const I32 = 0x7f;
 
 function bridge(count: number): WebAssembly.Module {
@@ -15,14 +14,11 @@ function bridge(count: number): WebAssembly.Module {
   const type = [0x60, 1, I32, 1, I32];
   const imports = indexes.map((i) => [...name('h'), ...name(`f${i}`), 0, 0]);
   const exports = indexes.map((i) => [...name(`f${i}`), 0, ...u32(i)]);
-  return new WebAssembly.Module(
-    Uint8Array.from([
-      ...MAGIC,
-      ...section(1, vector([type])),
-      ...section(2, vector(imports)),
-      ...section(7, vector(exports)),
-    ]),
-  );
+  return moduleOf([
+    section(1, vector([type])),
+    section(2, vector(imports)),
+    section(7, vector(exports)),
+  ]);
 }
 
 /** Adds the functions to the table and returns the index of the first. */

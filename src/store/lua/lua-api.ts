@@ -57,6 +57,7 @@ export const LUA_GCCOLLECT = 2;
 export const LUA_GCCOUNT = 3;
 
 /** Types returned by lua_type. */
+export const LUA_TNONE = -1;
 export const LUA_TNIL = 0;
 export const LUA_TBOOLEAN = 1;
 export const LUA_TLIGHTUSERDATA = 2;

@@ -61,6 +61,7 @@ export class LuaEngine {
   protected readonly base: Image;
   /** Least recently used first. */
   readonly #images = new Map<string, Image>();
+  #newestImage: Image | undefined;
   #imageBytes = 0;
   readonly #begins: (() => void)[] = [];
 
@@ -88,7 +89,8 @@ export class LuaEngine {
 
   protected imageOf(name: string): Image | undefined {
     const known = this.#images.get(name);
-    if (known === undefined) return undefined;
+    if (known === undefined || known === this.#newestImage) return known;
+    this.#newestImage = known;
     this.#images.delete(name);
     this.#images.set(name, known);
     return known;
@@ -97,6 +99,7 @@ export class LuaEngine {
   protected remember(name: string, image: Image): void {
     const bytes = image.data.length + image.heap.length;
     this.#images.set(name, image);
+    this.#newestImage = image;
     this.#imageBytes += bytes;
     for (const [oldest, { data, heap }] of this.#images) {
       if (this.#imageBytes <= IMAGES_BYTES_MAX || oldest === name) break;

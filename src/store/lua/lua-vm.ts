@@ -10,11 +10,12 @@
 // which throws through JavaScript frames, so a host function must not catch unknown exceptions.
 
 import { assert } from '../../base/assert.js';
-import { latin1, putLatin1 } from '../../base/latin1.js';
-import { DEPTH_EXPORT, DEPTH_MAX, FUEL_EXPORT, meterFuel } from './fuel-metering.js';
+import { putLatin1 } from '../../base/latin1.js';
+import { DEPTH_MAX, meterFuel } from './fuel-metering.js';
 import { type HostFunction, installHostFunctions } from './host-functions.js';
 import { LUA_GCCOUNT, LUA_TNUMBER, LUA_TSTRING, type LuaExports, TYPE_NAMES } from './lua-api.js';
-import { instantiate } from './wasm-imports.js';
+import type { LuaMemory } from './lua-memory.js';
+import { instantiate, type LuaInstance } from './wasm-imports.js';
 
 /** Limit for linear memory in bytes, including the interpreter and its stack. */
 export const MEMORY_MAX = 160 * 2 ** 20;
@@ -24,7 +25,9 @@ export const MEMORY_MAX = 160 * 2 ** 20;
  */
 const MEMORY_KEPT = 32 * 2 ** 20;
 /** Start of the static data in every Emscripten binary. */
-const DATA_START = 1024;
+const CONSTANTS_START = 1024;
+/** The static data below this address is read-only (.rodata ends at 26,112 in this binary). */
+export const DATA_START = 25 * 1024;
 /**
  * Strings are copied through the low end of the C stack, which the interpreter's depth limits keep
  * free.
@@ -65,7 +68,7 @@ export class LuaInterpreter {
   }
 }
 
-/** A copy of the memory: static data and heap. */
+/** A copy of the memory: static variables and heap. */
 export interface Image {
   readonly data: Uint8Array;
   readonly heap: Uint8Array;
@@ -87,9 +90,9 @@ export class LuaVm {
   readonly #functions: readonly HostFunction[];
   /** The main lua_State. */
   readonly state: number;
-  #wasm: LuaExports;
-  #bytes: Buffer = Buffer.alloc(0);
-  #words: Uint32Array = new Uint32Array(0);
+  #instance: LuaInstance;
+  readonly #constants: Uint8Array;
+  #lastImage: Image | null = null;
   readonly #dataEnd: number;
   readonly #heapStart: number;
   readonly #stackTop: number;
@@ -117,49 +120,53 @@ export class LuaVm {
       this.resetCopies();
       return run(state);
     });
-    this.#wasm = this.#instantiate();
-    this.#dataEnd = this.#wasm.emscripten_stack_get_end();
-    this.#heapStart = this.#wasm.emscripten_stack_get_base();
-    this.#stackTop = this.#wasm.stackSave();
+    this.#instance = this.#instantiate();
+    this.#constants = new Uint8Array(this.memory.bytes.subarray(CONSTANTS_START, DATA_START));
+    this.#dataEnd = this.lua.emscripten_stack_get_end();
+    this.#heapStart = this.lua.emscripten_stack_get_base();
+    this.#stackTop = this.lua.stackSave();
     this.#scratch = (this.#dataEnd + 4095) & -4096;
     const candidates = this.#wordsEqualTo(this.#heapStart);
-    this.#wasm.__wasm_call_ctors();
-    this.state = this.#wasm.luaL_newstate();
+    this.lua.__wasm_call_ctors();
+    this.state = this.lua.luaL_newstate();
     assert(this.state !== 0, 'a new interpreter has memory for its state');
-    const moved = candidates.filter((at) => this.#words[at >>> 2]! > this.#heapStart);
+    const moved = candidates.filter((at) => this.memory.words[at >>> 2]! > this.#heapStart);
     assert(moved.length === 1, 'the end of the heap is kept in one place');
     this.#breakAddress = moved[0]!;
   }
 
-  /** Another one after `restore`. */
+  /** `restore` may replace this and `memory`. */
   get lua(): LuaExports {
-    return this.#wasm;
+    return this.#instance.wasm as LuaExports;
+  }
+
+  get memory(): LuaMemory {
+    return this.#instance.memory;
   }
 
   /** Copies the current memory. */
   capture(): Image {
-    this.#refresh();
-    const end = this.#words[this.#breakAddress >>> 2]!;
+    const end = this.memory.words[this.#breakAddress >>> 2]!;
     return {
-      data: Uint8Array.prototype.slice.call(this.#bytes, DATA_START, this.#dataEnd),
-      heap: Uint8Array.prototype.slice.call(this.#bytes, this.#heapStart, end),
+      data: Uint8Array.prototype.slice.call(this.memory.bytes, DATA_START, this.#dataEnd),
+      heap: Uint8Array.prototype.slice.call(this.memory.bytes, this.#heapStart, end),
     };
   }
 
   /** Restores the memory from an image and sets the available fuel. */
   restore(image: Image, fuel: number, copyBytesMax = Number.POSITIVE_INFINITY): void {
-    if (this.#wasm.memory.buffer.byteLength > MEMORY_KEPT) this.#wasm = this.#instantiate();
-    this.#refresh();
-    const missing = this.#heapStart + image.heap.length - this.#bytes.length;
-    if (missing > 0) {
-      this.#wasm.memory.grow(Math.ceil(missing / 65536));
-      this.#refresh();
-    }
-    this.#bytes.set(image.data, DATA_START);
-    this.#bytes.set(image.heap, this.#heapStart);
-    this.#wasm.stackRestore(this.#stackTop);
-    this.#wasm[FUEL_EXPORT].value = fuel;
-    this.#wasm[DEPTH_EXPORT].value = 0;
+    if (this.memory.bytes.length > MEMORY_KEPT) this.#instance = this.#instantiate();
+    const { wasm, memory } = this.#instance;
+    const missing = this.#heapStart + image.heap.length - memory.bytes.length;
+    if (missing > 0) memory.grow(Math.ceil(missing / 65536));
+    // Only a bug in the interpreter could change its constants. That must not reach another script.
+    if (image !== this.#lastImage) memory.bytes.set(this.#constants, CONSTANTS_START);
+    this.#lastImage = image;
+    memory.bytes.set(image.data, DATA_START);
+    memory.bytes.set(image.heap, this.#heapStart);
+    wasm.stackRestore(this.#stackTop);
+    this.#instance.fuel.set(fuel);
+    this.#instance.depth.set(0);
     this.#owed = 0;
     this.#copyBytesMax = copyBytesMax;
     this.resetCopies();
@@ -167,22 +174,21 @@ export class LuaVm {
 
   /** Bytes that Lua uses in it, as Redis counts them. */
   get usedBytes(): number {
-    const wasm = this.#wasm;
-    wasm[FUEL_EXPORT].value = FUEL_UNLIMITED;
-    return 1024 * wasm.lua_gc(this.state, LUA_GCCOUNT, 0);
+    this.#instance.fuel.set(FUEL_UNLIMITED);
+    return 1024 * this.lua.lua_gc(this.state, LUA_GCCOUNT, 0);
   }
 
   get fuel(): number {
-    return this.#wasm[FUEL_EXPORT].value;
+    return this.#instance.fuel.get();
   }
 
   addFuel(units: number): void {
-    this.#wasm[FUEL_EXPORT].value += units;
+    this.#instance.fuel.set(this.fuel + units);
   }
 
   /** Whether a trap was caused by the depth limit. */
   get tooDeep(): boolean {
-    return this.#wasm[DEPTH_EXPORT].value > DEPTH_MAX;
+    return this.#instance.depth.get() > DEPTH_MAX;
   }
 
   /**
@@ -192,9 +198,9 @@ export class LuaVm {
   charge(units: number): void {
     this.#owed += units;
     if (this.#owed < CHARGE_BATCH) return;
-    const left = this.#wasm[FUEL_EXPORT].value - this.#owed;
+    const left = this.fuel - this.#owed;
     this.#owed = 0;
-    this.#wasm[FUEL_EXPORT].value = Math.max(left, -1);
+    this.#instance.fuel.set(Math.max(left, -1));
     if (left < 0) throw new OutOfFuel();
   }
 
@@ -217,9 +223,8 @@ export class LuaVm {
       this.#pushLong(state, text);
       return;
     }
-    this.#refresh();
-    putLatin1(this.#bytes, this.#scratch, text);
-    this.#wasm.lua_pushlstring(state, this.#scratch, length);
+    putLatin1(this.memory.bytes, this.#scratch, text);
+    this.lua.lua_pushlstring(state, this.#scratch, length);
   }
 
   /**
@@ -227,28 +232,28 @@ export class LuaVm {
    * place.
    */
   toText(state: number, index: number): string | null {
-    const at = this.#wasm.lua_tolstring(state, index, this.#scratch);
-    if (at === 0) return null;
-    this.#refresh();
-    const length = this.#words[this.#scratch >>> 2]!;
+    const { memory } = this;
+    const isString = memory.typeAt(state, index) === LUA_TSTRING;
+    if (!isString && this.lua.lua_tolstring(state, index, 0) === 0) return null;
+    const string = memory.objectAt(state, index);
+    const length = memory.lengthOf(string);
     if (length > 1024) this.charge(Math.ceil(length / BYTES_PER_FUEL));
     this.countCopy(length);
-    return latin1(this.#bytes, at, at + length);
+    return memory.textOf(string);
   }
 
   /**
    * Compiles a text and pushes the function. On failure returns false and pushes the error message.
    */
   load(state: number, text: string, chunkName: string): boolean {
-    const wasm = this.#wasm;
+    const wasm = this.lua;
     const at = wasm.malloc(Math.max(text.length, 1));
     if (at === 0) {
       this.pushString(state, NOT_ENOUGH_MEMORY);
       return false;
     }
-    this.#refresh();
-    this.#bytes.latin1Write(text, at, text.length);
-    const name = this.#bytes.latin1Write(`${chunkName}\0`, this.#scratch);
+    this.memory.bytes.latin1Write(text, at, text.length);
+    const name = this.memory.bytes.latin1Write(`${chunkName}\0`, this.#scratch);
     assert(name === chunkName.length + 1, 'a chunk name is short');
     const failed = wasm.luaL_loadbuffer(state, at, text.length, this.#scratch);
     wasm.free(at);
@@ -257,7 +262,7 @@ export class LuaVm {
 
   /** Pops a value and stores it in a field of the table at `index`, with metamethods. */
   setField(state: number, index: number, field: string): void {
-    this.#wasm.lua_setfield(state, index, this.#cString(field));
+    this.lua.lua_setfield(state, index, this.#cString(field));
   }
 
   /**
@@ -265,47 +270,47 @@ export class LuaVm {
    * invalid key.
    */
   setTable(state: number, index: number): void {
-    this.#wasm.lua_settable(state, index);
+    this.lua.lua_settable(state, index);
   }
 
   /** Pushes a field of the table at `index`, with metamethods. */
   getField(state: number, index: number, field: string): void {
-    this.#wasm.lua_getfield(state, index, this.#cString(field));
+    this.lua.lua_getfield(state, index, this.#cString(field));
   }
 
   /** Pushes a field of the table at `index` (negative), without metamethods. */
   rawGetField(state: number, index: number, field: string): void {
     this.pushString(state, field);
-    this.#wasm.lua_rawget(state, index - 1);
+    this.lua.lua_rawget(state, index - 1);
   }
 
   /** Pushes a host function. `place`: its position in the list from the constructor. */
   pushFunction(state: number, place: number): void {
-    this.#wasm.lua_pushcclosure(state, this.#firstFunction + place, 0);
+    this.lua.lua_pushcclosure(state, this.#firstFunction + place, 0);
   }
 
   /** Makes sure that the stack has space for `extra` more values, or raises a Lua error. */
   ensureStack(state: number, extra: number): void {
-    if (this.#wasm.lua_checkstack(state, extra) !== 0) return;
-    this.#wasm.lua_settop(state, -2);
+    if (this.lua.lua_checkstack(state, extra) !== 0) return;
+    this.lua.lua_settop(state, -2);
     this.raise(state, 'stack overflow');
   }
 
   isString(state: number, index: number): boolean {
-    return this.#wasm.lua_type(state, index) === LUA_TSTRING;
+    return this.memory.typeAt(state, index) === LUA_TSTRING;
   }
 
   /** Raises an error with the position in the script, like luaL_error. Does not return. */
   raise(state: number, message: string): never {
-    this.#wasm.luaL_where(state, 1);
+    this.lua.luaL_where(state, 1);
     this.pushString(state, message);
-    this.#wasm.lua_concat(state, 2);
+    this.lua.lua_concat(state, 2);
     return this.throwTop(state);
   }
 
   /** An argument of a host function as a number; raises an error like luaL_checknumber. */
   numberArgument(state: number, index: number, functionName: string): number {
-    if (this.#wasm.lua_isnumber(state, index) !== 0) return this.#wasm.lua_tonumber(state, index);
+    if (this.lua.lua_isnumber(state, index) !== 0) return this.lua.lua_tonumber(state, index);
     return this.#raiseArgument(state, index, functionName, 'number');
   }
 
@@ -319,16 +324,17 @@ export class LuaVm {
    * are positive integers.
    */
   integerKeys(state: number, fuelPerKey: number): { largest: number; count: number } | null {
-    const wasm = this.#wasm;
+    const wasm = this.lua;
+    const { memory } = this;
     let largest = 0;
     let count = 0;
     wasm.lua_pushnil(state);
     while (wasm.lua_next(state, -2) !== 0) {
       this.charge(fuelPerKey);
-      wasm.lua_settop(state, -2);
-      const key = wasm.lua_type(state, -1) === LUA_TNUMBER ? wasm.lua_tonumber(state, -1) : 0;
+      memory.pop(state);
+      const key = memory.typeAt(state, -1) === LUA_TNUMBER ? memory.numberAt(state, -1) : 0;
       if (!(key >= 1 && Math.floor(key) === key)) {
-        wasm.lua_settop(state, -2);
+        memory.pop(state);
         return null;
       }
       largest = Math.max(largest, key);
@@ -342,7 +348,7 @@ export class LuaVm {
    * not return.
    */
   #raiseArgument(state: number, index: number, functionName: string, expected: string): never {
-    const type = this.#wasm.lua_type(state, index);
+    const type = this.memory.typeAt(state, index);
     const got = type < 0 ? 'no value' : TYPE_NAMES[type];
     return this.raise(
       state,
@@ -352,44 +358,34 @@ export class LuaVm {
 
   /** Raises the value on top of the stack as an error. Does not return. */
   throwTop(state: number): never {
-    this.#wasm.lua_error(state);
+    this.lua.lua_error(state);
     throw new Error('lua_error returned');
   }
 
-  #instantiate(): LuaExports {
-    const wasm = instantiate(this.#interpreter.module, MEMORY_MAX, this.#errorFuel) as LuaExports;
-    wasm[FUEL_EXPORT].value = FUEL_UNLIMITED;
-    this.#firstFunction = installHostFunctions(wasm.__indirect_function_table, this.#functions);
-    this.#bytes = Buffer.from(wasm.memory.buffer);
-    this.#words = new Uint32Array(wasm.memory.buffer);
-    return wasm;
-  }
-
-  /** Creates new views of the memory if it has grown, which detaches the old ones. */
-  #refresh(): void {
-    if (this.#bytes.length > 0) return;
-    this.#bytes = Buffer.from(this.#wasm.memory.buffer);
-    this.#words = new Uint32Array(this.#wasm.memory.buffer);
+  #instantiate(): LuaInstance {
+    const instance = instantiate(this.#interpreter.module, MEMORY_MAX, this.#errorFuel);
+    const table = instance.wasm.__indirect_function_table;
+    this.#firstFunction = installHostFunctions(table, this.#functions);
+    return instance;
   }
 
   #wordsEqualTo(value: number): number[] {
     const found: number[] = [];
     for (let at = DATA_START; at < this.#dataEnd; at += 4) {
-      if (this.#words[at >>> 2] === value) found.push(at);
+      if (this.memory.words[at >>> 2] === value) found.push(at);
     }
     return found;
   }
 
   #pushLong(state: number, text: string): void {
-    const wasm = this.#wasm;
+    const wasm = this.lua;
     const at = wasm.malloc(text.length);
     if (at === 0) {
       this.pushString(state, NOT_ENOUGH_MEMORY);
       this.throwTop(state);
     }
     this.charge(Math.ceil(text.length / BYTES_PER_FUEL));
-    this.#refresh();
-    this.#bytes.latin1Write(text, at, text.length);
+    this.memory.bytes.latin1Write(text, at, text.length);
     wasm.lua_pushlstring(state, at, text.length);
     wasm.free(at);
   }
@@ -399,10 +395,9 @@ export class LuaVm {
    * once.
    */
   #cString(text: string): number {
-    this.#refresh();
     const at = this.#scratch;
-    putLatin1(this.#bytes, at, text);
-    this.#bytes[at + text.length] = 0;
+    putLatin1(this.memory.bytes, at, text);
+    this.memory.bytes[at + text.length] = 0;
     return at;
   }
 }

@@ -67,3 +67,9 @@ export function section(id: number, content: readonly number[]): number[] {
 export function vector(elements: readonly (readonly number[])[]): number[] {
   return [...u32(elements.length), ...elements.flat()];
 }
+
+const HEADER = [0x00, 0x61, 0x73, 0x6d, 0x01, 0x00, 0x00, 0x00];
+
+export function moduleOf(sections: readonly (readonly number[])[]): WebAssembly.Module {
+  return new WebAssembly.Module(Uint8Array.from([...HEADER, ...sections.flat()]));
+}

@@ -3,6 +3,8 @@
 // others return an error, so that scripts cannot reach the host.
 
 import { DEPTH_EXPORT, FUEL_EXPORT } from './fuel-metering.js';
+import { LuaMemory } from './lua-memory.js';
+import { type Meter, meterOf } from './meters.js';
 
 /** Thrown for Emscripten's longjmp, which continues at the nearest invoke_vii. */
 const LONGJMP = Number.POSITIVE_INFINITY;
@@ -26,6 +28,15 @@ export interface WasmExports {
   malloc(bytes: number): number;
   free(pointer: number): void;
 }
+
+export interface LuaInstance {
+  readonly wasm: WasmExports;
+  readonly memory: LuaMemory;
+  readonly fuel: Meter;
+  readonly depth: Meter;
+}
+
+type ProtectedFunction = (state: number, data: number) => void;
 
 const ENV_UNUSED = [
   'exit',
@@ -60,38 +71,38 @@ export function instantiate(
   module: WebAssembly.Module,
   memoryMax: number,
   errorFuel: number,
-): WasmExports {
-  let wasm: WasmExports | null = null;
+): LuaInstance {
+  // Caches lookups in the function table, which are slow.
+  const protectedFunctions: ProtectedFunction[] = [];
   const env = {
     ...refusing(ENV_UNUSED),
     _emscripten_throw_longjmp: () => {
-      if (errorFuel > 0) wasm![FUEL_EXPORT].value -= errorFuel;
+      if (errorFuel > 0) fuel.set(fuel.get() - errorFuel);
       throw LONGJMP;
     },
     invoke_vii: (index: number, a: number, b: number) => {
-      const x = wasm!;
-      const stack = x.stackSave();
+      protectedFunctions[index] ??= wasm.__indirect_function_table.get(index) as ProtectedFunction;
+      const stack = wasm.stackSave();
       try {
-        (x.__indirect_function_table.get(index) as (a: number, b: number) => void)(a, b);
+        protectedFunctions[index](a, b);
       } catch (error) {
         if (error !== LONGJMP) throw error;
-        x.stackRestore(stack);
+        wasm.stackRestore(stack);
         // Functions with a depth meter never call back into Lua, so longjmp has left all of them.
-        x[DEPTH_EXPORT].value = 0;
-        x.setThrew(1, 0);
+        depth.set(0);
+        wasm.setThrew(1, 0);
       }
     },
     emscripten_memcpy_js: (to: number, from: number, count: number) => {
-      const x = wasm!;
-      x[FUEL_EXPORT].value -= Math.ceil(count / BYTES_PER_FUEL);
-      new Uint8Array(x.memory.buffer).copyWithin(to, from, from + count);
+      fuel.set(fuel.get() - Math.ceil(count / BYTES_PER_FUEL));
+      memory.bytes.copyWithin(to, from, from + count);
     },
-    emscripten_resize_heap: (bytes: number) => growTo(wasm!.memory, bytes >>> 0, memoryMax),
+    emscripten_resize_heap: (bytes: number) => growTo(memory, bytes >>> 0, memoryMax),
   };
   const wasi = {
     ...refusing(WASI_UNUSED),
     environ_sizes_get: (count: number, size: number) => {
-      const view = new DataView(wasm!.memory.buffer);
+      const view = new DataView(wasm.memory.buffer);
       view.setUint32(count, 0, true);
       view.setUint32(size, 0, true);
       return 0;
@@ -99,19 +110,22 @@ export function instantiate(
     environ_get: () => 0,
   };
   const instance = new WebAssembly.Instance(module, { env, wasi_snapshot_preview1: wasi });
-  wasm = instance.exports as unknown as WasmExports;
-  wasm[FUEL_EXPORT].value = 2 ** 31 - 1;
+  const wasm = instance.exports as unknown as WasmExports;
+  const memory = new LuaMemory(wasm.memory);
+  const fuel = meterOf(wasm[FUEL_EXPORT]);
+  const depth = meterOf(wasm[DEPTH_EXPORT]);
+  fuel.set(2 ** 31 - 1);
   wasm.emscripten_stack_init();
-  return wasm;
+  return { wasm, memory, fuel, depth };
 }
 
 /**
  * Returns 1 when the heap may grow to `bytes`. The result must not depend on how much earlier
  * scripts used. V8 may collect all garbage at each step, so the steps grow with the memory.
  */
-function growTo(memory: WebAssembly.Memory, bytes: number, memoryMax: number): number {
+function growTo(memory: LuaMemory, bytes: number, memoryMax: number): number {
   if (bytes > memoryMax) return 0;
-  const present = memory.buffer.byteLength;
+  const present = memory.bytes.length;
   if (bytes <= present) return 1;
   const wanted = Math.min(Math.max(bytes, present * GROWTH), memoryMax);
   memory.grow(Math.ceil((wanted - present) / PAGE));

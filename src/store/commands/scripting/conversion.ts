@@ -1,6 +1,7 @@
 // Converts replies to Lua values and back, as Redis 7.2 does for RESP2 and RESP3 (redis.setresp).
 // The work costs fuel, so that a table that contains itself ends in an error.
 
+import { ARRAY_REPLY_LEVEL } from '../../../base/feature-levels.js';
 import { formatDouble } from '../../../base/numbers.js';
 import { LUA_TBOOLEAN, LUA_TNIL, LUA_TNUMBER, LUA_TSTRING, LUA_TTABLE } from '../../lua/lua-api.js';
 import type { LuaVm } from '../../lua/lua-vm.js';
@@ -39,7 +40,7 @@ export function pushReply(vm: LuaVm, state: number, reply: Reply, resp: RespVers
       return;
     case 'number':
     case 'bigint':
-      vm.lua.lua_pushnumber(state, Number(reply));
+      vm.memory.pushNumber(state, Number(reply));
       return;
     case 'boolean':
       if (resp === 3) vm.lua.lua_pushboolean(state, reply ? 1 : 0);
@@ -165,6 +166,7 @@ export function pushError(vm: LuaVm, state: number, text: string, counted: boole
 /** The conversion of one value with all that it contains. */
 interface Walk {
   readonly resp: RespVersion;
+  readonly level: number;
   depth: number;
   /**
    * The reply is too deep. Then nothing else is converted: a table that contains itself twice has
@@ -174,8 +176,8 @@ interface Walk {
 }
 
 /** The reply for the value on top of the stack, which stays there. */
-export function replyOf(vm: LuaVm, state: number, resp: RespVersion): Reply {
-  return replyOfValue(vm, state, { resp, depth: 0, cut: false });
+export function replyOf(vm: LuaVm, state: number, resp: RespVersion, level: number): Reply {
+  return replyOfValue(vm, state, { resp, level, depth: 0, cut: false });
 }
 
 function replyOfItem(vm: LuaVm, state: number, walk: Walk): Reply {
@@ -190,11 +192,11 @@ function replyOfValue(vm: LuaVm, state: number, walk: Walk): Reply {
   vm.countCopy();
   walk.cut ||= walk.depth > DEPTH_MAX || vm.lua.lua_checkstack(state, 4) === 0;
   if (walk.cut) return STACK_LIMIT;
-  switch (vm.lua.lua_type(state, -1)) {
+  switch (vm.memory.typeAt(state, -1)) {
     case LUA_TSTRING:
       return vm.toText(state, -1) ?? '';
     case LUA_TNUMBER:
-      return truncated(vm.lua.lua_tonumber(state, -1));
+      return truncated(vm.memory.numberAt(state, -1));
     case LUA_TBOOLEAN:
       return replyOfBoolean(vm.lua.lua_toboolean(state, -1) !== 0, walk.resp);
     case LUA_TTABLE:
@@ -233,24 +235,28 @@ const FIELDS: readonly (readonly [field: string, reply: FieldReply])[] = [
   ['set', replyOfSet],
 ];
 
-function replyOfTable(vm: LuaVm, state: number, walk: Walk): Reply {
+/** The reply for a table such as {err = ...}; undefined for any other table. */
+function replyOfTagged(vm: LuaVm, state: number, walk: Walk): Reply | undefined {
   for (const [field, reply] of FIELDS) {
     vm.rawGetField(state, -1, field);
-    if (vm.lua.lua_type(state, -1) !== LUA_TNIL) {
-      const result = reply(vm, state, walk);
-      if (result !== undefined) {
-        vm.lua.lua_settop(state, -2);
-        return result;
-      }
-    }
-    vm.lua.lua_settop(state, -2);
+    const result = vm.memory.typeAt(state, -1) === LUA_TNIL ? undefined : reply(vm, state, walk);
+    vm.memory.pop(state);
+    if (result !== undefined) return result;
+  }
+  return undefined;
+}
+
+function replyOfTable(vm: LuaVm, state: number, walk: Walk): Reply {
+  if (walk.level < ARRAY_REPLY_LEVEL || !vm.memory.isPlainArray(vm.memory.objectAt(state, -1))) {
+    const tagged = replyOfTagged(vm, state, walk);
+    if (tagged !== undefined) return tagged;
   }
   const items: Reply[] = [];
   for (let i = 1; ; i++) {
     vm.lua.lua_rawgeti(state, -1, i);
-    const end = vm.lua.lua_type(state, -1) === LUA_TNIL;
+    const end = vm.memory.typeAt(state, -1) === LUA_TNIL;
     if (!end) items.push(replyOfItem(vm, state, walk));
-    vm.lua.lua_settop(state, -2);
+    vm.memory.pop(state);
     if (end) return items;
   }
 }
@@ -260,44 +266,44 @@ function textField(vm: LuaVm, state: number, make: (text: string) => Reply): Rep
 }
 
 function replyOfDouble(vm: LuaVm, state: number): Reply | undefined {
-  if (vm.lua.lua_type(state, -1) !== LUA_TNUMBER) return undefined;
-  return new DoubleReply(vm.lua.lua_tonumber(state, -1));
+  if (vm.memory.typeAt(state, -1) !== LUA_TNUMBER) return undefined;
+  return new DoubleReply(vm.memory.numberAt(state, -1));
 }
 
 function replyOfVerbatim(vm: LuaVm, state: number): Reply | undefined {
-  if (vm.lua.lua_type(state, -1) !== LUA_TTABLE) return undefined;
+  if (vm.memory.typeAt(state, -1) !== LUA_TTABLE) return undefined;
   vm.rawGetField(state, -1, 'format');
   vm.rawGetField(state, -2, 'string');
   const fits = vm.isString(state, -1) && vm.isString(state, -2);
   const format = fits ? (vm.toText(state, -2) ?? '') : '';
   const text = fits ? (vm.toText(state, -1) ?? '') : '';
-  vm.lua.lua_settop(state, -3);
+  vm.memory.pop(state, 2);
   return fits ? new VerbatimReply(`${cText(format)}   `.slice(0, 3), text) : undefined;
 }
 
 function replyOfMap(vm: LuaVm, state: number, walk: Walk): Reply | undefined {
-  if (vm.lua.lua_type(state, -1) !== LUA_TTABLE) return undefined;
+  if (vm.memory.typeAt(state, -1) !== LUA_TTABLE) return undefined;
   const items: Reply[] = [];
   vm.lua.lua_pushnil(state);
   while (vm.lua.lua_next(state, -2) !== 0) {
     vm.lua.lua_pushvalue(state, -2);
     items.push(replyOfItem(vm, state, walk));
-    vm.lua.lua_settop(state, -2);
+    vm.memory.pop(state);
     items.push(replyOfItem(vm, state, walk));
-    vm.lua.lua_settop(state, -2);
+    vm.memory.pop(state);
   }
   return new MapReply(items);
 }
 
 function replyOfSet(vm: LuaVm, state: number, walk: Walk): Reply | undefined {
-  if (vm.lua.lua_type(state, -1) !== LUA_TTABLE) return undefined;
+  if (vm.memory.typeAt(state, -1) !== LUA_TTABLE) return undefined;
   const items: Reply[] = [];
   vm.lua.lua_pushnil(state);
   while (vm.lua.lua_next(state, -2) !== 0) {
-    vm.lua.lua_settop(state, -2);
+    vm.memory.pop(state);
     vm.lua.lua_pushvalue(state, -1);
     items.push(replyOfItem(vm, state, walk));
-    vm.lua.lua_settop(state, -2);
+    vm.memory.pop(state);
   }
   return new SetReply(items);
 }

@@ -67,19 +67,19 @@ function raiseError(vm: LuaVm, state: number, message: string): never {
 
 /** The arguments on the stack as strings, or an error message. */
 function argumentsOf(vm: LuaVm, state: number): string[] | string {
-  const { lua } = vm;
-  const count = lua.lua_gettop(state);
+  const { memory } = vm;
+  const count = memory.count(state);
   if (count === 0) return 'Please specify at least one argument for this redis lib call';
   const args: string[] = [];
   for (let i = 1; i <= count; i++) {
     const text =
-      lua.lua_type(state, i) === LUA_TNUMBER
-        ? numberText(lua.lua_tonumber(state, i))
+      memory.typeAt(state, i) === LUA_TNUMBER
+        ? numberText(memory.numberAt(state, i))
         : vm.toText(state, i);
     if (text === null) return 'Lua redis lib command arguments must be strings or integers';
     args.push(text);
   }
-  lua.lua_settop(state, 0);
+  memory.pop(state, count);
   return args;
 }
 

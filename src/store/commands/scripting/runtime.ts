@@ -77,7 +77,8 @@ export class Scripting implements ScriptHost {
   }
 
   find(sha: string): CachedScript | undefined {
-    return this.#scripts.get(sha.length === 40 ? sha.toLowerCase() : sha);
+    if (sha.length !== 40) return undefined;
+    return this.#scripts.get(sha) ?? this.#scripts.get(sha.toLowerCase());
   }
 
   has(sha: string): boolean {

@@ -114,7 +114,7 @@ export class ScriptRun implements ScriptCalls {
     context.inScript = true;
     try {
       return start(fuel, {
-        value: (state) => replyOf(vm, state, this.resp),
+        value: (state) => replyOf(vm, state, this.resp, context.level),
         failure: (state) => failureOf(vm, state, name),
         stopped: (reason) => new ErrorReply(`${STOPPED[reason]}. script: ${name}`),
       });

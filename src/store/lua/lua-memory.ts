@@ -1,0 +1,100 @@
+// Views of the interpreter's linear memory, and direct access to the Lua stack in it.
+//
+// Each stack method replaces a function of the C API that neither allocates nor loops. It therefore
+// uses no fuel either, and saves a call into WebAssembly. Indexes are stack positions as in the C
+// API; pseudo-indexes are not supported.
+
+import { latin1 } from '../../base/latin1.js';
+import { LUA_TNIL, LUA_TNONE, LUA_TNUMBER } from './lua-api.js';
+
+// Byte offsets in the structures of Lua 5.1 (lstate.h and lobject.h) on wasm32.
+const STATE_TOP = 8;
+const STATE_BASE = 12;
+const VALUE_SIZE = 16;
+const VALUE_TYPE = 8;
+const STRING_LENGTH = 12;
+const STRING_BYTES = 16;
+const TABLE_LOG_HASH_SIZE = 7;
+const TABLE_HASH = 16;
+
+export class LuaMemory {
+  readonly #memory: WebAssembly.Memory;
+  bytes: Buffer;
+  words: Int32Array;
+  #doubles: Float64Array;
+
+  constructor(memory: WebAssembly.Memory) {
+    this.#memory = memory;
+    this.bytes = Buffer.from(memory.buffer);
+    this.words = new Int32Array(memory.buffer);
+    this.#doubles = new Float64Array(memory.buffer);
+  }
+
+  /** The only place where the memory grows, because that detaches the views. */
+  grow(pages: number): void {
+    this.#memory.grow(pages);
+    const { buffer } = this.#memory;
+    this.bytes = Buffer.from(buffer);
+    this.words = new Int32Array(buffer);
+    this.#doubles = new Float64Array(buffer);
+  }
+
+  /** Like lua_gettop. */
+  count(state: number): number {
+    const { words } = this;
+    return (words[(state + STATE_TOP) >> 2]! - words[(state + STATE_BASE) >> 2]!) / VALUE_SIZE;
+  }
+
+  /** Like lua_pop. */
+  pop(state: number, count = 1): void {
+    this.words[(state + STATE_TOP) >> 2]! -= count * VALUE_SIZE;
+  }
+
+  /** Like lua_pushnumber, for any number but NaN, whose bits JavaScript does not define. */
+  pushNumber(state: number, value: number): void {
+    const { words } = this;
+    const top = words[(state + STATE_TOP) >> 2]!;
+    this.#doubles[top >> 3] = value;
+    words[(top + VALUE_TYPE) >> 2] = LUA_TNUMBER;
+    words[(state + STATE_TOP) >> 2] = top + VALUE_SIZE;
+  }
+
+  /** Like lua_type. */
+  typeAt(state: number, index: number): number {
+    const { words } = this;
+    const value = this.#addressOf(state, index);
+    return value < words[(state + STATE_TOP) >> 2]! ? words[(value + VALUE_TYPE) >> 2]! : LUA_TNONE;
+  }
+
+  /** The value must be a number. */
+  numberAt(state: number, index: number): number {
+    return this.#doubles[this.#addressOf(state, index) >> 3]!;
+  }
+
+  /** The address of a string or table. */
+  objectAt(state: number, index: number): number {
+    return this.words[this.#addressOf(state, index) >> 2]!;
+  }
+
+  lengthOf(string: number): number {
+    return this.words[(string + STRING_LENGTH) >> 2]!;
+  }
+
+  textOf(string: number): string {
+    const start = string + STRING_BYTES;
+    return latin1(this.bytes, start, start + this.lengthOf(string));
+  }
+
+  /** True if the table has nothing outside its array part. May be false after deletions. */
+  isPlainArray(table: number): boolean {
+    if (this.bytes[table + TABLE_LOG_HASH_SIZE] !== 0) return false;
+    const onlyNode = this.words[(table + TABLE_HASH) >> 2]!;
+    return this.words[(onlyNode + VALUE_TYPE) >> 2] === LUA_TNIL;
+  }
+
+  #addressOf(state: number, index: number): number {
+    return index > 0
+      ? this.words[(state + STATE_BASE) >> 2]! + (index - 1) * VALUE_SIZE
+      : this.words[(state + STATE_TOP) >> 2]! + index * VALUE_SIZE;
+  }
+}
