@@ -60,6 +60,8 @@ const INFINITY = /^([+-]?)inf(?:inity)?$/i;
  * numbers out of range (ERANGE).
  */
 export function parseDouble(text: string): number | null {
+  const integer = parseSafeInteger(text);
+  if (integer !== null) return integer;
   if (DECIMAL.test(text)) {
     const value = Number(text);
     if (Number.isFinite(value) && (value !== 0 || !/^[+-]?[0.]*[1-9]/.test(text))) return value;

@@ -10,10 +10,12 @@ export class Column {
   readonly #make: new (
     length: number,
   ) => Numbers;
-  readonly #chunks: Numbers[] = [];
+  readonly #chunks: Numbers[];
 
   constructor(make: new (length: number) => Numbers) {
     this.#make = make;
+    // An empty array has another shape in V8, which would discard the compiled code of all callers.
+    this.#chunks = [new make(0)];
   }
 
   /** 0 where nothing was set. */

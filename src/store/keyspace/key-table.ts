@@ -41,6 +41,9 @@ type StoredObject = Exclude<Value, number>;
 /** Kinds whose bytes can come from a file. */
 export type ByteKind = Exclude<RecordKind, typeof KIND.number | typeof KIND.reference>;
 
+/** Equals no key, since keys are latin1. With null instead, V8 would compare more slowly. */
+const NO_KEY = '\u0100';
+
 const sought = new SoughtKey();
 
 export class KeyTable implements RecordOwner {
@@ -58,8 +61,8 @@ export class KeyTable implements RecordOwner {
   readonly #objects: (StoredObject | undefined)[] = [];
   readonly #freeObjects: number[] = [];
   #bytes = 0;
-  /** What `find` found last; null if it has been removed. */
-  #lastKey: string | null = null;
+  /** What `find` found last; NO_KEY if it has been removed. */
+  #lastKey = NO_KEY;
   #lastSlot = -1;
   #lastHash = 0;
 
@@ -239,7 +242,7 @@ export class KeyTable implements RecordOwner {
     const { bytes, words } = this.#records.pageOf(position);
     const word = wordOf(position);
     const keyLength = words[word + 1]! >>> 3;
-    const isLast = this.#lastKey !== null && slot === this.#lastSlot;
+    const isLast = this.#lastKey !== NO_KEY && slot === this.#lastSlot;
     if (!isLast) {
       const start = 4 * keyWordOf(position);
       sought.setBytes(bytes, start, start + keyLength);
@@ -250,7 +253,7 @@ export class KeyTable implements RecordOwner {
     this.#records.free(position, unitsOf(keyLength, roomAt(words, word)));
     this.#slots.set(2 * slot, 0);
     if (this.#expires.get(slot) !== 0) this.#expires.set(slot, 0);
-    if (isLast) this.#lastKey = null;
+    if (isLast) this.#lastKey = NO_KEY;
     this.#pushFree(slot);
     this.#compactIfDue();
   }

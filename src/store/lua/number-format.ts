@@ -2,11 +2,13 @@
 // lies exactly between two results, JavaScript rounds up but C rounds to even, so such ties are
 // detected with exact arithmetic.
 
+const POWERS_OF_TEN = Array.from({ length: 18 }, (_, exponent) => 10 ** exponent);
+
 /** `precision`: number of significant digits, 1 to 17. */
 export function formatGeneral(value: number, precision: number): string {
   if (Number.isNaN(value)) return 'nan';
   if (!Number.isFinite(value)) return value > 0 ? 'inf' : '-inf';
-  if (Number.isInteger(value) && Math.abs(value) < 10 ** precision) {
+  if (Number.isInteger(value) && Math.abs(value) < POWERS_OF_TEN[precision]!) {
     return Object.is(value, -0) ? '-0' : String(value);
   }
   const [mantissa, exponentText] = roundedExponential(value, precision).split('e') as [

@@ -1,7 +1,7 @@
 // Ranges in the arguments of sorted set commands, and the scores that ZSCAN prints. The bounds of a
 // range are whatever strtod in C accepts.
 
-import { parseDouble } from '../../../base/numbers.js';
+import { parseDouble, parseSafeInteger } from '../../../base/numbers.js';
 import type { SortedSetValue } from '../../keyspace/sorted-set.js';
 import { ErrorReply } from '../../resp/reply.js';
 import { NOT_FLOAT_RANGE } from '../errors.js';
@@ -30,6 +30,8 @@ interface ScoreBound {
 }
 
 function scoreBound(text: string): ScoreBound {
+  const integer = parseSafeInteger(text);
+  if (integer !== null) return { score: integer, isOpen: false };
   const isOpen = text.startsWith('(');
   const end = text.indexOf('\0');
   const body = text.slice(isOpen ? 1 : 0, end < 0 ? text.length : end);

@@ -1,0 +1,139 @@
+// Members of different versions must stop a script at the same step. These tests run the same
+// scripts on the state machine of 0.3.0 and on this one, and compare replies and counted work.
+
+import { join } from 'node:path';
+import { describe, expect, it } from 'vitest';
+import { Rng } from '../../src/base/rng.js';
+import { dataRows } from '../../src/store/commands/registry.js';
+import { fixtureFor, randomCall } from '../harness/every-write.js';
+import { LoneMachine } from '../harness/lone-machine.js';
+import { hasRelease, releaseDirectory } from '../harness/releases.js';
+
+const RELEASE = 'd5a4145';
+const RELEASED_LEVEL = 3;
+const CALLS_PER_COMMAND = 12;
+
+/** The VM subtracts charges in batches. Hashing a long text completes the current batch. */
+const SETTLE = "redis.sha1hex(string.rep('x', 2048))";
+const CALL = `local reply = redis.pcall(unpack(ARGV)); ${SETTLE}; return reply`;
+
+/** Syntax of level 4. Both versions refuse it at level 3, which other tests check. */
+const NEWER_WORD = /^(?:KEEPREF|DELREF|ACKED|IFNE|IFDEQ|IFDNE)$/;
+
+/** By command group, a call that adds element `i` to the key. */
+const GROW: Record<string, string> = {
+  string: "'APPEND', key, 'some text'",
+  bitmap: "'SETBIT', key, 100 * i, 1",
+  generic: "'RPUSH', key, i",
+  list: "'RPUSH', key, i",
+  set: "'SADD', key, 'm' .. i",
+  hash: "'HSET', key, 'f' .. i, i",
+  'sorted-set': "'ZADD', key, i % 3, 'm' .. i",
+  hyperloglog: "'PFADD', key, i",
+  geo: "'GEOADD', key, i / 1000, 0, 'm' .. i",
+  stream: "'XADD', key, '3-' .. i, 'f', i",
+};
+
+const PROGRAMS = [
+  'local sum = 0; for i = 1, 2000 do sum = sum + i % 7 end; return sum',
+  "return {1, 'a', {2.5, {}}, {ok = 'fine'}, {err = 'ERR no'}, {double = 1.5}, {3, other = 4}}",
+  'return {map = {a = 1, b = {set = {c = true}}}}',
+  "local t = {}; for i = 1, 3000 do t[{}] = ('x'):rep(i) end; return #select(2, next(t))",
+  "return {tostring({}), collectgarbage('count'), string.format('%5.2f %q', 1 / 3, 'a\\n')}",
+  "return {pcall(error, {1}), pcall(redis.call, 'nope'), pcall(redis.call, {})}",
+  'return nothing.here',
+  "return ('ab'):rep(50000):gsub('b', 'cc')",
+  "return #redis.call('ECHO', ('x'):rep(2 ^ 10):rep(2 ^ 13))",
+  "return cmsgpack.unpack(cmsgpack.pack({1, 'a', {b = 2}})), struct.pack('>i2', bit.bxor(1, 2))",
+  'cjson.encode_number_precision(3); return cjson.encode({1234, 999, 1 / 3})',
+  "return cjson.encode({1234, {a = 'b/\\n', [2] = false}, cjson.null})",
+  'return coroutine.wrap(function() coroutine.yield(redis.call("ECHO", 12.5)) end)()',
+];
+
+const JSON_PIECES = [
+  ...'{ } [ ] : , , " " \\ \\n \\u00e9 0 007 12 -3 1.5 e2 x true null \0 \t \xff'.split(' '),
+  '999999999999999',
+  '9007199254740993',
+  'a'.repeat(31),
+];
+
+/** Returns a function that runs a command on both versions, compares them and returns the reply. */
+async function bothVersions(level: number) {
+  const load = (path: string) => import(join(releaseDirectory(RELEASE), 'dist', path));
+  const { Machine } = await load('machine/machine.js');
+  const { LuaInterpreter } = await load('lua/lua-vm.js');
+  const { readLuaBinary } = await load('platform/lua-binary.js');
+  const { allCommands } = await load('server/commands/registry.js');
+  const released = new LoneMachine();
+  const self = { node: 'node-1', incarnation: 1 };
+  released.machine = new Machine(self, LuaInterpreter.of(readLuaBinary()), allCommands);
+  const members = [released, new LoneMachine()];
+  for (const member of members) member.raise(level);
+  return (...args: string[]) => {
+    const [expected, actual] = members.map((member) => {
+      const before = member.machine.work;
+      return { reply: member.write(...args), work: member.machine.work - before };
+    });
+    expect.soft(actual, args.join(' ').replace(CALL, 'CALL')).toEqual(expected);
+    return actual!;
+  };
+}
+
+describe.skipIf(!hasRelease(RELEASE))('replies and counted work equal those of 0.3.0', () => {
+  it('for every data command that a script can call, on small and large values', async () => {
+    const run = await bothVersions(RELEASED_LEVEL);
+    const rng = new Rng(1);
+    const commands = dataRows.filter(
+      ({ flags, level }) => level <= RELEASED_LEVEL && !flags.includes('noscript'),
+    );
+    expect(commands.length).toBeGreaterThan(180);
+    for (const command of commands) {
+      for (let round = 0; round < CALLS_PER_COMMAND; round++) {
+        run('FLUSHALL');
+        const fixture = fixtureFor(command, 't');
+        for (const args of fixture) run(...args);
+        const grow = GROW[command.group];
+        if (round % 3 === 0 && grow !== undefined) {
+          const script = `local key = KEYS[1]; for i = 1, 150 do redis.call(${grow}) end`;
+          run('EVAL', script, '1', fixture[0]![1]!);
+        }
+        const call = randomCall(command, 't', rng);
+        if (!call.some((word) => NEWER_WORD.test(word))) run('EVAL', CALL, '0', ...call);
+      }
+    }
+  });
+
+  it.each([2, RELEASED_LEVEL])(
+    'for the interpreter and its libraries at level %i',
+    async (level) => {
+      const run = await bothVersions(level);
+      for (const program of PROGRAMS) {
+        const script = `local result = (function() ${program} end)(); ${SETTLE}; return result`;
+        const first = run('EVAL', script, '0');
+        expect(first.work).toBeGreaterThan(0);
+        expect(run('EVAL', script, '0')).toEqual(first);
+      }
+    },
+  );
+
+  it('for functions', async () => {
+    const run = await bothVersions(RELEASED_LEVEL);
+    for (const program of PROGRAMS) {
+      const code = `#!lua name=lib\nredis.register_function('f', function() ${program} end)`;
+      expect(run('FUNCTION', 'LOAD', 'REPLACE', code).reply).toBe('lib');
+      run('FCALL', 'f', '1', 'key', 'argument');
+    }
+  });
+
+  it('for valid and invalid JSON', async () => {
+    const run = await bothVersions(RELEASED_LEVEL);
+    const rng = new Rng(2);
+    const script = `local ok, value = pcall(cjson.decode, ARGV[1]); ${SETTLE}
+      return {cjson.encode(value), ok and value}`;
+    const piece = () => JSON_PIECES[rng.below(JSON_PIECES.length)];
+    for (let round = 0; round < 600; round++) {
+      const text = Array.from({ length: 1 + rng.below(4) }, piece).join('');
+      for (const json of [text, `[${text}]`, `{"${text}":1}`]) run('EVAL', script, '0', json);
+    }
+  });
+});
