@@ -11,6 +11,7 @@ export interface HuntOptions {
   ): Promise<number>;
   readonly ms: number;
   readonly seedsMax: number;
+  readonly knownSeed?: number;
 }
 export function hunt(
   mutant: Mutant,

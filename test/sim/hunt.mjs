@@ -1,5 +1,5 @@
 // Tests the simulator with mutants: builds each one and runs seeds until one fails. The result is
-// the number of seeds needed.
+// that seed.
 
 /** A mutant that survives this many seeds counts as not found. */
 export const SEEDS_MAX = 1000;
@@ -28,14 +28,15 @@ async function firstFailure(directory, seeds, profile, { runJob, ms }) {
 /**
  * The mutant is caught if one seed, alone in a process, fails with it and passes without it.
  * `build` is that of build.mjs. `runJob(directory, job, onSeed)` runs a job in a process and
- * resolves with its exit code.
+ * resolves with its exit code. `knownSeed` caught the mutant before, so it runs first.
  */
-export async function hunt(mutant, { build, runJob, ms, seedsMax }) {
+export async function hunt(mutant, { build, runJob, ms, seedsMax, knownSeed }) {
   const run = (directory, seeds) => firstFailure(directory, seeds, mutant.profile, { runJob, ms });
   const alive = (seeds, failure = '') => ({ isCaught: false, seeds, failure });
   const mutated = build(`mutant-${mutant.name}`, [patchOf(mutant)]);
   if ((await run(mutated, [])) !== null) return alive('DOES NOT LOAD');
   const all = Array.from({ length: seedsMax }, (_, i) => i + 1);
+  if (knownSeed <= seedsMax) all.unshift(...all.splice(knownSeed - 1, 1));
   for (let at = 0; at < seedsMax; at += BATCH) {
     const failed = await run(mutated, all.slice(at, at + BATCH));
     if (failed === null) continue;

@@ -3,6 +3,7 @@
 // sim -- --seed S --profile P --verbose`.
 
 import { spawn, spawnSync } from 'node:child_process';
+import { readFileSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
@@ -124,13 +125,20 @@ function firstLine(text) {
   return text.split('\n')[0].slice(0, 90);
 }
 
+/** The seed that the table in README.md lists for a mutant; NaN if it has no row. */
+function knownSeedOf({ name }) {
+  const lines = readFileSync(new URL('README.md', import.meta.url), 'utf8').split('\n');
+  return Number(lines.find((line) => line.startsWith(`| ${name} |`))?.split('|')[3]);
+}
+
 /** Runs each mutant until a seed fails, and prints a table row for each. */
 async function huntAll(mutants, ms, processes, seedsMax) {
   const waiting = [...mutants];
   const alive = [];
   const hunter = async () => {
     for (let mutant = waiting.shift(); mutant !== undefined; mutant = waiting.shift()) {
-      const { isCaught, seeds, failure } = await hunt(mutant, { build, runJob, ms, seedsMax });
+      const how = { build, runJob, ms, seedsMax, knownSeed: knownSeedOf(mutant) };
+      const { isCaught, seeds, failure } = await hunt(mutant, how);
       if (!isCaught) alive.push(mutant.name);
       console.log(`| ${mutant.name} | ${mutant.profile} | ${seeds} | ${firstLine(failure)} |`);
     }

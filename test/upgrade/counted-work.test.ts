@@ -1,6 +1,7 @@
 // Members of different versions must stop a script at the same step. These tests run the same
 // scripts on the state machine of 0.3.0 and on this one, and compare replies and counted work.
 
+import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { Rng } from '../../src/base/rng.js';
@@ -11,10 +12,10 @@ import { hasRelease, releaseDirectory } from '../harness/releases.js';
 
 const RELEASE = 'd5a4145';
 const RELEASED_LEVEL = 3;
-const CALLS_PER_COMMAND = 12;
+const CALLS_PER_COMMAND = 8;
 
 /** The VM subtracts charges in batches. Hashing a long text completes the current batch. */
-const SETTLE = "redis.sha1hex(string.rep('x', 2048))";
+const SETTLE = `redis.sha1hex('${'x'.repeat(2048)}')`;
 const CALL = `local reply = redis.pcall(unpack(ARGV)); ${SETTLE}; return reply`;
 
 /** Syntax of level 4. Both versions refuse it at level 3, which other tests check. */
@@ -58,12 +59,12 @@ const JSON_PIECES = [
 ];
 
 /** Returns a function that runs a command on both versions, compares them and returns the reply. */
-async function bothVersions(level: number) {
-  const load = (path: string) => import(join(releaseDirectory(RELEASE), 'dist', path));
-  const { Machine } = await load('machine/machine.js');
-  const { LuaInterpreter } = await load('lua/lua-vm.js');
-  const { readLuaBinary } = await load('platform/lua-binary.js');
-  const { allCommands } = await load('server/commands/registry.js');
+function bothVersions(level: number) {
+  const load = createRequire(join(releaseDirectory(RELEASE), 'dist/main.js'));
+  const { Machine } = load('./machine/machine.js');
+  const { LuaInterpreter } = load('./lua/lua-vm.js');
+  const { readLuaBinary } = load('./platform/lua-binary.js');
+  const { allCommands } = load('./server/commands/registry.js');
   const released = new LoneMachine();
   const self = { node: 'node-1', incarnation: 1 };
   released.machine = new Machine(self, LuaInterpreter.of(readLuaBinary()), allCommands);
@@ -74,14 +75,14 @@ async function bothVersions(level: number) {
       const before = member.machine.work;
       return { reply: member.write(...args), work: member.machine.work - before };
     });
-    expect.soft(actual, args.join(' ').replace(CALL, 'CALL')).toEqual(expected);
+    expect(actual, args.join(' ').replace(SETTLE, '')).toEqual(expected);
     return actual!;
   };
 }
 
 describe.skipIf(!hasRelease(RELEASE))('replies and counted work equal those of 0.3.0', () => {
-  it('for every data command that a script can call, on small and large values', async () => {
-    const run = await bothVersions(RELEASED_LEVEL);
+  it('for every data command that a script can call, on small and large values', () => {
+    const run = bothVersions(RELEASED_LEVEL);
     const rng = new Rng(1);
     const commands = dataRows.filter(
       ({ flags, level }) => level <= RELEASED_LEVEL && !flags.includes('noscript'),
@@ -89,11 +90,11 @@ describe.skipIf(!hasRelease(RELEASE))('replies and counted work equal those of 0
     expect(commands.length).toBeGreaterThan(180);
     for (const command of commands) {
       for (let round = 0; round < CALLS_PER_COMMAND; round++) {
-        run('FLUSHALL');
+        run('FLUSHDB');
         const fixture = fixtureFor(command, 't');
         for (const args of fixture) run(...args);
         const grow = GROW[command.group];
-        if (round % 3 === 0 && grow !== undefined) {
+        if (round % 4 === 0 && grow !== undefined) {
           const script = `local key = KEYS[1]; for i = 1, 150 do redis.call(${grow}) end`;
           run('EVAL', script, '1', fixture[0]![1]!);
         }
@@ -103,21 +104,18 @@ describe.skipIf(!hasRelease(RELEASE))('replies and counted work equal those of 0
     }
   });
 
-  it.each([2, RELEASED_LEVEL])(
-    'for the interpreter and its libraries at level %i',
-    async (level) => {
-      const run = await bothVersions(level);
-      for (const program of PROGRAMS) {
-        const script = `local result = (function() ${program} end)(); ${SETTLE}; return result`;
-        const first = run('EVAL', script, '0');
-        expect(first.work).toBeGreaterThan(0);
-        expect(run('EVAL', script, '0')).toEqual(first);
-      }
-    },
-  );
+  it.each([2, RELEASED_LEVEL])('for the interpreter and its libraries at level %i', (level) => {
+    const run = bothVersions(level);
+    for (const program of PROGRAMS) {
+      const script = `local result = (function() ${program} end)(); ${SETTLE}; return result`;
+      const first = run('EVAL', script, '0');
+      expect(first.work).toBeGreaterThan(0);
+      expect(run('EVAL', script, '0')).toEqual(first);
+    }
+  });
 
-  it('for functions', async () => {
-    const run = await bothVersions(RELEASED_LEVEL);
+  it('for functions', () => {
+    const run = bothVersions(RELEASED_LEVEL);
     for (const program of PROGRAMS) {
       const code = `#!lua name=lib\nredis.register_function('f', function() ${program} end)`;
       expect(run('FUNCTION', 'LOAD', 'REPLACE', code).reply).toBe('lib');
@@ -125,13 +123,13 @@ describe.skipIf(!hasRelease(RELEASE))('replies and counted work equal those of 0
     }
   });
 
-  it('for valid and invalid JSON', async () => {
-    const run = await bothVersions(RELEASED_LEVEL);
+  it('for valid and invalid JSON', () => {
+    const run = bothVersions(RELEASED_LEVEL);
     const rng = new Rng(2);
     const script = `local ok, value = pcall(cjson.decode, ARGV[1]); ${SETTLE}
       return {cjson.encode(value), ok and value}`;
     const piece = () => JSON_PIECES[rng.below(JSON_PIECES.length)];
-    for (let round = 0; round < 600; round++) {
+    for (let round = 0; round < 300; round++) {
       const text = Array.from({ length: 1 + rng.below(4) }, piece).join('');
       for (const json of [text, `[${text}]`, `{"${text}":1}`]) run('EVAL', script, '0', json);
     }

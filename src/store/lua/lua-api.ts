@@ -1,7 +1,24 @@
 // Functions and constants of the Lua 5.1 C API (lua.h) that the binary exports. All values are i32
 // or double; lua-vm.ts copies strings through linear memory.
 
-import type { WasmExports } from './wasm-imports.js';
+import type { DEPTH_EXPORT, FUEL_EXPORT } from './fuel-metering.js';
+
+/** What Emscripten and the meters export. */
+interface WasmExports {
+  readonly memory: WebAssembly.Memory;
+  readonly __indirect_function_table: WebAssembly.Table;
+  readonly [FUEL_EXPORT]: WebAssembly.Global;
+  readonly [DEPTH_EXPORT]: WebAssembly.Global;
+  __wasm_call_ctors(): void;
+  emscripten_stack_init(): void;
+  emscripten_stack_get_end(): number;
+  emscripten_stack_get_base(): number;
+  stackSave(): number;
+  stackRestore(pointer: number): void;
+  setThrew(threw: number, value: number): void;
+  malloc(bytes: number): number;
+  free(pointer: number): void;
+}
 
 export interface LuaExports extends WasmExports {
   luaL_newstate(): number;

@@ -137,7 +137,7 @@ export class LuaVm {
 
   /** `restore` may replace this and `memory`. */
   get lua(): LuaExports {
-    return this.#instance.wasm as LuaExports;
+    return this.#instance.wasm;
   }
 
   get memory(): LuaMemory {

@@ -3,6 +3,7 @@
 // others return an error, so that scripts cannot reach the host.
 
 import { DEPTH_EXPORT, FUEL_EXPORT } from './fuel-metering.js';
+import type { LuaExports } from './lua-api.js';
 import { LuaMemory } from './lua-memory.js';
 import { type Meter, meterOf } from './meters.js';
 
@@ -13,24 +14,8 @@ const BYTES_PER_FUEL = 64;
 const PAGE = 65536;
 const GROWTH = 1.25;
 
-export interface WasmExports {
-  readonly memory: WebAssembly.Memory;
-  readonly __indirect_function_table: WebAssembly.Table;
-  readonly [FUEL_EXPORT]: WebAssembly.Global;
-  readonly [DEPTH_EXPORT]: WebAssembly.Global;
-  __wasm_call_ctors(): void;
-  emscripten_stack_init(): void;
-  emscripten_stack_get_end(): number;
-  emscripten_stack_get_base(): number;
-  stackSave(): number;
-  stackRestore(pointer: number): void;
-  setThrew(threw: number, value: number): void;
-  malloc(bytes: number): number;
-  free(pointer: number): void;
-}
-
 export interface LuaInstance {
-  readonly wasm: WasmExports;
+  readonly wasm: LuaExports;
   readonly memory: LuaMemory;
   readonly fuel: Meter;
   readonly depth: Meter;
@@ -110,7 +95,7 @@ export function instantiate(
     environ_get: () => 0,
   };
   const instance = new WebAssembly.Instance(module, { env, wasi_snapshot_preview1: wasi });
-  const wasm = instance.exports as unknown as WasmExports;
+  const wasm = instance.exports as unknown as LuaExports;
   const memory = new LuaMemory(wasm.memory);
   const fuel = meterOf(wasm[FUEL_EXPORT]);
   const depth = meterOf(wasm[DEPTH_EXPORT]);

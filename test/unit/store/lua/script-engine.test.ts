@@ -4,6 +4,7 @@
 import { describe, expect, it } from 'vitest';
 import { sha1Hex } from '../../../../src/base/sha1.js';
 import type { RunHandlers } from '../../../../src/store/lua/lua-engine.js';
+import { DATA_START } from '../../../../src/store/lua/lua-vm.js';
 import { ScriptEngine } from '../../../../src/store/lua/script-engine.js';
 import { interpreter } from './interpreter.js';
 
@@ -53,6 +54,18 @@ class Bench {
 }
 
 describe('a run', () => {
+  it('writes nothing below the static data that each run restores', () => {
+    const bench = new Bench();
+    const constants = () => bench.engine.vm.memory.bytes.toString('hex', 0, DATA_START);
+    const before = constants();
+    const script = `
+      for _, name in ipairs({'sin', 'log', 'exp', 'sqrt', 'frexp'}) do math[name](-1e300) end
+      pcall(loadstring('error({})')); collectgarbage()
+      return ('%g %s'):format(tonumber('1e999'), tostring('a' < 'b')):upper()`;
+    expect(bench.run(script).text).toBe('INF TRUE');
+    expect(constants()).toBe(before);
+  });
+
   it('keeps all 256 bytes in keys, arguments, literals and results', () => {
     const bench = new Bench();
     const bytes = Array.from({ length: 256 }, (_, i) => String.fromCharCode(i)).join('');

@@ -196,3 +196,17 @@ it('a long script is announced once, a short one is not', () => {
   run("for i = 1, 200 do redis.call('LPOS', 'list', 'nope') end");
   expect(announced).toBe(1);
 });
+
+it('arrays in replies cost less from feature level 4 on, and other tables mean the same', () => {
+  const script = `local cleared = {1, ok = 'x'}; cleared.ok = nil
+    return {{}, {1, {2}}, {3, err = 'ERR no'}, {ok = 'yes', a = 1, b = 2}, {[1] = 4}, cleared}`;
+  const [released, current] = [3, 4].map((level) => {
+    const one = new LoneMachine();
+    one.raise(level);
+    const before = one.machine.work;
+    return { reply: one.write('eval', script, '0'), work: one.machine.work - before };
+  });
+  expect(current!.reply).toEqual([[], [1, [2]], { text: 'ERR no' }, { text: 'yes' }, [4], [1]]);
+  expect(current!.reply).toStrictEqual(released!.reply);
+  expect(current!.work).toBeLessThan(released!.work);
+});
