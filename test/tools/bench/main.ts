@@ -19,10 +19,12 @@ import { compileLoad } from './load-client.js';
 import { loading } from './loading.js';
 import { memory } from './memory.js';
 import { publish } from './publish.js';
+import { relay } from './relay.js';
 import { streams } from './streams.js';
 import { tail } from './tail.js';
 import { stopTargets } from './targets.js';
 import { platform, reads, throttle, writes } from './throughput.js';
+import { workloads } from './workloads.js';
 
 interface Row {
   readonly about: string;
@@ -45,6 +47,8 @@ const ROWS: Readonly<Record<string, Row>> = {
   eviction: { about: 'errors of a cache that is full', run: eviction },
   reads: { about: 'GET, 50 connections', run: reads },
   writes: { about: 'SET, 50 connections', run: writes },
+  workloads: { about: 'scripts and large values on three servers', run: workloads },
+  relay: { about: 'mail through one SMTP node, by its store', run: relay },
   platform: {
     about: 'the most synced writes that a server in Node can reach',
     run: platform,

@@ -1,0 +1,45 @@
+// An SMTP server without extensions that counts messages and discards them. It needs little CPU
+// time, so it does not limit a benchmark.
+
+import { once } from 'node:events';
+import { type AddressInfo, createServer, type Socket } from 'node:net';
+
+const DATA_END = '\r\n.\r\n';
+
+export class CountingSink {
+  messages = 0;
+  /** When the latest message arrived, by performance.now(). */
+  latestAt = 0;
+  readonly #server = createServer((socket) => this.#serve(socket));
+
+  /** Resolves with the port. */
+  async listen(): Promise<number> {
+    await once(this.#server.listen(0, '127.0.0.1'), 'listening');
+    return (this.#server.address() as AddressInfo).port;
+  }
+
+  close(): void {
+    this.#server.close();
+  }
+
+  /** Without PIPELINING, a client sends nothing more until it has the reply. */
+  #serve(socket: Socket): void {
+    let isInData = false;
+    let received = '';
+    socket.on('error', () => {});
+    socket.write('220 sink.test\r\n');
+    socket.on('data', (chunk: Buffer) => {
+      received += (isInData ? chunk.subarray(-DATA_END.length) : chunk).toString('latin1');
+      if (!received.endsWith(isInData ? DATA_END : '\r\n')) return;
+      const command = isInData ? '' : received.trimEnd();
+      if (isInData) {
+        this.messages += 1;
+        this.latestAt = performance.now();
+      }
+      received = '';
+      isInData = command === 'DATA';
+      if (command === 'QUIT') socket.end('221 Bye\r\n');
+      else socket.write(isInData ? '354 Continue\r\n' : '250 Ok\r\n');
+    });
+  }
+}
