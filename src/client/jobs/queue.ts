@@ -21,6 +21,7 @@ import { argsOf, change, type JobChanges } from './change.js';
 import { EventFeed } from './event-feed.js';
 import { JobEvents } from './events.js';
 import { writeEvenIfFull } from './full-store.js';
+import { eachTurn, type QueueTiming } from './group-commit.js';
 import {
   DELAY_MS_MAX,
   dataOf,
@@ -39,6 +40,7 @@ import {
   tooLarge,
   word,
 } from './job.js';
+import { JobFeed } from './job-feed.js';
 import { QueueKeys } from './keys.js';
 import { OpenLeases } from './open-leases.js';
 import { JobParts } from './parts.js';
@@ -201,28 +203,34 @@ export class JobQueue<Payload = unknown, Result = unknown> {
   #listed: Promise<unknown> | null = null;
   readonly #closing = new AbortController();
 
-  constructor(store: JobStore, name: string, options: Partial<QueueOptions> = {}) {
+  constructor(
+    store: JobStore,
+    name: string,
+    options: Partial<QueueOptions> = {},
+    timing?: QueueTiming,
+  ) {
     this.name = queueName(name);
     // Each schedule listens, and Node.js warns above 10 listeners.
     setMaxListeners(0, this.#closing.signal);
     const own = store.clock === undefined ? {} : { clock: store.clock };
     this.#options = { ...DEFAULTS, ...own, ...checkOptions('E_JOB', options, KINDS) };
     const { prefix, clock, timeoutMs } = this.#options;
+    const { writes, leases, blockDelayMs } = timing ?? eachTurn(clock);
     this.#store = answering(store, timeoutMs, clock);
     this.#keys = new QueueKeys(prefix, name);
     this.#steps = new QueueSteps(this.#store, this.#keys, clock, this.#options);
-    this.#leases = new SharedLeases(this.#steps, clock, (...found) => this.#load(...found));
-    this.#wakeUps = new WakeUps(store, this.#keys.named('wake'), clock);
+    this.#leases = new SharedLeases(this.#steps, leases, (...found) => this.#load(...found));
+    this.#wakeUps = new WakeUps(store, this.#keys.named('wake'), clock, blockDelayMs);
     this.#added = new Batch(
-      clock,
+      writes,
       (jobs) => this.#enqueue(jobs),
       (job) => job.size,
     );
-    this.#acked = new Batch(clock, (jobs) => this.#ack(jobs));
-    this.#extended = new Batch(clock, (leases) =>
+    this.#acked = new Batch(writes, (jobs) => this.#ack(jobs));
+    this.#extended = new Batch(writes, (extensions) =>
       this.#steps.each(
         extend,
-        leases.flatMap(([{ id, token }, ms]) => [id, token, ms]),
+        extensions.flatMap(([{ id, token }, ms]) => [id, token, ms]),
       ),
     );
     const feed = new EventFeed(this.#store, this.#keys, clock);
@@ -323,14 +331,13 @@ export class JobQueue<Payload = unknown, Result = unknown> {
     const leaseMs = integer('leaseMs', options.leaseMs ?? 30_000, 1, LEASE_MS_MAX);
     const deadline = clock.monotonic() + integer('waitMs', options.waitMs ?? 0, 0, LEASE_MS_MAX);
     for (;;) {
-      const found = await this.#leases.ask(max, leaseMs);
-      if (typeof found !== 'number') return found as Job<Payload>[];
+      const { jobs, dueMs } = await this.#leases.ask({ max, leaseMs, keepsWatching: false });
+      if (jobs.length > 0) return jobs as Job<Payload>[];
       // The step was used up by groups at their limits, or by jobs that had to be moved.
-      if (found === 0) continue;
+      if (dueMs === 0) continue;
       const left = deadline - clock.monotonic();
       if (left <= 0 || options.signal?.aborted || this.#closing.signal.aborted) return [];
-      const dueMs = found < 0 ? left : found;
-      await this.#wakeUps.wait(left, dueMs, options.signal);
+      await this.#wakeUps.wait(left, Number.isFinite(dueMs) ? dueMs : left, options.signal);
     }
   }
 
@@ -378,6 +385,17 @@ export class JobQueue<Payload = unknown, Result = unknown> {
 
   get resultMs(): number {
     return this.#options.resultMs;
+  }
+
+  /** For JobWorker. */
+  feed(): JobFeed<Payload> {
+    return new JobFeed({
+      leases: this.#leases,
+      wakeUps: this.#wakeUps,
+      clock: this.#options.clock,
+      closing: this.#closing.signal,
+      isAcking: () => !this.#acked.isEmpty,
+    });
   }
 
   /** For a worker that tells operators who it is. */

@@ -1,13 +1,21 @@
 // Calls of lease() in the same turn of the event loop share a step, so that many workers that take
 // one job each cost little more than one that takes many.
 
-import type { Clock } from '../../platform/clock.js';
+import type { BatchTiming } from './group-commit.js';
 import type { Job } from './job.js';
 import { Batch, type QueueSteps } from './steps.js';
 
 interface Asked {
   readonly max: number;
   readonly leaseMs: number;
+  /** The caller waits for more jobs if it gets fewer than `max`. */
+  readonly keepsWatching: boolean;
+}
+
+export interface LeaseReply {
+  readonly jobs: Job[];
+  /** The ms after which there may be more jobs; infinite if only a wake-up can bring any. */
+  readonly dueMs: number;
 }
 
 /** Reads the jobs that were leased. `states`: their texts, if they are known. */
@@ -22,47 +30,47 @@ const JOBS_MAX = 1_000;
 export class SharedLeases {
   readonly #steps: QueueSteps;
   readonly #load: Load;
-  readonly #calls: Batch<Asked, Job[] | number>;
+  readonly #calls: Batch<Asked, LeaseReply>;
 
-  constructor(steps: QueueSteps, clock: Clock, load: Load) {
+  constructor(steps: QueueSteps, timing: BatchTiming, load: Load) {
     this.#steps = steps;
     this.#load = load;
-    this.#calls = new Batch(clock, (asked) => this.#share(asked));
+    this.#calls = new Batch(timing, (asked) => this.#share(asked));
   }
 
-  /**
-   * Resolves with the jobs; or, if there is none, with the ms after which there may be one, -1 if
-   * only a wake-up can tell.
-   */
-  ask(max: number, leaseMs: number): Promise<Job[] | number> {
-    return this.#calls.add({ max, leaseMs });
+  ask(asked: Asked): Promise<LeaseReply> {
+    return this.#calls.add(asked);
   }
 
-  async #share(asked: readonly Asked[]): Promise<readonly (Job[] | number)[]> {
-    if (asked.length === 1) return [await this.#take(asked[0]!.max, asked[0]!.leaseMs)];
-    const replies = new Map<Asked, Job[] | number>();
+  async #share(asked: readonly Asked[]): Promise<readonly LeaseReply[]> {
+    if (asked.length === 1) return [await this.#take(asked[0]!)];
+    const replies = new Map<Asked, LeaseReply>();
     const durations = new Set(asked.map(({ leaseMs }) => leaseMs));
     const step = async (leaseMs: number): Promise<void> => {
       const same = asked.filter((each) => each.leaseMs === leaseMs);
       const wanted = same.reduce((sum, { max }) => sum + max, 0);
-      const found = await this.#take(Math.min(wanted, JOBS_MAX), leaseMs);
+      const keepsWatching = same.every((each) => each.keepsWatching);
+      const found = await this.#take({ max: Math.min(wanted, JOBS_MAX), leaseMs, keepsWatching });
       for (const each of same) {
-        const own = typeof found === 'number' ? [] : found.splice(0, each.max);
-        // Another step has to tell whether there are more jobs.
-        replies.set(each, typeof found === 'number' ? found : own.length > 0 ? own : 0);
+        const jobs = found.jobs.splice(0, each.max);
+        replies.set(each, { jobs, dueMs: jobs.length < each.max ? found.dueMs : 0 });
       }
     };
     await Promise.all([...durations].map(step));
     return asked.map((each) => replies.get(each)!);
   }
 
-  async #take(max: number, leaseMs: number): Promise<Job[] | number> {
-    const reply = await this.#steps.lease([max, leaseMs]);
+  async #take({ max, leaseMs, keepsWatching }: Asked): Promise<LeaseReply> {
+    const reply = await this.#steps.lease([max, leaseMs, keepsWatching ? 1 : 0]);
     const [text, ...states] = (Array.isArray(reply) ? reply : [reply]) as [string];
-    if (/^-?\d+$/.test(text)) return Number(text);
-    const [token = '', ...ids] = text.split('\n');
+    const [firstLine = '', ...ids] = text.split('\n');
+    if (ids.length === 0) return { jobs: [], dueMs: dueMsOf(firstLine) };
+    const [token = '', wait = '0'] = firstLine.split(' ');
     const jobs = await this.#load(token, ids, states.length === 0 ? null : states);
-    // All were damaged.
-    return jobs.length === 0 ? 0 : jobs;
+    return { jobs, dueMs: dueMsOf(wait) };
   }
+}
+
+function dueMsOf(wait: string): number {
+  return wait === '-1' ? Number.POSITIVE_INFINITY : Number(wait);
 }

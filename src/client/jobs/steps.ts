@@ -4,6 +4,7 @@
 import type { Clock } from '../../platform/clock.js';
 import { systemEntropy } from '../../platform/entropy.js';
 import { isOutOfMemory } from './full-store.js';
+import type { BatchTiming } from './group-commit.js';
 import type { QueueKeys } from './keys.js';
 import type { Script } from './lua.js';
 import { eachJob, isForeignType, setForeignAside } from './repair.js';
@@ -184,29 +185,33 @@ interface Waiting<Item, Result> {
   readonly reject: (error: unknown) => void;
 }
 
-/** Calls that are made in the same turn share one step. */
+/** Collects calls into one step: those of one turn, or more if its timing waits longer. */
 export class Batch<Item, Result> {
-  readonly #clock: Clock;
+  readonly #timing: BatchTiming;
   readonly #send: (items: readonly Item[]) => Promise<readonly Result[]>;
   readonly #sizeOf: (item: Item) => number;
   #waiting: Waiting<Item, Result>[] = [];
   #bytes = 0;
 
   constructor(
-    clock: Clock,
+    timing: BatchTiming,
     send: (items: readonly Item[]) => Promise<readonly Result[]>,
     sizeOf: (item: Item) => number = () => 0,
   ) {
-    this.#clock = clock;
+    this.#timing = timing;
     this.#send = send;
     this.#sizeOf = sizeOf;
+  }
+
+  get isEmpty(): boolean {
+    return this.#waiting.length === 0;
   }
 
   add(item: Item): Promise<Result> {
     return new Promise((resolve, reject) => {
       this.#bytes += this.#sizeOf(item);
       if (this.#waiting.push({ item, resolve, reject }) === 1) {
-        this.#clock.endOfTurn(() => this.#flush());
+        this.#timing.schedule(() => this.#flush());
       }
       if (this.#waiting.length >= ITEMS_MAX || this.#bytes >= BYTES_MAX) this.#flush();
     });
@@ -217,7 +222,9 @@ export class Batch<Item, Result> {
     if (calls.length === 0) return;
     this.#waiting = [];
     this.#bytes = 0;
-    this.#send(calls.map(({ item }) => item)).then(
+    const reply = this.#send(calls.map(({ item }) => item));
+    this.#timing.track(reply);
+    reply.then(
       (results) => {
         for (const [at, { resolve }] of calls.entries()) resolve(results[at]!);
       },

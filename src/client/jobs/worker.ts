@@ -16,7 +16,7 @@ import type { Clock } from '../../platform/clock.js';
 import { pause, settledWithin } from '../../platform/deadline.js';
 import { systemProcess } from '../../platform/process.js';
 import { ABORT_MS, Attempt, callOf, type Handler, type HandlerCall } from './attempt.js';
-import type { Job } from './job.js';
+import { integer, type Job } from './job.js';
 import type { Presence } from './presence.js';
 import { type JobQueue, LEASE_MS_MAX } from './queue.js';
 
@@ -70,7 +70,6 @@ const KINDS: OptionKinds<WorkerOptions> = {
   signal: aSignal,
 };
 
-const WAIT_MS = 3_600_000;
 const PAUSE_MS = 500;
 
 export class JobWorker<Payload = unknown, Result = unknown> {
@@ -138,14 +137,15 @@ export class JobWorker<Payload = unknown, Result = unknown> {
   async #take(): Promise<void> {
     const { concurrency, leaseMs, onError } = this.#options;
     const { signal } = this.#stopping;
+    const feed = this.#queue.feed();
     while (!signal.aborted) {
-      const max = Math.min(concurrency - this.#busy, 1_000);
+      const max = Math.min(Math.floor(concurrency) - this.#busy, 1_000);
       if (max <= 0) {
         await new Promise<void>((resolve) => (this.#onFree = resolve));
         continue;
       }
       try {
-        const jobs = await this.#queue.lease({ max, leaseMs, waitMs: WAIT_MS, signal });
+        const jobs = await feed.next(max, integer('leaseMs', leaseMs, 1, LEASE_MS_MAX), signal);
         if (signal.aborted) await Promise.all(jobs.map((job) => this.#queue.release(job)));
         else for (const job of jobs) this.#begin(job);
       } catch (error) {
@@ -153,6 +153,7 @@ export class JobWorker<Payload = unknown, Result = unknown> {
         if (!signal.aborted) await pause(this.#options.clock, PAUSE_MS);
       }
     }
+    feed.close();
   }
 
   #begin(job: Job<Payload>): void {

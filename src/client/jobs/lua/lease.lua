@@ -5,8 +5,10 @@
 --- Returns the lease token, which is higher than all earlier tokens, and the job ids, one per line.
 --- A small batch includes the job states to save a round trip, unless the step is repeated.
 --- Without a job it returns the ms until one may be ready, or -1 to wait for a wake-up.
+--- If the worker `keepsWatching` and no job is left for it, that time also follows the token.
 --- include step clock state following limits
-local max, leaseMs, wasBusy = tonumber(ARGV[2]), ARGV[3], ARGV[4]
+local max, leaseMs, keepsWatching, wasBusy = tonumber(ARGV[2]), ARGV[3], ARGV[4] == '1', ARGV[5]
+local SMALL_BATCH = 32
 local paused, whole, usual, listening =
   unpack(call('HMGET', SETTINGS, 'paused', 'limit:', 'limit: group', 'listened'))
 listened = listening
@@ -85,24 +87,34 @@ while given < want and visits > 0 do
   end
 end
 
-if given > 0 then
-  call('ZADD', TOKENS, unpack(tokens))
-  call('ZADD', LEASED, now + leaseMs, ' ' .. token)
-  spend('', given)
-  call('HINCRBY', COUNTS, 'leased', given)
-  if listened then
-    for i = 2, given + 1 do tell('started', reply[i]) end
+local function nextDue()
+  local wait = visits == 0 and 0 or -1
+  for _, key in ipairs(isTimed and { DELAYED, LEASED, HELD } or {}) do
+    local time = call('ZRANGE', key, 0, 0, 'WITHSCORES')[2]
+    if time and (wait < 0 or time - now < wait) then wait = math.max(0, math.ceil(time - now)) end
   end
-  -- This worker is busy now. If it was idle, wake another worker to watch the queue. Also wake one
-  -- if the lease could expire before the next poll.
-  if not wasBusy or leaseMs + 0 < LOOK_MS then call('ZADD', WAKE, 0, 1) end
-  local text = done(table.concat(reply, '\n'))
-  if given > 4 then return text end
-  return { text, unpack(call('HMGET', STATE, unpack(reply, 2))) }
+  return tostring(wait)
 end
-local wait = visits == 0 and 0 or -1
-for _, key in ipairs(isTimed and { DELAYED, LEASED, HELD } or {}) do
-  local time = call('ZRANGE', key, 0, 0, 'WITHSCORES')[2]
-  if time and (wait < 0 or time - now < wait) then wait = math.max(0, math.ceil(time - now)) end
+
+-- Other workers must learn of a lease that could expire before their next poll.
+local isShortLease = leaseMs + 0 < LOOK_MS
+local isWatched = keepsWatching and given < want and visits > 0 and not isShortLease
+if isWatched then call('DEL', WAKE) end
+if given == 0 then return done(nextDue()) end
+
+call('ZADD', TOKENS, unpack(tokens))
+call('ZADD', LEASED, now + leaseMs, ' ' .. token)
+spend('', given)
+call('HINCRBY', COUNTS, 'leased', given)
+if listened then
+  for i = 2, given + 1 do tell('started', reply[i]) end
 end
-return done(tostring(wait))
+if isWatched then
+  reply[1] = token .. ' ' .. (isTimed and nextDue() or leaseMs)
+elseif not wasBusy or isShortLease then
+  -- This worker is busy now, so another one has to watch the queue.
+  call('ZADD', WAKE, 0, 1)
+end
+local text = done(table.concat(reply, '\n'))
+if given > SMALL_BATCH then return text end
+return { text, unpack(call('HMGET', STATE, unpack(reply, 2))) }

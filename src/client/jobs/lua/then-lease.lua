@@ -13,7 +13,7 @@ local firstArgCount = ARGV[2]
 local firstEnd, firstArgs, leaseArgs = firstArgCount + 2, { '' }, { '' }
 for i = 3, firstEnd do firstArgs[i - 1] = ARGV[i] end
 for i = firstEnd + 1, #ARGV do leaseArgs[i - firstEnd + 1] = ARGV[i] end
-local WAS_BUSY = 4
+local WAS_BUSY = 5
 if isBusy then leaseArgs[WAS_BUSY] = 'busy' end
 local replied, leased = first(firstArgs), lease(leaseArgs)
 -- After -1 there are no jobs, also none that are delayed or may come back.
