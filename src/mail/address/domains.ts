@@ -2,6 +2,9 @@
 
 import { domainToASCII } from 'node:url';
 
+/** A name that IDNA leaves as it is: ASCII, without Punycode, and not an IPv4 address. */
+const PLAIN_NAME = /^(?!.*xn--)[a-z0-9.-]+\.[a-z]+$/;
+
 /**
  * The domain of an address in lower case and ASCII, as DNS has it, or an address literal such as
  * `[192.0.2.1]`. Empty if there is none, or if DNS could not have it.
@@ -9,7 +12,7 @@ import { domainToASCII } from 'node:url';
 export function domainOf(address: string): string {
   const at = address.lastIndexOf('@');
   const domain = at === -1 ? '' : address.slice(at + 1).toLowerCase();
-  return domain.startsWith('[') ? domain : domainToASCII(domain);
+  return domain.startsWith('[') || PLAIN_NAME.test(domain) ? domain : domainToASCII(domain);
 }
 
 /** Only an address whose local part is not ASCII needs a server with SMTPUTF8. */

@@ -170,7 +170,7 @@ export class Delivery {
   /** The beginning of the message, for a bounce; empty if it is missing. */
   async #head(job: Job): Promise<Buffer> {
     try {
-      for await (const bytes of this.#options.queue.body(job)) return bytes;
+      return await this.#options.queue.head(job);
     } catch (error) {
       if (!(error instanceof PartMissing)) throw error;
     }
@@ -190,7 +190,8 @@ export class Delivery {
       return { ...allRefused(to, 554, reason), server: '' };
     }
     const hasUtf8Header = smtpUtf8 && headerOf(head).some((byte) => byte > 127);
-    const letter = { from, eightBit, hasUtf8Header, sizeBytes: facts.sizeBytes, dsn };
+    const { sizeBytes, isAscii = false } = facts;
+    const letter = { from, eightBit, isAscii, hasUtf8Header, sizeBytes, dsn };
     const results: SentTo[] = [];
     const skipped: SentTo[] = [];
     const pauses: Wait[] = [];
@@ -202,7 +203,7 @@ export class Delivery {
         server: '',
       });
       if (results.length === 0) {
-        const result = await this.#sendTo(job, letter, { ...request, job });
+        const result = await this.#sendTo(job, head, letter, { ...request, job });
         if (result !== null && 'is' in result && result.pauseMs > 0) {
           // A paused destination must not hold up the other recipients.
           pauses.push(result);
@@ -214,7 +215,7 @@ export class Delivery {
         continue;
       }
       // Earlier destinations may have the message, so the attempt has to be recorded.
-      const result = await this.#sendTo(job, letter, { ...request, job: null }).catch(
+      const result = await this.#sendTo(job, head, letter, { ...request, job: null }).catch(
         (error: unknown) => deferred(reasonOf(error)),
       );
       results.push(
@@ -228,6 +229,7 @@ export class Delivery {
 
   async #sendTo(
     job: Job,
+    head: Buffer,
     letter: Omit<Outgoing, 'to' | 'body' | 'onEnd'>,
     request: DeliveryRequest,
   ): Promise<SentTo | Wait | null> {
@@ -235,7 +237,7 @@ export class Delivery {
     let storeError: unknown = null;
     async function* body(): AsyncGenerator<Buffer> {
       try {
-        yield* queue.body(job);
+        yield* queue.body(job, head.length > 0 ? head : undefined);
       } catch (error) {
         storeError = error;
         throw error;

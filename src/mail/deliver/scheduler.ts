@@ -15,6 +15,7 @@ import type { Logger } from '../../observe/logger.js';
 import type { Clock } from '../../platform/clock.js';
 import { pause } from '../../platform/deadline.js';
 import { domainOf } from '../address/domains.js';
+import type { GroupHints } from '../queue/group-hints.js';
 import { type DestinationLimits, type LimitTable, shortened } from './destination-limits.js';
 import { GROUP_PREFIX } from './destination-status.js';
 import { NO_FEEDBACK, type Signal } from './feedback.js';
@@ -28,6 +29,7 @@ import { PAUSE_MS_MAX, type SlotReply, type SlotStore } from './slot-store.js';
 export interface SchedulerOptions {
   readonly store: SlotStore;
   readonly table: LimitTable;
+  readonly groupHints: GroupHints;
   readonly servers: Pick<MxLookup, 'namesOf'>;
   readonly clock: Clock;
   readonly log: Logger;
@@ -166,7 +168,9 @@ export class Scheduler {
 
   async #planOf({ to, recipients }: DeliveryRequest): Promise<Plan> {
     const names = await this.#options.servers.namesOf(to);
-    const limits = this.#options.table.limitsOf(to, names[0] ?? '');
+    const { table, groupHints } = this.#options;
+    const limits = table.limitsOf(to, names[0] ?? '');
+    groupHints.note(table.groupOf(to), GROUP_PREFIX + limits.name);
     const hosts = shortened(to.host === null ? names.join(',') : to.name);
     const servers = to.sourceAddress === undefined ? hosts : `${hosts} from ${to.sourceAddress}`;
     const isOneDomain = recipients.every((recipient) => domainOf(recipient) === to.domain);

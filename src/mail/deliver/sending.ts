@@ -1,19 +1,21 @@
 // One message on one connection, and what the server's replies mean. The client of nodemailer does
 // the protocol.
 
-import { Readable } from 'node:stream';
 import type { SMTPConnectionSendInfo, SMTPEnvelope } from 'nodemailer/lib/smtp-connection';
 import { reasonOf } from '../../base/errors.js';
 import { asciiDomain, isAscii } from '../address/domains.js';
 import { type DsnRequest, rcptParameters, recipientDsn } from '../message/dsn.js';
 import { isSevenBit, NestedTooDeeply, toSevenBit } from '../message/seven-bit.js';
 import type { RecipientFailure } from '../queue/queue.js';
+import { DataWriter } from './data-writer.js';
 import type { SmtpClient } from './smtp-client.js';
 
 export interface Outgoing {
   readonly from: string;
   readonly to: readonly string[];
   readonly eightBit: boolean;
+  /** The body is known to be ASCII, so it need not be read twice for a server without 8BITMIME. */
+  readonly isAscii?: boolean;
   /** Whether the header is in UTF-8, which only servers with SMTPUTF8 understand. */
   readonly hasUtf8Header: boolean;
   readonly sizeBytes: number;
@@ -95,11 +97,11 @@ export class Sending {
         this.dataStarted && atRcpt(error) ? orLater(asFailure(error)) : asFailure(error),
       );
     };
-    const body = Readable.from(this.#bytes(), { objectMode: false });
+    const data = new DataWriter(this.#bytes());
     try {
       const envelope = this.#envelope(recipients);
       const info = await step<SMTPConnectionSendInfo>(this.connection, (done) =>
-        this.connection.send(envelope, body, done),
+        this.connection.transmit(envelope, data, done),
       );
       const reply = info.accepted.length === 0 ? '' : lmtpReply || oneLine(info.response);
       const refused = refusalsOf(info.rejectedErrors ?? []);
@@ -117,7 +119,7 @@ export class Sending {
       const { refused } = allRefused(others, isPartial ? 0 : code, textOf(error));
       return { accepted: lmtpAccepted, refused: [...own, ...refused], reply: lmtpReply };
     } finally {
-      body.destroy();
+      data.stop();
     }
   }
 
@@ -147,7 +149,8 @@ export class Sending {
     this.dataStarted = true;
     this.connection.enter('blockMs');
     const { body } = this.#message;
-    const isFit = this.connection.offers('8BITMIME') || (await isSevenBit(body()));
+    const isFit =
+      this.#message.isAscii || this.connection.offers('8BITMIME') || (await isSevenBit(body()));
     yield* isFit ? body() : toSevenBit(body());
     this.connection.enter('endMs');
     this.#message.onEnd();

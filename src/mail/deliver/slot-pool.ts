@@ -9,6 +9,8 @@ import type { SlotName, SlotStore } from './slot-store.js';
 
 const IDLE_MS = 5_000;
 const TICK_MS = 100;
+/** The time between two polls while no node is waiting for a slot. */
+const QUIET_POLL_MS = 500;
 /** A connection that is idle for less than this may only be waiting for the next lease. */
 const YIELD_MS = 500;
 
@@ -38,6 +40,7 @@ export class SlotPool {
   #timers: readonly Timer[] = [];
   #renewal: Promise<void> | null = null;
   #isPolling = false;
+  #nextPollAt = 0;
   #isClosed = false;
   #created = 0;
 
@@ -146,10 +149,12 @@ export class SlotPool {
 
   async #closeIdle(): Promise<void> {
     for (const slot of this.#idleFor(IDLE_MS)) this.release(slot);
-    if (this.#isPolling || this.#idleFor(YIELD_MS).length === 0) return;
+    const now = this.#options.clock.monotonic();
+    if (this.#isPolling || now < this.#nextPollAt || this.#idleFor(YIELD_MS).length === 0) return;
     this.#isPolling = true;
     try {
       const wanted = new Set(await this.#options.store.wanted());
+      if (wanted.size === 0) this.#nextPollAt = now + QUIET_POLL_MS;
       for (const slot of this.#idleFor(YIELD_MS)) {
         // One slot per poll: giving up all of them would make this node the next to wait.
         if (wanted.delete(slot.destination)) this.release(slot);

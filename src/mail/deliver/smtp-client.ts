@@ -1,9 +1,14 @@
 // The SMTP client of nodemailer, which does the protocol, with what it has no options for: what the
 // server offers, the parameters of each RCPT command, and a time limit for each phase.
 
+import type { Readable } from 'node:stream';
 import { TLSSocket } from 'node:tls';
-import SMTPConnection, { type SMTPConnectionOptions } from 'nodemailer/lib/smtp-connection';
-import { type DotStream, hasten } from './dot-stuffing.js';
+import SMTPConnection, {
+  type SMTPConnectionOptions,
+  type SMTPConnectionSendInfo,
+  type SMTPEnvelope,
+} from 'nodemailer/lib/smtp-connection';
+import type { DataWriter } from './data-writer.js';
 import type { PhaseLimits } from './phase-limits.js';
 
 /** Parts of the pinned version. test/unit/mail/deliver/next-hop.test.ts fails if they change. */
@@ -11,13 +16,17 @@ interface Internals {
   readonly _supportedExtensions: readonly string[];
   readonly _responseActions: ((reply: string) => void)[];
   /** Of the last message. */
-  readonly _envelope: { readonly rejectedErrors: readonly unknown[] };
+  readonly _envelope: {
+    readonly accepted: readonly string[];
+    readonly rejectedErrors: readonly unknown[];
+  };
+  readonly _pendingSend: false | { readonly onStreamError: (error: unknown) => void };
   /** When connecting, the greeting and STARTTLS must be over; 0: no such time. */
   _connectionDeadline: number;
   _onConnect(): void;
   _actionLMTPStream(recipient: string, isLast: boolean, reply: string, done: unknown): void;
   _sendCommand(line: string, logged?: string): void;
-  _createSendStream(done: (error: Error | null, reply?: string) => void): DotStream;
+  _actionSMTPStream(reply: string, done: unknown): void;
 }
 
 /** How long a server may take to close its side of a connection. */
@@ -103,7 +112,24 @@ export class SmtpClient extends SMTPConnection {
   /** From now on the connection fails after a silence of the phase's limit. */
   enter(phase: keyof PhaseLimits): void {
     this.#phase = phase;
-    if (this._socket) this._socket.setTimeout(this.#limits[phase]);
+    const socket = this._socket;
+    const limitMs = this.#limits[phase];
+    // Each phase begins with a read or a write, which restarts the socket's timer.
+    if (socket && socket.timeout !== limitMs) socket.setTimeout(limitMs);
+  }
+
+  /** Like send(), but `data` writes the message to the socket itself. */
+  transmit(
+    envelope: SMTPEnvelope,
+    data: DataWriter,
+    done: (error: Error | null, info: SMTPConnectionSendInfo) => void,
+  ): void {
+    // nodemailer calls pipe() when the server has accepted DATA.
+    const pipe = (): void => {
+      const pending = (this as unknown as Internals)._pendingSend;
+      if (pending && this._socket) data.writeTo(this._socket).catch(pending.onStreamError);
+    };
+    this.send(envelope, { pipe } as unknown as Readable, done);
   }
 
   /** Sends a command of our own between messages. `done` gets the reply, whatever it says. */
@@ -124,17 +150,23 @@ export class SmtpClient extends SMTPConnection {
     inherited._onConnect.call(this);
   }
 
-  /** Called by nodemailer, which forgets these replies if the connection fails before the last. */
-  _actionLMTPStream(recipient: string, isLast: boolean, reply: string, done: unknown): void {
-    this.onLmtpReply(recipient, reply);
-    inherited._actionLMTPStream.call(this, recipient, isLast, reply, done);
-  }
-
-  /** Called by nodemailer for each message. */
-  _createSendStream(done: (error: Error | null, reply?: string) => void): DotStream {
-    const stream = inherited._createSendStream.call(this, done);
-    hasten(stream);
-    return stream;
+  /** Called by nodemailer for each message. Only expects the replies: transmit() needs no stream. */
+  _createSendStream(done: unknown): object {
+    const internals = this as unknown as Internals;
+    const { _responseActions: expected, _envelope: envelope } = internals;
+    if (!this.options.lmtp) {
+      expected.push((reply) => internals._actionSMTPStream(reply, done));
+      return {};
+    }
+    for (const [at, recipient] of envelope.accepted.entries()) {
+      const isLast = at === envelope.accepted.length - 1;
+      expected.push((reply) => {
+        // nodemailer forgets these replies if the connection fails before the last.
+        this.onLmtpReply(recipient, reply);
+        internals._actionLMTPStream(recipient, isLast, reply, done);
+      });
+    }
+    return {};
   }
 
   /** Called by nodemailer for each command. */

@@ -52,6 +52,7 @@ export class DeliveryWorker {
     this.#scheduler = new Scheduler({
       store: this.#slots,
       table: options.routing.limits,
+      groupHints: options.queue.groupHints,
       servers: options.nextHops.servers,
       clock,
       log,

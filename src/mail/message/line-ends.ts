@@ -42,13 +42,27 @@ export class LineEnds {
   }
 }
 
-/** What is there beside whole ends of lines. */
+/** Describes the first CR or LF that is not part of a CR LF; null if there is none. */
 export function strayIn(bytes: Buffer): string | null {
-  let lines = 0;
-  for (let cr = bytes.indexOf(CR); cr >= 0; cr = bytes.indexOf(CR, cr + 2)) {
-    if (bytes[cr + 1] !== LF) return 'CR without LF after it';
-    lines += 1;
+  const { length } = bytes;
+  const words = new DataView(bytes.buffer, bytes.byteOffset, length);
+  for (let at = 0; at < length; ) {
+    // Skipping eight bytes at a time is several times faster than calling indexOf() for each line.
+    for (; at + 8 <= length; at += 8) {
+      const found = lowBytesIn(words.getInt32(at, true)) | lowBytesIn(words.getInt32(at + 4, true));
+      if (found !== 0) break;
+    }
+    while (at < length && bytes[at]! > CR) at += 1;
+    if (at === length) break;
+    if (bytes[at] === LF) return 'LF without CR before it';
+    if (bytes[at] !== CR) at += 1;
+    else if (bytes[at + 1] === LF) at += 2;
+    else return 'CR without LF after it';
   }
-  for (let lf = bytes.indexOf(LF); lf >= 0; lf = bytes.indexOf(LF, lf + 1)) lines -= 1;
-  return lines === 0 ? null : 'LF without CR before it';
+  return null;
+}
+
+/** Not 0 if one of the four bytes is CR or lower: subtracting 14 from it then sets its top bit. */
+function lowBytesIn(word: number): number {
+  return (word - 0x0e0e0e0e) & ~word & 0x80808080;
 }

@@ -20,6 +20,7 @@ export class LineFolder {
     const parts: Buffer[] = [];
     let done = 0;
     for (let from = 0; from < chunk.length; ) {
+      if (!this.#inHeader && this.#lineBytes === 0) from = skipShortLines(chunk, from);
       const lf = chunk.indexOf(LF, from);
       const next = lf < 0 ? chunk.length : lf + 1;
       const last = lf < 0 ? next : lf;
@@ -42,6 +43,15 @@ export class LineFolder {
     return done === 0 && parts.length === 0
       ? chunk
       : Buffer.concat([...parts, chunk.subarray(done)]);
+  }
+}
+
+/** From the start of a line, finds the first line that is incomplete or may be too long. */
+function skipShortLines(bytes: Buffer, start: number): number {
+  for (let from = start; ; ) {
+    const lf = bytes.lastIndexOf(LF, from + LINE_BYTES);
+    if (lf < from) return from;
+    from = lf + 1;
   }
 }
 

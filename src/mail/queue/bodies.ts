@@ -23,6 +23,10 @@ export class PartMissing extends Error {}
 const CHECK_MS = 3_600_000;
 const CHECKS_MAX = 1_000;
 const CHECKED_AT_ONCE = 100;
+/** Parts of one message that may be in flight to or from the store. */
+const WINDOW_PARTS = 8;
+/** The budget that all messages share, per direction. Each can always have one part in flight. */
+const SHARED_PARTS = 64;
 
 /** The id of job number `at` of a message, from 0. */
 export function jobIdOf(message: string, at: number): string {
@@ -39,6 +43,8 @@ export class Bodies {
   readonly #keys: QueueKeys;
   /** Where the jobs that deliver messages are. */
   readonly #states: string;
+  #partsBeingStored = 0;
+  #readers = 0;
 
   constructor(store: JobStore, mail: string, options: Partial<QueueOptions> & { prefix: string }) {
     this.#store = store;
@@ -48,8 +54,18 @@ export class Bodies {
   }
 
   /** Stores a part of a body, which expires unless keep() follows. */
-  put(id: string, part: number, bytes: Buffer, expireMs: number): Promise<void> {
-    return this.#queue.parts.put(id, part, bytes, expireMs);
+  async put(id: string, part: number, bytes: Buffer, expireMs: number): Promise<void> {
+    this.#partsBeingStored += 1;
+    try {
+      await this.#queue.parts.put(id, part, bytes, expireMs);
+    } finally {
+      this.#partsBeingStored -= 1;
+    }
+  }
+
+  /** How many calls of put() one message may have in flight now. */
+  get putWindow(): number {
+    return this.#partsBeingStored < SHARED_PARTS ? WINDOW_PARTS : 1;
   }
 
   /** A part of a body that is not kept yet. Rejects with PartMissing if it does not exist. */
@@ -76,15 +92,30 @@ export class Bodies {
     return job?.place === 'delayed' && (job.at ?? 0) > time;
   }
 
-  /** Rejects with PartMissing if a part does not exist. */
-  async *read({ id, parts }: LargeBody): AsyncGenerator<Buffer> {
-    let next = this.part(id, 0);
-    for (let part = 1; part <= parts; part += 1) {
-      const bytes = await next;
-      // It comes while this one is used, and is of no interest if the reader stops there.
-      if (part < parts) next = this.part(id, part);
-      next.catch(() => {});
-      yield bytes;
+  /** Yields the parts from `first` on. Rejects with PartMissing if a part does not exist. */
+  async *read({ id, parts }: LargeBody, first = 0): AsyncGenerator<Buffer> {
+    const ahead: Promise<Buffer>[] = [];
+    let next = first;
+    // Parts that are requested together share one linearizable read.
+    const readAhead = (): void => {
+      const window = Math.min(Math.ceil(SHARED_PARTS / this.#readers), WINDOW_PARTS);
+      for (; next < parts && ahead.length < window; next += 1) {
+        const reading = this.part(id, next);
+        // The reader may stop before this part.
+        reading.catch(() => {});
+        ahead.push(reading);
+      }
+    };
+    this.#readers += 1;
+    try {
+      readAhead();
+      while (ahead.length > 0) {
+        const bytes = await ahead.shift()!;
+        if (ahead.length === 0) readAhead();
+        yield bytes;
+      }
+    } finally {
+      this.#readers -= 1;
     }
   }
 

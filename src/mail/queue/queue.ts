@@ -5,11 +5,14 @@
 // Workers lease messages. If a worker dies, its lease expires and another node delivers the
 // message, so messages are delivered at least once.
 
+import { GroupCommit } from '../../client/jobs/group-commit.js';
 import type { Job, NewJob } from '../../client/jobs/job.js';
 import { JobQueue } from '../../client/jobs/queue.js';
 import type { JobStore } from '../../client/jobs/store.js';
+import { systemClock } from '../../platform/clock.js';
 import { type DsnRequest, dsnFor } from '../message/dsn.js';
 import { Bodies, jobIdOf, type LargeBody } from './bodies.js';
+import { GroupHints } from './group-hints.js';
 import type { RetryProgress } from './retry.js';
 
 /** Size of a body part. The jobs of a message have the body if they are not larger together. */
@@ -41,6 +44,8 @@ export interface MessageFacts {
   readonly clientIp: string;
   readonly helo: string;
   readonly user: string;
+  /** The client sent only ASCII. Older versions do not record it. */
+  readonly isAscii?: boolean;
   /** Whether the sender was told that the message is delayed. */
   readonly isDelayTold?: boolean;
   /** Where a deferred message is in the schedule. */
@@ -119,20 +124,29 @@ export class MailQueue {
   readonly #bodies: Bodies;
   /** For workers. */
   readonly jobs: JobQueue;
+  readonly groupHints: GroupHints;
 
   /** `prefix` is the start of all keys. */
   constructor(store: JobStore, prefix: string, settings: QueueSettings) {
     const { onDamage, commitTimeoutMs } = settings;
     this.#settings = settings;
     const intake = { prefix, onDamage, timeoutMs: commitTimeoutMs };
-    this.#intake = new JobQueue(store, 'q', intake);
+    const clock = store.clock ?? systemClock;
+    const timing = new GroupCommit(clock);
+    this.groupHints = new GroupHints(clock);
+    this.#intake = new JobQueue(store, 'q', intake, timing);
     this.#bodies = new Bodies(store, 'q', intake);
-    this.jobs = new JobQueue(store, 'q', { prefix, onDamage, timeoutMs: RECORD_MS });
+    this.jobs = new JobQueue(store, 'q', { prefix, onDamage, timeoutMs: RECORD_MS }, timing);
   }
 
   /** Stores a part of an uncommitted message. */
   putPart(id: string, part: number, bytes: Buffer): Promise<void> {
     return this.#bodies.put(id, part, bytes, this.#settings.orphanTtlMs);
+  }
+
+  /** How many calls of putPart() one message may have in flight now. */
+  get putWindow(): number {
+    return this.#bodies.putWindow;
   }
 
   /** A part of an uncommitted message. */
@@ -175,7 +189,7 @@ export class MailQueue {
     const stored =
       body === null ? lost : await this.#store(id, body, groups.length, facts.sizeBytes);
     return groups.map(([group, to], at) =>
-      jobOf(jobIdOf(id, at), group, factsFor(facts, to), stored),
+      jobOf(jobIdOf(id, at), this.groupHints.groupFor(group), factsFor(facts, to), stored),
     );
   }
 
@@ -232,19 +246,20 @@ export class MailQueue {
     return { id: job.id, facts, failures, attempt: job.tries + 1 };
   }
 
-  /** Rejects with PartMissing if a part does not exist. */
-  async *body(job: Job): AsyncGenerator<Buffer> {
-    let top = (job.payload as Content).facts.signature ?? '';
-    for await (const bytes of this.#stored(job)) {
-      yield top === '' ? bytes : Buffer.concat([Buffer.from(top), bytes]);
-      top = '';
-    }
+  /** The signature and the first part of the body. Rejects with PartMissing. */
+  async head(job: Job): Promise<Buffer> {
+    const { facts, body = '', large } = job.payload as Content;
+    const { signature } = facts;
+    const first =
+      large === undefined ? Buffer.from(body, 'base64') : await this.#bodies.part(large.id, 0);
+    return signature === undefined ? first : Buffer.concat([Buffer.from(signature), first]);
   }
 
-  async *#stored(job: Job): AsyncGenerator<Buffer> {
-    const { body, large } = job.payload as Content;
-    if (body !== undefined) yield Buffer.from(body, 'base64');
-    if (large !== undefined) yield* this.#bodies.read(large);
+  /** The whole message. A known `head` is not read again. Rejects with PartMissing. */
+  async *body(job: Job, head?: Buffer): AsyncGenerator<Buffer> {
+    const { large } = job.payload as Content;
+    yield head ?? (await this.head(job));
+    if (large !== undefined) yield* this.#bodies.read(large, 1);
   }
 
   /** Whether body() yields all at once. */

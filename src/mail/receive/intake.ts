@@ -1,7 +1,7 @@
-// Reads a message from the SMTP connection and stores it in the queue. Only two parts and the
-// socket's buffer are in memory: one comes while the one before is stored. The message is accepted
-// only after the store has acknowledged it. After an error the rest of the data is read and
-// dropped, since the reply must follow the data.
+// Reads a message from the SMTP connection and stores it in the queue. Only a few parts and the
+// socket's buffer are in memory: the next part arrives while earlier parts are being stored. The
+// message is accepted only after the store has acknowledged it. After an error the rest of the data
+// is read and dropped, since the reply must follow the data.
 //
 // A client that gets 451 should send the message again. If the store had stored the message but the
 // acknowledgement was lost, the message is then in the queue twice, with two ids.
@@ -77,7 +77,9 @@ export function isTooSlow(ms: number, bytes: number, isCrowded: boolean): boolea
 
 /** A unique id that sorts by time: 9 characters of time, 13 random ones. */
 export function newQueueId(now: number): string {
-  const chance = BigInt(`0x${systemEntropy.bytes(8).toString('hex')}`);
+  // The first and last eight digits of a UUID are random, and Node.js draws UUIDs in bulk.
+  const uuid = systemEntropy.uuid();
+  const chance = BigInt(`0x${uuid.slice(0, 8)}${uuid.slice(-8)}`);
   return `${now.toString(36).padStart(9, '0')}${chance.toString(36).padStart(13, '0')}`;
 }
 
@@ -96,13 +98,13 @@ class MessageWriter {
   readonly id: string;
   readonly #receivedAt: number;
   #buffered: Buffer[];
-  #bufferedBytes = 0;
+  #bufferedBytes: number;
   #sizeBytes = 0;
   #isAscii = true;
   #isHeld = false;
   #parts = 0;
-  /** The latest part. */
-  #storing = Promise.resolve();
+  /** Writes of parts that have not been awaited yet, oldest first. */
+  readonly #storing: Promise<void>[] = [];
   readonly #lines: LineEnds;
   readonly #editor: HeaderEditor;
   readonly #folder = new LineFolder();
@@ -117,7 +119,9 @@ class MessageWriter {
     this.#receivedAt = clock.now();
     this.id = newQueueId(this.#receivedAt);
     const { protocol, clientName } = origin;
-    this.#buffered = [buildHead(this.id, this.#facts(), { hostname, protocol, clientName })];
+    const head = buildHead(this.id, this.#facts(), { hostname, protocol, clientName });
+    this.#buffered = [head];
+    this.#bufferedBytes = head.length;
     this.#lines = new LineEnds(!origin.isOwn);
     const senderDomain = domainOf(origin.envelope.from);
     const authorDomain = options.dkim.signsFor(senderDomain) ? senderDomain : options.defaultDomain;
@@ -146,7 +150,7 @@ class MessageWriter {
   async finish(): Promise<Accepted> {
     await this.#take(this.#editor.add(this.#lines.end()));
     await this.#take(this.#editor.end());
-    await this.#storing;
+    await Promise.all(this.#storing);
     const rest = await this.#filter(Buffer.concat(this.#buffered));
     if (rest === null) return { id: this.id, facts: this.#facts(), isDropped: true, isHeld: false };
     const signature = await this.#signature?.end();
@@ -155,7 +159,7 @@ class MessageWriter {
     for (let from = 0; !isSmall && from < rest.length; from += PART_BYTES) {
       await this.#put(rest.subarray(from, from + PART_BYTES));
     }
-    await this.#storing;
+    await Promise.all(this.#storing);
     const body = isSmall ? rest : this.#parts;
     const isHeld = this.#isHeld;
     const id = await this.#options.queue.commit(this.id, facts, body, this.#origin.once, isHeld);
@@ -197,7 +201,7 @@ class MessageWriter {
   async abandon(): Promise<void> {
     this.#buffered = [];
     try {
-      await this.#storing.catch(() => {});
+      await Promise.allSettled(this.#storing);
       await this.#options.queue.discard(this.id, this.#parts);
     } catch (error) {
       const reason = reasonOf(error);
@@ -210,6 +214,7 @@ class MessageWriter {
 
   /** Best effort, after a full store has refused the message. */
   async rollBack(): Promise<void> {
+    await Promise.allSettled(this.#storing);
     await this.#options.queue.rollBack(this.id, this.#parts).catch(() => {});
   }
 
@@ -241,20 +246,22 @@ class MessageWriter {
   }
 
   async #flushFullParts(): Promise<void> {
-    const bytes = Buffer.concat(this.#buffered);
-    let from = 0;
-    for (; bytes.length - from >= PART_BYTES; from += PART_BYTES) {
-      await this.#put(bytes.subarray(from, from + PART_BYTES));
+    const restBytes = this.#bufferedBytes % PART_BYTES;
+    const full = Buffer.concat(this.#buffered, this.#bufferedBytes - restBytes);
+    this.#buffered = tailOf(this.#buffered, restBytes);
+    this.#bufferedBytes = restBytes;
+    for (let from = 0; from < full.length; from += PART_BYTES) {
+      await this.#put(full.subarray(from, from + PART_BYTES));
     }
-    this.#buffered = [bytes.subarray(from)];
-    this.#bufferedBytes = bytes.length - from;
   }
 
   async #put(part: Buffer): Promise<void> {
-    await this.#storing;
-    this.#storing = this.#options.queue.putPart(this.id, this.#parts, part);
+    const { queue } = this.#options;
+    while (this.#storing.length >= queue.putWindow) await this.#storing.shift();
+    const storing = queue.putPart(this.id, this.#parts, part);
     // Whoever waits for it next gets the error.
-    this.#storing.catch(() => {});
+    storing.catch(() => {});
+    this.#storing.push(storing);
     this.#parts += 1;
   }
 
@@ -263,9 +270,28 @@ class MessageWriter {
     // Many clients do not say it, and the next server may take only seven bits of each byte then.
     const eightBit = this.#origin.envelope.eightBit || !this.#isAscii;
     const envelope = { ...this.#origin.envelope, eightBit };
-    const { sizeBytes, receivedAt } = { sizeBytes: this.#sizeBytes, receivedAt: this.#receivedAt };
-    return { envelope, sizeBytes, receivedAt, node, clientIp, helo, user };
+    return {
+      envelope,
+      sizeBytes: this.#sizeBytes,
+      isAscii: this.#isAscii,
+      receivedAt: this.#receivedAt,
+      node,
+      clientIp,
+      helo,
+      user,
+    };
   }
+}
+
+/** The last `bytes` of the chunks, without copying them. */
+function tailOf(chunks: readonly Buffer[], bytes: number): Buffer[] {
+  const tail: Buffer[] = [];
+  for (let at = chunks.length - 1, left = bytes; left > 0; at -= 1) {
+    const piece = chunks[at]!.subarray(-left);
+    tail.push(piece);
+    left -= piece.length;
+  }
+  return tail.reverse();
 }
 
 /**

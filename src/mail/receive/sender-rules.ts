@@ -54,6 +54,7 @@ export class SenderRules {
 
   /** The same for the authors in the From fields of a message. */
   refuseAuthors(user: string, from: readonly string[]): SmtpReply | null {
+    if (!this.#isRestricted(user)) return null;
     const authors = from.flatMap((text) => parseAddresses(text, { flatten: true }));
     const wrong = authors.find(({ address = '' }) => !this.#isAllowed(user, address));
     if (wrong === undefined) return null;
@@ -61,8 +62,12 @@ export class SenderRules {
     return new SmtpReply(550, `5.7.1 Sender address rejected: ${what}`);
   }
 
+  #isRestricted(user: string): boolean {
+    return this.#owners.size > 0 && user !== '' && !this.#owners.get('*')?.has(user);
+  }
+
   #isAllowed(user: string, sender: string): boolean {
-    if (this.#owners.size === 0 || user === '' || this.#owners.get('*')?.has(user)) return true;
+    if (!this.#isRestricted(user)) return true;
     if (!sender.includes('@')) return false;
     const address = comparable(sender);
     const domain = address.slice(address.lastIndexOf('@'));

@@ -1,6 +1,6 @@
 // The SMTP sessions of all nodes, in the store: a hash with an expiry time for each session, and an
 // index. A session is removed when its connection closes, or expires if its node dies. SMTP does
-// not wait for these writes. Changes are collected for 100 ms, and each session has at most one
+// not wait for these writes. Changes are collected for a moment, and each session has at most one
 // pending write. Passwords and messages are never stored here.
 
 import { reasonOf } from '../../base/errors.js';
@@ -42,6 +42,8 @@ interface LiveSession {
 
 const LIST_MAX = 1_000;
 const FLUSH_MS = 100;
+/** For a session that sends message after message, which would otherwise cost a write each. */
+const BULK_FLUSH_MS = 1_000;
 
 export class SessionRegistry {
   readonly #store: Store;
@@ -50,9 +52,9 @@ export class SessionRegistry {
   readonly #log: Logger;
   readonly #ttlMs: number;
   readonly #live = new Map<string, LiveSession>();
-  readonly #changed = new Set<LiveSession>();
+  /** Changed sessions, by the delay of their write. */
+  readonly #flushes = new Map<number, { sessions: Set<LiveSession>; timer: Timer }>();
   #refresh: Timer | null = null;
-  #flush: Timer | null = null;
 
   constructor(options: {
     store: Store;
@@ -84,7 +86,8 @@ export class SessionRegistry {
   /** Removes this node's sessions. */
   async stop(): Promise<void> {
     this.#refresh?.cancel();
-    this.#flush?.cancel();
+    for (const { timer } of this.#flushes.values()) timer.cancel();
+    this.#flushes.clear();
     await Promise.all([...this.#live.values()].map((session) => this.#end(session)));
   }
 
@@ -136,12 +139,18 @@ export class SessionRegistry {
   }
 
   #touch(session: LiveSession): void {
-    this.#changed.add(session);
-    this.#flush ??= this.#clock.after(FLUSH_MS, () => {
-      this.#flush = null;
-      for (const changed of this.#changed) this.#write(changed);
-      this.#changed.clear();
+    const delayMs = session.state.accepted > 1 ? BULK_FLUSH_MS : FLUSH_MS;
+    const planned = this.#flushes.get(delayMs);
+    if (planned !== undefined) {
+      planned.sessions.add(session);
+      return;
+    }
+    const sessions = new Set([session]);
+    const timer = this.#clock.after(delayMs, () => {
+      this.#flushes.delete(delayMs);
+      for (const changed of sessions) this.#write(changed);
     });
+    this.#flushes.set(delayMs, { sessions, timer });
   }
 
   #write(session: LiveSession): void {
@@ -183,7 +192,6 @@ export class SessionRegistry {
   async #end(session: LiveSession): Promise<void> {
     session.ended = true;
     this.#live.delete(session.id);
-    this.#changed.delete(session);
     // A pending write would create the session again; #writeWhileDirty() removes it afterwards.
     if (!session.writing) await this.#remove(session.id);
   }

@@ -1,7 +1,8 @@
 // The ends of lines of messages, in chunks that end anywhere.
 
+import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { LineEnds } from '../../../../src/mail/message/line-ends.js';
+import { LineEnds, strayIn } from '../../../../src/mail/message/line-ends.js';
 
 const LONG = 'x'.repeat(100_000);
 
@@ -46,4 +47,18 @@ describe.each([1, 2, 3, 100, 1 << 20])('in chunks of %d', (chunkBytes) => {
   it('a NUL byte is refused', () => {
     expect(pass('a\0b\r\n', chunkBytes, false)).toContain('NUL');
   });
+});
+
+it('finds a bare CR or LF at any alignment, next to any byte', () => {
+  const piece = fc.oneof(
+    fc.constantFrom('\r\n', '\r\n', '\r\n', '\t', '\x0e', '\x8a', '\x8d', '\r', '\n'),
+    fc
+      .tuple(fc.nat(255), fc.nat(20))
+      .map(([byte, count]) => String.fromCharCode(byte).repeat(count)),
+  );
+  const property = fc.property(fc.array(piece), fc.nat(7), (pieces, offset) => {
+    const bytes = Buffer.from(pieces.join(''), 'latin1').subarray(offset);
+    expect(strayIn(bytes) !== null).toBe(/\r(?!\n)|(?<!\r)\n/.test(bytes.toString('latin1')));
+  });
+  fc.assert(property, { seed: 13, numRuns: 2_000 });
 });
