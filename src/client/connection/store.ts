@@ -164,7 +164,7 @@ export class Store implements JobStore {
     let failed = true;
     try {
       if (!this.#up) throw new StoreUnavailable('E_STORE_DOWN', 'the store is not connected');
-      const attempt = (): Promise<T> => this.#following(() => send(this.#client));
+      const attempt = (): Promise<T> => this.#following(() => send(this.#corked()));
       const reply = await (this.#zone === null ? attempt() : this.#gate.run(attempt));
       failed = false;
       return reply;
@@ -174,6 +174,16 @@ export class Store implements JobStore {
     } finally {
       this.#options.observe(name, this.#clock.monotonic() - started, failed);
     }
+  }
+
+  /** The commands of one turn leave in one write, so that the store puts them in one log entry. */
+  #corked(): StoreClient {
+    const client = this.#client;
+    if (client instanceof Cluster || client.stream.writableCorked > 0) return client;
+    const { stream } = client;
+    stream.cork();
+    this.#clock.endOfTurn(() => stream.uncork());
+    return client;
   }
 
   /** Runs a script, and repeats it until there is a reply or `withinMs` have passed. */
