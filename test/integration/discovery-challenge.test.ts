@@ -7,6 +7,7 @@ import { join } from 'node:path';
 import { Redis } from 'ioredis';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import {
+  ChallengeFailed,
   challengeNode,
   challengingConnector,
   dial,
@@ -92,6 +93,18 @@ it('refuses a node that is not in the discovered cluster', async () => {
   const client = clientAt(node.port, { Connector: challengingConnector([NEW], () => 'another') });
   const error = await new Promise((resolve) => client.once('error', resolve));
   expect(String(error)).toContain('not a member of the discovered cluster');
+});
+
+it('does not mistake a node at maxclients for a foreign one', async () => {
+  const failure = (secret: string): Promise<unknown> =>
+    challengeNode(dial({ host, port: node.port }, null), [secret]).catch((error: unknown) => error);
+  expect(await failure('another')).toBeInstanceOf(ChallengeFailed);
+  const client = clientAt(node.port);
+  await client.config('SET', 'maxclients', 1);
+  const full = await failure(NEW);
+  await client.config('SET', 'maxclients', 100);
+  expect(full).toBeInstanceOf(Error);
+  expect(full).not.toBeInstanceOf(ChallengeFailed);
 });
 
 it('verifies the certificate chain', async () => {

@@ -20,7 +20,10 @@ const ANSWER_BYTES_MAX = 16_384;
 const ERROR_LENGTH_MAX = 120;
 const DISCONNECT_MS = 2_000;
 
-/** The node replied, but did not prove the secret. */
+/** Errors of a node with another secret or none, or in protected mode. */
+const FOREIGN = /discovery secret|^DENIED /;
+
+/** The node's reply shows that it does not belong to this cluster. */
 export class ChallengeFailed extends Error {}
 
 export function dial({ host, port }: StoreHost, tls: ConnectionOptions | null): Socket {
@@ -51,7 +54,10 @@ export async function challengeNode(
     const identity = challenge === null ? null : verifyAnswer(secrets, challenge, line.slice(1));
     if (identity !== null) return identity;
     const reason = line.startsWith('-') ? line.slice(1, ERROR_LENGTH_MAX) : 'wrong proof';
-    throw new ChallengeFailed(`discovery challenge failed: ${reason.replace(/[^ -~]/g, '?')}`);
+    const message = `discovery challenge failed: ${reason.replace(/[^ -~]/g, '?')}`;
+    // Other errors, such as too many clients, may come from a member of this cluster.
+    const isForeign = !line.startsWith('-') || FOREIGN.test(reason);
+    throw isForeign ? new ChallengeFailed(message) : new Error(message);
   } catch (error) {
     socket.destroy();
     throw error;

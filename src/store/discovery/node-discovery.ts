@@ -30,8 +30,9 @@ export interface NodeDiscoveryParts {
 }
 
 const POLL_MS = 700;
-/** Interval between a member's lookups while another member is unreachable, and otherwise. */
-const SEARCH_MS = 3_000;
+/** During a search, the pause between lookups grows to this limit. */
+const SEARCH_MS_MAX = 10_000;
+/** The pause while all members are connected. These lookups detect a second cluster. */
 const IDLE_MS = 60_000;
 /** Multicast is lossy, so a bootstrap needs this many empty lookups in a row. */
 const EMPTY_LOOKUPS_MIN = 3;
@@ -41,6 +42,7 @@ export class NodeDiscovery {
   readonly #responder: MdnsResponder;
   /** Monotonic ms. */
   readonly #startedAt: number;
+  #searchingSince: number;
   #lookedAt = Number.NEGATIVE_INFINITY;
   #emptyLookups = 0;
   #hasSeenCluster = false;
@@ -55,6 +57,7 @@ export class NodeDiscovery {
     this.#parts = parts;
     this.#responder = new MdnsResponder({ name, port: listen.port, tlsPort }, hosts);
     this.#startedAt = parts.clock.monotonic();
+    this.#searchingSince = this.#startedAt;
     parts.logger.info('Multicast discovery is on', { name });
     void this.#poll();
   }
@@ -80,7 +83,7 @@ export class NodeDiscovery {
   async #poll(): Promise<void> {
     try {
       await this.#responder.update();
-      if (this.#isSeeking || this.#isLookupDue()) await this.#lookUp();
+      if (this.#isLookupDue()) await this.#lookUp();
     } catch (error) {
       this.#emptyLookups = 0;
       this.#log('warn', 'Multicast discovery failed; retrying', { reason: reasonOf(error) });
@@ -89,9 +92,14 @@ export class NodeDiscovery {
   }
 
   #isLookupDue(): boolean {
-    if (this.#self.state !== 'member') return false;
-    const interval = this.#unreachable().length > 0 ? SEARCH_MS : IDLE_MS;
-    return this.#parts.clock.monotonic() - this.#lookedAt >= interval;
+    const now = this.#parts.clock.monotonic();
+    const pausedMs = now - this.#lookedAt;
+    if (!this.#isSeeking && this.#unreachable().length === 0) {
+      this.#searchingSince = now;
+      return this.#self.state === 'member' && pausedMs >= IDLE_MS;
+    }
+    // Exponential backoff, because each lookup connects to every node.
+    return pausedMs >= Math.min((now - this.#searchingSince) / 4, SEARCH_MS_MAX);
   }
 
   #unreachable(): string[] {
@@ -113,8 +121,8 @@ export class NodeDiscovery {
 
   async #lookUp(): Promise<void> {
     const { clock, member } = this.#parts;
-    this.#lookedAt = clock.monotonic();
     const { nodes: all, ignored } = await discoverNodes(this.#query());
+    this.#lookedAt = clock.monotonic();
     if (this.#isStopped) return;
     if (ignored.length > 0) {
       const reasons = ignored.map(({ address, reason }) => `${address}: ${reason}`);
