@@ -8,6 +8,8 @@ import type { Piece } from './names.js';
 export interface CopyFacts extends Position {
   /** Id of the cluster. */
   readonly cluster: string;
+  /** Id of the timeline, if the cluster has had a disaster recovery. */
+  readonly timeline?: string;
   /** Id of the member. */
   readonly node: string;
   /** Version of its program. */

@@ -121,6 +121,8 @@ export class ScheduledBackups {
   async #look(): Promise<void> {
     const { members, group } = this.#options.server;
     if (group.appliedIndex === 0 || group.quarantine !== null) return;
+    // A backup from the lost site would pass for the newest one.
+    if (group.membership().timeline?.fenced) return;
     const { nodeId } = group.status();
     const list = await members.list();
     const problems = await this.#problems(nodeId);
@@ -187,6 +189,10 @@ export class ScheduledBackups {
     if (duty.backup === null) return;
     const { group, clock } = this.#options.server;
     try {
+      // The backup may have entries that the recovery has lost.
+      if ((duty.backup.about.timeline ?? '') !== (group.membership().timeline?.id ?? '')) {
+        throw new OperationalError('E_LOG_GAP', 'the cluster was recovered after the last backup');
+      }
       duty.log ??= group.copyLog(duty.backup.last.index);
       duty.backup = await followLog(duty.backup, duty.log, this.#goOn);
       this.status.loggedAt = clock.now();

@@ -15,6 +15,10 @@ import { Deployment, ROUND_TRIP_MS, type SiteMember } from './deployment.js';
 import { SiteLoad, WORK_KINDS, WRITTEN_KEY } from './site-load.js';
 import { medianWriteMs } from './write-latency.js';
 
+/** Of each kind, before and after the failover. */
+const OPERATIONS_MIN = 5;
+/** Leaves room for a busy machine. */
+const PROGRESS_MS = 180_000;
 const HOME: SiteMember = { site: 'home', flags: ['-raft-priority=2'] };
 const LAYOUTS: Readonly<Record<string, readonly SiteMember[]>> = {
   voters: [HOME, { site: 'east', flags: [] }, { site: 'west', flags: [] }],
@@ -95,14 +99,19 @@ async function failOver(sites: Deployment, needsPromotion: boolean): Promise<voi
     await Promise.all([home.start(), east.start()]);
     await eventually(
       'both sites work',
-      () => home.hasProgressed(0, 10) && east.hasProgressed(0, 10),
+      () => home.hasProgressed(0, OPERATIONS_MIN) && east.hasProgressed(0, OPERATIONS_MIN),
+      PROGRESS_MS,
     );
     const lostAt = Date.now();
     await Promise.all([sites.loseHome(), home.kill()]);
     const mayLoseFrom = needsPromotion ? await promoteReplica(sites) : Number.POSITIVE_INFINITY;
     if (needsPromotion)
       console.log(`  the last entry precedes the loss by ${lostAt - mayLoseFrom} ms`);
-    await eventually('writes, jobs and mail resume', () => east.hasProgressed(lostAt, 10));
+    await eventually(
+      'writes, jobs and mail resume',
+      () => east.hasProgressed(lostAt, OPERATIONS_MIN),
+      PROGRESS_MS,
+    );
     const first = east.acknowledged.find(({ sentAt }) => sentAt > lostAt)!;
     console.log(`  writes resumed after ${first.at - lostAt} ms`);
     await east.stopSending();

@@ -71,7 +71,9 @@ export class DataCopies {
     const { own, status, nodeId: node, program, machine } = this.#parts;
     const { appliedIndex: end } = machine;
     const digest = own.digestAt(index);
-    const by = { cluster: status().clusterId, node, program };
+    const { clusterId: cluster, timeline } = status();
+    const member = { cluster, node, program };
+    const by = timeline?.id ? { ...member, timeline: timeline.id } : member;
     return {
       facts: { ...by, index, term, time, bytes, digest, through: end },
       end,

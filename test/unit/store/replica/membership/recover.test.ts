@@ -1,11 +1,15 @@
 // Disaster recovery with whole nodes: who may be promoted, and what becomes of the other members.
 
 import { rmSync } from 'node:fs';
-import { afterEach, expect, it } from 'vitest';
+import { afterEach, expect, it, onTestFinished } from 'vitest';
 import { keySlot } from '../../../../../src/base/key-slot.js';
 import type { StoreView } from '../../../../../src/cli/admin/cluster-view.js';
 import { recoveryFindings } from '../../../../../src/cli/admin/recovery-findings.js';
+import { systemPlatform } from '../../../../../src/platform/platform.js';
+import { catalogueOf } from '../../../../../src/store/backup/catalogue.js';
+import { openTarget } from '../../../../../src/store/backup/open-target.js';
 import { fieldsOf } from '../../../../harness/resp-client.js';
+import { temporaryDirectory } from '../../../../harness/temporary-directory.js';
 import { eventually } from '../../../../harness/waiting.js';
 import { PartitionedNodes } from '../partitioned-nodes.js';
 
@@ -13,10 +17,14 @@ const started: PartitionedNodes[] = [];
 afterEach(() => Promise.all(started.splice(0).map(({ group }) => group.stop())));
 
 /** Every member has `SET key shared`. */
-async function start(voters: number, replicas: number): Promise<PartitionedNodes> {
+async function start(
+  voters: number,
+  replicas: number,
+  args: string[] = [],
+): Promise<PartitionedNodes> {
   const nodes = new PartitionedNodes();
   started.push(nodes);
-  await nodes.start(voters, replicas);
+  await nodes.start(voters, replicas, args);
   await nodes.answers(1, 'SET key shared', 'OK');
   for (let at = 1; at <= voters + replicas; at++) await nodes.answers(at, 'GET key', 'shared');
   return nodes;
@@ -148,4 +156,17 @@ it('recovers every shard after the loss of their common home site', async () => 
   expect(await one.ask(2, 'GET kept')).toBe('here');
   expect(await two.ask(2, 'GET key')).toBe('moved');
   await one.answers(2, 'GET key', promoted);
+});
+
+it('starts a new scheduled backup instead of continuing the log of the lost site', async () => {
+  const directory = temporaryDirectory();
+  onTestFinished(() => rmSync(directory, { recursive: true }));
+  const nodes = await start(1, 1, [`-backup-to=${directory}`, '-backup-log-interval=200ms']);
+  const target = await openTarget(directory, systemPlatform.disk, {});
+  const newest = async () => (await catalogueOf(target)).backups.at(-1) ?? null;
+  await eventually('there is a backup', newest);
+  await nodes.group.end('node-1');
+  await nodes.ask(2, 'RAFT.RECOVER node-2');
+  const { id } = nodes.node(2).parts.core.membership.roster.timeline!;
+  await eventually('there is a new backup', async () => (await newest())?.about.timeline === id);
 });
