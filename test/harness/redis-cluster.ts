@@ -14,11 +14,11 @@ import { eventually } from './waiting.js';
 const SIZE = 6;
 
 export class RedisCluster extends Daemon {
-  readonly #members: readonly RedisServer[];
+  readonly members: readonly RedisServer[];
 
   private constructor(members: readonly RedisServer[]) {
     super(members[0]!, []);
-    this.#members = members;
+    this.members = members;
   }
 
   /** With data in new directories below `directory`. */
@@ -42,12 +42,12 @@ export class RedisCluster extends Daemon {
   }
 
   get ports(): readonly number[] {
-    return this.#members.map(({ port }) => port);
+    return this.members.map(({ port }) => port);
   }
 
   /** A client whose KEYS and FLUSHALL are about all masters. */
   inspect(): Redis {
-    const client = new Cluster(this.#members.map(({ port }) => ({ host: '127.0.0.1', port })));
+    const client = new Cluster(this.members.map(({ port }) => ({ host: '127.0.0.1', port })));
     const ready = new Promise((resolve) => client.once('ready', resolve));
     const each = async <T>(ask: (master: Redis) => Promise<T>): Promise<T[]> => {
       await ready;
@@ -60,25 +60,25 @@ export class RedisCluster extends Daemon {
   }
 
   override async start(): Promise<void> {
-    await Promise.all(this.#members.map((member) => member.start()));
+    await Promise.all(this.members.map((member) => member.start()));
     await this.#isWhole();
   }
 
   override async end(signal: 'SIGTERM' | 'SIGKILL'): Promise<null> {
-    await Promise.all(this.#members.map((member) => member.end(signal)));
+    await Promise.all(this.members.map((member) => member.end(signal)));
     return null;
   }
 
   override pause(): void {
-    for (const member of this.#members) member.pause();
+    for (const member of this.members) member.pause();
   }
 
   override resume(): void {
-    for (const member of this.#members) member.resume();
+    for (const member of this.members) member.resume();
   }
 
   async #isWhole(): Promise<void> {
-    for (const { port } of this.#members) {
+    for (const { port } of this.members) {
       await eventually('the cluster is up', async () =>
         (await ask(port, 'CLUSTER INFO')).includes('cluster_state:ok'),
       );

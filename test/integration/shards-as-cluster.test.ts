@@ -8,6 +8,7 @@ import { hasRelease, versionOptions } from '../harness/releases.js';
 import { ask, fieldsOf, RespClient } from '../harness/resp-client.js';
 import { addressOf, call, GroupNodes, keyIn } from '../harness/shards.js';
 import { eventually } from '../harness/waiting.js';
+import { at } from './cli/run-cli.js';
 
 const LIBRARY = "#!lua name=lib\nredis.register_function('f', function() return 7 end)";
 /** Linux routes all of 127.0.0.0/8 to this machine. */
@@ -94,6 +95,15 @@ it('forwarding respects permissions, and is refused in MULTI', async () => {
   expect(await send('ACL DELUSER bob')).toBe('1');
 });
 
+it('every shard shows the zone of a member', async () => {
+  expect(await ask(b.port, 'CLUSTER SLOTS')).not.toContain('zone');
+  await ask(b.port, 'CONFIG SET availability-zone east');
+  for (const node of [a, b]) {
+    await answers(node, 'CLUSTER SLOTS', new RegExp(`${b.port},\\w{40},availability-zone,east`));
+    await answers(node, 'CLUSTER SHARDS', /health,online,availability-zone,east/);
+  }
+});
+
 it('changes succeed while slot 0 migrates', async () => {
   let isMigrating = true;
   const migrations = migrate(a, '0', addressOf(b))
@@ -136,7 +146,7 @@ it('shards that all have new addresses report the failure until they are introdu
 
   expect(await ask(a.port, 'CLUSTER MEET 127.0.0.1 port')).toMatch(/^ERR Invalid node address/);
   expect(await ask(a.port, `CLUSTER MEET 127.0.0.1 ${b.port}`)).toBe('OK');
-  expect(await ask(a.port, `GROUPS ADD ${addressOf(c)}`)).toMatch(/^[\da-f-]{36}$/);
+  expect((await at(a, 'shards', 'add', addressOf(c))).out).toContain(`is now at ${addressOf(c)}`);
   for (const node of [a, b, c]) await answers(node, 'CLUSTER INFO', /slots_ok:16384/);
   await eventually('one topology', async () => new Set(await atEach('CLUSTER SLOTS')).size === 1);
 });

@@ -12,6 +12,8 @@ export interface MemberLocation {
   readonly tlsPort: number;
   /** The port for Raft traffic within its shard. */
   readonly peerPort: number;
+  /** Its availability zone; empty or missing for none. */
+  readonly zone?: string;
   /** True if its leader has no connection to it. */
   readonly isDown?: boolean;
   /** True if it knows no outside address of its own (server/sharding/addresses.ts). */

@@ -38,7 +38,14 @@ function slots(server: Server, client: Client): Reply {
   const rows = shardsSeenBy(server, client).flatMap(({ members, ranges }) => {
     const nodes = members
       .filter(({ connected }, i) => connected || i === 0)
-      .map(({ host, port, name }): Reply => [host, port, name, new MapReply([])]);
+      .map(
+        ({ host, port, name, zone }): Reply => [
+          host,
+          port,
+          name,
+          presentFields({ 'availability-zone': zone || undefined }),
+        ],
+      );
     return ranges.map(([first, last]) => ({ first, last, nodes }));
   });
   rows.sort((a, b) => a.first - b.first);
@@ -57,6 +64,7 @@ function shards(server: Server, client: Client): Reply {
         role: i === 0 ? 'master' : 'replica',
         'replication-offset': member.match,
         health: member.connected ? 'online' : 'fail',
+        'availability-zone': member.zone || undefined,
       }),
     );
     return mapOf({ slots: ranges.flat(), nodes });

@@ -15,6 +15,8 @@ export interface TopologyMember extends Endpoint, Pick<PeerInfo, 'id' | 'connect
   /** Where clients with TLS reach it; 0 for none. */
   readonly tlsPort: number;
   readonly isSelf: boolean;
+  /** Its availability zone; empty for none. */
+  readonly zone: string;
   /** True if `host` is only a loopback default: see `hostFor`. */
   readonly usesReachedHost: boolean;
 }
@@ -120,10 +122,15 @@ export class Topology {
   /** This node first, then the others whose address for clients is known. */
   get members(): readonly TopologyMember[] {
     const { nodeId: id, appliedIndex: match, peers } = this.#group.status();
-    const { advertiseAddr, raftAdvertiseAddr, tlsPort } = this.#settings.values;
+    const {
+      advertiseAddr,
+      raftAdvertiseAddr,
+      tlsPort,
+      availabilityZone: zone,
+    } = this.#settings.values;
     const peerPort = raftAdvertiseAddr.port;
     const members = [
-      { ...advertiseAddr, id, match, peerPort, tlsPort, connected: true, isSelf: true },
+      { ...advertiseAddr, id, match, peerPort, tlsPort, zone, connected: true, isSelf: true },
       ...peers.flatMap((peer) => {
         const place = parseEndpoint(peer.respAddress, false);
         return place instanceof Wrong ? [] : [{ ...place, ...ofPeer(peer) }];
@@ -166,8 +173,8 @@ export class Topology {
 }
 
 function ofPeer(peer: PeerInfo): Omit<TopologyMember, keyof Endpoint | 'usesReachedHost'> {
-  const { id, connected, match, address, tlsPort } = peer;
+  const { id, connected, match, address, tlsPort, zone = '' } = peer;
   const place = parseEndpoint(address, false);
   const peerPort = place instanceof Wrong ? 0 : place.port;
-  return { id, connected, match, peerPort, tlsPort: Number(tlsPort), isSelf: false };
+  return { id, connected, match, peerPort, tlsPort: Number(tlsPort), zone, isSelf: false };
 }

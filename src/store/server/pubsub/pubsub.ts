@@ -3,14 +3,13 @@
 // changes of the leader. Where a member may miss some, it closes the connections that subscribe.
 
 import { GlobIndex } from '../../../base/glob-index.js';
-import { keySlot } from '../../../base/key-slot.js';
-import type { Slots } from '../../machine/sharding/slots.js';
 import type { SubscribersElsewhere } from '../../replica/group.js';
 import { PushReply, type Reply } from '../../resp/reply.js';
 import { SharedPush } from '../../resp/shared-push.js';
 import type { Client, SubscriptionCounts } from '../client.js';
 import { LongWork } from '../long-work.js';
 import type { Server } from '../server.js';
+import { followMigrations } from './migrated-channels.js';
 import { Subscriptions } from './subscriptions.js';
 
 export type SubscriptionKind = keyof SubscriptionCounts;
@@ -46,7 +45,7 @@ export class PubSub implements SubscriptionCounts {
       if (client.subscribed) LongWork.of(server).do(this.leave(client), () => {});
     });
     server.onGap(() => this.#closeAll(server));
-    this.#followSlots(server);
+    followMigrations(server, this);
     machine.onPublish = (channel, message, toShard) => {
       if (toShard) return this.#publishToShard(channel, message);
       return this.publish(channel, message) + this.#receiversElsewhere(channel);
@@ -125,21 +124,11 @@ export class PubSub implements SubscriptionCounts {
     for (const client of [...server.clients.values()]) if (client.subscribed) client.close('soon');
   }
 
-  /** After a migration, `sunsubscribe` tells clients to subscribe again at the slot's new owner. */
-  #followSlots(server: Server): void {
-    const { slots } = server.group.machine;
-    let owners = slots.map?.dump();
-    slots.onChange(() => {
-      if (slots.map?.dump() === owners) return;
-      owners = slots.map?.dump();
-      server.clock.endOfTurn(() => LongWork.of(server).do(this.#dropMigrated(slots), () => {}));
-    });
-  }
-
-  *#dropMigrated(slots: Slots): Generator<void, void> {
+  /** Sends `sunsubscribe` for the shard channels that `test` selects, in steps. */
+  *dropShardChannels(test: (channel: string) => boolean): Generator<void, void> {
     for (const [channel, clients] of this.#kinds.shardChannels.byName) {
       for (const client of clients) {
-        if (slots.map === null || slots.owns(keySlot(channel))) break;
+        if (!test(channel)) break;
         for (const push of this.unsubscribe(client, 'shardChannels', [channel])) client.push(push);
         yield;
       }

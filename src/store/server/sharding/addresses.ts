@@ -24,8 +24,8 @@ export function leaderFirst(
 }
 
 function locationOf(member: TopologyMember): MemberLocation {
-  const { id, host, port, tlsPort, peerPort, connected, usesReachedHost } = member;
-  return { id, host, port, tlsPort, peerPort, isDown: !connected, usesReachedHost };
+  const { id, host, port, tlsPort, peerPort, zone, connected, usesReachedHost } = member;
+  return { id, host, port, tlsPort, peerPort, zone, isDown: !connected, usesReachedHost };
 }
 
 /** Resolves the loopback defaults in a location that was received from the machine `host`. */
