@@ -202,8 +202,11 @@ function migrationText({ state, to, from, count }: MigrationStatus): string {
   return `${count} ${state}${other ?? ''}`;
 }
 
-async function add({ session }: Known, [address = '']: readonly string[]): Promise<Answer> {
+async function add({ session, all }: Known, [address = '']: readonly string[]): Promise<Answer> {
   const id = await addShard(session, address);
+  if (all.some((shard) => shard.id === id && shard.slots.length > 0)) {
+    return { lines: [`Shard ${nameOf(id)} is now at ${address}.`], data: { id } };
+  }
   const status = await statusIfSupported(session);
   const next =
     status?.auto === true || isRebalancing(status)
