@@ -43,6 +43,8 @@ const TEXT_TAG = 255;
 
 /** From this length on, copying a text to bytes first is faster. */
 const COPIED_MIN = 24;
+/** From this length on, reading whole words pays for the allocation of a DataView. */
+const VIEWED_MIN = 1024;
 const SCRATCH_BYTES = 64 * 1024;
 const scratch = Buffer.allocUnsafeSlow(SCRATCH_BYTES);
 
@@ -458,9 +460,9 @@ function absorbCharacters(text: string): void {
 
 /** Adds bytes. Their number must be a multiple of eight except at the end of a text. */
 function absorbBytes(bytes: Uint8Array, start: number, end: number): void {
+  let at = end - start < VIEWED_MIN ? start : absorbWords(bytes, start, end);
   let x = a;
   let y = b;
-  let at = start;
   for (; at + 8 <= end; at += 8) {
     const k = bytes[at]! | (bytes[at + 1]! << 8) | (bytes[at + 2]! << 16) | (bytes[at + 3]! << 24);
     const l =
@@ -473,6 +475,23 @@ function absorbBytes(bytes: Uint8Array, start: number, end: number): void {
   a = x;
   b = y;
   for (; at < end; at++) word(bytes[at]!);
+}
+
+/** The loop of `absorbBytes` for long texts. Returns the offset of the bytes that are left. */
+function absorbWords(bytes: Uint8Array, start: number, end: number): number {
+  const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
+  let x = a;
+  let y = b;
+  let at = start;
+  for (; at + 8 <= end; at += 8) {
+    x ^= Math.imul(view.getInt32(at, true), M1);
+    x = (Math.imul((x << 13) | (x >>> 19), M2) + y) | 0;
+    y ^= Math.imul(view.getInt32(at + 4, true), M3);
+    y = (Math.imul((y << 15) | (y >>> 17), M4) + x) | 0;
+  }
+  a = x;
+  b = y;
+  return at;
 }
 
 /** Mixes both halves, so that every bit depends on all others. */

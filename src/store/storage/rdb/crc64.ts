@@ -20,13 +20,10 @@ export class Crc64 {
     let low = this.#low;
     let high = this.#high;
     let at = start;
+    const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
     for (; at + 8 <= end; at += 8) {
-      const a =
-        low ^
-        (bytes[at]! | (bytes[at + 1]! << 8) | (bytes[at + 2]! << 16) | (bytes[at + 3]! << 24));
-      const b =
-        high ^
-        (bytes[at + 4]! | (bytes[at + 5]! << 8) | (bytes[at + 6]! << 16) | (bytes[at + 7]! << 24));
+      const a = low ^ view.getInt32(at, true);
+      const b = high ^ view.getInt32(at + 4, true);
       const i0 = 1792 + (a & 255);
       const i1 = 1536 + ((a >>> 8) & 255);
       const i2 = 1280 + ((a >>> 16) & 255);

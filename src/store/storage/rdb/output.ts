@@ -8,6 +8,8 @@ import type { Steps } from '../../../base/steps.js';
 import type { PackedBytes } from '../../keyspace/packed-bytes.js';
 
 const CHUNK_BYTES = 256 * 1024;
+/** Enough chunks for the longest slice of a snapshot. */
+const REUSED_MAX = 16;
 /** From this length on, a native copy is faster than a loop over the characters. */
 const COPIED_MIN = 24;
 
@@ -32,6 +34,9 @@ export class RdbOutput {
   timeShift = 0;
   #chunks: Buffer[] = [];
   #buffer: Buffer = Buffer.allocUnsafe(CHUNK_BYTES);
+  /** Buffers that were filled since the last `reuse`, and buffers that may be filled again. */
+  readonly #filled: Buffer[] = [];
+  readonly #spare: Buffer[] = [];
   #start = 0;
   #at = 0;
   #bytes = 0;
@@ -147,6 +152,7 @@ export class RdbOutput {
   /** Allows overwriting the memory of all drained chunks. */
   reuse(): void {
     assert(this.#at === this.#start && this.#chunks.length === 0, 'everything is drained');
+    while (this.#filled.length > 0) this.#spare.push(this.#filled.pop()!);
     this.#start = 0;
     this.#at = 0;
   }
@@ -154,7 +160,10 @@ export class RdbOutput {
   #reserve(length: number): void {
     if (this.#at + length <= this.#buffer.length) return;
     this.#cut();
-    this.#buffer = Buffer.allocUnsafe(Math.max(CHUNK_BYTES, length));
+    const isKept = this.#buffer.length === CHUNK_BYTES && this.#filled.length < REUSED_MAX;
+    if (isKept) this.#filled.push(this.#buffer);
+    const spare = length <= CHUNK_BYTES ? this.#spare.pop() : undefined;
+    this.#buffer = spare ?? Buffer.allocUnsafe(Math.max(CHUNK_BYTES, length));
     this.#start = 0;
     this.#at = 0;
   }

@@ -97,11 +97,12 @@ export class RdbSource {
       this.#spare = this.#room;
       this.#room = spare;
     } else {
-      const window = Buffer.allocUnsafeSlow(rest + end - REST_BYTES);
+      const length = rest + end - REST_BYTES;
+      if (length > this.#room.length) this.#room = Buffer.allocUnsafeSlow(length);
+      const window = this.#room.subarray(0, length);
       input.release(window);
       spare.copy(window, rest, REST_BYTES, end);
       input.extend(window);
-      this.#room = window;
     }
     return rest;
   }

@@ -178,3 +178,12 @@ describe('different contents', () => {
     expect(high.size).toBeGreaterThan(count - 3);
   });
 });
+
+it('a long text has the digest that 0.3.0 computes', () => {
+  const text = ''.padEnd(70_003, 'long \xff text');
+  for (const value of [text, new RawString(text)]) {
+    const digest = new Digest();
+    digest.add(0, 'key', value, 0);
+    expect(digest.toString()).toBe('e6de760b050defdc');
+  }
+});
