@@ -10,8 +10,11 @@ import { SharedPush } from '../../resp/shared-push.js';
 import type { OutputLimit } from '../../settings/redis-kinds.js';
 import type { Server } from '../server.js';
 
-/** Characters at which replies go to the socket before the end of the turn. */
-const FLUSH_AT = 256 * 1024;
+/**
+ * Characters at which replies go to the socket before the end of the turn. From twice this size on,
+ * V8 and the C library would each map new memory for every write.
+ */
+const FLUSH_AT = 64 * 1024;
 /** Bytes of replies from which on sending them takes noticeable time. */
 const LONG_OUTPUT = 64 * 1024;
 /** Bytes the kernel has not taken beyond which no more commands run. */
@@ -136,7 +139,7 @@ export class Output {
     this.sentBytes += size;
     if (typeof data === 'string') this.#connection.write(data);
     else this.#connection.writev(data);
-    if (size > LONG_OUTPUT) this.#owner.chargeOutput(size);
+    if (size >= LONG_OUTPUT) this.#owner.chargeOutput(size);
     const pending = this.#connection.pendingBytes;
     if (pending <= OUTPUT_HIGH) return;
     this.#owner.holdOutput();
