@@ -36,6 +36,8 @@ export class ReleasedMemory {
   readonly #usedAtStart: number;
   /** The most data there was since the last release, bytes. */
   #most = 0;
+  /** At this size the data has grown back, and the release is cancelled. */
+  #refilled = 0;
   /** Checks from the last collection to the next one; 0 if there is nothing to collect. */
   #pause = 0;
   #wait = 0;
@@ -106,6 +108,7 @@ export class ReleasedMemory {
   #afterDeletion(bytes: number): void {
     this.#most = Math.max(this.#most, bytes);
     if (this.#most - bytes >= Math.max(WORTH, bytes)) {
+      this.#refilled = (this.#most + bytes) / 2;
       this.#most = bytes;
       this.#pause = this.#wait = 1;
     }
@@ -113,7 +116,7 @@ export class ReleasedMemory {
     const needed = this.#usedAtStart + 2 * bytes + WORTH;
     const { used, heapUsed } = this.#process.memory();
     const isLong = Math.min(bytes, heapUsed) > LEFT_MAX;
-    if (this.#pause > PAUSE_MAX || used < needed || isLong) {
+    if (this.#pause > PAUSE_MAX || used < needed || isLong || bytes >= this.#refilled) {
       this.#pause = 0;
       return;
     }

@@ -23,7 +23,7 @@ function collections(sizes: readonly number[], freeFrom = 0, busyUntil = 0): num
     },
   });
   for (; check < sizes.length; check++) {
-    used = Math.max(used, sizes[check]! * MB);
+    used += Math.max(0, sizes[check]! - (sizes[check - 1] ?? 0)) * MB;
     released.check(sizes[check]! * MB);
   }
   return found;
@@ -43,6 +43,11 @@ it('it is collected again, ever more seldom, while something refers to it', () =
 it('a busy node waits for a quiet second, unless there is much garbage', () => {
   expect(collections([100, 1, 1, 1, 1, 1], 0, 3)).toEqual([4]);
   expect(collections([500, 1, 1, 1, 1, 1], 0, 3)).toEqual([1]);
+});
+
+it('nothing is collected if the data has grown back by then', () => {
+  expect(collections([200, 1, 30, 30, 30, 30], 0, 3)).toEqual([4]);
+  expect(collections([200, 1, 30, 120, 120, 120], 0, 3)).toEqual([]);
 });
 
 it('it is left to V8 when little was deleted, or more is left', () => {
