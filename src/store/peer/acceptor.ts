@@ -7,6 +7,7 @@ import type { LinkProof } from '../../platform/member-net.js';
 import type { Connection, Listener } from '../../platform/net.js';
 import { isBlock } from './block-codec.js';
 import { BlockReader } from './block-reader.js';
+import { EntryBuffers } from './entry-buffers.js';
 import { FRAME_BYTES_MAX, FrameDecoder, FrameKind } from './frame.js';
 import {
   decodeHello,
@@ -50,6 +51,8 @@ export interface AcceptorEvents {
 }
 
 export class Acceptor {
+  /** The memory of large incoming frames. */
+  readonly buffers = new EntryBuffers();
   readonly #self: () => MemberIdentity;
   readonly #net: PeerNet;
   readonly #clock: Clock;
@@ -135,7 +138,7 @@ export class Acceptor {
       this.#links.add(link);
       if (link.hello.kind === 'raft') pongs = new PongLimiter(this.#clock);
       this.#events.onOpen(link);
-    });
+    }, this.buffers);
     const heard = (): void => {
       if (pongs?.received()) connection.write(PONG);
     };
@@ -184,7 +187,13 @@ export class Acceptor {
     connection.write(encodeJson(FrameKind.welcome, welcome));
     // Starts the sender's Pinger.
     if (hello.kind === 'raft') connection.write(PONG);
-    return new IncomingLink(hello, { connection, clock: this.#clock, events: this.#events, stop });
+    return new IncomingLink(hello, {
+      connection,
+      clock: this.#clock,
+      events: this.#events,
+      buffers: this.buffers,
+      stop,
+    });
   }
 }
 
@@ -198,6 +207,7 @@ interface IncomingLinkParts {
   readonly connection: Connection;
   readonly clock: Clock;
   readonly events: AcceptorEvents;
+  readonly buffers: EntryBuffers;
   /** Stops the connection's frame decoder. */
   readonly stop: () => void;
 }
@@ -247,10 +257,11 @@ class IncomingLink implements AcceptedLink {
   }
 
   #openBlocks(): BlockReader {
-    const { connection, clock, events } = this.#parts;
+    const { connection, clock, events, buffers } = this.#parts;
     return new BlockReader({
       connection,
       clock,
+      buffers,
       onFrame: (kind, body) => events.onFrame(this, kind, body),
       onFault: (reason) => {
         events.onFault(connection.remote, 'frame', reason);

@@ -6,6 +6,7 @@ import { RingBuffer } from '../../base/ring-buffer.js';
 import type { Clock } from '../../platform/clock.js';
 import type { Connection } from '../../platform/net.js';
 import { decodeBlock } from './block-codec.js';
+import type { EntryBuffers } from './entry-buffers.js';
 import { FRAME_BYTES_MAX, FrameDecoder } from './frame.js';
 
 /** Node reads this much from an uncompressed connection in one turn. */
@@ -14,6 +15,7 @@ const TURN_BYTES_MAX = 2 * 2 ** 20;
 export interface BlockReaderParts {
   readonly connection: Pick<Connection, 'pause' | 'resume'>;
   readonly clock: Pick<Clock, 'endOfTurn'>;
+  readonly buffers?: EntryBuffers;
   readonly onFrame: (kind: number, body: Buffer) => void;
   /** The data is invalid. No more frames follow. */
   readonly onFault: (reason: string) => void;
@@ -32,7 +34,7 @@ export class BlockReader {
 
   constructor(parts: BlockReaderParts) {
     this.#parts = parts;
-    this.#decoder = new FrameDecoder(parts.onFrame);
+    this.#decoder = new FrameDecoder(parts.onFrame, parts.buffers);
     this.#decoder.bytesMax = FRAME_BYTES_MAX;
   }
 

@@ -1,6 +1,8 @@
 // Frames of member connections: u32 little-endian length of the rest, u8 kind, body. The decoder
 // checks the length before it allocates memory. A frame within one chunk is not copied.
 
+import type { EntryBuffers } from './entry-buffers.js';
+
 /** Largest frame after the handshake: enough for a batch with the largest value. */
 export const FRAME_BYTES_MAX = 2 ** 30;
 /** Largest frame during the handshake. */
@@ -56,6 +58,7 @@ export class FrameDecoder {
   /** Raised after the handshake. */
   bytesMax = GREETING_BYTES_MAX;
   readonly #onFrame: (kind: number, body: Buffer) => void;
+  readonly #buffers: EntryBuffers | undefined;
   /** An incomplete length prefix. */
   #prefix = Buffer.alloc(4);
   #prefixFilled = 0;
@@ -64,8 +67,9 @@ export class FrameDecoder {
   #partialFilled = 0;
   #stopped = false;
 
-  constructor(onFrame: (kind: number, body: Buffer) => void) {
+  constructor(onFrame: (kind: number, body: Buffer) => void, buffers?: EntryBuffers) {
     this.#onFrame = onFrame;
+    this.#buffers = buffers;
   }
 
   /** Delivers no more frames, even if they have arrived. */
@@ -106,10 +110,17 @@ export class FrameDecoder {
       const fault = this.#check(length);
       if (fault !== null) return fault;
       this.#prefixFilled = 0;
-      this.#partial = Buffer.allocUnsafeSlow(length);
+      this.#partial = this.#allocate(length, chunk[at]);
       this.#partialFilled = 0;
     }
     return null;
+  }
+
+  /** A block may contain several frames, so it never gets a buffer that one of them can release. */
+  #allocate(length: number, kind: number | undefined): Buffer {
+    const hasEntries = kind === FrameKind.raft || kind === FrameKind.propose;
+    if (hasEntries && this.#buffers !== undefined) return this.#buffers.allocate(length);
+    return Buffer.allocUnsafeSlow(length);
   }
 
   #check(length: number): string | null {

@@ -21,6 +21,7 @@ import {
   encodeSnapshotWanted,
 } from './digest-codec.js';
 import { type DiskState, decodeDiskState, encodeDiskState } from './disk-codec.js';
+import type { EntryBuffers } from './entry-buffers.js';
 import { FrameKind } from './frame.js';
 import {
   type GreetedMember,
@@ -171,6 +172,8 @@ export class PeerLinks {
       if (member !== undefined && isSameTarget(member, dialer.target)) continue;
       // Frames already queued are still sent; they may contain the entry that removes the member.
       dialer.finish();
+      // `isDrained` no longer covers this connection.
+      this.buffers.abandonHeld();
       this.#dialers.delete(id);
     }
     for (const member of members) {
@@ -205,6 +208,16 @@ export class PeerLinks {
   /** The system has not taken everything yet that was sent to this member. */
   isSending(nodeId: string): boolean {
     return (this.#dialers.get(nodeId)?.pendingBytes ?? 0) > 0;
+  }
+
+  /** No entry is queued or being sent on any connection. */
+  get isDrained(): boolean {
+    for (const dialer of this.#dialers.values()) if (dialer.pendingBytes > 0) return false;
+    return !this.#hasNews;
+  }
+
+  get buffers(): EntryBuffers {
+    return this.#acceptor.buffers;
   }
 
   /** The address a member is connected at; null if it is not connected. */
@@ -370,6 +383,9 @@ export class PeerLinks {
       if (typeof message === 'string') return message;
       if (!known && !ACCEPTED_FROM_UNKNOWN.has(message.type)) return null;
       events.onMessage(message);
+      if (message.type === 'append') {
+        this.buffers.holdUntil(body, message.prevIndex + message.entries.length);
+      }
       return null;
     }
     if (!known && !KINDS_FROM_UNKNOWN.has(kind)) return null;

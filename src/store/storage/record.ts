@@ -49,7 +49,11 @@ export interface DecodedRecord {
  * Encodes a record whose payload is the concatenation of `payloadChunks`; `record.payload` is
  * ignored. Each chunk is copied once.
  */
-export function encodeRecord(record: LogRecord, payloadChunks: readonly Uint8Array[]): Buffer {
+export function encodeRecord(
+  record: LogRecord,
+  payloadChunks: readonly Uint8Array[],
+  allocate: (length: number) => Buffer = Buffer.allocUnsafe,
+): Buffer {
   let length = 0;
   let sum = 0;
   for (const chunk of payloadChunks) {
@@ -64,7 +68,7 @@ export function encodeRecord(record: LogRecord, payloadChunks: readonly Uint8Arr
   if (inHeader) header = withJson(header, payloadChunks);
   header += '\r\n';
   const body = header.length;
-  const bytes = Buffer.allocUnsafe(inHeader ? body : body + length);
+  const bytes = allocate(inHeader ? body : body + length);
   bytes.latin1Write(header, 0, body);
   const crc = crc32(bytes.subarray(COVERED_FROM, body));
   bytes.latin1Write(hex8(crc), PREFIX.length, 8);

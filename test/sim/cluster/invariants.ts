@@ -351,7 +351,8 @@ export class Invariants {
     if (entry.index !== this.committed.length) {
       this.fail(`${id} committed ${entry.index} after ${this.commitIndex}`);
     }
-    this.committed.push(entry.body.record);
+    // A node reuses the memory of entries that have left its log.
+    this.committed.push({ ...entry.body.record, payload: Buffer.from(entry.body.record.payload) });
     this.committedAt.push(this.now());
     this.#committedIn.push(term);
     if (entry.membership === null) return;

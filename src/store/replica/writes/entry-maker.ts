@@ -19,7 +19,11 @@ export class EntryMaker {
     this.#entropy = entropy;
   }
 
-  make(head: EntryHead, chunks: readonly Uint8Array[]): LoggedRecord {
+  make(
+    head: EntryHead,
+    chunks: readonly Uint8Array[],
+    allocate?: (length: number) => Buffer,
+  ): LoggedRecord {
     const { index, term, kind, outOfMemory, memoryLimits, runs } = head;
     const time = this.#time.forEntry();
     const seed = this.#entropy.seed48();
@@ -34,7 +38,7 @@ export class EntryMaker {
       runs,
       payload: EMPTY,
     };
-    const bytes = encodeRecord(withoutPayload, chunks);
+    const bytes = encodeRecord(withoutPayload, chunks, allocate);
     let payload = chunks[0] ?? EMPTY;
     if (kind === 'batch') {
       let length = 0;

@@ -58,6 +58,8 @@ export class WritePath {
   /** The time of the last poll: precise enough for time limits. */
   #now = 0;
   #resentAt = 0;
+  /** The last applied entry that had left the log in memory at the previous turn. */
+  #trimmed = 0;
 
   constructor(parts: WritePathParts) {
     this.#parts = parts;
@@ -99,12 +101,14 @@ export class WritePath {
 
   /** Leader: makes entries of the waiting batches. `now`: monotonic ms. */
   append(now: number): void {
+    this.#releaseBuffers();
     const gathers = this.#gathers(now);
     this.holdsNotices = gathers && this.#pace.commitsMayWait;
     if (gathers || this.#parts.clocks.awaited) return;
     while (this.#core.role === 'leader' && !this.#pipelineFull()) {
       const content = this.#sequencer.peek();
       if (content === null) return;
+      const { buffers } = this.#parts.links;
       const { outOfMemory } = this;
       const { level } = this.#core.membership.roster;
       const memoryLimits = level >= MEMORY_LIMITS_LEVEL ? this.memoryLimits : undefined;
@@ -112,10 +116,14 @@ export class WritePath {
         this.#parts.maker.make(
           { index, term, kind: 'batch', outOfMemory, memoryLimits, runs: content.runs },
           content.chunks,
+          buffers.allocate,
         ),
       );
       if (entry === null) return;
       this.#sequencer.drop();
+      buffers.holdUntil(entry.body.bytes, entry.index);
+      // Frames with forwarded writes have been copied into the entry.
+      for (const chunk of content.chunks) buffers.release(chunk);
       const writes = content.runs.reduce((sum, { count }) => sum + count, 0);
       this.#pace.made(writes, content.bytes);
       this.#longLink.made(content.bytes, now);
@@ -219,6 +227,7 @@ export class WritePath {
   /** Fails the writes that arrived before `before` and sends late ones again. */
   poll(now: number, before: number, leaderless: boolean): void {
     this.#now = now;
+    this.#parts.links.buffers.poll();
     if (this.#core.role === 'leader') this.#longLink.roundTripMs = this.#parts.clocks.quorumTripMs;
     this.proposals.expire(before, leaderless);
     const sentAt = Math.max(this.proposals.oldestSent, this.#resentAt);
@@ -247,6 +256,18 @@ export class WritePath {
   /** Number of this node's last write in the machine's state. */
   #lastApplied(): number {
     return this.#machine.lastSeq(this.#parts.origin, this.#parts.incarnation);
+  }
+
+  /**
+   * An applied entry is on disk. One turn after it has left the log, the core has handed over all
+   * messages that contain it, so only a link can still be using it.
+   */
+  #releaseBuffers(): void {
+    const { links } = this.#parts;
+    const trimmed = Math.min(this.#core.firstIndex - 1, this.#machine.appliedIndex);
+    const index = Math.min(trimmed, this.#trimmed);
+    this.#trimmed = trimmed;
+    if (links.buffers.oldestHeld <= index && links.isDrained) links.buffers.releaseThrough(index);
   }
 
   #leaderIsUp(): boolean {

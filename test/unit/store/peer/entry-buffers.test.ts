@@ -1,0 +1,62 @@
+// When the memory of large entries is reused, and how much of it is kept.
+
+import { expect, test } from 'vitest';
+import { EntryBuffers } from '../../../../src/store/peer/entry-buffers.js';
+import { FrameDecoder, FrameKind, frameHead } from '../../../../src/store/peer/frame.js';
+
+const MB = 2 ** 20;
+
+function isReused(buffers: EntryBuffers, old: Buffer, length = old.length): boolean {
+  return buffers.allocate(length).buffer === old.buffer;
+}
+
+test('a buffer is reused once, after its last entry is released', () => {
+  const buffers = new EntryBuffers();
+  const frame = buffers.allocate(MB);
+  buffers.holdUntil(frame.subarray(1), 7);
+  buffers.release(frame);
+  buffers.releaseThrough(6);
+  expect(isReused(buffers, frame)).toBe(false);
+  buffers.releaseThrough(7);
+  const lengths = [MB + 1, MB / 2, MB - 100, MB];
+  expect(lengths.filter((length) => isReused(buffers, frame, length))).toEqual([MB - 100]);
+});
+
+test('foreign and abandoned buffers are never reused', () => {
+  const buffers = new EntryBuffers();
+  const abandoned = buffers.allocate(MB);
+  buffers.holdUntil(abandoned, 1);
+  buffers.abandonHeld();
+  buffers.releaseThrough(1);
+  expect(isReused(buffers, abandoned)).toBe(false);
+  const foreign = Buffer.alloc(MB);
+  buffers.release(foreign);
+  expect(isReused(buffers, foreign)).toBe(false);
+});
+
+test.each([
+  ['propose', true],
+  ['storedBlock', false],
+] as const)('a %s frame can be released: %s', (kind, expected) => {
+  const buffers = new EntryBuffers();
+  const bodies: Buffer[] = [];
+  const decoder = new FrameDecoder((_kind, body) => bodies.push(body), buffers);
+  decoder.bytesMax = 2 * MB;
+  decoder.push(frameHead(FrameKind[kind], MB - 1, 0));
+  decoder.push(Buffer.alloc(MB - 1));
+  buffers.release(bodies[0]!);
+  expect(isReused(buffers, bodies[0]!)).toBe(expected);
+});
+
+test.each([
+  [24, 1],
+  [0, 20],
+])('%i MB stay free after %i idle polls', (expected, polls) => {
+  const buffers = new EntryBuffers();
+  const allocateMany = (): Buffer[] => Array.from({ length: 40 }, () => buffers.allocate(MB));
+  const first = allocateMany();
+  for (const buffer of first) buffers.release(buffer);
+  for (let i = 0; i < polls; i++) buffers.poll();
+  const known = new Set(first.map(({ buffer }) => buffer));
+  expect(allocateMany().filter(({ buffer }) => known.has(buffer)).length).toBe(expected);
+});
