@@ -73,7 +73,8 @@ export class EntryBuffers {
 
   /** Called periodically. */
   poll(): void {
-    if (++this.#idlePolls !== IDLE_POLLS) return;
+    if (++this.#idlePolls < IDLE_POLLS) return;
+    this.#idlePolls = 0;
     this.abandonHeld();
     this.#free.length = 0;
     this.#freeBytes = 0;
