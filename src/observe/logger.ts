@@ -86,7 +86,11 @@ function pinoTo(
       base: null,
       messageKey: 'event',
       timestamp: pino.stdTimeFunctions.isoTime,
-      formatters: { level: (label) => ({ level: label }) },
+      formatters: {
+        level: (label) => ({ level: label }),
+        // TextStream ignores the JSON, so pino need not serialize the fields.
+        log: (fields) => (format === 'json' ? fields : {}),
+      },
     },
     format === 'json' ? lines : new TextStream(lines, timestamps, forms),
   );

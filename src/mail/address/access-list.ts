@@ -51,7 +51,7 @@ export class AccessList {
   }
 
   hasDomain(domain: string): boolean {
-    if (domain.length > DOMAIN_LENGTH_MAX) return false;
+    if (this.#domains.size === 0 || domain.length > DOMAIN_LENGTH_MAX) return false;
     const labels = domain.toLowerCase().split('.');
     return labels.some((_, at) => this.#domains.has(labels.slice(at).join('.')));
   }

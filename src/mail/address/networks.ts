@@ -46,6 +46,7 @@ function readNetwork(text: string, allowsHostBits: boolean): Network | Wrong {
 }
 
 export function isInNetworks(networks: readonly Network[], ip: string): boolean {
+  if (networks.length === 0) return false;
   const address = canonicalIp(ip);
   const family = isIP(address);
   if (family === 0) return false;
@@ -55,12 +56,14 @@ export function isInNetworks(networks: readonly Network[], ip: string): boolean 
 
 /** `ip` is canonical, so an IPv6 address has groups of hexadecimal digits only. */
 function numberOf(ip: string): bigint {
-  const join = (parts: readonly string[], bits: bigint, base: string): bigint =>
-    parts.reduce((sum, part) => (sum << bits) | BigInt(base + part), 0n);
-  if (!ip.includes(':')) return join(ip.split('.'), 8n, '');
+  if (!ip.includes(':'))
+    return BigInt(ip.split('.').reduce((sum, byte) => sum * 256 + Number(byte), 0));
   const [left = [], right = []] = ip.split('::').map((half) => half.split(':').filter(Boolean));
   const zeros = Array<string>(8 - left.length - right.length).fill('0');
-  return join([...left, ...zeros, ...right], 16n, '0x');
+  return [...left, ...zeros, ...right].reduce(
+    (sum, group) => (sum << 16n) | BigInt(`0x${group}`),
+    0n,
+  );
 }
 
 /** Its bytes, or the digits of an IPv6 address, from the last one to the first, as in DNS. */

@@ -35,6 +35,7 @@ export function usesOf(
   caller: Caller,
   overrides?: Pick<OverrideCache, 'limitFor'>,
 ): Use[] {
+  if (!limits.some((row) => of.includes(row.of))) return [];
   return limits.flatMap((row) => {
     const subject = of.includes(row.of) ? subjectOf(row, caller) : '';
     if (subject === '') return [];

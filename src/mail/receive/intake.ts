@@ -233,7 +233,7 @@ class MessageWriter {
     const header = this.#folder.add(pieces.header);
     const text = this.#folder.add(pieces.text);
     if (this.#origin.isOwn && header.length > 0) this.#beginSignature(header);
-    await this.#signature?.add(text);
+    if (this.#signature !== null) await this.#signature.add(text);
     this.#buffered.push(header, text);
     this.#bufferedBytes += header.length + text.length;
   }
