@@ -16,6 +16,8 @@ export interface LoadOptions {
   readonly rate?: number;
   /** Each batch of a pipeline ends with WAIT 1 0. */
   readonly wait?: boolean;
+  /** When a key comes again, the other numbers in its command are new. */
+  readonly varies?: boolean;
   /** Errors and missing values are counted. Without it they end the benchmark. */
   readonly mayFail?: boolean;
 }
@@ -55,6 +57,7 @@ function run(
   if (options.requests !== undefined) flags.push(`-n${options.requests}`);
   if (options.rate !== undefined) flags.push(`-r${options.rate}`);
   if (options.wait) flags.push('-w');
+  if (options.varies) flags.push('-v');
   const args = [...flags, String(port), ...command];
   const { stdout, stderr, status } = spawnSync(program, args, { encoding: 'latin1' });
   const text = `${command[0]} at port ${port}`;

@@ -9,7 +9,7 @@
 //   -c N  connections (50)              -n N  requests at most (no limit)
 //   -p N  requests in a batch (1)       -r N  requests per second (as many as possible)
 //   -k N  numbers (1000000)             -w    each batch ends with WAIT 1 0
-//   -s N  seconds (no limit)
+//   -s N  seconds (no limit)           -v    each further `#` of a command varies between passes
 //
 // A connection sends its next batch when all replies to the last one are there. With -r, a latency
 // counts from the moment at which the batch was due, so that a server that stops for a while does
@@ -42,7 +42,7 @@ struct connection {
 
 static long connections = 50, pipeline = 1, keys = 1000000, requests = 0;
 static double seconds = 1e9, rate = 0;
-static int with_wait = 0;
+static int with_wait = 0, varies = 0;
 
 static char *batch;          // bytes of `pipeline` commands
 static size_t batch_length;
@@ -105,7 +105,7 @@ static void send_batch(struct connection *c, double due) {
   for (long i = 0; i < pipeline; i++, sent++) {
     long number = sent * STEP % keys;
     for (size_t j = 0; j < place_count; j++, place++) {
-      long rest = number;
+      long rest = varies ? (number + (long)j * (sent / keys)) % keys : number;
       for (int digit = DIGITS; digit-- > 0; rest /= 10) batch[*place + digit] = '0' + rest % 10;
     }
   }
@@ -219,7 +219,7 @@ static double run(int port) {
 }
 
 int main(int count, char **words) {
-  for (int option; (option = getopt(count, words, "+c:p:k:s:n:r:w")) != -1;) {
+  for (int option; (option = getopt(count, words, "+c:p:k:s:n:r:wv")) != -1;) {
     if (option == 'c') connections = atol(optarg);
     else if (option == 'p') pipeline = atol(optarg);
     else if (option == 'k') keys = atol(optarg);
@@ -227,6 +227,7 @@ int main(int count, char **words) {
     else if (option == 'n') requests = atol(optarg);
     else if (option == 'r') rate = atof(optarg);
     else if (option == 'w') with_wait = 1;
+    else if (option == 'v') varies = 1;
     else return 2;
   }
   if (count - optind < 2) fail("needs a port and a command");

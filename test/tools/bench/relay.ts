@@ -1,6 +1,5 @@
-// `npm run bench -- --only relay`: 20 clients send mail through one SMTP node with default settings
-// to a smarthost. The node's store is Helios or the reference server. `--only relay/PART` selects
-// one of SIZES.
+// `npm run bench -- --only relay`: 20 clients send mail through one SMTP node to a smarthost. The
+// node's store is Helios or the reference server. `--only relay/PART` selects one of SIZES.
 
 import { writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
@@ -72,7 +71,8 @@ async function prepareNode(store: Target, sinkPort: number): Promise<Daemon> {
   // The node's files are deleted with those of the store.
   const dataDir = join(dirname(store.daemons[0]!.logFile), 'smtp');
   const config = {
-    store: { url: `valkey://127.0.0.1:${store.port}` },
+    // A stall of the machine must not abort the run.
+    store: { url: `valkey://127.0.0.1:${store.port}`, command_timeout: '30s' },
     smtp: { host: '127.0.0.1', port },
     next_hop: { host: `127.0.0.1:${sinkPort}`, dns: ['127.0.0.1:9'] },
     metrics: { host: '127.0.0.1', port: 0 },

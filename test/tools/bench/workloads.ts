@@ -136,7 +136,7 @@ async function measure(
   }
   await ask(port, 'FLUSHALL');
   const before = cpuMs(daemons);
-  const outcome = load(port, command, { keys, requests, pipeline });
+  const outcome = load(port, command, { keys, requests, pipeline, varies: true });
   await sleep(SETTLE_MS);
   return {
     rate: outcome.requests / outcome.seconds,
