@@ -23,10 +23,10 @@ export class PartMissing extends Error {}
 const CHECK_MS = 3_600_000;
 const CHECKS_MAX = 1_000;
 const CHECKED_AT_ONCE = 100;
-/** Parts of one message that may be in flight to or from the store. */
-const WINDOW_PARTS = 8;
+/** Parts of one message in flight to or from the store. All must arrive within a command timeout. */
+const WINDOW_PARTS = 4;
 /** The budget that all messages share, per direction. Each can always have one part in flight. */
-const SHARED_PARTS = 64;
+const SHARED_PARTS = 16;
 
 /** The id of job number `at` of a message, from 0. */
 export function jobIdOf(message: string, at: number): string {
