@@ -63,6 +63,11 @@ VALKEY_URL=valkey://elemta-valkey:6379 VALKEY_KEY_PREFIX="elemta:ratelimit:" bin
     prints: /node1.*# VALKEY_URL.*elemta:ratelimit:/s,
   },
   {
+    fact: 'ELEMTA_CONFIG_PATH',
+    tests: [['unit/mail/former-settings.test.ts', 'instead of ELEMTA_CONFIG_PATH']],
+    change: ['docs/migrate/other-systems.md', 'set `HELIOS_SMTP_CONFIG`'],
+  },
+  {
     fact: 'the options of valkey-server, as compose hands them over',
     command: `bin/helios-atlasd valkey-server --appendonly yes '#' Persistence enabled \\
 --appendfsync everysec '#' Sync every second --maxmemory 512mb '#' Memory limit \\
@@ -71,7 +76,7 @@ VALKEY_URL=valkey://elemta-valkey:6379 VALKEY_KEY_PREFIX="elemta:ratelimit:" bin
   },
   {
     fact: 'docker compose up -d, stop and rm, docker ps and logs',
-    notChecked: 'no test runs a container',
+    notChecked: 'needs a container engine; docs/migrate/other-systems.md maps the commands',
   },
   {
     fact: 'the nodes accept the settings of the compose file',
@@ -122,7 +127,11 @@ VALKEY_URL=valkey://elemta-valkey:6379 VALKEY_KEY_PREFIX="elemta:ratelimit:" bin
     fact: 'the sliding window of the limiter',
     tests: [['e2e/smtp/elemta.test.ts', 'the commands of its limiter']],
   },
-  { fact: 'python3 tests/test-multinode-valkey.py', notMet: 'Helios has no such script' },
+  {
+    fact: 'python3 tests/test-multinode-valkey.py',
+    tests: [['e2e/smtp/smtp-test.test.ts', 'shows one rate limit and one queue']],
+    change: ['docs/migrate/other-systems.md', '`helios-cli smtp test`'],
+  },
   {
     fact: 'rate limits are shared between the nodes',
     tests: [['e2e/smtp/limit-steps.test.ts', 'lets exactly 100 of 300 hits']],
@@ -133,11 +142,15 @@ VALKEY_URL=valkey://elemta-valkey:6379 VALKEY_KEY_PREFIX="elemta:ratelimit:" bin
   },
   {
     fact: '10 KB for 1000 tracked addresses',
-    notMet: 'the key names alone need more; the test allows 150 KB',
+    notMet: '96 KB by MEMORY USAGE; the key names alone exceed 10 KB',
   },
   {
     fact: 'less than 1 ms for a rate limit check',
-    notChecked: 'depends on the machine; npm run bench:policy measures it',
+    notMet: 'the median is 2 to 4 ms with three store nodes, and 0.9 ms with one',
+  },
+  {
+    fact: 'three mail nodes have three times the throughput of one',
+    notChecked: 'needs a machine for each node',
   },
   {
     fact: 'a node is added with a name and ports of its own, and the same VALKEY_URL',

@@ -3,7 +3,7 @@
 import type { Result } from '../ci/results.js';
 
 /** The only reasons for which a line may not apply. */
-export type LeftOut = 'gRPC' | 'multicast' | "Docker Hub's images" | '.NET';
+export type LeftOut = "Docker Hub's images" | '.NET';
 
 /** The page of the manual that describes a difference, and its words for it. */
 export type Change = readonly [page: string, words: string];
@@ -35,11 +35,17 @@ export type Line =
   | Tested
   | { readonly fact: string; readonly leftOut: LeftOut }
   | { readonly fact: string; readonly notMet: string }
+  // A figure that Helios reaches, with the value from docs/reference/performance.md.
+  | { readonly fact: string; readonly measured: string }
+  // A tuning knob or mechanism that has no purpose in Helios, with the reason.
+  | { readonly fact: string; readonly declined: string }
   | { readonly fact: string; readonly notChecked: string };
 
 export function titleOf(line: Line): string {
   if ('leftOut' in line) return `does not apply (${line.leftOut}): ${line.fact}`;
   if ('notMet' in line) return `not met (${line.notMet}): ${line.fact}`;
+  if ('measured' in line) return `met in a benchmark (${line.measured}): ${line.fact}`;
+  if ('declined' in line) return `declined (${line.declined}): ${line.fact}`;
   if ('notChecked' in line) return `not checked (${line.notChecked}): ${line.fact}`;
   const text = 'tests' in line ? line.fact : (line.fact ?? line.command.replace(/\s+/g, ' '));
   if (line.change === undefined) return `works: ${text}`;

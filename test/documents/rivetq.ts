@@ -7,6 +7,8 @@ const PROGRAM: Change = [
   '`rivetqd --config=FILE` | `bin/helios-atlasd -config=FILE`',
 ];
 const ALONE: Change = ['docs/migrate/other-systems.md', 'first remove the other nodes'];
+const REBALANCING: Change = ['docs/migrate/other-systems.md', 'it moves queues between shards'];
+const ZONES = 'integration/zones.test.ts';
 
 /** The files that it shows. */
 export const JOINING_FILES = {
@@ -63,7 +65,17 @@ export const QUEUES: readonly Line[] = [
     prints: /Ready to accept connections/,
     change: PROGRAM,
   },
-  { fact: 'grpc_addr, --grpc-addr', leftOut: 'gRPC' },
+  {
+    fact: 'grpc_addr and --grpc-addr open their ports',
+    command: 'nc -z localhost 9091 && nc -z localhost 9092',
+  },
+  {
+    fact: 'the queue API over gRPC',
+    tests: [
+      ['unit/gateway/grpc.test.ts', "uses RivetQ's field numbers"],
+      ['integration/grpc.test.ts', 'a generated client'],
+    ],
+  },
   get('/v1/cluster/info', /"local_id":"node1","leader":"127.0.0.1:7000","member_count":3/),
   get('/v1/cluster/members', /^\[(?:.*"status":"alive".*){3}\]/m),
   {
@@ -118,8 +130,47 @@ export const QUEUES: readonly Line[] = [
     ],
   },
   {
+    fact: 'queues rebalance automatically when nodes are added or removed',
+    tests: [['integration/rebalance.test.ts', 'refills a shard that is removed and added again']],
+    change: REBALANCING,
+  },
+  {
+    fact: 'the rebalance endpoint shows the distribution',
+    tests: [['integration/rebalance.test.ts', 'moves nothing by default, for a preview']],
+    change: REBALANCING,
+  },
+  {
+    fact: 'a queue migration API',
+    tests: [['integration/rebalance.test.ts', 'moves one queue to a given shard']],
+  },
+  {
+    fact: 'cross-datacenter replication',
+    tests: [['manual/regions.test.ts', 'both layouts fail over']],
+  },
+  {
+    fact: 'administrative operations reach all nodes',
+    tests: [['integration/shards-as-cluster.test.ts', 'every primary accepts the same change']],
+  },
+  {
     fact: 'replication: 3, 5 or 1',
-    notMet: 'the setting is accepted but ignored; every member of a shard has all its queues',
+    tests: [[ZONES, 'makes a node that joins by itself a spare']],
+    change: ['docs/migrate/other-systems.md', 'further nodes are spare replicas'],
+  },
+  {
+    fact: 'a dynamic replication factor',
+    tests: [[ZONES, 'promotes spares when the factor rises']],
+  },
+  {
+    fact: 'a follower fails: another node takes its place',
+    tests: [[ZONES, 'replaces a dead voter by the spare']],
+  },
+  {
+    fact: 'read replicas (non-voting members)',
+    tests: [[ZONES, 'adds a read replica that never votes']],
+  },
+  {
+    fact: 'automatic node discovery (mDNS)',
+    tests: [['e2e/multicast.test.ts', 'forms one system']],
   },
   {
     command: 'curl -s http://localhost:8080/cluster',
@@ -139,12 +190,15 @@ export const QUEUES: readonly Line[] = [
   },
   {
     fact: 'a minority can only be read',
-    tests: [['integration/quorum.test.ts', 'before) refuses writes, allows local reads']],
+    tests: [
+      ['integration/quorum.test.ts', 'before) refuses writes, allows local reads'],
+      ['unit/store/replica/staleness.test.ts', 'serves queue statistics and listings over HTTP'],
+    ],
     change: ['docs/use/consistency.md', 'what this node has'],
   },
   {
     fact: 'queues are placed by consistent hashing with SHA256 and 150 virtual nodes',
-    notMet: 'hash slots place queues; the ring only names preferred nodes',
+    declined: 'cluster clients require the 16,384 hash slots of Redis, so slots place queues',
   },
   {
     fact: 'rm -rf data/raft, and a new cluster with one node',
@@ -157,6 +211,23 @@ export const QUEUES: readonly Line[] = [
     prints: /aof_fsync: "none"/,
     change: ['docs/use/consistency.md', '| `none` |'],
   },
+  {
+    fact: 'recovery from a leader failure in 1 to 2 s',
+    measured: 'at most 127 ms after a crash, and 846 ms after the loss of a machine',
+  },
+  {
+    fact: 'linear scaling up to 5 nodes',
+    notMet: 'by the CPU time of the busiest node, two shards scale 1.7 times and four 2.9 times',
+  },
+  {
+    fact: '2,000 enqueues, 5,000 leases and 8,000 acknowledgements per second',
+    notChecked: 'npm run bench -- --only http-jobs measures it on an idle machine',
+  },
+  {
+    fact: 'a latency of 1 to 5 ms on one node, and 2 to 10 ms in a local cluster',
+    notChecked: 'no benchmark measures the latency of HTTP requests',
+  },
+  { fact: 'clusters of 7 nodes', notChecked: 'npm run chaos -- --nodes 7 runs one' },
   { command: './rivetqd --log-level=debug -check-config', prints: /log_level: "debug"/ },
 ];
 

@@ -8,6 +8,10 @@ const HEALTH = 'http://localhost:4000/api/health';
 
 export const WEB: readonly Line[] = [
   {
+    fact: 'docker compose -f docker-compose.multi-node.yml up -d, ps, stop web1 and start web1',
+    notChecked: 'needs a container engine; test/tools/containers/web-example.sh runs the commands',
+  },
+  {
     command: 'examples/web-nodes/start.sh',
     log: 'web.log',
     prints: /served by three nodes/,
@@ -50,6 +54,15 @@ done`,
     prints: /^ok .*several nodes settle payments/m,
     change: TEST,
   },
+  {
+    fact: 'stateless JWT authentication',
+    tests: [['e2e/web-nodes.test.ts', 'the token is a stateless JWT']],
+  },
+  {
+    fact: 'three servers have three times the throughput of one',
+    notChecked: 'needs a machine for each server',
+  },
+  { fact: 'pool_size', declined: 'a web node pipelines its requests over one connection' },
   {
     fact: '100 requests, ten at a time, all succeed',
     tests: [['e2e/web-nodes.test.ts', '100 requests, ten at a time']],

@@ -8,11 +8,21 @@ const CLUSTER = 'unit/client/coordination/cluster.test.ts';
 const PROXY: Change = ['docs/mail/proxy.md', '`-nodes-balance`'];
 const REGION: Change = ['docs/mail/proxy.md', '`-nodes-region`'];
 const MAINTENANCE: Change = ['docs/mail/mail-nodes.md', 'maintenance/enter'];
+const ZONES = 'integration/zones.test.ts';
+const BACKGROUND = 'unit/client/coordination/background-writes.test.ts';
+const AUDIT = 'integration/audit.test.ts';
 const SHARED = 'e2e/zetian.test.ts';
 
 export const ZETIAN: readonly Line[] = [
   { fact: 'dotnet add package, SmtpServerBuilder', leftOut: '.NET' },
-  { fact: 'DiscoveryMethod.Multicast', leftOut: 'multicast' },
+  {
+    fact: 'DiscoveryMethod.Multicast',
+    tests: [
+      ['e2e/multicast.test.ts', 'forms one system'],
+      ['e2e/multicast.test.ts', 'ignores a node with another secret'],
+    ],
+    change: ['docs/migrate/other-systems.md', '| `Multicast` |'],
+  },
   {
     fact: 'DiscoveryMethod Kubernetes and Consul',
     notChecked: 'Helios uses their DNS records, but no test runs either system',
@@ -65,6 +75,38 @@ export const ZETIAN: readonly Line[] = [
     change: ['docs/migrate/other-systems.md', "consistency: 'quorum'"],
   },
   {
+    fact: 'ReplicationFactor',
+    tests: [[ZONES, 'promotes spares when the factor rises']],
+    change: ['docs/migrate/other-systems.md', '-raft-replication=3'],
+  },
+  {
+    fact: 'SyncMode.Asynchronous',
+    tests: [
+      [BACKGROUND, 'returns before the store has acknowledged'],
+      [BACKGROUND, 'reports a failure as an event'],
+    ],
+    change: ['docs/jobs/coordination.md', "{ mode: 'async' }"],
+  },
+  { fact: 'ReplicationPriority', declined: 'all writes replicate in the order of one log' },
+  {
+    fact: 'batch sizes',
+    declined: 'a batch holds the writes that arrive together, so it grows with the load',
+  },
+  { fact: 'thread pool sizes', declined: 'one thread applies the log; shards use more cores' },
+  { fact: 'SyncInterval', declined: 'rate limits count each event in the store immediately' },
+  { fact: 'memory caching for hot data', declined: 'all data is in memory' },
+  {
+    fact: 'compression for large state objects',
+    declined: 'commands work on values in place; a client can compress its own values',
+  },
+  {
+    fact: 'compression for cross-region deployments',
+    tests: [
+      ['integration/compression.test.ts', 'compress writes and the log between zones'],
+      ['integration/compression.test.ts', 'compress a snapshot'],
+    ],
+  },
+  {
     fact: 'EnableDistributedRateLimiting with TokenBucket and GlobalLimit, CheckRateLimitAsync',
     tests: [['e2e/smtp/limit-steps.test.ts', 'a token-bucket lets exactly 100']],
     change: [
@@ -100,8 +142,16 @@ export const ZETIAN: readonly Line[] = [
     tests: [
       ['unit/mail/proxy/node-pool.test.ts', 'prefers nodes of its region'],
       ['unit/mail/proxy/connector.test.ts', 'gives a node of another region'],
+      ['integration/zone-preference.test.ts', 'moves an SMTP node to its own zone'],
     ],
     change: REGION,
+  },
+  {
+    fact: 'multi-region deployment with region-aware failover',
+    tests: [
+      ['manual/regions.test.ts', 'both layouts fail over'],
+      [ZONES, 'the highest priority leads'],
+    ],
   },
   {
     fact: 'sessions move to another node when theirs fails',
@@ -128,7 +178,20 @@ export const ZETIAN: readonly Line[] = [
     tests: [['integration/member-trust.test.ts', 'a secret is changed under load']],
     change: ['docs/deploy/security.md', 'To change the secret'],
   },
-  { fact: 'an audit of all operations', notMet: 'reads and writes of keys are not audited' },
+  {
+    fact: 'an audit of all cluster operations',
+    tests: [
+      [AUDIT, 'records FLUSHALL'],
+      [AUDIT, 'pauses, resumes or deletes a queue'],
+      [AUDIT, 'a secret rotation by SIGHUP'],
+    ],
+    change: ['docs/use/http-api.md', '## Audit log'],
+  },
+  {
+    fact: 'unauthorized access attempts can be monitored',
+    tests: [['unit/store/server/connection/users.test.ts', 'has what this node refused']],
+    change: ['docs/use/http-api.md', '`ACL LOG`'],
+  },
   {
     fact: 'separate credentials, access rules, an audit of administration',
     tests: [
