@@ -3,7 +3,8 @@
 
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
+import { keySlot } from '../../src/base/key-slot.js';
 import { ATLASD, Daemon } from '../harness/daemon.js';
 import {
   hasPrivateNetworks,
@@ -13,7 +14,7 @@ import {
 import { type Ended, hasPrograms, run } from '../harness/programs.js';
 import { REPOSITORY } from '../harness/repository.js';
 import { temporaryDirectory } from '../harness/temporary-directory.js';
-import { eventually } from '../harness/waiting.js';
+import { eventually, sleep } from '../harness/waiting.js';
 
 const SECRET = 'a discovery secret for tests';
 const CLIENT_ENV = { VALKEY_URL: 'valkey+mdns://:pw@helios', STORE_DISCOVERY_SECRET: SECRET };
@@ -31,6 +32,11 @@ const LIBRARY_PROGRAM = `
   const store = await connectStore(VALKEY_URL, { discoverySecret, connectTimeoutMs: 30000 });
   for (const key of ['a', 'b']) console.log(await store.command('set', key, 1));
   store.close();`;
+
+/** Each check starts a process, so it pauses longer than `eventually`. */
+async function poll(what: string, check: () => Promise<boolean>): Promise<void> {
+  await eventually(what, async () => (await check()) || sleep(500).then(() => false));
+}
 
 describe.skipIf(!hasPrivateNetworks() || !hasPrograms('redis-cli'))('multicast discovery', () => {
   const hosts = new Map<Daemon, NetworkHost>();
@@ -72,7 +78,7 @@ describe.skipIf(!hasPrivateNetworks() || !hasPrograms('redis-cli'))('multicast d
   async function threeVoters(address: string): Promise<void> {
     for (const node of members) await node.prints('Ready to accept connections');
     const voter = new RegExp(`role=(?:leader|voter) addr=${address}:7000 .*connected=yes`, 'g');
-    await eventually('three voters', async () => {
+    await poll('three voters', async () => {
       return (await ask(members[0]!, 'RAFT.LISTPEERS')).match(voter)?.length === 3;
     });
   }
@@ -81,7 +87,7 @@ describe.skipIf(!hasPrivateNetworks() || !hasPrograms('redis-cli'))('multicast d
     const heartbeat = (): Promise<string> =>
       ask(members[1]!, '-c HGET helios:mail:{cluster}:nodes mx');
     const before = await heartbeat();
-    await eventually('a new heartbeat', async () => {
+    await poll('a new heartbeat', async () => {
       const now = await heartbeat();
       return now !== before && now.includes('smtp_port');
     });
@@ -100,6 +106,11 @@ describe.skipIf(!hasPrivateNetworks() || !hasPrograms('redis-cli'))('multicast d
       '-store-command-timeout=3s',
     ];
     mail = await addDaemon('mx', [join(REPOSITORY, 'bin/helios-smtp'), ...flags], CLIENT_ENV);
+  });
+
+  afterEach(({ task }) => {
+    if (task.result?.state !== 'fail') return;
+    for (const { id, output } of hosts.keys()) console.error(`${id}:\n${output}`);
   });
 
   afterAll(async () => {
@@ -155,7 +166,8 @@ describe.skipIf(!hasPrivateNetworks() || !hasPrograms('redis-cli'))('multicast d
     shard.launch();
     await shard.prints('Ready to accept connections');
     expect(await cli('shards', 'add', '10.77.0.6:6379')).toMatchObject({ code: 0 });
-    expect(await cli('shards', 'rebalance')).toMatchObject({ code: 0 });
+    await ask(members[0]!, `GROUPS MOVE ${keySlot('a')} 10.77.0.6:6379`);
+    await poll('the slot has moved', async () => (await ask(shard, 'EXISTS a')) === '0');
     const { output } = await runAt(
       mail,
       process.execPath,
@@ -164,7 +176,7 @@ describe.skipIf(!hasPrivateNetworks() || !hasPrograms('redis-cli'))('multicast d
       LIBRARY_PROGRAM,
     );
     expect(output).toBe('OK\nOK\n');
-    expect(await ask(shard, 'KEYS [ab]')).toMatch(/^[ab]$/);
+    expect(await ask(shard, 'KEYS [ab]')).toBe('a');
     await mailNodeWorks();
     expect([...hosts.keys()].flatMap(({ errorLines }) => errorLines)).toEqual([]);
   });

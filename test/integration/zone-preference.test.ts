@@ -1,6 +1,7 @@
 // Clients prefer the store nodes of their own zone, fall back to others, and return.
 
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
+import { keySlot } from '../../src/base/key-slot.js';
 import { connectStore } from '../../src/client/connection/connect-store.js';
 import { ZONE_CHECK_MS } from '../../src/client/connection/zone-preference.js';
 import { JobQueue, type JobStore, JobWorker } from '../../src/client/jobs/jobs.js';
@@ -12,11 +13,10 @@ import { freePort } from '../harness/ports.js';
 import { ask } from '../harness/resp-client.js';
 import { addressOf, GroupNodes } from '../harness/shards.js';
 import { eventually, until } from '../harness/waiting.js';
-import { at } from './cli/run-cli.js';
 
 const clock: Clock = {
   ...systemClock,
-  every: (ms, run) => systemClock.every(ms === ZONE_CHECK_MS ? 300 : ms, run),
+  every: (ms, run) => systemClock.every(ms === ZONE_CHECK_MS ? 500 : ms, run),
 };
 const shards = new GroupNodes();
 let cluster: Cluster;
@@ -111,8 +111,9 @@ it('says why connectStore fails', async () => {
 
 it('uses the local follower of a shard, and the leader of a shard without local nodes', async () => {
   const second = await shards.start('second');
-  expect((await at(local, 'shards', 'add', addressOf(second))).code).toBe(0);
-  expect((await at(local, 'shards', 'rebalance')).code).toBe(0);
+  const shard = await ask(local.port, `GROUPS ADD ${addressOf(second)}`);
+  await ask(local.port, `GROUPS MOVE ${keySlot('a')} ${shard}`);
+  await eventually('the slot has moved', async () => (await ask(second.port, 'EXISTS a')) === '0');
   const store = await mailStore();
   await eventually('cluster mode', () => store.command('set', 'a', 'second shard'));
   await loseLocalNodeAndReturn(store);
