@@ -24,7 +24,7 @@ beforeEach(() => {
   const made = makeServer([], { ...systemClock, monotonic: () => now, every });
   const { server } = made;
   group = made.group;
-  events = new Events(server, new Audit(server, silentLogger));
+  events = new Events(server, new Audit(server, silentLogger, true));
   close = () => {
     events.close();
     server.close();
