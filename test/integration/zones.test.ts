@@ -14,6 +14,8 @@ import { ask, raftInfo } from '../harness/resp-client.js';
 import { eventually } from '../harness/waiting.js';
 
 const WAIT_MS = 60_000;
+/** The last line that a node logs before it waits to be added. */
+const WAITING = 'Generated a new member key';
 
 async function cli(port: number, ...args: string[]): Promise<string> {
   return (await run(join(REPOSITORY, 'bin/helios-cli'), ['-p', String(port), ...args])).output;
@@ -53,9 +55,12 @@ describe('a cluster in three zones with a replication factor of 3', { timeout: 1
       `-availability-zone=${ZONES[at]}`,
       '-raft-replication=3',
       '-raft-replace-after=3s',
+      '-raft-bootstrap-grace=1h',
       ...(at === 0 ? ['-raft-priority=5', FREE_HTTP_PORT] : []),
     ]);
-    await Promise.all(cluster.daemons.map((daemon) => daemon.start()));
+    node(5).launch();
+    await Promise.all(initial.map((number) => node(number).start()));
+    await node(5).prints(WAITING);
   }, WAIT_MS);
   afterAll(() => cluster.stop(/This node was removed/));
 
@@ -127,7 +132,7 @@ describe.skipIf(!hasRelease('d5a4145'))(
     const ADDED_SETTINGS = [
       [],
       ['-availability-zone=b', '-raft-priority=5', '-raft-replication=1'],
-      ['-raft-role=replica'],
+      ['-raft-role=replica', '-raft-bootstrap-grace=1h'],
     ];
     let cluster: Cluster;
     let old: Daemon;
@@ -137,12 +142,13 @@ describe.skipIf(!hasRelease('d5a4145'))(
     beforeAll(async () => {
       cluster = await Cluster.prepare([[1, 2], [1, 2], []], (at) => ADDED_SETTINGS[at]!);
       [old, upgraded, replica] = cluster.daemons as [Daemon, Daemon, Daemon];
+      replica.launch();
       await Promise.all([
         old.restartAs(versionOptions('d5a4145')),
         upgraded.start(),
-        replica.start(),
+        replica.prints(WAITING),
       ]);
-      await cluster.ready();
+      for (const member of [old, upgraded]) await member.prints('Ready to accept connections');
     }, WAIT_MS);
     afterAll(() => cluster.stop());
 
