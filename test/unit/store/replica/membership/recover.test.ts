@@ -162,7 +162,7 @@ it('starts a new scheduled backup instead of continuing the log of the lost site
   const directory = temporaryDirectory();
   onTestFinished(() => rmSync(directory, { recursive: true }));
   const nodes = await start(1, 1, [`-backup-to=${directory}`, '-backup-log-interval=200ms']);
-  const target = await openTarget(directory, systemPlatform.disk, {});
+  const target = await openTarget(directory, systemPlatform.disk, () => undefined);
   const newest = async () => (await catalogueOf(target)).backups.at(-1) ?? null;
   await eventually('there is a backup', newest);
   await nodes.group.end('node-1');
