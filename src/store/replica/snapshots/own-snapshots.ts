@@ -183,7 +183,9 @@ export class OwnSnapshots {
     const { base, clock, store, space } = this.#parts;
     const isOver = (): boolean => base.closed || this.#ending;
     const isFree = (): boolean => !this.#running && !base.adopting;
-    await waitUntil(clock, Number.POSITIVE_INFINITY, () => isFree() || isOver());
+    // A snapshot can start before this function resumes, so check again after each wait.
+    do await waitUntil(clock, Number.POSITIVE_INFINITY, () => isFree() || isOver());
+    while (!isFree() && !isOver());
     const goOn = (): void => {
       if (isOver()) throw new Error('this node stops');
     };
