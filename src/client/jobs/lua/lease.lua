@@ -111,7 +111,7 @@ if listened then
 end
 if isWatched then
   reply[1] = token .. ' ' .. (isTimed and nextDue() or leaseMs)
-elseif not wasBusy or isShortLease then
+elseif not wasBusy or isShortLease or call('EXISTS', TURNS) == 1 then
   -- This worker is busy now, so another one has to watch the queue.
   call('ZADD', WAKE, 0, 1)
 end
