@@ -75,7 +75,7 @@ export const SHARED_BUDGET_LEVEL = 4;
 /** A script that returns a plain array uses no fuel for looking up fields such as `err` in it. */
 export const ARRAY_REPLY_LEVEL = 4;
 /** Liveness messages say whether a script is running. Older members would close the connection. */
-export const SCRIPT_PULSE_LEVEL = 4;
+export const SCRIPT_LIVENESS_LEVEL = 4;
 /**
  * The function index depends only on the list of libraries. Below this level, FUNCTION RESTORE
  * REPLACE can drop a function that moves between libraries from the index, and another library can

@@ -216,7 +216,7 @@ export function smtpSpec(plan: ClusterPlan, node: SmtpPlan, run: Programs): Chil
     name: node.id,
     directory: node.directory,
     logFile: join(node.directory, 'smtp.log'),
-    program: process.execPath,
+    program: NODE,
     argv: [`--import=${WATCH}`, run.smtp],
     env: {
       NODE_ID: node.id,

@@ -77,21 +77,21 @@ export function password(): Kind<string> {
 /**
  * One of `values`. `redis` has the words of Redis where they differ, in the order in which its
  * errors list them. They are accepted everywhere; CONFIG knows no others for the same value.
- * `former`: words of earlier versions, which CONFIG does not know.
+ * `legacy`: words of earlier versions, which CONFIG does not know.
  */
 export function choice<const T extends string>(
   values: readonly T[],
   redis: Readonly<Record<string, T>> = {},
-  former: Readonly<Record<string, T>> = {},
+  legacy: Readonly<Record<string, T>> = {},
 ): Kind<T> {
   const aliases = Object.entries(redis);
   const known = new Map<string, T>([
     ...values.map((value) => [value, value] as const),
     ...aliases,
-    ...Object.entries(former),
+    ...Object.entries(legacy),
   ]);
   const redisWords = (aliases.length > 0 ? Object.keys(redis) : values).join(', ');
-  const others = [...Object.keys(redis), ...Object.keys(former)].join(', ');
+  const others = [...Object.keys(redis), ...Object.keys(legacy)].join(', ');
   const also = others === '' ? '' : ` (also ${others})`;
   const parse = (value: string): T | Wrong =>
     known.get(value.toLowerCase()) ??

@@ -42,7 +42,7 @@ export interface Setting<T = unknown> {
   /** CONFIG GET finds it by its full name only. */
   readonly hidden?: boolean;
   /** Of an earlier version: no message advertises it. */
-  readonly isFormer?: boolean;
+  readonly isLegacy?: boolean;
 }
 
 export type Extra = Omit<Setting, 'path' | 'kind' | 'fallback' | 'help'>;
@@ -85,7 +85,7 @@ interface ProgramFacts<R extends Rows> {
   /** Known in the YAML file only. */
   readonly fileRows?: readonly Setting[];
   /** Names of earlier versions, without effect or refused. */
-  readonly former?: readonly Setting[];
+  readonly legacy?: readonly Setting[];
   /** What its variables begin with. */
   readonly prefix: string;
   /** The variable that names the YAML file. */
@@ -101,7 +101,7 @@ export interface Program<R extends Rows> extends ProgramFacts<R> {
 export function programOf<R extends Rows>(facts: ProgramFacts<R>): Program<R> {
   const rows = Object.values<Setting>(facts.rows);
   const own = [...rows, ...rows.filter(({ secret }) => secret === true).map(fileOf)];
-  const known = [...own, ...(facts.former ?? [])];
+  const known = [...own, ...(facts.legacy ?? [])];
   const named = [...known, ...facts.redisRows].flatMap((row) =>
     namesOf(row).map((name) => [name, row] as const),
   );

@@ -234,7 +234,7 @@ function suggestion(reading: Reading, section: string, name: string): string {
 function childrenOf(reading: Reading, section: string): string[] {
   const prefix = section === '' ? '' : `${section}.`;
   const all = [...reading.byPath].filter(([path]) => path.startsWith(prefix));
-  const own = all.filter(([path, row]) => path !== row.rivetq && row.isFormer !== true);
+  const own = all.filter(([path, row]) => path !== row.rivetq && row.isLegacy !== true);
   const below = (own.length > 0 ? own : all).map(([path]) => path);
   return [...new Set(below.map((path) => path.slice(prefix.length).split('.')[0] ?? ''))];
 }

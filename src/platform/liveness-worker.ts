@@ -8,10 +8,10 @@ import { TlsMemberNet } from './member-net.js';
 
 const { words, tickMs, identity } = workerData as WorkerData;
 const net = new TlsMemberNet(identity);
-const pulse = new Liveness(new MainTicks(words), tickMs, systemClock, (to, opened) =>
+const liveness = new Liveness(new MainTicks(words), tickMs, systemClock, (to, opened) =>
   net.connect(to, opened),
 );
 parentPort!.on('message', (message: WorkerMessage) => {
   if ('key' in message) net.identify(message);
-  else pulse.order(message);
+  else liveness.order(message);
 });

@@ -40,7 +40,7 @@ const BUSY_MS_MAX = 30_000;
 const SCRIPT_MS_MAX = 600_000;
 const DELAYED = 1;
 const IN_SCRIPT = 2;
-/** Connections are closed after as many looks without a pulse, or without having opened. */
+/** Connections are closed if they stay unused or unopened for this many polls. */
 const IDLE_LOOKS_MAX = 10;
 
 /** Written by the main thread, read by the other one. */

@@ -49,7 +49,7 @@ export interface MemberNet {
   /** New connections use this identity; open ones stay as they are. */
   identify(identity: LinkIdentity): void;
   /** See liveness.ts. `failed`: the thread has ended because of an error. */
-  startPulse(tickMs: number, failed: (error: Error) => void): LivenessThread;
+  startLiveness(tickMs: number, failed: (error: Error) => void): LivenessThread;
 }
 
 const HANDSHAKE_MS_MAX = 5000;
@@ -114,7 +114,7 @@ export class TlsMemberNet implements MemberNet {
   /** Of the connections that this member opens; null before the first. */
   #context: SecureContext | null = null;
   readonly #servers = new Set<{ setSecureContext(options: object): void }>();
-  #pulse: WorkerLiveness | null = null;
+  #liveness: WorkerLiveness | null = null;
 
   constructor(identity: LinkIdentity) {
     this.#identity = identity;
@@ -125,7 +125,7 @@ export class TlsMemberNet implements MemberNet {
     this.#context = createSecureContext(contextOf(identity));
     this.#identity = identity;
     for (const server of this.#servers) server.setSecureContext(contextOf(identity));
-    this.#pulse?.identify(identity);
+    this.#liveness?.identify(identity);
   }
 
   async listen(
@@ -197,9 +197,9 @@ export class TlsMemberNet implements MemberNet {
     return connection;
   }
 
-  startPulse(tickMs: number, failed: (error: Error) => void): LivenessThread {
-    this.#pulse = new WorkerLiveness(tickMs, this.#identity, failed);
-    return this.#pulse;
+  startLiveness(tickMs: number, failed: (error: Error) => void): LivenessThread {
+    this.#liveness = new WorkerLiveness(tickMs, this.#identity, failed);
+    return this.#liveness;
   }
 
   /** Null without a certificate, or with that of an earlier connection. */

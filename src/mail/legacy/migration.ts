@@ -56,7 +56,7 @@ const REASON_LENGTH = 300;
 
 export class LegacyMigration {
   readonly #options: LegacyMigrationOptions;
-  readonly #former: LegacyQueue;
+  readonly #legacy: LegacyQueue;
   readonly #queue: MailQueue;
   readonly #keys: QueueKeys;
   /** The value of the lock, and the name of this caller's steps. */
@@ -70,7 +70,7 @@ export class LegacyMigration {
   constructor(options: LegacyMigrationOptions) {
     const { store, namespace, destinationOf, log } = options;
     this.#options = options;
-    this.#former = new LegacyQueue(store, namespace);
+    this.#legacy = new LegacyQueue(store, namespace);
     this.#keys = new QueueKeys(namespace, 'q');
     this.#queue = new MailQueue(store, namespace, {
       destinationOf,
@@ -85,7 +85,7 @@ export class LegacyMigration {
   start(): void {
     this.#timer = this.#options.clock.every(LOOK_MS, () => void this.look());
     void this.look();
-    this.#former.forgetNodes().catch(() => {});
+    this.#legacy.forgetNodes().catch(() => {});
   }
 
   async stop(): Promise<void> {
@@ -111,8 +111,8 @@ export class LegacyMigration {
 
   async #takeAll(): Promise<void> {
     const { store, namespace, log, clock } = this.#options;
-    if (await this.#former.isEmpty()) return;
-    const lock = this.#former.key('lock');
+    if (await this.#legacy.isEmpty()) return;
+    const lock = this.#legacy.key('lock');
     const locked = await writeEvenIfFull(store, 'set', lock, this.#token, 'PX', LOCK_MS, 'NX');
     if (locked === null) return;
     const holdFor = (ms: number): Promise<unknown> =>
@@ -121,7 +121,7 @@ export class LegacyMigration {
     const counts = { waiting: 0, failed: 0 };
     try {
       await writeEvenIfFull(store, 'sadd', `${namespace}queues`, 'q');
-      for await (const page of this.#former.pages()) {
+      for await (const page of this.#legacy.pages()) {
         for (const some of portions(page, bytesOf, BATCH_BYTES)) await this.#take(some, counts);
         if (this.#isStopping) return;
       }
@@ -178,7 +178,7 @@ export class LegacyMigration {
 
   /** A body that another node has copied and left may be deleted soon, since it has no jobs. */
   async #haveBodies(prepared: readonly Prepared[]): Promise<boolean[]> {
-    const until = (await this.#former.now()) + MOVE_MS;
+    const until = (await this.#legacy.now()) + MOVE_MS;
     return Promise.all(
       prepared.map(({ message, isCopied }) =>
         isCopied ? this.#queue.keepsBody(message.id, until) : true,
@@ -195,7 +195,7 @@ export class LegacyMigration {
     let count = 0;
     for (let from = 0; from < parts; from += joined) {
       const some = Array.from({ length: Math.min(joined, parts - from) }, (_, at) =>
-        this.#former.part(id, from + at),
+        this.#legacy.part(id, from + at),
       );
       const found = (await Promise.all(some)).filter((bytes) => bytes !== null);
       if (found.length < some.length) return null;
@@ -212,11 +212,11 @@ export class LegacyMigration {
     const now = clock.now();
     const names = ['pending', 'failed', 'done', 'owners', 'attempts', 'fence', 'lock'] as const;
     const keys = [...this.#keys.all, this.#keys.step(this.#token)];
-    keys.push(...names.map((name) => this.#former.key(name)));
+    keys.push(...names.map((name) => this.#legacy.key(name)));
     this.#step += 1;
     const args: (string | number)[] = [this.#step, this.#token];
     for (const { message, jobs } of prepared) {
-      const own = this.#former.keysOf(message);
+      const own = this.#legacy.keysOf(message);
       const { id, score, tries, reason, place } = message;
       const added = jobs.map((job) => prepare(job, now, { tries, reason }));
       keys.push(...own, ...added.flatMap((job) => this.#keys.of(job)));

@@ -6,7 +6,7 @@ import { type Extra, setting } from '../../config/setting.js';
 
 const domain = text('domain', 'a domain such as example.org');
 const address = text('address', 'an IP address');
-const legacy: Extra = { isFormer: true };
+const legacy: Extra = { isLegacy: true };
 
 export const legacySettings = {
   recipientDomains: setting('smtp.recipient_domains', list(domain), '', '', legacy),

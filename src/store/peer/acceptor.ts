@@ -44,8 +44,8 @@ export interface AcceptorEvents {
   onOpen(link: AcceptedLink): void;
   onFrame(link: AcceptedLink, kind: number, body: Buffer): void;
   onClose(link: AcceptedLink): void;
-  /** A pulse from the holder of `key`. False if it is not accepted. */
-  onPulse(key: string, body: Buffer): boolean;
+  /** A liveness message from the holder of `key`. False if it is not accepted. */
+  onLiveness(key: string, body: Buffer): boolean;
   /** A connection was closed because of invalid data; `remote` is its address. */
   onFault(remote: string, cause: RefusalCause, reason: string): void;
 }
@@ -122,8 +122,8 @@ export class Acceptor {
         link.receive(kind, body);
         return;
       }
-      if (kind === FrameKind.pulse) {
-        if (this.#events.onPulse(proof.key, body)) this.#unauthenticated.delete(connection);
+      if (kind === FrameKind.liveness) {
+        if (this.#events.onLiveness(proof.key, body)) this.#unauthenticated.delete(connection);
         else connection.destroy();
         return;
       }

@@ -129,9 +129,9 @@ export class Dialer {
   }
 
   /** The member is alive but too busy to answer pings. */
-  pulse(inScript: boolean): void {
+  noteLiveness(inScript: boolean): void {
     this.heardAt = this.#clock.monotonic();
-    this.#pinger.pulse(inScript);
+    this.#pinger.noteLiveness(inScript);
   }
 
   /** Dials at once instead of after the retry delay. */

@@ -28,7 +28,7 @@ export const FrameKind = {
   ping: 16,
   pong: 17,
   /** See liveness-codec.ts. */
-  pulse: 18,
+  liveness: 18,
   subscribers: 19,
   /** See clock-codec.ts. Only for members that know them: others close the connection. */
   clockQuestion: 20,

@@ -14,8 +14,8 @@ const PING_MS = 500;
  */
 const MISSES_MAX = 6;
 /**
- * The same while pulses say that the member is busy. They come on another connection, so this one
- * may be dead all the same.
+ * The same while liveness messages say that the member is busy. They come on another connection, so
+ * this one may be dead all the same.
  */
 const BUSY_MISSES_MAX = 40;
 /** Least time between pongs; short enough that each ping gets one. */
@@ -31,7 +31,7 @@ export class Pinger {
   readonly #dead: () => void;
   #timer: Timer | null = null;
   #misses = 0;
-  /** Of #misses: those that pulses have excused. */
+  /** Of #misses: those that liveness messages have excused. */
   #excused = 0;
 
   /** `ping` sends PING; `dead` is called once when the connection is dead. */
@@ -48,7 +48,7 @@ export class Pinger {
   }
 
   /** The member is alive but too busy to answer. A script fully explains its silence. */
-  pulse(inScript = false): void {
+  noteLiveness(inScript = false): void {
     if (inScript) this.#misses = 0;
     this.#excused = this.#misses;
   }

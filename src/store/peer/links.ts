@@ -65,7 +65,7 @@ export interface LinkEvents {
   onClockQuestion(from: string, askedAt: number): void;
   onClockAnswer(from: string, answer: ClockAnswer): void;
   /** The member is alive and in this term, but too busy to send messages. */
-  onPulse(from: string, term: number): void;
+  onLiveness(from: string, term: number): void;
   onAdminRequest(from: string, request: AdminRequest): void;
   onAdminResponse(response: AdminResponse): void;
   /** Messages can now be sent to this member. */
@@ -128,7 +128,7 @@ export class PeerLinks {
   /** Frames to each member in this turn, written at once by flush(). */
   readonly #outbox = new Map<string, Buffer[]>();
   #hasNews = false;
-  readonly #pulse: LivenessSender;
+  readonly #liveness: LivenessSender;
   /** Counts and logs refusals, also those found elsewhere. */
   readonly refusals: PeerRefusals;
 
@@ -136,7 +136,7 @@ export class PeerLinks {
     this.#options = options;
     const { events } = options;
     this.refusals = new PeerRefusals(options.clock, (text) => events.onNotice(text));
-    this.#pulse = new LivenessSender(options);
+    this.#liveness = new LivenessSender(options);
     this.#acceptor = new Acceptor(options.self, options.net, options.clock, {
       checkHello: (hello) => events.checkHello(hello),
       onOpen: (link) => {
@@ -148,7 +148,7 @@ export class PeerLinks {
         if (kind === 'raft') this.#redial(from);
       },
       onFrame: (link, kind, body) => this.#receive(link, kind, body),
-      onPulse: (key, body) => this.#receivePulse(key, body),
+      onLiveness: (key, body) => this.#receiveLiveness(key, body),
       onClose: (link) => {
         const { nodeId: from, kind } = link.hello;
         if (kind !== 'raft') events.onBulkClose(link);
@@ -285,21 +285,21 @@ export class PeerLinks {
    * To be called at each tick and change of the core, which is in `term` and knows this leader.
    */
   tick(term: number, leader: string): void {
-    this.#pulse.tick(term, leader, this.#dialers);
+    this.#liveness.tick(term, leader, this.#dialers);
   }
 
   /** A script starts: the other members wait for this one until the script has ended. */
   enterScript(): void {
-    this.#pulse.enterScript();
+    this.#liveness.enterScript();
   }
 
   /** There are no more ticks. */
-  stopPulse(): Promise<void> {
-    return this.#pulse.stop();
+  stopLiveness(): Promise<void> {
+    return this.#liveness.stop();
   }
 
   async close(): Promise<void> {
-    await this.stopPulse();
+    await this.stopLiveness();
     for (const dialer of this.#dialers.values()) dialer.close();
     this.#dialers.clear();
     await this.#acceptor.close();
@@ -345,15 +345,15 @@ export class PeerLinks {
     this.#dialers.get(nodeId)?.dialNow();
   }
 
-  /** Pulses only count while the member's `raft` connection is open too. */
-  #receivePulse(key: string, body: Buffer): boolean {
+  /** Liveness messages only count while the member's `raft` connection is open too. */
+  #receiveLiveness(key: string, body: Buffer): boolean {
     const { events } = this.#options;
     const from = this.#acceptor.holderOf(key);
     const note = decodeLiveness(body);
     if (from === null || typeof note === 'string' || !events.isKnown(from)) return false;
-    this.#dialers.get(from.nodeId)?.pulse(note.inScript);
-    this.#pulse.received();
-    events.onPulse(from.nodeId, note.term);
+    this.#dialers.get(from.nodeId)?.noteLiveness(note.inScript);
+    this.#liveness.received();
+    events.onLiveness(from.nodeId, note.term);
     return true;
   }
 

@@ -1,6 +1,6 @@
 // Tells the second thread (platform/liveness.ts) how the main thread is doing, and what to send
-// while it is busy: pulses of the leader to all members, those of another member to the leader.
-// Starts the thread when there is another member.
+// while it is busy: liveness messages of the leader to all members, those of another member to the
+// leader. Starts the thread when there is another member.
 
 import type { LivenessThread } from '../../platform/liveness.js';
 import type { Dialer, PeerAddress } from './dialer.js';
@@ -14,7 +14,7 @@ import type { PeerNet } from './peer-net.js';
  */
 const BACKLOG_BYTES = 256 * 1024;
 const KEPT_EACH_TICK = 0.99;
-/** So long a pulse is answered: the messages that this member would answer are late. */
+/** For how long liveness messages are answered while the leader's Raft messages are late. */
 const TICKS_TO_ANSWER = 20;
 /** In place of a thread that the system did not start. */
 const NO_THREAD: LivenessThread = { tick() {}, enterScript() {}, order() {}, async stop() {} };
@@ -68,7 +68,7 @@ export class LivenessSender {
     this.#thread?.enterScript();
   }
 
-  /** Another member has sent a pulse. Only the leader's are answered: it counts who is there. */
+  /** Handles a liveness message. Only the leader gets an answer, for its quorum check. */
   received(): void {
     if (!this.#leads) this.#ticksToAnswer = TICKS_TO_ANSWER;
   }
@@ -98,7 +98,7 @@ export class LivenessSender {
       events.onNotice(`the liveness thread is not running, so ${effect}: ${error.message}`);
     };
     try {
-      return net.startPulse(tickMs, failed);
+      return net.startLiveness(tickMs, failed);
     } catch (error) {
       failed(error as Error);
       return NO_THREAD;

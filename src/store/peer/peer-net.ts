@@ -65,7 +65,7 @@ const VOUCHERS_LENGTH_MAX = 4000;
 export class PeerNet {
   readonly listen: MemberNet['listen'];
   readonly connect: MemberNet['connect'];
-  readonly startPulse: MemberNet['startPulse'];
+  readonly startLiveness: MemberNet['startLiveness'];
   readonly #net: MemberNet;
   readonly #keys: MemberKeys;
   readonly #nodeId: string;
@@ -92,7 +92,7 @@ export class PeerNet {
     this.#trust = trust;
     this.listen = this.#net.listen.bind(this.#net);
     this.connect = this.#net.connect.bind(this.#net);
-    this.startPulse = this.#net.startPulse.bind(this.#net);
+    this.startLiveness = this.#net.startLiveness.bind(this.#net);
   }
 
   /** Fingerprint of this node's key. */

@@ -184,7 +184,7 @@ export class RaftCore<B> {
    * A liveness signal: `peer` is in `term`, but too busy to send messages. The signal only prevents
    * elections. It confirms no read, extends no lease and commits nothing.
    */
-  pulse(peer: string, term: number): void {
+  noteLiveness(peer: string, term: number): void {
     const state = this.#state;
     if (term !== state.term) return;
     const progress = state.progress.get(peer);

@@ -1,6 +1,6 @@
 // Constructs the parts of one Raft group in dependency order and wires them together.
 
-import { SCRIPT_PULSE_LEVEL } from '../../base/feature-levels.js';
+import { SCRIPT_LIVENESS_LEVEL } from '../../base/feature-levels.js';
 import type { Logger } from '../../observe/logger.js';
 import type { Platform } from '../../platform/platform.js';
 import { stopThread } from '../../platform/stop-thread.js';
@@ -242,7 +242,7 @@ function installMachineHooks({ machine, core, links, logger }: GroupContext): vo
   };
   machine.onStop = stopThread;
   machine.onScript = () => {
-    if (machine.level >= SCRIPT_PULSE_LEVEL) links.enterScript();
+    if (machine.level >= SCRIPT_LIVENESS_LEVEL) links.enterScript();
   };
   machine.onLongScript = () => {
     for (const message of core.commitNotices()) links.send(message);

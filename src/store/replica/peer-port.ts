@@ -111,8 +111,8 @@ export class PeerPort implements LinkEvents {
     this.running?.replica.schedule();
   }
 
-  onPulse(from: string, term: number): void {
-    this.running?.core.pulse(from, term);
+  onLiveness(from: string, term: number): void {
+    this.running?.core.noteLiveness(from, term);
   }
 
   onAdminRequest(from: string, request: AdminRequest): void {

@@ -135,7 +135,7 @@ export class Replica {
     this.#ticker?.cancel();
     this.#poller?.cancel();
     this.#poller = null;
-    void this.#links.stopPulse();
+    void this.#links.stopLiveness();
     this.#writes.stop();
     this.#turnScheduled = true;
   }

@@ -553,7 +553,7 @@ export type AtlasValues = Values<AtlasSettings>;
 
 /** It never had an effect: 16 are part of the format of the data. */
 const databases = setting('atlas.databases', integer(1, 16_384), '16', '', {
-  isFormer: true,
+  isLegacy: true,
   noEffect: 'there are always 16 databases',
 });
 
@@ -562,7 +562,7 @@ export const ATLASD = programOf({
   summary: 'Redis-protocol server whose every write goes through a Raft log.',
   rows: atlasSettings,
   redisRows: redisSettings,
-  former: [databases],
+  legacy: [databases],
   prefix: 'HELIOS_',
   fileVariable: 'HELIOS_CONFIG',
 });

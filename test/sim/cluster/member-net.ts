@@ -76,16 +76,16 @@ export function memberNetOf(parts: MemberNetParts, identity: LinkIdentity): Memb
     identify(next) {
       key = fingerprintOf(next.key);
     },
-    startPulse(tickMs) {
+    startLiveness(tickMs) {
       const ticks = new MainTicks();
-      const pulse = new Liveness(ticks, tickMs, parts.clock, (to, opened) =>
+      const liveness = new Liveness(ticks, tickMs, parts.clock, (to, opened) =>
         dial(second, to, opened),
       );
       return {
         tick: (delayed) => ticks.tick(delayed),
         enterScript: () => ticks.enterScript(),
-        order: (order) => void net.events.schedule(1, second, () => pulse.order(order)),
-        stop: async () => pulse.stop(),
+        order: (order) => void net.events.schedule(1, second, () => liveness.order(order)),
+        stop: async () => liveness.stop(),
       };
     },
   };

@@ -152,10 +152,10 @@ describe('round trip', () => {
     const rows = Object.values<Setting>(atlasSettings);
     const withFiles = rows.length + rows.filter(({ secret }) => secret === true).length;
     const paths = [...ATLASD.byPath].filter(
-      ([path, row]) => path !== row.rivetq && row.isFormer !== true,
+      ([path, row]) => path !== row.rivetq && row.isLegacy !== true,
     );
     expect(paths).toHaveLength(withFiles);
-    const variables = [...ATLASD.byVariable.values()].filter(({ isFormer }) => isFormer !== true);
+    const variables = [...ATLASD.byVariable.values()].filter(({ isLegacy }) => isLegacy !== true);
     expect(variables).toHaveLength(withFiles);
   });
 });

@@ -15,7 +15,7 @@ interface Section {
 export function membersOf<R extends Rows>(program: Program<R>): string {
   const root: Record<string, unknown> = {};
   for (const [path, row] of program.byPath) {
-    if (row.isFormer === true) continue;
+    if (row.isLegacy === true) continue;
     const names = path.split('.');
     const last = names.pop()!;
     let section = root;

@@ -1,4 +1,4 @@
-// When the second thread sends pulses in place of the main thread.
+// When the second thread sends liveness messages in place of the main thread.
 
 import { expect, it } from 'vitest';
 import { systemClock } from '../../../src/platform/clock.js';
@@ -22,7 +22,7 @@ function setup() {
       return { cancel: () => {} };
     },
   };
-  const pulse = new Liveness(main, TICK_MS, clock, ({ port }, opened) => {
+  const liveness = new Liveness(main, TICK_MS, clock, ({ port }, opened) => {
     let closed = (): void => {};
     const connection: Partial<Connection> = {
       pendingBytes: 0,
@@ -36,7 +36,7 @@ function setup() {
     dialed.push({ opened, close: () => closed() });
     return connection as Connection;
   });
-  pulse.order({ frame: Buffer.from('a'), to: [{ host: 'x', port: 1 }] });
+  liveness.order({ frame: Buffer.from('a'), to: [{ host: 'x', port: 1 }] });
   /** The main thread makes so many ticks, then the other one looks. */
   const pass = (ticks: number, delayed = false): string[] => {
     for (let i = 0; i < ticks; i++) main.tick(delayed);
@@ -44,7 +44,7 @@ function setup() {
     look();
     return [...sent];
   };
-  return { main, pulse, dialed, sent, pass };
+  return { main, liveness, dialed, sent, pass };
 }
 
 it('nothing is sent or dialed while the main thread is well', () => {
@@ -57,13 +57,13 @@ it.each([
   ['has stopped', 0, false],
   ['is slow', 4, false],
   ['has messages that wait behind others', 10, true],
-])('pulses are sent while the main thread %s', (_, ticks, delayed) => {
-  const { pulse, dialed, sent, pass } = setup();
+])('liveness messages are sent while the main thread %s', (_, ticks, delayed) => {
+  const { liveness, dialed, sent, pass } = setup();
   expect(pass(ticks, delayed)).toEqual([]);
   dialed[0]!.opened();
   expect(sent).toEqual(['1 a']);
   expect(pass(ticks, delayed)).toEqual(['1 a']);
-  pulse.order({ frame: Buffer.from('b'), to: [{ host: 'x', port: 1 }] });
+  liveness.order({ frame: Buffer.from('b'), to: [{ host: 'x', port: 1 }] });
   expect(pass(ticks, delayed)).toEqual(['1 b']);
   expect(pass(TICKS_PER_LOOK)).toEqual([]);
   expect(dialed).toHaveLength(1);
@@ -78,10 +78,10 @@ it.each([false, true])('a main thread that stays away is dead (delayed before: %
   expect(pass(1)).toEqual(['1 a']);
 });
 
-it('a script may take far longer, and its pulses say so', () => {
-  const { main, pulse, dialed, pass } = setup();
+it('a script may take far longer, and its liveness messages say so', () => {
+  const { main, liveness, dialed, pass } = setup();
   const to = [{ host: 'x', port: 1 }];
-  pulse.order({ frame: Buffer.from('a'), scriptFrame: Buffer.from('script'), to });
+  liveness.order({ frame: Buffer.from('a'), scriptFrame: Buffer.from('script'), to });
   pass(1);
   dialed[0]!.opened();
   main.enterScript();

@@ -127,3 +127,13 @@ it('group commit does not wait for a step that hangs', async () => {
   void queue.enqueue({ payload: 'next' });
   expect(await callsWithin(GROUP_WAIT_MS)).toEqual(['jobs_enqueue']);
 });
+
+it('a busy worker that leaves jobs behind restores the wake-up for other workers', async () => {
+  const wake = 'helios:jobs:{q}:wake';
+  await producer.enqueueAll([1, 2, 3, 4].map((payload) => ({ payload })));
+  workers.push(new JobWorker(new JobQueue(store, 'q'), takeAMoment, { concurrency: 1 }));
+  await callsWithin(10);
+  expect(await store.command('del', wake)).toBe(1);
+  expect(await callsWithin(60)).toEqual(['del', 'jobs_next']);
+  expect(await store.command('exists', wake)).toBe(1);
+});

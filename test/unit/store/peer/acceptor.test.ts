@@ -39,7 +39,7 @@ it.each<[LinkKind, string[]]>([
     onOpen: () => {},
     onFrame: () => {},
     onClose: () => {},
-    onPulse: () => false,
+    onLiveness: () => false,
     onFault: (_remote, _cause, reason) => faults.push(reason),
   });
   await acceptor.listen({ host: 'a', port: 0 });

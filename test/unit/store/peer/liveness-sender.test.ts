@@ -7,18 +7,22 @@ import type { PeerNet } from '../../../../src/store/peer/peer-net.js';
 
 const MIB = 2 ** 20;
 
-function sender(nodeId: string): { pulse: LivenessSender; delayed: () => boolean; link: Dialer } {
+function sender(nodeId: string): {
+  liveness: LivenessSender;
+  delayed: () => boolean;
+  link: Dialer;
+} {
   let delayed = false;
   const thread = { tick: (late: boolean) => (delayed = late), order: () => {}, stop: () => {} };
-  const net = { startPulse: () => thread } as unknown as PeerNet;
-  const pulse = new LivenessSender({ nodeId, net, tickMs: 10, events: { onNotice: () => {} } });
+  const net = { startLiveness: () => thread } as unknown as PeerNet;
+  const liveness = new LivenessSender({ nodeId, net, tickMs: 10, events: { onNotice: () => {} } });
   const target = { nodeId: 'b', host: 'b', port: 1 };
   const link = { target, endpoint: target, sentBytes: 0, pendingBytes: 0 } as unknown as Dialer;
-  return { pulse, delayed: () => delayed, link };
+  return { liveness, delayed: () => delayed, link };
 }
 
-function ticks({ pulse, link }: ReturnType<typeof sender>, count: number): void {
-  for (let i = 0; i < count; i++) pulse.tick(1, 'a', new Map([['b', link]]));
+function ticks({ liveness, link }: ReturnType<typeof sender>, count: number): void {
+  for (let i = 0; i < count; i++) liveness.tick(1, 'a', new Map([['b', link]]));
 }
 
 it('a large value may be on its way after the system has taken all of it', () => {
@@ -32,14 +36,14 @@ it('a large value may be on its way after the system has taken all of it', () =>
   expect(leader.delayed()).toBe(false);
 });
 
-it("the leader's pulses are answered, those of others are not", () => {
+it("the leader's liveness messages are answered, those of others are not", () => {
   for (const [id, answers] of [
     ['a', false],
     ['c', true],
   ] as const) {
     const member = sender(id);
     ticks(member, 1);
-    member.pulse.received();
+    member.liveness.received();
     ticks(member, 1);
     expect(member.delayed()).toBe(answers);
     ticks(member, 30);

@@ -316,7 +316,7 @@ describe('a group of one', () => {
   });
 });
 
-describe('a pulse', () => {
+describe('a liveness message', () => {
   /** A member that follows `b` in term 1, and the ticks it still waits before it campaigns. */
   function follower(): { member: Member; patience: () => number } {
     const member = new Member('a', ABC);
@@ -348,7 +348,7 @@ describe('a pulse', () => {
     const { member, patience } = follower();
     for (let i = 0; i < 10 * ELECTION && member.core.role === 'follower'; i++) {
       member.core.tick();
-      member.core.pulse(from, term);
+      member.core.noteLiveness(from, term);
     }
     expect(member.core.role).toBe(counts ? 'follower' : 'precandidate');
     expect(member.core.term).toBe(1);
@@ -363,7 +363,7 @@ describe('a pulse', () => {
     leader.readIndex(7);
     for (let i = 0; i < 5 * ELECTION; i++) {
       group.tick(1, 'a');
-      leader.pulse('b', leader.term);
+      leader.noteLiveness('b', leader.term);
     }
     expect(leader.role).toBe('leader');
     expect(group.get('a').reads).toEqual([]);

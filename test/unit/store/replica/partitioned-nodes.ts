@@ -92,7 +92,7 @@ export class PartitionedNodes {
           return net.listen(at, accept);
         },
         identify: (next) => net.identify(next),
-        startPulse: (tickMs, failed) => net.startPulse(tickMs, failed),
+        startLiveness: (tickMs, failed) => net.startLiveness(tickMs, failed),
       };
     };
     return { ...systemPlatform, memberNet };

@@ -39,7 +39,7 @@ function switchedNet() {
       listen: (at, accept) =>
         net.listen(at, (connection, proof) => accept(note(connection), proof)),
       identify: (next) => net.identify(next),
-      startPulse: (tickMs, failed) => net.startPulse(tickMs, failed),
+      startLiveness: (tickMs, failed) => net.startLiveness(tickMs, failed),
     };
   };
   const set = (on: boolean): void => {

@@ -97,7 +97,7 @@ async function listening(to: Receiving, cutAfter: readonly number[]) {
       to.receiver.onFrame(link, kind, body);
     },
     onClose: (link) => to.receiver.onClose(link),
-    onPulse: () => false,
+    onLiveness: () => false,
     onFault: () => {},
   });
   stats.port = await acceptor.listen({ host: '127.0.0.1', port: 0 });
@@ -167,7 +167,7 @@ describe('a stream', () => {
       },
       onFrame: (link, kind, body) => to.receiver.onFrame(link, kind, body),
       onClose: (link) => to.receiver.onClose(link),
-      onPulse: () => false,
+      onLiveness: () => false,
       onFault: () => {},
     });
     const port = await acceptor.listen({ host: '127.0.0.1', port: 0 });
