@@ -26,7 +26,7 @@ import { amountText, countText, table } from './table.js';
 export const MAIL_TEST_SUBCOMMAND: Subcommand = {
   name: 'smtp test',
   args: '[address...]',
-  help: 'check that the SMTP nodes share one rate limit and one queue, also through a load balancer',
+  help: 'check that the SMTP nodes share one rate limit and one queue',
   options: [
     NAMESPACE,
     { flags: '--no-direct', help: 'connect only to the given addresses, not to each node' },
