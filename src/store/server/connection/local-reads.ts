@@ -18,8 +18,9 @@ export function limitStaleness(server: Server, staleness: Staleness): void {
 /** For a connection with local reads. Null if the command can be dispatched. */
 export function checkStaleness(session: Session, entry: CommandEntry): ErrorReply | 'waits' | null {
   const { transaction, server } = session;
+  // While min-replicas-to-write refuses writes, every script runs as a read.
+  const isRead = entry.route === 'read' || (entry.runsScript && server.tooFewReplicas !== null);
   // A transaction that may write goes through the log, where its reads are never stale.
-  const isLocal =
-    transaction === null ? entry.route === 'read' : entry.route === 'exec' && !transaction.mayWrite;
+  const isLocal = transaction === null ? isRead : entry.route === 'exec' && !transaction.mayWrite;
   return isLocal ? server.group.staleRefusal : null;
 }

@@ -139,6 +139,8 @@ describe('a node in a minority partition', () => {
       expect(await nodes.ask(3, line), line).toMatch(/^CLUSTERDOWN .*read_max_staleness/);
     }
     await expect(nodes.node(3).client.multi().get('key').exec()).rejects.toThrow('staleness');
+    expect(await nodes.ask(3, 'CONFIG SET min-replicas-to-write 3')).toBe('OK');
+    expect(await nodes.ask(3, "EVAL return(redis.call('get','key')) 0")).toContain('staleness');
     expect(await nodes.ask(3, 'PING')).toBe('PONG');
     await expectListings(503);
     nodes.heal();
