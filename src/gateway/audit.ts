@@ -2,6 +2,7 @@
 // to the node's log, and to the replicated audit log (store/machine/audit-log.ts) if any member
 // serves the HTTP API, which is the only way to read it.
 
+import { AUDIT_LOG_LEVEL, BASE_LEVEL } from '../base/feature-levels.js';
 import type { Logger } from '../observe/logger.js';
 import { formatId, type StreamId } from '../store/keyspace/stream-id.js';
 import { AUDIT_DATABASE, type AuditEntry, auditCommand } from '../store/machine/audit-log.js';
@@ -37,23 +38,26 @@ export class Audit {
     this.#servesHttp = servesHttp;
     this.#server = server;
     this.#logger = logger;
-    server.onAction = ({ user, remote }, args, reply) => {
+    server.onAction = ({ user, remote }, args, reply, since) => {
       const [action, result] = [args.join(' '), textOf(reply)].map(utf8) as [string, string];
-      this.note({ user: nameOf(user), from: remote, action, result });
+      this.note({ user: nameOf(user), from: remote, action, result }, since);
     };
   }
 
-  note({
-    user,
-    from,
-    action,
-    result,
-  }: Pick<AuditAction, 'user' | 'from' | 'action' | 'result'>): void {
+  /**
+   * Below the feature level `since`, the action goes only to the node's log. Below AUDIT_LOG_LEVEL
+   * the replicated log is a visible key, so it gets only the actions that older versions record.
+   */
+  note(
+    { user, from, action, result }: Pick<AuditAction, 'user' | 'from' | 'action' | 'result'>,
+    since = BASE_LEVEL,
+  ): void {
     const { group } = this.#server;
     const node = group.status().nodeId;
     const cut = (text: string): string => text.slice(0, TEXT_MAX);
     const noted = { node, user: cut(user), from, action: cut(action), result: cut(result) };
     this.#logger.info('Administration', noted);
+    if (group.machine.level < (this.#servesHttp ? since : AUDIT_LOG_LEVEL)) return;
     if (!this.#servesHttp && group.membership().members.every(({ httpUrl }) => !httpUrl)) return;
     const command = auditCommand(Object.entries(noted).flat().map(latin1));
     write(group, command, AUDIT_DATABASE).catch((error: unknown) => {
@@ -62,14 +66,14 @@ export class Audit {
   }
 
   /** Runs `reload`, and records the names of the changed settings, or the error. */
-  noteReload(actor: Actor, reload: () => ReloadReport): ReloadReport {
+  noteReload(actor: Actor, reload: () => ReloadReport, since = BASE_LEVEL): ReloadReport {
     const action = 'reload of the configuration';
     try {
       const report = reload();
-      this.note({ ...actor, action, result: `changed: ${report.changed.join(' ')}` });
+      this.note({ ...actor, action, result: `changed: ${report.changed.join(' ')}` }, since);
       return report;
     } catch (error) {
-      this.note({ ...actor, action, result: String(error) });
+      this.note({ ...actor, action, result: String(error) }, since);
       throw error;
     }
   }

@@ -6,7 +6,7 @@ import { createSocket } from 'node:dgram';
 import { lookup } from 'node:dns/promises';
 import { once } from 'node:events';
 import { networkInterfaces } from 'node:os';
-import { setTimeout as sleep } from 'node:timers/promises';
+import { setImmediate as afterPoll, setTimeout as sleep } from 'node:timers/promises';
 import type { Bonjour } from 'bonjour-service';
 
 export interface Advertisement {
@@ -141,6 +141,8 @@ export async function findCandidates(names: readonly string[]): Promise<MdnsCand
     });
   }
   await sleep(LOOKUP_MS);
+  // After a stall, the timer fires before the responses that arrived meanwhile are read.
+  await afterPoll();
   for (const bonjour of opened) bonjour.destroy();
   return [...found.values()];
 }

@@ -2,6 +2,7 @@
 // and restarts in-process when the data must be discarded: the log is lost or damaged, or the node
 // leaves its own cluster to join another.
 
+import { AUDIT_LOG_LEVEL } from '../base/feature-levels.js';
 import { systemPlatform } from '../platform/platform.js';
 import { FEATURE_LEVEL } from './commands/spec.js';
 import { type LifecycleOptions, NodeLifecycle } from './node-lifecycle.js';
@@ -71,7 +72,8 @@ export class Node {
   reloadOnSignal(): void {
     const { audit } = this.#lifecycle;
     if (audit === null) this.reload();
-    else audit.noteReload({ user: '(signal)', from: 'SIGHUP' }, () => this.reload());
+    else
+      audit.noteReload({ user: '(signal)', from: 'SIGHUP' }, () => this.reload(), AUDIT_LOG_LEVEL);
   }
 
   /** Restarts in-process. Ignored while an earlier restart is still in progress. */

@@ -12,12 +12,13 @@ import {
 } from '../../client/connection/store-url.js';
 import { silentLogger } from '../../observe/logger.js';
 import { systemClock } from '../../platform/clock.js';
+import { pause } from '../../platform/deadline.js';
 import { Refusal, Unreachable } from './errors.js';
 import { type NodeAddress, NodeClient, type NodeCredentials, type Words } from './node-client.js';
 import type { Terminal } from './terminal.js';
 
 const CONNECT_MS = 5_000;
-const DISCOVERY_ATTEMPTS = 3;
+const LOOKUP_PAUSE_MS = 100;
 const PROGRESS_MS = 1_000;
 /** Errors of a node that has done nothing, and that another one may not have. */
 const ASK_ANOTHER = /^(?:CLUSTERDOWN|LOADING|MASTERDOWN|READONLY) /;
@@ -100,11 +101,13 @@ export class CliSession {
     const { discoveryNames: names } = this.#address;
     if (names === undefined) return [];
     const { discoverySecrets: secrets = [], tls } = this.access;
-    for (let attempt = 1; ; attempt++) {
+    const deadline = systemClock.monotonic() + CONNECT_MS;
+    for (;;) {
       try {
         return usableHosts(await discoverNodes({ names, secrets, tls }));
       } catch (error) {
-        if (attempt < DISCOVERY_ATTEMPTS) continue;
+        await pause(systemClock, LOOKUP_PAUSE_MS);
+        if (systemClock.monotonic() < deadline) continue;
         throw new Refusal(`no nodes found for ${describeStore(this.#address)}: ${reasonOf(error)}`);
       }
     }

@@ -2,6 +2,7 @@
 
 import { z } from 'zod';
 import { reasonOf } from '../../base/errors.js';
+import { AUDIT_LOG_LEVEL } from '../../base/feature-levels.js';
 import type { JobInfo, JobQueue, QueueStats } from '../../client/jobs/jobs.js';
 import { moveJobs } from '../../client/jobs/move.js';
 import { HttpFault } from '../../platform/http.js';
@@ -178,12 +179,15 @@ const reads: readonly Route[] = [
 async function audited(call: About, verb: string, run: () => Promise<void>): Promise<object> {
   const { caller, input, request, services } = call;
   const note = (result: string): void =>
-    services.audit.note({
-      user: nameOf(caller!.user),
-      from: request.connection.remote,
-      action: `${verb} queue ${input.queue}`,
-      result,
-    });
+    services.audit.note(
+      {
+        user: nameOf(caller!.user),
+        from: request.connection.remote,
+        action: `${verb} queue ${input.queue}`,
+        result,
+      },
+      AUDIT_LOG_LEVEL,
+    );
   try {
     await run();
   } catch (error) {

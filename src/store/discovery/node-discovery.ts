@@ -16,6 +16,7 @@ import { readPem } from '../../platform/tls-port.js';
 import type { GroupMember } from '../replica/group-member.js';
 import type { AtlasValues } from '../settings/atlas-settings.js';
 import type { Config } from '../settings/load.js';
+import { AddressHints } from './address-hints.js';
 import { joinThrough } from './join-cluster.js';
 import { planJoin } from './join-plan.js';
 import { identityOf } from './own-identity.js';
@@ -40,6 +41,7 @@ const EMPTY_LOOKUPS_MIN = 3;
 export class NodeDiscovery {
   readonly #parts: NodeDiscoveryParts;
   readonly #responder: MdnsResponder;
+  readonly #hints = new AddressHints();
   /** Monotonic ms. */
   readonly #startedAt: number;
   #searchingSince: number;
@@ -179,9 +181,8 @@ export class NodeDiscovery {
     const moved = nodes.filter(
       ({ nodeId, state }) => unreachable.includes(nodeId) && state !== 'removed',
     );
-    this.#parts.member.parts?.members.alsoDial(
-      new Map(moved.map((node) => [node.nodeId, node.raftAddress])),
-    );
+    const found = new Map(moved.map((node) => [node.nodeId, node.raftAddress]));
+    this.#parts.member.parts?.members.alsoDial(this.#hints.update(found, this.#lookedAt));
     const rivals = nodes.filter((node) => node.state === 'member' && node.clusterId !== clusterId);
     if (rivals.length === 0) return;
     this.#log('error', 'Another cluster has the same discovery name and secret', {

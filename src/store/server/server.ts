@@ -103,10 +103,15 @@ export interface Server {
   onCommand: ((client: Client, args: readonly string[]) => void) | null;
   /**
    * Called when an administrative command is answered, with its arguments without secrets; null
-   * while nobody listens.
+   * while nobody listens. `since` is the feature level from which the action is replicated.
    */
   onAction:
-    | ((client: Pick<Client, 'user' | 'remote'>, args: readonly string[], reply: Reply) => void)
+    | ((
+        client: Pick<Client, 'user' | 'remote'>,
+        args: readonly string[],
+        reply: Reply,
+        since?: number,
+      ) => void)
     | null;
   /**
    * Takes over a command that waits for keys, until it answers it with `Client.resolve`. Null: such

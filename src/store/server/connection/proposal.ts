@@ -1,6 +1,7 @@
 // One write of a client on its way through the log: a command, or a transaction. It refers to its
 // slot in the queue of replies by number, and fills it when it ends.
 
+import { AUDIT_LOG_LEVEL } from '../../../base/feature-levels.js';
 import type { ReadObserver } from '../../machine/machine.js';
 import { Undecided } from '../../machine/sharding/slot-guard.js';
 import type { PendingWrite } from '../../replica/group.js';
@@ -70,6 +71,7 @@ export class Proposal implements PendingWrite {
 
   beforeApply(): void {
     const session = this.session;
+    if (this.entry.mayBeAudited) auditOrphans(session);
     if (session.closed) return;
     session.replies.runAhead(this.slot, this.pass);
     session.server.writer = session;
@@ -107,10 +109,22 @@ export class Proposal implements PendingWrite {
   onFailed(error: ErrorReply): void {
     const session = this.session;
     session.server.slices.endWrite(this.expectedMicros);
-    if (this.entry.mayBeAudited) audit(this, error);
+    if (this.entry.mayBeAudited) {
+      auditOrphans(session);
+      audit(this, error);
+    }
     if (session.closed) return;
     session.server.executor.reject(this.entry);
     session.replies.fill(this.slot, error, this.held);
+  }
+}
+
+/** Reports the actions of scripts that were applied after their timeout, so have no client. */
+function auditOrphans({ server: { access, executor, onAction } }: Session): void {
+  if (executor.scriptActions.length === 0) return;
+  const unknown = { user: access.users.node, remote: '(timed-out client)' };
+  for (const { words, reply } of executor.scriptActions.splice(0)) {
+    onAction?.(unknown, words, reply, AUDIT_LOG_LEVEL);
   }
 }
 
@@ -123,6 +137,6 @@ function audit({ session, entry, transaction, chunk, start, db }: Proposal, repl
   // The HTTP API runs queue scripts as the node, and records the real caller itself.
   if (session.user === access.users.node) return;
   for (const action of actions.slice(0, ACTIONS_PER_WRITE_MAX)) {
-    onAction?.(session, action.words, action.reply);
+    onAction?.(session, action.words, action.reply, AUDIT_LOG_LEVEL);
   }
 }
