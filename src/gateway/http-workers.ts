@@ -30,6 +30,7 @@ export class HttpWorkers {
 
   close(): void {
     for (const presence of this.#known.values()) presence.close();
+    this.#known.clear();
   }
 
   /** Null if there are too many. */

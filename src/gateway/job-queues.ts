@@ -84,6 +84,11 @@ export class JobQueues {
       clock,
       logger,
     });
+    const { slots, keyspace } = server.group.machine;
+    slots.onChange(() => {
+      // A removed shard must stay empty, so that it can be added again.
+      if (slots.map === null && keyspace.size === 0) clock.endOfTurn(() => this.workers.close());
+    });
   }
 
   /** Several groups have the queues: the one that is asked may be elsewhere. */

@@ -132,6 +132,7 @@ it.skipIf(!HAS_ALIASES)(
     ]);
     expect(await send(`GET ${keyIn(5000, 9999)}`)).toContain(` 127.0.0.2:${b.port}`);
     expect(await send(`GET ${keyIn(10_000, 16_383)}`)).toContain(` ${ADDED_BY}:${c.port}`);
+    expect(await ask(a.port, 'GROUPS PLAN')).toContain(`"address":"${ADDED_BY}:${c.port}"`);
   },
 );
 

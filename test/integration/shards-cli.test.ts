@@ -134,9 +134,6 @@ it('lists the groups and ends their moves while one is away', async () => {
   const address = `127.0.0.1:${second.port}`;
   const itself = await at(first, 'shards', 'add', `127.0.0.1:${first.port}`);
   expect(itself.error).toMatch(/^helios-cli: 127\.0\.0\.1:\d+: it is a node of this group/);
-  // Its HTTP API has leased jobs, and goes on recording that worker in the removed shard.
-  await second.restartAs({});
-  expect(await ask(second.port, 'FLUSHALL')).toBe('OK');
   expect(await at(first, 'shards', 'add', address)).toMatchObject({ code: 0, error: '' });
   const [, { id }] = (await shown()) as [Shown, Shown];
   await second.kill();

@@ -5,6 +5,7 @@ import type { ShardNode } from '../../../../base/rebalance-status.js';
 import { formatEndpoint } from '../../../../config/endpoint.js';
 import { within } from '../../../../platform/deadline.js';
 import type { RebalancePolicy } from '../../../machine/sharding/rebalance-state.js';
+import type { MemberLocation } from '../../../machine/sharding/slot-map.js';
 import type { ShardsHost } from '../host.js';
 import { ANSWER_MS_MAX, sentence } from '../link.js';
 import type { BalanceReport, ShardReporter } from './shard-report.js';
@@ -40,7 +41,8 @@ export async function surveyShards(host: ShardsHost, reporter: ShardReporter): P
       try {
         const report = await within(server.clock, reportOf(id), ANSWER_MS_MAX);
         const owned = parseSlots(report.slots) ?? [];
-        return { id, slots: owned, nodes: report.nodes, report, problem: '' };
+        const nodes = report.nodes.map((node) => withRecordedAddress(node, members));
+        return { id, slots: owned, nodes, report, problem: '' };
       } catch (error) {
         const nodes = members.map((member) => {
           return { id: member.id, address: formatEndpoint(member), leader: false, alive: null };
@@ -54,6 +56,12 @@ export async function surveyShards(host: ShardsHost, reporter: ShardReporter): P
     .flatMap(({ report }) => report?.policy ?? [])
     .reduce((a, b) => (b.version > a.version ? b : a), slots.rebalance.policy);
   return { policy, shards };
+}
+
+/** A node that knows no outside address reports 127.0.0.1, which may name another shard here. */
+function withRecordedAddress(node: ShardNode, members: readonly MemberLocation[]): ShardNode {
+  const recorded = members.find(({ id }) => id === node.id);
+  return recorded?.usesReachedHost ? { ...node, address: formatEndpoint(recorded) } : node;
 }
 
 function problemOf(error: unknown): string {
