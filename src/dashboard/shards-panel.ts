@@ -10,6 +10,8 @@ interface ShardRow extends ShardSummary {
   readonly migrations: readonly RunningTransfer[];
 }
 
+/** The node waits three seconds for a shard that does not answer. */
+const ANSWER_MS = 6000;
 const NONE = '–';
 /** Memory use above this share of the limit is highlighted. */
 const NEARLY_FULL = 0.9;
@@ -54,7 +56,7 @@ export class ShardsPanel {
   async refresh(): Promise<void> {
     byId('shards-panel').hidden = !this.#isSharded();
     if (!this.#isSharded()) return;
-    const status = await this.#connection.get<RebalanceStatus>('v1/cluster/shards');
+    const status = await this.#connection.get<RebalanceStatus>('v1/cluster/shards', ANSWER_MS);
     const rows = status.shards.map((shard) => ({
       ...shard,
       migrations: status.migrations.filter(({ from, to }) => from === shard.id || to === shard.id),

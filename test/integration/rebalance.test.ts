@@ -78,7 +78,8 @@ it('waits for memory at the target, and leaves a pinned queue in place', async (
   const started = await Promise.all([a, b].map((node) => http(node, 'POST', PATH)));
   expect(started.map(({ status }) => status)).toEqual([202, 202]);
   const blocked = await statusWhen('blocked', /not have enough memory: the keys need 2\.0 MB/);
-  expect(blocked.remaining_slots).toBe(8192);
+  // Smaller batches have moved every slot above the one that does not fit.
+  expect(blocked.remaining_slots).toBe(keySlot(keyIn(16_000, 16_383)) - 8191);
   expect((await at(a, 'shards', 'rebalance')).error).toContain('the cluster is rebalancing');
 
   await ask(a.port, 'CONFIG SET maxmemory 0');

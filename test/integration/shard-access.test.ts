@@ -221,6 +221,8 @@ it.skipIf(!hasRelease(RELEASE))('an upgrade from 0.3.0 makes older backups harml
   await second.restartAs(versionOptions('current'));
   await answers(second, 'GROUPS STATUS', /^secret=plain/);
   expect(await ask(second.port, 'GROUPS ROTATESECRET')).toContain('upgrade all members');
+  expect(await ask(second.port, 'GROUPS REBALANCE START')).toContain('runs an older version');
+  expect((await at(first, 'shards', 'auto', 'on')).error).toContain('needs version 0.4.0');
   await expectPropagation(first, second, 'ann');
   await at(first, 'groups', 'move', '0', addressOf(second));
   await expectPropagation(second, first, 'bob');

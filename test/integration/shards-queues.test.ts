@@ -57,3 +57,22 @@ it('queues are spread over the groups, and outlive the leader of each', async ()
     expect(jobs.map(({ payload }) => payload)).toEqual(nodes.map(({ port }) => port));
   }
 });
+
+it("lists the leader of a queue's shard first and its dead node last", async () => {
+  const asked = groups[0].daemons.find(({ running }) => running)!;
+  for (const [at, queue] of ['emails', 'invoices'].entries()) {
+    const shard = groups[at]!;
+    const dead = shard.daemons.find(({ running }) => !running)!;
+    const locate = async () =>
+      (await http(asked, 'GET', `/v1/cluster/sharding?queue=${queue}`)).body;
+    const leader = await shard.leader();
+    await expect.poll(locate, { timeout: 30_000 }).toMatchObject({
+      preferred: [leader.id, expect.any(String), dead.id],
+      members: [
+        { address: `127.0.0.1:${leader.port}`, leader: true },
+        { alive: true },
+        { alive: false },
+      ],
+    });
+  }
+});

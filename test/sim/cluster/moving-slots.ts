@@ -13,6 +13,7 @@ import type { Operation, SimClient } from './client.js';
 import { SimProcess } from './host.js';
 import { configOf, PASSWORDS, placesOf } from './node-config.js';
 import { type Command, read } from './operations.js';
+import type { ProfileName } from './profiles.js';
 import { KEYED_WRITES, SlotClients, SPARE_DATABASE, spareKey } from './slot-clients.js';
 import { playEpisodes, SETTLE_MS } from './slot-episodes.js';
 import { SLOTS, SlotGroup, TAGS } from './slot-groups.js';
@@ -45,16 +46,16 @@ const OPERATOR_MS = 3000;
 const HOUR_MS = 3_600_000;
 
 export class MovingSlotsRun extends Stage {
-  readonly #groups: readonly SlotGroup[];
+  protected readonly groups: readonly SlotGroup[];
   /** By source: the first piece of its last attempt. */
   readonly #firstPieces = new Map<string, readonly string[]>();
   readonly #stepFaults = new Map<string, StepFault>();
   readonly #hasLegacyTargets = this.rng.below(2) === 0;
-  #faults = false;
+  protected hasFaults = false;
 
-  constructor(seed: number, durationMs: number) {
-    super(seed, 'slots', durationMs);
-    this.#groups = ['10.0.0', '10.2.0', '10.3.0'].map((network) => {
+  constructor(seed: number, durationMs: number, profile: ProfileName = 'slots') {
+    super(seed, profile, durationMs);
+    this.groups = ['10.0.0', '10.2.0', '10.3.0'].map((network) => {
       const places = placesOf(network, this.options.nodes);
       const hosts = places.map((place) => {
         const host = this.makeHost(place, `${place.id} of ${network}`);
@@ -64,7 +65,7 @@ export class MovingSlotsRun extends Stage {
       return new SlotGroup(hosts);
     });
     const ahead = this.pick(0, HOUR_MS, -HOUR_MS);
-    for (const { clockFaults } of this.#groups[1]!.hosts) clockFaults.offset = ahead;
+    for (const { clockFaults } of this.groups[1]!.hosts) clockFaults.offset = ahead;
     this.events.afterEvent = (actor) => {
       if (actor instanceof SimProcess) this.#look(actor);
     };
@@ -81,22 +82,23 @@ export class MovingSlotsRun extends Stage {
 
   protected async play(): Promise<void> {
     await this.#join();
-    const work = new SlotClients(this.#groups, this.rng, (what) => this.fail(what));
+    await this.prepare();
+    const work = new SlotClients(this.groups, this.rng, (what) => this.fail(what));
     const clients = Array.from({ length: CLIENTS }, (_, at) => this.#startClient(at + 1, work));
     const clocksJump = this.rng.below(3) === 0;
-    this.#faults = true;
+    this.hasFaults = true;
     this.#createKeysOfEveryType();
-    this.#repeat(300, () => this.#move());
-    this.#repeat(1000, () => this.#breakStep());
-    this.#repeat(3 * this.options.electionMs, () => this.#crash());
-    this.#repeat(6 * this.options.electionMs, () => this.#cut());
-    if (clocksJump) this.#repeat(1000, () => this.#jump());
+    this.startOperators();
+    this.repeat(1000, () => this.breakStep());
+    this.repeat(3 * this.options.electionMs, () => this.#crash());
+    this.repeat(6 * this.options.electionMs, () => this.#cut());
+    if (clocksJump) this.repeat(1000, () => this.#jump());
     await this.runFor(this.options.durationMs, () => false);
-    this.#faults = false;
+    this.hasFaults = false;
     // A source lifts its freeze if a reply takes a second, as it can with late deliveries.
     this.net.calm = true;
     this.net.heal();
-    for (const { hosts } of this.#groups) for (const host of hosts) host.resume();
+    for (const { hosts } of this.groups) for (const host of hosts) host.resume();
     await this.runFor(SETTLE_MS, () => this.#isSettled());
     for (const client of clients) client.stop();
     if (!this.#isSettled()) this.fail(`a move does not end: ${this.#describe()}`);
@@ -106,25 +108,37 @@ export class MovingSlotsRun extends Stage {
     if (this.failure === '') work.judge(clocksJump ? null : this.events.now);
     const answered = work.history.filter(({ reply }) => reply !== null && reply[0] !== '-');
     this.counts.set('acknowledged', answered.length);
-    if (this.failure !== '' || clocksJump || this.rng.below(2) === 0) return;
+    if (this.failure === '') await this.conclude(clocksJump);
+  }
+
+  /** Runs after the shards have joined, before the faults begin. */
+  protected async prepare(): Promise<void> {}
+
+  protected startOperators(): void {
+    this.repeat(300, () => this.#move());
+  }
+
+  /** Runs after the data has been checked. */
+  protected async conclude(clocksJump: boolean): Promise<void> {
+    if (clocksJump || this.rng.below(2) === 0) return;
     // The last move that an operator has asked for may not have begun yet.
     await this.runFor(OPERATOR_MS, () => false);
     await this.runFor(SETTLE_MS, () => this.#isSettled());
     const { events, net, options, rng } = this;
-    const [source, target] = this.#groups as [SlotGroup, SlotGroup];
+    const [source, target] = this.groups as [SlotGroup, SlotGroup];
     const runFor = (ms: number, done: () => boolean) => this.runFor(ms, done);
     const failure = await playEpisodes({ events, net, options, rng, source, target, runFor });
     if (failure !== '') this.fail(failure);
   }
 
   async #join(): Promise<void> {
-    const [first, ...others] = this.#groups as [SlotGroup, ...SlotGroup[]];
-    for (const { hosts } of this.#groups) for (const host of hosts) host.start();
-    await this.runFor(SETTLE_MS, () => this.#groups.every(({ isServing }) => isServing));
+    const [first, ...others] = this.groups as [SlotGroup, ...SlotGroup[]];
+    for (const { hosts } of this.groups) for (const host of hosts) host.start();
+    await this.runFor(SETTLE_MS, () => this.groups.every(({ isServing }) => isServing));
     for (const other of others) {
       const isAdded = (): boolean => first.best?.machine.slots.map?.shards.has(other.id) === true;
       while (!isAdded() && this.failure === '' && this.events.now < 2000 * SETTLE_MS) {
-        this.#ask(first, ['GROUPS', 'ADD', other.address, 'AUTH', PASSWORDS[0]!]);
+        this.ask(first, ['GROUPS', 'ADD', other.address, 'AUTH', PASSWORDS[0]!]);
         await this.runFor(3000, isAdded);
       }
       if (!isAdded()) this.fail(`a shard is not added: ${this.#describe()}`);
@@ -133,19 +147,19 @@ export class MovingSlotsRun extends Stage {
 
   #look({ host, parts }: SimProcess): void {
     if (parts === null) return;
-    this.#groups.find(({ hosts }) => hosts.includes(host))!.look(parts, this.events.now);
-    const twice = SLOTS.find((_, i) => this.#groups.filter(({ owned }) => owned[i]).length > 1);
+    this.groups.find(({ hosts }) => hosts.includes(host))!.look(parts, this.events.now);
+    const twice = SLOTS.find((_, i) => this.groups.filter(({ owned }) => owned[i]).length > 1);
     if (twice !== undefined) this.fail(`slot ${twice} has two owners`);
   }
 
   /** Each slot has an owner, and nothing moves. */
   #isSettled(): boolean {
-    const isOwned = SLOTS.every((_, i) => this.#groups.some(({ owned }) => owned[i]));
-    return isOwned && this.#groups.every(({ isSettled }) => isSettled);
+    const isOwned = SLOTS.every((_, i) => this.groups.some(({ owned }) => owned[i]));
+    return isOwned && this.groups.every(({ isSettled }) => isSettled);
   }
 
   #describe(): string {
-    return this.#groups.map((group) => group.describe()).join('\n');
+    return this.groups.map((group) => group.describe()).join('\n');
   }
 
   // Clients and operators.
@@ -156,7 +170,7 @@ export class MovingSlotsRun extends Stage {
       history: work.history,
       thinkMs: this.pick(5, 50),
       watchMs: this.pick(0, 400),
-      targets: this.#groups[number % this.#groups.length]!.hosts.map(({ address }) => address),
+      targets: this.groups[number % this.groups.length]!.hosts.map(({ address }) => address),
       replyTimeoutMs: 20_000,
       nextPlan: () => work.next(number),
     });
@@ -168,13 +182,13 @@ export class MovingSlotsRun extends Stage {
     const oneOfEachType = new Map(KEYED_WRITES.map((command) => [command.group, command]));
     for (const command of oneOfEachType.values()) {
       const calls = TAGS.flatMap((tag) => fixtureFor(command, tag));
-      for (const call of calls) this.#write(this.#groups[0]!, call, 0);
+      for (const call of calls) this.write(this.groups[0]!, call, 0);
     }
   }
 
   /** Clients rarely hit the short time between the copy of a key and the freeze. */
   #writeBeforeFreeze({ slots, server }: Shards): void {
-    if (!this.#faults) return;
+    if (!this.hasFaults) return;
     for (const tag of TAGS.filter((_, at) => slots.leaving?.slots.has(SLOTS[at]!))) {
       for (let count = 0; count < LAST_WRITES; count++) {
         const call = randomCall(this.pick(...KEYED_WRITES), tag, this.rng);
@@ -184,7 +198,7 @@ export class MovingSlotsRun extends Stage {
   }
 
   /** An operator asks any member of a group. */
-  #ask({ hosts }: SlotGroup, command: Command): void {
+  protected ask({ hosts }: SlotGroup, command: Command): void {
     const history: Operation[] = [];
     const client = this.makeClient({
       number: 100 + this.rng.below(100),
@@ -206,26 +220,26 @@ export class MovingSlotsRun extends Stage {
   }
 
   /** Runs `fault` again and again, after up to so many ms. */
-  #repeat(ms: number, fault: () => void): void {
+  protected repeat(ms: number, fault: () => void): void {
     this.later(this.rng.below(ms), () => {
-      if (!this.#faults) return;
+      if (!this.hasFaults) return;
       fault();
-      this.#repeat(ms, fault);
+      this.repeat(ms, fault);
     });
   }
 
   #move(): void {
-    const source = this.pick(...this.#groups);
-    const target = this.pick(...this.#groups.filter((group) => group !== source));
+    const source = this.pick(...this.groups);
+    const target = this.pick(...this.groups.filter((group) => group !== source));
     const slots = SLOTS.filter((_, i) => source.owned[i] && this.rng.below(2) === 0);
-    if (this.rng.below(8) === 0) this.#ask(source, ['GROUPS', 'CANCEL']);
-    else if (slots.length > 0) this.#ask(source, ['GROUPS', 'MOVE', slots.join(), target.address]);
+    if (this.rng.below(8) === 0) this.ask(source, ['GROUPS', 'CANCEL']);
+    else if (slots.length > 0) this.ask(source, ['GROUPS', 'MOVE', slots.join(), target.address]);
   }
 
   // Faults.
 
   #crash(): void {
-    const group = this.pick(...this.#groups);
+    const group = this.pick(...this.groups);
     const host = this.pick(...group.hosts);
     const victim = this.pick(group.leader ?? host, host);
     const fault = this.pick('kill', 'cut', 'pause', 'transfer');
@@ -234,7 +248,7 @@ export class MovingSlotsRun extends Stage {
       victim.pause();
       this.later(this.rng.below(3 * this.options.electionMs), () => victim.resume());
     } else if (fault === 'transfer') {
-      this.#ask(group, ['RAFT.TRANSFER']);
+      this.ask(group, ['RAFT.TRANSFER']);
     } else {
       victim.crash(fault === 'cut');
       this.startWithin(victim, 2 * this.options.electionMs);
@@ -246,7 +260,7 @@ export class MovingSlotsRun extends Stage {
     this.net.heal();
     if (this.rng.below(2) === 0) return;
     const partsGroups = this.rng.below(2) === 0;
-    const sides = this.#groups.flatMap(({ hosts }, at) =>
+    const sides = this.groups.flatMap(({ hosts }, at) =>
       hosts.map(({ address }) => ({ address, side: partsGroups ? at : this.rng.below(2) })),
     );
     for (const a of sides) {
@@ -256,14 +270,14 @@ export class MovingSlotsRun extends Stage {
 
   /** The clock of one member, or those of a whole group. */
   #jump(): void {
-    const { hosts } = this.pick(...this.#groups);
+    const { hosts } = this.pick(...this.groups);
     const ms = this.pick(1, -1) * this.pick(500, 5000, HOUR_MS);
     this.count('fault clock while slots move');
     for (const { clockFaults } of this.pick(hosts, [this.pick(...hosts)])) clockFaults.offset += ms;
   }
 
   /** For a while, one step of the protocol is slow or fails, at every shard. */
-  #breakStep(step = this.pick(...ALL_STEPS)): void {
+  protected breakStep(step = this.pick(...ALL_STEPS)): void {
     const drops = this.rng.below(2) === 0;
     const hits = this.pick<StepFault['hits']>('request', 'reply');
     this.#stepFaults.set(step, { hits, drops, delayMs: drops ? 20 : this.pick(100, 600, 2500) });
@@ -272,7 +286,7 @@ export class MovingSlotsRun extends Stage {
 
   #faultOf(step: string): StepFault | null {
     const fault = this.#stepFaults.get(step);
-    if (!this.#faults || fault === undefined) return null;
+    if (!this.hasFaults || fault === undefined) return null;
     this.count(`fault ${step} is ${fault.drops ? 'dropped' : 'delayed'}`);
     return fault;
   }
@@ -281,15 +295,15 @@ export class MovingSlotsRun extends Stage {
   #followUp(source: Shards): void {
     const { slots } = source;
     const slot = SLOTS.find((each) => slots.owns(each));
-    const target = this.#groups.find(({ id }) => id === slots.given.at(-1)?.group);
-    if (!this.#faults || slot === undefined || !target || this.rng.below(2) === 0) return;
+    const target = this.groups.find(({ id }) => id === slots.given.at(-1)?.group);
+    if (!this.hasFaults || slot === undefined || !target || this.rng.below(2) === 0) return;
     this.count('back-to-back migration');
-    if (this.rng.below(2) === 0) this.#breakStep('take');
+    if (this.rng.below(2) === 0) this.breakStep('take');
     // A source of 0.3.0 begins without waiting until the target knows the previous decision.
     const isLegacySource = !this.#hasLegacyTargets && this.rng.below(2) === 0;
     const begin = (number: unknown): void => {
       const command = ['SLOTS', 'begin', String(number), slots.self, String(slot)];
-      if (isLegacySource) this.later(0, () => this.#write(target, command, 0));
+      if (isLegacySource) this.later(0, () => this.write(target, command, 0));
     };
     source.write('move', target.id, String(slot)).then(begin, () => {});
   }
@@ -297,10 +311,10 @@ export class MovingSlotsRun extends Stage {
   /** Called with each message between shards: its target also writes late duplicates. */
   #disturb(targetId: string, change: readonly string[]): void {
     const [step, number, source, piece] = change as [string, string, string, string];
-    const target = this.#groups.find(({ id }) => id === targetId);
-    if (!this.#faults || !STEPS.has(step) || target === undefined) return;
+    const target = this.groups.find(({ id }) => id === targetId);
+    if (!this.hasFaults || !STEPS.has(step) || target === undefined) return;
     const writeLate = (ms: number, command: Command, db = 0): void => {
-      this.later(ms, () => this.#write(target, command, db));
+      this.later(ms, () => this.write(target, command, db));
     };
     if (this.rng.below(LATE_EACH) === 0) writeLate(this.rng.below(LATE_MS), ['SLOTS', ...change]);
     if (step === 'piece' && piece === '0') this.#firstPieces.set(source, change);
@@ -316,7 +330,7 @@ export class MovingSlotsRun extends Stage {
    */
   #overtake(source: Shards): void {
     const { slots } = source;
-    if (!this.#faults || slots.leaving === null || this.rng.below(8) > 0) return;
+    if (!this.hasFaults || slots.leaving === null || this.rng.below(8) > 0) return;
     const { number, group } = slots.leaving;
     const all = SLOTS.filter((slot) => slots.owns(slot));
     this.count('decision overtaken');
@@ -324,9 +338,9 @@ export class MovingSlotsRun extends Stage {
     source.write('move', group, all.join()).catch(() => {});
   }
 
-  #write({ leader }: SlotGroup, command: Command, db: number): void {
+  protected write({ leader }: SlotGroup, command: Command, db: number): void {
     const parts = leader?.active?.parts;
-    if (!this.#faults || !parts) return;
+    if (!this.hasFaults || !parts) return;
     this.count('late write during a move');
     new ServerPort(parts).write(new InternalWrite(command, db, NODE, () => {}));
   }

@@ -7,6 +7,7 @@ import { preloadLua } from './host.js';
 import { MovingSlotsRun } from './moving-slots.js';
 import type { Outcome } from './outcome.js';
 import type { ProfileName } from './profiles.js';
+import { RebalancingRun } from './rebalancing.js';
 import { Simulation } from './simulation.js';
 
 interface Job {
@@ -35,6 +36,7 @@ function make(
 ): FormationRun | MovingSlotsRun | Simulation {
   if (profile === 'formation') return new FormationRun(seed, durationMs);
   if (profile === 'slots') return new MovingSlotsRun(seed, durationMs);
+  if (profile === 'rebalance') return new RebalancingRun(seed, durationMs);
   return new Simulation(seed, profile, durationMs);
 }
 

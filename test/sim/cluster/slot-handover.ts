@@ -10,6 +10,7 @@ import { Refused } from '../../../src/store/server/sharding/link.js';
 import { Shards } from '../../../src/store/server/sharding/shards.js';
 import { RdbOutput } from '../../../src/store/storage/rdb/output.js';
 import { writeValue } from '../../../src/store/storage/rdb/value-writer.js';
+import type { StateBefore } from './rebalance-checks.js';
 
 export interface StepFault {
   readonly hits: 'request' | 'reply';
@@ -28,6 +29,10 @@ export interface MoveListener {
   /** Called before and after a leader writes its decision to the log. */
   decides(source: Shards): void;
   decided(source: Shards): void;
+  /** Awaited before a node writes a step to its log. */
+  writes?(shards: Shards, step: readonly string[]): Promise<void>;
+  /** Called after a member has applied a SLOTS entry. */
+  applied?(slots: Slots, args: readonly string[], before: StateBefore): void;
   faultOf(step: string): StepFault | null;
   fail(what: string): void;
 }
@@ -42,6 +47,10 @@ const given = new Map<string, ReadonlyMap<string, string>>();
 export function listenToMoves(next: MoveListener): void {
   listener = next;
   given.clear();
+}
+
+export function extendListener(hooks: Partial<MoveListener>): void {
+  listener = { ...listener!, ...hooks };
 }
 
 async function withFault<T>({ server }: Shards, step: string, run: () => Promise<T>): Promise<T> {
@@ -72,6 +81,7 @@ Shards.prototype.exchangeNews = function (this: Shards, ...args) {
 
 Shards.prototype.write = function (this: Shards, step, ...args) {
   return withFault(this, step, async () => {
+    if (listener?.writes) await listener.writes(this, [step, ...args]);
     if (step === 'freeze') listener?.freezes(this);
     if (step === 'give') listener?.decides(this);
     const reply = await write.call(this, step, ...args);
@@ -87,8 +97,10 @@ Slots.prototype.refusalToPropose = function (this: Slots, name, args) {
 
 Slots.prototype.change = function (this: Slots, args, context) {
   const { leaving, arriving } = this;
+  const before = { leaving, policy: this.rebalance.policy, ownsSlotZero: this.owns(0) };
   const isLegacy = args[1] === 'begin' && listener?.hasLegacyTargets;
   const reply = change.call(this, args, isLegacy ? { ...context, level: LEGACY_LEVEL } : context);
+  listener?.applied?.(this, args, before);
   if (args[1] === 'give' && leaving !== null && this.leaving === null) {
     given.set(`${this.self} ${leaving.number}`, lastingKeys(context.keyspace, leaving.slots));
   }

@@ -1,7 +1,8 @@
 // Which slots move so that groups are even or empty.
 
 import { describe, expect, it } from 'vitest';
-import { drainPlan, rebalancePlan } from '../../../src/base/rebalance-plan.js';
+import { drainPlan, evenSlotsPlan, rebalancePlan } from '../../../src/base/rebalance-plan.js';
+import { Rng } from '../../../src/base/rng.js';
 
 const range = (from: number, to: number): number[] =>
   Array.from({ length: to - from + 1 }, (_, at) => from + at);
@@ -51,5 +52,46 @@ describe('emptyingMoves', () => {
 
   it('has nowhere to move the slots of the only group', () => {
     expect(drainPlan([{ id: 'a', slots: [1] }], 'a')).toEqual([]);
+  });
+});
+
+describe('evenSlotsPlan', () => {
+  it('converges batch by batch, moves no slot twice, and moves pins only to drain', () => {
+    const rng = new Rng(1);
+    for (let round = 0; round < 100; round++) {
+      const ids = range(0, 1 + rng.below(6)).map(String);
+      const slots = range(0, 199);
+      const owners = slots.map(() => ids[rng.below(1 + rng.below(ids.length))]!);
+      const draining = ids.filter((_, at) => at !== 1 && rng.below(4) === 0);
+      const pinned = range(1, 10).map(() => rng.below(slots.length));
+      const fixed = new Set(pinned.filter((slot) => !draining.includes(owners[slot]!)));
+      const shards = () =>
+        ids.map((id) => ({ id, slots: slots.filter((slot) => owners[slot] === id) }));
+      for (;;) {
+        const plan = evenSlotsPlan(shards(), { draining, pinned });
+        if (plan.length === 0) break;
+        const move = plan[rng.below(plan.length)]!;
+        for (const slot of move.slots.slice(-16)) {
+          expect(fixed.has(slot)).toBe(false);
+          fixed.add(slot);
+          owners[slot] = move.to;
+        }
+      }
+      for (const shard of shards()) {
+        const share = draining.includes(shard.id)
+          ? 0
+          : slots.length / (ids.length - draining.length);
+        expect(Math.abs(shard.slots.length - share)).toBeLessThan(1);
+      }
+    }
+  });
+
+  it('fills a new shard even if each of the others is less than 2% above its share', () => {
+    const shards = range(0, 63).map((at) => ({
+      id: `${at}`,
+      slots: range(at * 256, at * 256 + 255),
+    }));
+    const plan = evenSlotsPlan([...shards, { id: 'new', slots: [] }], { draining: [], pinned: [] });
+    expect(plan.flatMap(({ slots }) => slots)).toHaveLength(252);
   });
 });

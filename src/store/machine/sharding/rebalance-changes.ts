@@ -52,12 +52,17 @@ export function changeRebalance(state: SlotState, [step, ...args]: Args, level: 
   return JSON.stringify(state.rebalance.policy);
 }
 
-/** Drops a removed shard from the policy, so that it counts as new if it is added again. */
-export function dropFromPolicy(state: SlotState, shard: string): void {
+/**
+ * A shard that was removed while it was down reappears through gossip if it is restarted. It stays
+ * marked for removal, so it receives no slots until an operator adds or undrains it.
+ */
+export function markRemoved(state: SlotState, shard: string): void {
   const { policy } = state.rebalance;
+  // An unused policy must stay unused: other shards may run 0.3.0.
+  if (policy.version === 0) return;
   const edit = {
     known: without(policy.known, shard),
-    draining: without(policy.draining, shard),
+    draining: marking(policy, shard),
     ...withoutPlacements(policy, shard),
   };
   if (ownsPolicy(state)) editPolicy(state, edit);
@@ -117,9 +122,15 @@ function operatorEdit(state: SlotState, step: string | undefined, args: Args): E
 /** Marks a shard for removal and starts a rebalance. `known`: all shards. */
 export function drainEdit(policy: RebalancePolicy, known: Args, shard: string): Edit {
   if (!known.includes(shard)) return NO_SUCH_SHARD;
-  const draining = known.filter((id) => id === shard || policy.draining.includes(id));
-  if (draining.length === known.length) return refusal('no other shard could take its slots');
+  const draining = marking(policy, shard);
+  if (known.every((id) => draining.includes(id))) {
+    return refusal('no other shard could take its slots');
+  }
   return { running: true, known, draining, ...withoutPlacements(policy, shard) };
+}
+
+function marking({ draining }: RebalancePolicy, shard: string): Args {
+  return draining.includes(shard) ? draining : [...draining, shard];
 }
 
 function pinEdit(policy: RebalancePolicy, slot: number, shard: string): Edit {
@@ -170,8 +181,11 @@ function startPlannedMigration(state: SlotState, args: Args): Reply {
   return reply;
 }
 
-function recordFullTarget({ rebalance }: SlotState, [shard = '', needed, at]: Args): Reply {
-  const target = { shard, needed: Number(needed), at: Number(at) };
+function recordFullTarget(
+  { rebalance, leaving }: SlotState,
+  [shard = '', needed, at]: Args,
+): Reply {
+  const target = { shard, count: leaving?.slots.size ?? 0, needed: Number(needed), at: Number(at) };
   if (!isCount(target.needed) || !isCount(target.at)) return MALFORMED;
   rebalance.fullTargets = [...rebalance.fullTargets.filter((each) => each.shard !== shard), target];
   return OK;

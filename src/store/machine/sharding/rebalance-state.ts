@@ -17,7 +17,7 @@ export interface RebalancePolicy {
   readonly paused: boolean;
   /** The shards that existed when a rebalance was last started or stopped. */
   readonly known: readonly string[];
-  /** The shards that are marked for removal. */
+  /** The shards that are marked for removal, including those that have been removed. */
   readonly draining: readonly string[];
   /** Slots that a rebalance moves only to drain their shard. */
   readonly pinned: readonly number[];
@@ -28,6 +28,8 @@ export interface RebalancePolicy {
 /** A shard that had too little memory for a migration from this shard. */
 export interface FullTarget {
   readonly shard: string;
+  /** The number of slots that did not fit. */
+  readonly count: number;
   /** Bytes; 0 if the target ran out of memory during the copy. */
   readonly needed: number;
   /** This shard's cluster time, in ms. */
@@ -71,7 +73,9 @@ export class RebalanceState implements Part {
 
 /** True if a rebalance is running, or is about to start because a shard was added. */
 export function wantsBalance(policy: RebalancePolicy, shards: readonly string[]): boolean {
-  const hasNewShard = shards.length > 1 && shards.some((id) => !policy.known.includes(id));
+  const isNew = (id: string): boolean =>
+    !policy.known.includes(id) && !policy.draining.includes(id);
+  const hasNewShard = shards.length > 1 && shards.some(isNew);
   return policy.running || (policy.auto && hasNewShard);
 }
 

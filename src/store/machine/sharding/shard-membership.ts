@@ -1,9 +1,9 @@
 // The log entries that add and remove shards, and that change slot owners without a migration.
 
-import { STEP_GUARDS_LEVEL } from '../../../base/feature-levels.js';
+import { SELF_LISTING_LEVEL, STEP_GUARDS_LEVEL } from '../../../base/feature-levels.js';
 import { formatSlots, parseSlots, SLOTS } from '../../../base/key-slot.js';
 import { OK, type Reply } from '../../resp/reply.js';
-import { dropFromPolicy } from './rebalance-changes.js';
+import { markRemoved } from './rebalance-changes.js';
 import { type Owned, type ShardLocation, SlotMap } from './slot-map.js';
 import { type Handover, refusal, type SlotState, type SlotsDump } from './slot-state.js';
 
@@ -17,7 +17,7 @@ export function foundCluster(state: SlotState, self: string, secret: string): Re
 }
 
 /** Makes this empty shard part of a sharded cluster, initially without slots. */
-export function joinCluster(state: SlotState, invitation: SlotsDump): Reply {
+export function joinCluster(state: SlotState, invitation: SlotsDump, level: number): Reply {
   const [by] = invitation.groups;
   if (state.map !== null && !state.canJoinAgain(by!.id)) return refusal(JOINED);
   if (state.keyspace.size > 0) {
@@ -26,6 +26,8 @@ export function joinCluster(state: SlotState, invitation: SlotsDump): Reply {
   const { self, secret, owned, groups } = invitation;
   const isRetry = state.map !== null;
   state.map = new SlotMap(owned, groups);
+  // The invitation of a repeated GROUPS ADD lists this shard among the others.
+  if (level >= SELF_LISTING_LEVEL) state.map.shards.delete(self);
   // The cluster's users, functions and settings replace the local ones, even if never changed.
   state.common.version = 0;
   state.secrets.load(undefined);
@@ -47,8 +49,10 @@ export function leaveCluster(state: SlotState): Reply {
   return OK;
 }
 
-export function recordShard(state: SlotState, location: ShardLocation): Reply {
+export function recordShard(state: SlotState, location: ShardLocation, level: number): Reply {
   if (location.id !== state.self) state.map!.shards.set(location.id, location);
+  // Repairs a map in which 0.3.0 listed this shard among the others.
+  if (level >= SELF_LISTING_LEVEL) state.map!.shards.delete(state.self);
   return OK;
 }
 
@@ -60,7 +64,7 @@ export function forgetShard(state: SlotState, shard: string, level: number): Rep
   state.map!.shards.delete(shard);
   // If the shard is added again, it numbers its migrations from 1.
   if (level >= STEP_GUARDS_LEVEL) state.seen.delete(shard);
-  dropFromPolicy(state, shard);
+  markRemoved(state, shard);
   return OK;
 }
 

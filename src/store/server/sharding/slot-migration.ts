@@ -44,6 +44,8 @@ const TRANSIENT_ERRORS: ReadonlySet<string> = new Set([
   'MISCONF',
 ]);
 
+const TARGET_TOO_OLD = 'slot 0 carries the rebalancing policy: upgrade the target shard first';
+
 interface ChangedKey {
   readonly db: Database;
   readonly key: string;
@@ -90,7 +92,8 @@ export class SlotMigration {
         if (slots.fateOf(this.#number) === 'void') await this.#drop();
         return;
       }
-      if (error instanceof Refused && error.code === 'OOM') return await this.#cancel(error);
+      if (error instanceof Refused && error.code === 'OOM')
+        return await this.#cancelForMemory(error);
       this.#host.problem = sentence(error);
       const fields = { number: this.#number, to: this.#target, reason: sentence(error) };
       logger.warn('Slot migration failed; restarting it', fields);
@@ -130,20 +133,24 @@ export class SlotMigration {
   }
 
   /** Retrying would keep the target full. */
-  async #cancel(error: Refused): Promise<void> {
+  async #cancelForMemory(error: Refused): Promise<void> {
     const host = this.#host;
-    const number = this.#number;
-    const reason = `not enough memory at the target (${sentence(error)})`;
-    host.problem = '';
-    host.cancelled = { number, reason };
     if (host.slots.leaving?.planned === true) {
       const needed = error instanceof NoRoom ? Math.ceil(error.needed) : 0;
       const now = Math.floor(host.server.group.now());
       await host.write('rebalance', 'full', this.#target, String(needed), String(now));
     }
+    await this.#cancel(`not enough memory at the target (${sentence(error)})`);
+    await this.#drop();
+  }
+
+  async #cancel(reason: string): Promise<void> {
+    const host = this.#host;
+    const number = this.#number;
+    host.problem = '';
+    host.cancelled = { number, reason };
     await host.write('cancel', String(number));
     host.logger.warn('Slot migration cancelled', { number, to: this.#target, reason });
-    await this.#drop();
   }
 
   async #renew(): Promise<void> {
@@ -153,6 +160,10 @@ export class SlotMigration {
   async #attempt(): Promise<void> {
     const host = this.#host;
     const number = String(this.#number);
+    if (this.#slots.has(COMMON_SLOT) && host.slots.rebalance.policy.version > 0) {
+      const { sections } = await this.#retry(() => host.exchangeNews(this.#target));
+      if (sections === undefined) return this.#cancel(TARGET_TOO_OLD);
+    }
     await this.#deliverDecisions();
     await this.#compareClocks();
     await this.#tell('begin', formatSlots(this.#slots));

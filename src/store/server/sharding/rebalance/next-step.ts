@@ -7,7 +7,7 @@ import {
   evenSlotsPlan,
   type PlannedMigration,
 } from '../../../../base/rebalance-plan.js';
-import { wantsBalance } from '../../../machine/sharding/rebalance-state.js';
+import { type FullTarget, wantsBalance } from '../../../machine/sharding/rebalance-state.js';
 import { shortageText } from '../target-memory.js';
 import type { Survey, SurveyedShard } from './survey.js';
 
@@ -68,7 +68,17 @@ export function nextStep(survey: Survey): RebalanceStep {
     .flatMap((migration) => staying.map(({ id }) => ({ ...migration, to: id })));
   const next = [...plan, ...detours].find((migration) => obstacleTo(migration) === '');
   if (next === undefined) return { kind: 'blocked', problem: obstacleTo(plan[0]!) };
-  return { kind: 'migrate', migration: { ...next, slots: next.slots.slice(-BATCH_SLOTS) } };
+  // A batch that does not fit is halved until it does.
+  const failed = shortage(byId.get(next.from)!, byId.get(next.to)!);
+  const size = failed === undefined ? BATCH_SLOTS : Math.floor(failed.count / 2);
+  return { kind: 'migrate', migration: { ...next, slots: next.slots.slice(-size) } };
+}
+
+/** The last batch that did not fit into the target, unless the target has room for it now. */
+function shortage(source: SurveyedShard, target: SurveyedShard): FullTarget | undefined {
+  return source.report!.fullTargets.find(({ shard, needed }) => {
+    return shard === target.id && (needed === 0 || needed > target.report!.room);
+  });
 }
 
 /** The rebalancer runs one migration at a time, and manual migrations take precedence. */
@@ -91,12 +101,14 @@ function awaitMigrations(shards: readonly SurveyedShard[]): RebalanceStep | null
 function obstacle(source: SurveyedShard, target: SurveyedShard): string {
   if (source.report === null) return unavailable(source);
   if (target.report === null) return unavailable(target);
-  const { room } = target.report;
-  const needed = source.report.fullTargets.find(({ shard }) => shard === target.id)?.needed;
+  const { room, hasSharedState } = target.report;
+  if (!hasSharedState) return `${nameOf(target.id)} has not received the users and functions yet`;
+  const failed = shortage(source, target);
   const isShort = `${nameOf(target.id)} does not have enough memory`;
   // Even empty slots stay away from a full shard, which would refuse writes to them.
-  if (room === 0 || needed === 0) return isShort;
-  return needed !== undefined && needed > room ? `${isShort}: ${shortageText(needed, room)}` : '';
+  if (room === 0 || failed?.needed === 0) return isShort;
+  if (failed === undefined || failed.count > 1) return '';
+  return `${isShort}: ${shortageText(failed.needed, room)}`;
 }
 
 export function unavailable({ id, problem }: SurveyedShard): string {

@@ -76,6 +76,15 @@ export class Rebalancer {
     await settledWithin(host.server.clock, sent, ANSWER_MS_MAX);
   }
 
+  /** Clears the removal mark of a shard that an operator has added again. Never rejects. */
+  async readmit(shard: string): Promise<void> {
+    const { slots, logger } = this.#host;
+    if (!slots.rebalance.policy.draining.includes(shard)) return;
+    await this.request(['undrain', shard]).catch((error: unknown) => {
+      logger.warn('The added shard is still marked for removal', { shard, error: sentence(error) });
+    });
+  }
+
   /** Writes a step of machine/sharding/rebalance-changes.ts to this shard's log. */
   async apply(step: readonly string[]): Promise<Reply> {
     if (step[0] === 'migrate' && this.#host.server.group.machine.imports.status !== null) {

@@ -34,6 +34,8 @@ export interface BalanceReport {
   readonly incoming: string;
   /** True while the shard deletes the keys that a migration left behind. */
   readonly isDeleting: boolean;
+  /** False for a new shard, until the cluster's users, settings and functions have arrived. */
+  readonly hasSharedState: boolean;
   /** The bytes that a migration may add. */
   readonly room: number;
   readonly fullTargets: readonly FullTarget[];
@@ -73,6 +75,7 @@ export class ShardReporter {
       outgoing: outgoingOf(this.#host),
       incoming: slots.arriving?.group ?? '',
       isDeleting: slots.old.size > 0,
+      hasSharedState: slots.common.completeVersion > 0,
       room: roomForMigration(server),
       fullTargets: fullTargets.filter(({ at }) => Math.abs(group.now() - at) < FULL_TARGET_MS),
       nodes: localNodes(server),

@@ -1,0 +1,93 @@
+// The rebalancer's decisions when shards are full, unavailable or busy.
+
+import { expect, it } from 'vitest';
+import { formatSlots, parseSlots } from '../../../../../../src/base/key-slot.js';
+import {
+  DEFAULT_POLICY,
+  type RebalancePolicy,
+} from '../../../../../../src/store/machine/sharding/rebalance-state.js';
+import { nextStep } from '../../../../../../src/store/server/sharding/rebalance/next-step.js';
+import type { BalanceReport } from '../../../../../../src/store/server/sharding/rebalance/shard-report.js';
+import type { SurveyedShard } from '../../../../../../src/store/server/sharding/rebalance/survey.js';
+
+const ALL = '0-16383';
+const IDLE: BalanceReport = {
+  policy: DEFAULT_POLICY,
+  slots: '',
+  lastAttempt: 0,
+  outgoing: [],
+  incoming: '',
+  isDeleting: false,
+  hasSharedState: true,
+  room: 1000,
+  fullTargets: [],
+  nodes: [],
+  usage: { keys: 0, memory: 0, memory_limit: 0, ops_per_second: 0 },
+};
+
+function shard(
+  id: string,
+  slots: string,
+  facts: Partial<BalanceReport> | null = {},
+): SurveyedShard {
+  const report = facts && { ...IDLE, ...facts };
+  return { id, slots: parseSlots(slots) ?? [], nodes: [], report, problem: report ? '' : 'down' };
+}
+
+function decide(shards: readonly SurveyedShard[], policy: Partial<RebalancePolicy> = {}): string {
+  const step = nextStep({ shards, policy: { ...DEFAULT_POLICY, running: true, ...policy } });
+  if (step.kind !== 'migrate') return step.kind === 'blocked' ? step.problem : step.kind;
+  const { from, to, slots } = step.migration;
+  return `${from} to ${to}: ${formatSlots(slots)}`;
+}
+
+it.each([
+  ['is unavailable', null],
+  ['does not have enough memory', { room: 0 }],
+  ['has not received the users', { hasSharedState: false }],
+])('skips a target that %s, and reports it when nothing else is left', (problem, facts) => {
+  const target = shard('b', '', facts);
+  expect(decide([shard('a', ALL), target, shard('c', '')])).toBe('a to c: 8875-10922');
+  expect(decide([shard('a', ALL), target])).toContain(`shard b ${problem}`);
+});
+
+it('drains to another shard if the planned target is full', () => {
+  const source = shard('a', '0-99', {
+    fullTargets: [{ shard: 'b', count: 1, needed: 1001, at: 0 }],
+  });
+  const large = shard('c', '100-16383', {
+    fullTargets: [{ shard: 'b', count: 1, needed: 0, at: 0 }],
+  });
+  const policy = { draining: ['a'] };
+  expect(decide([source, shard('b', ''), large], policy)).toBe('a to c: 0-99');
+  expect(decide([source, shard('b', '', { room: 1001 }), large], policy)).toBe('a to b: 0-99');
+});
+
+it('finishes without a dead shard that is empty and marked for removal', () => {
+  expect(decide([shard('a', ALL), shard('b', '', null)], { draining: ['b'] })).toBe('done');
+});
+
+it('waits for other migrations and their cleanup', () => {
+  expect(decide([shard('a', ALL), shard('b', '', { incoming: 'a' })])).toBe('wait');
+  expect(decide([shard('a', ALL, { isDeleting: true }), shard('b', '')])).toBe('wait');
+});
+
+it('moves nothing while slots have no owner or two', () => {
+  expect(decide([shard('a', '1-16383'), shard('b', '')])).toContain('exactly one owner');
+  expect(decide([shard('a', '1-16383'), shard('b', '1')])).toContain('exactly one owner');
+});
+
+it('moves a requested queue before it continues a rebalance', () => {
+  const policy = { pinned: [7], placements: [{ slot: 7, shard: 'b' }] };
+  expect(decide([shard('a', ALL), shard('b', '')], policy)).toBe('a to b: 7');
+});
+
+it('halves a batch that does not fit, down to one slot', () => {
+  const after = (count: number): string => {
+    const fullTargets = [{ shard: 'b', count, needed: 1001, at: 0 }];
+    return decide([shard('a', ALL, { fullTargets }), shard('b', '')]);
+  };
+  expect(after(2048)).toBe('a to b: 15360-16383');
+  expect(after(3)).toBe('a to b: 16383');
+  expect(after(1)).toContain('does not have enough memory');
+});
