@@ -97,6 +97,8 @@ export const POPULATE_LEVEL = 4;
 export const CHECKED_IMPORT_LEVEL = 4;
 /** Shards exchange users and functions in chunked sections instead of one message. */
 export const COMMON_SECTIONS_LEVEL = 4;
+/** A shard that is added twice no longer lists itself among the other shards. */
+export const SELF_LISTING_LEVEL = 4;
 /** Adds the rebalancer and its replicated policy. */
 export const REBALANCER_LEVEL = 4;
 /** Every shard accepts changes of users, settings and functions, and forwards them to slot 0. */

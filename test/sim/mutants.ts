@@ -2,6 +2,7 @@
 
 import { FEATURE_MUTANTS } from './feature-mutants.js';
 import type { Mutant } from './mutant.js';
+import { REBALANCE_MUTANTS } from './rebalance-mutants.js';
 import { SLOT_MUTANTS } from './slot-mutants.js';
 import { ZONE_MUTANTS } from './zone-mutants.js';
 
@@ -525,4 +526,5 @@ export const MUTANTS: readonly Mutant[] = [
   ...FEATURE_MUTANTS,
   ...ZONE_MUTANTS,
   ...SLOT_MUTANTS,
+  ...REBALANCE_MUTANTS,
 ];

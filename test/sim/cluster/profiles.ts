@@ -32,6 +32,15 @@ function eager(options: Options, rng: Rng): WorkloadOptions {
   };
 }
 
+const sharded: Narrowing = ({ net, workload }, rng) => ({
+  workload: { ...workload, scripts: true },
+  // With messages cut into a few bytes each, a run is over before its first migration.
+  net: { ...net, pieceMax: pick(rng, 0, 0, 200) },
+  nodes: pick(rng, 1, 3, 3),
+  faults: [],
+  writeTimeoutMs: pick(rng, 700, 3000),
+});
+
 const PROFILES = {
   /** All options as drawn. */
   swarm: () => ({}),
@@ -365,14 +374,7 @@ const PROFILES = {
   groups: featured('groups'),
   users: featured('users'),
   formation: (_, rng) => ({ nodes: pick(rng, 2, 3, 3, 4, 5), faults: [] }),
-  slots: ({ net, workload }, rng) => ({
-    workload: { ...workload, scripts: true },
-    // With messages cut into a few bytes each, a run is over before its first migration.
-    net: { ...net, pieceMax: pick(rng, 0, 0, 200) },
-    nodes: pick(rng, 1, 3, 3),
-    faults: [],
-    writeTimeoutMs: pick(rng, 700, 3000),
-  }),
+  slots: sharded,
   /** Scripts in the workload. Each node loads an interpreter, so starts are slow. */
   scripts: (options, rng) => ({
     nodes: 3,
@@ -407,6 +409,7 @@ const PROFILES = {
       workload: { ...workload, clientsPerNode: 1, largeValue: 0 },
     };
   },
+  rebalance: sharded,
 } satisfies Record<string, Narrowing>;
 
 export type ProfileName = keyof typeof PROFILES;

@@ -67,9 +67,11 @@ export class Slots extends SlotState {
   writes = 0;
   readonly #changes: Readonly<Record<SlotChange, Change>> = {
     found: ([self, secret]) => foundCluster(this, self!, secret!),
-    join: ([invitation]) => joinCluster(this, JSON.parse(invitation!) as SlotsDump),
+    join: ([invitation], { level }) =>
+      joinCluster(this, JSON.parse(invitation!) as SlotsDump, level),
     leave: () => leaveCluster(this),
-    group: ([location]) => recordShard(this, JSON.parse(location!) as ShardLocation),
+    group: ([location], { level }) =>
+      recordShard(this, JSON.parse(location!) as ShardLocation, level),
     reachable: ([shard, answer], { level }) => this.#setReachable(shard!, answer === 'yes', level),
     forget: ([shard], { level }) => forgetShard(this, shard!, level),
     claim: ([self, epoch, slots]) => recordClaim(this, self!, Number(epoch), slots!),
@@ -136,7 +138,9 @@ export class Slots extends SlotState {
   #setReachable(shard: string, isReachable: boolean, level: number): Reply {
     if (level < SHARD_HEALTH_LEVEL) return MALFORMED;
     const known = this.map!.shards.get(shard);
-    return known === undefined ? OK : recordShard(this, { ...known, isUnreachable: !isReachable });
+    return known === undefined
+      ? OK
+      : recordShard(this, { ...known, isUnreachable: !isReachable }, level);
   }
 
   // Old keys.

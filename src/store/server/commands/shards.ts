@@ -246,6 +246,7 @@ async function join(
     if (canSeal && newest !== null && newest.text !== secrets?.valid.at(-1)?.text) {
       await link.ask('GROUPS', 'SECRET', String(newest.generation), newest.text);
     }
+    await shards.rebalancer.readmit(added.id);
     shards.logger.info('Shard added', { id: added.id, at: formatEndpoint(at) });
     return added.id;
   } catch (error) {
