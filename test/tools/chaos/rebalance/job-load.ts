@@ -42,6 +42,7 @@ export function exactJobLoad(ports: readonly number[], first: number, last: numb
       };
       await eventually('the queue is empty', isEmpty, 3 * LEASE_MS);
       await worker.stop();
+      queue.close();
       client.disconnect();
       const done = new Set(runs);
       assert.deepEqual(

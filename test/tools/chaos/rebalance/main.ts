@@ -13,3 +13,4 @@ for (let round = 1; round <= Number(values.rounds); round++) {
     log: (line) => console.log(`round ${round}: ${line}`),
   });
 }
+process.exit(0);
