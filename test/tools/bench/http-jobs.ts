@@ -30,6 +30,8 @@ const WAYS: readonly Way[] = [
   { name: 'one in a request', jobs: 6000, size: 1, parallel: 96, goal: 1 },
 ];
 
+const SEQUENTIAL: Way = { name: 'one at a time', jobs: 600, size: 1, parallel: 1, goal: 0 };
+
 interface Sample {
   readonly rate: number;
   /** Processor time of all nodes for one job, us. */
@@ -60,6 +62,11 @@ export async function* httpJobs({ rounds }: Bench): AsyncGenerator<Figure> {
         const cost = median(samples.map((sample) => sample[step].cost));
         yield { what: '  processor time for one', unit: 'us', ours: cost, base: 0 };
       }
+    }
+    const sequential = await measure(SEQUENTIAL, post, cluster);
+    for (const step of STEPS) {
+      const ours = 1000 / sequential[step].rate;
+      yield { what: `${step}, mean latency`, unit: 'ms', ours, base: 0 };
     }
   } finally {
     agent.destroy();
