@@ -66,7 +66,9 @@ describe.skipIf(process.platform !== 'linux')('members in two zones', () => {
     expect(await ask(leader.port, 'SAVE')).toBe('OK');
     const before = counter(leader, 'wchar');
     await remote.start();
-    await eventually('it has the snapshot', async () => remote.output.includes('Snapshot installed'));
+    await eventually('it has the snapshot', async () =>
+      remote.output.includes('Snapshot installed'),
+    );
     await cluster.ready();
     await expectEqualData();
     expect(counter(leader, 'wchar') - before).toBeLessThan(BYTES / 4);
