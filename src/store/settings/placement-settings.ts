@@ -10,13 +10,6 @@ function zoneName(): Kind<string> {
 }
 
 export const placementSettings = {
-  availabilityZone: setting(
-    'atlas.availability_zone',
-    zoneName(),
-    '',
-    'zone or region in which this node runs; empty: unknown',
-    { set: 'live' },
-  ),
   raftPriority: setting(
     'atlas.raft.priority',
     integer(0, 1000),
@@ -42,5 +35,12 @@ export const placementSettings = {
     duration('1s', '2400h', 'never'),
     '1m',
     'time after which a spare replica replaces an unreachable voter; 0: never',
+  ),
+  availabilityZone: setting(
+    'atlas.availability_zone',
+    zoneName(),
+    '',
+    'zone or region in which this node runs; empty: unknown',
+    { set: 'live' },
   ),
 };

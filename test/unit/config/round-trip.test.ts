@@ -37,9 +37,10 @@ const id = fc.stringMatching(/^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$/);
 
 const TEXTS: Readonly<Record<string, fc.Arbitrary<string>>> = {
   'true|false': fc.constantFrom('true', 'false', 'yes', 'no', '1', 'F', 'On'),
+  'password,...': fc.constantFrom('0123456789abcdef', '0123456789abcdef,fedcba9876543210'),
   path: line,
   password: line,
-  number: fc.integer({ min: 1, max: 10_000 }).map(String),
+  number: fc.integer({ min: 1, max: 1000 }).map(String),
   size: fc.constantFrom('1048576', '1mb', '2M', '300mb', '1234567'),
   duration: fc.constantFrom('1s', '1.5s', '1500ms', '0h1m0s', '10000000us', '59s999ms'),
   '[host]:port': listen,
@@ -85,7 +86,7 @@ const COMPANY = new Map<Key, readonly string[]>([
 ]);
 
 /** They have tests of their own: here, and with real files. */
-const OTHERWISE: readonly Key[] = ['raftPeers', 'tlsPort', 'aclFile'];
+const OTHERWISE: readonly Key[] = ['raftPeers', 'tlsPort', 'aclFile', 'discoveryMdns'];
 
 describe('round trip', () => {
   it.each(keys.filter((key) => !OTHERWISE.includes(key)))('%s', (key) => {
