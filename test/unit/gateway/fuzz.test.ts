@@ -5,6 +5,10 @@ import { afterAll, beforeAll, expect, it } from 'vitest';
 import { z } from 'zod';
 import type { Route } from '../../../src/gateway/route.js';
 import { allRoutes } from '../../../src/gateway/routes/all-routes.js';
+import { silentLogger } from '../../../src/observe/logger.js';
+import { systemEntropy } from '../../../src/platform/entropy.js';
+import { tcp } from '../../../src/platform/net.js';
+import { Shards } from '../../../src/store/server/sharding/shards.js';
 import { SCALE } from '../../harness/scale.js';
 import { RandomSource } from '../../integration/fuzzing.js';
 import { startGateway, type TestGateway } from './test-gateway.js';
@@ -14,6 +18,14 @@ const random = new RandomSource('HTTP API');
 let gateway: TestGateway;
 beforeAll(async () => {
   gateway = await startGateway();
+  new Shards({
+    server: gateway.server,
+    net: tcp,
+    tls: false,
+    entropy: systemEntropy,
+    logger: silentLogger,
+    loadKey: () => Promise.reject(new Error('an unsharded node needs no key')),
+  });
 });
 afterAll(() => gateway.close());
 

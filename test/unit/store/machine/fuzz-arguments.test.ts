@@ -99,7 +99,7 @@ function shardLife({ machine, time }: Subject, rng: Rng): readonly Call[] {
   const shard = { id: 'B', members };
   const value = machine.keyspace.database(0).peek(pick(rng, KEYS), time)!;
   const { common } = machine.slots;
-  const steps = `found A s; common overtake 5; group SHARD; rebalance pin 5 B
+  const steps = `found A s; common overtake 5; group SHARD; reachable B no; rebalance pin 5 B
     rebalance progress 1 placed 5; rebalance drain B; rebalance full B 1 1; rebalance adopt POLICY
     rebalance migrate 9 0 B 5; rebalance stop; forget B; leave; join FACTS
     adopt 2 COMMON; common users 3 d 0 LENGTH COMMON; common functions 3 d 0 LENGTH COMMON

@@ -45,6 +45,9 @@ it('promotes a replica, keeps the roles of the survivors, and fences the old sit
   const uuids = [uuidOf(nodes, 3), uuidOf(nodes, 5)];
   nodes.partition([1, 2], [3, 4, 5]);
   await nodes.answers(1, 'SET key lost', 'OK');
+  await eventually('the minority has no leader', () =>
+    [3, 4, 5].every((at) => nodes.node(at).parts.core.leader === ''),
+  );
   expect(await nodes.ask(4, 'RAFT.RECOVER node-4')).toMatch(
     /last entry is \d+ of 20\S+Z, \d+\.\d s old.*members: node-3, node-5\. Lost members: node-1, node-2/,
   );
