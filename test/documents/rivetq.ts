@@ -221,12 +221,13 @@ export const QUEUES: readonly Line[] = [
   },
   {
     fact: '2,000 enqueues, 5,000 leases and 8,000 acknowledgements per second',
-    notChecked: 'npm run bench -- --only http-jobs measures it on an idle machine',
+    notMet: '2,200, 2,000 and 2,400 with one job per request; batches exceed all three figures',
   },
   {
-    fact: 'a latency of 1 to 5 ms on one node, and 2 to 10 ms in a local cluster',
-    notChecked: 'no benchmark measures the latency of HTTP requests',
+    fact: 'a latency of 2 to 10 ms in a local cluster',
+    measured: 'a mean of 4 to 5 ms on three nodes',
   },
+  { fact: 'a latency of 1 to 5 ms on one node', notChecked: 'the benchmark has three nodes' },
   { fact: 'clusters of 7 nodes', notChecked: 'npm run chaos -- --nodes 7 runs one' },
   { command: './rivetqd --log-level=debug -check-config', prints: /log_level: "debug"/ },
 ];

@@ -94,7 +94,7 @@ const WORKLOADS: Readonly<Record<string, Workload>> = {
     what: 'script with a loop',
     script: LOOP,
     words: ['l:#'],
-    requests: 5_000,
+    requests: 5_008,
     pipeline: 16,
     ratioMax: 2.8,
   },
