@@ -44,7 +44,7 @@ describe.skipIf(!hasPrivateNetworks() || !hasPrograms('redis-cli'))('multicast d
   let directory: string;
   let network: PrivateNetwork;
   let mail: Daemon;
-  let stranger: Daemon;
+  let outsider: Daemon;
 
   async function addDaemon(
     id: string,
@@ -73,7 +73,7 @@ describe.skipIf(!hasPrivateNetworks() || !hasPrograms('redis-cli'))('multicast d
   const ask = async (node: Daemon, line: string): Promise<string> =>
     (await runAt(node, 'redis-cli', ...line.split(' '))).output.trim();
   const cli = (...args: readonly string[]): Promise<Ended> =>
-    runAt(stranger, join(REPOSITORY, 'bin/helios-cli'), ...args);
+    runAt(outsider, join(REPOSITORY, 'bin/helios-cli'), ...args);
 
   async function threeVoters(address: string): Promise<void> {
     for (const node of members) await node.prints('Ready to accept connections');
@@ -98,7 +98,7 @@ describe.skipIf(!hasPrivateNetworks() || !hasPrograms('redis-cli'))('multicast d
     network = await PrivateNetwork.create();
     members.push(await addNode('n1', SECRET, '-raft-bootstrap'));
     for (const id of ['n2', 'n3']) members.push(await addNode(id, SECRET));
-    stranger = await addNode('stranger', 'the secret of another cluster', '-raft-bootstrap');
+    outsider = await addNode('outsider', 'the secret of another cluster', '-raft-bootstrap');
     const flags = [
       '-node-id=mx',
       '-smtp-host=0.0.0.0',
@@ -121,8 +121,8 @@ describe.skipIf(!hasPrivateNetworks() || !hasPrograms('redis-cli'))('multicast d
 
   it('ignores a node with another secret, and starts no cluster without bootstrap', async () => {
     const early = [members[1]!, members[2]!, mail];
-    for (const daemon of [stranger, ...early]) daemon.launch();
-    await stranger.prints('Ready to accept connections');
+    for (const daemon of [outsider, ...early]) daemon.launch();
+    await outsider.prints('Ready to accept connections');
     for (const daemon of early) {
       await daemon.prints('10.77.0.4:6379: discovery challenge failed');
       expect(daemon.output).not.toMatch(/Entering leader state|Store connected/);
@@ -135,9 +135,9 @@ describe.skipIf(!hasPrivateNetworks() || !hasPrograms('redis-cli'))('multicast d
     await mailNodeWorks();
     expect((await cli('smtp', 'test')).output).toContain('Passed: 1 node');
     expect(await ask(members[0]!, 'SET kept yes')).toBe('OK');
-    expect(await ask(stranger, 'RAFT.LISTPEERS')).toMatch(/^id=stranger .*$/);
-    expect(await ask(stranger, 'DBSIZE')).toBe('0');
-    expect(await stranger.end('SIGTERM')).toBe(0);
+    expect(await ask(outsider, 'RAFT.LISTPEERS')).toMatch(/^id=outsider .*$/);
+    expect(await ask(outsider, 'DBSIZE')).toBe('0');
+    expect(await outsider.end('SIGTERM')).toBe(0);
   });
 
   it('recovers when all store nodes restart with new addresses', async () => {

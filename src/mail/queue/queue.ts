@@ -255,7 +255,7 @@ export class MailQueue {
     return signature === undefined ? first : Buffer.concat([Buffer.from(signature), first]);
   }
 
-  /** The whole message. A known `head` is not read again. Rejects with PartMissing. */
+  /** Reads the whole message, reusing `head` if it is given. Rejects with PartMissing. */
   async *body(job: Job, head?: Buffer): AsyncGenerator<Buffer> {
     const { large } = job.payload as Content;
     yield head ?? (await this.head(job));
