@@ -125,7 +125,7 @@ it.skipIf(!HAS_ALIASES)(
   async () => {
     const send = await connect(a, '127.0.0.2');
     expect(await send('SENTINEL GET-MASTER-ADDR-BY-NAME x')).toBe(`127.0.0.2,${a.port}`);
-    expect((await send('CLUSTER SLOTS')).match(/127[\d.]+/g)).toEqual([
+    expect((await send('CLUSTER SLOTS')).match(/\d+(?:\.\d+){3}/g)).toEqual([
       '127.0.0.2',
       '127.0.0.2',
       ADDED_BY,
