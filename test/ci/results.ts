@@ -10,13 +10,21 @@ export interface Result {
   /** Includes the names of the enclosing suites. */
   readonly name: string;
   readonly status: 'passed' | 'failed' | 'skipped';
+  /** The first line of a failed test's error. */
+  readonly cause?: string | undefined;
+}
+
+interface TestReport {
+  readonly fullName: string;
+  readonly status: string;
+  readonly failureMessages: readonly string[] | null;
 }
 
 interface FileReport {
   readonly name: string;
   readonly status: string;
   readonly message: string;
-  readonly assertionResults: readonly { readonly fullName: string; readonly status: string }[];
+  readonly assertionResults: readonly TestReport[];
 }
 
 export function readResults(report: string): Result[] {
@@ -30,10 +38,11 @@ export function readResults(report: string): Result[] {
 function resultsOf(report: FileReport): Result[] {
   const file = relative(join(REPOSITORY, 'test'), report.name);
   const results = report.assertionResults.map(
-    ({ fullName, status }): Result => ({
+    ({ fullName, status, failureMessages }): Result => ({
       file,
       name: fullName,
       status: status === 'passed' || status === 'failed' ? status : 'skipped',
+      cause: failureMessages?.[0]?.split('\n')[0],
     }),
   );
   if (report.status === 'failed' && !results.some(({ status }) => status === 'failed')) {

@@ -29,6 +29,11 @@ it('a listed skip passes and is printed with its reason', () => {
   });
 });
 
+it('a failure is printed with its cause', () => {
+  const { lines } = verdictOf([OTHER, { ...result('failed'), cause: 'expected 1 to be 2' }], []);
+  expect(lines[0]).toBe('ci: FAILED compat/lists.test.ts: lists agree (expected 1 to be 2)');
+});
+
 it.each<[string, Result[], string[]]>([
   ['no test ran', [], []],
   ['another step failed', [OTHER], ['npm run check']],

@@ -16,7 +16,7 @@ export function verdictOf(results: readonly Result[], otherFailures: readonly st
   for (const result of results) {
     const reason = reasonToSkip(result);
     if (result.status === 'passed') passed++;
-    else if (result.status === 'failed') failures.push(titleOf(result));
+    else if (result.status === 'failed') failures.push(withCause(result));
     else if (reason !== null) skips.push(`${titleOf(result)} (${reason})`);
     else failures.push(`${titleOf(result)} (skipped, but not listed in test/ci/skips.ts)`);
   }
@@ -29,4 +29,8 @@ export function verdictOf(results: readonly Result[], otherFailures: readonly st
       `${passed} passed, ${failures.length} failed, ${skips.length} skipped`,
     ],
   };
+}
+
+function withCause(result: Result): string {
+  return result.cause ? `${titleOf(result)} (${result.cause})` : titleOf(result);
 }
