@@ -74,6 +74,8 @@ export const SCRIPT_DATABASE_LEVEL = 4;
 export const SHARED_BUDGET_LEVEL = 4;
 /** A script that returns a plain array uses no fuel for looking up fields such as `err` in it. */
 export const ARRAY_REPLY_LEVEL = 4;
+/** Scripts start from a compact Lua heap, which changes addresses and the fuel of allocations. */
+export const COMPACT_IMAGE_LEVEL = 4;
 /** Liveness messages say whether a script is running. Older members would close the connection. */
 export const SCRIPT_LIVENESS_LEVEL = 4;
 /**

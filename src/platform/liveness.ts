@@ -64,7 +64,8 @@ export class MainTicks {
   }
 
   enterScript(): void {
-    Atomics.or(this.words, 1, IN_SCRIPT);
+    // Only this thread writes the word, so a plain read is current.
+    if ((this.words[1]! & IN_SCRIPT) === 0) Atomics.or(this.words, 1, IN_SCRIPT);
   }
 
   tick(delayed: boolean): void {

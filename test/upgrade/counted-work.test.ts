@@ -48,11 +48,13 @@ const PROGRAMS = [
   "return cmsgpack.unpack(cmsgpack.pack({1, 'a', {b = 2}})), struct.pack('>i2', bit.bxor(1, 2))",
   'cjson.encode_number_precision(3); return cjson.encode({1234, 999, 1 / 3})',
   "return cjson.encode({1234, {a = 'b/\\n', [2] = false}, cjson.null})",
+  "local s = ('a'):rep(70000); return #cjson.decode(cjson.encode({s, s .. '/', s:sub(-2000)}))",
+  "return cjson.encode(cjson.decode(' [ 1 ,\\r\\n{ } ] ')), cjson.decode(12), pcall(cjson.decode, '')",
   'return coroutine.wrap(function() coroutine.yield(redis.call("ECHO", 12.5)) end)()',
 ];
 
 const JSON_PIECES = [
-  ...'{ } [ ] : , , " " \\ \\n \\u00e9 0 007 12 -3 1.5 e2 x true null \0 \t \xff'.split(' '),
+  ...'{ } [ ] : , , " " \\ \\n \\u00e9 0 007 12 -3 1.5 e2 x true null \0 \t \v \xff'.split(' '),
   '999999999999999',
   '9007199254740993',
   'a'.repeat(31),
@@ -113,6 +115,17 @@ describe.skipIf(!hasRelease(RELEASE))('replies and counted work equal those of 0
       expect(run('EVAL', script, '0')).toEqual(first);
     }
   });
+
+  it.each(['', "redis.call('INCR', 'n')", 'pcall(error)', 'cjson.encode({{}})'])(
+    'for an endless loop with the body "%s"',
+    (body) => {
+      const run = bothVersions(2);
+      run('CONFIG', 'SET', 'busy-reply-threshold', '1');
+      const { reply } = run('EVAL', `while true do ${body} end`, '0');
+      expect(JSON.stringify(reply)).toContain('was stopped');
+      run('GET', 'n');
+    },
+  );
 
   it('for functions', () => {
     const run = bothVersions(RELEASED_LEVEL);

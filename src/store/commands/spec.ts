@@ -177,6 +177,10 @@ export interface Command extends OptionalFacts {
   /** Number of arguments with the name (and the parent's); negative: at least that many. */
   readonly arity: number;
   readonly flags: readonly CommandFlag[];
+  /** Whether `flags` has `write`, `denyoom` and `noscript`, for tests on the hot path. */
+  readonly isWrite: boolean;
+  readonly isDenyOom: boolean;
+  readonly isNoScript: boolean;
   readonly group: CommandGroup;
   /** The argument that is its only key; 0 if it has none, or may have several. */
   readonly onlyKeyAt: number;
@@ -225,6 +229,9 @@ export function rowsOf(group: CommandGroup): MakeRow {
       name,
       arity,
       flags: hasMovableKeys ? [...flags, 'movablekeys'] : flags,
+      isWrite: flags.includes('write'),
+      isDenyOom: flags.includes('denyoom'),
+      isNoScript: flags.includes('noscript'),
       group,
       onlyKeyAt: onlyKeyOf(facts.keys ?? []),
       run,

@@ -6,8 +6,6 @@ import type { LuaVm } from './lua-vm.js';
 
 const FUEL_PER_TOKEN = 30;
 const FUEL_PER_LEVEL = 100;
-const BLANK = /[ \t\n\r]*/y;
-const PLAIN = /[^"\\\0]*/y;
 const NUMBER =
   /[-+]?(?:0x(?:[0-9a-f]+\.?[0-9a-f]*|\.[0-9a-f]+)(?:p[-+]?\d+)?|inf(?:inity)?|nan|(?:\d+\.?\d*|\.\d+)(?:e[-+]?\d+)?)/iy;
 const INVALID_JSON_NUMBER = /\+|-?(?:0[x0-9]|inf|nan)/iy;
@@ -48,11 +46,10 @@ const SINGLE: Readonly<Record<string, Token>> = {
 
 const QUOTE = 0x22;
 const BACKSLASH = 0x5c;
+const MINUS = 0x2d;
 const ZERO = 0x30;
 /** Integers with up to this many digits are exact. */
 const EXACT_DIGITS = 15;
-/** A loop finds the end of a short string faster than a regular expression does. */
-const SHORT_STRING = 32;
 
 /** The tokens of one character, by character code. */
 const PUNCTUATION = Array.from({ length: 256 }, (_, code) => SINGLE[String.fromCharCode(code)]);
@@ -67,24 +64,36 @@ export class JsonDecoder {
   readonly #vm: LuaVm;
   readonly #state: number;
   readonly #settings: JsonSettings;
-  readonly #text: string;
+  /** The addresses of the Lua string and of its bytes. */
+  readonly #source: number;
+  readonly #start: number;
+  #copy: string | null = null;
   #at = 0;
   /** Position and value of the last token. */
   #index = 0;
-  #string = '';
+  /** Null for a string without escapes, which is still in the source. */
+  #string: string | null = null;
   #number = 0;
 
-  constructor(vm: LuaVm, state: number, settings: JsonSettings, text: string) {
+  /** `source` must stay on the Lua stack. */
+  constructor(vm: LuaVm, state: number, settings: JsonSettings, source: number) {
     this.#vm = vm;
     this.#state = state;
     this.#settings = settings;
-    this.#text = text;
+    this.#source = source;
+    this.#start = vm.memory.startOf(source);
+  }
+
+  /** The source as a JavaScript string, which only the less common tokens need. */
+  get #text(): string {
+    this.#copy ??= this.#vm.memory.textOf(this.#source);
+    return this.#copy;
   }
 
   /** Decodes the whole text and pushes the value. */
   decode(): void {
-    const text = this.#text;
-    if (text.length >= 2 && (text[0] === '\0' || text[1] === '\0')) {
+    const length = this.#vm.memory.lengthOf(this.#source);
+    if (length >= 2 && (this.#codeAt(0) === 0 || this.#codeAt(1) === 0)) {
       this.#vm.raise(this.#state, 'JSON parser does not support UTF-16 or UTF-32');
     }
     this.#value(this.#next(), 0);
@@ -97,7 +106,7 @@ export class JsonDecoder {
     const state = this.#state;
     switch (token) {
       case 'T_STRING':
-        this.#vm.pushString(state, this.#string);
+        this.#pushString();
         return;
       case 'T_NUMBER':
         lua.lua_pushnumber(state, this.#number);
@@ -119,6 +128,13 @@ export class JsonDecoder {
     }
   }
 
+  #pushString(): void {
+    const vm = this.#vm;
+    const start = this.#start;
+    if (this.#string !== null) vm.pushString(this.#state, this.#string);
+    else vm.pushBytes(this.#state, vm.memory.bytes, start + this.#index + 1, start + this.#at - 1);
+  }
+
   #descend(depth: number): void {
     this.#vm.charge(FUEL_PER_LEVEL);
     if (depth <= this.#settings.decodeDepth && this.#vm.lua.lua_checkstack(this.#state, 3) !== 0) {
@@ -136,7 +152,7 @@ export class JsonDecoder {
     if (token === 'T_OBJ_END') return;
     for (;;) {
       if (token !== 'T_STRING') this.#unexpected('object key string', token);
-      this.#vm.pushString(this.#state, this.#string);
+      this.#pushString();
       token = this.#next();
       if (token !== 'T_COLON') this.#unexpected('colon', token);
       this.#value(this.#next(), depth);
@@ -185,10 +201,9 @@ export class JsonDecoder {
 
   #next(): Token {
     this.#vm.charge(FUEL_PER_TOKEN);
-    const first = this.#codeAt(this.#at);
-    if (first === 32 || (first >= 9 && first <= 13)) this.#at += this.#match(BLANK)!.length;
+    let code = this.#codeAt(this.#at);
+    while (isBlank(code)) code = this.#codeAt(++this.#at);
     this.#index = this.#at;
-    const code = this.#codeAt(this.#at);
     const single = PUNCTUATION[code];
     if (single !== undefined) {
       this.#at++;
@@ -196,16 +211,16 @@ export class JsonDecoder {
     }
     if (code === QUOTE) return this.#readString();
     if (code === 0) return 'T_END';
-    return this.#readWord(this.#text[this.#at]!);
+    return this.#readWord(code);
   }
 
   /** lua-cjson reads C strings, so NUL and the end of the text mean the same. */
   #codeAt(at: number): number {
-    return at < this.#text.length ? this.#text.charCodeAt(at) : 0;
+    return this.#vm.memory.bytes[this.#start + at]!;
   }
 
-  #readWord(char: string): Token {
-    const isNumber = char === '-' || (char >= '0' && char <= '9');
+  #readWord(first: number): Token {
+    const isNumber = first === MINUS || (first >= ZERO && first <= ZERO + 9);
     const { decodeInvalid } = this.#settings;
     if (isNumber) {
       if (!decodeInvalid && this.#match(INVALID_JSON_NUMBER) !== null) {
@@ -251,18 +266,24 @@ export class JsonDecoder {
 
   /** The position of the next quote, backslash or NUL. */
   #endOfPlain(): number {
-    const limit = this.#at + SHORT_STRING;
-    for (let at = this.#at; at < limit; at++) {
-      const code = this.#codeAt(at);
-      if (code === QUOTE || code === BACKSLASH || code === 0) return at;
+    const { bytes } = this.#vm.memory;
+    for (let at = this.#start + this.#at; ; at++) {
+      const code = bytes[at]!;
+      if (code === QUOTE || code === BACKSLASH || code === 0) return at - this.#start;
     }
-    PLAIN.lastIndex = limit;
-    PLAIN.test(this.#text);
-    return PLAIN.lastIndex;
   }
 
   #readString(): Token {
-    this.#at++;
+    const start = ++this.#at;
+    const end = this.#endOfPlain();
+    if (this.#codeAt(end) !== QUOTE) return this.#readEscapedString();
+    this.#at = end + 1;
+    this.#string = null;
+    this.#vm.charge((end - start) >> 3);
+    return 'T_STRING';
+  }
+
+  #readEscapedString(): Token {
     let text = '';
     for (;;) {
       const end = this.#endOfPlain();
@@ -315,6 +336,11 @@ export class JsonDecoder {
     const digits = HEX4.exec(this.#text)?.[0];
     return digits === undefined ? null : Number.parseInt(digits, 16);
   }
+}
+
+/** Space, tab, line feed or carriage return. */
+function isBlank(code: number): boolean {
+  return code <= 32 && (code === 32 || code === 9 || code === 10 || code === 13);
 }
 
 /** Parses a word matched by NUMBER, like strtod. */

@@ -1,5 +1,6 @@
 // Encodes a Lua value as JSON. The members of an object are in the order of the Lua table.
 
+import { JsonOutput } from './cjson-output.js';
 import type { JsonSettings } from './cjson-settings.js';
 import {
   LUA_TBOOLEAN,
@@ -14,29 +15,12 @@ import type { LuaVm } from './lua-vm.js';
 import { formatGeneral } from './number-format.js';
 
 const FUEL_PER_VALUE = 20;
-/** Characters that are escaped. */
-const SPECIAL = /["\\/\x00-\x1f\x7f]/;
-const SPECIALS = new RegExp(SPECIAL, 'g');
-const ESCAPES: Readonly<Record<string, string>> = {
-  '"': '\\"',
-  '\\': '\\\\',
-  '/': '\\/',
-  '\b': '\\b',
-  '\t': '\\t',
-  '\n': '\\n',
-  '\f': '\\f',
-  '\r': '\\r',
-};
-
-function escapeOf(char: string): string {
-  return ESCAPES[char] ?? `\\u${char.charCodeAt(0).toString(16).padStart(4, '0')}`;
-}
 
 export class JsonEncoder {
   readonly #vm: LuaVm;
   readonly #state: number;
   readonly #settings: JsonSettings;
-  #text = '';
+  readonly #out = new JsonOutput();
 
   constructor(vm: LuaVm, state: number, settings: JsonSettings) {
     this.#vm = vm;
@@ -44,10 +28,10 @@ export class JsonEncoder {
     this.#settings = settings;
   }
 
-  /** Encodes the value on top of the stack, without popping it. */
-  encode(): string {
+  /** Encodes the value on top of the stack, and pushes the JSON text. */
+  encode(): void {
     this.#value(0);
-    return this.#text;
+    this.#vm.pushBytes(this.#state, this.#out.bytes, 0, this.#out.length);
   }
 
   #value(depth: number): void {
@@ -57,23 +41,23 @@ export class JsonEncoder {
     const type = memory.typeAt(this.#state, -1);
     switch (type) {
       case LUA_TSTRING:
-        this.#string();
+        this.#string(-1);
         return;
       case LUA_TNUMBER:
-        this.#number();
+        this.#number(-1);
         return;
       case LUA_TBOOLEAN:
-        this.#text += lua.lua_toboolean(this.#state, -1) !== 0 ? 'true' : 'false';
+        this.#out.putText(lua.lua_toboolean(this.#state, -1) !== 0 ? 'true' : 'false');
         return;
       case LUA_TTABLE:
         this.#table(depth + 1);
         return;
       case LUA_TNIL:
-        this.#text += 'null';
+        this.#out.putText('null');
         return;
       default:
         if (type === LUA_TLIGHTUSERDATA && lua.lua_touserdata(this.#state, -1) === 0) {
-          this.#text += 'null';
+          this.#out.putText('null');
           return;
         }
         this.#fail(type, 'type not supported');
@@ -84,23 +68,26 @@ export class JsonEncoder {
     return this.#vm.raise(this.#state, `Cannot serialise ${TYPE_NAMES[type]}: ${reason}`);
   }
 
-  #string(): void {
-    const text = this.#vm.toText(this.#state, -1) ?? '';
-    this.#vm.charge(text.length >> 2);
-    this.#text += `"${SPECIAL.test(text) ? text.replace(SPECIALS, escapeOf) : text}"`;
+  #string(index: number): void {
+    const vm = this.#vm;
+    const string = vm.readString(this.#state, index);
+    const start = vm.memory.startOf(string);
+    const length = vm.memory.lengthOf(string);
+    vm.charge(length >> 2);
+    this.#out.putQuoted(vm.memory.bytes, start, start + length);
   }
 
-  #number(): void {
-    const value = this.#vm.memory.numberAt(this.#state, -1);
+  #number(index: number): void {
+    const value = this.#vm.memory.numberAt(this.#state, index);
     const { encodeInvalid, precision } = this.#settings;
     if (!Number.isFinite(value)) {
       if (encodeInvalid === false) this.#fail(LUA_TNUMBER, 'must not be NaN or Inf');
       if (encodeInvalid === 'null') {
-        this.#text += 'null';
+        this.#out.putText('null');
         return;
       }
     }
-    this.#text += formatGeneral(value, precision);
+    this.#out.putText(formatGeneral(value, precision));
   }
 
   #table(depth: number): void {
@@ -131,48 +118,42 @@ export class JsonEncoder {
 
   #array(length: number, depth: number): void {
     const { lua, memory } = this.#vm;
-    this.#text += '[';
+    this.#out.putChar('[');
     for (let i = 1; i <= length; i++) {
-      if (i > 1) this.#text += ',';
+      if (i > 1) this.#out.putChar(',');
       lua.lua_rawgeti(this.#state, -1, i);
       this.#value(depth);
       memory.pop(this.#state);
     }
-    this.#text += ']';
+    this.#out.putChar(']');
   }
 
   #object(depth: number): void {
     const { lua, memory } = this.#vm;
     const state = this.#state;
-    let separator = '{';
+    this.#out.putChar('{');
     lua.lua_pushnil(state);
-    while (lua.lua_next(state, -2) !== 0) {
-      this.#text += separator;
-      separator = ',';
+    for (let count = 0; lua.lua_next(state, -2) !== 0; count++) {
+      if (count > 0) this.#out.putChar(',');
       this.#key();
       this.#value(depth);
       memory.pop(state);
     }
-    this.#text += separator === '{' ? '{}' : '}';
+    this.#out.putChar('}');
   }
 
   /** Encodes the key below the value on top of the stack. */
   #key(): void {
-    const { lua, memory } = this.#vm;
-    const state = this.#state;
-    const type = memory.typeAt(state, -2);
-    if (type !== LUA_TSTRING && type !== LUA_TNUMBER) {
+    const type = this.#vm.memory.typeAt(this.#state, -2);
+    if (type === LUA_TSTRING) {
+      this.#string(-2);
+    } else if (type === LUA_TNUMBER) {
+      this.#out.putChar('"');
+      this.#number(-2);
+      this.#out.putChar('"');
+    } else {
       this.#fail(type, 'table key must be a number or string');
     }
-    lua.lua_pushvalue(state, -2);
-    if (type === LUA_TSTRING) {
-      this.#string();
-    } else {
-      this.#text += '"';
-      this.#number();
-      this.#text += '"';
-    }
-    memory.pop(state);
-    this.#text += ':';
+    this.#out.putChar(':');
   }
 }

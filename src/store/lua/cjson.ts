@@ -26,12 +26,12 @@ export function cjson(vm: LuaVm): Library {
     functions: {
       encode: (state) => {
         oneArgument(state, 'encode');
-        vm.pushString(state, new JsonEncoder(vm, state, settings).encode());
+        new JsonEncoder(vm, state, settings).encode();
         return 1;
       },
       decode: (state) => {
         oneArgument(state, 'decode');
-        new JsonDecoder(vm, state, settings, vm.textArgument(state, 1, 'decode')).decode();
+        new JsonDecoder(vm, state, settings, vm.stringArgument(state, 1, 'decode')).decode();
         return 1;
       },
       ...settingFunctions(vm, settings, () => {

@@ -10,7 +10,9 @@
 // them is refused.
 
 import { assert } from '../../base/assert.js';
-import { name, u32, WasmReader } from './wasm-bytes.js';
+import { KIND, name, SECTION, u32, WasmReader } from '../../base/wasm/encoding.js';
+import { I32, MUTABLE, NO_RESULT, OP, skipImmediates } from '../../base/wasm/instructions.js';
+import { withoutHookTest } from './debug-hooks.js';
 
 export const FUEL_EXPORT = 'fuel';
 export const DEPTH_EXPORT = 'depth';
@@ -19,71 +21,17 @@ export const DEPTH_EXPORT = 'depth';
 export const DEPTH_MAX = 500;
 
 const HEADER_BYTES = 8;
-const IMPORT_SECTION = 2;
-const GLOBAL_SECTION = 6;
-const EXPORT_SECTION = 7;
-const CODE_SECTION = 10;
-const EXPORTED_GLOBAL = 3;
-const I32 = 0x7f;
-const MUTABLE = 1;
-const UNREACHABLE = 0x00;
-const LOOP = 0x03;
-const IF = 0x04;
-const END = 0x0b;
-const CALL = 0x10;
-const GLOBAL_GET = 0x23;
-const GLOBAL_SET = 0x24;
-const I32_CONST = 0x41;
-const I32_LT_S = 0x48;
-const I32_GT_S = 0x4a;
-const I32_ADD = 0x6a;
-const I32_SUB = 0x6b;
-const NO_RESULT = 0x40;
 /** A new global: type, mutability, initial value 0. */
-const COUNTER = [I32, MUTABLE, I32_CONST, 0, END];
-
-/**
- * Functions that skip the immediate arguments of an instruction (core specification, section 5.4).
- */
-const IMMEDIATES = new Map<number, (reader: WasmReader) => void>();
-
-function immediates(from: number, to: number, skip: (reader: WasmReader) => void): void {
-  for (let opcode = from; opcode <= to; opcode++) IMMEDIATES.set(opcode, skip);
-}
-
-const oneInteger = (reader: WasmReader): void => reader.skipInteger();
-const twoIntegers = (reader: WasmReader): void => {
-  reader.skipInteger();
-  reader.skipInteger();
-};
-const integers = (reader: WasmReader): void => {
-  for (let left = reader.u32(); left > 0; left--) reader.skipInteger();
-};
-
-immediates(0x02, 0x04, oneInteger);
-immediates(0x0c, 0x0d, oneInteger);
-immediates(0x0e, 0x0e, (reader) => {
-  integers(reader);
-  reader.skipInteger();
-});
-immediates(0x10, 0x10, oneInteger);
-immediates(0x11, 0x11, twoIntegers);
-immediates(0x1c, 0x1c, integers);
-immediates(0x20, 0x26, oneInteger);
-immediates(0x28, 0x3e, twoIntegers);
-immediates(0x3f, 0x42, oneInteger);
-immediates(0x43, 0x43, (reader) => void reader.take(4));
-immediates(0x44, 0x44, (reader) => void reader.take(8));
-immediates(0xd0, 0xd0, oneInteger);
-immediates(0xd2, 0xd2, oneInteger);
-immediates(0xfc, 0xfc, (reader) => {
-  assert(reader.u32() < 8, 'the interpreter has no bulk memory instructions');
-});
-immediates(0xfd, 0xfe, () => assert(false, 'the interpreter has no vector or atomic instructions'));
+const COUNTER = [I32, MUTABLE, OP.const, 0, OP.end];
+/** Of luaV_execute. Its local variables are numbered after them. */
+const EXECUTE_PARAMETERS = 2;
 
 /** Instructions inserted at each place. */
 interface Meters {
   readonly atLoop: readonly number[];
+  /** Also before a `return`. */
+  readonly beforeCall: readonly number[];
+  readonly afterCall: readonly number[];
   readonly beforeSelfCall: readonly number[];
   readonly afterSelfCall: readonly number[];
 }
@@ -99,19 +47,19 @@ export function meterFuel(binary: Uint8Array): Uint8Array {
     const id = reader.byte();
     const content = reader.take(reader.u32());
     let written = content;
-    if (id === IMPORT_SECTION) {
+    if (id === SECTION.imports) {
       imported = new WasmReader(content).u32();
-    } else if (id === GLOBAL_SECTION) {
+    } else if (id === SECTION.globals) {
       firstGlobal = new WasmReader(content).u32();
       written = appended(content, [COUNTER, COUNTER]);
-    } else if (id === EXPORT_SECTION) {
+    } else if (id === SECTION.exports) {
       assert(firstGlobal >= 0, 'the global section is before the export section');
       written = appended(content, [
-        [...name(FUEL_EXPORT), EXPORTED_GLOBAL, ...u32(firstGlobal)],
-        [...name(DEPTH_EXPORT), EXPORTED_GLOBAL, ...u32(firstGlobal + 1)],
+        [...name(FUEL_EXPORT), KIND.global, ...u32(firstGlobal)],
+        [...name(DEPTH_EXPORT), KIND.global, ...u32(firstGlobal + 1)],
       ]);
-    } else if (id === CODE_SECTION) {
-      written = meteredCode(content, imported, metersFor(firstGlobal, firstGlobal + 1));
+    } else if (id === SECTION.code) {
+      written = meteredCode(content, imported, firstGlobal);
     }
     out.write([id, ...u32(written.length)]);
     out.write(written);
@@ -131,23 +79,28 @@ function appended(content: Uint8Array, elements: readonly (readonly number[])[])
   return out.bytes();
 }
 
-function metersFor(fuel: number, depth: number): Meters {
-  const add = (global: number, operation: number): number[] => {
-    const get = [GLOBAL_GET, ...u32(global)];
-    return [...get, I32_CONST, 1, operation, GLOBAL_SET, ...u32(global)];
+/** `fuel`: the index of its global. The depth is in the next one. */
+function metersFor(fuel: number): Meters {
+  const depth = fuel + 1;
+  const step = (global: number, operation: number): number[] => {
+    const get = [OP.globalGet, ...u32(global)];
+    return [...get, OP.const, 1, operation, OP.globalSet, ...u32(global)];
   };
-  const trapWhen = (global: number, limit: readonly number[], comparison: number): number[] => {
-    const compare = [GLOBAL_GET, ...u32(global), I32_CONST, ...limit, comparison];
-    return [...compare, IF, NO_RESULT, UNREACHABLE, END];
+  const trapWhen = (global: number, comparison: number, limit: number): number[] => {
+    const compare = [OP.globalGet, ...u32(global), OP.const, ...u32(limit), comparison];
+    return [...compare, OP.if, NO_RESULT, OP.unreachable, OP.end];
   };
   return {
-    atLoop: [...add(fuel, I32_SUB), ...trapWhen(fuel, [0], I32_LT_S)],
-    beforeSelfCall: [...add(depth, I32_ADD), ...trapWhen(depth, u32(DEPTH_MAX), I32_GT_S)],
-    afterSelfCall: add(depth, I32_SUB),
+    atLoop: [...step(fuel, OP.subtract), ...trapWhen(fuel, OP.lessThan, 0)],
+    beforeCall: [],
+    afterCall: [],
+    beforeSelfCall: [...step(depth, OP.add), ...trapWhen(depth, OP.greaterThan, DEPTH_MAX)],
+    afterSelfCall: step(depth, OP.subtract),
   };
 }
 
-function meteredCode(content: Uint8Array, firstIndex: number, meters: Meters): Uint8Array {
+function meteredCode(content: Uint8Array, firstIndex: number, fuel: number): Uint8Array {
+  const meters = metersFor(fuel);
   const reader = new WasmReader(content);
   const count = reader.u32();
   const out = new ByteWriter(content.length * 2);
@@ -155,36 +108,82 @@ function meteredCode(content: Uint8Array, firstIndex: number, meters: Meters): U
   const body = new ByteWriter(content.length * 2);
   for (let i = 0; i < count; i++) {
     body.clear();
-    writeBody(body, reader.take(reader.u32()), firstIndex + i, meters);
+    const original = reader.take(reader.u32());
+    const execute = withoutHookTest(original);
+    if (execute === null) writeFunction(body, original, firstIndex + i, meters);
+    else writeExecute(body, execute, firstIndex + i, fuel);
     out.write(u32(body.length));
     out.write(body.bytes());
   }
   return out.bytes();
 }
 
-function writeBody(out: ByteWriter, body: Uint8Array, self: number, meters: Meters): void {
+function writeFunction(out: ByteWriter, body: Uint8Array, self: number, meters: Meters): void {
   const reader = new WasmReader(body);
-  for (let groups = reader.u32(); groups > 0; groups--) twoIntegers(reader);
-  let copied = 0;
-  while (reader.at < body.length) {
+  readLocals(reader);
+  out.write(body.subarray(0, reader.at));
+  writeInstructions(out, reader, self, meters);
+}
+
+/**
+ * luaV_execute loops once per Lua instruction, so it keeps the fuel in a local variable. It updates
+ * the global whenever other code can read it: at calls, at the trap, and when it returns.
+ */
+function writeExecute(out: ByteWriter, body: Uint8Array, self: number, fuel: number): void {
+  const reader = new WasmReader(body);
+  const local = u32(EXECUTE_PARAMETERS + readLocals(reader));
+  const load = [OP.globalGet, ...u32(fuel), OP.localSet, ...local];
+  const store = [OP.localGet, ...local, OP.globalSet, ...u32(fuel)];
+  const step = [OP.localGet, ...local, OP.const, 1, OP.subtract, OP.localTee, ...local];
+  const trap = [OP.const, 0, OP.lessThan, OP.if, NO_RESULT, ...store, OP.unreachable, OP.end];
+  const meters = { atLoop: [...step, ...trap], beforeCall: store, afterCall: load };
+  out.write(appended(body.subarray(0, reader.at), [[1, I32]]));
+  // The function's own `end` closes this block, so every branch out of it reaches the store.
+  out.write([...load, OP.block, NO_RESULT]);
+  writeInstructions(out, reader, self, { ...metersFor(fuel), ...meters });
+  out.write([...store, OP.end]);
+}
+
+/** Reads the declarations at the start of a function body and returns the number of variables. */
+function readLocals(reader: WasmReader): number {
+  let count = 0;
+  for (let groups = reader.u32(); groups > 0; groups--) {
+    count += reader.u32();
+    reader.byte();
+  }
+  return count;
+}
+
+function writeInstructions(
+  out: ByteWriter,
+  reader: WasmReader,
+  self: number,
+  meters: Meters,
+): void {
+  const { bytes } = reader;
+  let copied = reader.at;
+  const insert = (at: number, instructions: readonly number[]): void => {
+    if (instructions.length === 0) return;
+    out.write(bytes.subarray(copied, at));
+    out.write(instructions);
+    copied = at;
+  };
+  while (reader.at < bytes.length) {
     const start = reader.at;
     const opcode = reader.byte();
-    if (opcode === CALL && reader.u32() === self) {
-      out.write(body.subarray(copied, start));
-      out.write(meters.beforeSelfCall);
-      out.write(body.subarray(start, reader.at));
-      out.write(meters.afterSelfCall);
-      copied = reader.at;
-      continue;
+    const isSelfCall = opcode === OP.call && reader.u32() === self;
+    if (opcode !== OP.call) skipImmediates(reader, opcode);
+    if (opcode === OP.loop) insert(reader.at, meters.atLoop);
+    if (opcode === OP.return) insert(start, meters.beforeCall);
+    if (opcode !== OP.call && opcode !== OP.callIndirect) continue;
+    insert(start, meters.beforeCall);
+    if (isSelfCall) {
+      insert(start, meters.beforeSelfCall);
+      insert(reader.at, meters.afterSelfCall);
     }
-    if (opcode === CALL) continue;
-    IMMEDIATES.get(opcode)?.(reader);
-    if (opcode !== LOOP) continue;
-    out.write(body.subarray(copied, reader.at));
-    out.write(meters.atLoop);
-    copied = reader.at;
+    insert(reader.at, meters.afterCall);
   }
-  out.write(body.subarray(copied));
+  out.write(bytes.subarray(copied));
 }
 
 class ByteWriter {

@@ -2,22 +2,21 @@
 // WebAssembly functions, so a small generated module imports each function (type i32 -> i32) and
 // exports it again.
 
-import { moduleOf, name, section, u32, vector } from './wasm-bytes.js';
+import { KIND, moduleOf, name, SECTION, section, u32, vector } from '../../base/wasm/encoding.js';
+import { FUNCTION_TYPE, I32 } from '../../base/wasm/instructions.js';
 
 /** A lua_CFunction: gets the lua_State and returns the number of results on its stack. */
 export type HostFunction = (state: number) => number;
 
-const I32 = 0x7f;
-
 function bridge(count: number): WebAssembly.Module {
   const indexes = Array.from({ length: count }, (_, i) => i);
-  const type = [0x60, 1, I32, 1, I32];
-  const imports = indexes.map((i) => [...name('h'), ...name(`f${i}`), 0, 0]);
-  const exports = indexes.map((i) => [...name(`f${i}`), 0, ...u32(i)]);
+  const type = [FUNCTION_TYPE, 1, I32, 1, I32];
+  const imports = indexes.map((i) => [...name('h'), ...name(`f${i}`), KIND.function, 0]);
+  const exports = indexes.map((i) => [...name(`f${i}`), KIND.function, ...u32(i)]);
   return moduleOf([
-    section(1, vector([type])),
-    section(2, vector(imports)),
-    section(7, vector(exports)),
+    section(SECTION.types, vector([type])),
+    section(SECTION.imports, vector(imports)),
+    section(SECTION.exports, vector(exports)),
   ]);
 }
 

@@ -9,7 +9,7 @@ import { cjson } from './cjson.js';
 import { cmsgpack } from './cmsgpack.js';
 import type { HostFunction } from './host-functions.js';
 import type { Library, LibraryMaker } from './library.js';
-import { LUA_GLOBALSINDEX } from './lua-api.js';
+import { LUA_GCCOLLECT, LUA_GLOBALSINDEX } from './lua-api.js';
 import { type Image, type LuaInterpreter, LuaVm, OutOfFuel, OutOfMemory } from './lua-vm.js';
 import { mathRandom, RandomSequence } from './math-random.js';
 import { struct } from './struct.js';
@@ -50,6 +50,8 @@ export interface Prelude {
   readonly code: string;
   readonly results: number;
   readonly errorFuel: number;
+  /** Load the prelude with `LuaEngine.reloadCompactly`. */
+  readonly isCompact?: boolean;
 }
 
 export class LuaEngine {
@@ -130,6 +132,23 @@ export class LuaEngine {
     }
   }
 
+  /**
+   * Restores `image` and loads the function that was on top of the stack into it, as bytecode. That
+   * avoids the gaps that the compiler leaves in the heap, which every run would have to copy.
+   * Returns false, with the VM in no defined state, if Lua refuses the bytecode.
+   */
+  protected reloadCompactly(image: Image): boolean {
+    const { vm } = this;
+    const { state } = vm;
+    vm.getField(state, LUA_GLOBALSINDEX, 'string');
+    vm.getField(state, -1, 'dump');
+    vm.lua.lua_pushvalue(state, -3);
+    if (vm.lua.lua_pcall(state, 1, 1, 0) !== 0) return false;
+    const bytecode = vm.toText(state, -1)!;
+    vm.restore(image, vm.fuel);
+    return vm.loadBytecode(state, bytecode);
+  }
+
   /** The reason for an exception from the VM. Failed assertions are thrown again. */
   protected reasonOf(error: unknown): StopReason {
     if (error instanceof AssertionError) throw error;
@@ -148,7 +167,7 @@ export class LuaEngine {
     }
   }
 
-  #openLibraries(libraries: readonly Library[], { code, results }: Prelude): void {
+  #openLibraries(libraries: readonly Library[], prelude: Prelude): void {
     const { vm } = this;
     const { lua, state } = vm;
     lua.luaopen_base(state);
@@ -159,10 +178,12 @@ export class LuaEngine {
     lua.lua_settop(state, 0);
     let place = REFUSALS;
     for (const library of libraries) place = this.#addLibrary(library, place);
-    const loaded = vm.load(state, code, '=prelude');
-    assert(loaded, 'the prelude compiles');
+    const opened = vm.capture();
+    assert(vm.load(state, prelude.code, '=prelude'), 'the prelude compiles');
+    if (prelude.isCompact) assert(this.reloadCompactly(opened), 'the prelude loads as bytecode');
     for (let i = 0; i < REFUSALS; i++) vm.pushFunction(state, i);
-    assert(lua.lua_pcall(state, REFUSALS, results, 0) === 0, 'the prelude runs');
+    assert(lua.lua_pcall(state, REFUSALS, prelude.results, 0) === 0, 'the prelude runs');
+    if (prelude.isCompact) lua.lua_gc(state, LUA_GCCOLLECT, 0);
   }
 
   #addLibrary(library: Library, firstPlace: number): number {

@@ -4,14 +4,15 @@
 // uses no fuel either, and saves a call into WebAssembly. Indexes are stack positions as in the C
 // API; pseudo-indexes are not supported.
 
-import { latin1 } from '../../base/latin1.js';
 import { LUA_TNIL, LUA_TNONE, LUA_TNUMBER } from './lua-api.js';
+import { TextCache } from './text-cache.js';
 
 // Byte offsets in the structures of Lua 5.1 (lstate.h and lobject.h) on wasm32.
 const STATE_TOP = 8;
 const STATE_BASE = 12;
 const VALUE_SIZE = 16;
 const VALUE_TYPE = 8;
+const STRING_HASH = 8;
 const STRING_LENGTH = 12;
 const STRING_BYTES = 16;
 const TABLE_LOG_HASH_SIZE = 7;
@@ -19,6 +20,7 @@ const TABLE_HASH = 16;
 
 export class LuaMemory {
   readonly #memory: WebAssembly.Memory;
+  readonly #texts = new TextCache();
   bytes: Buffer;
   words: Int32Array;
   #doubles: Float64Array;
@@ -80,9 +82,14 @@ export class LuaMemory {
     return this.words[(string + STRING_LENGTH) >> 2]!;
   }
 
+  /** The address of a string's bytes, which a NUL follows. */
+  startOf(string: number): number {
+    return string + STRING_BYTES;
+  }
+
   textOf(string: number): string {
-    const start = string + STRING_BYTES;
-    return latin1(this.bytes, start, start + this.lengthOf(string));
+    const hash = this.words[(string + STRING_HASH) >> 2]!;
+    return this.#texts.textAt(this, this.startOf(string), this.lengthOf(string), hash);
   }
 
   /** True if the table has nothing outside its array part. May be false after deletions. */

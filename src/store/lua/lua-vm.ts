@@ -10,7 +10,7 @@
 // which throws through JavaScript frames, so a host function must not catch unknown exceptions.
 
 import { assert } from '../../base/assert.js';
-import { putLatin1 } from '../../base/latin1.js';
+import { copyBytes, putLatin1 } from '../../base/latin1.js';
 import { DEPTH_MAX, meterFuel } from './fuel-metering.js';
 import { type HostFunction, installHostFunctions } from './host-functions.js';
 import { LUA_GCCOUNT, LUA_TNUMBER, LUA_TSTRING, type LuaExports, TYPE_NAMES } from './lua-api.js';
@@ -227,19 +227,36 @@ export class LuaVm {
     this.lua.lua_pushlstring(state, this.#scratch, length);
   }
 
-  /**
-   * Returns a string or number as text, null for other types. lua_tolstring converts a number in
-   * place.
-   */
+  /** Like pushString, and at the same cost, for source[start, end). */
+  pushBytes(state: number, source: Buffer, start: number, end: number): void {
+    if (end - start > SCRATCH_BYTES) {
+      this.#pushLong(state, source.latin1Slice(start, end));
+      return;
+    }
+    copyBytes(source, start, end, this.memory.bytes, this.#scratch);
+    this.lua.lua_pushlstring(state, this.#scratch, end - start);
+  }
+
+  /** Returns a string or number as text, null for other types. */
   toText(state: number, index: number): string | null {
+    return this.#makeString(state, index)
+      ? this.memory.textOf(this.readString(state, index))
+      : null;
+  }
+
+  /** Converts a number in place. False if the value is neither a string nor a number. */
+  #makeString(state: number, index: number): boolean {
+    return this.isString(state, index) || this.lua.lua_tolstring(state, index, 0) !== 0;
+  }
+
+  /** Charges for reading the string at `index`, and returns its address. */
+  readString(state: number, index: number): number {
     const { memory } = this;
-    const isString = memory.typeAt(state, index) === LUA_TSTRING;
-    if (!isString && this.lua.lua_tolstring(state, index, 0) === 0) return null;
     const string = memory.objectAt(state, index);
     const length = memory.lengthOf(string);
     if (length > 1024) this.charge(Math.ceil(length / BYTES_PER_FUEL));
     this.countCopy(length);
-    return memory.textOf(string);
+    return string;
   }
 
   /**
@@ -258,6 +275,13 @@ export class LuaVm {
     const failed = wasm.luaL_loadbuffer(state, at, text.length, this.#scratch);
     wasm.free(at);
     return failed === 0;
+  }
+
+  /** Like `load`, for the output of string.dump. Refuses more than the scratch memory holds. */
+  loadBytecode(state: number, bytecode: string): boolean {
+    if (bytecode.length > SCRATCH_BYTES) return false;
+    putLatin1(this.memory.bytes, this.#scratch, bytecode);
+    return this.lua.luaL_loadbuffer(state, this.#scratch, bytecode.length, 0) === 0;
   }
 
   /** Pops a value and stores it in a field of the table at `index`, with metamethods. */
@@ -316,7 +340,13 @@ export class LuaVm {
 
   /** An argument of a host function as text; raises an error like luaL_checklstring. */
   textArgument(state: number, index: number, functionName: string): string {
-    return this.toText(state, index) ?? this.#raiseArgument(state, index, functionName, 'string');
+    return this.memory.textOf(this.stringArgument(state, index, functionName));
+  }
+
+  /** Like textArgument, but returns the address of the string. */
+  stringArgument(state: number, index: number, functionName: string): number {
+    if (this.#makeString(state, index)) return this.readString(state, index);
+    return this.#raiseArgument(state, index, functionName, 'string');
   }
 
   /**

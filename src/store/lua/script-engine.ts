@@ -1,5 +1,6 @@
 // Compiles and runs the scripts of EVAL. A compiled script is cached by its SHA1.
 
+import { COMPACT_IMAGE_LEVEL, STRICT_LUA_LEVEL } from '../../base/feature-levels.js';
 import type { LibraryMaker } from './library.js';
 import { LUA_GCCOLLECT } from './lua-api.js';
 import { ERROR_FUEL, GLOBALS, LuaEngine, type RunHandlers, type RunInput } from './lua-engine.js';
@@ -7,15 +8,21 @@ import type { Image, LuaInterpreter } from './lua-vm.js';
 import { scriptPrelude } from './prelude.js';
 
 const COMPILE_FUEL = 50_000_000;
+/** A larger heap has too much bytecode for LuaVm.loadBytecode. */
+const COMPACTED_BYTES_MAX = 512 * 1024;
 
 export class ScriptEngine extends LuaEngine {
   readonly #isStrict: boolean;
+  readonly #isCompact: boolean;
 
-  /** `isStrict`: as since the third feature level. */
-  constructor(interpreter: LuaInterpreter, makers: readonly LibraryMaker[], isStrict: boolean) {
+  /** `level`: the feature level of the cluster. */
+  constructor(interpreter: LuaInterpreter, makers: readonly LibraryMaker[], level: number) {
+    const isStrict = level >= STRICT_LUA_LEVEL;
+    const isCompact = level >= COMPACT_IMAGE_LEVEL;
     const errorFuel = isStrict ? ERROR_FUEL : 0;
-    super(interpreter, makers, { code: scriptPrelude(isStrict), results: 2, errorFuel });
+    super(interpreter, makers, { code: scriptPrelude(isStrict), results: 2, errorFuel, isCompact });
     this.#isStrict = isStrict;
+    this.#isCompact = isCompact;
   }
 
   /** Returns the compiled script or an error message. The result depends only on `text`. */
@@ -28,7 +35,7 @@ export class ScriptEngine extends LuaEngine {
       if (!vm.load(vm.state, text, '@user_script')) return vm.toText(vm.state, -1) ?? '';
       // Or each run would collect the garbage of the compiler again.
       if (this.#isStrict) vm.lua.lua_gc(vm.state, LUA_GCCOLLECT, 0);
-      const image = vm.capture();
+      const image = this.#capture();
       this.remember(sha, image);
       return image;
     } catch (error) {
@@ -36,6 +43,17 @@ export class ScriptEngine extends LuaEngine {
         ? 'script is too complex'
         : 'script cannot be compiled';
     }
+  }
+
+  /** The image with the script that was just compiled. */
+  #capture(): Image {
+    const { vm } = this;
+    const plain = vm.capture();
+    if (!this.#isCompact || plain.heap.length > COMPACTED_BYTES_MAX) return plain;
+    vm.addFuel(COMPILE_FUEL);
+    if (!this.reloadCompactly(this.base)) return plain;
+    vm.lua.lua_gc(vm.state, LUA_GCCOLLECT, 0);
+    return vm.capture();
   }
 
   run<T>(image: Image, { keys, args, fuel }: RunInput, handlers: RunHandlers<T>): T {

@@ -70,14 +70,14 @@ function argumentsOf(vm: LuaVm, state: number): string[] | string {
   const { memory } = vm;
   const count = memory.count(state);
   if (count === 0) return 'Please specify at least one argument for this redis lib call';
-  const args: string[] = [];
+  const args: string[] = new Array(count);
   for (let i = 1; i <= count; i++) {
     const text =
       memory.typeAt(state, i) === LUA_TNUMBER
         ? numberText(memory.numberAt(state, i))
         : vm.toText(state, i);
     if (text === null) return 'Lua redis lib command arguments must be strings or integers';
-    args.push(text);
+    args[i - 1] = text;
   }
   memory.pop(state, count);
   return args;
@@ -85,7 +85,9 @@ function argumentsOf(vm: LuaVm, state: number): string[] | string {
 
 /** All digits; the conversion of Lua keeps 14. */
 function numberText(value: number): string {
-  return value === 0 ? '0' : formatDouble(value);
+  // V8 formats a 32-bit integer much faster than a double. This also turns -0 into 0.
+  const small = value | 0;
+  return small === value ? `${small}` : formatDouble(value);
 }
 
 function callCommand(vm: LuaVm, scripting: ScriptCalls, state: number, raise: boolean): number {

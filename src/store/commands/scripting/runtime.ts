@@ -1,7 +1,7 @@
 // The script cache, which is the same on every member and part of snapshots.
 
 import { assert } from '../../../base/assert.js';
-import { STRICT_LUA_LEVEL } from '../../../base/feature-levels.js';
+import { BASE_LEVEL } from '../../../base/feature-levels.js';
 import { sha1Hex } from '../../../base/sha1.js';
 import type { LuaInterpreter } from '../../lua/lua-vm.js';
 import { ScriptEngine } from '../../lua/script-engine.js';
@@ -28,7 +28,7 @@ export class Scripting implements ScriptHost {
   readonly running: ScriptRun;
   readonly functions: FunctionLibraries;
   #engine: ScriptEngine | null = null;
-  #isStrict = false;
+  #level = BASE_LEVEL;
   /** The size of all cached scripts. */
   bytes = 0;
 
@@ -49,16 +49,15 @@ export class Scripting implements ScriptHost {
     this.#engine ??= new ScriptEngine(
       this.#interpreter,
       [(vm) => redisLibrary(vm, this.running, evalFunctions)],
-      this.#isStrict,
+      this.#level,
     );
     return this.#engine;
   }
 
-  /** Replaces the interpreter when the feature level crosses STRICT_LUA_LEVEL. */
+  /** Replaces the interpreter when the feature level changes. */
   set level(level: number) {
-    const isStrict = level >= STRICT_LUA_LEVEL;
-    if (isStrict !== this.#isStrict) this.#engine = null;
-    this.#isStrict = isStrict;
+    if (level !== this.#level) this.#engine = null;
+    this.#level = level;
     this.functions.level = level;
   }
 

@@ -132,19 +132,17 @@ export class ScriptRun implements ScriptCalls {
     const context = this.#context!;
     const command = this.#commands.find(args);
     if (command === null || command.level > context.level) return UNKNOWN;
-    const { flags } = command;
     if (!arityMatches(command, args.length)) return WRONG_COUNT;
-    if (flags.includes('noscript')) return NOT_FROM_SCRIPTS;
+    if (command.isNoScript) return NOT_FROM_SCRIPTS;
     const denial = denialInScript(context, command, args);
     if (denial !== null) {
       this.onDenied(context.permissions!, command, args, denial);
       return noPermissionInScript(context.permissions!, command, denial);
     }
-    const writes = flags.includes('write');
-    if (this.#readOnly && (writes || command.logged)) return READ_ONLY;
-    if (writes) {
+    if (this.#readOnly && (command.isWrite || command.logged)) return READ_ONLY;
+    if (command.isWrite) {
       if (this.#deniesAllWrites) return OUT_OF_MEMORY;
-      if (flags.includes('denyoom')) {
+      if (command.isDenyOom) {
         if (this.#outOfMemory) return OUT_OF_MEMORY;
         if (context.memory.isSpent) throw new OutOfMemory();
       }

@@ -4,12 +4,13 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { sha1Hex } from '../../../../src/base/sha1.js';
+import { FEATURE_LEVEL } from '../../../../src/store/commands/spec.js';
 import { RandomSequence } from '../../../../src/store/lua/math-random.js';
 import { formatGeneral } from '../../../../src/store/lua/number-format.js';
 import { ScriptEngine } from '../../../../src/store/lua/script-engine.js';
 import { interpreter } from './interpreter.js';
 
-const engine = new ScriptEngine(interpreter, [], true);
+const engine = new ScriptEngine(interpreter, [], FEATURE_LEVEL);
 
 /** The string returned by a script, or its error. */
 function run(script: string, ...args: string[]): string {
@@ -36,6 +37,14 @@ const bytes = fc
   );
 
 describe('cjson', () => {
+  it.each([65_530, 65_534, 65_535, 3_000_000])('keeps strings of %i bytes', (length) => {
+    for (const text of ['a'.repeat(length), '\n'.padStart(length, 'a'), 'b"'.repeat(length >> 1)]) {
+      for (const json of [JSON.stringify(text), JSON.stringify([text, { key: text }])]) {
+        expect(run('return cjson.encode(cjson.decode(ARGV[1]))', json) === json).toBe(true);
+      }
+    }
+  });
+
   it('decodes and encodes valid JSON like JSON.parse', () => {
     const leaf = fc.oneof(
       fc.integer({ min: -(2 ** 40), max: 2 ** 40 }),

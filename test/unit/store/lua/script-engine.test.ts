@@ -2,7 +2,9 @@
 // and no script can make it hang or fail.
 
 import { describe, expect, it } from 'vitest';
+import { COMPACT_IMAGE_LEVEL, STRICT_LUA_LEVEL } from '../../../../src/base/feature-levels.js';
 import { sha1Hex } from '../../../../src/base/sha1.js';
+import { FEATURE_LEVEL } from '../../../../src/store/commands/spec.js';
 import type { RunHandlers } from '../../../../src/store/lua/lua-engine.js';
 import { DATA_START } from '../../../../src/store/lua/lua-vm.js';
 import { ScriptEngine } from '../../../../src/store/lua/script-engine.js';
@@ -21,8 +23,8 @@ const FUEL = 50_000_000;
 class Bench {
   readonly engine: ScriptEngine;
 
-  constructor(isStrict = true) {
-    this.engine = new ScriptEngine(interpreter, [], isStrict);
+  constructor(level = FEATURE_LEVEL) {
+    this.engine = new ScriptEngine(interpreter, [], level);
   }
 
   run(
@@ -124,7 +126,7 @@ it('the metatables of read-only tables can be changed only before the third leve
   const script = 'getmetatable(_G).__index = {} return "changed"';
   expect(bench.run(script).text).toMatch(/Attempt to modify a readonly table/);
   expect(bench.run('getmetatable(string).__index = {}').text).toMatch(/readonly table/);
-  expect(new Bench(false).run(script).text).toBe('changed');
+  expect(new Bench(STRICT_LUA_LEVEL - 1).run(script).text).toBe('changed');
 });
 
 describe('hostile scripts', () => {
@@ -193,5 +195,30 @@ describe('hostile scripts', () => {
     const script = 'return select(2, loadstring(string.dump(function() end)))';
     expect(new Bench().run(script).text).toContain('unexpected symbol');
     expect(new Bench().run('\x1bLua').kind).toBe('compile');
+  });
+});
+
+describe('a compact image', () => {
+  const plain = new Bench(COMPACT_IMAGE_LEVEL - 1);
+  const compact = new Bench(COMPACT_IMAGE_LEVEL);
+
+  it('is smaller by at least a fifth', () => {
+    for (const bench of [plain, compact]) bench.run('return 1');
+    expect(compact.engine.imageBytes).toBeLessThan(0.8 * plain.engine.imageBytes);
+  });
+
+  it.each([
+    ['names and lines in errors', 'local up\nreturn (function()\nreturn up.x end)()', /:3: .*'up'/],
+    ['read-only globals', 'x = 1', /readonly table/],
+    ['a long constant', `return #'${'x'.repeat(70_000)}'`, /^70000$/],
+    ['a long constructor', `return #{${'1,'.repeat(60_000)}}`, /^60000$/],
+    [
+      'nested functions',
+      `return ${'(function() return '.repeat(60)}7${' end)()'.repeat(60)}`,
+      /^7$/,
+    ],
+  ])('gives the same result for %s', (_, script, expected) => {
+    expect(compact.run(script).text).toMatch(expected);
+    expect(compact.run(script).text).toBe(plain.run(script).text);
   });
 });

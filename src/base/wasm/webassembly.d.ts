@@ -1,4 +1,4 @@
-// The parts of the WebAssembly API used in src/store/lua. TypeScript declares them only in its DOM
+// The parts of the WebAssembly API that Helios uses. TypeScript declares them only in its DOM
 // library, which we do not use.
 declare global {
   namespace WebAssembly {

@@ -1,8 +1,21 @@
 // Reads and writes the basic encodings of the WebAssembly binary format (core specification,
-// section 5.2): LEB128 integers, names and sections. It is used only for the interpreter's own
+// section 5.2): LEB128 integers, names and sections. It reads only the Lua interpreter's
 // binary, so invalid data fails an assertion.
 
-import { assert } from '../../base/assert.js';
+import { assert } from '../assert.js';
+
+export const SECTION = {
+  types: 1,
+  imports: 2,
+  functions: 3,
+  memories: 5,
+  globals: 6,
+  exports: 7,
+  code: 10,
+} as const;
+
+/** The kinds of imports and exports. */
+export const KIND = { function: 0, memory: 2, global: 3 } as const;
 
 export class WasmReader {
   readonly bytes: Uint8Array;

@@ -1,0 +1,83 @@
+// The WebAssembly instructions that Helios generates, and how to skip those of the Lua
+// interpreter.
+
+import { assert } from '../assert.js';
+import type { WasmReader } from './encoding.js';
+
+export const I32 = 0x7f;
+export const V128 = 0x7b;
+export const FUNCTION_TYPE = 0x60;
+export const MUTABLE = 1;
+/** The type of a block that leaves no value. */
+export const NO_RESULT = 0x40;
+
+export const OP = {
+  unreachable: 0x00,
+  block: 0x02,
+  loop: 0x03,
+  if: 0x04,
+  end: 0x0b,
+  branchIf: 0x0d,
+  return: 0x0f,
+  call: 0x10,
+  callIndirect: 0x11,
+  localGet: 0x20,
+  localSet: 0x21,
+  localTee: 0x22,
+  globalGet: 0x23,
+  globalSet: 0x24,
+  loadByte: 0x2d,
+  const: 0x41,
+  isZero: 0x45,
+  lessThan: 0x48,
+  greaterThan: 0x4a,
+  add: 0x6a,
+  subtract: 0x6b,
+  and: 0x71,
+} as const;
+
+export const VECTOR_OP = { load: [0xfd, 0x00], store: [0xfd, 0x0b], xor: [0xfd, 0x51] } as const;
+
+/**
+ * Functions that skip the immediate arguments of an instruction (core specification, section 5.4).
+ */
+const IMMEDIATES = new Map<number, (reader: WasmReader) => void>();
+
+function immediates(from: number, to: number, skip: (reader: WasmReader) => void): void {
+  for (let opcode = from; opcode <= to; opcode++) IMMEDIATES.set(opcode, skip);
+}
+
+const oneInteger = (reader: WasmReader): void => reader.skipInteger();
+const twoIntegers = (reader: WasmReader): void => {
+  reader.skipInteger();
+  reader.skipInteger();
+};
+const integers = (reader: WasmReader): void => {
+  for (let left = reader.u32(); left > 0; left--) reader.skipInteger();
+};
+
+immediates(0x02, 0x04, oneInteger);
+immediates(0x0c, 0x0d, oneInteger);
+immediates(0x0e, 0x0e, (reader) => {
+  integers(reader);
+  reader.skipInteger();
+});
+immediates(0x10, 0x10, oneInteger);
+immediates(0x11, 0x11, twoIntegers);
+immediates(0x1c, 0x1c, integers);
+immediates(0x20, 0x26, oneInteger);
+immediates(0x28, 0x3e, twoIntegers);
+immediates(0x3f, 0x42, oneInteger);
+immediates(0x43, 0x43, (reader) => void reader.take(4));
+immediates(0x44, 0x44, (reader) => void reader.take(8));
+immediates(0xd0, 0xd0, oneInteger);
+immediates(0xd2, 0xd2, oneInteger);
+immediates(0xfc, 0xfc, (reader) => {
+  assert(reader.u32() < 8, 'the interpreter has no bulk memory instructions');
+});
+immediates(0xfd, 0xfe, () => assert(false, 'the interpreter has no vector or atomic instructions'));
+
+/** The reader must be just past the opcode. */
+export function skipImmediates(reader: WasmReader, opcode: number): void {
+  IMMEDIATES.get(opcode)?.(reader);
+}
