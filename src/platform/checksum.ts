@@ -2,10 +2,20 @@
 
 import { createHash, createHmac, timingSafeEqual } from 'node:crypto';
 import { crc32 as zlibCrc32 } from 'node:zlib';
+import { FOLDED_BYTES_MIN, foldingCrc32 } from './crc32-folding.js';
+
+let longCrc32: ((bytes: Uint8Array, seed: number) => number) | null = null;
 
 /** CRC-32 in [0, 2^32). `seed` is the CRC of the preceding bytes. */
 export function crc32(bytes: Uint8Array, seed = 0): number {
-  return zlibCrc32(bytes, seed);
+  if (bytes.length < FOLDED_BYTES_MIN) return zlibCrc32(bytes, seed);
+  try {
+    // On ARM, zlib uses the CPU's CRC instructions.
+    longCrc32 ??= process.arch === 'x64' ? foldingCrc32() : zlibCrc32;
+  } catch {
+    longCrc32 = zlibCrc32;
+  }
+  return longCrc32(bytes, seed);
 }
 
 /** Up to so many bytes a call into C++ costs more than the work. */
@@ -13,7 +23,7 @@ const SHORT = 64;
 
 /** CRC-32 of the bytes [start, end). */
 export function crc32Within(bytes: Uint8Array, start: number, end: number): number {
-  if (end - start > SHORT) return zlibCrc32(bytes.subarray(start, end));
+  if (end - start > SHORT) return crc32(bytes.subarray(start, end));
   return crcByTable(IEEE, bytes, start, end);
 }
 
