@@ -11,7 +11,7 @@
 
 import type { WriteRun } from '../../base/log-entry.js';
 import { DATABASE_COUNT } from '../keyspace/keyspace.js';
-import { encodeCommand, nextCommand } from '../resp/request.js';
+import { CommandReader, encodeCommand, nextCommand } from '../resp/request.js';
 
 const ARGUMENTS_MAX = 1024 * 1024;
 /** Below this average size, joining slices costs less than checksumming them one by one. */
@@ -123,16 +123,14 @@ export function encodeTransaction(
  * CRC of the entry, so anything malformed is damage or a bug: nextCommand asserts.
  */
 export class PayloadReader {
-  #bytes: Buffer = Buffer.alloc(0);
-  #at = 0;
+  #commands = new CommandReader(Buffer.alloc(0));
   /** The database of the command that was read last. */
   db = 0;
   /** The WATCH before the write that was read last: its name, then the keys. */
   watch: readonly string[] = [];
 
   reset(payload: Uint8Array): void {
-    this.#bytes = Buffer.from(payload.buffer, payload.byteOffset, payload.byteLength);
-    this.#at = 0;
+    this.#commands = new CommandReader(payload);
     this.db = 0;
   }
 
@@ -140,22 +138,22 @@ export class PayloadReader {
    * The next write, `guarded` by a WATCH or not: the arguments of its command, the name first; null
    * for a transaction, whose commands nextInTransaction reads.
    */
-  nextWrite(guarded: boolean): string[] | null {
-    let args = this.#next();
+  nextWrite(guarded: boolean): readonly string[] | null {
+    let args = this.#commands.next();
     while (isSelect(args)) {
       this.db = Number(args[1]);
-      args = this.#next();
+      args = this.#commands.next();
     }
     if (guarded) {
       this.watch = args;
-      args = this.#next();
+      args = this.#commands.next();
     }
     return isWord(args[0]!, 'multi') ? null : args;
   }
 
   /** The next command of a transaction, a SELECT that has been carried out, or null at its end. */
-  nextInTransaction(): string[] | null {
-    const args = this.#next();
+  nextInTransaction(): readonly string[] | null {
+    const args = this.#commands.next();
     if (isWord(args[0]!, 'exec')) return null;
     if (isSelect(args)) this.db = Number(args[1]);
     return args;
@@ -164,21 +162,21 @@ export class PayloadReader {
   /** Whether `test` holds for a command of the transaction that nextInTransaction is to read. */
   transactionHas(test: (args: readonly string[]) => boolean): boolean {
     const { db } = this;
-    const at = this.#at;
+    const at = this.#commands.at;
     let args = this.nextInTransaction();
     while (args !== null && !test(args)) args = this.nextInTransaction();
-    this.#at = at;
+    this.#commands.at = at;
     this.db = db;
     return args !== null;
   }
 
   /** The command of `payload` that was read last; null if none was. */
   lastOf(payload: Uint8Array): readonly string[] | null {
-    const { buffer, byteOffset } = this.#bytes;
+    const { buffer, byteOffset } = this.#commands.payload;
     if (payload.buffer !== buffer || payload.byteOffset !== byteOffset) return null;
     let last: readonly string[] | null = null;
-    for (let at = 0; at < this.#at; ) {
-      const { args, end } = nextCommand(this.#bytes, at);
+    for (let at = 0; at < this.#commands.at; ) {
+      const { args, end } = nextCommand(this.#commands.payload, at);
       last = args;
       at = end;
     }
@@ -187,14 +185,9 @@ export class PayloadReader {
 
   /** True when no write follows. */
   isAtEnd(): boolean {
-    while (this.#at < this.#bytes.length) if (!isSelect(this.#next())) return false;
+    const commands = this.#commands;
+    while (commands.at < commands.payload.length) if (!isSelect(commands.next())) return false;
     return true;
-  }
-
-  #next(): string[] {
-    const { args, end } = nextCommand(this.#bytes, this.#at);
-    this.#at = end;
-    return args;
   }
 }
 

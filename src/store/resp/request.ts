@@ -16,6 +16,7 @@ export interface RequestView {
 const STAR = 42;
 const DOLLAR = 36;
 const CR = 13;
+const SHA1_DIGITS = 40;
 
 /** Reads the command at `offset` of a payload of well-formed commands. */
 export function nextCommand(payload: Buffer, offset: number): RequestView {
@@ -24,9 +25,14 @@ export function nextCommand(payload: Buffer, offset: number): RequestView {
   let count = 0;
   for (let c = payload[at]!; c !== CR; c = payload[++at]!) count = count * 10 + (c - 48);
   assert(count > 0 && count <= payload.length, 'a command has arguments');
-  at += 2;
   const args: string[] = new Array(count);
-  for (let i = 0; i < count; i++) {
+  return { args, end: readArguments(payload, at + 2, args, 0) };
+}
+
+/** Fills `args` from position `first` on, and returns the offset of what follows. */
+function readArguments(payload: Buffer, offset: number, args: string[], first: number): number {
+  let at = offset;
+  for (let i = first; i < args.length; i++) {
     assert(payload[at] === DOLLAR, 'an argument starts with $');
     at++;
     let length = 0;
@@ -36,7 +42,69 @@ export function nextCommand(payload: Buffer, offset: number): RequestView {
     args[i] = latin1(payload, at, at + length);
     at += length + 2;
   }
-  return { args, end: at };
+  return at;
+}
+
+/**
+ * Reads the commands of one payload. Neighbours often have the same head: argument count, name and
+ * script SHA1. They then share its strings, which also speeds up the lookups by name and SHA1.
+ */
+export class CommandReader {
+  readonly payload: Buffer;
+  /** The offset of the next command. */
+  at = 0;
+  readonly #view: DataView;
+  /** The last command with a new head, and where that head is. */
+  #model: readonly string[] = [];
+  #headArguments = 0;
+  #headStart = 0;
+  #headBytes = 0;
+
+  constructor({ buffer, byteOffset, byteLength }: Uint8Array) {
+    this.payload = Buffer.from(buffer, byteOffset, byteLength);
+    this.#view = new DataView(buffer, byteOffset, byteLength);
+  }
+
+  next(): readonly string[] {
+    if (!this.#hasSameHead()) return this.#nextModel();
+    const model = this.#model;
+    const args: string[] = new Array(model.length);
+    for (let i = 0; i < this.#headArguments; i++) args[i] = model[i]!;
+    this.at = readArguments(this.payload, this.at + this.#headBytes, args, this.#headArguments);
+    return args;
+  }
+
+  #hasSameHead(): boolean {
+    const { at } = this;
+    const view = this.#view;
+    const start = this.#headStart;
+    const last = this.#headBytes - 4;
+    if (last < 0 || at + last + 4 > this.payload.length) return false;
+    for (let i = 0; i < last; i += 4) {
+      if (view.getInt32(at + i, true) !== view.getInt32(start + i, true)) return false;
+    }
+    return view.getInt32(at + last, true) === view.getInt32(start + last, true);
+  }
+
+  #nextModel(): readonly string[] {
+    const { payload, at } = this;
+    const { args, end } = nextCommand(payload, at);
+    const count = args.length > 1 && args[1]!.length === SHA1_DIGITS ? 2 : 1;
+    let headEnd = afterLine(payload, at);
+    for (let i = 0; i < count; i++) headEnd = afterLine(payload, headEnd) + args[i]!.length + 2;
+    this.#model = args;
+    this.#headArguments = count;
+    this.#headStart = at;
+    this.#headBytes = headEnd - at;
+    this.at = end;
+    return args;
+  }
+}
+
+function afterLine(payload: Buffer, start: number): number {
+  let at = start;
+  while (payload[at] !== CR) at++;
+  return at + 2;
 }
 
 /** A command as it is in the log. */
