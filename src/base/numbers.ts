@@ -5,13 +5,15 @@ import { grisuDigits } from './grisu.js';
 
 const INT64_MIN = -(2n ** 63n);
 const INT64_MAX = 2n ** 63n - 1n;
+/** Integers with fewer digits are safe. */
+const UNSAFE_DIGITS_MIN = 16;
 const INTEGER = /^(?:0|-?[1-9][0-9]{0,18})$/;
 
 /** An int64 in canonical decimal form, or null. */
 export function parseInt64(text: string): number | bigint | null {
   const small = parseSafeInteger(text);
   if (small !== null) return small;
-  if (!INTEGER.test(text)) return null;
+  if (text.length < UNSAFE_DIGITS_MIN || !INTEGER.test(text)) return null;
   const big = BigInt(text);
   return big >= INT64_MIN && big <= INT64_MAX ? narrow(big) : null;
 }

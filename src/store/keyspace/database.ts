@@ -11,7 +11,7 @@ import { DeadlineQueue } from './deadline-queue.js';
 import type { EventName } from './events.js';
 import { ExpiringHashes } from './expiring-hashes.js';
 import type { HashValue } from './hash.js';
-import { type ByteKind, KeyTable, type StoredKey } from './key-table.js';
+import { type ByteKind, type ByteTotal, KeyTable, type StoredKey } from './key-table.js';
 import type { PackingLimits } from './packing-limits.js';
 import { KIND } from './record-pages.js';
 import type { Value } from './value.js';
@@ -26,6 +26,7 @@ export interface ChangeObserver {
 /** The part of Keyspace used by its databases. */
 export interface DatabaseOwner {
   dirty: number;
+  readonly total: ByteTotal;
   readonly stats: { hits: number; misses: number; expired: number; expiredFields: number };
   readonly onMiss: ((db: number, key: string) => void) | null;
   readonly onDirty: ((db: number, key: string) => void) | null;
@@ -54,6 +55,7 @@ export class Database {
     this.index = index;
     this.#keyspace = keyspace;
     this.#table = new KeyTable(keyspace.limits);
+    this.#table.countIn(keyspace.total);
     this.#deadlines = new DeadlineQueue(this.#table);
   }
 
@@ -320,7 +322,9 @@ export class Database {
 
   /** Deletes all keys. A running snapshot keeps the old table. */
   flush(): void {
+    this.#table.countIn({ bytes: 0 });
     this.#table = new KeyTable(this.#keyspace.limits);
+    this.#table.countIn(this.#keyspace.total);
     this.#deadlines = new DeadlineQueue(this.#table);
     this.#expiringHashes = new ExpiringHashes();
   }
@@ -328,6 +332,8 @@ export class Database {
   /** Swaps the contents of two databases (SWAPDB). */
   swapWith(other: Database): void {
     [this.#table, other.#table] = [other.#table, this.#table];
+    this.#table.countIn(this.#keyspace.total);
+    other.#table.countIn(other.#keyspace.total);
     [this.#deadlines, other.#deadlines] = [other.#deadlines, this.#deadlines];
     const hashes = this.#expiringHashes;
     this.#expiringHashes = other.#expiringHashes;

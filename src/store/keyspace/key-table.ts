@@ -37,6 +37,11 @@ export interface StoredKey {
   readonly value: Span;
 }
 
+/** The size of several tables, which they keep current. */
+export interface ByteTotal {
+  bytes: number;
+}
+
 type StoredObject = Exclude<Value, number>;
 /** Kinds whose bytes can come from a file. */
 export type ByteKind = Exclude<RecordKind, typeof KIND.number | typeof KIND.reference>;
@@ -61,6 +66,7 @@ export class KeyTable implements RecordOwner {
   readonly #objects: (StoredObject | undefined)[] = [];
   readonly #freeObjects: number[] = [];
   #bytes = 0;
+  #total: ByteTotal = { bytes: 0 };
   /** What `find` found last; NO_KEY if it has been removed. */
   #lastKey = NO_KEY;
   #lastSlot = -1;
@@ -82,6 +88,13 @@ export class KeyTable implements RecordOwner {
   /** Estimated size of keys and values (memory.ts). */
   get bytes(): number {
     return this.#bytes;
+  }
+
+  /** Moves this table's size from its present total to another. */
+  countIn(total: ByteTotal): void {
+    this.#total.bytes -= this.#bytes;
+    this.#total = total;
+    total.bytes += this.#bytes;
   }
 
   /** Whether commands that need memory must be refused (record-pages.ts). */
@@ -209,7 +222,7 @@ export class KeyTable implements RecordOwner {
     const position = this.#place(slot, kind, length);
     const { bytes: target, words } = this.#records.pageOf(position);
     if (kind !== KIND.text) words[wordOf(position) + 2] = length | (length << 16);
-    this.#bytes += KEY_BYTES + sought.length + length;
+    this.#account(KEY_BYTES + sought.length + length);
     copyPiece(bytes, start, end, target, 4 * keyWordOf(position) + sought.length);
     this.#compactIfDue();
     return slot;
@@ -221,7 +234,7 @@ export class KeyTable implements RecordOwner {
     const word = wordOf(old);
     const keyLength = words[word + 1]! >>> 3;
     const oldRoom = roomAt(words, word);
-    this.#bytes -= this.#valueBytesAt(old);
+    this.#account(-this.#valueBytesAt(old));
     if ((words[word + 1]! & 7) === KIND.reference) this.#dropObject(words[word + 2]!);
     const kind = storedKind(value);
     const room = roomFor(kind, value, oldRoom);
@@ -248,7 +261,7 @@ export class KeyTable implements RecordOwner {
       sought.setBytes(bytes, start, start + keyLength);
     }
     this.#index.remove(isLast ? this.#lastHash : sought.hash, slot);
-    this.#bytes -= this.bytesAt(slot);
+    this.#account(-this.bytesAt(slot));
     if ((words[word + 1]! & 7) === KIND.reference) this.#dropObject(words[word + 2]!);
     this.#records.free(position, unitsOf(keyLength, roomAt(words, word)));
     this.#slots.set(2 * slot, 0);
@@ -305,6 +318,11 @@ export class KeyTable implements RecordOwner {
     this.#slots.set(2 * slot, position);
   }
 
+  #account(bytes: number): void {
+    this.#bytes += bytes;
+    this.#total.bytes += bytes;
+  }
+
   #compactIfDue(): void {
     if (this.#records.isDue) this.#records.compact(this);
   }
@@ -319,7 +337,7 @@ export class KeyTable implements RecordOwner {
     const slot = this.#takeSlot();
     const room = roomFor(kind, value, 0);
     const position = this.#place(slot, kind, room);
-    this.#bytes += KEY_BYTES + sought.length;
+    this.#account(KEY_BYTES + sought.length);
     this.#writeValue(position, kind, sought.length, value, room);
     this.#compactIfDue();
     return slot;
@@ -383,7 +401,7 @@ export class KeyTable implements RecordOwner {
       words[word + 2] = length;
       putLatin1(bytes, at, String(value));
     }
-    this.#bytes += length;
+    this.#account(length);
   }
 
   #valueBytesAt(position: number): number {

@@ -35,6 +35,8 @@ export class Keyspace implements DatabaseOwner {
   /** When collections are packed. The object of the machine, whose settings change it. */
   readonly limits: Readonly<PackingLimits>;
   readonly databases: readonly Database[];
+  /** See `bytes`. */
+  readonly total = { bytes: 0 };
   readonly touches = new RecentTouches();
   /** Counters of this node for INFO, not replicated. */
   readonly stats = { hits: 0, misses: 0, expired: 0, expiredFields: 0, evicted: 0 };
@@ -88,10 +90,7 @@ export class Keyspace implements DatabaseOwner {
 
   /** Decides which writes are refused, so it must be equal on all members, however they loaded. */
   get bytes(): number {
-    const { databases } = this;
-    let sum = 0;
-    for (let i = 0; i < DATABASE_COUNT; i++) sum += databases[i]!.bytes;
-    return sum;
+    return this.total.bytes;
   }
 
   get size(): number {

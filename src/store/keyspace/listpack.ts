@@ -60,9 +60,9 @@ export class Listpack extends PackedBytes {
 
   previous(at: number): number {
     const { bytes, start } = this;
-    let size = 0;
-    let digits = 0;
-    let byte = 128;
+    let byte = bytes[start + at - 1]!;
+    let size = byte & 127;
+    let digits = 1;
     for (; byte >= 128; digits++) {
       byte = bytes[start + at - 1 - digits]!;
       size += (byte & 127) * 128 ** digits;
@@ -381,10 +381,11 @@ function encodeInteger(value: number | bigint): number {
     return 2;
   }
   for (let size = 2; size <= 4; size++) {
-    const limit = 2 ** (8 * size - 1);
-    if (value < -limit || value >= limit) continue;
+    const unusedBits = 32 - 8 * size;
+    if ((value << unusedBits) >> unusedBits !== value) continue;
     bytes[0] = 0xef + size;
-    return bytes.writeIntLE(value, 1, size);
+    for (let i = 0; i < size; i++) bytes[1 + i] = value >> (8 * i);
+    return 1 + size;
   }
   bytes[0] = INT64;
   const high = Math.floor(value / 2 ** 32);

@@ -30,6 +30,8 @@ export interface TouchMark {
 export class RecentTouches {
   readonly name = 'touches';
   readonly #keys: string[] = new Array(TOUCHES_MAX).fill('');
+  /** Reading the length of an old key would miss the CPU cache. */
+  readonly #lengths = new Int32Array(TOUCHES_MAX);
   readonly #dbs = new Uint8Array(TOUCHES_MAX);
   readonly #indexes = new Float64Array(TOUCHES_MAX);
   /** Changes recorded so far, and the number of those that are no longer known. */
@@ -45,6 +47,7 @@ export class RecentTouches {
     if (this.#count - this.#dropped === TOUCHES_MAX) this.#dropOldest();
     const at = this.#count % TOUCHES_MAX;
     this.#keys[at] = key;
+    this.#lengths[at] = key.length;
     this.#dbs[at] = db;
     this.#indexes[at] = index;
     this.#count++;
@@ -99,7 +102,7 @@ export class RecentTouches {
   #dropOldest(): void {
     const at = this.#dropped % TOUCHES_MAX;
     this.#floor = this.#indexes[at]!;
-    this.#keysLength -= this.#keys[at]!.length;
+    this.#keysLength -= this.#lengths[at]!;
     this.#keys[at] = '';
     this.#dropped++;
   }

@@ -54,7 +54,7 @@ function expireAt(
   const key = args[1]!;
   const conditions = args.length > 3 ? parseConditions(args) : null;
   const at = deadline(name, args[2]!, unit, relative ? now : 0);
-  if (db.lookupWrite(key, now) === undefined) return 0;
+  if (!db.hasForWrite(key, now)) return 0;
   if (conditions !== null && !allowed(conditions, at, db.expireAt(key))) return 0;
   if (at <= now) db.delete(key);
   else db.setExpireAt(key, at);

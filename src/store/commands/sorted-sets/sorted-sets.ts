@@ -25,6 +25,9 @@ const NX_GT_LT = new ErrorReply(
 const ONE_INCREMENT = new ErrorReply('ERR INCR option supports a single increment-element pair');
 const SCORE_NAN = new ErrorReply('ERR resulting score is not a number (NaN)');
 
+/** Most scores begin with a character below this one, and no option does. */
+const FIRST_LETTER = 'A'.charCodeAt(0);
+
 type Args = readonly string[];
 
 interface AddOptions {
@@ -42,7 +45,7 @@ type Outcome = 'added' | 'updated' | 'same' | 'kept';
 /** Parses the options; returns the position of the first score. */
 function parseAddOptions(args: Args, options: AddOptions): number {
   let at = 2;
-  for (; at < args.length; at++) {
+  for (; at < args.length && args[at]!.charCodeAt(0) >= FIRST_LETTER; at++) {
     const word = args[at]!.toLowerCase();
     if (word !== 'nx' && word !== 'xx' && word !== 'gt' && word !== 'lt') {
       if (word !== 'ch' && word !== 'incr') break;
