@@ -45,7 +45,8 @@ export const systemClock: Clock = {
   monotonic: () => performance.now(),
   slept: sleptMs,
   after(ms, run) {
-    const timer = setTimeout(run, Math.min(ms, TIMER_MAX));
+    // Node 24 prints a warning for a negative delay.
+    const timer = setTimeout(run, Math.min(Math.max(ms, 0), TIMER_MAX));
     return { cancel: () => clearTimeout(timer) };
   },
   every(ms, run) {
