@@ -67,20 +67,34 @@ export function putLatin1(bytes: Buffer, at: number, text: string): void {
   else for (let i = 0; i < length; i++) bytes[at + i] = text.charCodeAt(i);
 }
 
-/** Writes the digits of an integer and returns where they end. They take up to twenty bytes. */
+/** Larger integers are written in two parts, each of which fits 32 bits. */
+const LOW_DIGITS = 9;
+const LOW_LIMIT = 10 ** LOW_DIGITS;
+
+/**
+ * Writes the digits of a safe integer or an int64, and returns where they end. They take up to
+ * twenty bytes.
+ */
 export function putInteger(bytes: Buffer, at: number, value: number | bigint): number {
-  if (typeof value === 'bigint' || value <= -(2 ** 31) || value >= 2 ** 31) {
-    const digits = String(value);
-    putLatin1(bytes, at, digits);
-    return at + digits.length;
-  }
-  let rest = value < 0 ? -value : value;
-  let end = at + (value < 0 ? 1 : 0);
+  if (typeof value === 'bigint') return at + bytes.latin1Write(String(value), at);
   if (value < 0) bytes[at] = 45;
-  for (let bound = 10; rest >= bound; bound *= 10) end++;
-  for (let place = end; rest > 9; rest = (rest / 10) | 0) bytes[place--] = 48 + (rest % 10);
-  bytes[at + (value < 0 ? 1 : 0)] = 48 + rest;
-  return end + 1;
+  const start = value < 0 ? at + 1 : at;
+  const size = Math.abs(value);
+  if (size < LOW_LIMIT) return putDigits(bytes, start, size | 0, 1);
+  const high = Math.floor(size / LOW_LIMIT);
+  const middle = putDigits(bytes, start, high | 0, 1);
+  return putDigits(bytes, middle, (size - high * LOW_LIMIT) | 0, LOW_DIGITS);
+}
+
+/** Writes a value below LOW_LIMIT, padded with zeros to `width` digits. */
+function putDigits(bytes: Buffer, at: number, value: number, width: number): number {
+  let count = 1;
+  for (let bound = 10; value >= bound; bound *= 10) count++;
+  const end = at + Math.max(count, width);
+  for (let place = end - 1, rest = value; place >= at; place--, rest = (rest / 10) | 0) {
+    bytes[place] = 48 + (rest % 10);
+  }
+  return end;
 }
 
 /** A native copy allocates a view of the source first, which takes as long as so many bytes. */

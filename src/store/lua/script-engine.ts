@@ -10,6 +10,8 @@ import { scriptPrelude } from './prelude.js';
 const COMPILE_FUEL = 50_000_000;
 /** A larger heap has too much bytecode for LuaVm.loadBytecode. */
 const COMPACTED_BYTES_MAX = 512 * 1024;
+/** Part of compact images, so that a run need not create these globals. */
+const EMPTY_INPUT = 'KEYS, ARGV = {}, {}';
 
 export class ScriptEngine extends LuaEngine {
   readonly #isStrict: boolean;
@@ -20,7 +22,8 @@ export class ScriptEngine extends LuaEngine {
     const isStrict = level >= STRICT_LUA_LEVEL;
     const isCompact = level >= COMPACT_IMAGE_LEVEL;
     const errorFuel = isStrict ? ERROR_FUEL : 0;
-    super(interpreter, makers, { code: scriptPrelude(isStrict), results: 2, errorFuel, isCompact });
+    const code = (isCompact ? EMPTY_INPUT : '') + scriptPrelude(isStrict);
+    super(interpreter, makers, { code, results: 2, errorFuel, isCompact });
     this.#isStrict = isStrict;
     this.#isCompact = isCompact;
   }
@@ -58,12 +61,16 @@ export class ScriptEngine extends LuaEngine {
 
   run<T>(image: Image, { keys, args, fuel }: RunInput, handlers: RunHandlers<T>): T {
     const prepare = (state: number): number => {
-      this.pushTexts(state, keys);
-      this.vm.setField(state, GLOBALS, 'KEYS');
-      this.pushTexts(state, args);
-      this.vm.setField(state, GLOBALS, 'ARGV');
+      this.#setInput(state, 'KEYS', keys);
+      this.#setInput(state, 'ARGV', args);
       return 0;
     };
     return this.call(image, fuel, prepare, handlers);
+  }
+
+  #setInput(state: number, name: string, values: readonly string[]): void {
+    if (this.#isCompact && values.length === 0) return;
+    this.pushTexts(state, values);
+    this.vm.setField(state, GLOBALS, name);
   }
 }

@@ -11,3 +11,15 @@ it('writes the digits of any integer', () => {
     expect(latin1(bytes, 3, putInteger(bytes, 3, value))).toBe(String(value));
   }
 });
+
+it('writes the integers around multiples of a billion exactly', () => {
+  const bytes = Buffer.alloc(20);
+  for (const billions of [0, 1, 2, 10, 1800, 2 ** 23, 2 ** 23 + 1, 9_007_199]) {
+    for (const offset of [-1, 0, 1, 1000, 254_740_991]) {
+      for (const sign of [1, -1]) {
+        const value = sign * (billions * 1e9 + offset);
+        expect(latin1(bytes, 0, putInteger(bytes, 0, value))).toBe(String(value));
+      }
+    }
+  }
+});

@@ -1,6 +1,7 @@
 // The `redis` table of a script: call, pcall and the small functions around them, with the error
 // texts of Redis 7.2.
 
+import { latin1, putInteger } from '../../../base/latin1.js';
 import { formatDouble } from '../../../base/numbers.js';
 import { sha1Hex } from '../../../base/sha1.js';
 import type { HostFunction } from '../../lua/host-functions.js';
@@ -72,22 +73,22 @@ function argumentsOf(vm: LuaVm, state: number): string[] | string {
   if (count === 0) return 'Please specify at least one argument for this redis lib call';
   const args: string[] = new Array(count);
   for (let i = 1; i <= count; i++) {
-    const text =
-      memory.typeAt(state, i) === LUA_TNUMBER
-        ? numberText(memory.numberAt(state, i))
-        : vm.toText(state, i);
-    if (text === null) return 'Lua redis lib command arguments must be strings or integers';
-    args[i - 1] = text;
+    const type = memory.typeAt(state, i);
+    if (type === LUA_TSTRING) args[i - 1] = memory.textOf(vm.readString(state, i));
+    else if (type === LUA_TNUMBER) args[i - 1] = numberText(memory.numberAt(state, i));
+    else return 'Lua redis lib command arguments must be strings or integers';
   }
   memory.pop(state, count);
   return args;
 }
 
+const digits = Buffer.allocUnsafeSlow(20);
+
 /** All digits; the conversion of Lua keeps 14. */
 function numberText(value: number): string {
-  // V8 formats a 32-bit integer much faster than a double. This also turns -0 into 0.
-  const small = value | 0;
-  return small === value ? `${small}` : formatDouble(value);
+  if (!Number.isSafeInteger(value)) return formatDouble(value);
+  // V8's own conversion is slow for negative and large integers, such as timestamps.
+  return latin1(digits, 0, putInteger(digits, 0, value));
 }
 
 function callCommand(vm: LuaVm, scripting: ScriptCalls, state: number, raise: boolean): number {

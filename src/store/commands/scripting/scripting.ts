@@ -51,9 +51,16 @@ function evaluation(find: ScriptFinder, readOnly: boolean): Run {
     if (find === bySha && args[1]!.length !== 40) throw NO_SCRIPT;
     const behindKeys = FIRST_KEY + keyCount(args);
     const script = find(scripting, args[1]!);
-    const keys = args.slice(FIRST_KEY, behindKeys);
-    return scripting.run(context, script, keys, args.slice(behindKeys), readOnly);
+    const keys = partOf(args, FIRST_KEY, behindKeys);
+    return scripting.run(context, script, keys, partOf(args, behindKeys, args.length), readOnly);
   };
+}
+
+/** For a few arguments, a loop is faster than `slice`. */
+function partOf(args: readonly string[], start: number, end: number): string[] {
+  const part: string[] = new Array(end - start);
+  for (let i = start; i < end; i++) part[i - start] = args[i]!;
+  return part;
 }
 
 function scriptLoad(context: CommandContext, args: readonly string[]): Reply {

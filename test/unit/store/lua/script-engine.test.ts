@@ -209,6 +209,11 @@ describe('a compact image', () => {
 
   it.each([
     ['names and lines in errors', 'local up\nreturn (function()\nreturn up.x end)()', /:3: .*'up'/],
+    [
+      'empty input that an earlier run changed',
+      'ARGV[#ARGV + 1] = 1 return #KEYS .. #ARGV',
+      /^01$/,
+    ],
     ['read-only globals', 'x = 1', /readonly table/],
     ['a long constant', `return #'${'x'.repeat(70_000)}'`, /^70000$/],
     ['a long constructor', `return #{${'1,'.repeat(60_000)}}`, /^60000$/],
