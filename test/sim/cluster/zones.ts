@@ -158,7 +158,8 @@ export class Zones implements FeatureClients {
         net.cut(address, preferred.address);
         net.cut(preferred.address, address);
       }
-      await simulation.runFor(QUIET_MS, () => !leads());
+      // Without a successor it could win the next election, which is not a transfer.
+      await simulation.runFor(QUIET_MS, () => (simulation.leaderHost() ?? preferred) !== preferred);
       net.heal();
       await simulation.runFor(Math.max(1, end - this.#now), leads);
     }
