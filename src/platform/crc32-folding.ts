@@ -13,7 +13,7 @@ const WORD_BYTES = 16;
 const DEGREE = 300;
 const LOWER_TERMS = [155, 117, 89, 0];
 const TAIL_BYTES = DEGREE * WORD_BYTES;
-/** The input passes through a window that fits the CPU's first cache. */
+/** The input passes through a window that fits the CPU's L1 cache. */
 const WINDOW_BYTES = 24 * 1024;
 /** zlib inverts its seed, so this one starts it from zero. */
 const ZERO_STATE = 0xffff_ffff;

@@ -53,6 +53,15 @@ const PROGRAMS = [
   'return coroutine.wrap(function() coroutine.yield(redis.call("ECHO", 12.5)) end)()',
 ];
 
+const CALLS_WITH_GARBAGE = [
+  "cjson.encode({['k' .. i] = i})",
+  "cjson.encode({{'v' .. i}, {[i + 0.5] = {}}})",
+  `cjson.decode('{"k' .. i .. '":["a",{"b":"c' .. i .. '"}]}')`,
+  "cmsgpack.unpack(cmsgpack.pack({['k' .. i] = {i}}))",
+  "redis.call('MGET', 'k' .. i, i)",
+  "redis.pcall('ECHO', 'k' .. i, {})",
+];
+
 const JSON_PIECES = [
   ...'{ } [ ] : , , " " \\ \\n \\u00e9 0 007 12 -3 1.5 e2 x true null \0 \t \v \xff'.split(' '),
   '999999999999999',
@@ -124,6 +133,23 @@ describe.skipIf(!hasRelease(RELEASE))('replies and counted work equal those of 0
       const { reply } = run('EVAL', `while true do ${body} end`, '0');
       expect(JSON.stringify(reply)).toContain('was stopped');
       run('GET', 'n');
+    },
+  );
+
+  // Lua's collector also marks what a library function has left above the top of the stack.
+  it.each([2, RELEASED_LEVEL])(
+    'when garbage is collected after library calls at level %i',
+    (level) => {
+      const run = bothVersions(level);
+      for (const call of CALLS_WITH_GARBAGE) {
+        for (const count of [100, 300, 1000]) {
+          const script = `
+          for i = 1, ${count} do local result = ${call}; local garbage = {} end
+          local largeFrame = {1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12}
+          ${SETTLE}; return tostring({}) .. collectgarbage('count')`;
+          expect(run('EVAL', script, '0').reply).toMatch(/^table/);
+        }
+      }
     },
   );
 

@@ -177,7 +177,7 @@ export interface Command extends OptionalFacts {
   /** Number of arguments with the name (and the parent's); negative: at least that many. */
   readonly arity: number;
   readonly flags: readonly CommandFlag[];
-  /** Whether `flags` has `write`, `denyoom` and `noscript`, for tests on the hot path. */
+  /** Whether `flags` has `write`, `denyoom` and `noscript`, precomputed for the hot path. */
   readonly isWrite: boolean;
   readonly isDenyOom: boolean;
   readonly isNoScript: boolean;

@@ -37,7 +37,7 @@ export interface StoredKey {
   readonly value: Span;
 }
 
-/** The size of several tables, which they keep current. */
+/** A running total of the sizes of key tables. */
 export interface ByteTotal {
   bytes: number;
 }

@@ -41,10 +41,10 @@ export class JsonEncoder {
     const type = memory.typeAt(this.#state, -1);
     switch (type) {
       case LUA_TSTRING:
-        this.#string(-1);
+        this.#string();
         return;
       case LUA_TNUMBER:
-        this.#number(-1);
+        this.#number();
         return;
       case LUA_TBOOLEAN:
         this.#out.putText(lua.lua_toboolean(this.#state, -1) !== 0 ? 'true' : 'false');
@@ -68,17 +68,17 @@ export class JsonEncoder {
     return this.#vm.raise(this.#state, `Cannot serialise ${TYPE_NAMES[type]}: ${reason}`);
   }
 
-  #string(index: number): void {
+  #string(): void {
     const vm = this.#vm;
-    const string = vm.readString(this.#state, index);
+    const string = vm.readString(this.#state, -1);
     const start = vm.memory.startOf(string);
     const length = vm.memory.lengthOf(string);
     vm.charge(length >> 2);
     this.#out.putQuoted(vm.memory.bytes, start, start + length);
   }
 
-  #number(index: number): void {
-    const value = this.#vm.memory.numberAt(this.#state, index);
+  #number(): void {
+    const value = this.#vm.memory.numberAt(this.#state, -1);
     const { encodeInvalid, precision } = this.#settings;
     if (!Number.isFinite(value)) {
       if (encodeInvalid === false) this.#fail(LUA_TNUMBER, 'must not be NaN or Inf');
@@ -144,16 +144,22 @@ export class JsonEncoder {
 
   /** Encodes the key below the value on top of the stack. */
   #key(): void {
-    const type = this.#vm.memory.typeAt(this.#state, -2);
-    if (type === LUA_TSTRING) {
-      this.#string(-2);
-    } else if (type === LUA_TNUMBER) {
-      this.#out.putChar('"');
-      this.#number(-2);
-      this.#out.putChar('"');
-    } else {
+    const { lua, memory } = this.#vm;
+    const state = this.#state;
+    const type = memory.typeAt(state, -2);
+    if (type !== LUA_TSTRING && type !== LUA_TNUMBER) {
       this.#fail(type, 'table key must be a number or string');
     }
+    // All versions must write this stack slot; see lua-memory.ts.
+    lua.lua_pushvalue(state, -2);
+    if (type === LUA_TSTRING) {
+      this.#string();
+    } else {
+      this.#out.putChar('"');
+      this.#number();
+      this.#out.putChar('"');
+    }
+    memory.pop(state);
     this.#out.putChar(':');
   }
 }

@@ -24,7 +24,7 @@ const ESCAPES = Array.from({ length: 256 }, (_, byte) => {
 });
 const ESCAPE_LENGTHS = Uint8Array.from(ESCAPES, (text) => text.length);
 
-/** Shared by all outputs: no Lua code runs while one is in use. */
+/** Shared by all outputs. LuaVm.pushBytes copies the result before a finalizer can run. */
 const kept = Buffer.allocUnsafeSlow(KEPT_BYTES);
 
 export class JsonOutput {

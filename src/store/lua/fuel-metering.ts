@@ -8,6 +8,7 @@
 // calls).
 // Bulk memory instructions would do unmetered work. The interpreter has none, and a binary with
 // them is refused.
+// The same pass removes the interpreter's test for debug hooks (debug-hooks.ts).
 
 import { assert } from '../../base/assert.js';
 import { KIND, name, SECTION, u32, WasmReader } from '../../base/wasm/encoding.js';
@@ -23,7 +24,7 @@ export const DEPTH_MAX = 500;
 const HEADER_BYTES = 8;
 /** A new global: type, mutability, initial value 0. */
 const COUNTER = [I32, MUTABLE, OP.const, 0, OP.end];
-/** Of luaV_execute. Its local variables are numbered after them. */
+/** The number of parameters of luaV_execute. Its local variables are numbered after them. */
 const EXECUTE_PARAMETERS = 2;
 
 /** Instructions inserted at each place. */

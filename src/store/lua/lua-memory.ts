@@ -3,6 +3,9 @@
 // Each stack method replaces a function of the C API that neither allocates nor loops. It therefore
 // uses no fuel either, and saves a call into WebAssembly. Indexes are stack positions as in the C
 // API; pseudo-indexes are not supported.
+//
+// A replacement must also write the same stack slots. Lua's collector marks stale slots, so even a
+// push that is popped at once affects later addresses and fuel.
 
 import { LUA_TNIL, LUA_TNONE, LUA_TNUMBER } from './lua-api.js';
 import { TextCache } from './text-cache.js';

@@ -277,7 +277,7 @@ export class LuaVm {
     return failed === 0;
   }
 
-  /** Like `load`, for the output of string.dump. Refuses more than the scratch memory holds. */
+  /** Pushes the function that string.dump produced. False if it is invalid or too long. */
   loadBytecode(state: number, bytecode: string): boolean {
     if (bytecode.length > SCRATCH_BYTES) return false;
     putLatin1(this.memory.bytes, this.#scratch, bytecode);
