@@ -2,8 +2,7 @@
 // is batched in turns, which run at the end of an event-loop iteration. A turn forwards and appends
 // new writes, requests a read index, executes each Ready, applies committed entries, flushes
 // replies, and runs pending reads speculatively. A turn never blocks; completed disk or network I/O
-// starts the next turn. Between turns, only the messages of an idle tick and those that another
-// member's reads wait for are sent.
+// starts the next turn. Only messages that another member's reads wait for are sent between turns.
 
 import type { LoggedRecord } from '../../base/log-entry.js';
 import type { Logger } from '../../observe/logger.js';
@@ -149,8 +148,8 @@ export class Replica {
   }
 
   /**
-   * Sends the core's messages immediately, for example because another member's reads are waiting
-   * for them. If a turn is running or scheduled, the turn sends them instead.
+   * Sends the core's messages immediately, because another member's reads are waiting for them. If
+   * a turn is running or scheduled, the turn sends them instead.
    */
   answerAtOnce(): void {
     if (this.#turnScheduled || this.#inTurn || this.#poller === null) {
@@ -306,15 +305,7 @@ export class Replica {
     for (let tick = 0; tick < ticks && !rests; tick++) this.#core.tick();
     this.#parts.diskMonitor.tick(ticks);
     this.#links.tick(this.#core.term, this.#core.leader);
-    // Most ticks produce at most a heartbeat, which does not need a whole turn.
-    if (this.#hasClientWork) this.schedule();
-    else this.answerAtOnce();
-  }
-
-  get #hasClientWork(): boolean {
-    const { behind, unsure } = this.#parts.lag;
-    const reads = this.#reads;
-    return this.#writes.isWaiting || reads.waiting > 0 || reads.isAsking || behind || unsure;
+    this.schedule();
   }
 
   #poll(): void {

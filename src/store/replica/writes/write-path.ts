@@ -78,11 +78,6 @@ export class WritePath {
     this.proposals.add(write, this.#now);
   }
 
-  /** True if writes wait to be forwarded or appended. */
-  get isWaiting(): boolean {
-    return this.proposals.queued > 0 || this.#sequencer.bytes > 0;
-  }
-
   /** Gives this node's new writes to the leader. */
   forward(): void {
     if (this.proposals.queued === 0) return;
