@@ -240,7 +240,7 @@ async function join(
     const known = [place, ...slots.map!.shards.values()];
     const invitation = { secret: slots.secret, secrets, groups: known, owned: slots.map!.dump() };
     const added = JSON.parse(await ask(JSON.stringify(invitation))) as ShardLocation;
-    await shards.write('group', JSON.stringify(locatedAt(added, at.host)));
+    await shards.recordAdded(locatedAt(added, at.host));
     // A rotation may have completed before the new shard was recorded here.
     const { newest } = shards.keyring;
     if (canSeal && newest !== null && newest.text !== secrets?.valid.at(-1)?.text) {

@@ -72,6 +72,8 @@ export class Shards implements ShardsHost {
   readonly #detector = new ShardFailureDetector();
   /** Names of the work that is under way. */
   readonly #running = new Set<string>();
+  /** The shards whose `recordAdded` has not been applied yet. */
+  readonly #adding = new Set<string>();
   /** By shard: its latest news. */
   readonly #heard = new Map<string, Gossip>();
   /** ShardSecrets.oldestId when the links were opened. */
@@ -342,6 +344,16 @@ export class Shards implements ShardsHost {
     throw new Error(`${formatEndpoint(at)}: it is a node of this group itself`);
   }
 
+  /** Records a new shard. Its first gossip must not replace the address that the operator gave. */
+  async recordAdded(location: ShardLocation): Promise<void> {
+    this.#adding.add(location.id);
+    try {
+      await this.write('group', JSON.stringify(location));
+    } finally {
+      this.#adding.delete(location.id);
+    }
+  }
+
   /** Records the new address of a shard of this cluster, and returns the shard's id. */
   relocate(at: Endpoint): Promise<string> {
     return this.#introduce(at, (id) => id === this.place.id || this.slots.map!.shards.has(id));
@@ -386,9 +398,8 @@ export class Shards implements ShardsHost {
       ...locatedAt(place, recordedHost(known) ?? host),
       isUnreachable: this.#recordsHealth ? map.shards.get(place.id)?.isUnreachable : undefined,
     });
-    if (known === undefined || (isSure && JSON.stringify(known) !== location)) {
-      await this.write('group', location);
-    }
+    const differs = known === undefined || (isSure && JSON.stringify(known) !== location);
+    if (differs && !this.#adding.has(place.id)) await this.write('group', location);
     for (const reported of [place, ...news.others]) this.#lookFor(reported, host);
     const isNew = owned.some(([from, to, , epoch]) => {
       for (let slot = from; slot <= to; slot++) {
