@@ -39,6 +39,8 @@ export interface ShardsHost {
   readonly place: ShardLocation;
   /** Why the outgoing migration is stalled; empty if it is making progress. */
   problem: string;
+  /** How often the migration that has restarted as `number` failed during its freeze. */
+  failedHandovers?: { readonly number: number; readonly count: number };
   /** The last migration that this node cancelled by itself. */
   cancelled: { readonly number: number; readonly reason: string } | null;
   /** True while this node is the leader of a shard and has not been stopped. */

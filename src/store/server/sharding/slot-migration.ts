@@ -30,6 +30,8 @@ const FEW_KEYS = 500;
 /** Timeouts for a reply of the target: before the freeze, and while writes are blocked. */
 const PATIENCE_MS = 20_000;
 const FROZEN_PATIENCE_MS = 1000;
+/** After this many failures during the freeze, the migration counts as stalled until it ends. */
+const STALLED_AFTER = 2;
 const RETRY_MS = 50;
 /** The delay before a failed migration restarts. */
 const FAILED_MS = 500;
@@ -67,12 +69,15 @@ export class SlotMigration {
   /** True if a whole database has changed, so the set of dirty keys is incomplete. */
   #lost = false;
   #patience = PATIENCE_MS;
+  readonly #failedHandovers: number;
 
   constructor(host: ShardsHost) {
     assert(host.slots.leaving !== null, 'a migration runs only after the log has recorded it');
     const { number, slots, group: target } = host.slots.leaving;
     this.#host = host;
     this.#number = number;
+    this.#failedHandovers =
+      host.failedHandovers?.number === number ? host.failedHandovers.count : 0;
     this.#slots = slots;
     this.#target = target;
     this.#offset = new ClockOffset(() => host.server.clock.monotonic());
@@ -97,7 +102,9 @@ export class SlotMigration {
       this.#host.problem = sentence(error);
       const fields = { number: this.#number, to: this.#target, reason: sentence(error) };
       logger.warn('Slot migration failed; restarting it', fields);
+      const count = this.#failedHandovers + Number(slots.leaving.frozen);
       await this.#renew();
+      this.#host.failedHandovers = { number: this.#number, count };
       await pause(server.clock, FAILED_MS);
     } finally {
       stopTracking();
@@ -184,6 +191,7 @@ export class SlotMigration {
     await this.#tell('complete', String(this.#next));
     this.#check();
     await host.write('give', number);
+    host.problem = '';
     host.tellDecisions();
     host.logger.info('Slot migration completed', {
       number,
@@ -362,7 +370,7 @@ export class SlotMigration {
     for (;;) {
       try {
         const answer = await within(clock, ask(), until - clock.monotonic());
-        this.#host.problem = '';
+        if (this.#failedHandovers < STALLED_AFTER) this.#host.problem = '';
         return answer;
       } catch (error) {
         this.#host.problem = sentence(error);

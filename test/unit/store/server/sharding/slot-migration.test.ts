@@ -155,3 +155,20 @@ it('cancels the migration if the target runs out of memory during the copy', asy
   expect([source.machine.slots.leaving, target.machine.slots.arriving]).toEqual([null, null]);
   expect(source.read('GET', 'key')).toBe('value');
 });
+
+it('keeps reporting a handover that fails repeatedly, until it succeeds', async () => {
+  const reported: string[] = [];
+  const host = hostOf(source, target, (step) => {
+    if (step === 'complete' && reported.push(host.problem) < 3) throw new Refused('ERR too slow');
+  });
+  await host.write('move', 'B', '5');
+  for (const number of ['1', '2']) {
+    await new SlotMigration(host).run();
+    await host.tell('B', 'drop', number, 'A');
+    await deleteOldKeys(hostOf(target, source, () => {}));
+  }
+  await new SlotMigration(host).run();
+  expect(host.slots.owns(5)).toBe(false);
+  expect(reported).toEqual(['', '', expect.stringContaining('too slow')]);
+  expect(host.problem).toBe('');
+});
