@@ -108,6 +108,9 @@ it('stays paused when a shard is added, and reports a dead target', async () => 
   await http(b, 'PUT', PATH, { auto: true });
   expect((await at(a, 'shards', 'add', addressOf(c))).out).toContain('in the background');
   expect((await statusWhen('paused')).remaining_slots).toBe(5461);
+  await eventually('b knows the new shard', async () => {
+    return (await ask(b.port, 'GROUPS PLAN')).includes(`"${addressOf(c)}"`);
+  });
   await c.kill();
   await jsonAt(b, 'shards', 'resume');
   await statusWhen('blocked', /is unavailable/);
@@ -173,4 +176,13 @@ it('undrains, unpins and stops over HTTP', async () => {
   });
   expect((await http(a, 'DELETE', PATH)).body).toMatchObject({ remaining_slots: 0 });
   expect((await http(a, 'POST', `${PATH}/resume`)).body).toMatchObject({ state: 'idle' });
+});
+
+it('does not refill a shard that was drained in the foreground during a pause', async () => {
+  await jsonAt(a, 'shards', 'pause');
+  await jsonAt(a, 'shards', 'drain', addressOf(b), '--preview');
+  expect(shardAt(await statusWhen('paused'), b).state).toBe('active');
+  await jsonAt(a, 'shards', 'drain', addressOf(b));
+  await jsonAt(a, 'shards', 'rebalance', '--background');
+  expect(shardAt(await statusWhen('idle'), b)).toMatchObject({ count: 0, state: 'drained' });
 });

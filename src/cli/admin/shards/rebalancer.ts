@@ -139,6 +139,13 @@ export async function startInBackground(
   return { lines: [...marked, status.state === 'paused' ? PAUSED : started], data: status };
 }
 
+/** Keeps a paused or automatic rebalance from refilling a shard that is drained manually. */
+export async function markIfRefillable(session: CliSession, shard: string): Promise<void> {
+  const status = await statusIfSupported(session);
+  if (status === null || (!status.auto && status.state === 'idle')) return;
+  await controlRebalancer(session, ['MARK', shard]);
+}
+
 /** Polls until `isDone`, or until the rebalancer is idle, paused or persistently blocked. */
 async function waitFor(
   session: CliSession,

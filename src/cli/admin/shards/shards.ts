@@ -20,6 +20,7 @@ import { wordsOf } from '../values.js';
 import {
   controlRebalancer,
   isRebalancing,
+  markIfRefillable,
   REBALANCER_SUBCOMMANDS,
   startInBackground,
   statusIfSupported,
@@ -335,6 +336,7 @@ async function drain(known: Known, [name = '']: readonly string[], given: Given)
   const { draining } = await manualConstraints(known, given);
   const involved = all.filter(({ id }) => id === drained || !draining.includes(id));
   if (involved.length === 1) throw new Refusal('no other shard could take its slots');
+  if (given.preview !== true) await markIfRefillable(session, drained);
   return carryOut(known, drainPlan(involved, drained), given);
 }
 

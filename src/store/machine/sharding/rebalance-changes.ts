@@ -104,6 +104,8 @@ function operatorEdit(state: SlotState, step: string | undefined, args: Args): E
       return { paused: false };
     case 'drain':
       return drainEdit(policy, known, subject);
+    case 'mark':
+      return markEdit(policy, known, subject);
     case 'undrain':
       if (!policy.draining.includes(subject)) return {};
       return { draining: without(policy.draining, subject), known: without(policy.known, subject) };
@@ -121,12 +123,17 @@ function operatorEdit(state: SlotState, step: string | undefined, args: Args): E
 
 /** Marks a shard for removal and starts a rebalance. `known`: all shards. */
 export function drainEdit(policy: RebalancePolicy, known: Args, shard: string): Edit {
+  const edit = markEdit(policy, known, shard);
+  return edit instanceof ErrorReply ? edit : { running: true, known, ...edit };
+}
+
+function markEdit(policy: RebalancePolicy, known: Args, shard: string): Edit {
   if (!known.includes(shard)) return NO_SUCH_SHARD;
   const draining = marking(policy, shard);
   if (known.every((id) => draining.includes(id))) {
     return refusal('no other shard could take its slots');
   }
-  return { running: true, known, draining, ...withoutPlacements(policy, shard) };
+  return { draining, ...withoutPlacements(policy, shard) };
 }
 
 function marking({ draining }: RebalancePolicy, shard: string): Args {

@@ -36,6 +36,7 @@ const ACTIONS = new Map<string, readonly Parser[]>([
   ['resume', []],
   ['auto', [parseSwitch]],
   ['drain', [resolveShard]],
+  ['mark', [resolveShard]],
   ['undrain', [resolveShard]],
   ['pin', [parseSlot, resolveShard]],
   ['unpin', [parseSlot]],

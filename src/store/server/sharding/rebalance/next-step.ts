@@ -59,9 +59,12 @@ export function nextStep(survey: Survey): RebalanceStep {
   const obstacleTo = ({ from, to }: PlannedMigration): string =>
     obstacle(byId.get(from)!, byId.get(to)!);
   const plan = pendingPlan(survey);
+  const staying = shards.filter(({ id }) => !policy.draining.includes(id));
+  if (staying.length === 0) {
+    return { kind: 'blocked', problem: 'all shards are marked for removal; add or undrain one' };
+  }
   if (plan.length === 0) return { kind: 'done' };
   // A drain does not wait for a full target if another shard has room.
-  const staying = shards.filter(({ id }) => !policy.draining.includes(id));
   staying.sort((a, b) => a.slots.length - b.slots.length);
   const detours = plan
     .filter(({ from, to }) => policy.draining.includes(from) && byId.get(to)!.report !== null)

@@ -25,7 +25,7 @@ export function statusOf(survey: Survey, drained?: string): RebalanceStatus {
     }),
     migrations: shards.flatMap(({ report }) => report?.outgoing ?? []),
     pinned_slots: policy.pinned,
-    shards: shards.map((shard) => summaryOf(shard, policy.draining.includes(shard.id))),
+    shards: shards.map((shard) => summaryOf(shard, survey)),
   };
 }
 
@@ -42,16 +42,18 @@ function stateOf(
   return { state: 'running', problem: '' };
 }
 
-function summaryOf(shard: SurveyedShard, isMarked: boolean): ShardSummary {
+function summaryOf(shard: SurveyedShard, { policy, shards }: Survey): ShardSummary {
   const { id, slots, nodes, report, problem } = shard;
   const isBusy =
     report !== null && (report.isDeleting || report.incoming !== '' || report.outgoing.length > 0);
-  const markedState = slots.length > 0 || isBusy ? 'draining' : 'drained';
+  // An unavailable target may hold the only copy of slots that this node does not know it has.
+  const isTarget = shards.some((source) => source.report?.outgoing.some(({ to }) => to === id));
+  const markedState = slots.length > 0 || isBusy || isTarget ? 'draining' : 'drained';
   return {
     id,
     count: slots.length,
     slots: formatSlots(slots),
-    state: isMarked ? markedState : 'active',
+    state: policy.draining.includes(id) ? markedState : 'active',
     nodes,
     usage: report?.usage ?? null,
     problem,

@@ -8,6 +8,7 @@ import {
 } from '../../../../../../src/store/machine/sharding/rebalance-state.js';
 import { nextStep } from '../../../../../../src/store/server/sharding/rebalance/next-step.js';
 import type { BalanceReport } from '../../../../../../src/store/server/sharding/rebalance/shard-report.js';
+import { statusOf } from '../../../../../../src/store/server/sharding/rebalance/status.js';
 import type { SurveyedShard } from '../../../../../../src/store/server/sharding/rebalance/survey.js';
 
 const ALL = '0-16383';
@@ -65,6 +66,17 @@ it('drains to another shard if the planned target is full', () => {
 
 it('finishes without a dead shard that is empty and marked for removal', () => {
   expect(decide([shard('a', ALL), shard('b', '', null)], { draining: ['b'] })).toBe('done');
+});
+
+it('does not finish a drain whose last target was removed', () => {
+  expect(decide([shard('a', ALL), shard('b', '')], { draining: ['a', 'b'] })).toContain('undrain');
+});
+
+it('does not report a dead shard as drained if it was just given slots', () => {
+  const given = { from: 'a', to: 'b', count: 1, slots: '0', state: 'given', problem: '' } as const;
+  const shards = [shard('a', '1-16383', { outgoing: [given] }), shard('b', '', null)];
+  const status = statusOf({ shards, policy: { ...DEFAULT_POLICY, draining: ['b'] } });
+  expect(status.shards[1]!.state).toBe('draining');
 });
 
 it('waits for other migrations and their cleanup', () => {
