@@ -10,8 +10,8 @@ import { DiskFault } from './disk-fault.js';
 
 const ATTEMPTS = 5;
 /**
- * A process that was told to end answers nobody any more a moment before it releases its locks. The
- * next one may be started already.
+ * How long to wait for the owner to exit. A daemon stops answering shortly before it releases the
+ * lock, so its successor may already be starting.
  */
 const ENDING_MS = 3000;
 const LOOK_MS = 50;
@@ -118,7 +118,9 @@ async function readOrEmpty(path: string): Promise<string> {
   try {
     return await fsp.readFile(path, 'latin1');
   } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === 'ENOENT') return '';
+    const { code } = error as NodeJS.ErrnoException;
+    // A file in /proc gives ESRCH if its process exits between the open and the read.
+    if (code === 'ENOENT' || code === 'ESRCH') return '';
     throw error;
   }
 }

@@ -2,10 +2,18 @@
 // pass.
 
 import { spawn } from 'node:child_process';
-import { mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
+import { once } from 'node:events';
+import {
+  promises as fsp,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterEach, describe, expect, it } from 'vitest';
+import { afterEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { systemDisk } from '../../../src/platform/disk.js';
 import { DiskFault } from '../../../src/platform/disk-fault.js';
 import { append, diskConformance } from '../../conformance/disk.js';
@@ -74,6 +82,29 @@ describe('the lock file', () => {
     await new Promise((resolve) => child.stdout.once('data', resolve));
     setTimeout(() => child.kill('SIGKILL'), 100);
     await (await systemDisk.lock(path)).release();
+  });
+
+  it('is taken if its process exits while its /proc entry is open', async () => {
+    const path = `${temporary()}/lock`;
+    const child = spawn(process.execPath, ['-e', holder(), path], { stdio: 'pipe' });
+    await once(child.stdout, 'data');
+    const statPath = `/proc/${child.pid}/stat`;
+    const stat = await fsp.open(statPath);
+    const { readFile } = fsp;
+    const spy = vi.spyOn(fsp, 'readFile').mockImplementation(async (file, options) => {
+      if (file !== statPath) return readFile(file, options);
+      child.kill('SIGKILL');
+      await once(child, 'exit');
+      return readFile(stat, options);
+    });
+    onTestFinished(async () => {
+      spy.mockRestore();
+      child.kill('SIGKILL');
+      await stat.close();
+    });
+    const lock = await systemDisk.lock(path);
+    expect(readFileSync(path, 'latin1').split(' ')[0]).toBe(String(process.pid));
+    await lock.release();
   });
 
   it('is replaced if it is damaged or empty', async () => {
