@@ -147,6 +147,19 @@ it('the old secret works until every shard has confirmed the new one', async () 
   await expectPropagation(first, third, 'bob');
 });
 
+it('a repeated invitation does not bring back an older secret', async () => {
+  const shard = await nodes.start('a');
+  const older = { generation: 1, text: '1'.repeat(64) };
+  const current = { generation: 2, text: KNOWN_SECRET };
+  const facts = { secret: 'founding', groups: [{ id: 'A', members: [] }], owned: [] };
+  for (const valid of [[current], [older, current]]) {
+    const invitation = { ...facts, secrets: { acceptsFounding: false, valid } };
+    await connect(shard).ask('GROUPS', 'JOIN', JSON.stringify(invitation));
+  }
+  expect(await isAccepted(connect(shard), current.text)).toBe(true);
+  expect(await isAccepted(connect(shard), older.text)).toBe(false);
+});
+
 it('a backup holds no usable secret, and a restored shard claims with credentials', async () => {
   const [first, second] = await twoShards();
   expect(await ask(first.port, 'GROUPS STATUS')).toMatch(/^secret=sealed/);

@@ -16,8 +16,16 @@ export function foundCluster(state: SlotState, self: string, secret: string): Re
   return OK;
 }
 
-/** Makes this empty shard part of a sharded cluster, initially without slots. */
-export function joinCluster(state: SlotState, invitation: SlotsDump, level: number): Reply {
+/**
+ * Makes this empty shard part of a sharded cluster, initially without slots. `secretIds` identify
+ * the cluster's sealed secrets, which later entries store.
+ */
+export function joinCluster(
+  state: SlotState,
+  invitation: SlotsDump,
+  secretIds: readonly string[],
+  level: number,
+): Reply {
   const [by] = invitation.groups;
   if (state.map !== null && !state.canJoinAgain(by!.id)) return refusal(JOINED);
   if (state.keyspace.size > 0) {
@@ -30,7 +38,9 @@ export function joinCluster(state: SlotState, invitation: SlotsDump, level: numb
   if (level >= SELF_LISTING_LEVEL) state.map.shards.delete(self);
   // The cluster's users, functions and settings replace the local ones, even if never changed.
   state.common.version = 0;
-  state.secrets.load(undefined);
+  // A repeated GROUPS ADD can fail after this entry, and must not disconnect a working shard.
+  const sharesSecret = state.secrets.valid.some(({ id }) => secretIds.includes(id));
+  if (!sharesSecret) state.secrets.load(undefined);
   if (!isRetry) state.rebalance.load(undefined);
   Object.assign(state, { self, secret });
   return OK;

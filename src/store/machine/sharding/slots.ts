@@ -67,8 +67,8 @@ export class Slots extends SlotState {
   writes = 0;
   readonly #changes: Readonly<Record<SlotChange, Change>> = {
     found: ([self, secret]) => foundCluster(this, self!, secret!),
-    join: ([invitation], { level }) =>
-      joinCluster(this, JSON.parse(invitation!) as SlotsDump, level),
+    join: ([invitation, ...secretIds], { level }) =>
+      joinCluster(this, JSON.parse(invitation!) as SlotsDump, secretIds, level),
     leave: () => leaveCluster(this),
     group: ([location], { level }) =>
       recordShard(this, JSON.parse(location!) as ShardLocation, level),

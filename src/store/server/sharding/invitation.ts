@@ -1,5 +1,6 @@
 // Hands the shard secrets to a shard that is being added (GROUPS ADD, GROUPS JOIN).
 
+import { sha256 } from '../../../platform/checksum.js';
 import { isHex256 } from '../../machine/sharding/shard-secrets.js';
 import { isShard } from '../../machine/sharding/slot-arguments.js';
 import type { ShardLocation } from '../../machine/sharding/slot-map.js';
@@ -59,8 +60,16 @@ export async function acceptInvitation(
   if (Array.isArray(facts.groups) && facts.groups.every(isShard)) {
     facts.groups = facts.groups.map((shard: ShardLocation) => locatedAt(shard, host));
   }
-  await shards.write('join', JSON.stringify({ ...facts, self: shards.place.id }));
+  const secretIds = secrets?.valid.map(({ text }) => sha256(text)) ?? [];
+  await shards.write('join', JSON.stringify({ ...facts, self: shards.place.id }), ...secretIds);
   if (secrets === undefined) return;
   if (!secrets.acceptsFounding) await shards.write('secret', 'retire-founding');
-  for (const secret of secrets.valid) await shards.keyring.store(secret);
+  for (const secret of secrets.valid) {
+    try {
+      await shards.keyring.store(secret);
+    } catch (error) {
+      // GONE: the shard has joined before, and is further along in a rotation.
+      if (!(error instanceof Refused && error.code === 'GONE')) throw error;
+    }
+  }
 }

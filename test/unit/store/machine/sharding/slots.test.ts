@@ -283,6 +283,20 @@ it('accepts the first migration of a shard that was removed and added again', ()
   expect(tell(source, 'begin', '1', 'C', '6')).toBe(OK);
 });
 
+it('keeps its secrets at a repeated join, unless the cluster has none of them', () => {
+  target.raise(4);
+  const { map, secrets } = target.machine.slots;
+  const shared = 'a'.repeat(64);
+  const newer = 'b'.repeat(64);
+  tell(target, 'secret', 'retire-founding');
+  tell(target, 'secret', 'add', '1', shared);
+  const facts = { self: 'B', secret: 'secret', groups: [place('A', 1)], owned: map!.dump() };
+  expect(tell(target, 'join', JSON.stringify(facts), shared, newer)).toBe(OK);
+  expect(secrets).toMatchObject({ acceptsFounding: false, valid: [{ id: shared }] });
+  expect(tell(target, 'join', JSON.stringify(facts), newer)).toBe(OK);
+  expect(secrets.valid).toEqual([]);
+});
+
 it("ignores a deposed leader's late report that old keys are deleted", () => {
   target.raise(4);
   const { slots } = target.machine;
