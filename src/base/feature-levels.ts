@@ -113,3 +113,5 @@ export const SHARD_HEALTH_LEVEL = 4;
 export const SEALED_SECRETS_LEVEL = 4;
 /** `apply` itself rejects slot migration steps that are late or out of order. */
 export const STEP_GUARDS_LEVEL = 4;
+
+// Level 5: version 0.5.0.

@@ -10,8 +10,8 @@ import { join } from 'node:path';
 import type { DaemonOptions } from './daemon.js';
 import { REPOSITORY } from './repository.js';
 
-/** The commits of 0.1.0, 0.2.0 and 0.3.0. */
-export const RELEASES = ['718ad9e', '9769456', 'd5a4145'] as const;
+/** The commits of 0.1.0, 0.2.0, 0.3.0 and 0.4.0. */
+export const RELEASES = ['718ad9e', '9769456', 'd5a4145', '6af7273'] as const;
 export type Release = (typeof RELEASES)[number];
 
 const CACHE = join(process.env.XDG_CACHE_HOME || join(homedir(), '.cache'), 'helios-releases');

@@ -169,7 +169,7 @@ export type Tell = (args: readonly string[], db?: Database) => void;
 export type Effects = (change: Change, tell: Tell) => void;
 
 /** The highest feature level that this build supports. base/feature-levels.ts lists the gates. */
-export const FEATURE_LEVEL = 4;
+export const FEATURE_LEVEL = 5;
 
 export interface Command extends OptionalFacts {
   /** Lower case; `parent|child` for a subcommand. */
