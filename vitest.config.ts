@@ -6,10 +6,9 @@ import './scripts/embed-lua.mjs';
 import { isInTier, startsProcesses } from './test/tiers.js';
 
 /** The longest files are started first, so that no core is idle while the other finishes them. */
-const LONG =
-  /\/(?:e2e\/(?:dashboard|web-nodes)|integration\/formation|upgrade\/rolling)\.test\.ts$/;
+const LONG = /\/(?:e2e\/(?:dashboard|web-nodes)|cluster\/formation|upgrade\/rolling)\.test\.ts$/;
 /** Then the others that start processes; the many short ones fill the end. */
-const WITH_PROCESSES = /\/test\/(?:documents|e2e|integration|manual|offers|sim|tools|upgrade)\//;
+const WITH_PROCESSES = /\/test\/(?:docs|e2e|integration|releases|sim|tools)\//;
 
 class LongFirst extends BaseSequencer {
   override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
@@ -30,9 +29,9 @@ function dataDirectory(): string {
 }
 
 const tier = process.env.HELIOS_TEST_SLOW === 'yes' ? undefined : process.env.HELIOS_TEST_TIER;
-// test/clients has its own configuration and packages.
+// test/tools/clients has its own configuration and packages.
 const files = readdirSync('test', { recursive: true, encoding: 'utf8' }).filter(
-  (file) => file.endsWith('.test.ts') && !file.startsWith('clients/') && isInTier(file, tier),
+  (file) => file.endsWith('.test.ts') && !file.startsWith('tools/clients/') && isInTier(file, tier),
 );
 
 function project(

@@ -3,11 +3,10 @@
 
 /** `npm run test:quick`: under a minute, and no build. */
 const QUICK = [
-  'tidy.',
-  'scenarios/',
+  'sim/scenarios/',
+  'unit/tidy/',
   'unit/base/',
   'unit/config/',
-  'unit/client/coordination/',
   'unit/store/machine/',
   'unit/mail/policy/',
   'unit/mail/proxy/',
@@ -15,41 +14,39 @@ const QUICK = [
   'unit/store/resp/',
 ];
 
+/** Integration tests of one component. These folders mirror src/. */
+const COMPONENTS = ['cli', 'client', 'gateway', 'mail', 'platform', 'store'].map(
+  (folder) => `integration/${folder}/`,
+);
+
 /** `npm test`: about five minutes on two cores. */
 const STANDARD = [
   ...QUICK,
   'unit/',
+  ...COMPONENTS,
   'tools/chaos/check/',
-  'ci/',
+  'tools/ci/',
   'compat/',
-  'documents/changes.',
+  'docs/guides/changes.',
   'e2e/smtp/policy.',
   'e2e/smtp/routes.',
   'harness/',
-  'manual/command-reference.',
-  'manual/contents.',
-  'manual/links.',
-  'manual/references.',
-  'offers/',
-  'integration/shards.',
-  'integration/quorum.',
-  'integration/restarts.',
+  'docs/manual/command-reference.',
+  'docs/manual/contents.',
+  'docs/manual/links.',
+  'docs/manual/references.',
+  'releases/interfaces/',
+  'integration/shards/shards.',
+  'integration/cluster/quorum.',
+  'integration/cluster/restarts.',
   'sim/disk.',
   'sim/hunt.',
   'sim/raft/',
-  'upgrade/data.',
+  'releases/upgrade/data.',
 ];
 
 /** These tests do not depend on the timing of another process, so they are never retried. */
-const IN_PROCESS = [
-  'tidy.',
-  'unit/',
-  'scenarios/',
-  'sim/',
-  'tools/chaos/check/',
-  'ci/',
-  'harness/',
-];
+const IN_PROCESS = ['unit/', ...COMPONENTS, 'sim/', 'tools/chaos/check/', 'tools/ci/', 'harness/'];
 
 function isBelow(file: string, prefixes: readonly string[]): boolean {
   return prefixes.some((prefix) => file.startsWith(prefix));

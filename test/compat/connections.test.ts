@@ -8,7 +8,7 @@ import { IS_REDIS_7, RedisServer } from '../harness/redis-server.js';
 import { setConfig } from '../harness/settings.js';
 import { temporaryDirectory } from '../harness/temporary-directory.js';
 import { sleep } from '../harness/waiting.js';
-import { startServer, type TestServer } from '../unit/store/server/test-server.js';
+import { startServer, type TestServer } from '../integration/store/server/test-server.js';
 import { noteCompared } from './compared.js';
 
 let ours: TestServer;

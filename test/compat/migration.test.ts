@@ -1,4 +1,4 @@
-// Short versions of the drills of `npm run test:migration`.
+// Short versions of the drills of `npm run tool -- migration`.
 
 import { afterEach, describe, expect, it } from 'vitest';
 import { HAS_REDIS } from '../harness/redis-server.js';

@@ -1,5 +1,5 @@
 // Random commands over all types on a real server and on a node: alone, in MULTI, in scripts and
-// functions, and denied. `npm run compat:random` sends a million.
+// functions, and denied. `npm run tool -- compat-random` sends a million.
 
 import fc from 'fast-check';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';

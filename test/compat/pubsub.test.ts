@@ -13,7 +13,7 @@ import { IS_REDIS_7, RedisServer } from '../harness/redis-server.js';
 import { ask } from '../harness/resp-client.js';
 import { tries } from '../harness/scale.js';
 import { temporaryDirectory } from '../harness/temporary-directory.js';
-import { startServer, type TestServer } from '../unit/store/server/test-server.js';
+import { startServer, type TestServer } from '../integration/store/server/test-server.js';
 import { noteCompared } from './compared.js';
 
 const CLIENTS = 3;

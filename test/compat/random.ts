@@ -1,4 +1,4 @@
-// `npm run compat:random`: random commands over all types on Helios and on a real server, until the
+// `npm run tool -- compat-random`: random commands over all types on Helios and on a real server, until the
 // replies or the data differ. HELIOS_REDIS_SERVER selects the server. Exit code 1 if they differ.
 //   --commands N   how many (1,000,000)
 //   --seed N       the first seed (1); each sequence has one of its own

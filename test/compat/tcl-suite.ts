@@ -1,4 +1,4 @@
-// `npm run compat:tcl -- --suite DIR`: runs the Tcl tests of Redis or Valkey 7.2 (a source tree
+// `npm run tool -- compat-tcl --suite DIR`: runs the Tcl tests of Redis or Valkey 7.2 (a source tree
 // that is not part of this repository) against Helios, each unit on a new node or cluster.
 // tcl-skip.txt lists the skipped tests with the reason. Exit code 1 if a test failed or a unit did
 // not finish, 2 for wrong arguments. Needs tclsh 8.5 or newer. Options:
@@ -245,7 +245,9 @@ function compare(file: string, results: readonly Result[]): void {
 
 async function main(): Promise<number> {
   if (!values.suite) {
-    console.error('usage: npm run compat:tcl -- --suite DIR (source tree of Redis or Valkey 7.2)');
+    console.error(
+      'usage: npm run tool -- compat-tcl --suite DIR (source tree of Redis or Valkey 7.2)',
+    );
     return 2;
   }
   if (values['at-follower'] && Number(values.nodes) < 2) {

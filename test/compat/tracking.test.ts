@@ -10,7 +10,7 @@ import { resp } from '../harness/raw-client.js';
 import { HAS_REDIS, RedisServer } from '../harness/redis-server.js';
 import { tries } from '../harness/scale.js';
 import { temporaryDirectory } from '../harness/temporary-directory.js';
-import { startServer, type TestServer } from '../unit/store/server/test-server.js';
+import { startServer, type TestServer } from '../integration/store/server/test-server.js';
 import { noteCompared } from './compared.js';
 import { parseTree, render, type Tree } from './resp-tree.js';
 

@@ -14,7 +14,7 @@ import { run } from '../harness/programs.js';
 import { REPOSITORY } from '../harness/repository.js';
 import { ask } from '../harness/resp-client.js';
 import { eventually } from '../harness/waiting.js';
-import { judge, Load, strictClient, type Tally } from '../integration/load.js';
+import { judge, Load, strictClient, type Tally } from '../integration/cluster/load.js';
 
 let old: Cluster;
 let restored: Daemon[] = [];

@@ -1,6 +1,6 @@
 // Every panel and action of the dashboard under load: first while all is well, then while a mail
 // node dies, and then while the store node dies that the page talks to. It takes minutes, so only
-// `npm run test:dashboard` runs it.
+// `npm run tool -- dashboard` runs it.
 
 import type { ChildProcess } from 'node:child_process';
 import { writeFileSync } from 'node:fs';

@@ -96,7 +96,7 @@ describe.skipIf(!CAN_RUN)('the quick start', () => {
       await cli(port, 'SET', 'before', signal);
       const ended = leader.end(signal);
       if (signal === 'SIGKILL') await ended;
-      // `npm run bench:failover` measures how long it takes.
+      // `npm run tool -- bench-failover` measures how long it takes.
       expect(await cli(port, 'SET', 'failover-test', `still-working ${signal}`)).toBe('OK');
       expect(await cli(port, 'GET', 'before')).toBe(signal);
       expect(await ended).toBe(signal === 'SIGTERM' ? 0 : null);

@@ -1,4 +1,4 @@
-// The smallest form of `npm run chaos:rebalance`.
+// The smallest form of `npm run tool -- chaos-rebalance`.
 
 import { expect, it } from 'vitest';
 import { rebalanceDrill } from '../tools/chaos/rebalance/drill.js';

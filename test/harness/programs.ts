@@ -72,10 +72,10 @@ export function run(
   });
 }
 
-/** Runs a program of the tests, such as `chaos/main`, that `npm run programs` has compiled. */
+/** Runs a program of the tests, such as `chaos/main`, that `npm run tool -- compile` has compiled. */
 export function runCompiled(name: string, args: readonly string[], msMax: number): Promise<Ended> {
   const file = join(REPOSITORY, `dist/programs/test/${name}.js`);
-  if (!existsSync(file)) throw new Error(`${file} is missing: npm run programs makes it`);
+  if (!existsSync(file)) throw new Error(`${file} is missing: npm run tool -- compile makes it`);
   return run(process.execPath, [file, ...args], { msMax });
 }
 

@@ -2,7 +2,7 @@
 
 import { connect, type Socket } from 'node:net';
 
-/** Time limit for waits that do not fail when it is reached. A busy machine may need seconds. */
+/** Default timeout. A busy machine may need seconds. */
 const WAIT_MS_MAX = 30_000;
 
 /** Resolves with `done`, or when time is up. */
@@ -63,13 +63,20 @@ export class RawClient {
     await within(WAIT_MS_MAX, Promise.race([taken, this.closed()]));
   }
 
-  /**
-   * Waits until `pattern` arrives, the connection ends, or time is up. Returns what has arrived.
-   */
-  async answer(pattern: RegExp, ms = WAIT_MS_MAX): Promise<string> {
+  /** Returns the unread bytes once they match `pattern`. Throws on a timeout or a disconnect. */
+  async answer(pattern: RegExp): Promise<string> {
+    if (await this.receives(pattern)) return this.#received;
+    const cause = this.#ended ? 'the connection closed' : 'the wait timed out';
+    throw new Error(
+      `expected ${pattern}, but ${cause}: ${JSON.stringify(this.#received.slice(-500))}`,
+    );
+  }
+
+  /** Whether the unread bytes match `pattern` before a timeout or a disconnect. */
+  async receives(pattern: RegExp, ms = WAIT_MS_MAX): Promise<boolean> {
     const seen = this.#until(() => pattern.test(this.#received) || this.#ended);
     await within(ms, seen);
-    return this.#received;
+    return pattern.test(this.#received);
   }
 
   /** Whether the server closes the connection within the time. */

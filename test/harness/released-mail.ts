@@ -1,4 +1,4 @@
-// Mail that nodes of version 0.1.0 have left behind. `test/released/718ad9e-mail.jsonl` has the
+// Mail that nodes of version 0.1.0 have left behind. `test/releases/fixtures/0.1.0-mail.jsonl` has the
 // keys of a real queue as Redis commands; only its large message was shortened.
 
 import { readFileSync } from 'node:fs';
@@ -27,7 +27,7 @@ export async function writeFormerMail(
   time: number,
 ): Promise<void> {
   const shift = time - READ_AT;
-  const text = readFileSync(join(REPOSITORY, 'test/released/718ad9e-mail.jsonl'), 'utf8');
+  const text = readFileSync(join(REPOSITORY, 'test/releases/fixtures/0.1.0-mail.jsonl'), 'utf8');
   const shifted = text.replace(
     /\b17980744\d{5}\b|\b17980745\d{5}\b/g,
     (ms) => `${Number(ms) + shift}`,

@@ -1,6 +1,6 @@
-// Builds of released versions, for tests that mix them with this one. `npm run releases` builds
+// Builds of released versions, for tests that mix them with this one. `npm run tool -- releases` builds
 // them from the git history into the user's cache directory. Tests never build one, since that
-// needs the registry: they use `skipIf(!hasRelease(commit))`.
+// needs the registry: they use `skipIf(!hasRelease(release))`.
 
 import { execFileSync } from 'node:child_process';
 import { existsSync, mkdirSync, rmSync, writeFileSync } from 'node:fs';
@@ -10,31 +10,38 @@ import { join } from 'node:path';
 import type { DaemonOptions } from './daemon.js';
 import { REPOSITORY } from './repository.js';
 
-/** The commits of 0.1.0, 0.2.0, 0.3.0 and 0.4.0. */
-export const RELEASES = ['718ad9e', '9769456', 'd5a4145', '6af7273'] as const;
-export type Release = (typeof RELEASES)[number];
+const COMMITS = {
+  '0.1.0': '718ad9e',
+  '0.2.0': '9769456',
+  '0.3.0': 'd5a4145',
+  '0.4.0': '6af7273',
+} as const;
+
+export type Release = keyof typeof COMMITS;
+/** Oldest first. */
+export const RELEASES = Object.keys(COMMITS) as readonly Release[];
 
 const CACHE = join(process.env.XDG_CACHE_HOME || join(homedir(), '.cache'), 'helios-releases');
 /** Written last, so that an interrupted build is repeated. */
 const COMPLETE = 'dist/complete';
 
 /** The checkout of a release, with its `bin/` and `dist/`. */
-export function releaseDirectory(commit: Release): string {
-  return join(CACHE, commit);
+export function releaseDirectory(release: Release): string {
+  return join(CACHE, COMMITS[release]);
 }
 
-export function hasRelease(commit: Release): boolean {
-  return existsSync(join(releaseDirectory(commit), COMPLETE));
+export function hasRelease(release: Release): boolean {
+  return existsSync(join(releaseDirectory(release), COMPLETE));
 }
 
-export function supportsShards(commit: Release): boolean {
-  return RELEASES.indexOf(commit) >= RELEASES.indexOf('d5a4145');
+export function supportsShards(release: Release): boolean {
+  return RELEASES.indexOf(release) >= RELEASES.indexOf('0.3.0');
 }
 
 /** Options for `startAlone`, `Cluster.start` and `Daemon.restartAs` that select a version. */
 export function versionOptions(version: Release | 'current'): DaemonOptions {
   const checkout = version === 'current' ? REPOSITORY : releaseDirectory(version);
-  const listensLate = version === '718ad9e' || version === '9769456';
+  const listensLate = version === '0.1.0' || version === '0.2.0';
   return {
     command: [join(checkout, 'bin/helios-atlasd')],
     printsWhenOpen: listensLate ? 'Ready to accept connections' : 'Listening',
@@ -42,16 +49,16 @@ export function versionOptions(version: Release | 'current'): DaemonOptions {
 }
 
 /** Builds the release unless it is cached. Returns its directory. */
-export function builtRelease(commit: Release): string {
-  const directory = releaseDirectory(commit);
-  if (hasRelease(commit)) return directory;
-  console.log(`Building ${commit} in ${directory}`);
+export function builtRelease(release: Release): string {
+  const directory = releaseDirectory(release);
+  if (hasRelease(release)) return directory;
+  console.log(`Building ${release} in ${directory}`);
   rmSync(directory, { recursive: true, force: true });
   mkdirSync(directory, { recursive: true });
-  const archive = ['-C', REPOSITORY, '-c', 'core.autocrlf=false', 'archive', commit];
+  const archive = ['-C', REPOSITORY, '-c', 'core.autocrlf=false', 'archive', COMMITS[release]];
   const files = execFileSync('git', archive, { maxBuffer: 2 ** 28 });
   execFileSync('tar', ['-x', '-C', directory], { input: files });
-  const env = { ...process.env, HELIOS_COMMIT: commit };
+  const env = { ...process.env, HELIOS_COMMIT: COMMITS[release] };
   const npm = (...args: string[]) =>
     execFileSync('npm', args, { cwd: directory, env, stdio: ['ignore', 'ignore', 'inherit'] });
   npm('ci', '--include=dev', '--ignore-scripts', '--no-progress', '--loglevel=error');

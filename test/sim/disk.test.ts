@@ -4,7 +4,7 @@
 import { describe, expect, it } from 'vitest';
 import { Rng } from '../../src/base/rng.js';
 import type { Disk } from '../../src/platform/disk.js';
-import { append, diskConformance, sync } from '../conformance/disk.js';
+import { append, diskConformance, sync } from '../harness/disk-conformance.js';
 import { type DiskOptions, SimDisk } from './cluster/disk.js';
 import type { Actor, Events } from './cluster/events.js';
 

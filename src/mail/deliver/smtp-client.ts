@@ -11,7 +11,7 @@ import SMTPConnection, {
 import type { DataWriter } from './data-writer.js';
 import type { PhaseLimits } from './phase-limits.js';
 
-/** Parts of the pinned version. test/unit/mail/deliver/next-hop.test.ts fails if they change. */
+/** Parts of the pinned version. test/integration/mail/deliver/next-hop.test.ts fails if they change. */
 interface Internals {
   readonly _supportedExtensions: readonly string[];
   readonly _responseActions: ((reply: string) => void)[];

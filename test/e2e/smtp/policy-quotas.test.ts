@@ -242,12 +242,12 @@ describe('the greylist', () => {
     expect(await attempt(1)).toEqual([true, false, false, false]);
   });
 
-  it.skipIf(!hasRelease('d5a4145'))('and the counters of 0.3.0 still count', async () => {
+  it.skipIf(!hasRelease('0.3.0'))('and the counters of 0.3.0 still count', async () => {
     const rows = ['user', 'client', 'sender-domain'].map(
       (by, n) => `name=${by} of=recipients by=${by} max=8 per=720h algorithm=${ALGORITHMS[n]}`,
     );
     const flags = ['-smtp-greylist=1s', `-limits=${rows.join()}`];
-    const released = await startPolicy([...storeFlags(), ...flags], releaseDirectory('d5a4145'));
+    const released = await startPolicy([...storeFlags(), ...flags], releaseDirectory('0.3.0'));
     onTestFinished(() => released.end());
     const before = new PolicyClient(released.port);
     const used = { sasl_username: 'Ann', client_address: '2001:db8::1', sender: 'a@used.test' };

@@ -1,4 +1,4 @@
-// A short run of `npm run abuse`, with little data. Long waits do not count in it; errors, also in
+// A short run of `npm run tool -- abuse`, with little data. Long waits do not count in it; errors, also in
 // the logs, and elections do.
 
 import { expect, it } from 'vitest';

@@ -1,4 +1,4 @@
-// `npm run abuse`: what careless and hostile clients do to a cluster of three, and how long
+// `npm run tool -- abuse`: what careless and hostile clients do to a cluster of three, and how long
 // well-behaved clients at each node wait meanwhile. Options: --only TEXT,TEXT for the rows whose
 // names have one of the texts; --scale N from 0.01 to 1, for smaller data and shorter runs (1), in
 // which long waits do not count as faults.

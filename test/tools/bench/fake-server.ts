@@ -2,7 +2,7 @@
 // port. Compile with tsc --outDir, run with node; ends with SIGTERM or SIGINT.
 
 import { setConfig } from '../../harness/settings.js';
-import { startServer } from '../../unit/store/server/test-server.js';
+import { startServer } from '../../integration/store/server/test-server.js';
 
 const { port, settings } = await startServer();
 setConfig(settings, ['maxclients', '20000']);

@@ -1,4 +1,4 @@
-// `npm run bench:groups`: what several groups of one node do to the same work, and what clients
+// `npm run tool -- bench-shards`: what several groups of one node do to the same work, and what clients
 // notice while slots move. First steps of jobs in many queues, with one group, two and four: the
 // processor time of the busiest node, summed over the rounds; the same with four nodes that are no
 // groups, and with four redis-servers. Then half of the slots move with their keys: the longest

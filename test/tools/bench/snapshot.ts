@@ -1,4 +1,4 @@
-// `npm run bench:snapshot`: what clients notice of a snapshot. Fills new nodes with keys, then
+// `npm run tool -- bench-snapshot`: what clients notice of a snapshot. Fills new nodes with keys, then
 // sends SET and GET at a fixed rate, in turn for a while without and with a snapshot on every node.
 // Prints p50, p99, the longest latency, and the longest time an event loop was blocked. A latency
 // counts from the moment at which the request was due. Where the machine stops all processes at

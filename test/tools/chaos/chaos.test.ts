@@ -1,4 +1,4 @@
-// A short run of `npm run chaos` with real daemons, clients and faults. A second run with daemons
+// A short run of `npm run tool -- chaos` with real daemons, clients and faults. A second run with daemons
 // that are broken on purpose shows that the checkers find errors.
 
 import { rmSync } from 'node:fs';
@@ -17,7 +17,7 @@ function numberAfter(name: string, output: string): number {
   return Number(new RegExp(`^${name} +(\\d+)`, 'm').exec(output)?.[1]);
 }
 
-describe('npm run chaos', () => {
+describe('npm run tool -- chaos', () => {
   it('finds nothing wrong while nodes and links fail', { timeout: RUN_MS_MAX }, async () => {
     const { code, output } = await chaos(
       '--minutes',
@@ -54,7 +54,7 @@ describe('npm run chaos', () => {
   });
 });
 
-describe('the options of npm run chaos', () => {
+describe('the options of npm run tool -- chaos', () => {
   it.each([
     [['--minutes', 'x'], /--minutes takes a number/],
     [['--nodes', '2'], /--nodes takes a number from 3/],

@@ -1,4 +1,4 @@
-// `npm run chaos`.
+// `npm run tool -- chaos`.
 
 import { fileURLToPath } from 'node:url';
 import { runBoxed } from './boxed-program.js';

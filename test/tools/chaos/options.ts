@@ -1,4 +1,4 @@
-// Parses the command line of `npm run chaos` and explains errors in it.
+// Parses the command line of `npm run tool -- chaos` and explains errors in it.
 
 import { parseArgs } from 'node:util';
 import type { Fault } from './faults/fault.js';
@@ -19,7 +19,7 @@ export interface ChaosOptions {
   readonly holdMsMax: number;
 }
 
-export const USAGE = `npm run chaos -- [options]
+export const USAGE = `npm run tool -- chaos [options]
   --minutes N    how long (1; fractions allowed)
   --nodes N      3 to 7 daemons (3)
   --faults LIST  comma-separated, or all, fast, none (all), of

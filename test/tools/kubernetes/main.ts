@@ -1,4 +1,4 @@
-// `npm run test:kubernetes`: the manifests of examples/kubernetes with real processes. Keys are
+// `npm run tool -- kubernetes`: the manifests of examples/kubernetes with real processes. Keys are
 // written and mail is sent while pods are updated, evicted and killed. Nothing acknowledged may be
 // missing.
 
@@ -170,7 +170,7 @@ class Run implements BoxedWork {
 
 await runBoxed<Options>({
   file: fileURLToPath(import.meta.url),
-  usage: 'npm run test:kubernetes -- [--keep]',
+  usage: 'npm run tool -- kubernetes [--keep]',
   parse: (args) => ({ keep: args.includes('--keep') }),
   argumentsOf: (_options, args) => args,
   title: () => 'Kubernetes, played with the manifests of examples/kubernetes',

@@ -1,4 +1,4 @@
-// `npm run test:migration`: migrations under load between a real server and three nodes.
+// `npm run tool -- migration`: migrations under load between a real server and three nodes.
 // HELIOS_REDIS_SERVER selects the server. Exits with 1 if a drill fails.
 //   --only NAME   round-trip, long-copy, cluster or bullmq; may be repeated
 //   --rounds N    rounds of traffic in each phase (300)

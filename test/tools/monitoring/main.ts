@@ -1,4 +1,4 @@
-// `npm run test:monitoring`: Prometheus reads three nodes of the store and a mail node, which work.
+// `npm run tool -- monitoring`: Prometheus reads three nodes of the store and a mail node, which work.
 // Every query of the dashboard in examples/monitoring must have data.
 //
 // Options: --prometheus PROGRAM, --dashboard FILE (another dashboard; several are possible),

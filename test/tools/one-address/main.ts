@@ -1,4 +1,4 @@
-// `npm run test:one-address`: programs of mail servers work behind HAProxy while the node that they
+// `npm run tool -- one-address`: programs of mail servers work behind HAProxy while the node that they
 // use, the leader, is killed. They run without a network of the machine.
 
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
@@ -151,7 +151,7 @@ async function failuresOf(work: Work, from: number, count: number): Promise<Fail
 
 await runBoxed<Options>({
   file: fileURLToPath(import.meta.url),
-  usage: 'npm run test:one-address -- [--only NAME] [--keep]',
+  usage: 'npm run tool -- one-address [--only NAME] [--keep]',
   parse(args) {
     const at = args.indexOf('--only');
     const only = at < 0 ? '' : (args[at + 1] ?? '').toLowerCase();

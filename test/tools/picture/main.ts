@@ -1,4 +1,4 @@
-// `npm run picture`: makes the picture of the dashboard for the manual. Starts a cluster as
+// `npm run tool -- picture`: makes the picture of the dashboard for the manual. Starts a cluster as
 // `npm start` does, gives it some load, and takes a picture after a minute.
 
 import { spawn } from 'node:child_process';

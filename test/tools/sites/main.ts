@@ -1,4 +1,4 @@
-// `npm run test:sites`: loses the home site of each layout of docs/deploy/regions.md under load,
+// `npm run tool -- sites`: loses the home site of each layout of docs/deploy/regions.md under load,
 // checks what was acknowledged, and brings the site back. `--only voters` or `--only replicas`
 // selects one layout.
 

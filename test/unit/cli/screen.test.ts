@@ -1,5 +1,5 @@
 // What helios-cluster prints can be pasted into a shell, whatever the host and the directory are.
-// test/manual/commands.test.ts runs it.
+// test/docs/manual/commands.test.ts runs it.
 
 import { expect, it } from 'vitest';
 import type { ClusterPlan } from '../../../src/cli/cluster-plan.js';

@@ -7,7 +7,7 @@ import { REPOSITORY } from '../../harness/repository.js';
 import { mailConfigOf } from '../../harness/settings.js';
 
 it('says what is different now', () => {
-  const file = join(REPOSITORY, 'test/released/718ad9e/smtp.yaml');
+  const file = join(REPOSITORY, 'test/releases/fixtures/0.1.0/smtp.yaml');
   const command = loadMailConfig({ argv: [`-config=${file}`], env: {} }, 'machine');
   if (command.do !== 'run') throw new Error(command.do);
   const { values, notes } = command.config;

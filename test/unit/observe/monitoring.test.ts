@@ -1,5 +1,5 @@
 // What is made for Prometheus: its own checks accept the metrics of all programs and the alerts,
-// and the dashboard asks for metrics that there are. `npm run test:monitoring` runs its queries.
+// and the dashboard asks for metrics that there are. `npm run tool -- monitoring` runs its queries.
 
 import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';

@@ -1,4 +1,4 @@
-// `npm run chaos:blocking`: clients that wait for elements at three nodes. Checks that each node
+// `npm run tool -- chaos-blocking`: clients that wait for elements at three nodes. Checks that each node
 // gets its share, that each element is delivered once although the leader is killed, and that a
 // node that is cut off sends its clients away.
 
@@ -16,7 +16,7 @@ interface Options {
   readonly keep: boolean;
 }
 
-const USAGE = `npm run chaos:blocking -- [options]
+const USAGE = `npm run tool -- chaos-blocking [options]
   --clients N    clients that wait while the leader is killed (2000)
   --keep         keep data and logs also of a good run
 Exit code 1 if something is wrong.`;

@@ -1,4 +1,4 @@
-// `npm run bench:failover`: measures the longest time without a write after the leader is killed,
+// `npm run tool -- bench-failover`: measures the longest time without a write after the leader is killed,
 // stopped, isolated (like a machine without power) or transfers its leadership. Settings are the
 // defaults. Clients write at the other nodes.
 
@@ -21,7 +21,7 @@ interface Options {
   readonly keep: boolean;
 }
 
-const USAGE = `npm run bench:failover -- [options]
+const USAGE = `npm run tool -- bench-failover [options]
   --kills N      leaders killed (50)
   --others N     leaders stopped, transferred from and cut off, each (20)
   --nodes N      3 to 7 daemons (3)

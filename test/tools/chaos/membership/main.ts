@@ -1,4 +1,4 @@
-// `npm run chaos:membership`: three nodes become five and three again, then each original node is
+// `npm run tool -- chaos-membership`: three nodes become five and three again, then each original node is
 // replaced by a new one, under load at all of them and random kills. The history is checked as in a
 // chaos run, and each step prints the longest time without a write.
 
@@ -24,12 +24,12 @@ interface Options {
   readonly keep: boolean;
 }
 
-const USAGE = `npm run chaos:membership -- [options]
+const USAGE = `npm run tool -- chaos-membership [options]
   --seed S       choice of nodes, kills and load (drawn)
   --rest N       seconds of load between two steps (3)
   --calm         no kills
   --keep         keep data and logs also of a good run
-Exit code as of npm run chaos.`;
+Exit code as of npm run tool -- chaos.`;
 
 const SIZE = 3;
 const WORKERS_PER_NODE = 3;

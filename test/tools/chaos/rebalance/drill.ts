@@ -13,8 +13,8 @@ import { freePorts } from '../../../harness/ports.js';
 import { REPOSITORY } from '../../../harness/repository.js';
 import { ask } from '../../../harness/resp-client.js';
 import { eventually, sleep } from '../../../harness/waiting.js';
-import { startMailNode } from '../../../upgrade/released-nodes.js';
-import { mailLoad, type Workload, writeLoad } from '../../../upgrade/sharded-load.js';
+import { startMailNode } from '../../../releases/upgrade/released-nodes.js';
+import { mailLoad, type Workload, writeLoad } from '../../../releases/upgrade/sharded-load.js';
 import { exactJobLoad } from './job-load.js';
 
 export interface DrillOptions {

@@ -5,7 +5,7 @@ import { Cluster as RedisCluster } from 'ioredis';
 import { JobQueue, JobWorker, RedisJobStore } from '../../../../src/client/jobs/jobs.js';
 import { keyIn } from '../../../harness/shards.js';
 import { eventually, sleep } from '../../../harness/waiting.js';
-import type { Workload } from '../../../upgrade/sharded-load.js';
+import type { Workload } from '../../../releases/upgrade/sharded-load.js';
 
 const PAUSE_MS = 200;
 /** Longer than a failover, because an expired lease legitimately runs a job again. */

@@ -68,12 +68,12 @@ it('mail is tried each hour for five days (RFC 5321 section 4.5.4.1) unless the 
   expect(Math.max(...delays)).toBe(60);
   expect(delays.reduce((sum, delay) => sum + delay)).toBe(5 * 24 * 60);
   expect(outcomes.at(-1)?.reason).toBe('too old for another attempt: full');
-  // Nodes of 9769456 return mail for which 11 attempts count.
+  // Nodes of 0.2.0 return mail for which 11 attempts count.
   const counting = outcomes.map(({ progress }, at) => at + 2 - progress.early);
   expect(Math.max(...counting)).toBeLessThan(11);
 });
 
-it('a message that nodes of 9769456 have tried often is not taken for one that ends workers', () => {
+it('a message that nodes of 0.2.0 have tried often is not taken for one that ends workers', () => {
   expect(deathsBefore(12, { dueAt: 0, early: 0 })).toBe(0);
   expect(deathsBefore(12, { dueAt: 0, early: 0, attempt: 9 })).toBe(2);
   expect(deathsBefore(3, undefined)).toBe(2);

@@ -1,6 +1,6 @@
 // What scripts are charged for: each command for the elements it touches, so that a runaway script
 // ends by the budget, and the scripts that people run finish. Whether the counts stand for time is
-// shown by `npm run bench:scripts`.
+// shown by `npm run tool -- bench-scripts`.
 
 import { beforeAll, describe, expect, it } from 'vitest';
 import { FEATURE_LEVEL } from '../../../../../src/store/commands/spec.js';

@@ -1,0 +1,128 @@
+// `npm run tool -- NAME [ARGUMENT...]` runs a development tool. Without a name, it lists the tools.
+
+import { spawnSync } from 'node:child_process';
+
+const BUILD = 'npm run --silent build';
+const COMPILE = `${BUILD} && tsc -p test/tsconfig.programs.json`;
+const CLIENTS = 'test/tools/clients';
+
+/** The shell command that compiles and runs a program below test/. */
+function program(path) {
+  return `${COMPILE} && exec node dist/programs/test/${path}.js`;
+}
+
+function tests(environment, args) {
+  return `${BUILD} && exec env ${environment} vitest run ${args}`;
+}
+
+/** Each tool is a name, a summary and a shell command. test/README.md describes their options. */
+const SECTIONS = {
+  Faults: [
+    ['chaos', 'kills, pauses and partitions real nodes', program('tools/chaos/main')],
+    ['chaos-membership', 'replaces every node under load', program('tools/chaos/membership/main')],
+    ['chaos-shards', 'migrates slots while nodes fail', program('tools/chaos/groups/main')],
+    ['chaos-rebalance', 'adds and drains shards under load', program('tools/chaos/rebalance/main')],
+    ['chaos-blocking', 'fails nodes under blocked clients', program('tools/chaos/blocking/main')],
+    ['soak', 'relays 100,000 messages while nodes are killed', program('tools/soak/main')],
+    ['abuse', 'measures how misbehaving clients delay others', program('tools/abuse/main')],
+    ['sites', 'fails over between three distant sites', program('tools/sites/main')],
+    ['scenarios', 'runs or updates the Raft traces', 'node test/sim/scenarios/main.mjs'],
+    [
+      'dashboard',
+      'uses the dashboard while nodes fail',
+      tests('HELIOS_TEST_DASHBOARD=all', 'dashboard-faults --reporter=verbose'),
+    ],
+    [
+      'long',
+      'runs the randomized tests for much longer',
+      tests(
+        'HELIOS_TEST_SCALE=20',
+        '--testTimeout=3600000 fuzz damage compat/ connection/order sim/raft subscribers smtp/proxy-kill smtp/maintenance mail/proxy',
+      ),
+    ],
+  ],
+  'Other software': [
+    [
+      'clients',
+      'runs client libraries through failovers and migrations',
+      `npm ci --prefix ${CLIENTS} && ${BUILD} && tsc -p ${CLIENTS} && vitest run --root ${CLIENTS}`,
+    ],
+    ['one-address', 'runs mail applications behind HAProxy', program('tools/one-address/main')],
+    ['mail-programs', 'exchanges mail with other MTAs', program('tools/mail-programs/main')],
+    ['postfix', 'rate-limits Postfix through a failover', program('tools/postfix/main')],
+    ['migration', 'migrates data from and to Redis', program('tools/migration/main')],
+    ['kubernetes', 'runs the manifests as local processes', program('tools/kubernetes/main')],
+    ['monitoring', 'runs the example queries in Prometheus', program('tools/monitoring/main')],
+    ['compat-random', 'compares random commands with Redis', program('compat/random')],
+    ['compat-tcl', "runs Redis's Tcl suite", program('compat/tcl-suite')],
+    [
+      'smtp-redis',
+      'runs the SMTP tests on Redis',
+      tests('HELIOS_TEST_STORE=redis', 'test/e2e/smtp'),
+    ],
+    [
+      'smtp-cluster',
+      'runs the SMTP tests on a Redis Cluster',
+      tests(
+        'HELIOS_TEST_STORE=redis-cluster',
+        "test/e2e/smtp --exclude '**/{mail-cluster,elemta,limit-steps,store-discovery}.test.ts'",
+      ),
+    ],
+    [
+      'object-store',
+      'runs the backup page against SeaweedFS',
+      tests(`HELIOS_TEST_SLOW=yes HELIOS_TEST_WEED="\${WEED:-weed}"`, 'test/docs/manual/backup'),
+    ],
+  ],
+  Benchmarks: [
+    ['bench', 'compares Helios with redis-server', program('tools/bench/main')],
+    [
+      'bench-failover',
+      'write downtime when the leader fails',
+      program('tools/chaos/failover/main'),
+    ],
+    ['bench-snapshot', 'latency during a snapshot or backup', program('tools/bench/snapshot')],
+    ['bench-shards', 'CPU time per shard, and migration pauses', program('tools/bench/groups')],
+    ['bench-scripts', 'fuel cost against real cost', program('tools/bench/script-costs')],
+    ['bench-policy', 'latency of helios-policy', program('tools/bench/policy')],
+    ['bench-dashboard', 'time until a new leader shows', program('tools/bench/dashboard-leader')],
+  ],
+  'Releases and documentation': [
+    ['releases', 'builds the released versions', program('releases/upgrade/build-releases')],
+    ['upgrade', 'upgrades a cluster of each release', program('releases/upgrade/main')],
+    ['interfaces', 'lists the public interfaces of a build', program('releases/interfaces/main')],
+    ['guides', "checks the claims of other systems' guides", program('docs/guides/main')],
+    [
+      'manual',
+      'runs all commands of the manual, including installations',
+      tests('HELIOS_TEST_SLOW=yes HELIOS_TEST_MANUAL=all', 'test/docs/manual'),
+    ],
+    ['picture', "takes the manual's dashboard screenshot", program('tools/picture/main')],
+    ['compile', 'compiles these tools into dist/programs', COMPILE],
+  ],
+};
+
+function printTools() {
+  console.log('Usage: npm run tool -- NAME [ARGUMENT...]');
+  for (const [heading, tools] of Object.entries(SECTIONS)) {
+    console.log(`\n${heading}`);
+    for (const [name, summary] of tools) console.log(`  ${name.padEnd(18)}${summary}`);
+  }
+}
+
+const [selected = '--help', ...args] = process.argv.slice(2);
+const tool = Object.values(SECTIONS)
+  .flat()
+  .find(([name]) => name === selected);
+if (tool !== undefined) {
+  const [name, , command] = tool;
+  const { status } = spawnSync('sh', ['-c', `${command} "$@"`, name, ...args], {
+    stdio: 'inherit',
+  });
+  process.exitCode = status ?? 1;
+} else if (selected === '--help') {
+  printTools();
+} else {
+  console.error(`Unknown tool "${selected}". "npm run tool" lists the tools.`);
+  process.exitCode = 2;
+}

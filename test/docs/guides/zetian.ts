@@ -1,0 +1,166 @@
+// Clustering of Zetian, a library for .NET. Its calls have counterparts in libraries, in options of
+// helios-proxy, and in the HTTP API.
+
+import type { Line } from './line.js';
+
+const LIBRARY = 'docs/jobs/coordination.md';
+const CLUSTER = 'integration/client/coordination/cluster.test.ts';
+const PROXY = 'docs/mail/proxy.md';
+const REGION = 'docs/mail/proxy.md';
+const MAINTENANCE = 'docs/mail/mail-nodes.md';
+const ZONES = 'integration/cluster/zones.test.ts';
+const BACKGROUND = 'integration/client/coordination/background-writes.test.ts';
+const AUDIT = 'integration/cluster/audit.test.ts';
+const SHARED = 'e2e/zetian.test.ts';
+
+export const ZETIAN: readonly Line[] = [
+  { fact: 'dotnet add package, SmtpServerBuilder', leftOut: '.NET' },
+  {
+    fact: 'DiscoveryMethod.Multicast',
+    tests: ['e2e/multicast.test.ts'],
+    change: 'docs/migrate/other-systems.md',
+  },
+  {
+    fact: 'DiscoveryMethod Kubernetes and Consul',
+    notChecked: 'Helios uses their DNS records, but no test runs either system',
+  },
+  {
+    fact: 'DiscoveryMethod.DNS',
+    tests: ['e2e/smtp/store-discovery.test.ts'],
+    change: 'docs/mail/mail-nodes.md',
+  },
+  {
+    fact: 'EnableClusteringAsync with NodeId, IsLeader, LeaderChanged, MinNodes, Nodes, NodeCount',
+    tests: [CLUSTER],
+    change: LIBRARY,
+  },
+  {
+    fact: 'DistributeConfigurationAsync',
+    tests: [CLUSTER],
+    change: 'docs/jobs/coordination.md',
+  },
+  {
+    fact: 'RoundRobin, LeastConnections, WeightedRoundRobin',
+    tests: ['unit/mail/proxy/balance.test.ts'],
+    change: PROXY,
+  },
+  {
+    fact: 'IpHash, ConfigureAffinity with SourceIp and SessionTimeout',
+    tests: ['e2e/smtp/proxy.test.ts', 'unit/mail/proxy/balance.test.ts'],
+    change: 'docs/mail/proxy.md',
+  },
+  {
+    fact: 'SetAffinityResolver',
+    tests: ['unit/mail/proxy/node-pool.test.ts'],
+    change: 'docs/mail/proxy.md',
+  },
+  {
+    fact: 'ReplicateStateAsync with Ttl, ConsistencyLevel One, Quorum and All',
+    tests: [SHARED, CLUSTER],
+    change: 'docs/migrate/other-systems.md',
+  },
+  {
+    fact: 'ReplicationFactor',
+    tests: [ZONES],
+    change: 'docs/migrate/other-systems.md',
+  },
+  {
+    fact: 'SyncMode.Asynchronous',
+    tests: [BACKGROUND],
+    change: 'docs/jobs/coordination.md',
+  },
+  { fact: 'ReplicationPriority', declined: 'all writes replicate in the order of one log' },
+  {
+    fact: 'batch sizes',
+    declined: 'a batch holds the writes that arrive together, so it grows with the load',
+  },
+  { fact: 'thread pool sizes', declined: 'one thread applies the log; shards use more cores' },
+  { fact: 'SyncInterval', declined: 'rate limits count each event in the store immediately' },
+  { fact: 'memory caching for hot data', declined: 'all data is in memory' },
+  {
+    fact: 'compression for large state objects',
+    declined: 'commands work on values in place; a client can compress its own values',
+  },
+  {
+    fact: 'compression for cross-region deployments',
+    tests: ['integration/cluster/compression.test.ts'],
+  },
+  {
+    fact: 'EnableDistributedRateLimiting with TokenBucket and GlobalLimit, CheckRateLimitAsync',
+    tests: ['e2e/smtp/limit-steps.test.ts'],
+    change: 'docs/mail/rate-limits.md',
+  },
+  {
+    fact: 'ConfigureHealthChecks with FailureThreshold 3 and SuccessThreshold 2',
+    tests: ['unit/mail/proxy/node-pool.test.ts'],
+    change: 'docs/reference/mail-configuration.md',
+  },
+  {
+    fact: 'GetHealthAsync, node.State, node.CurrentLoad',
+    command: 'curl -s http://localhost:8080/nodes',
+    prints: /"state":"active"/,
+    change: 'docs/reference/mail-configuration.md',
+  },
+  {
+    fact: 'EnterMaintenanceModeAsync',
+    command: 'curl -s -X POST http://127.0.0.1:8080/maintenance/enter',
+    prints: /:"maintenance"/,
+    change: MAINTENANCE,
+  },
+  {
+    fact: 'ExitMaintenanceModeAsync',
+    command: 'curl -s -X POST http://127.0.0.1:8080/maintenance/exit',
+    prints: /:"active"/,
+    change: MAINTENANCE,
+  },
+  {
+    fact: 'ConfigureRegions with PreferLocalRegion and CrossRegionTimeout',
+    tests: [
+      'unit/mail/proxy/node-pool.test.ts',
+      'integration/mail/proxy/connector.test.ts',
+      'integration/cluster/zone-preference.test.ts',
+    ],
+    change: REGION,
+  },
+  {
+    fact: 'multi-region deployment with region-aware failover',
+    tests: ['docs/manual/regions.test.ts', ZONES],
+  },
+  {
+    fact: 'sessions move to another node when theirs fails',
+    tests: ['e2e/smtp/proxy.test.ts'],
+    change: PROXY,
+  },
+  {
+    fact: 'EnableEncryption, a shared secret or certificates between nodes',
+    tests: [SHARED, 'integration/cluster/member-trust.test.ts'],
+    change: 'docs/deploy/security.md',
+  },
+  {
+    fact: 'HeartbeatInterval, ElectionTimeout',
+    command: `bin/helios-atlasd -raft -raft-node-id=node-1 -raft-addr=:7946 \\
+  -raft-heartbeat-timeout=1s -raft-election-timeout=5s -check-config`,
+    prints: /heartbeat_timeout: "1s".*election_timeout: "5s"/s,
+    change: 'docs/reference/configuration.md',
+  },
+  {
+    fact: 'cluster secrets are rotated',
+    tests: ['integration/cluster/member-trust.test.ts'],
+    change: 'docs/deploy/security.md',
+  },
+  {
+    fact: 'an audit of all cluster operations',
+    tests: [AUDIT],
+    change: 'docs/use/http-api.md',
+  },
+  {
+    fact: 'unauthorized access attempts can be monitored',
+    tests: ['integration/store/server/connection/users.test.ts'],
+    change: 'docs/use/http-api.md',
+  },
+  {
+    fact: 'separate credentials, access rules, an audit of administration',
+    tests: ['integration/cluster/gateway.test.ts', 'integration/gateway/access.test.ts'],
+    change: 'docs/use/http-api.md',
+  },
+];

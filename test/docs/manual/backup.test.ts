@@ -1,0 +1,127 @@
+// Runs the commands of docs/operate/backup.md as they stand: keys are deleted by mistake, and come
+// back as they were a second before. With HELIOS_TEST_WEED, the program of SeaweedFS, the backups
+// are in that object store (npm run tool -- object-store).
+
+import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { commandsOf } from '../../harness/manual.js';
+import { installPackage } from '../../harness/package.js';
+import { hasPrograms } from '../../harness/programs.js';
+import { WITH_SLOW } from '../../harness/scale.js';
+import { temporaryDirectory } from '../../harness/temporary-directory.js';
+import { eventually } from '../../harness/waiting.js';
+import { Box, FAULT, whyNoBox } from './box.js';
+
+const WEED = process.env.HELIOS_TEST_WEED;
+const PLACE = WEED === undefined ? 'backups' : 's3://bucket/some/backups';
+const reason = hasPrograms('redis-cli') ? whyNoBox() : 'redis-cli is missing';
+/** test/e2e/backup.test.ts runs them while clients write. */
+const OF_A_COPY = /^cp /;
+
+let directory: string;
+let box: Box;
+
+/** The command of the page that begins so. */
+function command(start: string): string {
+  const found = commandsOf('docs/operate/backup.md').find((each) =>
+    each.startsWith(`bin/${start}`),
+  );
+  return found!.replace(/(?<=--(?:from|to) )backups\b/, PLACE);
+}
+
+async function run(line: string): Promise<string> {
+  const { status, output } = await box.run(line);
+  expect(status, `${line}\n${output}`).toBe(0);
+  expect(output, line).not.toMatch(FAULT);
+  return output;
+}
+
+async function startNode(line: string): Promise<void> {
+  // What it logs would be among what the other commands print.
+  await run(line.replace(/&$/, '>>nodes.log 2>&1 &'));
+  const [, port] = /-listen=:(\d+)/.exec(line)!;
+  await box.until(`redis-cli -p ${port} RAFT.READY`, /^OK$/m);
+}
+
+async function startStore(): Promise<void> {
+  const data = join(directory, 'store');
+  mkdirSync(data);
+  const credentials = [{ accessKey: 'key', secretKey: 'secret' }];
+  const identities = [{ name: 'helios', credentials, actions: ['Admin', 'Read', 'Write', 'List'] }];
+  writeFileSync(join(directory, 's3.json'), JSON.stringify({ identities }));
+  const ports = '-ip=127.0.0.1 -ip.bind=127.0.0.1 -s3.port.iceberg=0 -master.telemetry=false';
+  await run(
+    `${WEED} server ${ports} -dir=${data} -filer -s3 -s3.config=${directory}/s3.json >weed.log 2>&1 &`,
+  );
+  const program = join(directory, 'make-bucket.cjs');
+  const client = "{ accessKeyId: 'key', secretAccessKey: 'secret', service: 's3', retries: 0 }";
+  writeFileSync(
+    program,
+    `const { AwsClient } = require('aws4fetch');
+    new AwsClient(${client}).fetch('http://127.0.0.1:8333/bucket', { method: 'PUT' })
+      .then((reply) => console.log(reply.status), () => console.log('not yet'));`,
+  );
+  await box.until(`node ${program}`, /^200$/m);
+}
+
+describe.skipIf(reason !== null || !WITH_SLOW)('the page about backups', () => {
+  beforeEach(() => {
+    directory = temporaryDirectory();
+    const env =
+      WEED === undefined
+        ? {}
+        : {
+            AWS_ACCESS_KEY_ID: 'key',
+            AWS_SECRET_ACCESS_KEY: 'secret',
+            AWS_ENDPOINT_URL: 'http://127.0.0.1:8333',
+          };
+    box = new Box(installPackage(directory), env);
+  });
+  afterEach(async () => {
+    await box.close();
+    rmSync(directory, { recursive: true });
+  });
+
+  it('brings back what was deleted by mistake', async () => {
+    const starts = commandsOf('docs/operate/backup.md').filter((each) => each.endsWith(' &'));
+    if (WEED !== undefined) await startStore();
+    await startNode(starts[0]!.replace('restored1', 'node1'));
+    await run(command('helios-cli backup --to'));
+    await run('redis-cli SET mykey hello && redis-cli SADD friends ann bob');
+    const setAt = Date.now();
+    await eventually('a second has passed', () => Date.now() > setAt + 1100);
+    await run('redis-cli DEL mykey friends');
+    await run(command('helios-cli backup --to'));
+    expect((await run(command('helios-cli backup list'))).trim().split('\n')).toHaveLength(3);
+    expect(await run(command('helios-cli backup verify'))).toMatch(/^(?:.* is intact: .*\n){2}$/);
+
+    const log = await run(command('helios-cli log'));
+    const [, set, deleted] = /^(\S+)Z .*: SET mykey hello\n(\S+)Z .*: DEL mykey friends\n$/i.exec(
+      log,
+    )!;
+    const before = new Date(Date.parse(`${deleted}Z`) - 1000).toISOString();
+    expect(before > set!).toBe(true);
+    await run('redis-cli SHUTDOWN NOSAVE; wait $!');
+    const earlier = command('helios-cli restore --from backups --data-dir data/earlier');
+    expect(await run(earlier)).toMatch(/^Restored 0 keys /);
+    const restore = command('helios-cli restore --from backups --data-dir data/restored1');
+    expect(await run(`${restore} --at ${before}`)).toMatch(/^Restored 2 keys /);
+
+    for (const start of starts) await startNode(start);
+    const peers = commandsOf('docs/operate/backup.md').filter((each) => each.includes(' addpeer '));
+    for (const add of peers) await run(add);
+    await box.until('redis-cli -p 6381 GET mykey', /^hello$/m);
+    expect((await run('redis-cli -p 6380 SMEMBERS friends')).split('\n').sort()).toEqual([
+      '',
+      'ann',
+      'bob',
+    ]);
+  });
+});
+
+it('every command of the page is run', () => {
+  const known = /^bin.helios-(?:atlasd|cli (?:backup|log|restore|-p \d+ addpeer)) /;
+  const others = commandsOf('docs/operate/backup.md').filter((each) => !known.test(each));
+  expect(others.filter((each) => !OF_A_COPY.test(each))).toEqual([]);
+});

@@ -1,0 +1,93 @@
+// A shell with a network and processes of its own, so that commands of the manual can use the ports
+// that it names. Everything that they start ends with the shell.
+
+import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
+import { once } from 'node:events';
+import { eventually } from '../../harness/waiting.js';
+
+const NAMESPACES = ['--net', '--pid', '--fork', '--kill-child', '--mount-proc'];
+const USER = process.getuid?.() === 0 ? [] : ['--user', '--map-root-user'];
+const UNSHARE = [...USER, ...NAMESPACES];
+const LOOPBACK = 'ip link set lo up';
+const MS_MAX = 60_000;
+
+/** What redis-cli and curl print when a node refuses something: their status is 0 then. */
+export const FAULT =
+  /^(?:\(error\) )?(?:ERR|NOAUTH|WRONG\w+|CLUSTERDOWN|MISCONF|UNKNOWN) |"error":/m;
+
+/** Why there are no boxes here; null if there are. */
+export function whyNoBox(): string | null {
+  const { status, stderr, error } = spawnSync('unshare', [...UNSHARE, 'sh', '-c', LOOPBACK]);
+  if (status === 0) return null;
+  return `needs root or user namespaces, and ip: ${error?.message ?? stderr.toString().trim()}`;
+}
+
+export interface Ended {
+  readonly status: number;
+  readonly output: string;
+}
+
+export class Box {
+  readonly #shell: ChildProcess;
+  #output = '';
+
+  constructor(directory: string, variables: NodeJS.ProcessEnv = {}) {
+    const env = { ...process.env, ...variables };
+    this.#shell = spawn('unshare', [...UNSHARE, 'bash'], { cwd: directory, env, stdio: 'pipe' });
+    this.#shell.stdout!.on('data', (text) => {
+      this.#output += String(text);
+    });
+    this.#shell.stdin!.write(`${LOOPBACK}\n`);
+  }
+
+  /** Runs a command as somebody types it. */
+  async run(command: string): Promise<Ended> {
+    this.#output = '';
+    const word = `'${command.replaceAll("'", "'\\''")}'`;
+    this.#shell.stdin!.write(`eval ${word} 2>&1 </dev/null; printf '\\036%d\\036' $?\n`);
+    const [, output = '', status] = await eventually(
+      command,
+      () => /^(.*)\x1e(\d+)\x1e/s.exec(this.#output),
+      MS_MAX,
+    ).catch((error: Error) => {
+      throw new Error(`${error.message}\n${this.#output}`);
+    });
+    return { status: Number(status), output };
+  }
+
+  /**
+   * Starts a command that goes on, and returns its output once that has something like `pattern`.
+   * `cause` is repeated meanwhile.
+   */
+  async start(command: string, pattern: RegExp, cause = 'true'): Promise<string> {
+    await this.run(`${command} >printed 2>&1 &`);
+    return this.until(`${cause} >/dev/null; cat printed`, pattern);
+  }
+
+  /** Ends what was started last. */
+  async end(): Promise<void> {
+    await this.run('kill $!; wait $!');
+  }
+
+  /** Repeats a command until its output is like `pattern`. */
+  async until(command: string, pattern: RegExp): Promise<string> {
+    let last = '';
+    const found = eventually(
+      `${command} prints ${pattern}`,
+      async () => {
+        last = (await this.run(command)).output;
+        return pattern.test(last) ? last : null;
+      },
+      MS_MAX,
+    );
+    return found.catch((error: Error) => {
+      throw new Error(`${error.message}\n${last}`);
+    });
+  }
+
+  async close(): Promise<void> {
+    const closed = once(this.#shell, 'close');
+    this.#shell.kill('SIGKILL');
+    await closed;
+  }
+}

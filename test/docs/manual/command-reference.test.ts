@@ -1,0 +1,158 @@
+// Generates the command reference from the command table. `vitest -u` rewrites the page.
+
+import { expect, it } from 'vitest';
+import { absentCommands } from '../../../src/store/commands/absent-commands.js';
+import type { Command, CommandGroup } from '../../../src/store/commands/spec.js';
+import { allCommands } from '../../../src/store/server/commands/registry.js';
+import { readCompared } from '../../compat/compared.js';
+
+const GROUPS: Readonly<Record<CommandGroup, string>> = {
+  generic: 'Keys',
+  string: 'Strings',
+  bitmap: 'Bitmaps',
+  hash: 'Hashes',
+  list: 'Lists',
+  set: 'Sets',
+  'sorted-set': 'Sorted sets',
+  hyperloglog: 'HyperLogLog',
+  geo: 'Geospatial',
+  stream: 'Streams',
+  pubsub: 'Pub/sub',
+  transactions: 'Transactions',
+  scripting: 'Scripts',
+  connection: 'Connections',
+  server: 'Server',
+  cluster: 'Cluster',
+};
+
+/** Commands that only Helios's own programs send. */
+const INTERNAL =
+  /^(?:backup\||import\||groups\|(?:fate|hello|join|log|news|piece|prove|secret|tell)$)/;
+
+/**
+ * Missing commands of Redis 8.8. They are not in `absentCommands`, because that list decides which
+ * ACL rules are valid and so cannot change without a feature level.
+ */
+const REDIS_8: Readonly<Record<string, readonly string[]>> = {
+  arrays: [
+    'arcount',
+    'ardel',
+    'ardelrange',
+    'arget',
+    'argetrange',
+    'argrep',
+    'arinfo',
+    'arinsert',
+    'arlastitems',
+    'arlen',
+    'armget',
+    'armset',
+    'arnext',
+    'arop',
+    'arring',
+    'arscan',
+    'arseek',
+    'arset',
+  ],
+  'vector sets': [
+    'vadd',
+    'vcard',
+    'vdim',
+    'vemb',
+    'vgetattr',
+    'vinfo',
+    'vismember',
+    'vlinks',
+    'vrandmember',
+    'vrange',
+    'vrem',
+    'vsetattr',
+    'vsim',
+  ],
+  streams: ['xcfgset', 'xidmprecord', 'xnack'],
+  strings: ['increx'],
+  administration: ['cluster|migration', 'hotkeys', 'trimslots'],
+};
+
+const compared = readCompared();
+
+function shownName(name: string): string {
+  return `\`${name.toUpperCase().replace('|', ' ')}\``;
+}
+
+function rowOf(command: Command): string {
+  const { name, summary, since, differs } = command;
+  const mark = compared.has(name) ? 'yes' : '';
+  const text = differs === '' ? summary : `${summary} **Differs:** ${differs}`;
+  return `| ${shownName(name)} | ${since} | ${mark} | ${text.replaceAll('|', '\\|')} |`;
+}
+
+function commandTable(isIncluded: (command: Command) => boolean): string {
+  const rows = allCommands.rows
+    .filter((command) => isIncluded(command) && allCommands.childrenOf(command).length === 0)
+    .sort((a, b) => (a.name < b.name ? -1 : 1))
+    .map(rowOf);
+  return ['| command | since | compared | description |', '|---|---|---|---|', ...rows].join('\n');
+}
+
+function page(): string {
+  const sections = Object.entries(GROUPS).map(([id, title]) => {
+    const table = commandTable(({ group, name }) => group === id && !INTERNAL.test(name));
+    return `## ${title}\n\n${table}`;
+  });
+  const absent = [...absentCommands].map(([name, reason]) => `| ${shownName(name)} | ${reason} |`);
+  const newer = Object.entries(REDIS_8).map(
+    ([area, names]) => `| ${area} | ${names.map(shownName).join(', ')} |`,
+  );
+  return `# Commands
+
+Commands behave as in Redis unless they are marked **Differs**. See also the
+[general differences](../use/compatibility.md), the [ACL rules](../deploy/security.md#users) for databases (\`db=\`),
+and [what is not available](#not-available).
+For a command's syntax, type \`help SET\` in \`redis-cli\`.
+
+"Since" is the version that \`COMMAND DOCS\` reports. "Compared" means that [tests](../internals/testing.md) check the
+command against a real Redis or Valkey server.
+
+${sections.join('\n\n')}
+
+## Not available
+
+### Redis 7.2 and Valkey 9
+
+| command | reason or alternative |
+|---|---|
+${absent.sort().join('\n')}
+
+### Redis 8
+
+The bundled modules (JSON, search, time series and probabilistic types) are not available.
+Neither are these commands:
+
+| area | commands |
+|---|---|
+${newer.join('\n')}
+
+### Options
+
+- \`BYPOLYGON\` in \`GEOSEARCH\` and \`GEOSEARCHSTORE\`
+- \`DIFF\`, \`DIFF1\`, \`ANDOR\` and \`ONE\` in \`BITOP\`
+- \`IDMP\` and \`IDMPAUTO\` in \`XADD\`
+- \`AGGREGATE COUNT\` in sorted-set unions and intersections
+
+## Internal commands
+
+Shards and \`helios-cli\` use these commands. Applications should not call them.
+
+${commandTable(({ name }) => INTERNAL.test(name))}
+`;
+}
+
+it('the command reference matches the command table', async () => {
+  await expect(page()).toMatchFileSnapshot('../../../docs/reference/commands.md');
+});
+
+it('no command that is listed as unavailable exists', () => {
+  const names = [...absentCommands.keys(), ...Object.values(REDIS_8).flat()];
+  expect(names.filter((name) => allCommands.get(name))).toEqual([]);
+});

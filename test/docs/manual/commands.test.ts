@@ -1,0 +1,209 @@
+// Runs the commands of README.md and of the manual as they stand, in their order, on a fresh
+// installation of the package. installation.test.ts has those that install something.
+
+import { rmSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
+import { commandsOf, PAGES } from '../../harness/manual.js';
+import { installPackage } from '../../harness/package.js';
+import { hasPrograms } from '../../harness/programs.js';
+import { WITH_SLOW } from '../../harness/scale.js';
+import { temporaryDirectory } from '../../harness/temporary-directory.js';
+import { Box, FAULT, whyNoBox } from './box.js';
+
+/** Pages about the cluster that `npm start` of README.md has started. */
+const WITH_CLUSTER = [
+  'README',
+  'docs/reference/configuration',
+  'docs/operate/monitoring',
+  'docs/deploy/security',
+  'docs/use/http-api',
+  'docs/jobs/queues',
+  'docs/mail/mail-nodes',
+  'docs/mail/proxy',
+  'docs/mail/policy-server',
+  'docs/mail/delivery',
+].map((name) => `${name}.md`);
+/** Sequences of pages. The commands of the first page start the nodes. */
+const ALONE = [
+  ['docs/operate/sharding.md'],
+  ['docs/operate/rebalancing.md'],
+  ['docs/deploy/cluster.md', 'docs/operate/members.md', 'docs/operate/disaster-recovery.md'],
+  ['docs/migrate/redis.md'],
+  ['docs/deploy/tls.md'],
+];
+const GRPC_PAGE = 'docs/jobs/grpc.md';
+const OTHER_TESTS: Readonly<Record<string, string>> = {
+  'docs/operate/backup.md':
+    'test/docs/manual/backup.test.ts, and test/e2e/backup.test.ts while clients write',
+  'docs/deploy/regions.md': 'test/docs/manual/regions.test.ts',
+  'docs/reference/commands.md': 'has commands of clients, and test/compat sends them',
+  'docs/start/installation.md': 'needs the registry: test/docs/manual/installation.test.ts',
+  'docs/deploy/kubernetes.md': 'needs Kubernetes: npm run tool -- kubernetes',
+  'docs/use/load-balancer.md':
+    'test/integration/cluster/one-address.test.ts starts HAProxy with nodes of its own',
+  'docs/deploy/systemd.md':
+    'needs systemd, and changes the machine: test/integration/cluster/systemd.test.ts',
+  'docs/operate/upgrade.md': 'needs older data: test/docs/manual/upgrade.test.ts',
+};
+
+/** Commands that no test of the manual runs here, and why. */
+const LEFT_OUT: Readonly<Record<string, string>> = {
+  'npm ci': 'needs the registry: test/docs/manual/installation.test.ts',
+  'npm test': 'would run itself',
+  'docker compose up --build':
+    'needs a container engine: test/e2e/deploy-files.test.ts reads its file',
+};
+
+/** Commands that go on until they are ended, and what they print when they work. */
+const ENDLESS: Readonly<Record<string, RegExp>> = {
+  'npm start': /^Dashboard: http/m,
+  'bin/helios-atlasd -tls': /Ready to accept connections/,
+  'bin/helios-atlasd -grpc': /Ready to accept connections/,
+  'bin/helios-cli top': /\bnode-1\b/,
+  'bin/helios-cli events': /snapshot/,
+  'curl -N ': /^event: /m,
+  'bin/helios-proxy ': /Ready .*smtp-1/,
+  'bin/helios-policy ': /Ready .*policy 10031/,
+};
+
+/** What such a command waits for. */
+const CAUSES: Readonly<Record<string, string>> = { 'bin/helios-cli events': 'redis-cli BGSAVE' };
+
+/** Those that the next commands need. */
+const NEEDED = /^npm start|^bin.helios-atlasd /;
+
+const NODE_3 = commandsOf('docs/deploy/cluster.md').find((each) => each.includes('=node-3 '))!;
+
+const ALL_READY =
+  'for port in 6379 6380 6381; do until redis-cli -p $port RAFT.READY | grep -q OK; do sleep 0.1; done; done';
+
+/** What has happened when somebody needs a command. */
+const BEFORE: Readonly<Record<string, readonly string[]>> = {
+  'bin/helios-cli import --from redis://127.0.0.1:6390 --cut-over': [
+    "redis-server --port 6390 --save '' --daemonize yes",
+    'until redis-cli -p 6390 SET mykey moved; do sleep 0.1; done',
+    ...[6379, 6380, 6381].flatMap((port) => [
+      `bin/helios-atlasd -data-dir=data/${port} -listen=:${port} >/dev/null 2>&1 &`,
+      `until redis-cli -p ${port} RAFT.READY | grep -q OK; do sleep 0.1; done`,
+    ]),
+  ],
+  // A command before has killed the leader, which is started again.
+  'bin/helios-cli status': [ALL_READY],
+  'bin/helios-cli doctor': [ALL_READY],
+  // Somebody who types is slower than the mail.
+  'ls data/mailbox': ['until ls data/mailbox | grep -q eml; do sleep 0.1; done'],
+  'bin/helios-cli -p 6379 readmit node-3': [
+    'redis-cli -p 6381 SHUTDOWN NOSAVE; wait %3; rm -r data/node3',
+    NODE_3,
+    'until (: </dev/tcp/127.0.0.1/7002) 2>/dev/null; do sleep 0.1; done',
+  ],
+  'bin/helios-cli -p 6379 recover node-1': [
+    'redis-cli -p 6380 SHUTDOWN NOSAVE',
+    'redis-cli -p 6381 SHUTDOWN NOSAVE',
+    // It may have led, and notices a moment later that it is alone.
+    "until redis-cli -p 6379 INFO raft | grep -q '^raft_leader:.$'; do sleep 0.1; done",
+    'for port in 7001 7002; do while (: </dev/tcp/127.0.0.1/$port) 2>/dev/null; do sleep 0.1; done; done',
+    // They close these ports before their connections.
+    "while grep -qE ':1B5[9A] 0[18] ' /proc/net/tcp; do sleep 0.1; done",
+  ],
+};
+
+const OUTPUT: Readonly<Record<string, RegExp>> = {
+  'redis-cli -p 6380 GET mykey': /^hello cluster$/m,
+  'ls data/mailbox': /\.eml$/m,
+};
+
+/** Without Postfix its commands are left out. */
+const HAS_POSTFIX = hasPrograms('postconf');
+const reason = hasPrograms('redis-cli', 'curl', 'openssl') ? whyNoBox() : 'a program is missing';
+let directory: string;
+let installed: string;
+let box: Box;
+
+/** Runs a command, and fails if it does. */
+async function run(command: string): Promise<void> {
+  for (const before of BEFORE[command] ?? []) await box.run(before);
+  const { status, output } = await box.run(command);
+  expect(status, `${command}\n${output}`).toBe(0);
+  expect(output, command).not.toMatch(FAULT);
+  expect(output, command).toMatch(OUTPUT[command] ?? /^/);
+}
+
+/** Waits for the nodes that the commands before have started in the background. */
+async function ready(commands: readonly string[]): Promise<void> {
+  for (const command of commands) {
+    const [, port] = / -listen=:(\d+) .*&$/.exec(command) ?? [];
+    if (port !== undefined) await box.until(`redis-cli -p ${port} RAFT.READY`, /^OK$/m);
+  }
+}
+
+/** Returns what the commands printed that go on. */
+async function runPages(pages: readonly string[]): Promise<string> {
+  let printed = '';
+  const commands = pages
+    .flatMap(commandsOf)
+    .filter(
+      (each) => LEFT_OUT[each] === undefined && (HAS_POSTFIX || !each.startsWith('postconf ')),
+    );
+  const starting: string[] = [];
+  for (const command of commands) {
+    if (command.endsWith('&')) starting.push(command);
+    else await ready(starting.splice(0));
+    const [, pattern] =
+      Object.entries(ENDLESS).find(([start]) => `${command} `.startsWith(start)) ?? [];
+    if (pattern === undefined) await run(command);
+    else printed += await box.start(command, pattern, CAUSES[command]);
+    if (pattern !== undefined && !NEEDED.test(command)) await box.end();
+  }
+  return printed;
+}
+
+describe.skipIf(reason !== null)('the commands of the manual', () => {
+  beforeAll(() => {
+    directory = temporaryDirectory();
+    installed = installPackage(directory);
+  });
+  beforeEach(() => {
+    // The package is built, so npm start need not do that. The meter of curl would break a line.
+    writeFileSync(join(directory, '.curlrc'), 'no-progress-meter\n');
+    // Commands of Postfix change this file, and not that of the machine.
+    writeFileSync(join(directory, 'main.cf'), '');
+    const places = { CURL_HOME: directory, MAIL_CONFIG: directory };
+    box = new Box(installed, { npm_config_ignore_scripts: 'true', ...places });
+  });
+  afterEach(async () => {
+    await box.close();
+    rmSync(join(installed, 'data'), { recursive: true });
+  });
+  afterAll(() => rmSync(directory, { recursive: true }));
+
+  it('work after npm start, and so do those that it prints', async () => {
+    for (const page of WITH_CLUSTER) {
+      const printed = await runPages([page]);
+      if (page !== 'README.md') continue;
+      const commands = [...printed.matchAll(/^ {2}((?:redis-cli|node|printf|ls|kill) .*)$/gm)];
+      expect(commands).toHaveLength(8);
+      for (const [, command] of commands) await run(command!);
+    }
+  });
+
+  it.runIf(WITH_SLOW).each(ALONE)('work on %s', async (...pages) => {
+    await runPages(pages);
+  });
+
+  it.skipIf(!hasPrograms('grpcurl'))(`work on ${GRPC_PAGE}`, async () => {
+    await runPages([GRPC_PAGE]);
+  });
+});
+
+it('are all run, or there is a reason', () => {
+  const known = [...WITH_CLUSTER, ...ALONE.flat(), GRPC_PAGE, ...Object.keys(OTHER_TESTS)];
+  expect(PAGES.filter((page) => commandsOf(page).length > 0).sort()).toEqual(known.sort());
+  expect(PAGES.flatMap(commandsOf)).toEqual(expect.arrayContaining(Object.keys(LEFT_OUT)));
+});
+
+it('have no comments, which zsh takes for arguments', () => {
+  const all = PAGES.flatMap(commandsOf);
+  expect(all.filter((command) => /(?:^| )# /.test(command))).toEqual([]);
+});

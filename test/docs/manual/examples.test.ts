@@ -1,0 +1,22 @@
+// The library pages show the examples as they are; `vitest -u` writes them.
+
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect, it } from 'vitest';
+import { readPage } from '../../harness/manual.js';
+import { REPOSITORY } from '../../harness/repository.js';
+
+const PAGES = ['docs/jobs/coordination.md', 'docs/jobs/smtp.md'];
+/** A link to an example, and the next code. */
+const SHOWN = /(\(\.\.\/\.\.\/(examples\/[\w-]+\.mjs)\)(?:(?!```).)*?```js\n).*?(?=^```$)/gms;
+
+it.each(PAGES)('%s shows its example', async (page) => {
+  const shown = new Set<string>();
+  const text = readPage(page).replace(SHOWN, (_, before: string, file: string) => {
+    shown.add(file);
+    // The comment at the beginning is for those who only have the file.
+    return before + readFileSync(join(REPOSITORY, file), 'utf8').replace(/^(?:\/\/.*\n)+\n/, '');
+  });
+  expect(shown.size).toBe(1);
+  await expect(text).toMatchFileSnapshot(join(REPOSITORY, page));
+});

@@ -1,0 +1,77 @@
+// Installs Helios as README.md and docs/start/installation.md say. It needs the registry and takes
+// minutes, so only `npm run tool -- manual` runs it.
+
+import { execFileSync } from 'node:child_process';
+import { mkdirSync, rmSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { commandsOf } from '../../harness/manual.js';
+import { run } from '../../harness/programs.js';
+import { REPOSITORY } from '../../harness/repository.js';
+import { temporaryDirectory } from '../../harness/temporary-directory.js';
+import { Box, whyNoBox } from './box.js';
+
+const MS_MAX = 600_000;
+const reason = process.env.HELIOS_TEST_MANUAL === 'all' ? whyNoBox() : 'takes minutes';
+const [ci, start] = commandsOf('README.md');
+const [pack, install, cluster] = commandsOf('docs/start/installation.md');
+
+let home: string;
+
+/** Runs a command in a directory of `home`, which is the home directory of the user. */
+async function runIn(name: string, command: string): Promise<void> {
+  const line = `export HOME=${home} && cd ${join(home, name)} && ${command}`;
+  const { code, output } = await run('bash', ['-c', line], { msMax: MS_MAX });
+  expect(code, `${command}\n${output}`).toBe(0);
+}
+
+/** Starts a command that starts a cluster. */
+async function startsCluster(name: string, command: string): Promise<void> {
+  const box = new Box(join(home, name));
+  try {
+    await box.start(command, /^Dashboard: http/m);
+  } finally {
+    await box.close();
+  }
+}
+
+describe.skipIf(reason !== null)(
+  'Helios is installed',
+  () => {
+    beforeAll(() => {
+      home = temporaryDirectory();
+      const cache = execFileSync('npm', ['config', 'get', 'cache'], { encoding: 'utf8' });
+      process.env.npm_config_cache = cache.trim();
+      execFileSync('git', ['clone', '--quiet', REPOSITORY, join(home, 'clone')]);
+      for (const name of ['project', 'other']) mkdirSync(join(home, name));
+    });
+    afterAll(() => rmSync(home, { recursive: true }));
+
+    it('as a clone', async () => {
+      await runIn('clone', ci!);
+      await startsCluster('clone', start!);
+    });
+
+    it('as a package that the clone makes', async () => {
+      await runIn('clone', pack!);
+      await runIn('project', install!);
+      await startsCluster('project', cluster!);
+    });
+
+    it('globally from the package, as the failed attempt with a git URL advises', async () => {
+      const global = `npm install -g --prefix ${join(home, 'global')}`;
+      const fromGit = `${global}-git git+file://${join(home, 'clone')}`;
+      // Without the build tools of this repository, which `npm run` puts on the PATH.
+      const PATH = process.env.PATH!.replace(/[^:]*node_modules\/\.bin:/g, '');
+      const { output } = await run('sh', ['-c', fromGit], { msMax: MS_MAX, env: { PATH } });
+      expect(output).toMatch(/error helios: cannot build .* npm install -g/);
+      await runIn('other', `${global} ~/helios-atlas-*.tgz && ~/global/bin/helios-cli --version`);
+    });
+
+    it('from a repository', async () => {
+      await runIn('other', `npm install git+file://${join(home, 'clone')}`);
+      await startsCluster('other', cluster!);
+    });
+  },
+  MS_MAX,
+);

@@ -1,0 +1,119 @@
+// Generates the references for helios-cli, metrics and error codes. `vitest -u` rewrites the pages.
+
+import { execFileSync } from 'node:child_process';
+import { rmSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect, it, onTestFinished } from 'vitest';
+import { runCli, terminalOn } from '../../../src/cli/admin/program.js';
+import { PolicyMetrics } from '../../../src/mail/policy/metrics.js';
+import { startAlone } from '../../harness/daemon.js';
+import { readPage } from '../../harness/manual.js';
+import { freePort } from '../../harness/ports.js';
+import { REPOSITORY } from '../../harness/repository.js';
+import { temporaryDirectory } from '../../harness/temporary-directory.js';
+import { eventually } from '../../harness/waiting.js';
+import { startMail } from '../../releases/interfaces/mail-program.js';
+
+/** The help of a command, followed by a section for each of its subcommands. */
+async function helpSections(path: readonly string[]): Promise<string> {
+  const chunks: string[] = [];
+  const output = { write: (text: string | Buffer) => chunks.push(String(text)) };
+  expect(await runCli([...path, '--help'], terminalOn(output, output, {}))).toBe(0);
+  const help = chunks.join('');
+  const brief = help
+    .replace(/^ {2}(?:-h, --help|help \[).*\n/gm, '')
+    .replace(/\n(?:Options|Commands):\n(?! )/g, '');
+  const sections = [`\`\`\`text\n${brief}\`\`\`\n`];
+  const hasSubcommands = /^Usage: .*\[command\]$/m.test(help);
+  const names = hasSubcommands ? (help.match(/(?<=^ {2})[a-z][\w-]*/gm) ?? []) : [];
+  for (const name of names.filter((each) => each !== 'help' && each !== 'helios-cli')) {
+    const child = [...path, name];
+    sections.push(`#${'#'.repeat(child.length)} ${child.join(' ')}\n`, await helpSections(child));
+  }
+  return sections.join('\n');
+}
+
+it('the helios-cli reference matches --help', async () => {
+  const page = `# helios-cli\n\nThis page is generated from \`--help\`.\n\n${await helpSections([])}`;
+  expect(page).toContain('\n### queue hold\n');
+  await expect(page).toMatchFileSnapshot('../../../docs/reference/cli.md');
+});
+
+function scrape(port: number): Promise<string> {
+  return eventually('metrics are served', async () => {
+    const response = await fetch(`http://127.0.0.1:${port}/metrics`);
+    return response.ok ? response.text() : null;
+  });
+}
+
+/** Runtime metrics vary with the Node version, and those of databases 1 to 15 repeat database 0. */
+const OMITTED_METRICS = /^(?:nodejs_|process_|valkey_db[1-9])/;
+
+function metricTable(exposition: string): string {
+  const rows = [...exposition.matchAll(/^# HELP (\S+) (.*)\n# TYPE \S+ (\w+)$/gm)]
+    .filter(([, name]) => !OMITTED_METRICS.test(name!))
+    .map(([, name, help, type]) => `| \`${name}\` | ${type} | ${help!.replaceAll('|', '\\|')} |`);
+  expect(rows).not.toEqual([]);
+  return ['| metric | type | description |', '|---|---|---|', ...rows.sort()].join('\n');
+}
+
+async function mailMetrics(program: string, storePort: number): Promise<string> {
+  const flags = [`--valkey-url=valkey://127.0.0.1:${storePort}`];
+  const running = await startMail(join(REPOSITORY, 'bin', program), flags);
+  try {
+    return await scrape(running.httpPort);
+  } finally {
+    await running.end();
+  }
+}
+
+it('the metrics reference matches what the programs export', async () => {
+  const directory = temporaryDirectory();
+  const port = await freePort();
+  const store = await startAlone(directory, [`-metrics-port=127.0.0.1:${port}`]);
+  onTestFinished(async () => {
+    await store.end('SIGKILL');
+    rmSync(directory, { recursive: true });
+  });
+  const policy = new PolicyMetrics('policy', { storeUp: () => true, connections: () => 0 });
+  await expect(`# Metrics
+
+Each program serves Prometheus metrics at \`/metrics\`; see
+[Monitoring](../operate/monitoring.md#metrics). This page is
+generated from their help texts, and omits the standard \`process_\` and \`nodejs_\` metrics.
+
+## helios-atlasd
+
+The \`redis_\`, \`valkey_\` and \`rivetq_\` names let existing dashboards work unchanged. Each \`valkey_db0_\` metric also
+exists for databases 1 to 15.
+
+${metricTable(await scrape(port))}
+
+## helios-smtp
+
+${metricTable(await mailMetrics('helios-smtp', store.port))}
+
+## helios-proxy
+
+${metricTable(await mailMetrics('helios-proxy', store.port))}
+
+## helios-policy
+
+${metricTable(await policy.registry.metrics())}
+`).toMatchFileSnapshot('../../../docs/reference/metrics.md');
+});
+
+// The codes come from the source. Their explanations are written on the page itself.
+it('the error reference explains exactly the codes in the source', async () => {
+  const grep = ['grep', '-hoE', "'E_[A-Z_]+'", '--', 'src'];
+  const found = execFileSync('git', grep, { cwd: REPOSITORY, encoding: 'utf8' });
+  const codes = [...new Set(found.match(/\w+/g))].sort();
+  const page = readPage('docs/reference/errors.md');
+  const meanings = new Map(
+    [...page.matchAll(/^\| `(E_\w+)` \| (.+) \|$/gm)].map(([, code, text]) => [code, text]),
+  );
+  const rows = codes.map((code) => `| \`${code}\` | ${meanings.get(code) ?? ''} |\n`);
+  const updated = page.replace(/(?:^\| `E_.*\n)+/m, () => rows.join(''));
+  await expect(updated).toMatchFileSnapshot('../../../docs/reference/errors.md');
+  expect(codes.filter((code) => !meanings.has(code))).toEqual([]);
+});

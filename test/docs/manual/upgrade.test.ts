@@ -1,0 +1,61 @@
+// What docs/operate/upgrade.md says, on the data of released versions: test/releases/upgrade does the same with the
+// old programs still running.
+
+import { execFileSync } from 'node:child_process';
+import { mkdirSync, renameSync, rmSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterAll, describe, expect, it } from 'vitest';
+import { commandsOf } from '../../harness/manual.js';
+import { installPackage } from '../../harness/package.js';
+import { hasPrograms } from '../../harness/programs.js';
+import { RELEASES } from '../../harness/releases.js';
+import { REPOSITORY } from '../../harness/repository.js';
+import { WITH_SLOW } from '../../harness/scale.js';
+import { temporaryDirectory } from '../../harness/temporary-directory.js';
+import { Box, whyNoBox } from './box.js';
+
+const reason = hasPrograms('redis-cli') ? whyNoBox() : 'redis-cli is missing';
+const directory = temporaryDirectory();
+afterAll(() => rmSync(directory, { recursive: true }));
+
+/** The commands of the page, which are about node 3, for another node. */
+function commandsFor(node: number): string[] {
+  return commandsOf('docs/operate/upgrade.md').map((command) =>
+    command
+      .replace(/638[01]/g, `${6378 + node}`)
+      .replace(/\bnode(-?)3\b/g, `node$1${node}`)
+      .replace(':7002', `:${6999 + node}`),
+  );
+}
+
+describe.skipIf(reason !== null || !WITH_SLOW)('the page about upgrades', () => {
+  it.each(RELEASES)('leads from %s to this version', async (release) => {
+    const home = join(directory, release);
+    mkdirSync(home);
+    const installed = installPackage(home);
+    const file = join(REPOSITORY, `test/releases/fixtures/${release}-three.tgz`);
+    execFileSync('tar', ['-xzf', file, '-C', installed]);
+    mkdirSync(join(installed, 'data'));
+    for (const node of [1, 2, 3]) {
+      renameSync(join(installed, `three/node-${node}`), join(installed, `data/node${node}`));
+    }
+    const box = new Box(installed, {});
+    try {
+      const peers = [1, 2, 3].map((node) => `node-${node}:127.0.0.1:${6999 + node}`);
+      await box.run(`export HELIOS_RAFT_PEERS=${peers.join(',')}`);
+      // The members were killed, as the first command of the page would have stopped them.
+      for (const node of [1, 2, 3]) await box.run(commandsFor(node)[1]!);
+      const [, , wait] = commandsFor(1);
+      expect(await box.run(wait!)).toMatchObject({ status: 0 });
+      for (const node of [1, 2, 3]) {
+        for (const command of commandsFor(node)) {
+          expect(await box.run(command), command).toMatchObject({ status: 0 });
+        }
+        const { output } = await box.run(`redis-cli -p ${6378 + node} GET greeting`);
+        expect(output.trim()).toBe('Grüße');
+      }
+    } finally {
+      await box.close();
+    }
+  });
+});

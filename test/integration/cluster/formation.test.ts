@@ -1,0 +1,200 @@
+// A new cluster forms only when all its members are empty, and one node with data can always grow
+// into a cluster, whatever it was before.
+
+import { mkdirSync, rmSync } from 'node:fs';
+import { afterEach, describe, expect, it } from 'vitest';
+import { Cluster, peerList } from '../../harness/cluster.js';
+import { Daemon, memberFlags } from '../../harness/daemon.js';
+import { addPeer, raft, voters } from '../../harness/membership.js';
+import { freePort } from '../../harness/ports.js';
+import { HAS_REDIS, RedisServer } from '../../harness/redis-server.js';
+import { ask, raftInfo } from '../../harness/resp-client.js';
+import { eventually } from '../../harness/waiting.js';
+
+let cluster: Cluster;
+afterEach(() => cluster?.stop(/was removed from the cluster|E_FOREIGN_DATA/));
+
+it('three members of which two lose everything go on with the data of the third', async () => {
+  cluster = await Cluster.start(3);
+  const [kept, ...lost] = cluster.daemons as [Daemon, Daemon, Daemon];
+  for (let i = 0; i < 20; i++) await ask(kept.port, `SET key:${i} ${i}`);
+  await eventually('it has the last write', async () => {
+    return (await ask(kept.port, 'GET key:19')) === '19';
+  });
+  await cluster.killAll();
+  for (const { dataDir } of lost) rmSync(dataDir, { recursive: true });
+  // The one with the data is away: the others must not take its place.
+  await Promise.all(lost.map((daemon) => daemon.start()));
+  await lost[0]!.prints('No first election yet');
+  expect(lost[0]!.output).toMatch(new RegExp(`missing "${kept.id} `));
+  await kept.start();
+  await Promise.all(lost.map((daemon) => daemon.prints('Another member has data')));
+  for (const { port } of cluster.daemons) expect((await raftInfo(port)).raft_leader).toBe('');
+  expect(await raft(kept, `RECOVER ${kept.id}`)).toContain('goes on alone');
+  // They return by the secret.
+  await voters(kept, 3);
+  expect(new Set(await cluster.digests()).size).toBe(1);
+  expect(await ask(cluster.ports[2]!, 'GET key:19')).toBe('19');
+});
+
+it('after a recovery, the old data of the others accepts no writes beside the new cluster', async () => {
+  cluster = await Cluster.start(3, [], { env: { HELIOS_CLUSTER_SECRET: '' } });
+  const [kept, ...lost] = cluster.daemons as [Daemon, Daemon, Daemon];
+  await cluster.killAll();
+  await kept.start();
+  expect(await raft(kept, `RECOVER ${lost[0]!.id}`)).toContain(`this node is ${kept.id}`);
+  expect(await raft(kept, `RECOVER ${kept.id}`)).toContain('goes on alone');
+  expect(await raft(kept, `RECOVER ${kept.id}`)).toMatch(/^ERR/);
+  await Promise.all(lost.map((daemon) => daemon.start()));
+  for (const { port, id } of lost) {
+    await eventually(`${id} refuses clients`, async () => {
+      return (await ask(port, 'SET key old')).includes('removed from the cluster');
+    });
+    // Its own data is what was removed: to take it in again would bring lost entries back.
+    expect(await raft(kept, `READMIT ${id}`)).toContain(`RAFT.RESET ${id}`);
+  }
+  expect(await ask(kept.port, 'SET key new')).toBe('OK');
+  for (const daemon of lost) {
+    expect(await raft(daemon, `RESET ${daemon.id}`)).toContain('deletes its data');
+    await eventually('it is readmitted', async () => {
+      return (await raft(kept, `READMIT ${daemon.id}`)).includes('is a member again');
+    });
+  }
+  await voters(kept, 3);
+  for (const { port } of lost) expect(await ask(port, 'GET key')).toBe('new');
+});
+
+describe('one node with data', () => {
+  /** A daemon on the directory of `first`, with other flags. */
+  async function earlier(first: Daemon, flags: readonly string[]): Promise<void> {
+    const before = new Daemon(first, [`-data-dir=${first.dataDir}`, ...flags]);
+    await before.start();
+    await eventually('a write', async () => /^\d+$/.test(await ask(first.port, 'INCR starts')));
+    await before.end('SIGTERM');
+  }
+
+  it('grows to three after it was a Redis server, was without -raft, and had another address', async () => {
+    cluster = await Cluster.prepare([[], [], []]);
+    const [first, ...others] = cluster.daemons as [Daemon, Daemon, Daemon];
+    if (HAS_REDIS) {
+      mkdirSync(first.dataDir, { recursive: true });
+      const redis = await RedisServer.start(first.dataDir, '--appendonly', 'yes');
+      expect(await ask(redis.port, 'SET starts 0')).toBe('OK');
+      await redis.end('SIGTERM');
+    }
+    await earlier(first, [`-listen=127.0.0.1:${first.port}`]);
+    await earlier(first, memberFlags({ ...first, id: first.id, raftPort: await freePort() }));
+    await first.start();
+    await eventually('it leads', async () => (await raftInfo(first.port)).raft_state === 'Leader');
+    expect(await ask(first.port, 'GET starts')).toBe('2');
+    for (const [i, daemon] of others.entries()) {
+      await daemon.start();
+      expect(await addPeer(first, daemon)).toMatch(/is a learner .* key is [0-9a-f]{64}$/);
+      await voters(first, i + 2);
+    }
+    for (const { port } of others) expect(await ask(port, 'GET starts')).toBe('2');
+  });
+
+  it('gets its name only later', async () => {
+    cluster = await Cluster.prepare([[]]);
+    const [unnamed] = cluster.daemons as [Daemon];
+    await earlier(unnamed, [`-listen=127.0.0.1:${unnamed.port}`]);
+    const named = unnamed.with('-raft-node-id=mail-1');
+    cluster.daemons[0] = named;
+    await named.start();
+    await named.prints('Entering leader state');
+    expect(await ask(named.port, 'GET starts')).toBe('1');
+    expect(await raft(named, 'LISTPEERS')).toMatch(/^id=mail-1 role=leader/);
+    await named.kill();
+    await expect(unnamed.start()).rejects.toThrow('E_FOREIGN_DATA');
+    // As a single node it needs no name.
+    await earlier(unnamed, [`-listen=127.0.0.1:${unnamed.port}`]);
+    rmSync(`${named.dataDir}/raft`, { recursive: true });
+    for (const _ of ['first', 'second']) {
+      await expect(named.start()).rejects.toThrow(/is new, and .* restore --from/);
+    }
+  });
+});
+
+describe('three nodes that each served alone, and are started again with peers', () => {
+  /** `withData`: numbers of the nodes that get a key, counted from 1. */
+  async function restart(withData: readonly number[]): Promise<Daemon[]> {
+    cluster = await Cluster.prepare([[], [], []]);
+    const { daemons } = cluster;
+    await Promise.all(daemons.map((daemon) => daemon.start()));
+    await Promise.all(daemons.map((daemon) => daemon.prints('Entering leader state')));
+    for (const number of withData) {
+      await eventually('a write', async () => {
+        return (await ask(cluster.ports[number - 1]!, `SET kept ${number}`)) === 'OK';
+      });
+    }
+    await cluster.killAll();
+    const peers = `-raft-peers=${peerList(daemons)}`;
+    for (const [i, daemon] of daemons.entries()) daemons[i] = daemon.with(peers);
+    await Promise.all(daemons.map((daemon) => daemon.start()));
+    return daemons;
+  }
+
+  it('are one cluster if none has data', async () => {
+    const daemons = await restart([]);
+    await cluster.leader();
+    for (const daemon of daemons) await voters(daemon, 3);
+    expect(await ask(cluster.ports[0]!, 'SET new 1')).toBe('OK');
+    expect(await ask(cluster.ports[1]!, 'GET new')).toBe('1');
+  });
+
+  it('are one cluster with the data of the one that has some', async () => {
+    const daemons = await restart([2]);
+    for (const daemon of daemons) await voters(daemon, 3);
+    for (const { port } of daemons) expect(await ask(port, 'GET kept')).toBe('2');
+    await cluster.killAll();
+    await cluster.startAll();
+    for (const { port } of daemons) expect(await ask(port, 'GET kept')).toBe('2');
+  });
+
+  it('answer nobody while two have data, and name the command that chooses', async () => {
+    const [one, two, three] = (await restart([1, 2])) as [Daemon, Daemon, Daemon];
+    for (const [daemon, other] of [
+      [one, two],
+      [two, one],
+    ] as const) {
+      await daemon.prints('refuses clients until all its peers can join it');
+      expect(daemon.output).toContain(`RAFT.RESET ${other.id} at ${other.id}`);
+      expect(daemon.output).toContain('start this node without peers');
+    }
+    // Each command waits for some seconds first.
+    const replies = [one, two].flatMap(({ port }) => [
+      ask(port, 'GET kept'),
+      ask(port, 'SET kept 3'),
+    ]);
+    for (const reply of await Promise.all(replies)) expect(reply).toMatch(/^LOADING/);
+    await three.prints('No first election yet');
+    expect(await raft(two, 'RESET node-2')).toContain('deletes its data');
+    for (const daemon of [one, two, three]) await voters(daemon, 3);
+    for (const { port } of [one, two, three]) expect(await ask(port, 'GET kept')).toBe('1');
+  });
+});
+
+describe('a node that the others do not name', () => {
+  it('joins while the cluster forms, and not by itself after it was removed', async () => {
+    const same = [2, 3];
+    cluster = await Cluster.prepare([same, same, same], [], { env: { HELIOS_CLUSTER_SECRET: '' } });
+    const [unnamed, ...others] = cluster.daemons as [Daemon, Daemon, Daemon];
+    await Promise.all(cluster.daemons.map((daemon) => daemon.start()));
+    for (const daemon of cluster.daemons) await voters(daemon, 3);
+    expect(await raft(others[0]!, `REMOVEPEER ${unnamed.id}`)).toBe('OK');
+    await unnamed.kill();
+    rmSync(unnamed.dataDir, { recursive: true });
+    await unnamed.start();
+    const address = `127.0.0.1:${unnamed.raftPort}`;
+    await unnamed.prints(`addpeer ${unnamed.id} ${address}`);
+    const applicant = `id=${unnamed.id},addr=${address}`;
+    for (const { id, port } of others) {
+      await eventually(`${id} shows who asks to join`, async () => {
+        return (await raftInfo(port)).raft_applicant0 === applicant;
+      });
+    }
+    expect(await addPeer(others[0]!, unnamed)).toContain('is a learner now');
+    await voters(unnamed, 3);
+  });
+});

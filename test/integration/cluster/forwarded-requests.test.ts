@@ -1,0 +1,58 @@
+// A membership request is sent to a follower, and the leader stops. Either the next leader carries
+// it out once, or the reply comes at once, says that the outcome is unknown, and names the command
+// that shows it.
+
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { Cluster } from '../../harness/cluster.js';
+import type { Daemon } from '../../harness/daemon.js';
+import { raft, voters } from '../../harness/membership.js';
+
+let cluster: Cluster;
+beforeAll(async () => {
+  cluster = await Cluster.start(5);
+});
+afterAll(() => cluster?.stop(/This node was removed from the cluster/));
+
+/** Of the members that are left. */
+async function leaderAndFollowers(): Promise<[Daemon, Daemon[]]> {
+  const leader = await cluster.leader();
+  await voters(leader, cluster.daemons.length);
+  return [leader, cluster.others(leader)];
+}
+
+/** Ends a member that was removed. */
+async function forget(removed: Daemon): Promise<void> {
+  await removed.kill();
+  cluster.daemons.splice(cluster.daemons.indexOf(removed), 1);
+}
+
+describe('REMOVEPEER at a follower', () => {
+  it('is carried out by the next leader when the leader stops', async () => {
+    const [leader, followers] = await leaderAndFollowers();
+    const [asked, gone] = followers as [Daemon, Daemon];
+    leader.pause();
+    expect(await raft(asked, `REMOVEPEER ${gone.id}`)).toBe('OK');
+    leader.resume();
+    await voters(asked, 4);
+    expect(await raft(asked, `REMOVEPEER ${gone.id}`)).toMatch(/^ERR .* is not a member/);
+    await forget(gone);
+  });
+
+  it('succeeds when it removes the leader, which can no longer reply', async () => {
+    const [leader, [asked]] = (await leaderAndFollowers()) as [Daemon, [Daemon]];
+    expect(await raft(asked, `REMOVEPEER ${leader.id}`)).toBe('OK');
+    await voters(asked, 3);
+    await forget(leader);
+  });
+
+  it('has an unknown outcome when the leader stops and there is no other', async () => {
+    const [leader, followers] = await leaderAndFollowers();
+    const [asked, third] = followers as [Daemon, Daemon];
+    third.pause();
+    leader.pause();
+    expect(await raft(asked, `REMOVEPEER ${third.id}`)).toMatch(
+      /^UNKNOWN outcome: .* was lost before it answered.*RAFT\.LISTPEERS shows/,
+    );
+    expect(await raft(asked, `REMOVEPEER ${third.id}`)).toMatch(/^ERR no leader is known/);
+  });
+});

@@ -1,0 +1,45 @@
+// Functions of three members: one that runs too long, and libraries that load badly, change nothing
+// on any of them. What was loaded at one node is called at the others.
+
+import { afterAll, beforeAll, expect, it } from 'vitest';
+import { Cluster } from '../../harness/cluster.js';
+import { type Command, type Reply, RespClient } from '../../harness/resp-client.js';
+
+let cluster: Cluster;
+let clients: readonly RespClient[];
+beforeAll(async () => {
+  cluster = await Cluster.start(3);
+  clients = await Promise.all(
+    cluster.ports.map((port) => RespClient.connect('127.0.0.1', port, 60_000)),
+  );
+});
+afterAll(async () => {
+  for (const client of clients ?? []) client.close();
+  await cluster?.stop();
+});
+
+const atAll = (command: Command): Promise<readonly Reply[]> =>
+  Promise.all(clients.map((client) => client.call(command)));
+
+it('that run too long or load badly change nothing on any member', async () => {
+  const [one, two, three] = clients as [RespClient, RespClient, RespClient];
+  const registered = (name: string, body: string): string =>
+    `redis.register_function('${name}', function(keys) ${body} end)`;
+  const good = registered('good', "return redis.call('incr', keys[1])");
+  const endless = registered('endless', 'while true do end');
+  await one.call(['FUNCTION', 'LOAD', `#!lua name=lib\n${good} ${endless}`]);
+  expect(await two.call(['FCALL', 'good', '1', 'n'])).toBe(1);
+  await two.call(['CONFIG', 'SET', 'busy-reply-threshold', '20']);
+  const before = await atAll(['FUNCTION', 'DUMP']);
+  const [digest] = await cluster.digests();
+
+  await expect(three.call(['FCALL', 'endless', '1', 'n'])).rejects.toThrow(/was stopped/);
+  for (const end of ['while true do end', 'error()', 'x = 1', 'not Lua']) {
+    const code = `#!lua name=lib\n${registered('other', 'return 1')} ${end}`;
+    await expect(two.call(['FUNCTION', 'LOAD', 'REPLACE', code])).rejects.toThrow(/^ERR Error/);
+  }
+  expect(new Set(await cluster.digests())).toEqual(new Set([digest]));
+  expect(await atAll(['FUNCTION', 'DUMP'])).toEqual(before);
+  expect(new Set(before).size).toBe(1);
+  expect(await three.call(['FCALL', 'good', '1', 'n'])).toBe(2);
+});

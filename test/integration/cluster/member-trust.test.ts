@@ -1,0 +1,130 @@
+// What an operator gives the members to know each other by: a secret, or certificates of an own
+// authority. Both are replaced while the cluster is under load.
+
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { type Certificate, certificate } from '../../harness/certificates.js';
+import { Cluster, freePlaces, peerList } from '../../harness/cluster.js';
+import { Daemon, memberFlags } from '../../harness/daemon.js';
+import { addPeer, voters } from '../../harness/membership.js';
+import { hasPrograms } from '../../harness/programs.js';
+import { ask } from '../../harness/resp-client.js';
+import { temporaryDirectory } from '../../harness/temporary-directory.js';
+import { eventually, sleep } from '../../harness/waiting.js';
+import { judge, Load } from './load.js';
+
+const UNTRUSTED = 'do not have the same secret';
+
+let cluster: Cluster;
+let load: Load | null = null;
+afterEach(async () => {
+  await load?.stop();
+  load = null;
+  await cluster?.stop();
+});
+
+/** Starts `count` members; `flagsOf` has the files for each. */
+async function start(
+  count: number,
+  flagsOf: (id: string, directory: string) => readonly string[],
+): Promise<void> {
+  const directory = temporaryDirectory();
+  const places = await freePlaces(directory, count);
+  const env = { HELIOS_RAFT_PEERS: peerList(places) };
+  const daemons = places.map((place) => {
+    return new Daemon(place, [...memberFlags(place), ...flagsOf(place.id, directory)], { env });
+  });
+  cluster = new Cluster(directory, daemons);
+  await cluster.startAll();
+}
+
+/** Sends SIGHUP to one member after the other; `change` writes its files before. */
+async function reloadAll(change: (daemon: Daemon) => void): Promise<void> {
+  for (const daemon of cluster.daemons) {
+    change(daemon);
+    process.kill(daemon.pid, 'SIGHUP');
+    await sleep(300);
+  }
+}
+
+/** Starts node-4 with these flags. Returns what the leader answers when it is to be added. */
+async function newcomer(flags: readonly string[]): Promise<string> {
+  await cluster.daemons[3]?.kill();
+  const leader = await cluster.leader();
+  const [place] = await freePlaces(join(cluster.directory, 'more'), 1);
+  const late = { ...place!, id: 'node-4' };
+  const node = new Daemon(late, [...memberFlags(late), '-raft-bootstrap-grace=1s', ...flags]);
+  cluster.daemons[3] = node;
+  await node.start();
+  return addPeer(leader, node);
+}
+
+async function nothingFailed(): Promise<void> {
+  const tally = await load!.stop();
+  expect(tally.maybePushed.size + tally.unknownIncrements).toBe(0);
+  expect(load!.acknowledged).toBeGreaterThan(20);
+  expect(await judge(cluster.ports[0]!, tally)).toEqual({ lost: [], doubled: [] });
+}
+
+it('a secret is changed under load without a failed command', async () => {
+  const fileOf = (id: string, directory = cluster.directory) => join(directory, `${id}.secret`);
+  await start(3, (id, directory) => {
+    writeFileSync(fileOf(id, directory), 'the first secret\n');
+    return [`-cluster-secret-file=${fileOf(id, directory)}`];
+  });
+  load = new Load(cluster.ports, 2);
+  const use = (text: string) => reloadAll(({ id }) => writeFileSync(fileOf(id), text));
+  await use('the second secret,the first secret\n');
+  await use('the second secret\n');
+  await nothingFailed();
+  expect(await newcomer(['-cluster-secret=the first secret'])).toContain(UNTRUSTED);
+  expect(await newcomer(['-cluster-secret=the second secret'])).toContain('is a learner');
+});
+
+describe.skipIf(!hasPrograms('openssl'))('certificates of an own authority', () => {
+  let authority: Certificate;
+
+  function flags(id: string, directory: string, signer = authority): string[] {
+    const own = certificate(directory, id, signer);
+    return [
+      `-raft-tls-key-file=${own.key}`,
+      `-raft-tls-cert-file=${own.cert}`,
+      `-raft-tls-ca-file=${signer.cert}`,
+    ];
+  }
+
+  beforeEach(() =>
+    start(3, (id, directory) => {
+      if (id === 'node-1') authority = certificate(directory, 'authority');
+      return flags(id, directory);
+    }),
+  );
+
+  it('of another authority are refused', async () => {
+    const { directory } = cluster;
+    const other = certificate(directory, 'other-authority');
+    expect(await newcomer(flags('node-4', directory, other))).toContain(UNTRUSTED);
+    expect(await newcomer(flags('node-4', directory))).toContain('is a learner');
+  });
+
+  it('make members known to each other, also after they were renewed under load', async () => {
+    const leader = await cluster.leader();
+    await voters(leader, 3);
+    const keys = async () =>
+      [...(await ask(leader.port, 'RAFT.LISTPEERS')).matchAll(/key=([0-9a-f]+)/g)].map(
+        ([, key]) => key,
+      );
+    const before = await keys();
+    expect(new Set(before).size).toBe(3);
+    load = new Load(cluster.ports, 2);
+    await reloadAll(({ id }) => certificate(cluster.directory, id, authority));
+    await eventually('the roster has the new keys', async () => {
+      return (await keys()).every((key) => !before.includes(key));
+    });
+    await nothingFailed();
+    await cluster.killAll();
+    await cluster.startAll();
+    expect(await ask(leader.port, 'SET after 1')).toBe('OK');
+  });
+});

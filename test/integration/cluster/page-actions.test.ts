@@ -1,0 +1,326 @@
+// What can be done on the dashboard can be done with helios-cli and over HTTP, by the same users:
+// each action of the page has a row here. A lone node refuses what takes other members; then both
+// ways give the same reason.
+
+import { afterAll, beforeAll, expect, it } from 'vitest';
+import { ACTIONS, type ActionName, requestOf } from '../../../src/dashboard/actions.js';
+import { RULES } from '../../../src/gateway/access/roles.js';
+import type { SmtpNode } from '../../../src/mail/node/node.js';
+import { queueIdOf, sendOne } from '../../e2e/smtp/client.js';
+import { startNode, testYaml } from '../../e2e/smtp/node.js';
+import { type Daemon, startAlone } from '../../harness/daemon.js';
+import { FREE_HTTP_PORT, http } from '../../harness/http-api.js';
+import { ask, RespClient } from '../../harness/resp-client.js';
+import { temporaryDirectory } from '../../harness/temporary-directory.js';
+import { eventually } from '../../harness/waiting.js';
+import { at, cli, jsonAt } from '../cli/run-cli.js';
+
+interface Row {
+  /** The first one may do it, the second one not. */
+  readonly users: readonly [string, string];
+  /** Makes what the action is for, and resolves with its id. */
+  readonly given?: () => Promise<string>;
+  readonly input: (id: string) => Readonly<Record<string, unknown>>;
+  readonly cli: (id: string) => readonly string[];
+  /** What has changed then; the same either way. Without it only the answers are compared. */
+  readonly seen?: (id: string) => Promise<unknown>;
+  /** The same at the HTTP port of a mail node, as `METHOD PATH`. */
+  readonly atMailNode?: (id: string) => string;
+}
+
+const PASSWORD = 'password';
+const QUEUE = 'work';
+const BY_ADMIN = ['admin', 'user'] as const;
+const BY_USER = ['user', 'readonly'] as const;
+
+let daemon: Daemon;
+let mail: SmtpNode;
+const tokens = new Map<string, string>();
+
+beforeAll(async () => {
+  daemon = await startAlone(temporaryDirectory(), [FREE_HTTP_PORT]);
+  const client = await RespClient.connect('127.0.0.1', daemon.port, 10_000);
+  for (const [name, rules] of Object.entries(RULES)) {
+    await client.call(['ACL', 'SETUSER', name, 'on', `>${PASSWORD}`, ...rules]);
+    const login = { username: name, password: PASSWORD };
+    const { body } = await http(daemon, 'POST', '/api/v1/auth/login', login);
+    tokens.set(name, (body as { token: string }).token);
+  }
+  client.close();
+  mail = await startNode({
+    id: 'mx',
+    storeUrl: `valkey://127.0.0.1:${daemon.port}`,
+    nextHopPort: 1,
+    yaml: testYaml({
+      queue: '{ retry_schedule: [1h] }',
+      metrics: '{ host: 127.0.0.1, token: secret }',
+    }),
+  });
+});
+afterAll(async () => {
+  await mail?.stop();
+  await daemon?.kill();
+});
+
+/** A second one is refused while the first is written. */
+async function noSnapshot(): Promise<string> {
+  await eventually('none is written', async () =>
+    String(await ask(daemon.port, 'INFO persistence')).includes('rdb_bgsave_in_progress:0'),
+  );
+  return '';
+}
+
+async function addJob(more: object = {}): Promise<string> {
+  const job = { payload: 1, max_retries: 1, ...more };
+  const { body } = await http(daemon, 'POST', `/v1/queues/${QUEUE}/enqueue`, job);
+  return (body as { job_id: string }).job_id;
+}
+
+async function deadJob(): Promise<string> {
+  const id = await addJob();
+  const { body } = await http(daemon, 'POST', `/v1/queues/${QUEUE}/lease`, { max_jobs: 1000 });
+  for (const { id: job_id, lease_id } of (body as { jobs: { id: string; lease_id: string }[] })
+    .jobs) {
+    await http(daemon, 'POST', '/v1/nack', { job_id, lease_id });
+  }
+  return id;
+}
+
+async function heldJob(): Promise<string> {
+  const id = await addJob();
+  await at(daemon, 'jobs', 'hold', QUEUE, id);
+  return id;
+}
+
+async function placeOf(id: string): Promise<unknown> {
+  const { body } = await http(daemon, 'GET', `/v1/queues/${QUEUE}/jobs/${id}`);
+  return (body as { place?: string }).place ?? 'gone';
+}
+
+async function queueIs(verb: 'pause' | 'resume'): Promise<string> {
+  await http(daemon, 'POST', `/v1/queues/${QUEUE}/${verb}`, {});
+  return '';
+}
+
+async function isPaused(): Promise<unknown> {
+  return (await jsonAt<{ paused: boolean }>(daemon, 'jobs', 'stats', QUEUE)).paused;
+}
+
+async function deferredMail(): Promise<string> {
+  const id = queueIdOf(await sendOne(mail.smtpPort, {}));
+  await eventually('it is deferred', async () => (await mailState(id)) === 'deferred');
+  return id;
+}
+
+async function heldMail(): Promise<string> {
+  const id = await deferredMail();
+  await at(daemon, 'queue', 'hold', id);
+  return id;
+}
+
+async function mailState(id: string): Promise<unknown> {
+  const { body } = await http(daemon, 'GET', `/v1/mail/queue/${id}`);
+  return (body as { state?: string }).state ?? 'gone';
+}
+
+/** After a change of its state it is tried, and deferred again. */
+async function triesOf(id: string): Promise<unknown> {
+  return eventually('it was tried again', async () => {
+    const { body } = await http(daemon, 'GET', `/v1/mail/queue/${id}`);
+    const { state, attempts } = body as { state: string; attempts: number };
+    return state === 'deferred' && attempts === 2 ? attempts : null;
+  });
+}
+
+async function nodeStates(): Promise<Record<string, string>> {
+  const { nodes } = await jsonAt<{ nodes: { id: string; state: string }[] }>(daemon, 'smtp');
+  return Object.fromEntries(nodes.map(({ id, state }) => [id, state]));
+}
+
+const duty = (verb: string) => async () => {
+  expect((await at(daemon, 'smtp', verb, 'mx')).code).toBe(0);
+  return 'mx';
+};
+
+const becomes = (state: string) => () =>
+  eventually(`mx is ${state}`, async () => (await nodeStates()).mx === state);
+
+/** As a node that was killed leaves it. */
+async function deadNode(): Promise<string> {
+  const record = `${Date.now() - 1000} active start-1 {}`;
+  const client = await RespClient.connect('127.0.0.1', daemon.port, 10_000);
+  await client.call(['HSET', 'helios:mail:{cluster}:nodes', 'lost', record]);
+  client.close();
+  return 'lost';
+}
+
+const some = (id: string) => ({ queue: QUEUE, job_ids: [id] });
+const queue = () => ({ queue: QUEUE });
+const changeMail = (what: string, given: () => Promise<string>): Row => ({
+  users: BY_USER,
+  given,
+  input: (id) => ({ ids: [id] }),
+  cli: (id) => ['queue', what, id],
+  atMailNode: (id) => (what === 'delete' ? `DELETE messages/${id}` : `POST messages/${id}/${what}`),
+  seen: what === 'hold' || what === 'delete' ? mailState : triesOf,
+});
+const changeJob = (verb: string, given: () => Promise<string>): Row => ({
+  users: BY_USER,
+  given,
+  input: some,
+  cli: (id) => ['jobs', verb, QUEUE, id],
+  seen: placeOf,
+});
+/** One verb does all the steps of a test job. */
+const testJob = (input: Row['input'], given?: Row['given']): Row => ({
+  users: BY_USER,
+  input,
+  cli: () => ['jobs', 'test'],
+  ...(given === undefined ? {} : { given }),
+});
+
+const ROWS: Readonly<Record<ActionName, Row>> = {
+  makeLeader: { users: BY_ADMIN, input: () => ({ id: 'other' }), cli: () => ['transfer', 'other'] },
+  writeSnapshot: {
+    users: BY_ADMIN,
+    given: noSnapshot,
+    input: () => ({}),
+    cli: () => ['snapshot'],
+  },
+  addNode: {
+    users: BY_ADMIN,
+    input: () => ({ id: 'node-1', address: '127.0.0.1:1' }),
+    cli: () => ['addpeer', 'node-1', '127.0.0.1:1'],
+  },
+  removeNode: {
+    users: BY_ADMIN,
+    input: () => ({ id: 'other' }),
+    cli: () => ['removepeer', 'other'],
+  },
+  leaveService: {
+    users: BY_USER,
+    given: duty('return'),
+    input: (node) => ({ node }),
+    cli: (id) => ['smtp', 'leave', id],
+    seen: becomes('maintenance'),
+    atMailNode: () => 'POST /maintenance/enter',
+  },
+  returnToService: {
+    users: BY_USER,
+    given: duty('leave'),
+    input: (node) => ({ node }),
+    cli: (id) => ['smtp', 'return', id],
+    seen: becomes('active'),
+    atMailNode: () => 'POST /maintenance/exit',
+  },
+  removeMailNode: {
+    users: BY_USER,
+    given: deadNode,
+    input: (node) => ({ node }),
+    cli: (id) => ['smtp', 'remove', id],
+    seen: nodeStates,
+  },
+  retryMail: changeMail('retry', deferredMail),
+  holdMail: changeMail('hold', deferredMail),
+  releaseMail: changeMail('release', heldMail),
+  deleteMail: changeMail('delete', deferredMail),
+  addJob: {
+    users: BY_USER,
+    input: () => ({ queue: QUEUE, payload: 1 }),
+    cli: () => ['jobs', 'add', QUEUE, '1'],
+  },
+  leaseJobs: testJob(queue),
+  endJob: testJob(
+    (lease_id) => ({ job_id: lease_id.split(' ')[0], lease_id: lease_id.split(' ')[1] }),
+    async () => {
+      await addJob({ priority: 9 });
+      const { body } = await http(daemon, 'POST', `/v1/queues/${QUEUE}/lease`, {});
+      const [job] = (body as { jobs: readonly { id: string; lease_id: string }[] }).jobs;
+      return `${job!.id} ${job!.lease_id}`;
+    },
+  ),
+  retryJobs: { ...changeJob('replay', deadJob) },
+  runJobs: changeJob('run', () => addJob({ delay_ms: 3_600_000 })),
+  holdJobs: changeJob('hold', addJob),
+  releaseJobs: changeJob('release', heldJob),
+  moveJobs: {
+    ...changeJob('move', addJob),
+    input: (id) => ({ ...some(id), to: 'elsewhere' }),
+    cli: (id) => ['jobs', 'move', QUEUE, 'elsewhere', id],
+  },
+  deleteJobs: changeJob('delete', addJob),
+  pauseQueue: {
+    users: BY_USER,
+    input: queue,
+    cli: () => ['jobs', 'pause', QUEUE],
+    given: () => addJob().then(() => queueIs('resume')),
+    seen: isPaused,
+  },
+  resumeQueue: {
+    users: BY_USER,
+    input: queue,
+    cli: () => ['jobs', 'resume', QUEUE],
+    given: () => addJob().then(() => queueIs('pause')),
+    seen: isPaused,
+  },
+  deleteQueue: {
+    users: BY_USER,
+    given: addJob,
+    input: queue,
+    cli: () => ['jobs', 'drop', QUEUE],
+    seen: placeOf,
+  },
+};
+
+it.each(Object.keys(ACTIONS) as ActionName[])('%s', async (name) => {
+  const { users, given = async () => '', input, cli: words, seen, atMailNode } = ROWS[name];
+  const [one, other] = users;
+  const overHttp = (user: string, id: string) => {
+    const { method, path, body } = requestOf(name, input(id));
+    return http(daemon, method, `/${path}`, body, tokens.get(user));
+  };
+  const withCli = (user: string, id: string) =>
+    cli(['-p', String(daemon.port), '--user', user, '-a', PASSWORD, ...words(id)]);
+
+  const id = await given();
+  expect((await overHttp(other, id)).status).toBe(403);
+  const refused = await withCli(other, id);
+  expect([refused.code, refused.error]).toEqual([1, expect.stringMatching(/NOPERM|may not/)]);
+
+  const { status, body } = await overHttp(one, id);
+  const change = await seen?.(id);
+  const next = await given();
+  const { code, error } = await withCli(one, next);
+  expect([code, await seen?.(next)]).toEqual([status < 400 ? 0 : 1, change]);
+  if (code !== 0) expect(error).toContain((body as { error: string }).error);
+
+  expect(atMailNode !== undefined).toBe(/Mail$|Service$/.test(name));
+  if (atMailNode === undefined) return;
+  const last = await given();
+  const [method = '', path = ''] = atMailNode(last).split(' ');
+  const url = new URL(path, `http://127.0.0.1:${mail.httpPort}/queue/`);
+  const withPassword = (password: string) =>
+    fetch(url, { method, headers: { authorization: `Bearer ${password}` } });
+  expect((await withPassword('guess')).status).toBe(401);
+  expect((await withPassword('secret')).status).toBe(200);
+  expect(await seen?.(last)).toEqual(change);
+});
+
+it('a user who may only read sees as much with helios-cli', async () => {
+  const id = await addJob();
+  for (const words of [
+    ['status'],
+    ['doctor'],
+    ['smtp'],
+    ['smtp', 'limits'],
+    ['queue'],
+    ['queue', 'summary'],
+    ['jobs'],
+    ['jobs', 'stats', QUEUE],
+    ['jobs', 'show', QUEUE, id],
+  ]) {
+    const login = ['-p', String(daemon.port), '--user', 'readonly', '-a', PASSWORD];
+    const { out, error } = await cli([...login, ...words]);
+    expect([words, error, /NOPERM|no permissions/.exec(out)]).toEqual([words, '', null]);
+  }
+});

@@ -1,0 +1,50 @@
+// The health check of the container, RAFT.READY and /readyz say the same: a node is ready when it
+// serves clients, which takes a majority.
+
+import { afterEach, it } from 'vitest';
+import { problemOfAtlas } from '../../../src/cli/probe.js';
+import { Cluster, freePlaces, peerList } from '../../harness/cluster.js';
+import { Daemon, memberFlags } from '../../harness/daemon.js';
+import { freePorts } from '../../harness/ports.js';
+import { ask } from '../../harness/resp-client.js';
+import { temporaryDirectory } from '../../harness/temporary-directory.js';
+import { eventually } from '../../harness/waiting.js';
+
+let cluster: Cluster;
+afterEach(() => cluster?.stop());
+
+/** What each of the three says; `OK` for a node that is ready. */
+async function answers({ port }: Daemon, metricsPort: number): Promise<string[]> {
+  const page = await fetch(`http://127.0.0.1:${metricsPort}/readyz`);
+  return [
+    await ask(port, 'RAFT.READY'),
+    (await problemOfAtlas({ host: '127.0.0.1', port, tls: null })) ?? 'OK',
+    page.status === 200 ? 'OK' : await page.text(),
+  ];
+}
+
+/** On a busy machine a single answer may come too late. */
+function allSay(what: RegExp, daemon: Daemon, metricsPort: number): Promise<true> {
+  return eventually(`three times ${what}`, async () => {
+    return (await answers(daemon, metricsPort)).every((answer) => what.test(answer));
+  });
+}
+
+it('a node is ready exactly while there is a majority', async () => {
+  const directory = temporaryDirectory();
+  const places = await freePlaces(directory, 3);
+  const [metricsPort = 0] = await freePorts(1);
+  const env = { HELIOS_RAFT_PEERS: peerList(places) };
+  const daemons = places.map((place, at) => {
+    const metrics = at === 0 ? [`-metrics-port=127.0.0.1:${metricsPort}`] : [];
+    return new Daemon(place, [...memberFlags(place), ...metrics], { env });
+  });
+  cluster = new Cluster(directory, daemons);
+  const [one, ...others] = daemons as [Daemon, ...Daemon[]];
+  await one.start();
+  await allSay(/^CLUSTERDOWN /, one, metricsPort);
+  await Promise.all(others.map((daemon) => daemon.start()));
+  await allSay(/^OK$/, one, metricsPort);
+  await Promise.all(others.map((daemon) => daemon.kill()));
+  await allSay(/^CLUSTERDOWN /, one, metricsPort);
+});

@@ -1,0 +1,81 @@
+// Nodes with a configuration of RivetQ: one begins the cluster, and the other finds it by a seed
+// node. It is started first, and another cluster answers before.
+
+import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterAll, expect, it } from 'vitest';
+import { Daemon, unexpectedErrors } from '../../harness/daemon.js';
+import { addPeer } from '../../harness/membership.js';
+import { freePorts } from '../../harness/ports.js';
+import { temporaryDirectory } from '../../harness/temporary-directory.js';
+import { eventually } from '../../harness/waiting.js';
+
+const PASSWORD = 'secret';
+
+const directory = temporaryDirectory();
+const daemons: Daemon[] = [];
+afterAll(async () => {
+  await Promise.all(daemons.map((daemon) => daemon.end('SIGTERM')));
+  rmSync(directory, { recursive: true });
+});
+
+async function prepare(
+  id: string,
+  httpPort: number,
+  more: string,
+  password: string,
+): Promise<Daemon> {
+  const [port = 0, raftPort = 0] = await freePorts(2);
+  const dataDir = join(directory, id);
+  const file = join(directory, `${id}.yaml`);
+  mkdirSync(dataDir);
+  writeFileSync(
+    file,
+    `cluster:
+  enabled: true
+  node_id: "${id}"
+  raft_addr: "127.0.0.1:${raftPort}"
+  replication: 3
+  ${more}
+server:
+  http_addr: ":${httpPort}"
+storage:
+  data_dir: "${dataDir}"
+`,
+  );
+  const flags = [`-config=${file}`, `-listen=127.0.0.1:${port}`, `-requirepass=${password}`];
+  const daemon = new Daemon({ id, port, raftPort, dataDir }, flags);
+  daemons.push(daemon);
+  return daemon;
+}
+
+/** The voters, as this node's HTTP API shows them. */
+async function votersAt(port: number): Promise<string> {
+  const headers = {
+    authorization: `Basic ${Buffer.from(`default:${PASSWORD}`).toString('base64')}`,
+  };
+  const answer = await fetch(`http://127.0.0.1:${port}/v1/cluster/members`, { headers });
+  const members = (await answer.json()) as { id: string; role: string }[];
+  const voters = members.filter(({ role }) => role === 'voter');
+  return voters.map(({ id }) => id).join();
+}
+
+it('a node with seed_nodes joins the cluster that proves the password, and no other', async () => {
+  const [first = 0, second = 0, foreign = 0] = await freePorts(3);
+  const seeds = `seed_nodes: ["127.0.0.1:${foreign}", "localhost:${first}"]`;
+  const joining = await prepare('node2', second, seeds, PASSWORD);
+  joining.launch();
+  const other = await prepare('node3', foreign, 'bootstrap: true', '');
+  await other.start();
+  await joining.prints('is not the password of the cluster');
+  expect(await addPeer(other, joining)).toContain('node3 is not a member of the cluster that');
+  const founder = await prepare('node1', first, 'bootstrap: true', PASSWORD);
+  await founder.start();
+  await joining.prints('Ready to accept connections');
+  const joined = async (): Promise<boolean> => (await votersAt(second)) === 'node1,node2';
+  await eventually('both are voters', joined);
+  await joining.end('SIGTERM');
+  await joining.start();
+  await eventually('both are voters after a restart', joined);
+  expect(unexpectedErrors(daemons)).toEqual([]);
+});

@@ -1,0 +1,113 @@
+// An entry that every member fails to apply ends them all, and again at each restart. -skip-entry
+// passes over it. The failure is caused by fault-daemon.mjs.
+
+import { readFileSync } from 'node:fs';
+import { afterEach, expect, it } from 'vitest';
+import { Cluster } from '../../harness/cluster.js';
+import type { Daemon } from '../../harness/daemon.js';
+import { FAULT_DAEMON } from '../../harness/faults.js';
+import { addPeer, voters } from '../../harness/membership.js';
+import { ask } from '../../harness/resp-client.js';
+import { eventually } from '../../harness/waiting.js';
+import { outcome, strictClient } from './load.js';
+
+const EXPECTED = /E_ENTRY|Bug: an entry cannot be applied/;
+const REFUSED =
+  /E_ENTRY: entry (\d+:[0-9a-f]{8}) of the log cannot be applied \(append assertion\):/;
+let cluster: Cluster;
+let first: readonly Daemon[] = [];
+afterEach(() => cluster?.stop(EXPECTED));
+
+/** Replaces a daemon, which is not running, by one with these flags besides those it began with. */
+function setFlags(at: number, ...flags: string[]): Daemon {
+  const daemon = first[at]!.with(...flags);
+  cluster.daemons[at] = daemon;
+  return daemon;
+}
+
+/** How often it has ended at the entry. */
+function ends({ errorLines }: Daemon): number {
+  return errorLines.filter((line) => REFUSED.test(line)).length;
+}
+
+/**
+ * Restarts the daemons as a supervisor does until each has ended at the entry. Returns its mark.
+ */
+async function endAll(daemons: readonly Daemon[]): Promise<string> {
+  const marks = new Set<string>();
+  const before = daemons.map(ends);
+  await eventually('all members end at the entry', () => {
+    for (const daemon of daemons) if (!daemon.running) daemon.launch();
+    return daemons.every((daemon, i) => ends(daemon) > before[i]!);
+  });
+  for (const daemon of daemons) {
+    await daemon.kill();
+    const line = daemon.errorLines.findLast((each) => REFUSED.test(each));
+    marks.add(REFUSED.exec(line!)![1]!);
+  }
+  expect(marks.size).toBe(1);
+  return [...marks][0]!;
+}
+
+it('is skipped by the members that are told to, and ends the others', async () => {
+  cluster = await Cluster.start(3, [], { command: FAULT_DAEMON });
+  first = [...cluster.daemons];
+  const client = strictClient(cluster.ports[0]!);
+  expect(await client.set('before', '1')).toBe('OK');
+  const lost = client.pipeline().append('assertion', 'x').set('neighbour', '1').exec();
+  const mark = await endAll(cluster.daemons);
+  client.disconnect();
+  expect(await outcome(lost)).not.toContain('OK');
+
+  // Another CRC has no effect.
+  const wrong = `${mark.slice(0, -8)}${'0'.repeat(8)}`;
+  for (const at of [0, 1, 2]) setFlags(at, `-skip-entry=${wrong}`);
+  expect(await endAll(cluster.daemons)).toBe(mark);
+  for (const { logFile } of cluster.daemons) {
+    expect(readFileSync(logFile, 'utf8')).toContain('no effect: the entry has another CRC');
+  }
+
+  const two = [0, 1].map((at) => setFlags(at, `-skip-entry=${mark}`));
+  await Promise.all(two.map((daemon) => daemon.start()));
+  await cluster.leader();
+  const third = setFlags(2);
+  const before = ends(third);
+  third.launch();
+  await eventually('the third ends as before', () => !third.running && ends(third) > before);
+  await setFlags(2, `-skip-entry=${mark}`).start();
+  expect(await ask(cluster.ports[2]!, 'GET before')).toBe('1');
+  expect(await ask(cluster.ports[2]!, 'GET neighbour')).toBe('');
+  expect(await ask(cluster.ports[2]!, 'SET after 1')).toBe('OK');
+  expect(new Set(await cluster.digests()).size).toBe(1);
+});
+
+it('is in no log any more after a snapshot, so that neither members nor new nodes need the flag', async () => {
+  cluster = await Cluster.prepare([[1, 2], [1, 2], []], [], { command: FAULT_DAEMON });
+  const founders = cluster.daemons.slice(0, 2);
+  await Promise.all(founders.map((daemon) => daemon.start()));
+  await voters(founders[0]!, 2);
+  first = [...cluster.daemons];
+  const client = strictClient(cluster.ports[0]!);
+  await client.append('assertion', 'x').catch(() => {});
+  const mark = await endAll(founders);
+  client.disconnect();
+  const skipping = [0, 1].map((at) => setFlags(at, `-skip-entry=${mark}`));
+  await Promise.all(skipping.map((daemon) => daemon.start()));
+  await eventually('a write', async () => (await ask(cluster.ports[0]!, 'SET a 1')) === 'OK');
+  for (const { port } of skipping) {
+    await eventually('a snapshot', async () => (await ask(port, 'SAVE')) === 'OK');
+  }
+  await skipping[0]!.kill();
+  await skipping[0]!.start();
+  expect(skipping[0]!.output).toMatch(/-skip-entry has no effect: the entry is in the snapshot/);
+  await skipping[1]!.kill();
+  await setFlags(1).start();
+  const third = cluster.daemons[2]!;
+  await third.start();
+  await cluster.others(third)[0]!.prints('Ready');
+  await eventually('node-3 is added', async () =>
+    /^node-3 is a learner/.test(await addPeer(skipping[0]!, third)),
+  );
+  await voters(cluster.daemons[0]!, 3);
+  expect(new Set(await cluster.digests()).size).toBe(1);
+});

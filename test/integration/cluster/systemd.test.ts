@@ -1,0 +1,112 @@
+// The units of examples/systemd, as far as that can be seen where systemd is not process 1: it
+// accepts them, and a node tells it over its socket that it has started.
+
+import { spawn, spawnSync } from 'node:child_process';
+import { once } from 'node:events';
+import {
+  cpSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
+import { join } from 'node:path';
+import { afterAll, expect, it } from 'vitest';
+import { loadProxyConfig } from '../../../src/mail/proxy/config.js';
+import { loadConfig } from '../../../src/store/settings/load.js';
+import { startAlone } from '../../harness/daemon.js';
+import { blockWith } from '../../harness/manual.js';
+import { hasPrograms, run } from '../../harness/programs.js';
+import { REPOSITORY } from '../../harness/repository.js';
+import { temporaryDirectory } from '../../harness/temporary-directory.js';
+
+const directory = temporaryDirectory();
+afterAll(() => rmSync(directory, { recursive: true }));
+
+it.skipIf(!hasPrograms('systemd-analyze'))('systemd accepts the units', async () => {
+  const units = join(directory, 'units');
+  cpSync(join(REPOSITORY, 'examples/systemd'), units, { recursive: true });
+  const names = readdirSync(units).filter((name) => name.endsWith('.service'));
+  expect(names).toHaveLength(4);
+  for (const name of names) {
+    const text = readFileSync(join(units, name), 'utf8');
+    // It looks for the program where npm puts it.
+    writeFileSync(join(units, name), text.replace('ExecStart=', `ExecStart=${REPOSITORY}/bin/`));
+  }
+  const env = { SYSTEMD_UNIT_PATH: `${units}:/lib/systemd/system` };
+  const files = names.map((name) => join(units, name));
+  expect(await run('systemd-analyze', ['verify', ...files], { env })).toMatchObject({
+    code: 0,
+    output: '',
+  });
+});
+
+it('a reload needs no program but the shell', async () => {
+  const text = readFileSync(
+    join(REPOSITORY, 'examples/systemd/helios-.service.d/common.conf'),
+    'utf8',
+  );
+  const command = /^ExecReload=(.+)$/m.exec(text)?.[1] ?? '';
+  const programs = join(directory, 'programs');
+  mkdirSync(programs);
+  symlinkSync('/bin/sh', join(programs, 'sh'));
+  const service = spawn('sleep', ['60']);
+  // As systemd does, it runs a program without a shell around it.
+  const env = { PATH: programs, MAINPID: String(service.pid) };
+  const reload = spawnSync('/bin/sh', ['-c', `exec ${command}`], { env, encoding: 'utf8' });
+  if (reload.status !== 0) service.kill();
+  const [, signal] = await once(service, 'exit');
+  expect({ problem: reload.stderr, signal }).toEqual({ problem: '', signal: 'SIGHUP' });
+});
+
+/** Prints the first datagram that comes to a socket. */
+const LISTENER = `
+import socket, sys
+s = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM)
+s.bind(sys.argv[1])
+print('open', flush=True)
+print(s.recv(4096).decode(), flush=True)
+s.recv(4096)
+`;
+
+it.skipIf(!hasPrograms('systemd-notify', 'python3'))(
+  'a node says that it has started',
+  async () => {
+    const socket = join(directory, 'notify');
+    const listener = spawn('python3', ['-c', LISTENER, socket], {
+      stdio: ['ignore', 'pipe', 'inherit'],
+    });
+    let told = '';
+    listener.stdout.on('data', (text: Buffer) => {
+      told += text.toString();
+    });
+    await once(listener.stdout, 'data');
+    const node = await startAlone(join(directory, 'data'), [], { env: { NOTIFY_SOCKET: socket } });
+    await once(listener, 'exit');
+    await node.kill();
+    expect(told).toBe('open\nREADY=1\n');
+  },
+);
+
+it('the configuration on the page is one for three nodes and the programs that use them', () => {
+  const home = join(directory, 'etc');
+  mkdirSync(home);
+  const written = (name: string, text: string): string => {
+    const file = join(home, name);
+    writeFileSync(file, blockWith('docs/deploy/systemd.md', text));
+    return `-config=${file}`;
+  };
+  const loaded = loadConfig({ argv: [written('atlasd.yaml', 'node_id: node-1')], env: {} });
+  if (loaded.do !== 'run') throw new Error(loaded.do);
+  expect(loaded.config.notes).toEqual([]);
+  expect(loaded.config.raftMembers).toHaveLength(3);
+  const proxy = loadProxyConfig({ argv: [written('proxy.yaml', 'store:')], env: {} });
+  if (proxy.do !== 'run') throw new Error(proxy.do);
+  const { storeUrl } = proxy.config.values;
+  expect(storeUrl).toMatchObject({ password: loaded.config.requirepass });
+  expect(storeUrl.hosts.map(({ host }) => host)).toEqual(
+    loaded.config.raftMembers.map(({ address }) => address.host),
+  );
+});

@@ -1,0 +1,179 @@
+// Zones, priorities, read replicas and the replication factor, with real processes.
+
+import { join } from 'node:path';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { peerFields } from '../../../src/cli/admin/members.js';
+import { Cluster } from '../../harness/cluster.js';
+import type { Daemon } from '../../harness/daemon.js';
+import { FREE_HTTP_PORT, http, httpPort } from '../../harness/http-api.js';
+import { addPeer, raft } from '../../harness/membership.js';
+import { run } from '../../harness/programs.js';
+import { hasRelease, versionOptions } from '../../harness/releases.js';
+import { REPOSITORY } from '../../harness/repository.js';
+import { ask, raftInfo } from '../../harness/resp-client.js';
+import { eventually } from '../../harness/waiting.js';
+
+const WAIT_MS = 60_000;
+/** The last line that a node logs before it waits to be added. */
+const WAITING = 'Generated a new member key';
+
+async function cli(port: number, ...args: string[]): Promise<string> {
+  return (await run(join(REPOSITORY, 'bin/helios-cli'), ['-p', String(port), ...args])).output;
+}
+
+async function peers(at: Daemon): Promise<Record<string, string>[]> {
+  return (await raft(at, 'LISTPEERS')).split(/,(?=id=)/).map(peerFields);
+}
+
+function roleOf({ role = '', stays, spare }: Record<string, string>): string {
+  if (stays === undefined) return role === 'leader' ? 'voter' : role;
+  return spare === 'yes' ? 'spare' : 'replica';
+}
+
+/** Waits until the members, in the order of their ids, have these committed roles. */
+async function roles(at: Daemon, expected: string): Promise<void> {
+  const read = async (): Promise<string> => {
+    const found = (await peers(at)).map(roleOf).join(' ');
+    return (await raftInfo(at.port)).raft_pending_change === 'none' ? found : 'pending';
+  };
+  await expect.poll(read, { timeout: WAIT_MS, interval: 200 }).toBe(expected);
+}
+
+async function leads({ id, port }: Daemon): Promise<void> {
+  const isLeader = async () => (await raftInfo(port)).raft_state === 'Leader';
+  await eventually(`${id} leads`, isLeader, WAIT_MS);
+}
+
+describe('a cluster in three zones with a replication factor of 3', { timeout: 120_000 }, () => {
+  const ZONES = ['a', 'b', 'c', 'c', 'West Europe'];
+  let cluster: Cluster;
+  const node = (number: number): Daemon => cluster.daemons[number - 1]!;
+
+  beforeAll(async () => {
+    const initial = [1, 2, 3, 4];
+    cluster = await Cluster.prepare([initial, initial, initial, initial, []], (at) => [
+      `-availability-zone=${ZONES[at]}`,
+      '-raft-replication=3',
+      '-raft-replace-after=3s',
+      '-raft-bootstrap-grace=1h',
+      ...(at === 0 ? ['-raft-priority=5', FREE_HTTP_PORT] : []),
+    ]);
+    node(5).launch();
+    await Promise.all(initial.map((number) => node(number).start()));
+    await node(5).prints(WAITING);
+  }, WAIT_MS);
+  afterAll(() => cluster.stop(/This node was removed/));
+
+  it('forms with a voter in each zone, and the highest priority leads', async () => {
+    await roles(node(1), 'voter voter voter spare');
+    await leads(node(1));
+    expect(await ask(node(4).port, 'SET kept 1')).toBe('OK');
+  });
+
+  it('adds a read replica that never votes', async () => {
+    const address = `127.0.0.1:${node(5).raftPort}`;
+    const output = await cli(node(2).port, 'addpeer', '--replica', '--wait', 'node-5', address);
+    expect(output).toContain('node-5 is a read replica');
+    await roles(node(1), 'voter voter voter spare replica');
+    await eventually('a read', async () => (await ask(node(5).port, 'GET kept')) === '1');
+  });
+
+  it('shows zones in INFO, HELLO and status', async () => {
+    expect(await ask(node(2).port, 'INFO server')).toContain('\r\navailability_zone:b\r\n');
+    expect(await ask(node(2).port, 'HELLO 2')).toMatch(/availability_zone,b$/);
+    expect(await cli(node(2).port, 'status')).toMatch(
+      /node-5 .* \d\.\d s +West Europe +1 +replica/,
+    );
+  });
+
+  it('replaces a dead voter by the spare, and reports its lag in seconds', async () => {
+    await node(3).kill();
+    expect(await ask(node(1).port, 'SET missed 1')).toBe('OK');
+    await roles(node(1), 'voter voter spare voter replica');
+    const metrics = await (await fetch(`http://127.0.0.1:${httpPort(node(1))}/metrics`)).text();
+    expect(metrics).toMatch(/^helios_raft_peer_lag_seconds\{peer="node-3",peer_zone="c"\} [1-9]/m);
+    const { body } = await http(node(1), 'GET', '/v1/cluster/members');
+    expect(body).toContainEqual(expect.objectContaining({ zone: 'c', wanted_role: 'spare' }));
+    await node(3).start();
+    await eventually('no lag', async () => (await peers(node(2)))[2]?.lag_seconds === '0');
+  });
+
+  it('makes a node that joins by itself a spare', async () => {
+    expect(await raft(node(1), 'REMOVEPEER node-5')).toBe('OK');
+    await eventually('a reset', async () => /deletes/.test(await raft(node(5), 'RESET node-5')));
+    const joining = { node_id: 'node-5', raft_addr: `127.0.0.1:${node(5).raftPort}` };
+    const request = () => http(node(1), 'POST', '/v1/cluster/join', joining);
+    await eventually('a join', async () => (await request()).status === 200, WAIT_MS);
+    await roles(node(1), 'voter voter spare voter spare');
+  });
+
+  it('promotes spares when the factor rises, and demotes only on request', async () => {
+    expect(await raft(node(2), 'REPLICATION 5')).toBe('OK');
+    await roles(node(1), 'voter voter voter voter voter');
+    expect(await raft(node(2), 'DEMOTE node-3 SPARE')).toContain('needed for the replication');
+    expect(await cli(node(2).port, 'replication', '3')).toContain('OK');
+    expect(await raft(node(2), 'REPLICATION 3')).toBe('OK');
+    expect(await raft(node(2), 'DEMOTE node-3 SPARE')).toBe('OK');
+    await roles(node(1), 'voter voter spare voter voter');
+  });
+
+  it('follows CONFIG SET of zone and priority', async () => {
+    expect(await ask(node(2).port, 'CONFIG SET availability-zone a raft-priority 9')).toBe('OK');
+    await leads(node(2));
+    expect(await cli(node(2).port, 'doctor')).toContain('losing zone a would cost the quorum');
+  });
+});
+
+describe.skipIf(!hasRelease('0.3.0'))('a cluster with a 0.3.0 member', { timeout: 120_000 }, () => {
+  const REFUSAL = 'needs version 0.4.0 or later on all members';
+  const ADDED_SETTINGS = [
+    [],
+    ['-availability-zone=b', '-raft-priority=5', '-raft-replication=1'],
+    ['-raft-role=replica', '-raft-bootstrap-grace=1h'],
+  ];
+  let cluster: Cluster;
+  let old: Daemon;
+  let upgraded: Daemon;
+  let replica: Daemon;
+
+  beforeAll(async () => {
+    cluster = await Cluster.prepare([[1, 2], [1, 2], []], (at) => ADDED_SETTINGS[at]!);
+    [old, upgraded, replica] = cluster.daemons as [Daemon, Daemon, Daemon];
+    replica.launch();
+    await Promise.all([
+      old.restartAs(versionOptions('0.3.0')),
+      upgraded.start(),
+      replica.prints(WAITING),
+    ]);
+    for (const member of [old, upgraded]) await member.prints('Ready to accept connections');
+  }, WAIT_MS);
+  afterAll(() => cluster.stop());
+
+  it('keeps working and refuses the new roles, whichever version leads', async () => {
+    const address = `127.0.0.1:${replica.raftPort}`;
+    for (const leader of [upgraded, old]) {
+      await eventually('a transfer', async () =>
+        /already$/.test(await raft(leader, `TRANSFER ${leader.id}`)),
+      );
+      for (const { port } of [old, upgraded]) expect(await ask(port, 'SET kept 1')).toBe('OK');
+      expect(await addPeer(old, replica)).toContain(REFUSAL);
+      expect(await raft(upgraded, `ADDPEER node-3 ${address} REPLICA`)).toContain(REFUSAL);
+      expect(await raft(upgraded, 'DEMOTE node-1 SPARE')).toContain(REFUSAL);
+      expect(await raft(upgraded, 'REPLICATION 3')).toContain('feature level');
+      await roles(upgraded, 'voter voter');
+    }
+    expect(await cli(old.port, 'addpeer', '--replica', 'node-3', address)).toContain(REFUSAL);
+    await upgraded.prints('raft.priority and raft.replication need version 0.4.0');
+  });
+
+  it('takes up zones, priorities and roles after the upgrade, but not the factor', async () => {
+    await old.restartAs(versionOptions('current'));
+    await eventually('the priority', async () => (await peers(old))[1]?.priority === '5', WAIT_MS);
+    await leads(upgraded);
+    await eventually('a join', async () => /is a read replica/.test(await addPeer(old, replica)));
+    await roles(old, 'voter voter replica');
+    expect((await peers(old))[1]?.zone).toBe('b');
+    await upgraded.prints('Ignoring raft.replication');
+    expect((await raftInfo(old.port)).raft_replication_factor).toBe('0');
+  });
+});

@@ -1,0 +1,147 @@
+// Two groups of one node: helios-cli adds, evens out, empties and removes them, and the HTTP API
+// has the queues of both.
+
+import { rmSync } from 'node:fs';
+import { join } from 'node:path';
+import { Redis } from 'ioredis';
+import { afterAll, beforeAll, expect, it } from 'vitest';
+import { type Daemon, startAlone } from '../../harness/daemon.js';
+import { FREE_HTTP_PORT, http } from '../../harness/http-api.js';
+import { ask } from '../../harness/resp-client.js';
+import { temporaryDirectory } from '../../harness/temporary-directory.js';
+import { eventually } from '../../harness/waiting.js';
+import { at, jsonAt } from '../cli/run-cli.js';
+
+interface Shown {
+  readonly id: string;
+  readonly slots: string;
+  readonly keys: number;
+}
+
+const KEYS = 500;
+const directory = temporaryDirectory();
+let first: Daemon;
+let second: Daemon;
+
+beforeAll(async () => {
+  const start = (name: string): Promise<Daemon> =>
+    startAlone(join(directory, name), [FREE_HTTP_PORT]);
+  [first, second] = await Promise.all([start('first'), start('second')]);
+  const pairs = Array.from({ length: KEYS }, (_, at) => `key:${at} ${at}`);
+  await ask(first.port, `MSET ${pairs.join(' ')}`);
+});
+afterAll(async () => {
+  await Promise.all([first?.kill(), second?.kill()]);
+  rmSync(directory, { recursive: true });
+});
+
+const shown = (): Promise<readonly Shown[]> => jsonAt(first, 'shards');
+
+it('adds a group and evens out', async () => {
+  const { out: alone } = await at(first, 'shards');
+  expect(alone).toMatch(/^The cluster is not sharded\..*CROSSSLOT.*\nmset +1 +"key:0" "key:1"$/s);
+  expect((await at(second, 'shards')).out).toBe('The cluster is not sharded.');
+  const { out: added } = await at(first, 'shards', 'add', `127.0.0.1:${second.port}`);
+  expect(added).toMatch(
+    /^Shard [\da-f]{8} was added\. It has no slots yet: run "shards rebalance"/,
+  );
+  const preview = await at(first, 'shards', 'rebalance', '--preview');
+  expect(preview.out).toMatch(/^[\da-f]{8} -> [\da-f]{8}: 8,192 slots \(8192-16383\)$/);
+  expect((await shown()).map(({ slots }) => slots)).toEqual(['0-16383', '']);
+
+  expect((await at(first, 'shards', 'rebalance')).out).toBe('8,192 slots moved.');
+  const [one, other] = await shown();
+  expect([one!.slots, other!.slots]).toEqual(['0-8191', '8192-16383']);
+  expect(one!.keys + other!.keys).toBe(KEYS);
+  expect(other!.keys).toBeGreaterThan(KEYS / 4);
+  expect((await at(first, 'shards', 'rebalance')).out).toBe('There is nothing to move.');
+});
+
+it('accepts and completes the legacy names', async () => {
+  const [, { id }] = (await shown()) as [Shown, Shown];
+  const drain = await at(first, 'shards', 'drain', id, '--preview');
+  expect(drain.out).toContain('8,192 slots');
+  expect(await at(first, 'groups', 'empty', id, '--preview')).toEqual(drain);
+  expect(await jsonAt(first, 'groups', 'even')).toEqual([]);
+  expect(await jsonAt(first, 'groups')).toHaveLength(2);
+  const { out } = await at(first, 'completion', 'bash');
+  expect(out).toContain("shards) words='list add rebalance move drain ");
+  expect(out).toContain("groups) words='list add even move empty ");
+});
+
+it('has the queues of both groups over HTTP, at any node', async () => {
+  const queues = ['a', 'b', 'c', 'd'];
+  for (const queue of queues) {
+    const added = await http(first, 'POST', `/v1/queues/${queue}/enqueue`, { payload: queue });
+    expect(added.status).toBe(200);
+    const { body } = await http(second, 'POST', `/v1/queues/${queue}/lease`, {});
+    expect(body).toMatchObject({ jobs: [{ queue, payload: queue }] });
+  }
+  const owners = await Promise.all(
+    queues.map(async (queue) => {
+      const { body } = await http(first, 'GET', `/v1/cluster/sharding?queue=${queue}`);
+      return (body as { group: string }).group;
+    }),
+  );
+  expect(new Set(owners)).toEqual(new Set((await shown()).map(({ id }) => id)));
+  expect(await jsonAt<object[]>(first, 'jobs')).toHaveLength(queues.length);
+});
+
+it('has the same users, functions and settings in both groups, and passes messages on', async () => {
+  const subscriber = new Redis(second.port, '127.0.0.1');
+  const received = new Promise((resolve) => subscriber.once('message', (...all) => resolve(all)));
+  await subscriber.subscribe('news');
+  expect(await ask(first.port, 'PUBLISH news hello')).toBe('0');
+  expect(await received).toEqual(['news', 'hello']);
+  subscriber.disconnect();
+
+  expect(await ask(first.port, 'ACL SETUSER ann on >secret +get ~*')).toBe('OK');
+  expect(await ask(first.port, 'CONFIG SET set-max-intset-entries 77')).toBe('OK');
+  const code = "#!lua name=lib\nredis.register_function('f', function() return 5 end)";
+  const redis = new Redis(first.port, '127.0.0.1');
+  await redis.function('LOAD', code);
+  redis.disconnect();
+  await eventually('the other group has them', async () => {
+    const user = await ask(second.port, 'AUTH ann secret');
+    return user === 'OK' && (await ask(second.port, 'FCALL f 0')) === '5';
+  });
+  expect(await ask(second.port, 'CONFIG GET set-max-intset-entries')).toContain('77');
+  expect(await ask(second.port, 'ACL DELUSER ann')).toBe('1');
+  expect(await ask(second.port, 'FUNCTION FLUSH')).toBe('OK');
+});
+
+it('empties a group and removes it', async () => {
+  const before = await shown();
+  const [, other] = before;
+  const tooEarly = await at(first, 'shards', 'remove', other!.id);
+  expect(tooEarly.error).toMatch(/has 8,192 slots: run "shards drain [\da-f]{8}" first/);
+  // Any node of any group will do.
+  expect((await at(second, 'shards', 'drain', other!.id)).out).toBe('8,192 slots moved.');
+  expect((await at(first, 'shards', 'remove', other!.id)).out).toMatch(/was removed\.$/);
+  expect((await at(first, 'shards')).out).toMatch(/^The cluster is not sharded/);
+  const keys = before.reduce((sum, group) => sum + group.keys, 0);
+  expect(await ask(first.port, 'DBSIZE')).toBe(String(keys));
+});
+
+it('says what it does not know', async () => {
+  const { code, error } = await at(first, 'shards', 'move', '0-99', 'nobody');
+  expect(error).toBe('helios-cli: there is no shard nobody; "shards" lists them');
+  expect(code).toBe(1);
+  expect((await at(first, 'shards', 'move', '5-2', 'x')).error).toContain('invalid slots');
+});
+
+it('lists the groups and ends their moves while one is away', async () => {
+  const address = `127.0.0.1:${second.port}`;
+  const itself = await at(first, 'shards', 'add', `127.0.0.1:${first.port}`);
+  expect(itself.error).toMatch(/^helios-cli: 127\.0\.0\.1:\d+: it is a node of this group/);
+  expect(await at(first, 'shards', 'add', address)).toMatchObject({ code: 0, error: '' });
+  const [, { id }] = (await shown()) as [Shown, Shown];
+  await second.kill();
+  expect(await ask(first.port, `GROUPS MOVE 0-9 ${id}`)).toMatch(/^\d+$/);
+  const list = await at(first, 'shards');
+  expect(list.out).toContain('10 copying to');
+  expect(list.out).toContain(`${address} cannot be reached`);
+  const stopped = await at(first, 'shards', 'stop');
+  expect(stopped.out).toMatch(/^1 migration cancelled\.\n\nshard [\da-f]{8}: .* cannot be reached/);
+  expect([list.code, stopped.code]).toEqual([1, 1]);
+});

@@ -1,0 +1,110 @@
+// Three groups, and what goes wrong with them: each case ends with one owner for each slot.
+
+import { afterAll, beforeAll, expect, it } from 'vitest';
+import { keySlot } from '../../../src/base/key-slot.js';
+import type { Daemon } from '../../harness/daemon.js';
+import { FAULT_DAEMON, playFault } from '../../harness/faults.js';
+import { freePort } from '../../harness/ports.js';
+import { ask } from '../../harness/resp-client.js';
+import { addressOf, call, GroupNodes, keyIn, valuesAt } from '../../harness/shards.js';
+import { eventually } from '../../harness/waiting.js';
+import { at, jsonAt } from '../cli/run-cli.js';
+
+const nodes = new GroupNodes();
+let first: Daemon;
+let second: Daemon;
+let third: Daemon;
+
+beforeAll(async () => {
+  [first, second, third] = await Promise.all([
+    nodes.start('first'),
+    nodes.start('second', { command: FAULT_DAEMON }),
+    nodes.start('third'),
+  ]);
+  await ask(first.port, 'ACL SETUSER early on');
+  for (const other of [second, third]) await at(first, 'groups', 'add', addressOf(other));
+});
+afterAll(() => nodes.stop());
+
+const owners = (key: string): Promise<string[]> => valuesAt([first, second, third], key);
+const move = (slots: number | string, to: Daemon): ReturnType<typeof at> =>
+  at(first, 'groups', 'move', String(slots), addressOf(to));
+
+it('groups that are added get the users from before', async () => {
+  for (const { port } of [second, third]) {
+    await eventually('it', async () => (await ask(port, 'ACL USERS')).includes('early'), 10_000);
+  }
+});
+
+it('a wrong address adds nothing', async () => {
+  const nobody = await at(first, 'groups', 'add', `127.0.0.1:${await freePort()}`);
+  expect(nobody.error).toContain('Expected: the port for clients of a Helios node');
+  expect(await jsonAt(first, 'groups')).toHaveLength(3);
+});
+
+it('of two operators who move the same slots to different groups one is refused', async () => {
+  const key = keyIn(1, 99);
+  await ask(first.port, `SET ${key} value`);
+  const ends = await Promise.all([move('1-99', second), move('1-99', third)]);
+  expect(ends.map(({ code }) => code).sort()).toEqual([0, 1]);
+  expect(ends.map(({ error }) => error).join('')).toMatch(/see GROUPS (?:MOVES|LIST)$/);
+  expect(await owners(key)).toEqual([
+    'MOVED',
+    ...ends.map(({ code }) => (code ? 'MOVED' : 'value')),
+  ]);
+});
+
+it('a key of 30 MB moves', async () => {
+  const key = keyIn(100, 199);
+  await call(first, ['SET', key, `${'x'.repeat(30_000_000)}end`]);
+  expect((await move(keySlot(key), third)).out).toBe('1 slot moved.');
+  expect(await ask(third.port, `GETRANGE ${key} 30000000 -1`)).toBe('end');
+});
+
+it('slots stay while the disk of the target is full, and move when it has room', async () => {
+  const key = keyIn(200, 299);
+  await playFault(second, 'full');
+  const moved = move('200-299', second);
+  await eventually('the reason', async () => {
+    return /problem=.*(?:disk|space)/i.test(await ask(first.port, 'GROUPS MOVES'));
+  });
+  expect(await ask(first.port, `SET ${key} meanwhile`)).toBe('OK');
+  await playFault(second, 'room');
+  expect((await moved).out).toBe('100 slots moved.');
+  expect(await owners(key)).toEqual(['MOVED', 'meanwhile', 'MOVED']);
+});
+
+it('a node with an old map sends clients to one that knows better', async () => {
+  const key = keyIn(300, 399);
+  await ask(first.port, `SET ${key} value`);
+  third.pause();
+  await ask(first.port, `GROUPS MOVE 300-399 ${addressOf(second)}`);
+  await eventually('the move', async () => (await ask(second.port, `GET ${key}`)) === 'value');
+  third.resume();
+  let reply = await ask(third.port, `GET ${key}`);
+  for (let hop = 0; hop < 2 && reply.startsWith('MOVED '); hop++) {
+    reply = await ask(Number(reply.split(':').at(-1)), `GET ${key}`);
+  }
+  expect(reply).toBe('value');
+});
+
+it('all groups forget one that is removed, whichever is asked', async () => {
+  expect((await at(third, 'groups', 'empty', addressOf(third))).code).toBe(0);
+  expect((await at(third, 'groups', 'remove', addressOf(third))).error).toBe('');
+  const counts = [first, second, third].map(async (node) => {
+    return (await jsonAt<readonly unknown[]>(node, 'groups')).length;
+  });
+  expect(await Promise.all(counts)).toEqual([2, 2, 1]);
+});
+
+it('a migration that does not fit is cancelled with the reason, before it fills the target', async () => {
+  const small = await nodes.start('small', {}, ['-memory-capacity=8mb']);
+  await at(first, 'groups', 'add', addressOf(small));
+  const key = keyIn(16_000, 16_099);
+  await call(first, ['SET', key, 'x'.repeat(10 * 2 ** 20)]);
+  const { error } = await move('16000-16099', small);
+  expect(error).toMatch(/the keys need 10\.\d MB, and the target has room for 7\.6 MB/);
+  expect(await ask(small.port, 'DBSIZE')).toBe('0');
+  expect(await ask(first.port, `STRLEN ${key}`)).toBe(String(10 * 2 ** 20));
+  expect((await move('16100-16199', small)).out).toBe('100 slots moved.');
+});

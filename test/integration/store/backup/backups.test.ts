@@ -1,0 +1,333 @@
+// Backups of a node, in a directory and in an object store: what is restored, and what is refused.
+
+import { createHash, randomBytes } from 'node:crypto';
+import {
+  cpSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  truncateSync,
+  writeFileSync,
+} from 'node:fs';
+import { join } from 'node:path';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { silentLogger } from '../../../../src/observe/logger.js';
+import type { Disk } from '../../../../src/platform/disk.js';
+import { systemPlatform } from '../../../../src/platform/platform.js';
+import type { Variables } from '../../../../src/store/backup/bucket.js';
+import {
+  backupWith,
+  catalogueOf,
+  type StoredBackup,
+} from '../../../../src/store/backup/catalogue.js';
+import type { Moment } from '../../../../src/store/backup/moment.js';
+import { openTarget } from '../../../../src/store/backup/open-target.js';
+import type { BackupTarget } from '../../../../src/store/backup/target.js';
+import { followLog, writeBackup } from '../../../../src/store/backup/write-backup.js';
+import { Machine } from '../../../../src/store/machine/machine.js';
+import { keyHistory } from '../../../../src/store/replica/boot/key-history.js';
+import { loadBackup } from '../../../../src/store/replica/boot/restore.js';
+import { loadStoredData } from '../../../../src/store/replica/boot/stored-data.js';
+import { allCommands } from '../../../../src/store/server/commands/registry.js';
+import { ObjectStore } from '../../../harness/object-store.js';
+import { temporaryDirectory } from '../../../harness/temporary-directory.js';
+import { eventually } from '../../../harness/waiting.js';
+import { FullDisk } from '../../../unit/store/storage/full-disk.js';
+import { NodeGroup } from '../replica/in-process-nodes.js';
+
+const { disk } = systemPlatform;
+const NO_VARIABLES: Variables = () => undefined;
+/** More than one part of an object. */
+const LARGE = randomBytes(9 * 2 ** 20);
+
+let directory: string;
+let store: ObjectStore;
+let group: NodeGroup;
+/** When the keys were whole, ms since 1970. */
+let before: Moment;
+const places = new Map<string, BackupTarget>();
+
+async function backUp(place: BackupTarget) {
+  const copy = await group.nodes[0]!.parts.copies.begin();
+  try {
+    return await writeBackup(place, copy, { now: Date.now, chance: randomBytes });
+  } finally {
+    copy.close();
+  }
+}
+
+async function valuesAt(backup: StoredBackup, moment: Moment | null): Promise<string[]> {
+  const machine = new Machine({ node: '', incarnation: 0 }, null, allCommands);
+  const options = { skipEntry: [], logger: silentLogger };
+  await loadStoredData(options, backup, machine, moment);
+  const [database] = machine.keyspace.databases;
+  return ['a', 'b'].map((key) => String(database!.peek(key, machine.time) ?? ''));
+}
+
+/** Loads the backup and compares digests. */
+function check(backup: StoredBackup, all: readonly StoredBackup[]) {
+  const options = { platform: systemPlatform, commands: allCommands, skipEntry: [] };
+  const known = all.map(({ about }) => about);
+  return loadBackup({ ...options, logger: silentLogger }, backup, known);
+}
+
+beforeAll(async () => {
+  directory = temporaryDirectory();
+  store = await ObjectStore.start();
+  group = await NodeGroup.start(1);
+  const { client, parts } = group.nodes[0]!;
+  const env: Variables = (name) => store.env[name];
+  places.set('a directory', await openTarget(join(directory, 'place/'), disk, env));
+  places.set('a bucket', await openTarget('s3://bucket/of & me/', disk, env));
+  await client.set('a', '1');
+  await client.set('large', LARGE);
+  const begun = new Map<BackupTarget, Awaited<ReturnType<typeof backUp>>>();
+  for (const place of places.values()) begun.set(place, await backUp(place));
+  await client.set('b', '2');
+  before = { index: parts.machine.appliedIndex };
+  await client.flushall();
+  await client.set('a', 'new');
+  // The log goes on with the first backup, and leads to the second one.
+  const log = parts.copies.follow(Math.min(...[...begun.values()].map(({ last }) => last.index)));
+  for (const backup of begun.values()) await followLog(backup, log);
+  log.close();
+  await client.save();
+  for (const place of places.values()) await backUp(place);
+});
+afterAll(async () => {
+  await group.stop();
+  await store.stop();
+  rmSync(directory, { recursive: true });
+});
+
+describe.each(['a directory', 'a bucket'])('backups in %s', (kind) => {
+  it('have the keys as they were before a mistake, and as they are now', async () => {
+    const place = places.get(kind)!;
+    expect(await valuesAt(await backupWith(place, before), before)).toEqual(['1', '2']);
+    expect(await valuesAt(await backupWith(place, null), null)).toEqual(['new', '']);
+  });
+
+  it('lead from one to the next with the digests that the member had', async () => {
+    const { backups, broken } = await catalogueOf(places.get(kind)!);
+    expect([backups.length, broken]).toEqual([2, []]);
+    const [first, second] = backups as [StoredBackup, StoredBackup];
+    expect(first.last.index).toBeGreaterThanOrEqual(second.about.index);
+    expect(await check(first, backups)).toMatchObject({ keys: 1, endsEarly: false });
+    const other = { ...second.about, digest: '0123456789abcdef' };
+    await expect(check(first, [{ ...second, about: other }])).rejects.toThrow(
+      /differs from the data of the cluster at entry \d+: its digest is/,
+    );
+  });
+
+  it('say what happened to a key', async () => {
+    const env: Variables = (name) => store.env[name];
+    const events = await keyHistory(
+      { platform: systemPlatform, env, commands: allCommands },
+      places.get(kind)!.title,
+      'b',
+    );
+    expect(events.map(({ user, command }) => [user, ...command])).toEqual([
+      ['default', 'set', 'b', '2'],
+      ['default', 'flushall'],
+    ]);
+  });
+
+  it('have nothing of members but public facts', async () => {
+    const place = places.get(kind)!;
+    const key = readFileSync(join(group.nodes[0]!.dataDir, 'raft/member.key'), 'latin1');
+    const secret = (JSON.parse(key) as { pem: string }).pem.split('\n')[1]!;
+    const { backups } = await catalogueOf(place);
+    for (const { folder } of backups) {
+      for (const { name, bytes } of await place.files(folder)) {
+        const room = Buffer.alloc(bytes);
+        await (await place.open(`${folder}/${name}`)).read(0, room);
+        expect(room.includes(secret), name).toBe(false);
+      }
+    }
+  });
+});
+
+it('a data directory in use says what happened to a key before its snapshot', async () => {
+  const options = { platform: systemPlatform, env: NO_VARIABLES, commands: allCommands };
+  const events = await keyHistory(options, group.nodes[0]!.dataDir, 'b');
+  expect(events.map(({ command }) => command)).toEqual([['set', 'b', '2'], ['flushall']]);
+});
+
+it('the log says when a key and fields of a hash have expired', async () => {
+  const { client, dataDir } = group.nodes[0]!;
+  /** What happened after FLUSHALL, and how long after what came before, if it has expired. */
+  const happened = async (key: string): Promise<string[]> => {
+    const options = { platform: systemPlatform, env: NO_VARIABLES, commands: allCommands };
+    const events = (await keyHistory(options, dataDir, key)).slice(1);
+    return events.map(({ time, command: [name = '', , ...more] }, i) =>
+      name.endsWith('expired') ? [name, ...more, time - events[i - 1]!.time].join(' ') : name,
+    );
+  };
+  const limit = "return redis.call('PEXPIRE', KEYS[1], ARGV[1])";
+  await client.eval(limit, 1, 'another', 1);
+  await client.set('soon', '1', 'PX', 100_000);
+  await client.set('soon', '2', 'PX', 3);
+  await client.set('by script', '1');
+  await client.evalsha(createHash('sha1').update(limit).digest('hex'), 1, 'by script', 2);
+  await client.hset('hash', { f: 1, g: 2 });
+  await client.call('hpexpire', 'hash', 1, 'fields', 1, 'f');
+  await client.set('stays', '1', 'PX', 100_000);
+  await client.persist('stays');
+  await eventually('all have expired', async () => {
+    return (await client.exists('soon', 'by script')) + (await client.hlen('hash')) === 1;
+  });
+  await client.set('soon', '3');
+  expect(await happened('soon')).toEqual(['set', 'set', 'expired 3', 'set']);
+  expect(await happened('by script')).toEqual(['set', 'evalsha', 'expired 2']);
+  expect(await happened('hash')).toEqual(['hset', 'hpexpire', 'hexpired f 1']);
+  expect(await happened('stays')).toEqual(['set', 'persist']);
+});
+
+describe('a place', () => {
+  /** A copy of the directory that was changed. */
+  async function changed(change: (path: string, folders: string[]) => void): Promise<BackupTarget> {
+    const path = join(directory, `changed-${randomBytes(4).toString('hex')}`);
+    cpSync(join(directory, 'place'), path, { recursive: true });
+    change(path, readdirSync(path).sort());
+    return openTarget(path, disk, NO_VARIABLES);
+  }
+
+  it.each<[string, (path: string, folders: string[]) => void, RegExp]>([
+    ['that is missing', (path) => rmSync(path, { recursive: true }), /does not exist$/],
+    [
+      'that is a file',
+      (path) => {
+        rmSync(path, { recursive: true });
+        writeFileSync(path, '');
+      },
+      /is not a directory$/,
+    ],
+    [
+      'without backups',
+      (path, folders) => {
+        for (const each of folders) rmSync(join(path, each), { recursive: true });
+      },
+      /has no backups$/,
+    ],
+    [
+      'with only half a backup',
+      (path, [first, second]) => {
+        rmSync(join(path, first!), { recursive: true });
+        rmSync(join(path, second!, 'backup.json'));
+      },
+      /is not complete: it has no backup\.json$/,
+    ],
+    [
+      'whose only backup was cut off',
+      (path, [first, second]) => {
+        rmSync(join(path, first!), { recursive: true });
+        truncateSync(join(path, second!, 'snapshot.rdb'), 100);
+      },
+      /is damaged: snapshot\.rdb has 100 bytes in place of \d+$/,
+    ],
+    [
+      'whose only backup is of a newer version',
+      (path, [first, second]) => {
+        rmSync(join(path, first!), { recursive: true });
+        writeFileSync(join(path, second!, 'backup.json'), '{"format":2,"program":"9.0"}');
+      },
+      /is of a newer version of Helios \(9\.0\): use that one$/,
+    ],
+    [
+      'with backups of two clusters',
+      (path, [first]) => {
+        const file = join(path, first!, 'backup.json');
+        const text = readFileSync(file, 'utf8');
+        writeFileSync(file, text.replace(/"cluster": "\w/, '"cluster": "x'));
+      },
+      /has backups of 2 clusters\. Name one of them: the newest of each are .* and /,
+    ],
+  ])('%s is refused', async (_, change, message) => {
+    await expect(backupWith(await changed(change), null)).rejects.toThrow(message);
+  });
+
+  it('has nothing from before its first backup', async () => {
+    const moment = { time: Date.UTC(2020, 0) };
+    await expect(backupWith(places.get('a directory')!, moment)).rejects.toThrow(
+      /^.* begins at entry/,
+    );
+  });
+
+  it('names the file that is damaged', async () => {
+    const place = await changed((path, folders) => {
+      const files = folders.flatMap((folder) =>
+        readdirSync(join(path, folder)).map((name) => join(path, folder, name)),
+      );
+      const file = files.find((each) => each.includes('/log-'))!;
+      const bytes = readFileSync(file);
+      bytes[bytes.length - 3]! ^= 1;
+      writeFileSync(file, bytes);
+    });
+    const { backups } = await catalogueOf(place);
+    await expect(check(backups[0]!, [])).rejects.toThrow(
+      /log-\d+-\d+-.*: payload checksum does not match/,
+    );
+  });
+
+  it('that is full keeps nothing of a backup', async () => {
+    const full = new FullDisk();
+    const path = join(directory, 'full');
+    mkdirSync(path);
+    full.refusals = 1;
+    const place = await openTarget(path, full.disk as Disk, NO_VARIABLES);
+    await expect(backUp(place)).rejects.toThrow(`the disk of ${path} is full`);
+    expect(readdirSync(path)).toEqual([]);
+  });
+});
+
+describe('an object store', () => {
+  const names = (): string[] => [...store.objects.keys()];
+
+  it.each<[string, readonly [number, string], RegExp]>([
+    ['is full', [507, 'X'], /refuses s3:.*: it is full, or the quota is used up$/],
+    ['knows another time', [403, 'RequestTimeTooSkewed'], /: the clock of this machine is wrong/],
+  ])('that %s keeps nothing of a backup', async (_, failure, message) => {
+    const kept = names();
+    const place = places.get('a bucket')!;
+    store.failures.push(failure);
+    await expect(backUp(place)).rejects.toThrow(message);
+    expect(names()).toEqual(kept);
+  });
+
+  it('with one unreadable backup.json still offers the other backups, and says so', async () => {
+    const place = places.get('a bucket')!;
+    const [older, newer] = (await catalogueOf(place)).backups as [StoredBackup, StoredBackup];
+    store.intercept = ({ url }, response) => {
+      if (url!.endsWith(`${newer.folder}/backup.json`)) response.writeHead(403).end();
+      return response.writableEnded;
+    };
+    const skipped: string[] = [];
+    const found = await backupWith(place, null, (problem) => skipped.push(problem));
+    store.intercept = () => false;
+    expect(found.folder).toBe(older.folder);
+    expect(skipped).toEqual([expect.stringContaining(`${newer.folder} is unreadable`)]);
+  });
+
+  it('is asked again when it is busy', async () => {
+    store.failures.push([503, 'SlowDown']);
+    expect(await places.get('a bucket')!.folders()).toHaveLength(2);
+  });
+
+  it.each<[string, string, Readonly<Record<string, string>>, RegExp]>([
+    [
+      'a wrong key',
+      's3://bucket',
+      { AWS_SECRET_ACCESS_KEY: 'x' },
+      /AWS_SECRET_ACCESS_KEY is wrong$/,
+    ],
+    ['another bucket', 's3://other/a', {}, /there is no bucket other$/],
+    ['no key', 's3://bucket', { AWS_ACCESS_KEY_ID: '' }, /needs AWS_ACCESS_KEY_ID and/],
+    ['no bucket', 's3:///a', {}, /names no bucket: expected s3:\/\/bucket\/prefix$/],
+    ['a wrong address', 's3://bucket', { AWS_ENDPOINT_URL: 'store' }, /store is not an http/],
+  ])('with %s is refused', async (_, title, variables, message) => {
+    const env: Variables = (name) => ({ ...store.env, ...variables })[name];
+    const asked = openTarget(title, disk, env).then((place) => place.folders());
+    await expect(asked).rejects.toThrow(message);
+  });
+});

@@ -1,0 +1,82 @@
+// A node stops at once, whatever it waits for.
+
+import { once } from 'node:events';
+import { connect } from 'node:net';
+import { afterEach, expect, it } from 'vitest';
+import { silentLogger } from '../../../../src/observe/logger.js';
+import { type Clock, systemClock } from '../../../../src/platform/clock.js';
+import { systemPlatform } from '../../../../src/platform/platform.js';
+import { FEATURE_LEVEL } from '../../../../src/store/commands/spec.js';
+import { openMember } from '../../../../src/store/replica/boot/open-member.js';
+import { allCommands } from '../../../../src/store/server/commands/registry.js';
+import { memberConfig } from '../../../harness/settings.js';
+import { eventually } from '../../../harness/waiting.js';
+import { FullDisk } from '../../../unit/store/storage/full-disk.js';
+import { NodeGroup, type TestNode } from './in-process-nodes.js';
+
+let group: NodeGroup | null = null;
+afterEach(() => group?.stop());
+
+async function nodeOnFullDisk() {
+  const disk = new FullDisk();
+  group = await NodeGroup.start(1, ['-disk-reserve=0', '-snapshot-interval-cmds=0'], () => {
+    return { ...systemPlatform, disk: disk.disk };
+  });
+  const [node] = group.nodes;
+  await node!.client.set('key', 'acknowledged');
+  disk.refusals = Number.POSITIVE_INFINITY;
+  return node!;
+}
+
+it('stops without a snapshot while one waits for room', async () => {
+  const { client, parts, node, log } = await nodeOnFullDisk();
+  await client.bgsave();
+  await eventually('the snapshot waits', async () => (parts.space.blocked ? true : null));
+  await node.stop(false);
+  expect(log.lines.at(-1)).toMatch(/^Stopped/);
+});
+
+it('stops while a write waits for room, also with a last snapshot', async () => {
+  const { client, parts, node, log } = await nodeOnFullDisk();
+  const waiting = client.set('key', 'not acknowledged').catch(String);
+  await eventually('the write waits', async () => (parts.space.blocked ? true : null));
+  await node.stop(true);
+  expect(log.lines.at(-1)).toMatch(/^Stopped/);
+  expect(await waiting).toMatch(/UNKNOWN|closed/);
+}, 15_000);
+
+it('stops although a client does not close its connection', async () => {
+  // The server's own time limit for such connections never ends.
+  const after: Clock['after'] = (ms, run) => systemClock.after(ms < 5000 ? ms : 1e9, run);
+  const clock = { ...systemClock, after };
+  group = await NodeGroup.start(1, [], () => ({ ...systemPlatform, clock }));
+  const [{ node, client, log }] = group.nodes as [TestNode];
+  const { port } = client.options;
+  const socket = connect({ port: port!, host: '127.0.0.1', allowHalfOpen: true });
+  socket.write('PING\r\n');
+  await once(socket, 'data');
+  await node.stop(false);
+  expect(log.lines.at(-1)).toMatch(/^Stopped/);
+  socket.destroy();
+});
+
+it('stops while it waits for a member to contact it, and waits again at the next start', async () => {
+  const flags = ['-raft=true', '-raft-bootstrap-grace=2s'];
+  group = await NodeGroup.start(1, flags);
+  const [{ node, log }] = group.nodes as [TestNode];
+  node.restart({ reason: 'test', kind: 'forget' });
+  await node.stop(true);
+  expect(log.lines.filter((line) => line.startsWith('Ready'))).toHaveLength(1);
+  const [{ dataDir }] = group.nodes as [TestNode];
+  const opened = await openMember({
+    config: memberConfig(dataDir, true),
+    commands: allCommands,
+    platform: systemPlatform,
+    logger: silentLogger,
+    fatal: () => {},
+    level: FEATURE_LEVEL,
+  });
+  expect(opened.members).toEqual([]);
+  await opened.store.close();
+  await opened.stable.close();
+});

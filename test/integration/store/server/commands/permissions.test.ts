@@ -1,0 +1,130 @@
+// Every command, and every role that lacks one thing for it: the command itself, the right to one
+// of its keys, or to a channel. The table is made from the rows, so new commands are in it.
+
+import { afterAll, describe, expect, it } from 'vitest';
+import { FEATURE_LEVEL } from '../../../../../src/store/commands/spec.js';
+import type { Users } from '../../../../../src/store/machine/acl/users.js';
+import type { ErrorReply } from '../../../../../src/store/resp/reply.js';
+import { encodeCommand } from '../../../../../src/store/resp/request.js';
+import { allCommands } from '../../../../../src/store/server/commands/registry.js';
+import { commandSamples, type Sample } from '../../../../harness/command-samples.js';
+import { LoneMachine } from '../../../../harness/lone-machine.js';
+import { eventually } from '../../../../harness/waiting.js';
+import { Wire } from '../../../../unit/store/server/wire.js';
+import { makeServer } from '../test-server.js';
+
+interface Denied {
+  readonly args: readonly string[];
+  /** What the user may do. */
+  readonly rules: readonly string[];
+  readonly reason: string;
+}
+
+const samples = commandSamples().filter(({ row }) => !row.flags.includes('no_auth'));
+
+/** What is needed of a key, as Redis says it: the words of COMMAND INFO stand for rights. */
+function lacking(use: string): string[] {
+  const writes = /insert|update|delete/.test(use);
+  return [...(use.includes('access') ? ['%W~*'] : []), ...(writes ? ['%R~*'] : [])];
+}
+
+function rolesFor({ row, args, keys }: Sample): Denied[] {
+  const allowed = `+${row.name}`;
+  const noKey = 'No permissions to access a key';
+  const noChannel = 'No permissions to access a channel';
+  const others = (at: number): string[] =>
+    keys.filter((each) => each.at !== at).map((each) => `~${args[each.at]}`);
+  const channels = row.channels === null ? [] : row.channels.which === 'first' ? [1] : [1, 2];
+  const all = channels.length > 0 ? [args[0]!, 'c1', 'c2'] : args;
+  const published = channels.length === 1 ? [args[0]!, 'c1', 'text'] : all;
+  return [
+    { args, rules: ['+@all', `-${row.name}`, '~*', '&*'], reason: `run the '${row.name}' command` },
+    { args, rules: ['~*', '&*'], reason: `run the '${row.name}' command` },
+    ...keys.map(({ at }) => ({ args, rules: [allowed, '&*', ...others(at)], reason: noKey })),
+    ...keys.flatMap(({ at, use }) =>
+      lacking(use).map((right) => ({
+        args,
+        rules: [allowed, '&*', ...others(at), right],
+        reason: noKey,
+      })),
+    ),
+    ...channels.map((at) => {
+      const rest = ['c1', 'c2'].filter((name) => name !== `c${at}`).map((name) => `&${name}`);
+      return { args: published, rules: [allowed, '~*', ...rest], reason: noChannel };
+    }),
+  ];
+}
+
+const roles = samples.flatMap(rolesFor);
+
+function define(users: Users, rules: readonly string[], name = 'u'): void {
+  const reply = users.set(name, ['reset', 'on', 'nopass', ...rules], 1);
+  expect(reply, rules.join(' ')).toMatchObject({ text: 'OK' });
+}
+
+describe('nothing is reachable without the permission', () => {
+  const made = makeServer();
+  afterAll(() => made.server.close());
+  const { users } = made.group.machine;
+
+  it('has roles for all commands, keys and channels', () => {
+    const covered = new Set(samples.map(({ row }) => row.name));
+    const names = allCommands.rows.map(({ name }) => name);
+    const isParent = (name: string): boolean => names.some((each) => each.startsWith(`${name}|`));
+    const others = names.filter((name) => !covered.has(name) && !isParent(name));
+    expect(others.sort()).toEqual([
+      'auth',
+      'groups|hello',
+      'groups|prove',
+      'hello',
+      'quit',
+      'raft.ready',
+      'reset',
+    ]);
+    expect(roles.length).toBeGreaterThan(1000);
+  });
+
+  /** A command may have to wait for its share of the time. */
+  async function replyTo(wire: Wire, text: string): Promise<string> {
+    const before = wire.replies.length;
+    wire.send(text);
+    await eventually('a reply', () => {
+      made.server.flushOutputs();
+      return wire.replies.length > before;
+    });
+    return String(wire.replies.at(-1));
+  }
+
+  it.each(['on a connection', 'in MULTI'])('%s', async (where) => {
+    define(users, []);
+    const wire = new Wire();
+    made.server.accept(wire);
+    await replyTo(wire, 'AUTH u x\r\n');
+    for (const { args, rules, reason } of roles) {
+      if (where === 'in MULTI') {
+        if (allCommands.find(args)!.flags.includes('no_multi')) continue;
+        define(users, ['+@all']);
+        await replyTo(wire, 'MULTI\r\n');
+      }
+      define(users, rules);
+      const reply = await replyTo(wire, encodeCommand(args).toString('latin1'));
+      expect(reply, `${rules}: ${args}`).toContain(reason);
+      if (where !== 'in MULTI') continue;
+      define(users, ['+@all']);
+      await replyTo(wire, 'DISCARD\r\n');
+    }
+  });
+
+  it('in a script', () => {
+    const lone = new LoneMachine();
+    lone.raise(FEATURE_LEVEL);
+    const script = 'return redis.pcall(unpack(ARGV))';
+    for (const { args, rules, reason } of roles) {
+      if (allCommands.find(args)!.flags.includes('noscript')) continue;
+      define(lone.machine.users, [...rules, '+eval'], 'default');
+      const reply = lone.write('EVAL', script, '0', ...args) as ErrorReply;
+      expect(reply.text, `${rules}: ${args}`).toMatch(/^ERR ACL failure in script/);
+      expect(reply.text).toContain(reason);
+    }
+  });
+});

@@ -1,0 +1,138 @@
+// Reads that run while the group is asked whether they may: when their replies are sent, and that
+// they are counted once.
+
+import { afterEach, beforeEach, expect, test } from 'vitest';
+import { systemClock } from '../../../../../src/platform/clock.js';
+import { ErrorReply } from '../../../../../src/store/resp/reply.js';
+import { resp } from '../../../../harness/raw-client.js';
+import { Wire } from '../../../../unit/store/server/wire.js';
+import { makeServer } from '../test-server.js';
+
+let made: ReturnType<typeof makeServer>;
+let wire: Wire;
+
+beforeEach(() => {
+  // No command takes time, so a connection is known for small ones after its first.
+  made = makeServer([], { ...systemClock, monotonic: () => 1 });
+  made.group.automatic = false;
+  made.group.canReadNow = false;
+  wire = new Wire();
+  made.server.accept(wire);
+  write('old');
+  send('PING');
+  replies();
+});
+afterEach(() => made.server.close());
+
+function write(value: string): void {
+  made.group.foreign('SET', 'a', value);
+  made.group.step();
+}
+
+function send(...lines: readonly string[]): void {
+  wire.send(lines.map((line) => resp(...line.split(' '))).join(''));
+  made.server.flushOutputs();
+}
+
+function replies(): readonly unknown[] {
+  made.server.flushOutputs();
+  return wire.replies.splice(0);
+}
+
+test('the replies wait for the group, and show the state that it confirms', () => {
+  send('GET a', 'STRLEN a');
+  made.group.runEarly();
+  write('newer');
+  expect(replies()).toEqual([]);
+  made.group.admitReads();
+  expect(replies()).toEqual(['old', 3]);
+});
+
+test('on a state that was too old they run again, and count once', () => {
+  made.group.foreign('SET', 'a', 'new');
+  send('GET a', 'GET none');
+  made.group.runEarly();
+  made.group.step();
+  made.group.admitReads();
+  expect(replies()).toEqual(['new', null]);
+  expect(made.group.keyspace.stats).toMatchObject({ hits: 1, misses: 1 });
+  expect(made.server.stats.commands.get('get')?.calls).toBe(2);
+});
+
+test('a request that fails sends none of them', () => {
+  send('GET a');
+  made.group.runEarly();
+  made.group.failRead(new ErrorReply('CLUSTERDOWN no leader'));
+  expect(String(replies())).toMatch(/CLUSTERDOWN/);
+});
+
+test('none follows a reply from a later state', () => {
+  send('GET a');
+  const first = made.group.reads.shift()!;
+  send('GET a');
+  made.group.runEarly();
+  write('new');
+  first.read.onReadable(false);
+  made.group.admitReads();
+  expect(replies()).toEqual(['new', 'new']);
+});
+
+test('a long read waits, and so do those behind it', () => {
+  send('GET a', 'GETRANGE a 0 -1', 'GET a');
+  made.group.runEarly();
+  write('new');
+  made.group.admitReads();
+  expect(replies()).toEqual(['old', 'new', 'new']);
+});
+
+test('none runs behind a long reply', () => {
+  const long = 'x'.repeat(5000);
+  write(long);
+  send('GET a', 'GET a');
+  made.group.runEarly();
+  write('new');
+  made.group.admitReads();
+  expect(replies()).toEqual([long, 'new']);
+});
+
+test('those of a new connection wait', () => {
+  wire = new Wire();
+  made.server.accept(wire);
+  send('GET a');
+  made.group.runEarly();
+  write('new');
+  made.group.admitReads();
+  expect(replies()).toEqual(['new']);
+});
+
+test.each([
+  ['a cache', 'CLIENT TRACKING ON OPTIN'],
+  ['a subscription', 'SUBSCRIBE news'],
+])('those of a client with %s wait', (_, command) => {
+  // The parser of the wire knows only RESP2.
+  wire.write = () => true;
+  send('HELLO 3', command);
+  made.group.admitReads();
+  send('GET a');
+  made.group.runEarly();
+  expect(made.group.reads).toHaveLength(1);
+  expect(made.group.keyspace.stats.hits).toBe(0);
+});
+
+test.each([
+  ['misses are announced', () => Object.assign(made.group.keyspace, { onMiss() {} })],
+  ['the slice is used up', () => Object.assign(made.server.slices, { over: true })],
+])('none runs while %s', (_, change) => {
+  send('GET a');
+  change();
+  made.group.runEarly();
+  expect(made.group.keyspace.stats.hits).toBe(0);
+});
+
+test('none is sent once the data has turned out to be wrong', () => {
+  send('GET a');
+  made.group.runEarly();
+  Object.assign(made.group, { quarantine: new ErrorReply('CLUSTERDOWN in quarantine') });
+  made.group.admitReads();
+  expect(String(replies())).toMatch(/quarantine/);
+});

@@ -1,0 +1,90 @@
+// The real server over a fake group, with or without a port.
+
+import { Rng } from '../../../../src/base/rng.js';
+import { silentLogger } from '../../../../src/observe/logger.js';
+import { systemClock } from '../../../../src/platform/clock.js';
+import { tcp } from '../../../../src/platform/net.js';
+import { systemProcess } from '../../../../src/platform/process.js';
+import { Catalogue } from '../../../../src/store/commands/catalogue.js';
+import { dataRows } from '../../../../src/store/commands/registry.js';
+import type { LuaInterpreter } from '../../../../src/store/lua/lua-vm.js';
+import { followUsers } from '../../../../src/store/server/acl/user-connections.js';
+import { BlockedClients } from '../../../../src/store/server/blocking/blocked-clients.js';
+import type { ServerCommand } from '../../../../src/store/server/command.js';
+import { allCommands, serverRows } from '../../../../src/store/server/commands/registry.js';
+import { listen } from '../../../../src/store/server/connection/listener.js';
+import { RespServer } from '../../../../src/store/server/connection/resp-server.js';
+import { Instruments } from '../../../../src/store/server/instruments/instruments.js';
+import { KeyspaceNotifications } from '../../../../src/store/server/pubsub/keyspace-notifications.js';
+import { MaintenanceNews } from '../../../../src/store/server/pubsub/maintenance-notifications.js';
+import { PubSub } from '../../../../src/store/server/pubsub/pubsub.js';
+import type { Settings } from '../../../../src/store/server/settings/settings.js';
+import { SharedSettings } from '../../../../src/store/server/shared-settings.js';
+import { Tracking } from '../../../../src/store/server/tracking/tracking.js';
+import { configOf, settingsOf } from '../../../harness/settings.js';
+import { FakeGroup } from '../../../unit/store/server/fake-group.js';
+
+export interface TestServer {
+  readonly group: FakeGroup;
+  readonly server: RespServer;
+  readonly blocked: BlockedClients;
+  readonly settings: Settings;
+  readonly port: number;
+  readonly warnings: string[];
+  close(): Promise<void>;
+}
+
+/** A server over a fake group, without a port. */
+export function makeServer(
+  extra: readonly ServerCommand[] = [],
+  clock = systemClock,
+  lua: LuaInterpreter | null = null,
+): Omit<TestServer, 'port' | 'close'> {
+  const group = new FakeGroup(true, lua);
+  const settings = settingsOf();
+  const warnings: string[] = [];
+  const identity = {
+    version: '0',
+    runId: '0'.repeat(40),
+    replicationId: '0'.repeat(40),
+    configFile: '',
+  };
+  const server = new RespServer({
+    clock,
+    group,
+    settings,
+    instruments: new Instruments(settings, systemProcess, identity),
+    commands:
+      extra.length === 0 ? allCommands : new Catalogue([...dataRows, ...serverRows, ...extra]),
+    seed: 1,
+    shutdown: () => {},
+    warn: (message) => warnings.push(message),
+  });
+  const blocked = new BlockedClients(server, new Rng(1));
+  new Tracking(server);
+  followUsers(server);
+  new MaintenanceNews(server);
+  group.onBatch = () => {
+    blocked.serve();
+    server.flushOutputs();
+  };
+  new KeyspaceNotifications(server, new PubSub(server));
+  new SharedSettings(server, configOf(), silentLogger);
+  return { group, server, blocked, settings, warnings };
+}
+
+/** The same on a free loopback port. */
+export async function startServer(
+  extra: readonly ServerCommand[] = [],
+  lua: LuaInterpreter | null = null,
+): Promise<TestServer> {
+  const made = makeServer(extra, systemClock, lua);
+  const { server } = made;
+  const listener = await listen(tcp, server, { host: '127.0.0.1', port: 0 });
+  const close = async (): Promise<void> => {
+    for (const client of [...server.clients.values()]) client.close('now');
+    server.close();
+    await listener.close();
+  };
+  return { ...made, port: listener.port, close };
+}

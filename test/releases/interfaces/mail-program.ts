@@ -1,0 +1,37 @@
+// helios-smtp and helios-proxy as processes, of any build.
+
+import { type ChildProcess, spawn } from 'node:child_process';
+import { endProcess } from '../../e2e/smtp/node.js';
+import { END_WITH_PARENT } from '../../harness/daemon.js';
+import { freePorts } from '../../harness/ports.js';
+import { eventually } from '../../harness/waiting.js';
+
+export interface MailProgram {
+  readonly smtpPort: number;
+  readonly httpPort: number;
+  end(): Promise<void>;
+}
+
+/** Resolves when it is ready, which it may be before it has reached the store. */
+export async function startMail(
+  program: string,
+  flags: readonly string[],
+  env: Readonly<Record<string, string>> = {},
+): Promise<MailProgram> {
+  const [smtpPort, httpPort] = (await freePorts(2)) as [number, number];
+  const ports = [`--smtp-port=${smtpPort}`, `--metrics-port=${httpPort}`];
+  const hosts = { SMTP_HOST: '127.0.0.1', METRICS_HOST: '127.0.0.1' };
+  const own = { NODE_ID: '', VALKEY_URL: '', NODE_OPTIONS: END_WITH_PARENT };
+  const child: ChildProcess = spawn(program, [...flags, ...ports], {
+    env: { ...process.env, ...hosts, ...own, ...env },
+  });
+  let output = '';
+  for (const stream of [child.stdout!, child.stderr!]) {
+    stream.on('data', (text) => {
+      output += String(text);
+    });
+  }
+  await eventually(`${program} is ready`, () => /Ready/.test(output) || child.exitCode !== null);
+  if (child.exitCode !== null) throw new Error(`${program} ended: ${output}`);
+  return { smtpPort, httpPort, end: () => endProcess(child, 'SIGKILL') };
+}

@@ -1,0 +1,110 @@
+// A line of a released list: a thing that users can name, and facts about it, separated by two
+// spaces. Each fact is a word and its values, which `|` separates:
+//
+//     atlasd setting atlas.timeout  flag -timeout  takes 0..2147483647  default 0
+
+import { parseDuration } from '../../../src/config/duration.js';
+import { parseSize } from '../../../src/config/size.js';
+
+export interface Offer {
+  readonly name: string;
+  readonly facts: ReadonlyMap<string, readonly string[]>;
+}
+
+/** Facts without values are left out. */
+export function offer(name: string, facts: Readonly<Record<string, Iterable<string>>>): Offer {
+  const sorted = Object.entries(facts).map(([word, values]) => {
+    const all = typeof values === 'string' ? [values] : [...new Set(values)].sort();
+    return [word, all.filter((value) => value !== '')] as const;
+  });
+  return { name, facts: new Map(sorted.filter(([, values]) => values.length > 0)) };
+}
+
+export function textOf({ name, facts }: Offer): string {
+  return [name, ...[...facts].map(([word, values]) => `${word} ${values.join('|')}`)].join('  ');
+}
+
+/** Lines that begin with # are for people. */
+export function readOffers(text: string): Offer[] {
+  const lines = text.split('\n').filter((line) => line !== '' && !line.startsWith('#'));
+  return lines.map((line) => {
+    const [name = '', ...columns] = line.split(/ {2,}/);
+    const facts = columns.map((column): [string, string[]] => {
+      const [word = '', values = ''] = split(column);
+      // The types of an export have ` | `.
+      return [word, values.split(/(?<! )\|(?! )/)];
+    });
+    return { name, facts: new Map(facts) };
+  });
+}
+
+function split(column: string): string[] {
+  const at = column.indexOf(' ');
+  return at < 0 ? [column] : [column.slice(0, at), column.slice(at + 1)];
+}
+
+/** What of `released` is no longer true, as `name` or `name  fact: values`. */
+export function lossesIn(released: readonly Offer[], present: readonly Offer[]): string[] {
+  const byName = new Map(present.map((each) => [each.name, each]));
+  return released.flatMap(({ name, facts }) => {
+    const now = byName.get(name) ?? present.find((other) => hasAlias(other, name));
+    if (now === undefined) return [name];
+    // `is` is the text of a declaration. types.test.ts has the compiler compare those.
+    const kept = [...facts].filter(([word]) => word !== 'needs' && word !== 'is');
+    const wrong = kept.map(([word, values]) => {
+      const others = now.facts.get(word) ?? [];
+      return [
+        word,
+        values.filter((value) => !others.some((other) => covers(other, value))),
+      ] as const;
+    });
+    // What a request must have was optional, or unknown, before.
+    const needs = now.facts.get('needs')?.filter((field) => !facts.get('needs')?.includes(field));
+    if (needs !== undefined) wrong.push(['needs', needs]);
+    return wrong
+      .filter(([, values]) => values.length > 0)
+      .map(([word, values]) => `${name}  ${word}: ${values.join('|')}`);
+  });
+}
+
+/** Whether a released option or YAML key is now another name of this setting. */
+function hasAlias({ name, facts }: Offer, released: string): boolean {
+  const [program = '', kind = '', alias = ''] = released.split(' ');
+  const isListed = ['flag', 'file'].some((fact) => facts.get(fact)?.includes(alias));
+  return name.startsWith(`${program} ${kind} `) && isListed;
+}
+
+/** `?` are the labels of a metric without values. */
+const ANYTHING = ['any', 'text', 'password', '?'];
+
+/** A range takes the numbers in it, and an empty field can have any. */
+function covers(now: string, before: string): boolean {
+  if (now === before || before === '?' || ANYTHING.includes(now)) return true;
+  if (isPartOf(now, before) || isPartOf(before, now)) return true;
+  const [least, most, from, to] = numbersIn([now, before]);
+  return least !== undefined && least <= from! && most! >= to!;
+}
+
+/** `a.b:string` of `a:null`. */
+function isPartOf(field: string, empty: string): boolean {
+  const [, path = ''] = /^(.+):null$/.exec(empty) ?? [];
+  return path !== '' && field.startsWith(path) && /^[.:[]/.test(field.slice(path.length));
+}
+
+/**
+ * The bounds of ranges such as `10ms..1h` and `0..`, and of single numbers; none for other words.
+ */
+function numbersIn(ranges: readonly string[]): number[] {
+  const bounds = ranges.flatMap((range) => {
+    const [least = '', most = least] = range.split('..');
+    return [least, most];
+  });
+  for (const parse of [parseSize, parseDuration]) {
+    const numbers = bounds.map((text) => {
+      if (text === '') return Number.POSITIVE_INFINITY;
+      return /^-?\d+$/.test(text) ? Number(text) : parse(text);
+    });
+    if (numbers.every((number) => number !== null)) return numbers;
+  }
+  return [];
+}

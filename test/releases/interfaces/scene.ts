@@ -1,0 +1,105 @@
+// A small installation from one checkout: a member that another one joins, an SMTP node with mail
+// that waits, and a proxy in front of it. It shows what the programs of that checkout offer.
+
+import { existsSync } from 'node:fs';
+import { join } from 'node:path';
+import { Redis } from 'ioredis';
+import { SmtpClient } from '../../e2e/smtp/client.js';
+import { Cluster } from '../../harness/cluster.js';
+import type { DaemonOptions } from '../../harness/daemon.js';
+import { FREE_HTTP_PORT, httpPort } from '../../harness/http-api.js';
+import { freePort } from '../../harness/ports.js';
+import { eventually } from '../../harness/waiting.js';
+import { type MailProgram, startMail } from './mail-program.js';
+
+/** For the listings of the SMTP node. */
+export const TOKEN = 'token-of-the-list';
+
+export interface Scene {
+  readonly cluster: Cluster;
+  readonly client: Redis;
+  /** 0 if there is no HTTP API. */
+  readonly gatewayPort: number;
+  readonly metricsPort: number;
+  readonly node: MailProgram;
+  /** Null in versions without one. */
+  readonly proxy: MailProgram | null;
+  /** The ids of two messages in the queue. */
+  readonly messages: readonly [string, string];
+  close(): Promise<void>;
+}
+
+/** helios-atlasd of a checkout that is built. All versions print that they are ready. */
+export function daemonOf(root: string): DaemonOptions {
+  const command = [join(root, 'bin/helios-atlasd')];
+  return { command, printsWhenOpen: 'Ready to accept connections' };
+}
+
+/** `root`: a checkout that is built. */
+export async function openScene(root: string): Promise<Scene> {
+  const metricsPort = await freePort();
+  const flags = (node: number): string[] => [
+    '-snapshot-interval-time=1h',
+    FREE_HTTP_PORT,
+    ...(node === 0 ? [`-metrics-port=127.0.0.1:${metricsPort}`] : []),
+  ];
+  // The defaults are among the offers.
+  const env = { HELIOS_RAFT_HEARTBEAT_TIMEOUT: '', HELIOS_RAFT_ELECTION_TIMEOUT: '' };
+  const cluster = await Cluster.prepare([[1], []], flags, { ...daemonOf(root), env });
+  const [first, second] = cluster.daemons as [Cluster['daemons'][0], Cluster['daemons'][0]];
+  const store = `--valkey-url=valkey://127.0.0.1:${first.port}`;
+  const nextHop = ['--next-hop-host=127.0.0.1', `--next-hop-port=${await freePort()}`];
+  const token = { METRICS_TOKEN: TOKEN };
+  const proxyProgram = join(root, 'bin/helios-proxy');
+  const [node, proxy] = await Promise.all([
+    startMail(join(root, 'bin/helios-smtp'), [store, '--node-id=mail-1', ...nextHop], token),
+    existsSync(proxyProgram) ? startMail(proxyProgram, [store]) : null,
+    first.start().then(() => first.prints('Entering leader state')),
+    second.start(),
+  ]);
+  const sender = SmtpClient.open(node.smtpPort);
+  await sender.reply();
+  await sender.say('EHLO client.test');
+  // Mail is refused until the node has reached the store.
+  const queued = (): Promise<string> =>
+    eventually('a message is accepted', async () => {
+      return /queued as (\S+)/.exec(await sender.message())?.[1] ?? null;
+    });
+  const messages = [await queued(), await queued()] as const;
+  await fillMetrics(node);
+  const client = new Redis(first.port, '127.0.0.1');
+  return {
+    cluster,
+    client,
+    metricsPort,
+    node,
+    proxy,
+    messages,
+    gatewayPort: first.output.includes('HTTP API') ? httpPort(first) : 0,
+    async close() {
+      sender.end();
+      client.disconnect();
+      await Promise.all([node.end(), proxy?.end()]);
+      await cluster.stop();
+    },
+  };
+}
+
+/** In a minute, by default. */
+const CONNECTIONS_MAX = 100;
+
+/** Waits for a delivery that fails, and for a refusal: their metrics have no labels before. */
+async function fillMetrics({ smtpPort, httpPort }: MailProgram): Promise<void> {
+  const metrics = async (): Promise<string> =>
+    (await fetch(`http://127.0.0.1:${httpPort}/metrics`)).text();
+  await eventually('a delivery has failed', async () => {
+    const text = await metrics();
+    return /^deliveries_total\{/m.test(text) && /^queue_depth\{.*"leased".*\} 0$/m.test(text);
+  });
+  await eventually('a client is refused', async () => {
+    const clients = Array.from({ length: CONNECTIONS_MAX }, () => SmtpClient.open(smtpPort));
+    const greetings = await Promise.all(clients.map((client) => client.reply()));
+    for (const client of clients) client.end();
+    return greetings.some((greeting) => !greeting.startsWith('220'));
+  });
+}

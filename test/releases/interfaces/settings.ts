@@ -1,0 +1,61 @@
+// The settings of the programs, from their own tables: names, accepted values and defaults.
+
+import type { Kind } from '../../../src/config/kinds.js';
+import type { Program, Rows, Setting } from '../../../src/config/setting.js';
+import { type Offer, offer } from './offer.js';
+
+/** `program` is the name of the program in the list. */
+export function settingOffers(program: string, table: Program<Rows>): Offer[] {
+  const { byOption, byVariable, byPath } = table;
+  const rows = new Set([...byPath.values(), ...byOption.values()]);
+  const file = offer(`${program} setting -config`, { variable: table.fileVariable });
+  const settings = [...rows].filter(isOffered).map((row) => {
+    const namesIn = (map: ReadonlyMap<string, Setting>): string[] =>
+      [...map].filter(([, each]) => each === row).map(([name]) => name);
+    const flags = namesIn(byOption).map((name) => `-${name}`);
+    const paths = namesIn(byPath);
+    const name = paths.includes(row.path) ? row.path : (paths[0] ?? flags[0]!);
+    return offer(`${program} setting ${name}`, {
+      file: paths.filter((path) => path !== name),
+      flag: flags,
+      variable: namesIn(byVariable),
+      takes: READ_APART[flags[0] ?? ''] ?? valuesOf(row),
+      default: defaultOf(row),
+    });
+  });
+  return [file, ...settings];
+}
+
+/** Others are known to refuse them with a reason. */
+function isOffered({ fixed, fallback }: Setting): boolean {
+  return fixed === undefined || fallback !== '';
+}
+
+/** CONFIG SET refuses most values that these flags take. */
+const READ_APART: Readonly<Record<string, readonly string[]>> = {
+  '-port': ['0..65535'],
+  '-bind': ['address'],
+  '-appendonly': ['no', 'yes'],
+};
+
+/** Some follow from others: `<3s; at once with bootstrap>`. */
+function defaultOf({ fallback }: Setting): string {
+  return fallback.startsWith('<') ? (/^<(\w+);/.exec(fallback)?.[1] ?? '') : fallback;
+}
+
+function valuesOf({ fixed, kind, fallback }: Setting): readonly string[] {
+  return fixed === undefined ? takenBy(kind) : [fallback];
+}
+
+/** Words and ranges that a kind accepts, which its refusals name; otherwise its name. */
+export function takenBy({ name, expected }: Pick<Kind<unknown>, 'name' | 'expected'>): string[] {
+  if (name.endsWith('...')) return [name];
+  const [, words] = /^one of ([^()]+)/.exec(expected) ?? [];
+  const [, more = ''] = /\(also ([^()]+)\)/.exec(expected) ?? [];
+  if (words !== undefined) return `${words}, ${more}`.split(', ').map((word) => word.trim());
+  if (name === 'true|false') return ['true', 'false', 'yes', 'no'];
+  const [, least, most = ''] =
+    /(?:from|of|number) (-?\d\w*) (?:to (\d\w*)|or more)/.exec(expected) ?? [];
+  if (least === undefined) return name.split('|');
+  return [...(expected.includes(' or 0 (') ? ['0'] : []), `${least}..${most}`];
+}

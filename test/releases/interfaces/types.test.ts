@@ -1,0 +1,134 @@
+// Strict TypeScript written for a released version still compiles. The compiler compares the
+// declarations of the release with the current ones: every export must be usable as before, and
+// every value of an exported type that a program could build must still be accepted.
+
+import { mkdirSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { describe, expect, it } from 'vitest';
+import { run } from '../../harness/programs.js';
+import { hasRelease, RELEASES, type Release, releaseDirectory } from '../../harness/releases.js';
+import { REPOSITORY } from '../../harness/repository.js';
+import { temporaryDirectory } from '../../harness/temporary-directory.js';
+
+type Edit = readonly [from: string | RegExp, to: string];
+
+/** Private members and unique symbols would make two copies of one declaration incompatible. */
+const STRUCTURAL: readonly Edit[] = [
+  [/^ *(?:#private;|(?:private|protected) (?!constructor).*;)$/gm, ''],
+  [/const (\w+): unique symbol/g, "const $1: '$1'"],
+];
+
+/**
+ * Where 0.2.0 and 0.3.0 conflict, 0.3.0 takes precedence. These edits apply exactly those changes
+ * to the declarations of 0.2.0. docs/operate/upgrade.md lists each of them.
+ */
+const CHANGED_IN_0_3_0: readonly Edit[] = [
+  [/(type Handler = .*=>) Promise<unknown>/, '$1 unknown'],
+  [/interface Job .*\{/, '$& payloadText: string; keepsResult: boolean; children: number;'],
+  [/type JobOutline = Omit<JobInfo,/, "$& 'payloadText' | 'keepsResult' | 'children' |"],
+  ['interface WorkerOptions {', '$& name: string; leaseMsOf: (job: Job) => number;'],
+  ['interface ClusterNode {', '$& isRunning: boolean; until: number;'],
+  ['type Consistency =', "$& 'two' | 'three' |"],
+];
+
+/**
+ * The compiler checks the parameters of methods in both directions, and those of functions
+ * strictly.
+ */
+const PRELUDE = [
+  'type Call<F> = F extends (...args: infer A) => infer R ? (...args: A) => R : F;',
+  'type Strict<T> = { [K in keyof T]: Call<T[K]> };',
+  // A queue that a program passes to a constructor is an instance of the new class.
+  'type Args<A> = { [K in keyof A]: A[K] extends { enqueue: unknown } ? never : A[K] };',
+];
+
+/** Copies the declarations of a checkout, with edits. Returns their text. */
+function copyDeclarations(checkout: string, target: string, edits: readonly Edit[]): string {
+  const names = readdirSync(join(checkout, 'dist'), { recursive: true, encoding: 'utf8' });
+  let all = '';
+  for (const name of names.filter((each) => each.endsWith('.d.ts'))) {
+    let text = readFileSync(join(checkout, 'dist', name), 'utf8');
+    for (const [from, to] of [...STRUCTURAL, ...edits]) text = text.replace(from, to);
+    mkdirSync(dirname(join(target, 'dist', name)), { recursive: true });
+    writeFileSync(join(target, 'dist', name), text);
+    all += text;
+  }
+  return all;
+}
+
+function entryOf(checkout: string, library: string): string {
+  return JSON.parse(readFileSync(join(checkout, 'package.json'), 'utf8')).exports[`.${library}`];
+}
+
+/** Lines of code that each compile only if one use of one export still does. */
+function checksOf(release: Release, declarations: string): string[] {
+  const checkout = releaseDirectory(release);
+  const list = readFileSync(join(REPOSITORY, `test/releases/fixtures/${release}.txt`), 'utf8');
+  const exported = [...list.matchAll(/^helios-atlas(\S+) (\w+) {2}is (\w+)/gm)];
+  const assigns = (from: string, to: string): string => `(value: ${from}): ${to} => value;`;
+  return exported.flatMap(([, library = '', name, kind]) => {
+    const before = `import('./old/${entryOf(checkout, library)}').${name}`;
+    const now = `import('./new/${entryOf(REPOSITORY, library)}').${name}`;
+    if (kind === 'const' || kind === 'function') {
+      return [assigns(`typeof ${now}`, `typeof ${before}`)];
+    }
+    const isGeneric = declarations.includes(`${kind} ${name}<`);
+    return (isGeneric ? ['', '<{ id: number }>'] : ['']).flatMap((types) => {
+      if (kind !== 'class') {
+        return [assigns(now + types, before + types), assigns(before + types, now + types)];
+      }
+      const instance = assigns(now + types, `Strict<${before + types}>`);
+      const values = readFileSync(join(checkout, entryOf(checkout, library)), 'utf8');
+      if (!new RegExp(`\\b${name}\\b`).test(values)) return [instance];
+      const args = `Args<ConstructorParameters<typeof ${before + types}>>`;
+      return [instance, assigns(`typeof ${now + types}`, `(new (...args: ${args}) => unknown)`)];
+    });
+  });
+}
+
+async function errorsOf(release: Release, edits: readonly Edit[]): Promise<string> {
+  const directory = temporaryDirectory();
+  try {
+    const old = copyDeclarations(releaseDirectory(release), join(directory, 'old'), edits);
+    copyDeclarations(REPOSITORY, join(directory, 'new'), []);
+    symlinkSync(join(REPOSITORY, 'node_modules'), join(directory, 'node_modules'));
+    const lines = [...PRELUDE, ...checksOf(release, old)];
+    const compilerOptions = {
+      strict: true,
+      noEmit: true,
+      skipLibCheck: true,
+      module: 'nodenext',
+      types: ['node'],
+    };
+    writeFileSync(join(directory, 'checks.ts'), lines.join('\n'));
+    writeFileSync(join(directory, 'package.json'), '{ "type": "module" }');
+    const config = JSON.stringify({ compilerOptions, files: ['checks.ts'] });
+    writeFileSync(join(directory, 'tsconfig.json'), config);
+    const { code, output } = await run(join(REPOSITORY, 'node_modules/.bin/tsc'), [
+      '-p',
+      directory,
+    ]);
+    const errors = output.replace(/^.*checks\.ts\((\d+),\d+\):/gm, (_, at) => `${lines[at - 1]}\n`);
+    return code === 0 ? '' : `tsc exited with ${code}\n${errors.replaceAll(directory, '.')}`;
+  } finally {
+    rmSync(directory, { recursive: true });
+  }
+}
+
+for (const release of RELEASES.slice(RELEASES.indexOf('0.3.0'))) {
+  it.skipIf(!hasRelease(release))(`the types of ${release} are compatible`, async () => {
+    expect(await errorsOf(release, [])).toBe('');
+  });
+}
+
+describe.skipIf(!hasRelease('0.2.0'))('the types of 0.2.0', () => {
+  it('are compatible, except where they conflict with 0.3.0', async () => {
+    expect(await errorsOf('0.2.0', CHANGED_IN_0_3_0)).toBe('');
+  });
+
+  it('show that the comparison finds a new required field and a wider union', async () => {
+    const errors = await errorsOf('0.2.0', []);
+    expect(errors).toContain('payloadText, keepsResult, children');
+    expect(errors).toContain(`'"three"' is not assignable`);
+  });
+});

@@ -1,0 +1,176 @@
+// Members of different versions must stop a script at the same step. These tests run the same
+// scripts on the state machine of 0.3.0 and on this one, and compare replies and counted work.
+
+import { createRequire } from 'node:module';
+import { join } from 'node:path';
+import { describe, expect, it } from 'vitest';
+import { Rng } from '../../../src/base/rng.js';
+import { dataRows } from '../../../src/store/commands/registry.js';
+import { fixtureFor, randomCall } from '../../harness/every-write.js';
+import { LoneMachine } from '../../harness/lone-machine.js';
+import { hasRelease, releaseDirectory } from '../../harness/releases.js';
+
+const RELEASE = '0.3.0';
+const RELEASED_LEVEL = 3;
+const CALLS_PER_COMMAND = 8;
+
+/** The VM subtracts charges in batches. Hashing a long text completes the current batch. */
+const SETTLE = `redis.sha1hex('${'x'.repeat(2048)}')`;
+const CALL = `local reply = redis.pcall(unpack(ARGV)); ${SETTLE}; return reply`;
+
+/** Syntax of level 4. Both versions refuse it at level 3, which other tests check. */
+const NEWER_WORD = /^(?:KEEPREF|DELREF|ACKED|IFNE|IFDEQ|IFDNE)$/;
+
+/** By command group, a call that adds element `i` to the key. */
+const GROW: Record<string, string> = {
+  string: "'APPEND', key, 'some text'",
+  bitmap: "'SETBIT', key, 100 * i, 1",
+  generic: "'RPUSH', key, i",
+  list: "'RPUSH', key, i",
+  set: "'SADD', key, 'm' .. i",
+  hash: "'HSET', key, 'f' .. i, i",
+  'sorted-set': "'ZADD', key, i % 3, 'm' .. i",
+  hyperloglog: "'PFADD', key, i",
+  geo: "'GEOADD', key, i / 1000, 0, 'm' .. i",
+  stream: "'XADD', key, '3-' .. i, 'f', i",
+};
+
+const PROGRAMS = [
+  'local sum = 0; for i = 1, 2000 do sum = sum + i % 7 end; return sum',
+  "return {1, 'a', {2.5, {}}, {ok = 'fine'}, {err = 'ERR no'}, {double = 1.5}, {3, other = 4}}",
+  'return {map = {a = 1, b = {set = {c = true}}}}',
+  "local t = {}; for i = 1, 3000 do t[{}] = ('x'):rep(i) end; return #select(2, next(t))",
+  "return {tostring({}), collectgarbage('count'), string.format('%5.2f %q', 1 / 3, 'a\\n')}",
+  "return {pcall(error, {1}), pcall(redis.call, 'nope'), pcall(redis.call, {})}",
+  'return nothing.here',
+  "return ('ab'):rep(50000):gsub('b', 'cc')",
+  "return #redis.call('ECHO', ('x'):rep(2 ^ 10):rep(2 ^ 13))",
+  "return cmsgpack.unpack(cmsgpack.pack({1, 'a', {b = 2}})), struct.pack('>i2', bit.bxor(1, 2))",
+  'cjson.encode_number_precision(3); return cjson.encode({1234, 999, 1 / 3})',
+  "return cjson.encode({1234, {a = 'b/\\n', [2] = false}, cjson.null})",
+  "local s = ('a'):rep(70000); return #cjson.decode(cjson.encode({s, s .. '/', s:sub(-2000)}))",
+  "return cjson.encode(cjson.decode(' [ 1 ,\\r\\n{ } ] ')), cjson.decode(12), pcall(cjson.decode, '')",
+  'return coroutine.wrap(function() coroutine.yield(redis.call("ECHO", 12.5)) end)()',
+];
+
+const CALLS_WITH_GARBAGE = [
+  "cjson.encode({['k' .. i] = i})",
+  "cjson.encode({{'v' .. i}, {[i + 0.5] = {}}})",
+  `cjson.decode('{"k' .. i .. '":["a",{"b":"c' .. i .. '"}]}')`,
+  "cmsgpack.unpack(cmsgpack.pack({['k' .. i] = {i}}))",
+  "redis.call('MGET', 'k' .. i, i)",
+  "redis.pcall('ECHO', 'k' .. i, {})",
+];
+
+const JSON_PIECES = [
+  ...'{ } [ ] : , , " " \\ \\n \\u00e9 0 007 12 -3 1.5 e2 x true null \0 \t \v \xff'.split(' '),
+  '999999999999999',
+  '9007199254740993',
+  'a'.repeat(31),
+];
+
+/** Returns a function that runs a command on both versions, compares them and returns the reply. */
+function bothVersions(level: number) {
+  const load = createRequire(join(releaseDirectory(RELEASE), 'dist/main.js'));
+  const { Machine } = load('./machine/machine.js');
+  const { LuaInterpreter } = load('./lua/lua-vm.js');
+  const { readLuaBinary } = load('./platform/lua-binary.js');
+  const { allCommands } = load('./server/commands/registry.js');
+  const released = new LoneMachine();
+  const self = { node: 'node-1', incarnation: 1 };
+  released.machine = new Machine(self, LuaInterpreter.of(readLuaBinary()), allCommands);
+  const members = [released, new LoneMachine()];
+  for (const member of members) member.raise(level);
+  return (...args: string[]) => {
+    const [expected, actual] = members.map((member) => {
+      const before = member.machine.work;
+      return { reply: member.write(...args), work: member.machine.work - before };
+    });
+    expect(actual, args.join(' ').replace(SETTLE, '')).toEqual(expected);
+    return actual!;
+  };
+}
+
+describe.skipIf(!hasRelease(RELEASE))('replies and counted work equal those of 0.3.0', () => {
+  it('for every data command that a script can call, on small and large values', () => {
+    const run = bothVersions(RELEASED_LEVEL);
+    const rng = new Rng(1);
+    const commands = dataRows.filter(
+      ({ flags, level }) => level <= RELEASED_LEVEL && !flags.includes('noscript'),
+    );
+    expect(commands.length).toBeGreaterThan(180);
+    for (const command of commands) {
+      for (let round = 0; round < CALLS_PER_COMMAND; round++) {
+        run('FLUSHDB');
+        const fixture = fixtureFor(command, 't');
+        for (const args of fixture) run(...args);
+        const grow = GROW[command.group];
+        if (round % 4 === 0 && grow !== undefined) {
+          const script = `local key = KEYS[1]; for i = 1, 150 do redis.call(${grow}) end`;
+          run('EVAL', script, '1', fixture[0]![1]!);
+        }
+        const call = randomCall(command, 't', rng);
+        if (!call.some((word) => NEWER_WORD.test(word))) run('EVAL', CALL, '0', ...call);
+      }
+    }
+  });
+
+  it.each([2, RELEASED_LEVEL])('for the interpreter and its libraries at level %i', (level) => {
+    const run = bothVersions(level);
+    for (const program of PROGRAMS) {
+      const script = `local result = (function() ${program} end)(); ${SETTLE}; return result`;
+      const first = run('EVAL', script, '0');
+      expect(first.work).toBeGreaterThan(0);
+      expect(run('EVAL', script, '0')).toEqual(first);
+    }
+  });
+
+  it.each(['', "redis.call('INCR', 'n')", 'pcall(error)', 'cjson.encode({{}})'])(
+    'for an endless loop with the body "%s"',
+    (body) => {
+      const run = bothVersions(2);
+      run('CONFIG', 'SET', 'busy-reply-threshold', '1');
+      const { reply } = run('EVAL', `while true do ${body} end`, '0');
+      expect(JSON.stringify(reply)).toContain('was stopped');
+      run('GET', 'n');
+    },
+  );
+
+  // Lua's collector also marks what a library function has left above the top of the stack.
+  it.each([2, RELEASED_LEVEL])(
+    'when garbage is collected after library calls at level %i',
+    (level) => {
+      const run = bothVersions(level);
+      for (const call of CALLS_WITH_GARBAGE) {
+        for (const count of [100, 300, 1000]) {
+          const script = `
+          for i = 1, ${count} do local result = ${call}; local garbage = {} end
+          local largeFrame = {1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12}
+          ${SETTLE}; return tostring({}) .. collectgarbage('count')`;
+          expect(run('EVAL', script, '0').reply).toMatch(/^table/);
+        }
+      }
+    },
+  );
+
+  it('for functions', () => {
+    const run = bothVersions(RELEASED_LEVEL);
+    for (const program of PROGRAMS) {
+      const code = `#!lua name=lib\nredis.register_function('f', function() ${program} end)`;
+      expect(run('FUNCTION', 'LOAD', 'REPLACE', code).reply).toBe('lib');
+      run('FCALL', 'f', '1', 'key', 'argument');
+    }
+  });
+
+  it('for valid and invalid JSON', () => {
+    const run = bothVersions(RELEASED_LEVEL);
+    const rng = new Rng(2);
+    const script = `local ok, value = pcall(cjson.decode, ARGV[1]); ${SETTLE}
+      return {cjson.encode(value), ok and value}`;
+    const piece = () => JSON_PIECES[rng.below(JSON_PIECES.length)];
+    for (let round = 0; round < 300; round++) {
+      const text = Array.from({ length: 1 + rng.below(4) }, piece).join('');
+      for (const json of [text, `[${text}]`, `{"${text}":1}`]) run('EVAL', script, '0', json);
+    }
+  });
+});

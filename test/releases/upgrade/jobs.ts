@@ -1,0 +1,78 @@
+// Jobs that are added and done with the library of a released version, while the cluster below is
+// upgraded.
+
+import { pathToFileURL } from 'node:url';
+import { Redis } from 'ioredis';
+import type { JobQueue, JobWorker, RedisJobStore } from '../../../src/client/jobs/jobs.js';
+import { jobsLibraryOf } from '../../harness/releases.js';
+import { eventually, sleep } from '../../harness/waiting.js';
+
+interface Library {
+  readonly JobQueue: typeof JobQueue;
+  readonly JobWorker: typeof JobWorker;
+  readonly RedisJobStore: typeof RedisJobStore;
+}
+
+const PAUSE_MS = 20;
+
+export class Jobs {
+  done = 0;
+  readonly #open = new Set<number>();
+  readonly #queue: JobQueue;
+  readonly #worker: JobWorker;
+  readonly #clients: readonly Redis[];
+  #isOver = false;
+  readonly #adding: Promise<void>;
+
+  private constructor(library: Library, ports: readonly number[]) {
+    this.#clients = ports.slice(0, 2).map((_, at) => clientOf(ports, at));
+    const [adds, works] = this.#clients.map((client) => {
+      return new library.JobQueue(new library.RedisJobStore(client), 'upgrade');
+    }) as [JobQueue, JobQueue];
+    this.#queue = adds;
+    this.#worker = new library.JobWorker(works, async ({ payload }) => {
+      this.#open.delete((payload as { n: number }).n);
+      this.done++;
+    });
+    this.#adding = this.#add();
+  }
+
+  static async begin(checkout: string, ports: readonly number[]): Promise<Jobs> {
+    const file = pathToFileURL(jobsLibraryOf(checkout)).href;
+    return new Jobs((await import(file)) as Library, ports);
+  }
+
+  get missing(): number {
+    return this.#open.size;
+  }
+
+  async end(): Promise<void> {
+    this.#isOver = true;
+    await this.#adding;
+    await eventually('all jobs are done', () => this.#open.size === 0, 60_000);
+    await this.#worker.stop();
+    for (const client of this.#clients) client.disconnect();
+  }
+
+  async #add(): Promise<void> {
+    for (let n = 0; !this.#isOver; n++) {
+      this.#open.add(n);
+      // An id for each job, so that it may be added again after a lost reply.
+      const job = { payload: { n }, idempotencyKey: `job-${n}` };
+      await eventually('the job is added', () => this.#queue.enqueue(job).then(() => true), 60_000);
+      await sleep(PAUSE_MS);
+    }
+  }
+}
+
+/** A client that goes to the next node when its own is gone. */
+function clientOf(ports: readonly number[], first: number): Redis {
+  let at = first;
+  const client = new Redis({ port: ports[at]!, maxRetriesPerRequest: null });
+  client.on('close', () => {
+    at = (at + 1) % ports.length;
+    client.options.port = ports[at]!;
+  });
+  client.on('error', () => {});
+  return client;
+}

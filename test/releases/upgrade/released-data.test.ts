@@ -1,0 +1,136 @@
+// Data directories of released versions open whole. `npm run tool -- upgrade --make-data` has made
+// them with these versions.
+
+import { execFileSync } from 'node:child_process';
+import { readFileSync, rmSync } from 'node:fs';
+import { join } from 'node:path';
+import { Redis } from 'ioredis';
+import { afterAll, describe, expect, it } from 'vitest';
+import { startSink } from '../../e2e/smtp/next-hop.js';
+import { startNode } from '../../e2e/smtp/node.js';
+import { Cluster, freePlaces } from '../../harness/cluster.js';
+import { type Daemon, startAlone } from '../../harness/daemon.js';
+import { run } from '../../harness/programs.js';
+import { RELEASES } from '../../harness/releases.js';
+import { REPOSITORY } from '../../harness/repository.js';
+import { ask } from '../../harness/resp-client.js';
+import { temporaryDirectory } from '../../harness/temporary-directory.js';
+import { eventually } from '../../harness/waiting.js';
+import { memberOf } from './released-nodes.js';
+import { hasScript, storedData } from './stored-data.js';
+
+interface Held {
+  readonly one: string[];
+  readonly three: string[];
+}
+
+const directory = temporaryDirectory();
+afterAll(() => rmSync(directory, { recursive: true }));
+
+/** Unpacks the data into a new directory. */
+function unpack(release: string, name: 'one' | 'three'): string {
+  const target = join(directory, `${release}-${name}-${Math.random()}`);
+  execFileSync('mkdir', [target]);
+  const file = join(REPOSITORY, `test/releases/fixtures/${release}-${name}.tgz`);
+  execFileSync('tar', ['-xzf', file, '-C', target]);
+  return join(target, name);
+}
+
+async function contentsAt(port: number): Promise<string[]> {
+  const redis = new Redis({ port, protocol: 2 });
+  expect(await hasScript(redis)).toBe(true);
+  const lines = await storedData(redis);
+  redis.disconnect();
+  return lines;
+}
+
+describe.each(RELEASES)('data of version %s', (release) => {
+  const file = join(REPOSITORY, `test/releases/fixtures/${release}.json`);
+  const held = JSON.parse(readFileSync(file, 'utf8')) as Held;
+
+  it('opens at a single node, and its mail is delivered once', async () => {
+    const node = await startAlone(unpack(release, 'one'));
+    expect(await contentsAt(node.port)).toEqual(held.one);
+    const sink = await startSink();
+    const storeUrl = `valkey://127.0.0.1:${node.port}`;
+    const mail = await startNode({ id: 'mx-2', storeUrl, nextHopPort: sink.port });
+    await sink.until(() => sink.received.length === 3);
+    await mail.stop();
+    await sink.close();
+    expect(sink.received.flatMap(({ to }) => to).sort()).toEqual(
+      [1, 2, 3].map((n) => `bob${n}@example.net`),
+    );
+    await node.end('SIGTERM');
+    expect(node.errorLines).toEqual([]);
+  });
+
+  it('opens at three members that were killed', async () => {
+    const data = unpack(release, 'three');
+    const places = await freePlaces(data, 3);
+    // As an operator of 0.1.0 has it: each node had a limit of its own.
+    const limit = '-maxmemory=500mb';
+    const members = places.map((place) => memberOf(REPOSITORY, place, places, limit));
+    const cluster = new Cluster(data, members);
+    await cluster.startAll();
+    await cluster.ready();
+    for (const port of cluster.ports) {
+      expect(await contentsAt(port)).toEqual(held.three);
+      await eventually('the limit counts', async () => {
+        return (await ask(port, 'CONFIG GET maxmemory')) === 'maxmemory,524288000';
+      });
+    }
+    expect(new Set(await cluster.digests()).size).toBe(1);
+    await cluster.stop();
+  });
+
+  it('can be restored', async () => {
+    const target = join(directory, `restored-${release}`);
+    const restore = ['restore', '--from', unpack(release, 'one'), '--data-dir', target];
+    const { code, output } = await run(join(REPOSITORY, 'bin/helios-cli'), restore);
+    expect([code, output]).toEqual([0, expect.stringContaining('keys')]);
+    const node = await startAlone(target);
+    expect(await contentsAt(node.port)).toEqual(held.one);
+    await node.kill();
+  });
+});
+
+it('has the users as they were last, also without a leader', async () => {
+  const data = unpack('0.2.0', 'three');
+  const places = await freePlaces(data, 3);
+  const member = memberOf(REPOSITORY, places[0]!, places, '-write-timeout=500ms');
+  member.launch();
+  await member.prints('Listening');
+  expect(await ask(member.port, 'AUTH reader changed')).toBe('OK');
+  for (const wrong of ['reader secret', 'gone secret']) {
+    // It asks for the present state before it refuses.
+    expect(await ask(member.port, `AUTH ${wrong}`)).toMatch(/^CLUSTERDOWN/);
+  }
+  await member.kill();
+});
+
+describe('an upgrade from 0.1.0 that does not end', () => {
+  it('leaves the old files of a node that gets its name and its peers with it', async () => {
+    const dataDir = unpack('0.1.0', 'one');
+    const log = 'appendonlydir/appendonly.aof.1.incr.aof';
+    const before = readFileSync(join(dataDir, log));
+    const places = await freePlaces(directory, 2);
+    const node = memberOf(REPOSITORY, { ...places[1]!, dataDir }, places);
+    node.launch();
+    await node.prints('Node renamed');
+    await node.prints('refuses clients until all its peers can join it');
+    await node.kill();
+    expect(readFileSync(join(dataDir, 'before-upgrade', log))).toEqual(before);
+  });
+
+  it('leaves the old files until the member has the state of its cluster', async () => {
+    const data = unpack('0.1.0', 'three');
+    const places = await freePlaces(data, 3);
+    const [first] = places.map((place) => memberOf(REPOSITORY, place, places)) as [Daemon];
+    const before = readFileSync(join(first.dataDir, 'appendonlydir/appendonly.aof.1.incr.aof'));
+    first.launch();
+    await first.prints('Migrated data from an older version');
+    await first.kill();
+    const kept = join(first.dataDir, 'before-upgrade/appendonlydir/appendonly.aof.1.incr.aof');
+    expect(readFileSync(kept)).toEqual(before);
+  });
+});

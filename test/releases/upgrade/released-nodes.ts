@@ -1,0 +1,47 @@
+// Members and mail nodes of a released version, or of this one, on the same data and addresses.
+
+import { type ChildProcess, spawn } from 'node:child_process';
+import { join } from 'node:path';
+import { peerList } from '../../harness/cluster.js';
+import { Daemon, END_WITH_PARENT, memberFlags, type Place } from '../../harness/daemon.js';
+
+/** A member of a cluster. `checkout`: of the version that it runs. */
+export function memberOf(
+  checkout: string,
+  place: Place,
+  places: readonly Place[],
+  ...flags: readonly string[]
+): Daemon {
+  const command = [join(checkout, 'bin/helios-atlasd')];
+  const env = { HELIOS_RAFT_PEERS: peerList(places) };
+  const all = [...memberFlags(place), '-metrics-enabled=false', ...flags];
+  // Every version says so.
+  const printsWhenOpen = 'Ready to accept connections';
+  return new Daemon(place, all, { command, env, printsWhenOpen });
+}
+
+export interface MailPlan {
+  readonly id: string;
+  /** Of the store, `host:port` joined by commas. */
+  readonly stores: string;
+  readonly smtpPort: number;
+  readonly nextHopPort: number;
+  readonly flags?: readonly string[];
+}
+
+/** A mail node with flags and a variable that all versions know. It listens after a moment. */
+export function startMailNode(checkout: string, plan: MailPlan): ChildProcess {
+  const flags = [
+    `--node-id=${plan.id}`,
+    '--smtp-host=127.0.0.1',
+    `--smtp-port=${plan.smtpPort}`,
+    '--next-hop-host=127.0.0.1',
+    `--next-hop-port=${plan.nextHopPort}`,
+    '--metrics-port=0',
+    ...(plan.flags ?? []),
+  ];
+  return spawn(join(checkout, 'bin/helios-smtp'), flags, {
+    env: { ...process.env, NODE_OPTIONS: END_WITH_PARENT, VALKEY_URL: `valkey://${plan.stores}` },
+    stdio: ['pipe', 'inherit', 'inherit'],
+  });
+}

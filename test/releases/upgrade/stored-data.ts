@@ -1,0 +1,79 @@
+// A little of everything that a version knows, to store with it and to look for after an upgrade.
+
+import { createHash } from 'node:crypto';
+import type { Redis } from 'ioredis';
+import { databaseContents } from '../../harness/database-contents.js';
+
+/** 2100-01-01. */
+const LATER = 4_102_444_800_000;
+const SCRIPT = 'return ARGV[1]';
+const LONG = 200;
+
+type Command = readonly [name: string, ...args: (string | number | Buffer)[]];
+
+function many(count: number, of: (i: number) => (string | number)[]): (string | number)[] {
+  return Array.from({ length: count }, (_, i) => of(i)).flat();
+}
+
+const EVERY_VERSION: readonly Command[] = [
+  ['SET', 'greeting', 'Grüße'],
+  ['SET', Buffer.from([0, 1, 255]), Buffer.from([0, 10, 13, 255])],
+  ['SET', 'session:1', 'x'.repeat(5000), 'PXAT', LATER],
+  ['SETRANGE', 'gap', 10, 'end'],
+  ['HSET', 'user:1', 'name', 'ann', 'age', '30'],
+  ['PEXPIREAT', 'user:1', LATER],
+  ['RPUSH', 'list:small', 'a', '1', '-5'],
+  ['SADD', 'set:numbers', 1, 2, 300],
+  ['SADD', 'set:words', 'a', 'b'],
+  ['ZADD', 'zset:small', 1.5, 'a', '-inf', 'b', 3, 'c'],
+  ['HSET', 'hash:large', ...many(600, (i) => [`field:${i}`, `value:${i}`])],
+  ['RPUSH', 'list:large', ...many(2000, (i) => [`item ${i}`])],
+  ['ZADD', 'zset:large', ...many(200, (i) => [i / 3, `m${i}`])],
+  ['SADD', 'set:large', ...many(600, (i) => [`s${i}`])],
+  // What random commands and scripts did is the same after an upgrade.
+  ['SPOP', 'set:large', 50],
+  ['SPOP', 'set:words'],
+  ['EVAL', "redis.call('SADD', KEYS[1], redis.call('RANDOMKEY'))", 1, 'set:random'],
+  ['EVAL', "redis.call('RPUSH', KEYS[1], unpack(redis.call('KEYS', '*')))", 1, 'list:keys'],
+  ['SCRIPT', 'LOAD', SCRIPT],
+];
+/** What 0.1.0 does not have. */
+const LATER_VERSIONS: readonly Command[] = [
+  ['XADD', 'stream', '1-1', 'a', '1'],
+  ['XADD', 'stream', '2-1', 'b', '2'],
+  ['XGROUP', 'CREATE', 'stream', 'workers', '0'],
+  ['XREADGROUP', 'GROUP', 'workers', 'w1', 'COUNT', 1, 'STREAMS', 'stream', '>'],
+  ['ACL', 'SETUSER', 'reader', 'on', '>secret', '~user:*', '+get', '+hgetall'],
+  ['ACL', 'SETUSER', 'gone', 'on', '>secret', '~*', '+@all'],
+  ['ACL', 'SETUSER', 'reader', 'resetpass', '>changed'],
+  ['ACL', 'DELUSER', 'gone'],
+];
+
+export async function storeData(redis: Redis, isFirst: boolean): Promise<void> {
+  await redis.multi().select(3).set('in three', 'yes').select(0).exec();
+  for (const [name, ...args] of [...EVERY_VERSION, ...(isFirst ? [] : LATER_VERSIONS)]) {
+    await redis.call(name, ...args);
+  }
+}
+
+/**
+ * A line for each key, without those that mail nodes keep for a while. Of long values it has the
+ * SHA-256.
+ */
+export async function storedData(redis: Redis): Promise<string[]> {
+  const lines: string[] = [];
+  for (const db of [0, 3]) {
+    for (const [key, text] of await databaseContents(redis, db)) {
+      if (/^(?:helios|elemta):/.test(key)) continue;
+      const value = text.length > LONG ? createHash('sha256').update(text).digest('hex') : text;
+      lines.push(JSON.stringify([db, key, value]));
+    }
+  }
+  await redis.select(0);
+  return lines.sort();
+}
+
+export async function hasScript(redis: Redis): Promise<boolean> {
+  const sha = createHash('sha1').update(SCRIPT).digest('hex');
+  return String(await redis.call('SCRIPT', 'EXISTS', sha)) === '1';
+}

@@ -1,0 +1,19 @@
+// The last step of .ci/run: `main.js [--failed STEP]... REPORT...` prints the summary of all runs.
+
+import { parseArgs } from 'node:util';
+import { isProven, titleOf } from '../../docs/guides/line.js';
+import { DOCUMENTS } from '../../docs/guides/scenes.js';
+import { mergeRuns, readResults } from './results.js';
+import { verdictOf } from './verdict.js';
+
+const { values, positionals } = parseArgs({
+  options: { failed: { type: 'string', multiple: true, default: [] } },
+  allowPositionals: true,
+});
+const results = mergeRuns(positionals.map(readResults));
+const unproven = DOCUMENTS.flatMap(([, lines]) => lines)
+  .filter((line) => 'tests' in line && !isProven(line, results))
+  .map((line) => `documents: a cited test did not pass for "${titleOf(line)}"`);
+const { isPassed, lines } = verdictOf(results, [...values.failed, ...unproven]);
+console.log(lines.join('\n'));
+process.exitCode = isPassed ? 0 : 1;

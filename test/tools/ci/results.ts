@@ -1,0 +1,75 @@
+// Reads the JSON reports of one or more Vitest runs.
+
+import { existsSync, readFileSync } from 'node:fs';
+import { basename, join, relative } from 'node:path';
+import { REPOSITORY } from '../../harness/repository.js';
+
+export interface Result {
+  /** Relative to test/. */
+  readonly file: string;
+  /** Includes the names of the enclosing suites. */
+  readonly name: string;
+  readonly status: 'passed' | 'failed' | 'skipped';
+  /** The first line of a failed test's error. */
+  readonly cause?: string | undefined;
+}
+
+interface TestReport {
+  readonly fullName: string;
+  readonly status: string;
+  readonly failureMessages: readonly string[] | null;
+}
+
+interface FileReport {
+  readonly name: string;
+  readonly status: string;
+  readonly message: string;
+  readonly assertionResults: readonly TestReport[];
+}
+
+export function readResults(report: string): Result[] {
+  if (!existsSync(report)) {
+    return [{ file: basename(report), name: 'the run wrote no report', status: 'failed' }];
+  }
+  const { testResults } = JSON.parse(readFileSync(report, 'utf8')) as { testResults: FileReport[] };
+  return testResults.flatMap(resultsOf);
+}
+
+function resultsOf(report: FileReport): Result[] {
+  const file = relative(join(REPOSITORY, 'test'), report.name);
+  const results = report.assertionResults.map(
+    ({ fullName, status, failureMessages }): Result => ({
+      file,
+      name: fullName,
+      status: status === 'passed' || status === 'failed' ? status : 'skipped',
+      cause: failureMessages?.[0]?.split('\n')[0],
+    }),
+  );
+  if (report.status === 'failed' && !results.some(({ status }) => status === 'failed')) {
+    results.push({ file, name: `failed outside its tests: ${report.message}`, status: 'failed' });
+  }
+  return results;
+}
+
+export function titleOf({ file, name }: Result): string {
+  return `${file}: ${name}`;
+}
+
+/**
+ * One result per test. A test has failed if it failed in any run, and is skipped only if every run
+ * skipped it. Tests of the same name are told apart by their order.
+ */
+export function mergeRuns(runs: readonly (readonly Result[])[]): Result[] {
+  const merged = new Map<string, Result>();
+  for (const run of runs) {
+    const seen = new Map<string, number>();
+    for (const result of run) {
+      const title = titleOf(result);
+      seen.set(title, (seen.get(title) ?? 0) + 1);
+      const key = `${seen.get(title)} ${title}`;
+      const before = merged.get(key)?.status ?? 'skipped';
+      if (before === 'skipped' || result.status === 'failed') merged.set(key, result);
+    }
+  }
+  return [...merged.values()];
+}

@@ -1,0 +1,142 @@
+// Three servers of socket.io, each at another node of a cluster, with each adapter for Redis:
+// rooms, broadcasts, acknowledgements and requests between the servers, while the leader is killed
+// and comes back.
+
+import { createAdapter, createShardedAdapter } from '@socket.io/redis-adapter';
+import { createAdapter as createStreamsAdapter } from '@socket.io/redis-streams-adapter';
+import { Redis } from 'ioredis';
+import { createClient, ErrorReply } from 'redis';
+import { Server } from 'socket.io';
+import { io, type Socket } from 'socket.io-client';
+import { afterAll, afterEach, beforeAll, expect, it } from 'vitest';
+import { Cluster } from '../../harness/cluster.js';
+import { freePort } from '../../harness/ports.js';
+import { eventually } from '../../harness/waiting.js';
+
+type Adapter = Parameters<Server['adapter']>[0] & object;
+
+/** One server and its one client, which is in the room `even` or `odd`. */
+interface Site {
+  readonly server: Server;
+  readonly client: Socket;
+  /** What the client received. */
+  readonly notes: unknown[];
+  /** What the other servers sent to this one. */
+  readonly hints: unknown[];
+}
+
+const DURING = 100;
+
+let cluster: Cluster;
+const closings: (() => unknown)[] = [];
+
+beforeAll(async () => {
+  cluster = await Cluster.start(3);
+});
+afterEach(async () => {
+  for (const close of closings.splice(0).reverse()) await close();
+});
+afterAll(() => cluster?.stop());
+
+function ioredis(port: number): Redis {
+  const client = new Redis(port, '127.0.0.1', { retryStrategy: () => 50 });
+  client.on('error', () => {});
+  closings.push(() => client.disconnect());
+  return client;
+}
+
+async function nodeRedis(port: number) {
+  const client = createClient({ socket: { host: '127.0.0.1', port, reconnectStrategy: () => 50 } });
+  client.on('error', () => {});
+  await client.connect();
+  closings.push(() => client.close());
+  // The adapters ignore what becomes of a PUBLISH. If the server is killed before it has answered
+  // (a redis-server as well), node-redis rejects it, and nobody handles that.
+  const publish = client.publish.bind(client);
+  return Object.assign(client, {
+    publish: (channel: string, message: string) => {
+      const sent = publish(channel, message);
+      sent.catch((error) => {
+        if (error instanceof ErrorReply) throw error;
+      });
+      return sent;
+    },
+  });
+}
+
+const ADAPTERS: Readonly<Record<string, (port: number) => Adapter | Promise<Adapter>>> = {
+  'redis-adapter with ioredis': (port) => createAdapter(ioredis(port), ioredis(port)),
+  'redis-adapter with node-redis': async (port) =>
+    createAdapter(await nodeRedis(port), await nodeRedis(port)),
+  'sharded redis-adapter with node-redis': async (port) =>
+    createShardedAdapter(await nodeRedis(port), await nodeRedis(port)),
+  'redis-streams-adapter with ioredis': (port) => createStreamsAdapter(ioredis(port)),
+  'redis-streams-adapter with node-redis': async (port) =>
+    createStreamsAdapter(await nodeRedis(port)),
+};
+
+async function openSite(adapter: Adapter, room: string): Promise<Site> {
+  const port = await freePort();
+  const server = new Server(port, { adapter });
+  closings.push(() => server.close());
+  const [notes, hints]: [unknown[], unknown[]] = [[], []];
+  server.on('connection', (socket) => socket.join(room));
+  server.on('hint', (hint) => hints.push(hint));
+  server.on('question', (answer) => answer(room));
+  const client = io(`http://127.0.0.1:${port}`, { transports: ['websocket'] });
+  closings.push(() => client.disconnect());
+  client.on('note', (note) => notes.push(note));
+  client.on('ask', (answer) => answer(room));
+  await eventually('the client is connected', () => client.connected);
+  return { server, client, notes, hints };
+}
+
+/** Every server reaches every client and every server. */
+async function expectConnected(sites: readonly Site[]): Promise<void> {
+  for (const { server } of sites) {
+    await eventually('the server sees all clients', async () => {
+      const sockets = await server.fetchSockets();
+      const inRoom = await server.in('even').fetchSockets();
+      return sockets.length === 3 && inRoom.length === 2;
+    });
+  }
+  for (const [at, { server }] of sites.entries()) {
+    for (const site of sites) site.notes.length = site.hints.length = 0;
+    server.to('even').emit('note', 'to a room');
+    server.emit('note', 'to all');
+    server.serverSideEmit('hint', at);
+    const all = (): unknown[] => sites.map(({ notes }) => notes);
+    await eventually('all clients have it', () => sites.every((s) => s.notes.includes('to all')));
+    expect(all()).toEqual([['to a room', 'to all'], ['to all'], ['to a room', 'to all']]);
+    const others = sites.filter((site) => site.server !== server);
+    await eventually('the other servers have it', () => others.every((s) => s.hints.length > 0));
+    expect(others.map(({ hints }) => hints)).toEqual([[at], [at]]);
+    expect(await server.serverSideEmitWithAck('question')).toHaveLength(2);
+    const answers: string[] = await server.timeout(10_000).emitWithAck('ask');
+    expect(answers.sort()).toEqual(['even', 'even', 'odd']);
+  }
+}
+
+it.each(Object.keys(ADAPTERS))('%s', async (name) => {
+  await cluster.ready();
+  const leader = await cluster.leader();
+  const sites: Site[] = [];
+  for (const [i, port] of cluster.ports.entries()) {
+    sites.push(await openSite(await ADAPTERS[name]!(port), i % 2 === 0 ? 'even' : 'odd'));
+  }
+  await expectConnected(sites);
+
+  const [from, to] = sites.filter((_, i) => cluster.daemons[i] !== leader);
+  to!.notes.length = 0;
+  const numbers = Array.from({ length: DURING }, (_, i) => i);
+  for (const i of numbers) {
+    if (i === DURING / 2) await leader.kill();
+    from!.server.emit('note', i);
+  }
+  await eventually('the other client has all', () => to!.notes.includes(DURING - 1));
+  expect(to!.notes).toEqual(numbers);
+
+  await leader.start();
+  await cluster.ready();
+  await expectConnected(sites);
+});

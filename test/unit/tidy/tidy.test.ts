@@ -1,0 +1,380 @@
+// Checks the rules of the code: which folder may import which, what the deterministic folders must
+// not use, where the operating system may be reached, sizes, and what every file must have. Each
+// rule lists all of its violations as file:line: what.
+
+import { readdirSync, readFileSync } from 'node:fs';
+import { dirname, join, normalize } from 'node:path';
+import { describe, expect, it } from 'vitest';
+import { allCommands } from '../../../src/store/server/commands/registry.js';
+import { commandTablesOf } from './command-tables.js';
+import { layerOf, MAY_IMPORT, mayImport, serverPart } from './layers.js';
+import { codeOnly, functionsOf, importsOf, lineOf } from './source.js';
+
+interface Source {
+  /** Path from the repository's root, with slashes. */
+  readonly path: string;
+  readonly text: string;
+  readonly code: string;
+}
+
+function sourcesUnder(folder: string): Source[] {
+  return readdirSync(folder, { recursive: true, encoding: 'utf8' })
+    .filter((name) => name.endsWith('.ts') && !/node_modules|lua.texts\.ts$/.test(name))
+    .map((name) => {
+      const text = readFileSync(join(folder, name), 'utf8');
+      return { path: `${folder}/${name.replaceAll('\\', '/')}`, text, code: codeOnly(text) };
+    })
+    .sort((a, b) => (a.path < b.path ? -1 : 1));
+}
+
+const src = sourcesUnder('src');
+const tests = sourcesUnder('test');
+const all = [...src, ...tests];
+
+const DETERMINISTIC = ['store/raft', 'store/keyspace', 'store/commands', 'store/machine'];
+
+/** The file that a relative import names, from the repository's root. */
+function targetOf(specifier: string, source: Source): string {
+  const target = normalize(join(dirname(source.path), specifier)).replaceAll('\\', '/');
+  return target.replace(/\.js$/, '.ts');
+}
+
+/** `file:line: what` for each match of `pattern` in code. */
+function matches(sources: readonly Source[], pattern: RegExp, what: string): string[] {
+  return sources.flatMap((source) =>
+    [...source.code.matchAll(pattern)].map(
+      (match) => `${source.path}:${lineOf(source.code, match.index)}: ${what} (${match[0].trim()})`,
+    ),
+  );
+}
+
+function importViolations(
+  sources: readonly Source[],
+  wrong: (specifier: string, source: Source, typeOnly: boolean) => boolean,
+): string[] {
+  return sources.flatMap((source) =>
+    importsOf(source.text)
+      .filter((each) => wrong(each.specifier, source, each.typeOnly))
+      .map((each) => `${source.path}:${each.line}: imports ${each.specifier}`),
+  );
+}
+
+/** Files that import each other, directly or through others, also if only for types. */
+function circlesIn(sources: readonly Source[]): string[] {
+  const targets = new Map(
+    sources.map((source) => {
+      const relative = importsOf(source.text).filter(({ specifier }) => specifier.startsWith('.'));
+      return [source.path, relative.map(({ specifier }) => targetOf(specifier, source))] as const;
+    }),
+  );
+  // A file in a circle imports a remaining file and is imported by one. All others are removed.
+  for (let before = 0; before !== targets.size; ) {
+    before = targets.size;
+    const imported = new Set([...targets.values()].flat());
+    for (const [path, files] of targets) {
+      if (!imported.has(path) || !files.some((file) => targets.has(file))) targets.delete(path);
+    }
+  }
+  return [...targets].map(
+    ([path, files]) => `${path}: imports ${files.filter((file) => targets.has(file)).join(', ')}`,
+  );
+}
+
+describe('imports', () => {
+  it('are defined for every folder of src', () => {
+    const layers = new Set(src.map(({ path }) => layerOf(path)));
+    expect([...layers].filter((layer) => !(layer in MAY_IMPORT))).toEqual([]);
+  });
+
+  it('follow MAY_IMPORT', () => {
+    const violations = importViolations(src, (specifier, source, typeOnly) => {
+      if (!specifier.startsWith('.')) return false;
+      const target = targetOf(specifier, source);
+      return !target.startsWith('src/') || !mayImport(source, target, typeOnly);
+    });
+    expect(violations).toEqual([]);
+  });
+
+  it('have no circles', () => {
+    expect(circlesIn(src)).toEqual([]);
+  });
+
+  it('go down within server/', () => {
+    const server = src.filter(({ path }) => path.startsWith('src/store/server/'));
+    expect(server.filter(({ path }) => serverPart(path) < 0).map(({ path }) => path)).toEqual([]);
+    const upwards = (specifier: string, source: Source): boolean =>
+      serverPart(targetOf(specifier, source)) > serverPart(source.path);
+    expect(importViolations(server, upwards)).toEqual([]);
+  });
+
+  it('are written with their .js suffix', () => {
+    const wrong = (specifier: string): boolean =>
+      specifier.startsWith('.') && !/\.(?:js|mjs|json)$/.test(specifier);
+    expect(importViolations(all, wrong)).toEqual([]);
+  });
+
+  it('reach the operating system only through platform/', () => {
+    const doors = /^node:(?:fs|net|timers|tls|dgram|dns|http|https|child_process|worker_threads)\b/;
+    const violations = importViolations(src, (specifier, source) => {
+      return doors.test(specifier) && !EXCEPT_PLATFORM.some((path) => path.test(source.path));
+    });
+    expect(violations).toEqual([]);
+  });
+
+  it('use level behind platform/key-value only', () => {
+    const wrong = (specifier: string, source: Source): boolean =>
+      specifier === 'level' && source.path !== 'src/platform/key-value.ts';
+    expect(importViolations(src, wrong)).toEqual([]);
+  });
+});
+
+/** Other files that may use files, sockets, timers and the clock. */
+const EXCEPT_PLATFORM = [
+  /^src\/platform\//,
+  // Separate programs that talk to Helios like any client.
+  /^src\/client\/connection\//,
+  /^src\/mail\//,
+  /^src\/cli\//,
+  // Runs in a browser.
+  /^src\/dashboard\//,
+  // Reads the file named by -config, before anything else exists.
+  /^src\/config\/sources\.ts$/,
+  // Log files, log timestamps, the metrics listener.
+  /^src\/observe\//,
+];
+
+const TIME = /\bDate\b|\bset(?:Timeout|Interval|Immediate)\b|\bperformance\b|\bqueueMicrotask\b/g;
+
+describe('the deterministic folders', () => {
+  const core = src.filter((source) => DETERMINISTIC.includes(layerOf(source.path)));
+
+  it('have nothing asynchronous', () => {
+    expect(matches(core, /\basync\b|\bawait\b|\bPromise\b/g, 'asynchronous')).toEqual([]);
+  });
+
+  it('have no clock, timer or randomness', () => {
+    expect(matches(core, TIME, 'time')).toEqual([]);
+    expect(matches(core, /\bMath\s*\.\s*random\b|\bcrypto\b/g, 'chance')).toEqual([]);
+  });
+
+  it('have no process, console or node: import', () => {
+    expect(matches(core, /(?<![.\w])(?:process|console)\s*\./g, 'process or console')).toEqual([]);
+    expect(importViolations(core, (specifier) => specifier.startsWith('node:'))).toEqual([]);
+  });
+
+  it('do not depend on the locale', () => {
+    const locale = /\.(?:toLocale\w*|localeCompare)\b|\bIntl\b/g;
+    expect(matches(core, locale, 'locale')).toEqual([]);
+  });
+});
+
+describe('effects', () => {
+  const outside = src.filter((source) => !EXCEPT_PLATFORM.some((path) => path.test(source.path)));
+
+  it('take time from platform/clock', () => {
+    expect(matches(outside, TIME, 'time')).toEqual([]);
+  });
+
+  it('take randomness from platform/entropy or a seed', () => {
+    expect(matches(outside, /\bMath\s*\.\s*random\b/g, 'chance')).toEqual([]);
+  });
+
+  it('end the process in platform/ only', () => {
+    expect(matches(outside, /\bprocess\s*\.\s*(?:exit|abort|kill)\b/g, 'exit')).toEqual([]);
+  });
+
+  it('print nothing but through observe/', () => {
+    expect(matches(outside, /(?<![.\w])console\s*\./g, 'console')).toEqual([]);
+  });
+});
+
+describe('facts about commands', () => {
+  const names = new Set(allCommands.rows.map((row) => row.name));
+
+  it('are in the rows of the commands, not in tables of their names', () => {
+    // Redis names most keyspace events after commands. That table says nothing about commands.
+    const events = 'src/store/keyspace/events.ts';
+    const others = src.filter(({ code, path }) => !/\browsOf\(/.test(code) && path !== events);
+    const tables = others.flatMap(({ path, text }) =>
+      commandTablesOf(text, names).map(
+        (table) => `${path}:${table.line}: ${table.names.join(' ')}`,
+      ),
+    );
+    expect(tables).toEqual([]);
+  });
+
+  it('are found in every kind of table', () => {
+    const text = [
+      "const A: ReadonlySet<string> = new Set(['get', 'set', 'config|get']);",
+      "export const B: Readonly<Record<string, number>> = { get: 1, 'script|kill': 2, set: 3 };",
+      "const C = new Map([['ping', run], ['echo', run], ['time', run]]);",
+      "const D = { 'RO access': 'get mget strlen' };",
+      'const E: Readonly<Record<Route, string>> = { multi: a, exec: b, discard: c };',
+      "const F = ['get', 'post', 'put', 'set', 'head', 'patch', 'type'];",
+      '  const g = { type, time, role };',
+    ].join('\n');
+    expect(commandTablesOf(text, names).map((table) => table.line)).toEqual([1, 2, 3, 4]);
+  });
+});
+
+describe('every file', () => {
+  it('starts with a comment that says what it is for', () => {
+    const wrong = all.filter((source) => !/^(?:\/\/ \S|\/\*)/.test(source.text));
+    expect(wrong.map((source) => source.path)).toEqual([]);
+  });
+
+  it('explains each Lua script', () => {
+    const scripts = readdirSync('src', { recursive: true, encoding: 'utf8' })
+      .filter((name) => name.endsWith('.lua'))
+      .map((name) => [name, readFileSync(join('src', name), 'utf8')] as const);
+    expect(scripts.length).toBeGreaterThan(0);
+    const isLong = (line: string): boolean => line.length > lineLimit(line);
+    const wrong = scripts.filter(
+      ([, lua]) => !lua.startsWith('--- ') || lua.split('\n').some(isLong),
+    );
+    expect(wrong.map(([name]) => name)).toEqual([]);
+  });
+
+  it('has lines of at most 100 characters', () => {
+    const wrong = all.flatMap((source) =>
+      source.text
+        .split('\n')
+        .map((line, at) => [line, at + 1] as const)
+        .filter(([line]) => line.length > lineLimit(line))
+        .map(([line, at]) => `${source.path}:${at}: ${line.length} characters`),
+    );
+    expect(wrong).toEqual([]);
+  });
+
+  it('has functions of at most 70 lines', () => {
+    const wrong = src.flatMap((source) =>
+      functionsOf(source.text)
+        .filter((each) => each.lines > 70)
+        .map((each) => `${source.path}:${each.line}: a function of ${each.lines} lines`),
+    );
+    expect(wrong).toEqual([]);
+  });
+
+  it('has no default export, any, suppressed check or note to self', () => {
+    expect(matches(all, /\bexport\s+default\b/g, 'default export')).toEqual([]);
+    expect(matches(all, /(?:[:<]|\bas|=>)\s*any\b(?!\s*[(:])|\bany\[\]/g, 'any')).toEqual([]);
+    const marks = new RegExp(
+      [
+        '@ts-' + 'ignore',
+        '@ts-' + 'nocheck',
+        'biome-' + 'ignore',
+        '\\bTO' + 'DO\\b',
+        '\\bFIX' + 'ME\\b',
+      ].join('|'),
+    );
+    const marked = all.filter((source) => marks.test(source.text));
+    expect(marked.map((source) => source.path)).toEqual([]);
+  });
+
+  it('has no literal spreads or tuple constants', () => {
+    const current = all.filter(({ path }) => !path.startsWith('test/releases/fixtures/'));
+    // A spread of `[a, b].map(...)` is not a literal one.
+    const array = String.raw`\[(?:[^[\]]|\[[^[\]]*\])*\]`;
+    const spread = new RegExp(String.raw`\.\.\.(?:\{|${array}\s*[,)\]])`, 'g');
+    const tuple = new RegExp(String.raw`const \[\w+(?:, \w+)+\] = ${array}(?: as const)?;`, 'g');
+    expect(matches(current, spread, 'literal spread')).toEqual([]);
+    expect(matches(current, tuple, 'tuple constant')).toEqual([]);
+  });
+
+  it('exports no type whose name another file exports', () => {
+    const names = src.flatMap(({ code }) =>
+      [...code.matchAll(/^export (?:abstract )?(?:class|interface|type) (\w+)/gm)].map(
+        ([, name]) => name,
+      ),
+    );
+    expect(names.filter((name, at) => names.indexOf(name) < at)).toEqual([]);
+  });
+
+  it('has a name that says what it contains', () => {
+    const empty = /(?:^|\/)(?:utils?|helpers?|common|misc|shared|lib|index)(?:\/|\.ts$)/;
+    const odd = /^(?:src|test)\/(?:[a-z0-9.-]+\/)*[a-z0-9-]+(?:\.test|\.bench|\.d)?\.ts$/;
+    const wrong = all.filter(({ path }) => empty.test(path) || !odd.test(path));
+    expect(wrong.map((source) => source.path)).toEqual([]);
+  });
+});
+
+/** Long texts (an exact message, a test's name, a pattern) may exceed the limit for code. */
+function lineLimit(line: string): number {
+  return /(['"`/]).{40,}\1/.test(line) ? 160 : 100;
+}
+
+describe('tests', () => {
+  it('are all run', () => {
+    const left = /\b(?:it|test|describe|suite)(?:\.\w+)*\.(?:skip|only|todo|fails)\b(?!If)/g;
+    expect(matches(tests, left, 'left out')).toEqual([]);
+  });
+});
+
+describe('src/README.md', () => {
+  it('names every folder', () => {
+    const tour = readFileSync('src/README.md', 'utf8');
+    const folders = readdirSync('src', { withFileTypes: true }).filter((each) =>
+      each.isDirectory(),
+    );
+    const missing = folders.filter(({ name }) => !tour.includes(`${name}/`));
+    expect(missing.map(({ name }) => name)).toEqual([]);
+  });
+});
+
+describe('the checks themselves', () => {
+  it('do not mistake text for code', () => {
+    const text =
+      'const a = "Date"; // Date\nb = `x$' + '{Date}y$' + '{1}` + /[/]Date/.source; /* Date */';
+    expect([...codeOnly(text).matchAll(/\bDate\b/g)]).toHaveLength(1);
+    expect(codeOnly(text)).toHaveLength(text.length);
+  });
+
+  it('find imports of every form', () => {
+    const text = [
+      "import { a } from './a.js';",
+      "import type { b } from './b.js';",
+      "import './c.js';",
+      "export { d } from './d.js';",
+      "const e = await import('./e.js');",
+      '// import f from "./f.js"',
+    ].join('\n');
+    const found = importsOf(text).map((each) => each.specifier + (each.typeOnly ? ' type' : ''));
+    expect(found).toEqual(['./a.js', './b.js type', './c.js', './d.js', './e.js']);
+  });
+
+  it('measure functions, methods and arrows', () => {
+    const body = '\n  x();'.repeat(5);
+    const text = [
+      `function a(x: number): { y: number } {${body}\n}`,
+      `class B {\n  static async c<T>(x: T): Promise<void> {${body}\n  }\n}`,
+      `const d = (): void => {${body}\n};`,
+      'if (x) {\n\n\n}',
+    ].join('\n');
+    expect(functionsOf(text).map((each) => each.lines)).toEqual([7, 7, 7]);
+  });
+
+  it('find circles of imports, also of types', () => {
+    const file = (name: string, ...imports: string[]): Source => {
+      const text = imports.map((each) => `import type { x } from './${each}.js';`).join('\n');
+      return { path: `src/${name}.ts`, text, code: text };
+    };
+    const files = [file('a', 'b'), file('b', 'c', 'd'), file('c', 'd', 'b'), file('d')];
+    expect(circlesIn(files)).toEqual(['src/b.ts: imports src/c.ts', 'src/c.ts: imports src/b.ts']);
+  });
+
+  it('distinguish allowed and forbidden imports', () => {
+    const source = { path: 'src/store/server/x.ts', text: '', code: '' };
+    expect(mayImport(source, 'src/store/replica/group.js', false)).toBe(true);
+    expect(mayImport(source, 'src/store/replica/replica.js', false)).toBe(false);
+    expect(
+      mayImport({ ...source, path: 'src/store/raft/x.ts' }, 'src/platform/disk.js', true),
+    ).toBe(false);
+    expect(
+      mayImport(
+        { ...source, path: 'src/store/storage/rdb/reader.ts' },
+        'src/store/keyspace/k.js',
+        false,
+      ),
+    ).toBe(true);
+  });
+});
