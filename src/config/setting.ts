@@ -1,6 +1,7 @@
 // What one setting of a program is, and the settings of a program found by each of their names.
-// Flags, variables, YAML keys, --help, --check-config, the tables in docs/reference/configuration.md,
-// CONFIG GET and SET and the options taken over from redis-server all follow from these rows.
+// Flags, variables, YAML keys, --help, --check-config, the tables in
+// docs/reference/configuration.md, CONFIG GET and SET and the options taken over from redis-server
+// all follow from these rows.
 
 import { type Kind, text } from './kinds.js';
 

@@ -1,6 +1,6 @@
 // All that can be changed on the page, and the route of the HTTP API that does it. Each has a
-// counterpart in helios-cli with the same rights, which test/integration/cluster/page-actions.test.ts
-// tries.
+// counterpart in helios-cli with the same rights, which
+// test/integration/cluster/page-actions.test.ts tries.
 
 export const ACTIONS = {
   makeLeader: 'POST admin/cluster/transfer',

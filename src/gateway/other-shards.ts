@@ -1,5 +1,5 @@
-// Runs commands whose keys another group has (docs/operate/sharding.md). The caller was allowed to run them
-// here, and the groups trust each other: there they run as the node.
+// Runs commands whose keys another group has (docs/operate/sharding.md). The caller was allowed to
+// run them here, and the groups trust each other: there they run as the node.
 
 import { pause } from '../platform/deadline.js';
 import type { Server } from '../store/server/server.js';

@@ -1,5 +1,5 @@
-// The commands that comparisons send to a real server, in compared.txt. docs/reference/commands.md marks
-// them. The real servers have counted them. This adds new ones, and with the variable
+// The commands that comparisons send to a real server, in compared.txt. docs/reference/commands.md
+// marks them. The real servers have counted them. This adds new ones, and with the variable
 // HELIOS_REDIS_SERVER also those that only a newer server knows:
 //   UPDATE_COMPARED=1 npx vitest run --no-file-parallelism test/compat
 

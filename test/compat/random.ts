@@ -1,5 +1,6 @@
-// `npm run tool -- compat-random`: random commands over all types on Helios and on a real server, until the
-// replies or the data differ. HELIOS_REDIS_SERVER selects the server. Exit code 1 if they differ.
+// `npm run tool -- compat-random`: random commands over all types on Helios and on a real server,
+// until the replies or the data differ. HELIOS_REDIS_SERVER selects the server. Exit code 1 if they
+// differ.
 //   --commands N   how many (1,000,000)
 //   --seed N       the first seed (1); each sequence has one of its own
 //   --newer        mostly commands that came with Redis 7 and later

@@ -1,5 +1,5 @@
-// `npm run tool -- compat-tcl --suite DIR`: runs the Tcl tests of Redis or Valkey 7.2 (a source tree
-// that is not part of this repository) against Helios, each unit on a new node or cluster.
+// `npm run tool -- compat-tcl --suite DIR`: runs the Tcl tests of Redis or Valkey 7.2 (a source
+// tree that is not part of this repository) against Helios, each unit on a new node or cluster.
 // tcl-skip.txt lists the skipped tests with the reason. Exit code 1 if a test failed or a unit did
 // not finish, 2 for wrong arguments. Needs tclsh 8.5 or newer. Options:
 //   --suite DIR          the source tree; a copy of its runtest and tests/ is run

@@ -1,5 +1,5 @@
-// Tests that every implementation of Disk must pass. test/integration/platform/disk.test.ts runs them on
-// the real disk, and test/sim/disk.test.ts on the simulated one.
+// Tests that every implementation of Disk must pass. test/integration/platform/disk.test.ts runs
+// them on the real disk, and test/sim/disk.test.ts on the simulated one.
 
 import { expect, it } from 'vitest';
 import { type Disk, type DiskFile, readBytes } from '../../src/platform/disk.js';

@@ -1,5 +1,5 @@
-// Mail that nodes of version 0.1.0 have left behind. `test/releases/fixtures/0.1.0-mail.jsonl` has the
-// keys of a real queue as Redis commands; only its large message was shortened.
+// Mail that nodes of version 0.1.0 have left behind. `test/releases/fixtures/0.1.0-mail.jsonl` has
+// the keys of a real queue as Redis commands; only its large message was shortened.
 
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';

@@ -1,6 +1,6 @@
-// Builds of released versions, for tests that mix them with this one. `npm run tool -- releases` builds
-// them from the git history into the user's cache directory. Tests never build one, since that
-// needs the registry: they use `skipIf(!hasRelease(release))`.
+// Builds of released versions, for tests that mix them with this one. `npm run tool -- releases`
+// builds them from the git history into the user's cache directory. Tests never build one, since
+// that needs the registry: they use `skipIf(!hasRelease(release))`.
 
 import { execFileSync } from 'node:child_process';
 import { existsSync, mkdirSync, rmSync, writeFileSync } from 'node:fs';

@@ -1,5 +1,5 @@
-// HELLO 2 CHALLENGE: proves the discovery secret to a client (platform/discovery-proof.ts). It is an
-// option of HELLO because a new command would need a feature level, which a node does not know
+// HELLO 2 CHALLENGE: proves the discovery secret to a client (platform/discovery-proof.ts). It is
+// an option of HELLO because a new command would need a feature level, which a node does not know
 // while it is loading or has no leader.
 
 import { answerChallenge } from '../../platform/discovery-proof.js';

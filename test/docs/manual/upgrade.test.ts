@@ -1,5 +1,5 @@
-// What docs/operate/upgrade.md says, on the data of released versions: test/releases/upgrade does the same with the
-// old programs still running.
+// What docs/operate/upgrade.md says, on the data of released versions: test/releases/upgrade does
+// the same with the old programs still running.
 
 import { execFileSync } from 'node:child_process';
 import { mkdirSync, renameSync, rmSync } from 'node:fs';

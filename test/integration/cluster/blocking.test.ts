@@ -1,5 +1,5 @@
-// Blocked clients and WAIT while members are lost, with real processes. `npm run tool -- chaos-blocking`
-// has thousands of them.
+// Blocked clients and WAIT while members are lost, with real processes. `npm run tool --
+// chaos-blocking` has thousands of them.
 
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { Cluster } from '../../harness/cluster.js';

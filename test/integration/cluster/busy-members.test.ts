@@ -1,6 +1,6 @@
 // A member whose main thread is busy for several election timeouts is not taken for dead: the
-// leader stays, also if both followers are busy. test/integration/cluster/paused-leader.test.ts has the
-// contrary: a leader that is stopped is replaced.
+// leader stays, also if both followers are busy. test/integration/cluster/paused-leader.test.ts has
+// the contrary: a leader that is stopped is replaced.
 
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { Cluster } from '../../harness/cluster.js';

@@ -1,5 +1,5 @@
-// The real disk and the lock file. test/harness/disk-conformance.ts has the tests that every Disk must
-// pass.
+// The real disk and the lock file. test/harness/disk-conformance.ts has the tests that every Disk
+// must pass.
 
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';

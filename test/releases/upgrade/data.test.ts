@@ -1,7 +1,7 @@
-// Functions, jobs, mail, shards and a backup of 0.3.0 open whole. make-more-data.ts wrote them.
+// Opens the functions, jobs, mail, shards and backups that make-more-data.ts wrote with releases.
 
 import { execFileSync } from 'node:child_process';
-import { rmSync } from 'node:fs';
+import { mkdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { Redis } from 'ioredis';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
@@ -11,6 +11,7 @@ import { largeMessage } from '../../e2e/smtp/client.js';
 import { startSink } from '../../e2e/smtp/next-hop.js';
 import { startNode } from '../../e2e/smtp/node.js';
 import { type Daemon, startAlone } from '../../harness/daemon.js';
+import { RELEASES, supportsShards } from '../../harness/releases.js';
 import { REPOSITORY } from '../../harness/repository.js';
 import { ask } from '../../harness/resp-client.js';
 import { valuesAt } from '../../harness/shards.js';
@@ -19,25 +20,30 @@ import { at, cli } from '../../integration/cli/run-cli.js';
 import { EXPIRES_AT, LARGE_MESSAGE_BYTES, SHARDED_KEYS } from './stored-work.js';
 
 const directory = temporaryDirectory();
-const pathOf = (name: string): string => join(directory, 'more', name);
+const releases = RELEASES.filter(supportsShards);
+const pathOf = (release: string, name: string): string => join(directory, release, 'more', name);
 
 beforeAll(async () => {
-  execFileSync('tar', [
-    '-xzf',
-    join(REPOSITORY, 'test/releases/fixtures/0.3.0-more.tgz'),
-    '-C',
-    directory,
-  ]);
-  const restore = ['restore', '--from', pathOf('backup'), '--data-dir', pathOf('restored backup')];
-  expect(await cli(restore)).toMatchObject({ code: 0 });
+  for (const release of releases) {
+    const archive = join(REPOSITORY, `test/releases/fixtures/${release}-more.tgz`);
+    mkdirSync(join(directory, release));
+    execFileSync('tar', ['-xzf', archive, '-C', join(directory, release)]);
+    const target = pathOf(release, 'restored backup');
+    const restore = ['restore', '--from', pathOf(release, 'backup'), '--data-dir', target];
+    expect(await cli(restore)).toMatchObject({ code: 0 });
+  }
 });
 afterAll(() => rmSync(directory, { recursive: true }));
 
-describe.each(['node', 'restored backup'])('a %s of 0.3.0', (name) => {
+const directories = releases.flatMap((release) =>
+  ['node', 'restored backup'].map((name) => [name, release] as const),
+);
+
+describe.each(directories)('a %s of %s', (name, release) => {
   let node: Daemon;
   let redis: Redis;
   beforeAll(async () => {
-    node = await startAlone(pathOf(name));
+    node = await startAlone(pathOf(release, name));
     redis = new Redis({ port: node.port, protocol: 2 });
   });
   afterAll(async () => {
@@ -100,8 +106,10 @@ describe.each(['node', 'restored backup'])('a %s of 0.3.0', (name) => {
   });
 });
 
-it('the shards of 0.3.0 keep their slots, keys and users', async () => {
-  const shards = await Promise.all(['first', 'second'].map((name) => startAlone(pathOf(name))));
+it.each(releases)('the shards of %s keep their slots, keys and users', async (release) => {
+  const shards = await Promise.all(
+    ['first', 'second'].map((name) => startAlone(pathOf(release, name))),
+  );
   onTestFinished(async () => void (await Promise.all(shards.map((shard) => shard.kill()))));
   for (const key of SHARDED_KEYS) {
     const expected = keySlot(key) < 8192 ? [key, 'MOVED'] : ['MOVED', key];

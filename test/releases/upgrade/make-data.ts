@@ -1,6 +1,6 @@
 // `npm run tool -- upgrade --make-data`: writes the data directories of released versions that the
-// tests open, test/releases/fixtures/VERSION-one.tgz (a node that was stopped, with mail in its queue) and
-// VERSION-three.tgz (members that were killed), and what they hold.
+// tests open, test/releases/fixtures/VERSION-one.tgz (a node that was stopped, with mail in its
+// queue) and VERSION-three.tgz (members that were killed), and what they hold.
 
 import { execFileSync } from 'node:child_process';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';

@@ -1,4 +1,5 @@
-// Runs all scenario files and compares the traces. With UPDATE_SCENARIOS=1 (npm run tool -- scenarios --
+// Runs all scenario files and compares the traces. With UPDATE_SCENARIOS=1 (npm run tool --
+// scenarios --
 // --update) it rewrites the traces; errors still fail.
 
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';

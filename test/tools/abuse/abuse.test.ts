@@ -1,5 +1,5 @@
-// A short run of `npm run tool -- abuse`, with little data. Long waits do not count in it; errors, also in
-// the logs, and elections do.
+// A short run of `npm run tool -- abuse`, with little data. Long waits do not count in it; errors,
+// also in the logs, and elections do.
 
 import { expect, it } from 'vitest';
 import { runCompiled } from '../../harness/programs.js';

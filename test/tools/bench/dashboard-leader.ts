@@ -1,5 +1,5 @@
-// `npm run tool -- bench-dashboard`: kills the leader, and measures how long after the election of the next
-// one the dashboard names it. Pages that the killed node has served go on at another one.
+// `npm run tool -- bench-dashboard`: kills the leader, and measures how long after the election of
+// the next one the dashboard names it. Pages that the killed node has served go on at another one.
 
 import { openBrowser, openPage } from '../../harness/browser.js';
 import { Cluster } from '../../harness/cluster.js';

@@ -1,8 +1,8 @@
-// `npm run tool -- bench-shards`: what several groups of one node do to the same work, and what clients
-// notice while slots move. First steps of jobs in many queues, with one group, two and four: the
-// processor time of the busiest node, summed over the rounds; the same with four nodes that are no
-// groups, and with four redis-servers. Then half of the slots move with their keys: the longest
-// wait of a client whose key stays, beside that without a move, and of one whose keys move.
+// `npm run tool -- bench-shards`: what several groups of one node do to the same work, and what
+// clients notice while slots move. First steps of jobs in many queues, with one group, two and
+// four: the processor time of the busiest node, summed over the rounds; the same with four nodes
+// that are no groups, and with four redis-servers. Then half of the slots move with their keys: the
+// longest wait of a client whose key stays, beside that without a move, and of one whose keys move.
 // Options: --queues N (1024), --rounds N (15), --warm-up N (16), --keys N (500000).
 
 import { join } from 'node:path';

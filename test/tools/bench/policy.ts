@@ -1,7 +1,7 @@
-// `npm run tool -- bench-policy`: how long helios-policy takes to answer Postfix at 1,000 recipients a
-// second, each of which counts for two limits. A late answer delays none of the other requests. The
-// exit status is 1 if the median is 2 ms or more. Options: --nodes N of the store (3), --rate N
-// (1000), --seconds N (20), --greylist: also asks whether a client is known.
+// `npm run tool -- bench-policy`: how long helios-policy takes to answer Postfix at 1,000
+// recipients a second, each of which counts for two limits. A late answer delays none of the other
+// requests. The exit status is 1 if the median is 2 ms or more. Options: --nodes N of the store
+// (3), --rate N (1000), --seconds N (20), --greylist: also asks whether a client is known.
 
 import { parseArgs } from 'node:util';
 import { Cluster } from '../../harness/cluster.js';

@@ -1,8 +1,8 @@
-// `npm run tool -- bench-scripts`: whether what scripts are charged for stands for time. Runs each command
-// of a table in a script on large collections, and prints the time of a call beside the work that
-// was counted for it (src/store/keyspace/work.ts). The last column is real time over counted time:
-// 1 if both are the same, marked outside of 1/3 to 3. Option: --only TEXT, rows whose name contains
-// it.
+// `npm run tool -- bench-scripts`: whether what scripts are charged for stands for time. Runs each
+// command of a table in a script on large collections, and prints the time of a call beside the
+// work that was counted for it (src/store/keyspace/work.ts). The last column is real time over
+// counted time: 1 if both are the same, marked outside of 1/3 to 3. Option: --only TEXT, rows whose
+// name contains it.
 
 import { cpus, loadavg } from 'node:os';
 import { parseArgs } from 'node:util';

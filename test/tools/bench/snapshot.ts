@@ -1,8 +1,9 @@
-// `npm run tool -- bench-snapshot`: what clients notice of a snapshot. Fills new nodes with keys, then
-// sends SET and GET at a fixed rate, in turn for a while without and with a snapshot on every node.
-// Prints p50, p99, the longest latency, and the longest time an event loop was blocked. A latency
-// counts from the moment at which the request was due. Where the machine stops all processes at
-// times (machine-stalls.ts), a second row leaves out the requests that this touched. Options:
+// `npm run tool -- bench-snapshot`: what clients notice of a snapshot. Fills new nodes with keys,
+// then sends SET and GET at a fixed rate, in turn for a while without and with a snapshot on every
+// node. Prints p50, p99, the longest latency, and the longest time an event loop was blocked. A
+// latency counts from the moment at which the request was due. Where the machine stops all
+// processes at times (machine-stalls.ts), a second row leaves out the requests that this touched.
+// Options:
 // --keys N (1000000), --rate N requests per second (2000), --seconds N before each snapshot (15),
 // --nodes 1|3 (3), --clients N (20), --rounds N snapshots (3), --backup: helios-cli makes a backup
 // in place of the snapshots.

@@ -1,5 +1,5 @@
-// A short run of `npm run tool -- chaos` with real daemons, clients and faults. A second run with daemons
-// that are broken on purpose shows that the checkers find errors.
+// A short run of `npm run tool -- chaos` with real daemons, clients and faults. A second run with
+// daemons that are broken on purpose shows that the checkers find errors.
 
 import { rmSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';

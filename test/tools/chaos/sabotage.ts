@@ -67,6 +67,6 @@ export function programDirectory(name: string, directory: string): string {
       throw new Error(`sabotage ${name}: "${from}" does not occur exactly once in ${file}`);
     writeFileSync(path, parts.join(to));
   }
-  execFileSync('npm', ['run', '--silent', 'bundle'], { cwd: copy });
+  execFileSync('npm', ['run', '--silent', 'build', '--', 'bundle'], { cwd: copy });
   return copy;
 }

@@ -1,5 +1,5 @@
-// `npm run tool -- mail-programs`: Postfix, Exim, OpenSMTPD and swaks send to Helios and receive from
-// it, over TLS. rspamd filters. All mail ends at a server that compares it with what was sent.
+// `npm run tool -- mail-programs`: Postfix, Exim, OpenSMTPD and swaks send to Helios and receive
+// from it, over TLS. rspamd filters. All mail ends at a server that compares it with what was sent.
 //
 // Options: --packages DIR (Debian's packages, which need not be installed), --keep (the logs),
 // --speed (only compares the speed of Helios with that of Postfix).

@@ -1,5 +1,5 @@
-// `npm run tool -- monitoring`: Prometheus reads three nodes of the store and a mail node, which work.
-// Every query of the dashboard in examples/monitoring must have data.
+// `npm run tool -- monitoring`: Prometheus reads three nodes of the store and a mail node, which
+// work. Every query of the dashboard in examples/monitoring must have data.
 //
 // Options: --prometheus PROGRAM, --dashboard FILE (another dashboard; several are possible),
 // --rules FILE (recording rules that it needs).

@@ -1,5 +1,5 @@
-// `npm run tool -- one-address`: programs of mail servers work behind HAProxy while the node that they
-// use, the leader, is killed. They run without a network of the machine.
+// `npm run tool -- one-address`: programs of mail servers work behind HAProxy while the node that
+// they use, the leader, is killed. They run without a network of the machine.
 
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
 import { mkdirSync, writeFileSync } from 'node:fs';

@@ -1,5 +1,5 @@
-// Programs of mail servers that keep something in the store, set up as docs/use/load-balancer.md says.
-// Each does one piece of work after the other and says how it went.
+// Programs of mail servers that keep something in the store, set up as docs/use/load-balancer.md
+// says. Each does one piece of work after the other and says how it went.
 
 import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process';
 import { cpSync, mkdirSync, writeFileSync } from 'node:fs';

@@ -1,7 +1,7 @@
-// `npm run tool -- postfix`: three Postfix servers whose users may send 100 messages. In each round one
-// user sends as many as the servers take, and the leader of the store is killed in the middle.
-// Exactly 100 must pass, since the limit is closed while the store is away.
-// Options: --rounds N (5), --senders N (20).
+// `npm run tool -- postfix`: three Postfix servers whose users may send 100 messages. In each round
+// one user sends as many as the servers take, and the leader of the store is killed in the middle.
+// Exactly 100 must pass, since the limit is closed while the store is away. Options: --rounds N
+// (5), --senders N (20).
 
 import { parseArgs } from 'node:util';
 import { SmtpClient } from '../../e2e/smtp/client.js';

@@ -1,5 +1,5 @@
-// `npm run tool -- soak`: mail through helios-proxy and three nodes with three stores, of which a random
-// one is killed every few seconds. Every message that got 250 must arrive, or come back as a
+// `npm run tool -- soak`: mail through helios-proxy and three nodes with three stores, of which a
+// random one is killed every few seconds. Every message that got 250 must arrive, or come back as a
 // bounce. Options: --messages N (100000), --sessions N (30), --kill-every SECONDS (20), --minutes N
 // (60), after which no more messages are sent. It needs smtp-source of Postfix.
 

@@ -1,6 +1,6 @@
-// `npm run tool -- chaos-blocking`: clients that wait for elements at three nodes. Checks that each node
-// gets its share, that each element is delivered once although the leader is killed, and that a
-// node that is cut off sends its clients away.
+// `npm run tool -- chaos-blocking`: clients that wait for elements at three nodes. Checks that each
+// node gets its share, that each element is delivered once although the leader is killed, and that
+// a node that is cut off sends its clients away.
 
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';

@@ -1,6 +1,6 @@
-// `npm run tool -- bench-failover`: measures the longest time without a write after the leader is killed,
-// stopped, isolated (like a machine without power) or transfers its leadership. Settings are the
-// defaults. Clients write at the other nodes.
+// `npm run tool -- bench-failover`: measures the longest time without a write after the leader is
+// killed, stopped, isolated (like a machine without power) or transfers its leadership. Settings
+// are the defaults. Clients write at the other nodes.
 
 import { spawnSync } from 'node:child_process';
 import { cpus, loadavg, totalmem } from 'node:os';

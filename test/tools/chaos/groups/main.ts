@@ -1,6 +1,6 @@
-// `npm run tool -- chaos-shards`: two groups of three members. Slots move between them all the time while
-// members are killed or stopped for a while. Writers append numbers; at the end each list has what
-// was acknowledged, once and in order, and each slot one owner. Options: --seconds N (60),
+// `npm run tool -- chaos-shards`: two groups of three members. Slots move between them all the time
+// while members are killed or stopped for a while. Writers append numbers; at the end each list has
+// what was acknowledged, once and in order, and each slot one owner. Options: --seconds N (60),
 // --seed S. The exit status is 1 if something is wrong.
 
 import { parseArgs } from 'node:util';

@@ -1,6 +1,6 @@
-// `npm run tool -- chaos-membership`: three nodes become five and three again, then each original node is
-// replaced by a new one, under load at all of them and random kills. The history is checked as in a
-// chaos run, and each step prints the longest time without a write.
+// `npm run tool -- chaos-membership`: three nodes become five and three again, then each original
+// node is replaced by a new one, under load at all of them and random kills. The history is checked
+// as in a chaos run, and each step prints the longest time without a write.
 
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';

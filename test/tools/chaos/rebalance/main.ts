@@ -1,4 +1,5 @@
-// `npm run tool -- chaos-rebalance`: runs drill.ts with three members per shard. `--rounds N` repeats it.
+// `npm run tool -- chaos-rebalance`: runs drill.ts with three members per shard. `--rounds N`
+// repeats it.
 
 import { parseArgs } from 'node:util';
 import { rebalanceDrill } from './drill.js';
