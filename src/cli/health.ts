@@ -6,7 +6,7 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { asciiText } from '../base/text-encoding.js';
 import { isWildcard, parseEndpoint } from '../config/endpoint.js';
-import { Wrong } from '../config/problem.js';
+import { InvalidValue } from '../config/problem.js';
 import { isOfService } from '../config/service-variables.js';
 import { PROBE_FILE, type ProbeFile } from '../store/settings/probe-file.js';
 import { type ProbeTarget, problemOfAtlas } from './probe.js';
@@ -20,10 +20,10 @@ const published = existsSync(probePath)
 const certFile = published?.certFile ?? process.env.HELIOS_TLS_CERT_FILE;
 const keyFile = published?.keyFile ?? process.env.HELIOS_TLS_KEY_FILE;
 
-function targetOf(text: string): ProbeTarget | Wrong {
+function targetOf(text: string): ProbeTarget | InvalidValue {
   if (text.startsWith('unix:')) return { host: '', port: 0, path: text.slice('unix:'.length) };
   const endpoint = parseEndpoint(text.replace(/^rediss:\/\//, ''), true);
-  if (endpoint instanceof Wrong) return endpoint;
+  if (endpoint instanceof InvalidValue) return endpoint;
   const { host, port } = endpoint;
   const isTls = text.startsWith('rediss:') || (port === 0 && tlsPort !== '');
   return {
@@ -43,7 +43,7 @@ function tlsOptions(): NonNullable<ProbeTarget['tls']> {
 }
 
 const target = targetOf(process.argv[2] ?? published?.address ?? HELIOS_LISTEN);
-if (target instanceof Wrong) {
+if (target instanceof InvalidValue) {
   process.stderr.write(`health: ${target.what}; expected host:port\n`);
   process.exitCode = 2;
 } else {

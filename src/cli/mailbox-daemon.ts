@@ -2,12 +2,12 @@
 // dist/cli/mailbox-daemon.js [host:port] [dir]`.
 
 import { parseEndpoint } from '../config/endpoint.js';
-import { Wrong } from '../config/problem.js';
+import { InvalidValue } from '../config/problem.js';
 import { openMailbox } from './mailbox.js';
 
 const endpoint = parseEndpoint(process.argv[2] ?? ':2500', true);
 const directory = process.argv[3] ?? './data/mailbox';
-if (endpoint instanceof Wrong) {
+if (endpoint instanceof InvalidValue) {
   process.stderr.write(`mailbox: ${endpoint.what}; expected host:port\n`);
   process.exitCode = 2;
 } else {

@@ -2,7 +2,7 @@
 // means all interfaces (":6379", "*:6379"); port 0 means any free port.
 
 import { splitHostPort } from '../base/host-port.js';
-import { shown, Wrong } from './problem.js';
+import { InvalidValue, shown } from './problem.js';
 
 export { isLoopback } from '../base/host-port.js';
 
@@ -18,34 +18,34 @@ const HOST_NAME = /^[A-Za-z0-9_](?:[A-Za-z0-9_.-]{0,251}[A-Za-z0-9_.])?$/;
  * Reads `host:port`, `[::1]:port` and, where all interfaces are allowed, `:port`, `*:port` and a
  * bare port.
  */
-export function parseEndpoint(text: string, allInterfaces: boolean): Endpoint | Wrong {
-  if (text === '') return new Wrong('is empty');
+export function parseEndpoint(text: string, allInterfaces: boolean): Endpoint | InvalidValue {
+  if (text === '') return new InvalidValue('is empty');
   if (/^[0-9]+$/.test(text) && allInterfaces) return withPort('', text);
   if (text.startsWith('[')) return parseBracketed(text);
   const { host, port } = splitHostPort(text);
-  if (port === null) return new Wrong(`${shown(text)} has no port`);
+  if (port === null) return new InvalidValue(`${shown(text)} has no port`);
   if (host.includes(':')) {
-    return new Wrong(`${shown(text)} has more than one colon; put IPv6 in brackets`);
+    return new InvalidValue(`${shown(text)} has more than one colon; put IPv6 in brackets`);
   }
   if ((host === '' || host === '*') && allInterfaces) return withPort('', port);
-  if (host === '') return new Wrong('has no host');
+  if (host === '') return new InvalidValue('has no host');
   const name = parseHost(host);
-  return name instanceof Wrong ? name : withPort(name, port);
+  return name instanceof InvalidValue ? name : withPort(name, port);
 }
 
 /** Reads a host name, or an IP address without brackets. */
-export function parseHost(text: string): string | Wrong {
+export function parseHost(text: string): string | InvalidValue {
   const isNumber = /^[0-9.]+$/.test(text);
   const isHost = isNumber ? isIpv4(text) : HOST_NAME.test(text) || isIpv6(text);
   if (isHost) return text;
-  return new Wrong(`${shown(text)} is not a host name or IP address`);
+  return new InvalidValue(`${shown(text)} is not a host name or IP address`);
 }
 
-function parseBracketed(text: string): Endpoint | Wrong {
+function parseBracketed(text: string): Endpoint | InvalidValue {
   const { host, port, isBracketed } = splitHostPort(text);
   const lacksAddress = isBracketed ? !isIpv6(host) : !text.includes(']');
-  if (lacksAddress) return new Wrong(`${shown(text)} has no IPv6 address in its brackets`);
-  if (!isBracketed || port === null) return new Wrong(`${shown(text)} has no port`);
+  if (lacksAddress) return new InvalidValue(`${shown(text)} has no IPv6 address in its brackets`);
+  if (!isBracketed || port === null) return new InvalidValue(`${shown(text)} has no port`);
   return withPort(host, port);
 }
 
@@ -60,9 +60,9 @@ function isIpv4(host: string): boolean {
   return URL.canParse(url) && new URL(url).hostname === host;
 }
 
-function withPort(host: string, text: string): Endpoint | Wrong {
+function withPort(host: string, text: string): Endpoint | InvalidValue {
   const port = /^[0-9]{1,5}$/.test(text) ? Number(text) : -1;
-  if (port < 0 || port > 65_535) return new Wrong(`${shown(text)} is not a port`);
+  if (port < 0 || port > 65_535) return new InvalidValue(`${shown(text)} is not a port`);
   return { host, port };
 }
 

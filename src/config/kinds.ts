@@ -6,7 +6,7 @@ import { didYouMean } from '../base/suggest.js';
 import { parseDuration } from './duration.js';
 import { type Endpoint, formatEndpoint, parseEndpoint, parseHost } from './endpoint.js';
 import { type Peer, parseNodeId, parsePeer } from './peers.js';
-import { shown, Wrong } from './problem.js';
+import { InvalidValue, shown } from './problem.js';
 import { parseSize } from './size.js';
 
 export interface Kind<T> {
@@ -14,9 +14,9 @@ export interface Kind<T> {
   readonly name: string;
   /** Completes "expected" in a problem; empty where `parse` says it itself. */
   readonly expected: string;
-  parse(text: string): T | Wrong;
+  parse(text: string): T | InvalidValue;
   /** For CONFIG SET. `before`: the present value, of which the text may change only a part. */
-  parseRedis(text: string, before: T): T | Wrong;
+  parseRedis(text: string, before: T): T | InvalidValue;
   /** For CONFIG GET. */
   formatRedis(value: T): string;
   /** The value may be several words of a command line, or a list in YAML. */
@@ -37,7 +37,7 @@ export interface Kind<T> {
 export function kind<T>(
   name: string,
   expected: string,
-  parse: (text: string) => T | Wrong,
+  parse: (text: string) => T | InvalidValue,
   more: Partial<Kind<T>> = {},
 ): Kind<T> {
   const usual = {
@@ -54,10 +54,10 @@ export function kind<T>(
 
 /** A line of text that matches `pattern`. */
 export function text(name: string, expected: string, pattern = /./): Kind<string> {
-  const parse = (value: string): string | Wrong => {
-    if (/[\0\r\n]/.test(value)) return new Wrong(`${shown(value)} has a line break or NUL`);
+  const parse = (value: string): string | InvalidValue => {
+    if (/[\0\r\n]/.test(value)) return new InvalidValue(`${shown(value)} has a line break or NUL`);
     if (pattern.test(value)) return value;
-    return new Wrong(value === '' ? 'is empty' : `${shown(value)} does not fit`);
+    return new InvalidValue(value === '' ? 'is empty' : `${shown(value)} does not fit`);
   };
   return kind(name, expected, parse, { parseRedis: (value) => value });
 }
@@ -67,10 +67,12 @@ export const REDACTED = '(redacted)';
 
 /** Its text is never part of a message. */
 export function password(): Kind<string> {
-  const parse = (value: string): string | Wrong =>
-    /[\0\r\n]/.test(value) ? new Wrong('has a line break or NUL') : value;
-  const parseRedis = (value: string): string | Wrong =>
-    value === REDACTED ? new Wrong('this is what CONFIG GET shows instead of a password') : value;
+  const parse = (value: string): string | InvalidValue =>
+    /[\0\r\n]/.test(value) ? new InvalidValue('has a line break or NUL') : value;
+  const parseRedis = (value: string): string | InvalidValue =>
+    value === REDACTED
+      ? new InvalidValue('this is what CONFIG GET shows instead of a password')
+      : value;
   return kind('password', 'one line', parse, { parseRedis });
 }
 
@@ -93,16 +95,18 @@ export function choice<const T extends string>(
   const redisWords = (aliases.length > 0 ? Object.keys(redis) : values).join(', ');
   const others = [...Object.keys(redis), ...Object.keys(legacy)].join(', ');
   const also = others === '' ? '' : ` (also ${others})`;
-  const parse = (value: string): T | Wrong =>
+  const parse = (value: string): T | InvalidValue =>
     known.get(value.toLowerCase()) ??
-    new Wrong(`${shown(value)} is not known${didYouMean(value, known.keys())}`);
+    new InvalidValue(`${shown(value)} is not known${didYouMean(value, known.keys())}`);
   const formatRedis = (value: T): string =>
     aliases.find(([, meaning]) => meaning === value)?.[0] ?? value;
-  const parseRedis = (value: string): T | Wrong => {
+  const parseRedis = (value: string): T | InvalidValue => {
     const word = value.toLowerCase();
     const meaning = known.get(word);
     const isRedis = meaning !== undefined && (word in redis || formatRedis(meaning) === word);
-    return isRedis ? meaning : new Wrong(`argument(s) must be one of the following: ${redisWords}`);
+    return isRedis
+      ? meaning
+      : new InvalidValue(`argument(s) must be one of the following: ${redisWords}`);
   };
   const expected = `one of ${values.join(', ')}${also}`;
   return kind<T>(values.join('|'), expected, parse, { parseRedis, formatRedis });
@@ -119,11 +123,13 @@ export function parseBoolean(word: string): boolean | undefined {
 }
 
 export function boolean(): Kind<boolean> {
-  const parse = (value: string): boolean | Wrong =>
-    parseBoolean(value) ?? new Wrong(`${shown(value)} is not a boolean`);
+  const parse = (value: string): boolean | InvalidValue =>
+    parseBoolean(value) ?? new InvalidValue(`${shown(value)} is not a boolean`);
   return kind('true|false', 'true or false', parse, {
     parseRedis: (value) =>
-      /^(?:yes|no)$/i.test(value) ? parse(value) : new Wrong("argument must be 'yes' or 'no'"),
+      /^(?:yes|no)$/i.test(value)
+        ? parse(value)
+        : new InvalidValue("argument must be 'yes' or 'no'"),
     formatRedis: (value) => (value ? 'yes' : 'no'),
   });
 }
@@ -132,11 +138,16 @@ export function boolean(): Kind<boolean> {
 export const ANY = Number.MAX_SAFE_INTEGER;
 const INT32_MAX = 2 ** 31 - 1;
 
-function inRange(value: number, shownValue: string, least: number, most: number): number | Wrong {
+function inRange(
+  value: number,
+  shownValue: string,
+  least: number,
+  most: number,
+): number | InvalidValue {
   if (value >= least && value <= most) return value;
   const top = most === ANY ? '9223372036854775807' : most;
   const refusal = `argument must be between ${least} and ${top} inclusive`;
-  return new Wrong(`${shownValue} is out of range`, refusal);
+  return new InvalidValue(`${shownValue} is out of range`, refusal);
 }
 
 export function integer(least: number, most = INT32_MAX): Kind<number> {
@@ -145,7 +156,7 @@ export function integer(least: number, most = INT32_MAX): Kind<number> {
     const number = parseInt64(value);
     if (number !== null) return inRange(Math.min(Number(number), ANY), value, least, most);
     const refusal = "argument couldn't be parsed into an integer";
-    return new Wrong(`${shown(value)} is not a whole number`, refusal);
+    return new InvalidValue(`${shown(value)} is not a whole number`, refusal);
   });
 }
 
@@ -161,7 +172,7 @@ export function size(least = '0', most = '', zero = ''): Kind<number> {
     if (bytes === 0 && zero !== '') return 0;
     if (bytes !== null) return inRange(bytes, value, leastBytes, mostBytes);
     const refusal = 'argument must be a memory value';
-    return new Wrong(`${shown(value)} is not an amount of memory`, refusal);
+    return new InvalidValue(`${shown(value)} is not an amount of memory`, refusal);
   });
 }
 
@@ -173,12 +184,12 @@ export function duration(least: string, most: string, zero = ''): Kind<number> {
   const leastMs = parseDuration(least) ?? 0;
   const mostMs = parseDuration(most) ?? 0;
   const range = `a duration from ${least} to ${most}${zero === '' ? '' : ` or 0 (${zero})`}`;
-  const parse = (value: string): number | Wrong => {
+  const parse = (value: string): number | InvalidValue => {
     const ms = parseDuration(value);
     if (ms === 0 && zero !== '') return 0;
     if (ms !== null) return inRange(ms, value, leastMs, mostMs);
     const what = /^[0-9.]+$/.test(value) ? 'has no unit' : 'is not a duration';
-    return new Wrong(`${shown(value)} ${what}`);
+    return new InvalidValue(`${shown(value)} ${what}`);
   };
   const whole = integer(zero === '' ? Math.ceil(leastMs) : 0, mostMs);
   return kind('duration', `${range}, with a unit as in 100ms, 5s, 1h30m or 500us`, parse, {
@@ -190,7 +201,7 @@ export function duration(least: string, most: string, zero = ''): Kind<number> {
 /** Where to listen: an empty host means all interfaces. */
 export function listenAddress(): Kind<Endpoint> {
   const expected = 'host:port, or :port for all interfaces';
-  const parse = (value: string): Endpoint | Wrong => parseEndpoint(value, true);
+  const parse = (value: string): Endpoint | InvalidValue => parseEndpoint(value, true);
   return kind('[host]:port', expected, parse, { formatRedis: formatEndpoint });
 }
 
@@ -202,7 +213,7 @@ export function reachableAddress(): Kind<Endpoint> {
 
 export function host(): Kind<string> {
   return kind('name', 'a host name or address', (value) =>
-    value === '' ? new Wrong('is empty') : parseHost(value),
+    value === '' ? new InvalidValue('is empty') : parseHost(value),
   );
 }
 
@@ -221,12 +232,12 @@ export function peer(): Kind<Peer> {
  * commas may be empty.
  */
 export function list<T>(item: Kind<T>, hasCommas = true): Kind<readonly T[]> {
-  const parse = (value: string): readonly T[] | Wrong => {
+  const parse = (value: string): readonly T[] | InvalidValue => {
     const parts = value.split(hasCommas ? /[\n,]/ : /\n/).map((part) => part.trim());
     const items: T[] = [];
     for (const part of parts.filter(Boolean)) {
       const parsed = item.parse(part);
-      if (parsed instanceof Wrong) return parsed;
+      if (parsed instanceof InvalidValue) return parsed;
       items.push(parsed);
     }
     return items;
@@ -248,7 +259,8 @@ export function words<T>(item: Kind<T>): Kind<readonly T[]> {
 export function optional<T>(of: Kind<T>, none = ''): Kind<T | null> {
   const name = none === '' ? of.name : `${of.name}|${none}`;
   const expected = none === '' ? of.expected : `${of.expected}, or ${none}`;
-  const parse = (value: string): T | null | Wrong => (value === none ? null : of.parse(value));
+  const parse = (value: string): T | null | InvalidValue =>
+    value === none ? null : of.parse(value);
   const formatRedis = (value: T | null): string => (value === null ? none : of.formatRedis(value));
   return kind(name, expected, parse, { formatRedis });
 }

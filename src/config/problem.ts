@@ -5,7 +5,7 @@
 import { OperationalError } from '../base/errors.js';
 
 /** Why a text is not a value: `what` for operators, `redis` as CONFIG SET of Redis says it. */
-export class Wrong {
+export class InvalidValue {
   readonly what: string;
   readonly redis: string;
 

@@ -3,7 +3,7 @@
 import { reasonOf } from '../base/errors.js';
 import { decodeText, EncodingError } from '../base/text-encoding.js';
 import { readSmallFile } from '../platform/small-file.js';
-import { shown, Wrong } from './problem.js';
+import { InvalidValue, shown } from './problem.js';
 
 const BYTES_MAX = 64 * 1024;
 
@@ -11,7 +11,7 @@ const BYTES_MAX = 64 * 1024;
  * The text in a file without the empty lines at its end, or why there is none. `hasAnyBytes`: what
  * is no text is read all the same.
  */
-export function readSecret(file: string, hasAnyBytes = false): string | Wrong {
+export function readSecret(file: string, hasAnyBytes = false): string | InvalidValue {
   try {
     const bytes = readSmallFile(file, BYTES_MAX);
     if (bytes === null) return wrong(`${shown(file)} is longer than ${BYTES_MAX} bytes`);
@@ -32,6 +32,6 @@ function withoutEmptyLines(text: string): string {
   return end < 0 ? text : text.slice(0, length + end);
 }
 
-function wrong(what: string): Wrong {
-  return new Wrong(`${what}; expected a file that contains only the value`);
+function wrong(what: string): InvalidValue {
+  return new InvalidValue(`${what}; expected a file that contains only the value`);
 }

@@ -8,7 +8,7 @@ import { reasonOf } from '../base/errors.js';
 import { nearest } from '../base/suggest.js';
 import { decodeText, EncodingError } from '../base/text-encoding.js';
 import { readArguments, type Takes } from './arguments.js';
-import { Problems, shown, Wrong } from './problem.js';
+import { InvalidValue, Problems, shown } from './problem.js';
 import { readSecret } from './secret-file.js';
 import { isOfService } from './service-variables.js';
 import { flagOf, type Program, type Rows, type Setting, type Values } from './setting.js';
@@ -199,7 +199,7 @@ export class Sources<R extends Rows> {
   /** `text` names the file of a secret. */
   #giveFile(secret: Setting, { source, label, text: file }: SettingSource): void {
     const text = readSecret(file, secret.hasAnyBytes);
-    if (text instanceof Wrong) {
+    if (text instanceof InvalidValue) {
       this.problems.add(label, text.what);
       this.#bad.add(secret);
     } else {
@@ -212,7 +212,7 @@ export class Sources<R extends Rows> {
   /** The value, or undefined when it was reported. */
   #check(row: Setting, text: string, label: string): unknown {
     const value = row.kind.parse(text);
-    if (!(value instanceof Wrong)) return value;
+    if (!(value instanceof InvalidValue)) return value;
     const { expected } = row.kind;
     this.problems.add(label, expected === '' ? value.what : `${value.what}; expected ${expected}`);
     return undefined;

@@ -11,7 +11,7 @@ const TOKEN = 'helios-token';
 const UNAVAILABLE = 503;
 
 /** The answer was an error. */
-export class ApiRefusal extends Error {
+export class ApiError extends Error {
   readonly status: number;
   constructor(status: number, message: string) {
     super(message);
@@ -53,7 +53,7 @@ export class ApiConnection {
         return answer;
       } catch (error) {
         // A node that has just started serves nobody yet, and the others do.
-        if (error instanceof ApiRefusal && error.status !== UNAVAILABLE) throw error;
+        if (error instanceof ApiError && error.status !== UNAVAILABLE) throw error;
         failure ??= error;
       }
     }
@@ -86,7 +86,7 @@ export class ApiConnection {
       const answer = await this.#ask(new URL('.', node).href, request, CHANGE_MS_MAX);
       return (await answer.json()) as Answer;
     } catch (error) {
-      if (error instanceof ApiRefusal) throw error;
+      if (error instanceof ApiError) throw error;
       throw new Error('No response. The action may still complete; check before you retry.');
     }
   }
@@ -140,6 +140,6 @@ export class ApiConnection {
     const { error } = (await answer.json().catch(() => ({}))) as { error?: string };
     // The first word is for programs.
     const text = error?.replace(/^[A-Z]+ (?=[A-Z])/, '');
-    throw new ApiRefusal(answer.status, text ?? `the node answered ${answer.status}`);
+    throw new ApiError(answer.status, text ?? `the node answered ${answer.status}`);
   }
 }

@@ -1,6 +1,6 @@
 // What happens in the cluster, as it happens.
 
-import { type ApiConnection, ApiRefusal } from './connection.js';
+import { type ApiConnection, ApiError } from './connection.js';
 import { byId, element } from './element.js';
 import { type DashboardEvent, sentenceOf } from './event-text.js';
 import { clock } from './format.js';
@@ -32,7 +32,7 @@ export class EventsPanel {
         }
       } catch (error) {
         // The overview says when a node does not answer.
-        if (error instanceof ApiRefusal) pause = REFUSED_MS;
+        if (error instanceof ApiError) pause = REFUSED_MS;
       }
       if (pause === AGAIN_MS) this.#onNews();
       await new Promise((resolve) => setTimeout(resolve, pause));

@@ -3,7 +3,7 @@
 
 import type { ApiHistory, ApiUser, Overview } from '../gateway/api-types.js';
 import { Chart, OPERATIONS, WRITE_PARTS } from './charts.js';
-import { ApiConnection, ApiRefusal } from './connection.js';
+import { ApiConnection, ApiError } from './connection.js';
 import { DestinationsPanel } from './destinations-panel.js';
 import { ask } from './dialog.js';
 import { byId, setText } from './element.js';
@@ -82,12 +82,12 @@ async function refresh(): Promise<void> {
     for (const chart of charts) chart.add(overview);
     for (const [id, panel] of panels) void refreshPanel(id, panel);
   } catch (error) {
-    if (error instanceof ApiRefusal && error.status === 401) {
+    if (error instanceof ApiError && error.status === 401) {
       knowsUser = false;
       return logIn();
     }
     byId('summary').className = 'bad';
-    const why = error instanceof ApiRefusal ? error.message : 'No node answers';
+    const why = error instanceof ApiError ? error.message : 'No node answers';
     setText(byId('summary'), `${why}. Trying again.`);
   }
 }
@@ -102,7 +102,7 @@ async function refreshPanel(id: string, panel: { refresh(): Promise<void> }): Pr
     if (problem !== null) setText(problem, '');
   } catch (error) {
     // The overview asks for a new login, and says when no node answers.
-    const isRefused = error instanceof ApiRefusal && [401, 403].includes(error.status);
+    const isRefused = error instanceof ApiError && [401, 403].includes(error.status);
     if (isRefused) byId(id).hidden = true;
     else if (problem !== null) setText(problem, `Not up to date: ${(error as Error).message}`);
   } finally {

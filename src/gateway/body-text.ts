@@ -2,16 +2,16 @@
 // `Content-Type: application/json; charset=iso-8859-1`.
 
 import { decodeText, EncodingError } from '../base/text-encoding.js';
-import { HttpFault, type HttpRequest } from '../platform/http.js';
+import { HttpError, type HttpRequest } from '../platform/http.js';
 
 const CHARSET = /;\s*charset\s*=\s*"?([^\s";]+)/i;
 const MARK = /^(?:efbbbf|fffe|feff)/;
 
-/** Rejects with an HttpFault for a body that would not be stored as it was meant. */
+/** Rejects with an HttpError for a body that would not be stored as it was meant. */
 export async function bodyText(request: HttpRequest, max: number): Promise<string> {
   const compression = request.header('content-encoding') ?? 'identity';
   if (!/^\s*identity\s*$/i.test(compression)) {
-    throw new HttpFault(415, 'compressed bodies are not supported; send it uncompressed');
+    throw new HttpError(415, 'compressed bodies are not supported; send it uncompressed');
   }
   const bytes = await request.body(max);
   const named = CHARSET.exec(request.header('content-type') ?? '')?.[1] ?? 'utf-8';
@@ -21,7 +21,7 @@ export async function bodyText(request: HttpRequest, max: number): Promise<strin
   } catch (error) {
     if (!(error instanceof EncodingError)) throw error;
     const hint = 'or name its encoding in Content-Type, as "; charset=iso-8859-1"';
-    throw new HttpFault(400, `the body ${error.message}, ${hint}`);
+    throw new HttpError(400, `the body ${error.message}, ${hint}`);
   }
 }
 
@@ -30,7 +30,7 @@ function decode(bytes: Buffer, encoding: string): string {
   try {
     decoder = new TextDecoder(encoding, { fatal: true });
   } catch {
-    throw new HttpFault(415, `the encoding ${encoding} is not supported; expected UTF-8`);
+    throw new HttpError(415, `the encoding ${encoding} is not supported; expected UTF-8`);
   }
   try {
     const text = decoder.decode(bytes);

@@ -2,7 +2,7 @@
 // new stream begins with the last events. Nothing waits for who does not read: such a stream ends.
 
 import type { Timer } from '../platform/clock.js';
-import { HttpFault, type HttpStream } from '../platform/http.js';
+import { HttpError, type HttpStream } from '../platform/http.js';
 import type { Server } from '../store/server/server.js';
 import type { ApiMember } from './api-types.js';
 import type { Audit, AuditAction } from './audit.js';
@@ -78,7 +78,7 @@ export class Events {
   /** Returns the body of a response. */
   open(seesActions: Stream['seesActions']): (to: HttpStream) => void {
     if (this.#streams.size >= STREAMS_MAX) {
-      throw new HttpFault(503, `this node has ${STREAMS_MAX} event streams; use another node`);
+      throw new HttpError(503, `this node has ${STREAMS_MAX} event streams; use another node`);
     }
     return (to) => this.#add({ seesActions, to });
   }

@@ -3,7 +3,7 @@
 import { OperationalError } from '../base/errors.js';
 import { EnqueueLimited } from '../client/jobs/jobs.js';
 import { ConfigError } from '../config/problem.js';
-import { HttpFault } from '../platform/http.js';
+import { HttpError } from '../platform/http.js';
 import { ReplyError } from './exchange.js';
 import { withRemedies } from './remedies.js';
 
@@ -31,20 +31,20 @@ const STATUS: Readonly<Record<string, number>> = {
 export function asFault(error: unknown): unknown {
   if (error instanceof EnqueueLimited) {
     const seconds = String(Math.ceil(error.retryAfterMs / 1000));
-    return new HttpFault(429, error.message, { 'retry-after': seconds });
+    return new HttpError(429, error.message, { 'retry-after': seconds });
   }
   if (error instanceof ConfigError) {
-    return new HttpFault(409, `nothing was changed: ${error.problems.join('; ')}`);
+    return new HttpError(409, `nothing was changed: ${error.problems.join('; ')}`);
   }
   if (error instanceof OperationalError && error.code === 'E_STORE_TIMEOUT') {
-    return new HttpFault(504, 'the cluster did not answer in time; the outcome is unknown');
+    return new HttpError(504, 'the cluster did not answer in time; the outcome is unknown');
   }
   if (error instanceof OperationalError && error.code === 'E_JOB') {
-    return new HttpFault(400, error.message);
+    return new HttpError(400, error.message);
   }
   if (!(error instanceof ReplyError)) return error;
   const status = /max number of clients/.test(error.message) ? 503 : (STATUS[error.code] ?? 400);
-  return new HttpFault(
+  return new HttpError(
     status,
     withRemedies(error.message),
     status === 503 ? { 'retry-after': '1' } : {},

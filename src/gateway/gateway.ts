@@ -4,12 +4,12 @@
 import { assert } from '../base/assert.js';
 import { reasonOf } from '../base/errors.js';
 import { type Endpoint, formatEndpoint } from '../config/endpoint.js';
-import { Wrong } from '../config/problem.js';
+import { InvalidValue } from '../config/problem.js';
 import type { Logger } from '../observe/logger.js';
 import type { Entropy } from '../platform/entropy.js';
 import {
   type Handshakes,
-  HttpFault,
+  HttpError,
   type HttpListener,
   type HttpRequest,
   type HttpResponse,
@@ -87,7 +87,7 @@ async function openGrpc(
 ): Promise<HttpListener | null> {
   const at = grpcEndpointOf({ grpcAddr, gatewayListen });
   // The configuration loader has already warned about an unusable address.
-  if (at === null || at instanceof Wrong) return null;
+  if (at === null || at instanceof InvalidValue) return null;
   const onError = (error: unknown): void => logger.error('gRPC call failed', { error });
   try {
     const { openQueueService } = await import('./grpc/queue-service.js');
@@ -152,8 +152,8 @@ class Gateway {
       const response = await this.#answer(request);
       return { ...response, headers: { ...response.headers, ...sharing } };
     } catch (error) {
-      if (!(error instanceof HttpFault)) throw error;
-      throw new HttpFault(error.status, error.message, { ...error.headers, ...sharing });
+      if (!(error instanceof HttpError)) throw error;
+      throw new HttpError(error.status, error.message, { ...error.headers, ...sharing });
     }
   }
 

@@ -1,7 +1,7 @@
 // The input of a route: the fields in its path, and those in the query or in the body.
 
 import type { z } from 'zod';
-import { HttpFault, type HttpRequest } from '../platform/http.js';
+import { HttpError, type HttpRequest } from '../platform/http.js';
 import { bodyText } from './body-text.js';
 import { ignoredFields, listOf } from './ignored.js';
 import type { RouteSpec } from './route.js';
@@ -16,7 +16,7 @@ export interface Input {
   readonly ignored: string;
 }
 
-/** Rejects with an HttpFault that says which field is wrong and what would be right. */
+/** Rejects with an HttpError that says which field is wrong and what would be right. */
 export async function readInput(
   request: HttpRequest,
   row: RouteSpec,
@@ -35,12 +35,12 @@ export function bodyMaxOf(row: RouteSpec): number {
   return row.bodyMax ?? BODY_MAX_DEFAULT;
 }
 
-/** Validates the fields and applies their defaults. Throws an HttpFault. */
+/** Validates the fields and applies their defaults. Throws an HttpError. */
 export function validInput(row: RouteSpec, fields: object, text: string, ignored = ''): Input {
   const parsed = row.input.safeParse(fields);
   if (parsed.success) return { input: parsed.data, text, ignored };
   const hint = ignored === '' ? '' : `; not known: ${ignored}`;
-  throw new HttpFault(400, parsed.error.issues.map(textOf).join('; ') + hint);
+  throw new HttpError(400, parsed.error.issues.map(textOf).join('; ') + hint);
 }
 
 function objectIn(text: string): object {
@@ -49,10 +49,10 @@ function objectIn(text: string): object {
   try {
     value = JSON.parse(text);
   } catch (error) {
-    throw new HttpFault(400, `the body is not JSON: ${(error as Error).message}`);
+    throw new HttpError(400, `the body is not JSON: ${(error as Error).message}`);
   }
   if (typeof value === 'object' && value !== null && !Array.isArray(value)) return value;
-  throw new HttpFault(400, 'the body is not a JSON object');
+  throw new HttpError(400, 'the body is not a JSON object');
 }
 
 function textOf({ path, message }: z.core.$ZodIssue): string {

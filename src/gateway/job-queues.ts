@@ -14,7 +14,7 @@ import {
 import { QueueView } from '../client/jobs/queue-view.js';
 import { type JobStore, RedisJobStore } from '../client/jobs/store.js';
 import type { Logger } from '../observe/logger.js';
-import { HttpFault } from '../platform/http.js';
+import { HttpError } from '../platform/http.js';
 import type { RespServer } from '../store/server/connection/resp-server.js';
 import type { ApiCaller } from './access/authentication.js';
 import { nameOf } from './access/roles.js';
@@ -96,14 +96,14 @@ export class JobQueues {
     return this.#server.group.machine.slots.map === null ? this.#localReads : this.#readStore;
   }
 
-  /** Throws an HttpFault if the caller may not do this, and E_JOB for a name that cannot be. */
+  /** Throws an HttpError if the caller may not do this, and E_JOB for a name that cannot be. */
   of(caller: ApiCaller, name: string, use: keyof typeof RIGHTS): JobQueue {
     if (!this.#allows(caller, name, use)) throw this.#refusal(caller, name, use);
     return this.#get(name, use);
   }
 
-  #refusal({ user }: ApiCaller, name: string, use: keyof typeof RIGHTS): HttpFault {
-    return new HttpFault(
+  #refusal({ user }: ApiCaller, name: string, use: keyof typeof RIGHTS): HttpError {
+    return new HttpError(
       403,
       `the user ${nameOf(user)} may not ${use} the queue ${shownName(name)}`,
     );

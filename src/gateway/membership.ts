@@ -1,7 +1,7 @@
 // Changes of the members. They are the commands that operators use, so that the same rules and the
 // same audit log hold.
 
-import { HttpFault } from '../platform/http.js';
+import { HttpError } from '../platform/http.js';
 import type { DataClient } from './data-client.js';
 import { ReplyError } from './exchange.js';
 import { withRemedies } from './remedies.js';
@@ -19,6 +19,6 @@ export async function changeMembers(
     return String(await data.call(command, ...args));
   } catch (error) {
     if (!(error instanceof ReplyError) || error.code !== 'ERR') throw error;
-    throw new HttpFault(409, withRemedies(error.message.replace(/^ERR /, '')));
+    throw new HttpError(409, withRemedies(error.message.replace(/^ERR /, '')));
   }
 }

@@ -3,7 +3,7 @@
 import { keySlot, parseSlots } from '../base/key-slot.js';
 import type { RebalanceStatus, ShardNode, ShardSummary } from '../base/rebalance-status.js';
 import { formatEndpoint } from '../config/endpoint.js';
-import { HttpFault } from '../platform/http.js';
+import { HttpError } from '../platform/http.js';
 import type { Server } from '../store/server/server.js';
 import { Refused } from '../store/server/sharding/link.js';
 import { resolveShard } from '../store/server/sharding/rebalance/find-shard.js';
@@ -16,13 +16,13 @@ import type { CachedValue } from './cached-value.js';
 /** Surveys all shards. With `drained`, the plan assumes that this shard is marked for removal. */
 export async function rebalanceStatus(server: Server, drained?: string): Promise<RebalanceStatus> {
   const shards = Shards.of(server);
-  if (shards === null) throw new HttpFault(503, 'this node cannot reach other shards');
+  if (shards === null) throw new HttpError(503, 'this node cannot reach other shards');
   try {
     const id = drained === undefined ? undefined : resolveShard(shards, drained);
     return statusOf(await shards.rebalancer.survey(), id);
   } catch (error) {
     if (!(error instanceof Refused)) throw error;
-    throw new HttpFault(409, error.message.replace(/^ERR /, ''));
+    throw new HttpError(409, error.message.replace(/^ERR /, ''));
   }
 }
 

@@ -2,7 +2,7 @@
 // hold between its settings.
 
 import { discoverySecretProblem } from '../client/connection/store-url.js';
-import { Wrong } from '../config/problem.js';
+import { InvalidValue } from '../config/problem.js';
 import {
   type Derived,
   type Invocation,
@@ -64,7 +64,8 @@ function takeNextHopPort(sources: Sources<MailSettings>): void {
   const { nextHopHost, nextHopPort } = mailSettings;
   const given = sources.givenTo(nextHopHost);
   const found = given === undefined ? null : parseNextHop(given.text);
-  if (given === undefined || found === null || found instanceof Wrong || found.isLmtp) return;
+  if (given === undefined || found === null || found instanceof InvalidValue || found.isLmtp)
+    return;
   sources.give(nextHopHost, { ...given, text: found.host });
   if (found.port !== null) sources.give(nextHopPort, { ...given, text: String(found.port) });
 }

@@ -20,7 +20,7 @@ import {
   text,
   words,
 } from '../config/kinds.js';
-import { shown, Wrong } from '../config/problem.js';
+import { InvalidValue, shown } from '../config/problem.js';
 import { programOf, setting, type Values } from '../config/setting.js';
 import { listed } from './address/access-list.js';
 import { parseDomainEntry } from './address/domains.js';
@@ -41,7 +41,7 @@ import { listedRecipient } from './recipients/recipient-table.js';
 
 const storeUrl: Kind<StoreAddress> = kind('url', '', (value) => {
   const parsed = parseStoreUrl(value);
-  return typeof parsed === 'string' ? new Wrong(parsed) : parsed;
+  return typeof parsed === 'string' ? new InvalidValue(parsed) : parsed;
 });
 
 const port = integer(0, 65_535);
@@ -51,12 +51,14 @@ const TEXT_TABLE = /^(?:hash|btree|lmdb|cdb|dbm|texthash):/;
 const tableFile = kind('path', 'the path of a text file', (value) => {
   const path = value.replace(TEXT_TABLE, '');
   const [type] = /^[a-z]+:/.exec(path) ?? [];
-  return type === undefined ? path : new Wrong(`${shown(value)} is a table of the type ${type}`);
+  return type === undefined
+    ? path
+    : new InvalidValue(`${shown(value)} is a table of the type ${type}`);
 });
 const line = text('text', 'one line');
 const prefix = text('prefix', 'text without spaces and braces, as helios:mail:', /^[^\s{}]+$/);
 const address = kind('address', 'an IP address', (value) =>
-  isIP(value) === 0 ? new Wrong(`${shown(value)} is not an IP address`) : value,
+  isIP(value) === 0 ? new InvalidValue(`${shown(value)} is not an IP address`) : value,
 );
 const network: Kind<Network> = kind(
   'network',
@@ -72,20 +74,20 @@ const retryWait = kind(
 const dnsServer = kind('address', 'an IP address, or address:port', (value) => {
   if (isIP(value) !== 0) return value;
   const endpoint = parseEndpoint(value, false);
-  if (endpoint instanceof Wrong || isIP(endpoint.host.replace(/[[\]]/g, '')) === 0) {
-    return new Wrong(`${shown(value)} is not the address of a server`);
+  if (endpoint instanceof InvalidValue || isIP(endpoint.host.replace(/[[\]]/g, '')) === 0) {
+    return new InvalidValue(`${shown(value)} is not the address of a server`);
   }
   return value;
 });
 const filterAddress = kind('url', 'the HTTP address of a normal worker of rspamd', (value) => {
   if (/^(?:inet6?|unix|local):/.test(value))
-    return new Wrong(`${shown(value)} is a milter address`);
+    return new InvalidValue(`${shown(value)} is a milter address`);
   const url = /^[a-z]+:\/\//i.test(value) ? value : `http://${value}`;
   const isFit = URL.canParse(url) && /^http:\/\/[^/?#@]+\/?$/i.test(url);
-  return isFit ? url : new Wrong(`${shown(value)} is not valid`);
+  return isFit ? url : new InvalidValue(`${shown(value)} is not valid`);
 });
 const domain = kind('domain', 'a domain such as example.org', (value) => {
-  return parseDomainEntry(value) ?? new Wrong(`${shown(value)} is not valid`);
+  return parseDomainEntry(value) ?? new InvalidValue(`${shown(value)} is not valid`);
 });
 
 export interface DkimKeyFile {
@@ -102,7 +104,7 @@ const dkimKey: Kind<DkimKeyFile> = kind(
       /^([^.:][^:]*):([\w.-]+):(.+)$/.exec(value) ?? [];
     const domain = parseDomainEntry(name);
     return domain === null || path === ''
-      ? new Wrong(`${shown(value)} is not valid`)
+      ? new InvalidValue(`${shown(value)} is not valid`)
       : { domain, selector, file: path };
   },
   { itemKeys: ['domain', 'selector', 'file'] },

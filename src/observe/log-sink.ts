@@ -5,7 +5,7 @@
 import { closeSync, constants, fstatSync, openSync, writeSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { OperationalError } from '../base/errors.js';
-import { DiskFault } from '../platform/disk-fault.js';
+import { DiskError } from '../platform/disk-fault.js';
 import { makeDirectory } from '../platform/make-directory.js';
 
 /** Characters that wait before lines are dropped. */
@@ -76,7 +76,7 @@ function openFile(file: string): number {
     makeDirectory(dirname(file));
     return openSync(file, FLAGS | O_CREAT, 0o644);
   } catch (error) {
-    const fault = error instanceof DiskFault ? error : new DiskFault('open', file, error as Error);
+    const fault = error instanceof DiskError ? error : new DiskError('open', file, error as Error);
     throw new OperationalError('E_LOG_FILE', `-log-file: ${fault.message}`);
   }
 }

@@ -19,7 +19,7 @@ const ADVICE: Readonly<Record<string, string>> = {
 /**
  * Has code E_DISK and is final: after a failed write or sync the contents of the file are unknown.
  */
-export class DiskFault extends OperationalError {
+export class DiskError extends OperationalError {
   readonly operation: string;
   readonly path: string;
   /** The system's name of the error, such as ENOSPC; empty if there is none. */
@@ -43,6 +43,6 @@ const NO_ROOM: ReadonlySet<string> = new Set(['ENOSPC', 'EDQUOT']);
  * truncating the file. A failed sync never qualifies, since nobody knows what is on the disk after
  * it.
  */
-export function isDiskFull(error: unknown): error is DiskFault {
-  return error instanceof DiskFault && error.operation !== 'fdatasync' && NO_ROOM.has(error.errno);
+export function isDiskFull(error: unknown): error is DiskError {
+  return error instanceof DiskError && error.operation !== 'fdatasync' && NO_ROOM.has(error.errno);
 }

@@ -7,7 +7,7 @@
 
 import fs, { promises as fsp } from 'node:fs';
 import { dirname } from 'node:path';
-import { DiskFault } from './disk-fault.js';
+import { DiskError } from './disk-fault.js';
 import { lockFile } from './lock-file.js';
 import { makeDirectory } from './make-directory.js';
 
@@ -139,7 +139,7 @@ class SystemFile implements DiskFile {
 
   sync(done: (error: Error | null) => void): void {
     fs.fdatasync(this.#fd, (error) => {
-      done(error === null ? null : new DiskFault('fdatasync', this.#path, error));
+      done(error === null ? null : new DiskError('fdatasync', this.#path, error));
     });
   }
 
@@ -156,7 +156,7 @@ class SystemFile implements DiskFile {
   truncate(length: number): Promise<void> {
     return new Promise((resolve, reject) => {
       fs.ftruncate(this.#fd, length, (error) => {
-        if (error !== null) return reject(new DiskFault('truncate', this.#path, error));
+        if (error !== null) return reject(new DiskError('truncate', this.#path, error));
         this.#size = length;
         resolve();
       });
@@ -167,7 +167,7 @@ class SystemFile implements DiskFile {
     return new Promise((resolve, reject) => {
       fs.close(this.#fd, (error) => {
         if (error !== null && error !== undefined) {
-          reject(new DiskFault('close', this.#path, error));
+          reject(new DiskError('close', this.#path, error));
         } else resolve();
       });
     });
@@ -206,7 +206,7 @@ class SystemFile implements DiskFile {
     const short = error === null && count < this.#expected;
     if (error !== null || short) {
       const cause = error ?? shortWrite(count, this.#expected);
-      this.#finish(new DiskFault('write', this.#path, cause));
+      this.#finish(new DiskError('write', this.#path, cause));
     } else if (this.#written < this.#buffers.length) {
       this.#writeSome();
     } else {
@@ -224,7 +224,7 @@ class SystemFile implements DiskFile {
   #readSome(buffer: Buffer, at: number, position: number): Promise<number> {
     return new Promise((resolve, reject) => {
       fs.read(this.#fd, buffer, at, buffer.length - at, position, (error, count) => {
-        if (error !== null) reject(new DiskFault('read', this.#path, error));
+        if (error !== null) reject(new DiskError('read', this.#path, error));
         else resolve(count);
       });
     });
@@ -242,7 +242,7 @@ async function guarded<T>(operation: string, path: string, run: () => Promise<T>
   try {
     return await run();
   } catch (error) {
-    throw new DiskFault(operation, path, error as Error);
+    throw new DiskError(operation, path, error as Error);
   }
 }
 

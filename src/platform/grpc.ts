@@ -18,7 +18,7 @@ import {
   CLOSE_MS_MAX,
   Connections,
   type HttpConnection,
-  HttpFault,
+  HttpError,
   type HttpListener,
   type HttpOptions,
   type HttpRequest,
@@ -30,7 +30,7 @@ import { listenOn } from './net.js';
 export interface GrpcCall {
   /** The call as an HTTP request, with its metadata as headers. */
   readonly request: HttpRequest;
-  /** Receives and decodes the message. Rejects with an HttpFault if it exceeds `max` bytes. */
+  /** Receives and decodes the message. Rejects with an HttpError if it exceeds `max` bytes. */
   message(max: number): Promise<object>;
 }
 
@@ -40,7 +40,7 @@ export interface GrpcService {
   readonly name: string;
   /** The size limit of the largest request message, in bytes. */
   readonly messageMax: number;
-  /** Resolves with the response message. An HttpFault becomes the matching gRPC status. */
+  /** Resolves with the response message. An HttpError becomes the matching gRPC status. */
   handle(method: string, call: GrpcCall): Promise<object>;
 }
 
@@ -128,10 +128,10 @@ function serverFor(
     const serve = async (stream: Stream, reply: sendUnaryData<object>): Promise<void> => {
       try {
         const connection = byPeer.get(stream.getPeer());
-        if (connection === undefined) throw new HttpFault(503, 'the connection is closed');
+        if (connection === undefined) throw new HttpError(503, 'the connection is closed');
         reply(null, await service.handle(name, callOf(stream, rpc, connection)));
       } catch (error) {
-        if (!(error instanceof HttpFault)) onError?.(error);
+        if (!(error instanceof HttpError)) onError?.(error);
         reply(statusOf(error));
       }
     };
@@ -151,7 +151,7 @@ function callOf(stream: Stream, rpc: RpcDefinition, connection: HttpConnection):
     header: (name) =>
       name === 'host' ? stream.getHost() : stream.metadata.get(name).join(', ') || undefined,
     // Only the Proof scheme reads the body, and it does so before the client is authenticated.
-    body: () => Promise.reject(new HttpFault(401, 'expected Basic or Bearer credentials')),
+    body: () => Promise.reject(new HttpError(401, 'expected Basic or Bearer credentials')),
     get left() {
       const leaving = new AbortController();
       if (stream.cancelled) leaving.abort();
@@ -164,12 +164,12 @@ function callOf(stream: Stream, rpc: RpcDefinition, connection: HttpConnection):
     async message(max) {
       const bytes = await firstMessage(stream);
       if (bytes.length > max) {
-        throw new HttpFault(413, `the message is too large; expected at most ${max} bytes`);
+        throw new HttpError(413, `the message is too large; expected at most ${max} bytes`);
       }
       try {
         return rpc.requestDeserialize(bytes);
       } catch (error) {
-        throw new HttpFault(400, `the message is not valid protobuf: ${reasonOf(error)}`);
+        throw new HttpError(400, `the message is not valid protobuf: ${reasonOf(error)}`);
       }
     },
   };
@@ -178,8 +178,8 @@ function callOf(stream: Stream, rpc: RpcDefinition, connection: HttpConnection):
 function firstMessage(stream: Stream): Promise<Buffer> {
   let timer: NodeJS.Timeout;
   return new Promise<Buffer>((resolve, reject) => {
-    const missing = (): void => reject(new HttpFault(400, 'the call has no request message'));
-    const late = (): void => reject(new HttpFault(408, 'the request did not arrive in time'));
+    const missing = (): void => reject(new HttpError(400, 'the call has no request message'));
+    const late = (): void => reject(new HttpError(408, 'the request did not arrive in time'));
     timer = setTimeout(late, REQUEST_MS_MAX);
     if (stream.cancelled) missing();
     stream.once('end', missing).once('cancelled', missing);
@@ -191,7 +191,7 @@ function firstMessage(stream: Stream): Promise<Buffer> {
 }
 
 function statusOf(error: unknown): Partial<StatusObject> {
-  if (!(error instanceof HttpFault)) return { code: status.INTERNAL, details: 'internal error' };
+  if (!(error instanceof HttpError)) return { code: status.INTERNAL, details: 'internal error' };
   const metadata = new Metadata();
   const retryAfter = error.headers['retry-after'];
   if (retryAfter !== undefined) metadata.set('retry-after', retryAfter);

@@ -31,7 +31,7 @@ export interface HttpRequest {
   /** Header value by lower-case name; multiple values are joined by commas. */
   header(name: string): string | undefined;
   /**
-   * Receives the body. Rejects with an HttpFault if it has more than `max` bytes. Later calls
+   * Receives the body. Rejects with an HttpError if it has more than `max` bytes. Later calls
    * return the same.
    */
   body(max: number): Promise<Buffer>;
@@ -61,7 +61,7 @@ export interface HttpResponse {
 export type HttpHandler = (request: HttpRequest) => HttpResponse | Promise<HttpResponse>;
 
 /** Thrown by a handler: an error response with this status. */
-export class HttpFault extends Error {
+export class HttpError extends Error {
   readonly status: number;
   readonly headers: Readonly<Record<string, string>>;
   constructor(status: number, message: string, headers: Readonly<Record<string, string>> = {}) {
@@ -94,7 +94,7 @@ export interface HttpOptions {
   readonly connectionsMax?: number;
   /** For HTTPS. */
   readonly tls?: Handshakes | null;
-  /** Called when a handler throws anything but an HttpFault. */
+  /** Called when a handler throws anything but an HttpError. */
   readonly onError?: (error: unknown) => void;
 }
 
@@ -123,7 +123,7 @@ export function listenHttp(options: HttpOptions, handler: HttpHandler): Promise<
     const request = requestOf(incoming, outgoing, connections.of(incoming.socket));
     answer(request, outgoing, handler).catch((error: unknown) => {
       fail(outgoing, error);
-      if (!(error instanceof HttpFault)) options.onError?.(error);
+      if (!(error instanceof HttpError)) options.onError?.(error);
     });
   });
   server.timeout = SILENCE_MS_MAX;
@@ -301,7 +301,7 @@ function streamOver(outgoing: ServerResponse): HttpStream {
 }
 
 async function readBody(incoming: IncomingMessage, max: number): Promise<Buffer> {
-  const tooLarge = new HttpFault(413, `the body is too large; expected at most ${max} bytes`);
+  const tooLarge = new HttpError(413, `the body is too large; expected at most ${max} bytes`);
   if (Number(incoming.headers['content-length'] ?? 0) > max) throw tooLarge;
   const chunks: Buffer[] = [];
   let size = 0;
@@ -319,7 +319,7 @@ function fail(outgoing: ServerResponse, error: unknown): void {
     return;
   }
   const { status, message, headers } =
-    error instanceof HttpFault ? error : new HttpFault(500, 'internal error');
+    error instanceof HttpError ? error : new HttpError(500, 'internal error');
   const body = errorBody(message);
   outgoing.writeHead(status, {
     ...headers,

@@ -6,7 +6,7 @@
 import { promises as fsp } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { OperationalError } from '../base/errors.js';
-import { DiskFault } from './disk-fault.js';
+import { DiskError } from './disk-fault.js';
 
 const ATTEMPTS = 5;
 /**
@@ -19,7 +19,7 @@ const LOOK_MS = 50;
 /** Locks of this process by path. The file would only say that the owner is alive. */
 const held = new Set<string>();
 
-/** Takes the lock, or rejects with E_LOCKED and the owner's pid, or with a DiskFault. */
+/** Takes the lock, or rejects with E_LOCKED and the owner's pid, or with a DiskError. */
 export async function lockFile(path: string): Promise<{ release(): Promise<void> }> {
   const self = await describe(process.pid);
   if (held.has(path)) throw locked(path, String(process.pid));
@@ -39,7 +39,7 @@ export async function lockFile(path: string): Promise<{ release(): Promise<void>
     } catch (error) {
       held.delete(path);
       if (error instanceof OperationalError) throw error;
-      throw new DiskFault('lock', path, error as Error);
+      throw new DiskError('lock', path, error as Error);
     }
     held.delete(path);
   }

@@ -3,9 +3,9 @@
 
 import { existsSync, mkdirSync, statSync } from 'node:fs';
 import { dirname } from 'node:path';
-import { DiskFault } from './disk-fault.js';
+import { DiskError } from './disk-fault.js';
 
-/** Does nothing if the directory exists. Throws a DiskFault. */
+/** Does nothing if the directory exists. Throws a DiskError. */
 export function makeDirectory(path: string): void {
   try {
     mkdirSync(path);
@@ -13,7 +13,7 @@ export function makeDirectory(path: string): void {
     if (existsSync(path) && statSync(path).isDirectory()) return;
     const parent = dirname(path);
     if ((error as NodeJS.ErrnoException).code !== 'ENOENT' || existsSync(parent)) {
-      throw new DiskFault('mkdir', path, error as Error);
+      throw new DiskError('mkdir', path, error as Error);
     }
     makeDirectory(parent);
     makeDirectory(path);

@@ -1,6 +1,6 @@
 // The HTTP router of all daemons: finds a request's route by method and path. HEAD matches GET.
 
-import { HttpFault } from '../platform/http.js';
+import { HttpError } from '../platform/http.js';
 
 export interface Routable {
   readonly method: string;
@@ -36,7 +36,7 @@ export class Router<Route extends Routable> {
     for (const route of routes) this.#add(route);
   }
 
-  /** Null if no route matches. Throws an HttpFault with status 400 for a malformed parameter. */
+  /** Null if no route matches. Throws an HttpError with status 400 for a malformed parameter. */
   match(method: string, path: string): Match<Route> | null {
     const segments = segmentsOf(path);
     const route = this.#nodeAt(segments)?.routes.get(method === 'HEAD' ? 'GET' : method);
@@ -48,13 +48,13 @@ export class Router<Route extends Routable> {
     return { route, fields };
   }
 
-  /** Like match(), but throws an HttpFault with status 404 or 405 if no route matches. */
+  /** Like match(), but throws an HttpError with status 404 or 405 if no route matches. */
   find(method: string, path: string): Match<Route> {
     const match = this.match(method, path);
     if (match !== null) return match;
     const allow = [...(this.#nodeAt(segmentsOf(path))?.routes.keys() ?? [])].join(', ');
-    if (allow === '') throw new HttpFault(404, this.#notFound(path));
-    throw new HttpFault(405, `${path} does not support ${method}; expected ${allow}`, { allow });
+    if (allow === '') throw new HttpError(404, this.#notFound(path));
+    throw new HttpError(405, `${path} does not support ${method}; expected ${allow}`, { allow });
   }
 
   #nodeAt(segments: readonly string[]): Node<Route> | null {
@@ -90,6 +90,6 @@ function decoded(segment: string): string {
   try {
     return decodeURIComponent(segment);
   } catch {
-    throw new HttpFault(400, `the path has ${segment}, which is not valid percent-encoding`);
+    throw new HttpError(400, `the path has ${segment}, which is not valid percent-encoding`);
   }
 }

@@ -4,7 +4,7 @@
 
 export { AssertionError } from '../base/assert.js';
 export { configure } from '../cli/atlasd.js';
-export { DiskFault } from '../platform/disk-fault.js';
+export { DiskError } from '../platform/disk-fault.js';
 export { systemPlatform } from '../platform/platform.js';
 export { main, validateUsers } from './main.js';
 export { allCommands } from './server/commands/registry.js';

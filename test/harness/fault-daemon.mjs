@@ -16,7 +16,7 @@ import { createServer } from 'node:net';
 
 const root = process.env.HELIOS_FAULT_PROGRAM ?? new URL('../..', import.meta.url).pathname;
 const { program } = await import(`${root}/bin/built.mjs`);
-const { configure, main, systemPlatform, DiskFault, AssertionError, allCommands } =
+const { configure, main, systemPlatform, DiskError, AssertionError, allCommands } =
   program('atlasd');
 const { disk, clock } = systemPlatform;
 
@@ -65,7 +65,7 @@ const COMMANDS = {
 };
 
 function fault(operation, path, code) {
-  return new DiskFault(operation, path, Object.assign(new Error(code), { code }));
+  return new DiskError(operation, path, Object.assign(new Error(code), { code }));
 }
 
 /** The error that this operation fails with, or null. */

@@ -2,8 +2,8 @@
 // connections stay open, so that it can be asked again and again.
 
 import { parseEndpoint } from '../../config/endpoint.js';
-import { Wrong } from '../../config/problem.js';
-import { Refusal } from './errors.js';
+import { InvalidValue } from '../../config/problem.js';
+import { CliError } from './errors.js';
 import { peerFields } from './members.js';
 import { NodeClient } from './node-client.js';
 import type { CliSession } from './session.js';
@@ -97,7 +97,7 @@ export class ClusterWatch {
     } catch (error) {
       if (/unknown command/i.test((error as Error).message)) {
         const { address } = await this.#session.connected();
-        throw new Refusal(`${address} is a Redis or Valkey server, not a Helios node`);
+        throw new CliError(`${address} is a Redis or Valkey server, not a Helios node`);
       }
       for (const client of this.#clients.values()) {
         const reply = await client.ask(['RAFT.LISTPEERS'], ANSWER_MS).catch(() => null);
@@ -131,7 +131,7 @@ export class ClusterWatch {
     const known = this.#clients.get(address);
     if (known !== undefined) return known;
     const at = parseEndpoint(address, false);
-    if (at instanceof Wrong) throw new Error('its client address is unknown');
+    if (at instanceof InvalidValue) throw new Error('its client address is unknown');
     const client = new NodeClient(at, this.#session.access, ANSWER_MS);
     this.#clients.set(address, client);
     await client.connect();

@@ -1,7 +1,7 @@
 // `completion`: a script that makes a shell complete the subcommands and options of helios-cli.
 
 import type { Option } from 'commander';
-import { Refusal } from './errors.js';
+import { CliError } from './errors.js';
 import type { Subcommand } from './subcommand.js';
 
 const SHELLS = ['bash', 'zsh', 'fish'] as const;
@@ -18,7 +18,7 @@ export function completionSubcommand(
     help: 'print a completion script for bash, zsh or fish',
     run: async (_, [shell]) => {
       const known = SHELLS.find((name) => name === shell);
-      if (known === undefined) throw new Refusal(`${shell}: expected ${SHELLS.join(', ')}`);
+      if (known === undefined) throw new CliError(`${shell}: expected ${SHELLS.join(', ')}`);
       const script = { bash, zsh, fish }[known](shown, options);
       return { lines: script.split('\n'), data: script };
     },

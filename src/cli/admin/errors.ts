@@ -1,10 +1,10 @@
 // Errors that the user of helios-cli gets to read.
 
 /** What was asked for is not done, and why. */
-export class Refusal extends Error {}
+export class CliError extends Error {}
 
 /** A node gave no answer. */
-export class Unreachable extends Error {
+export class UnreachableError extends Error {
   /** The command may have been executed. */
   readonly sent: boolean;
 
@@ -15,7 +15,7 @@ export class Unreachable extends Error {
 }
 
 /** A node rejected the credentials. */
-export class LoginRejected extends Unreachable {
+export class LoginRejectedError extends UnreachableError {
   constructor(address: string) {
     super(`${address} rejected the username or password`, false);
   }

@@ -2,7 +2,7 @@
 
 import { parseStoreUrl } from '../../client/connection/store-url.js';
 import { formatEndpoint } from '../../config/endpoint.js';
-import { Refusal } from './errors.js';
+import { CliError } from './errors.js';
 import type { NodeAddress, NodeCredentials } from './node-client.js';
 import type { CliSession } from './session.js';
 import { askAboutShards } from './shards/shard-view.js';
@@ -47,7 +47,7 @@ export const IMPORT_SUBCOMMAND: Subcommand = {
       await new ImportTarget(session).cancel();
       return { lines: ['cancelled'], data: { cancelled: true } };
     }
-    if ((await askAboutShards(session, 'LIST')).length > 0) throw new Refusal(SEVERAL);
+    if ((await askAboutShards(session, 'LIST')).length > 0) throw new CliError(SEVERAL);
     const { runImport } = await import('../import/run.js');
     const { Source } = await import('../import/source.js');
     const [hosts, access] = sourceOf(from ?? '', session);
@@ -84,8 +84,8 @@ function sourceOf(
   session: CliSession,
 ): readonly [readonly NodeAddress[], NodeCredentials] {
   const found = parseStoreUrl(url);
-  if (typeof found === 'string') throw new Refusal(`--from: ${found}`);
+  if (typeof found === 'string') throw new CliError(`--from: ${found}`);
   const { hosts, username, password } = found;
-  if (hosts.length === 0) throw new Refusal('--from: give the address of a server');
+  if (hosts.length === 0) throw new CliError('--from: give the address of a server');
   return [hosts, { username, password, tls: found.tls ? session.certificates() : null }];
 }

@@ -5,7 +5,7 @@ import { moveJobs } from '../../client/jobs/move.js';
 import { JobQueue } from '../../client/jobs/queue.js';
 import type { JobState } from '../../client/jobs/queue-view.js';
 import { systemClock } from '../../platform/clock.js';
-import { Refusal } from './errors.js';
+import { CliError } from './errors.js';
 import { PLACES, PREFIX, prefixIn, queueNamed } from './jobs.js';
 import type { CliSession } from './session.js';
 import type { Answer, Subcommand, SubcommandOption } from './subcommand.js';
@@ -32,7 +32,7 @@ export const JOB_CHANGE_SUBCOMMANDS: readonly Subcommand[] = [
     options: [PREFIX, STATE],
     help: 'move jobs to another queue, where they start over',
     run: async (session, [name = '', to = '', ...ids], given) => {
-      if (name === to) throw new Refusal('expected another queue');
+      if (name === to) throw new CliError('expected another queue');
       const from = await queueNamed(session, name, given);
       const other = new JobQueue(await session.store(), to, { prefix: prefixIn(given) });
       return changed(from, ids, given, 'moved', (some) => moveJobs(from, other, some));
@@ -88,7 +88,7 @@ async function changed(
   run: Change,
 ): Promise<Answer> {
   const places = given.state as readonly JobState[] | undefined;
-  if (ids.length > 0 === (places !== undefined)) throw new Refusal('expected ids, or --state');
+  if (ids.length > 0 === (places !== undefined)) throw new CliError('expected ids, or --state');
   let count = 0;
   for (const place of places ?? []) count += await admin.eachIn(place, run);
   const results = ids.length === 0 ? [] : await run(ids);
@@ -97,7 +97,7 @@ async function changed(
   const missing = ids.filter((_, at) => results[at] !== true);
   if (missing.length === 0) return { lines: [`${text}.`], data: { changed: count } };
   const why = `not found, or in another state: ${missing.join(', ')}`;
-  throw new Refusal(`${why}\n${text}`);
+  throw new CliError(`${why}\n${text}`);
 }
 
 async function drop(

@@ -4,7 +4,7 @@ import { JobQueue } from '../../client/jobs/queue.js';
 import { NoResult } from '../../client/jobs/results.js';
 import { keptPlan, nextOf } from '../../client/jobs/schedule.js';
 import { isoOf } from '../../platform/calendar.js';
-import { Refusal } from './errors.js';
+import { CliError } from './errors.js';
 import { PREFIX, prefixIn, queueNamed } from './jobs.js';
 import type { CliSession } from './session.js';
 import type { Answer, Subcommand } from './subcommand.js';
@@ -106,7 +106,7 @@ async function unschedule(
 ): Promise<Answer> {
   const { slots } = await queueNamed(session, queue, given);
   if (await slots.forget(name)) return { lines: [`Schedule ${name} was deleted.`], data: 'OK' };
-  throw new Refusal(`${queue} has no schedule named ${name}`);
+  throw new CliError(`${queue} has no schedule named ${name}`);
 }
 
 async function result(
@@ -122,7 +122,7 @@ async function result(
     return { lines: [JSON.stringify(found)], data: { done: true, result: found } };
   } catch (error) {
     if (!(error instanceof NoResult)) throw error;
-    if (error.code !== 'E_JOB_LATE') throw new Refusal(error.message);
+    if (error.code !== 'E_JOB_LATE') throw new CliError(error.message);
     const how = progress === undefined ? '' : ` Its progress is ${JSON.stringify(progress)}.`;
     return {
       lines: [`The job has not finished.${how}`],

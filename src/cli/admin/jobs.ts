@@ -4,7 +4,7 @@ import { JsonText } from '../../client/jobs/json-text.js';
 import { JobQueue } from '../../client/jobs/queue.js';
 import { shownName, statsOrProblem } from '../../client/jobs/queue-names.js';
 import type { JobInfo, JobState, QueueStats } from '../../client/jobs/queue-view.js';
-import { Refusal } from './errors.js';
+import { CliError } from './errors.js';
 import type { CliSession } from './session.js';
 import type { Answer, Subcommand, SubcommandOption } from './subcommand.js';
 import { amountText, countText, spanText, table } from './table.js';
@@ -109,7 +109,7 @@ export async function queueNamed(
   const more = known.length > NAMED ? ` and ${countText(known.length - NAMED)} more` : '';
   const named = known.slice(0, NAMED).map(shownName).join(', ') + more;
   const there = known.length === 0 ? 'there are none' : `there are ${named}`;
-  throw new Refusal(`there is no queue ${name}; ${there}`);
+  throw new CliError(`there is no queue ${name}; ${there}`);
 }
 
 async function list(session: CliSession, _args: readonly string[], given: Given): Promise<Answer> {
@@ -170,7 +170,7 @@ async function show(
   const { admin } = await queueNamed(session, name, given);
   if (id !== undefined) {
     const job = await admin.get(id);
-    if (job === null) throw new Refusal(`${name} has no job ${id}; it may be done`);
+    if (job === null) throw new CliError(`${name} has no job ${id}; it may be done`);
     const { payload: _, payloadText, ...more } = job;
     const lines = JSON.stringify(more, null, 2).replace(/\n}$/, ',').split('\n');
     return { lines: [...lines, `  "payload": ${payloadText}`, '}'], data: asSent(job) };
@@ -229,7 +229,7 @@ async function purge(
 function counted(done: readonly boolean[], ids: readonly string[]): number {
   const missing = ids.filter((_, at) => done[at] !== true);
   if (missing.length === 0) return ids.length;
-  throw new Refusal(
+  throw new CliError(
     `not in the dead-letter queue: ${missing.join(', ')}; any other jobs were processed`,
   );
 }

@@ -1,7 +1,7 @@
 // Legacy subcommands. The read-only ones still work; the others fail and name their replacement.
 
 import { keySlot } from '../../base/key-slot.js';
-import { Refusal } from './errors.js';
+import { CliError } from './errors.js';
 import { peerFields } from './members.js';
 import type { CliSession } from './session.js';
 import { askAboutShards, ShardClients } from './shards/shard-view.js';
@@ -27,7 +27,7 @@ export const LEGACY_SUBCOMMANDS: readonly Subcommand[] = [
 ];
 
 function refused(name: string, args: string, help: string, why: string): Subcommand {
-  const run = () => Promise.reject(new Refusal(`${name}: ${why}`));
+  const run = () => Promise.reject(new CliError(`${name}: ${why}`));
   return { name, args, help, run, isHidden: true };
 }
 

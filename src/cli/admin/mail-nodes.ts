@@ -9,7 +9,7 @@ import {
 import type { ClusterNode, ClusterView } from '../../client/coordination/view.js';
 import { systemClock } from '../../platform/clock.js';
 import { pause } from '../../platform/deadline.js';
-import { Refusal } from './errors.js';
+import { CliError } from './errors.js';
 import type { CliSession } from './session.js';
 import type { Answer, Subcommand, SubcommandOption } from './subcommand.js';
 import { amountText, spanText, table } from './table.js';
@@ -57,17 +57,17 @@ function change(word: string, state: WantedState, help: string): Subcommand {
       const store = await session.store();
       const prefix = prefixOf(given);
       if (find(await lookAtCluster(store, prefix), id) === undefined) {
-        throw new Refusal(`there is no SMTP node ${id}; "smtp" lists them`);
+        throw new CliError(`there is no SMTP node ${id}; "smtp" lists them`);
       }
       await wantState(store, prefix, id, state);
       const deadline = systemClock.monotonic() + WAIT_MS;
       for (;;) {
         const node = find(await lookAtCluster(store, prefix), id);
         if (node === undefined || !node.isRunning) {
-          throw new Refusal(`${id} is not running; it will be ${WORDS[state]} when it starts`);
+          throw new CliError(`${id} is not running; it will be ${WORDS[state]} when it starts`);
         }
         if (node.state === state) return { lines: [`${id} is ${WORDS[state]}.`], data: node };
-        if (systemClock.monotonic() > deadline) throw new Refusal(`${id} is still ${node.state}`);
+        if (systemClock.monotonic() > deadline) throw new CliError(`${id} is still ${node.state}`);
         await pause(systemClock, LOOK_MS);
       }
     },
@@ -90,9 +90,9 @@ async function remove(
   given: Given,
 ): Promise<Answer> {
   const outcome = await forgetNode(await session.store(), prefixOf(given), id);
-  if (outcome === 'unknown') throw new Refusal(`there is no SMTP node ${id}; "smtp" lists them`);
+  if (outcome === 'unknown') throw new CliError(`there is no SMTP node ${id}; "smtp" lists them`);
   if (outcome === 'removed') return { lines: [`${id} was removed.`], data: 'OK' };
-  throw new Refusal(
+  throw new CliError(
     `${id} is still running. Stop it first: a stopped node removes itself from the list`,
   );
 }

@@ -3,11 +3,11 @@
 
 import { lookAtCluster } from '../../client/coordination/cluster.js';
 import { policyPrefix } from '../../client/coordination/refusals.js';
-import { Wrong } from '../../config/problem.js';
+import { InvalidValue } from '../../config/problem.js';
 import type { Limit } from '../../mail/limits/limit.js';
 import { OverrideStore } from '../../mail/limits/override-store.js';
 import { applyOverride, type Override, parseTarget } from '../../mail/limits/override-table.js';
-import { Refusal } from './errors.js';
+import { CliError } from './errors.js';
 import { NAMESPACE, prefixOf } from './mail-nodes.js';
 import type { CliSession } from './session.js';
 import type { Answer, Subcommand } from './subcommand.js';
@@ -64,11 +64,12 @@ async function set(
 ): Promise<Answer> {
   const { row, outdated } = await findLimit(session, prefixOf(given), name);
   const target = parseTarget(row.by, who);
-  if (target instanceof Wrong) throw new Refusal(`${name} counts by ${row.by}: ${target.what}`);
+  if (target instanceof InvalidValue)
+    throw new CliError(`${name} counts by ${row.by}: ${target.what}`);
   const { per, burst } = given as Pick<Override, 'per' | 'burst'>;
   const override = { limit: name, target, max, per, burst };
   const limit = applyOverride(row, override);
-  if (limit instanceof Wrong) throw new Refusal(limit.what);
+  if (limit instanceof InvalidValue) throw new CliError(limit.what);
   await new OverrideStore(await session.store(), prefixOf(given)).set(override);
   const lines = [`The limit ${name} is now ${max}${per ? ` per ${per}` : ''} for ${target}.`];
   if (outdated.length > 0)
@@ -89,7 +90,7 @@ async function unset(
     .map((wanted) => overrides.find(({ target }) => target === wanted))
     .find((override) => override !== undefined);
   if (found === undefined) {
-    throw new Refusal(`${name} has no override for ${who}; "smtp overrides" lists them`);
+    throw new CliError(`${name} has no override for ${who}; "smtp overrides" lists them`);
   }
   await store.delete(found);
   return { lines: [`Removed the override of ${name} for ${found.target}.`], data: 'OK' };
@@ -112,7 +113,7 @@ async function findLimit(
     const names = [...new Set(rows.map((one) => one.name))].join(', ');
     const hint =
       names === '' ? 'start a node of version 0.4.0 or later with it' : `expected ${names}`;
-    throw new Refusal(`no running node has a limit named ${name}; ${hint}`);
+    throw new CliError(`no running node has a limit named ${name}; ${hint}`);
   }
   return {
     row,

@@ -3,7 +3,7 @@
 import { Cluster } from 'ioredis';
 import { domainOf, parseDomainEntry } from '../../mail/address/domains.js';
 import { mailKeys } from '../../mail/keys.js';
-import { Refusal } from './errors.js';
+import { CliError } from './errors.js';
 import { NAMESPACE, prefixOf } from './mail-nodes.js';
 import type { CliSession } from './session.js';
 import { atEachShard } from './shards/each-shard.js';
@@ -60,7 +60,7 @@ async function clear(
 function selectorFor(who: string): (address: string) => boolean {
   const at = who.lastIndexOf('@');
   const domain = parseDomainEntry(who.slice(at + 1));
-  if (domain === null) throw new Refusal(`"${who}" is neither an address nor a domain`);
+  if (domain === null) throw new CliError(`"${who}" is neither an address nor a domain`);
   const start = at > 0 ? who.slice(0, at + 1).toLowerCase() : '';
   return (address) => address.startsWith(start) && domainOf(address) === domain;
 }

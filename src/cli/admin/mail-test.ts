@@ -7,7 +7,7 @@ import type { Store } from '../../client/connection/store.js';
 import { lookAtCluster } from '../../client/coordination/cluster.js';
 import type { ClusterNode } from '../../client/coordination/view.js';
 import { formatEndpoint, parseEndpoint } from '../../config/endpoint.js';
-import { Wrong } from '../../config/problem.js';
+import { InvalidValue } from '../../config/problem.js';
 import { mailKeys } from '../../mail/keys.js';
 import {
   PROBE_MS,
@@ -15,7 +15,7 @@ import {
   probeAddress,
   UNKNOWN_TEST,
 } from '../../mail/receive/test-probe.js';
-import { Refusal } from './errors.js';
+import { CliError } from './errors.js';
 import { NAMESPACE, prefixOf } from './mail-nodes.js';
 import { type NodeVisit, visitProblems } from './mail-test-problems.js';
 import type { CliSession } from './session.js';
@@ -113,8 +113,8 @@ function explain(reply: string): string {
 
 function targetOf(text: string): SmtpTestTarget {
   const at = parseEndpoint(/^[^:]*$|\]$/.test(text) ? `${text}:${SMTP_PORT}` : text, false);
-  if (at instanceof Wrong || /^\d+$/.test(text)) {
-    throw new Refusal(`${text} is not an address; expected host or host:port`);
+  if (at instanceof InvalidValue || /^\d+$/.test(text)) {
+    throw new CliError(`${text} is not an address; expected host or host:port`);
   }
   return { ...at, hasImplicitTls: at.port === IMPLICIT_TLS_PORT, proxyFrom: [] };
 }
@@ -126,11 +126,11 @@ async function run(
 ): Promise<Answer> {
   const balancers = addresses.map(targetOf);
   const isDirect = given.direct !== false;
-  if (!isDirect && balancers.length === 0) throw new Refusal('--no-direct needs an address');
+  if (!isDirect && balancers.length === 0) throw new CliError('--no-direct needs an address');
   const store = await session.store();
   const { nodes } = await lookAtCluster(store, prefixOf(given));
   const active = nodes.filter(({ state, isRunning }) => isRunning && state === 'active');
-  if (active.length === 0) throw new Refusal('no SMTP node is in service; "smtp list" shows them');
+  if (active.length === 0) throw new CliError('no SMTP node is in service; "smtp list" shows them');
   const test = new SmtpTest(store, prefixOf(given));
   for (const node of isDirect ? active : []) await test.visitNode(node);
   for (const target of balancers) await test.visitBalancer(target, active.length);

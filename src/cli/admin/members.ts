@@ -3,7 +3,7 @@
 import { systemClock } from '../../platform/clock.js';
 import { pause } from '../../platform/deadline.js';
 import { shown } from './data.js';
-import { Refusal } from './errors.js';
+import { CliError } from './errors.js';
 import type { CliSession } from './session.js';
 import type { Answer, Subcommand } from './subcommand.js';
 
@@ -101,7 +101,7 @@ export function peerFields(line: string): Record<string, string> {
 async function replicationFactor(session: CliSession, feature: string): Promise<number> {
   const found = /^raft_replication_factor:(\d+)/m.exec(String(await session.ask(['RAFT.STATUS'])));
   if (found !== null) return Number(found[1]);
-  throw new Refusal(`${feature} needs version 0.4.0 or later on all members`);
+  throw new CliError(`${feature} needs version 0.4.0 or later on all members`);
 }
 
 async function replication(session: CliSession, args: readonly string[]): Promise<Answer> {
@@ -116,7 +116,7 @@ async function roleOption(
   options: Readonly<Record<string, unknown>>,
 ): Promise<string[]> {
   const roles = ['replica', 'spare'].filter((role) => options[role] === true);
-  if (roles.length > 1) throw new Refusal('use either --replica or --spare');
+  if (roles.length > 1) throw new CliError('use either --replica or --spare');
   if (roles.length > 0) await replicationFactor(session, `--${roles[0]}`);
   return roles;
 }
@@ -139,7 +139,7 @@ async function add(
   for (let before = ''; ; ) {
     const peers = (await peerLines(session)).map(peerFields);
     const peer = peers.find(({ id }) => id === args[0]);
-    if (peer === undefined) throw new Refusal(`${args[0]} is no longer a member`);
+    if (peer === undefined) throw new CliError(`${args[0]} is no longer a member`);
     if (peer.role !== 'learner') return { lines: [`${args[0]} is a voter`], data: 'OK' };
     if (isCurrentReplica(peer)) return { lines: [`${args[0]} is a read replica`], data: 'OK' };
     const line = `${args[0]}: ${peer.match} entries received, ${peer.lag} remaining`;

@@ -4,7 +4,7 @@ import type { ConnectionOptions } from 'node:tls';
 import { Redis } from 'ioredis';
 import { challengingConnector } from '../../client/connection/challenge.js';
 import { formatEndpoint } from '../../config/endpoint.js';
-import { LoginRejected, Unreachable } from './errors.js';
+import { LoginRejectedError, UnreachableError } from './errors.js';
 
 export interface NodeAddress {
   readonly host: string;
@@ -62,7 +62,7 @@ export class NodeClient {
     });
   }
 
-  /** Rejects with Unreachable, also if the node refuses the login. */
+  /** Rejects with UnreachableError, also if the node refuses the login. */
   async connect(): Promise<void> {
     try {
       await within(this.#connectMs, this.#redis.connect());
@@ -71,7 +71,7 @@ export class NodeClient {
     }
   }
 
-  /** Resolves with the reply. Rejects with the error of the node, or with Unreachable. */
+  /** Resolves with the reply. Rejects with the error of the node, or with UnreachableError. */
   ask([word, ...args]: Words, withinMs = ANSWER_MS): Promise<unknown> {
     return this.#reply(withinMs, this.#redis.call(String(word), args));
   }
@@ -88,7 +88,10 @@ export class NodeClient {
     } catch (error) {
       if ((error as Error).name === 'ReplyError') throw error;
       const why = this.#lastError || (error as Error).message;
-      throw new Unreachable(`${this.address} did not answer: ${why}; the outcome is unknown`, true);
+      throw new UnreachableError(
+        `${this.address} did not answer: ${why}; the outcome is unknown`,
+        true,
+      );
     }
   }
 
@@ -96,17 +99,17 @@ export class NodeClient {
     this.#redis.disconnect();
   }
 
-  #unreachable(reason: string): Unreachable {
+  #unreachable(reason: string): UnreachableError {
     if (/WRONGPASS|NOAUTH|invalid password/.test(reason)) {
-      return new LoginRejected(this.address);
+      return new LoginRejectedError(this.address);
     }
     if (/closed/.test(reason)) {
       const ask = 'check that this is the Redis client port, and whether it needs --tls';
-      return new Unreachable(`${this.address} closed the connection: ${ask}`, false);
+      return new UnreachableError(`${this.address} closed the connection: ${ask}`, false);
     }
     // The system names the address once more.
     const why = reason.replace(/^connect (E\w+) .*$/, '$1');
-    return new Unreachable(`${this.address} cannot be reached: ${why}`, false);
+    return new UnreachableError(`${this.address} cannot be reached: ${why}`, false);
   }
 }
 

@@ -17,7 +17,7 @@ import { BACKUP_SUBCOMMANDS, LOG_SUBCOMMAND } from './backup.js';
 import { completionSubcommand } from './completion.js';
 import { DATA_SUBCOMMANDS } from './data.js';
 import { DOCTOR_SUBCOMMAND } from './doctor.js';
-import { Refusal, Unreachable } from './errors.js';
+import { CliError, UnreachableError } from './errors.js';
 import { EVENTS_SUBCOMMAND } from './events.js';
 import { IMPORT_SUBCOMMAND } from './import.js';
 import { JOB_CHANGE_SUBCOMMANDS } from './job-changes.js';
@@ -204,14 +204,14 @@ async function run(
 function report(error: unknown, terminal: Terminal): number {
   const text = error instanceof Error ? error.message : String(error);
   const isReply = error instanceof Error && error.name === 'ReplyError';
-  const isKnown = error instanceof Refusal || error instanceof OperationalError || isReply;
-  if (!isKnown && !(error instanceof Unreachable)) throw error;
+  const isKnown = error instanceof CliError || error instanceof OperationalError || isReply;
+  if (!isKnown && !(error instanceof UnreachableError)) throw error;
   for (const line of text.split('\n')) terminal.error(`helios-cli: ${line.replace(/^ERR /, '')}`);
-  const isUnknown = error instanceof Unreachable ? error.sent : text.startsWith('UNKNOWN');
+  const isUnknown = error instanceof UnreachableError ? error.sent : text.startsWith('UNKNOWN');
   return isUnknown ? STATUS.unknown : STATUS.failed;
 }
 
-/** Throws Refusal. */
+/** Throws CliError. */
 function openSession(options: Options, terminal: Terminal, at: StoreAddress): CliSession {
   const { env } = terminal;
   const password = options.password ?? (at.password || (env.HELIOS_PASSWORD ?? ''));
@@ -224,7 +224,7 @@ function openSession(options: Options, terminal: Terminal, at: StoreAddress): Cl
   return new CliSession(terminal, options.json === true, address, () => tlsOptions(options));
 }
 
-/** --host comes first, then --url, --port and VALKEY_URL. Rejects with Refusal. */
+/** --host comes first, then --url, --port and VALKEY_URL. Rejects with CliError. */
 async function addressOf(
   { host, port, url }: Options,
   fromEnvironment: string | undefined,
@@ -237,12 +237,12 @@ async function addressOf(
     const { service } = found;
     if (service === undefined) return found;
     const named = await hostsOf(service, []).catch((error: unknown) => {
-      throw new Refusal(`no nodes found for ${service}: ${reasonOf(error)}`);
+      throw new CliError(`no nodes found for ${service}: ${reasonOf(error)}`);
     });
     return { ...found, hosts: named };
   }
   const name = host !== undefined ? '--host' : url !== undefined ? '--url' : 'VALKEY_URL';
-  throw new Refusal(`${name}: ${found}`);
+  throw new CliError(`${name}: ${found}`);
 }
 
 function hosts(text: string, port: number): string {
@@ -259,7 +259,7 @@ function tlsOptions({ cacert, cert, key, insecure }: Options): ConnectionOptions
     const read = files.map(([name, file]) => [name, asciiText(readFileSync(file!))] as const);
     return { ...Object.fromEntries(read), rejectUnauthorized: insecure !== true };
   } catch (error) {
-    throw new Refusal((error as Error).message);
+    throw new CliError((error as Error).message);
   }
 }
 

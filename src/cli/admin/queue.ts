@@ -14,7 +14,7 @@ import {
   QueueControl,
 } from '../../mail/queue/queue-control.js';
 import { systemClock } from '../../platform/clock.js';
-import { Refusal } from './errors.js';
+import { CliError } from './errors.js';
 import { NAMESPACE, prefixOf } from './mail-nodes.js';
 import type { CliSession } from './session.js';
 import type { Answer, Subcommand, SubcommandOption } from './subcommand.js';
@@ -99,10 +99,10 @@ function change(what: MailChange, help: string, done: string): Subcommand {
     options: [...FILTER, ALL],
     run: async (session, ids, given) => {
       const isChosen = ['state', 'from', 'to', 'older', 'all'].some((name) => name in given);
-      if (ids.length > 0 && isChosen) throw new Refusal('expected ids or options, not both');
+      if (ids.length > 0 && isChosen) throw new CliError('expected ids or options, not both');
       if (ids.length > 0) return changeSome(session, what, done, ids, given);
       if (isChosen) return changeAll(session, what, done, given);
-      throw new Refusal('which messages? expected ids, --from, --to, --state, --older or --all');
+      throw new CliError('which messages? expected ids, --from, --to, --state, --older or --all');
     },
   };
 }
@@ -239,8 +239,8 @@ async function cat(
   for await (const bytes of body) session.terminal.write(bytes);
 }
 
-function noMessage(id: string): Refusal {
-  return new Refusal(`${id} is not in the queue: it was delivered, returned or deleted`);
+function noMessage(id: string): CliError {
+  return new CliError(`${id} is not in the queue: it was delivered, returned or deleted`);
 }
 
 async function changeSome(
@@ -257,7 +257,7 @@ async function changeSome(
   if (others.length === 0) return changedText(count, done);
   const states = await Promise.all(others.map(async (id) => (await control.show(id))?.state));
   const why = others.map((id, at) => `${id} is ${states[at] ?? 'not in the queue'}`);
-  throw new Refusal([...why, `${amountText(count, 'message')} ${done}`].join('\n'));
+  throw new CliError([...why, `${amountText(count, 'message')} ${done}`].join('\n'));
 }
 
 async function changeAll(

@@ -1,11 +1,11 @@
 // A copy of the data of a member that this program is connected to (BACKUP).
 
 import { parseEndpoint } from '../../config/endpoint.js';
-import { Wrong } from '../../config/problem.js';
+import { InvalidValue } from '../../config/problem.js';
 import type { CopyFacts, DataCopy, LogPiece } from '../../store/backup/copy.js';
 import type { Position } from '../../store/backup/moment.js';
 import { ClusterWatch, type MemberView } from './cluster-view.js';
-import { Refusal } from './errors.js';
+import { CliError } from './errors.js';
 import { NodeClient } from './node-client.js';
 import type { CliSession } from './session.js';
 
@@ -23,9 +23,9 @@ export async function remoteCopy(session: CliSession): Promise<RemoteCopy> {
   const watch = new ClusterWatch(session, ['server', 'replication', 'raft']);
   const { members, leader } = await watch.look().finally(() => watch.close());
   const [member] = members.filter(({ info }) => info !== null).sort(byUse);
-  if (member === undefined) throw new Refusal('no member is reachable at its client address');
+  if (member === undefined) throw new CliError('no member is reachable at its client address');
   const at = parseEndpoint(member.address, false);
-  if (at instanceof Wrong) throw new Refusal(`the address of ${member.id} is not known`);
+  if (at instanceof InvalidValue) throw new CliError(`the address of ${member.id} is not known`);
   const client = new NodeClient(at, session.access, CONNECT_MS);
   try {
     await client.connect();
@@ -37,7 +37,7 @@ export async function remoteCopy(session: CliSession): Promise<RemoteCopy> {
   } catch (error) {
     client.close();
     if (!/unknown command/i.test((error as Error).message)) throw error;
-    throw new Refusal(`${member.id} runs an older version that does not support backups`);
+    throw new CliError(`${member.id} runs an older version that does not support backups`);
   }
 }
 

@@ -2,7 +2,7 @@
 
 import { InvalidArgumentError } from 'commander';
 import { type Kind, list, nodeId } from '../../config/kinds.js';
-import { Wrong } from '../../config/problem.js';
+import { InvalidValue } from '../../config/problem.js';
 import { parseMoment } from '../../store/backup/moment.js';
 import { entryMark } from '../../store/settings/entry-mark.js';
 import type { RestoreRequest } from '../restore/restore.js';
@@ -53,7 +53,7 @@ export const RESTORE_SUBCOMMAND: Subcommand = {
 function reading<T>({ parse, expected }: Kind<T>): (text: string) => T {
   return (text) => {
     const value = parse(text);
-    if (value instanceof Wrong) throw new InvalidArgumentError(`expected ${expected}`);
+    if (value instanceof InvalidValue) throw new InvalidArgumentError(`expected ${expected}`);
     return value;
   };
 }

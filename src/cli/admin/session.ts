@@ -13,7 +13,7 @@ import {
 import { silentLogger } from '../../observe/logger.js';
 import { systemClock } from '../../platform/clock.js';
 import { pause } from '../../platform/deadline.js';
-import { Refusal, Unreachable } from './errors.js';
+import { CliError, UnreachableError } from './errors.js';
 import { type NodeAddress, NodeClient, type NodeCredentials, type Words } from './node-client.js';
 import type { Terminal } from './terminal.js';
 
@@ -27,7 +27,7 @@ export class CliSession {
   readonly terminal: Terminal;
   readonly isJson: boolean;
   readonly access: NodeCredentials;
-  /** What the command line says about certificates. Throws Refusal. */
+  /** What the command line says about certificates. Throws CliError. */
   readonly certificates: () => ConnectionOptions;
   readonly #address: StoreAddress;
   #hosts: readonly NodeAddress[];
@@ -78,7 +78,7 @@ export class CliSession {
     try {
       return await ask(client);
     } catch (error) {
-      const isLost = error instanceof Unreachable;
+      const isLost = error instanceof UnreachableError;
       if (isLost) this.#drop(client);
       const rest = this.#hosts.slice(this.#hosts.indexOf(client.at) + 1);
       if (isLost || rest.length === 0 || !ASK_ANOTHER.test((error as Error).message)) throw error;
@@ -91,7 +91,7 @@ export class CliSession {
   /** The connection to the first node that can be reached. */
   async connected(): Promise<NodeClient> {
     const problem = discoverySecretProblem(this.#address, this.access.discoverySecrets ?? []);
-    if (problem !== null) throw new Refusal(`STORE_DISCOVERY_SECRET ${problem}`);
+    if (problem !== null) throw new CliError(`STORE_DISCOVERY_SECRET ${problem}`);
     if (this.#hosts.length === 0) this.#hosts = await this.#discover();
     this.#client ??= await this.#first(this.#hosts);
     return this.#client;
@@ -108,7 +108,9 @@ export class CliSession {
       } catch (error) {
         await pause(systemClock, LOOKUP_PAUSE_MS);
         if (systemClock.monotonic() < deadline) continue;
-        throw new Refusal(`no nodes found for ${describeStore(this.#address)}: ${reasonOf(error)}`);
+        throw new CliError(
+          `no nodes found for ${describeStore(this.#address)}: ${reasonOf(error)}`,
+        );
       }
     }
   }
@@ -139,7 +141,7 @@ export class CliSession {
       observe: () => {},
     });
     if (await this.#store.waitUntilUp(CONNECT_MS)) return this.#store;
-    throw new Unreachable(`${client.address} cannot be reached any more`, false);
+    throw new UnreachableError(`${client.address} cannot be reached any more`, false);
   }
 
   /** Tells how far long work is, if somebody looks, and not too often. */
@@ -172,7 +174,7 @@ export class CliSession {
         failures.push((error as Error).message);
       }
     }
-    throw new Refusal(failures.join('\n'));
+    throw new CliError(failures.join('\n'));
   }
 }
 

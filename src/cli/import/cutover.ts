@@ -2,7 +2,7 @@
 // fences the source and opens the target. At no time do both sides accept writes.
 
 import { reasonOf } from '../../base/errors.js';
-import { Refusal, Unreachable } from '../admin/errors.js';
+import { CliError, UnreachableError } from '../admin/errors.js';
 import { findDifference } from './comparison.js';
 import type { Feed } from './feed.js';
 import { keyCounts } from './info.js';
@@ -50,17 +50,17 @@ export async function cutOver(cutover: Cutover): Promise<CutoverReport> {
     const notes = ['The source now refuses writes.', ...hints];
     return { keys, pauseMs: Date.now() - begun, notes };
   } catch (error) {
-    if (isEnding && error instanceof Unreachable) {
+    if (isEnding && error instanceof UnreachableError) {
       const advice =
         'The target may be accepting writes, so the source still refuses them. The cutover is ' +
         'complete if IMPORT STATUS on the target returns null and the target has the keys; ' +
         'otherwise repeat the command.';
-      throw new Unreachable([error.message, advice, ...hints].join('\n'), true);
+      throw new UnreachableError([error.message, advice, ...hints].join('\n'), true);
     }
     const results = await Promise.allSettled(fences.map((fence) => fence.reopen()));
     const stillClosed = hints.filter((_, at) => results[at]!.status === 'rejected');
     if (stillClosed.length === 0) throw error;
-    throw new Refusal([reasonOf(error), ...stillClosed].join('\n'));
+    throw new CliError([reasonOf(error), ...stillClosed].join('\n'));
   } finally {
     await Promise.all(fences.map((fence) => fence.unpause()));
   }
@@ -74,10 +74,10 @@ async function verify(cutover: Cutover, pausedUntil: number): Promise<number> {
   const difference = await describeDifference(cutover, counts);
   if (difference === null) return [...counts.values()].reduce((sum, keys) => sum + keys, 0);
   if (Date.now() >= pausedUntil) {
-    throw new Refusal('the target did not catch up while writes were paused: repeat the command');
+    throw new CliError('the target did not catch up while writes were paused: repeat the command');
   }
   await target.follow(DIVERGED, target.offset);
-  throw new Refusal(`cutover cancelled: ${difference}. Repeat the command to make a new copy`);
+  throw new CliError(`cutover cancelled: ${difference}. Repeat the command to make a new copy`);
 }
 
 async function describeDifference(

@@ -8,7 +8,7 @@ import { StreamValue } from '../../store/keyspace/stream.js';
 import { formatId } from '../../store/keyspace/stream-id.js';
 import { type CollectionValue, type Value, valueBytes } from '../../store/keyspace/value.js';
 import { dumpValue, restoreValue, UnsupportedValue } from '../../store/storage/rdb/dump.js';
-import { Refusal } from '../admin/errors.js';
+import { CliError } from '../admin/errors.js';
 
 type Args = readonly string[];
 
@@ -33,9 +33,9 @@ export function decodeDump(key: string, payload: string): Value | undefined {
     if (value !== null) return value;
   } catch (error) {
     if (!(error instanceof UnsupportedValue)) throw error;
-    throw new Refusal(`cannot import the key ${quoteKey(key)}: it is ${error.message}`);
+    throw new CliError(`cannot import the key ${quoteKey(key)}: it is ${error.message}`);
   }
-  throw new Refusal(`cannot import the key ${quoteKey(key)}: its DUMP format is not supported`);
+  throw new CliError(`cannot import the key ${quoteKey(key)}: its DUMP format is not supported`);
 }
 
 /** Commands that replace a key with `value`. `expireAt` is in Unix ms, or 0 for no expiry. */

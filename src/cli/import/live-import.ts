@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { OperationalError } from '../../base/errors.js';
 import type { ImportStatus } from '../../store/commands/spec.js';
-import { Refusal } from '../admin/errors.js';
+import { CliError } from '../admin/errors.js';
 import { type CutoverReport, cutOver } from './cutover.js';
 import { Feed } from './feed.js';
 import type { Primaries } from './primaries.js';
@@ -141,7 +141,7 @@ export class LiveImport {
     for (const { rdbPath, source } of this.#feeds) {
       const summary = await checkRdb(rdbPath, target).catch((error: unknown) => {
         if (!(error instanceof OperationalError)) throw error;
-        throw new Refusal(error.message.replace(rdbPath, source.address));
+        throw new CliError(error.message.replace(rdbPath, source.address));
       });
       summaries.push(summary);
     }
@@ -207,7 +207,7 @@ async function preflight(source: Source): Promise<WriteFence> {
   try {
     // Older versions replicate scripts and relative TTLs verbatim.
     if (!(Number.parseInt(version, 10) >= 7)) {
-      throw new Refusal(`${source.address} runs version ${version}; a live import needs 7.0`);
+      throw new CliError(`${source.address} runs version ${version}; a live import needs 7.0`);
     }
     const fence = await WriteFence.of(source);
     await fence.check();
@@ -215,7 +215,7 @@ async function preflight(source: Source): Promise<WriteFence> {
     await source.checkDump();
     return fence;
   } catch (error) {
-    throw error instanceof Refusal ? new Refusal(`${error.message}\n${SCAN_HINT}`) : error;
+    throw error instanceof CliError ? new CliError(`${error.message}\n${SCAN_HINT}`) : error;
   }
 }
 

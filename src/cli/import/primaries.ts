@@ -1,6 +1,6 @@
 // Finds the servers to import from: one standalone primary, or every primary of a Redis Cluster.
 
-import { Refusal } from '../admin/errors.js';
+import { CliError } from '../admin/errors.js';
 import type { NodeAddress, NodeCredentials } from '../admin/node-client.js';
 import { keyCounts } from './info.js';
 import { Source } from './source.js';
@@ -26,12 +26,12 @@ export class Primaries {
     try {
       const info = await seed.info();
       if ((info.redis_mode ?? info.server_mode) === 'sentinel') {
-        throw new Refusal(`${seed.address} is a Sentinel: name its master with --sentinel-master`);
+        throw new CliError(`${seed.address} is a Sentinel: name its master with --sentinel-master`);
       }
       if (info.cluster_enabled === '1') return await Primaries.#ofCluster(seed);
       if (info.role === 'slave') {
         const primary = `${info.master_host}:${info.master_port}`;
-        throw new Refusal(`${seed.address} is a replica: import from its primary, ${primary}`);
+        throw new CliError(`${seed.address} is a replica: import from its primary, ${primary}`);
       }
       return new Primaries([new Source(at, access)], null);
     } finally {
@@ -47,7 +47,7 @@ export class Primaries {
       if (!sources.has(id))
         sources.set(id, new Source({ host: host || seed.at.host, port }, seed.access));
     }
-    if (sources.size === 0) throw new Refusal(`the cluster of ${seed.address} serves no slots`);
+    if (sources.size === 0) throw new CliError(`the cluster of ${seed.address} serves no slots`);
     return new Primaries([...sources.values()], layoutOf(ranges));
   }
 
@@ -61,7 +61,7 @@ export class Primaries {
     for (const source of this.sources) {
       const isMigrating = /\[\d+-[<>]-/.test(String(await source.ask(['CLUSTER', 'NODES'])));
       if (isMigrating || layoutOf(await slotRanges(source)) !== this.#layout) {
-        throw new Refusal(RESHARDING);
+        throw new CliError(RESHARDING);
       }
     }
   }

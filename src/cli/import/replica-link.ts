@@ -7,7 +7,7 @@ import { connect as connectTls } from 'node:tls';
 import { reasonOf } from '../../base/errors.js';
 import { formatEndpoint } from '../../config/endpoint.js';
 import { encodeCommand } from '../../store/resp/request.js';
-import { Refusal } from '../admin/errors.js';
+import { CliError } from '../admin/errors.js';
 import type { NodeAddress, NodeCredentials } from '../admin/node-client.js';
 import { SCAN_HINT } from './source.js';
 import { notWritten } from './spool.js';
@@ -70,7 +70,7 @@ export class ReplicaLink {
     if (word === '+CONTINUE' && known !== null) {
       return { stream: stream ?? known.stream, offset: known.offset, isFull: false };
     }
-    if (word !== '+FULLRESYNC') throw new Refusal(`${this.#address} answered PSYNC with ${word}`);
+    if (word !== '+FULLRESYNC') throw new CliError(`${this.#address} answered PSYNC with ${word}`);
     return { stream: stream!, offset: Number(offset), isFull: true };
   }
 
@@ -79,7 +79,7 @@ export class ReplicaLink {
     const header = await this.#line();
     const [, size, marker] = /^\$(?:(\d+)|EOF:(.{40}))$/.exec(header) ?? [];
     if (size === undefined && marker === undefined) {
-      throw new Refusal(`${this.#address} sent no snapshot: ${header}`);
+      throw new CliError(`${this.#address} sent no snapshot: ${header}`);
     }
     const fail = (error: Error): never => {
       throw notWritten(path, error);
@@ -148,7 +148,7 @@ export class ReplicaLink {
       if (done === true) throw new Error('closed by the source; see its log');
       return value;
     } catch (error) {
-      throw new Refusal(
+      throw new CliError(
         `lost the replication link to ${this.#address} (${reasonOf(error)}). ` +
           'Repeat the command to resume',
       );
@@ -166,7 +166,7 @@ export class ReplicaLink {
   async #ask(words: readonly string[]): Promise<string> {
     const line = await this.#send(words);
     if (!line.startsWith('-')) return line;
-    throw new Refusal(`${this.#address} refuses ${words[0]}: ${line.slice(1)}\n${SCAN_HINT}`);
+    throw new CliError(`${this.#address} refuses ${words[0]}: ${line.slice(1)}\n${SCAN_HINT}`);
   }
 
   /** The next line, skipping the keepalive newlines that a primary sends while it saves. */
@@ -178,7 +178,7 @@ export class ReplicaLink {
         this.#rest = this.#rest.subarray(end + 1);
         if (line !== '') return line;
       } else if (this.#rest.length > LINE_BYTES_MAX) {
-        throw new Refusal(`${this.#address} does not speak the replication protocol`);
+        throw new CliError(`${this.#address} does not speak the replication protocol`);
       } else {
         this.#rest = Buffer.concat([this.#rest, await this.#read()]);
       }

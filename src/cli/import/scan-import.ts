@@ -4,7 +4,7 @@
 import { STRING_BYTES_MAX } from '../../base/latin1.js';
 import { dataCommands } from '../../store/commands/registry.js';
 import { restoreLibraries } from '../../store/storage/rdb/dump.js';
-import { Refusal } from '../admin/errors.js';
+import { CliError } from '../admin/errors.js';
 import type { NodeClient } from '../admin/node-client.js';
 import type { CutoverReport } from './cutover.js';
 import { isErrorReply, keyCounts, parseInfo, serverTime } from './info.js';
@@ -88,7 +88,7 @@ async function writeCalls(sources: readonly Source[]): Promise<CallCounts | null
 function refuseIfWritten(before: CallCounts, after: CallCounts, target: ImportTarget): void {
   const names = [...after.keys()].filter((name) => after.get(name) !== (before.get(name) ?? 0));
   if (names.length === 0) return;
-  throw new Refusal(
+  throw new CliError(
     `the source executed writes during the copy (${names.join(', ').toUpperCase()}). Stop all ` +
       `writers and repeat the command, or accept the copy as it is with "${target.endCommand}"`,
   );
@@ -159,7 +159,7 @@ function* commandsOf(
   for (const { key, dump, expireAt } of keys) {
     if (dump === null) continue;
     if (dump.length > STRING_BYTES_MAX) {
-      throw new Refusal(`the key ${quoteKey(key)} is larger than 512 MB, the limit of --scan`);
+      throw new CliError(`the key ${quoteKey(key)} is larger than 512 MB, the limit of --scan`);
     }
     const value = decodeDump(key, dump.latin1Slice());
     if (value === undefined) continue;

@@ -2,7 +2,7 @@
 
 import { setTimeout as pause } from 'node:timers/promises';
 import { formatEndpoint } from '../../config/endpoint.js';
-import { LoginRejected, Refusal, Unreachable } from '../admin/errors.js';
+import { CliError, LoginRejectedError, UnreachableError } from '../admin/errors.js';
 import {
   type NodeAddress,
   NodeClient,
@@ -46,7 +46,7 @@ export class Source {
         failures.push((error as Error).message);
       }
     }
-    throw new Refusal(failures.join('\n'));
+    throw new CliError(failures.join('\n'));
   }
 
   /**
@@ -56,7 +56,7 @@ export class Source {
   async withClient<Result>(work: (client: NodeClient) => Promise<Result>): Promise<Result> {
     const until = Date.now() + BUSY_MS_MAX;
     for (;;) {
-      if (this.#isClosed) throw new Refusal(`the connection to ${this.address} is closed`);
+      if (this.#isClosed) throw new CliError(`the connection to ${this.address} is closed`);
       const isNew = this.#client === null;
       const client = this.#client ?? new NodeClient(this.at, this.access, CONNECT_MS);
       this.#client = client;
@@ -64,10 +64,10 @@ export class Source {
         if (isNew) await client.connect();
         return await work(client);
       } catch (error) {
-        if (error instanceof Unreachable) {
+        if (error instanceof UnreachableError) {
           client.close();
           this.#client = null;
-          if (isNew) throw new Refusal(error.message);
+          if (isNew) throw new CliError(error.message);
         } else if (isErrorReply(error) && error.message.startsWith('BUSY ') && Date.now() < until) {
           await pause(RETRY_MS);
         } else {
@@ -77,11 +77,11 @@ export class Source {
     }
   }
 
-  /** Rejects with a Refusal that names this server and the command. */
+  /** Rejects with a CliError that names this server and the command. */
   ask(words: Words): Promise<unknown> {
     return this.withClient((client) => client.ask(words)).catch((error: unknown) => {
       if (!isErrorReply(error)) throw error;
-      throw new Refusal(`${this.address} refuses ${words[0]}: ${error.message}`);
+      throw new CliError(`${this.address} refuses ${words[0]}: ${error.message}`);
     });
   }
 
@@ -91,7 +91,7 @@ export class Source {
 
   async setting(name: string): Promise<number> {
     const value = configNumber(await this.ask(['CONFIG', 'GET', name]));
-    if (value === null) throw new Refusal(`${this.address} does not have the parameter ${name}`);
+    if (value === null) throw new CliError(`${this.address} does not have the parameter ${name}`);
     return value;
   }
 
@@ -107,9 +107,9 @@ export class Source {
   async offset(): Promise<number> {
     const { role, run_id, master_repl_offset } = await this.info();
     this.#runId ??= run_id;
-    if (run_id !== this.#runId) throw new Refusal(`${this.address} restarted: repeat the command`);
+    if (run_id !== this.#runId) throw new CliError(`${this.address} restarted: repeat the command`);
     if (role === 'master') return Number(master_repl_offset);
-    throw new Refusal(`${this.address} is no longer the primary: import from the new primary`);
+    throw new CliError(`${this.address} is no longer the primary: import from the new primary`);
   }
 
   close(): void {
@@ -128,10 +128,10 @@ async function masterAt(
   try {
     await client.connect();
     const found = await client.ask(['SENTINEL', 'GET-MASTER-ADDR-BY-NAME', name]);
-    if (!Array.isArray(found)) throw new Refusal(`${client.address} knows no master "${name}"`);
+    if (!Array.isArray(found)) throw new CliError(`${client.address} knows no master "${name}"`);
     return { host: String(found[0]), port: Number(found[1]) };
   } catch (error) {
-    const isRefused = access.password !== '' && error instanceof LoginRejected;
+    const isRefused = access.password !== '' && error instanceof LoginRejectedError;
     if (!isRefused) throw error;
     const without = masterAt(at, { ...access, username: '', password: '' }, name);
     return await without.catch(() => {

@@ -3,15 +3,15 @@
 
 import { type FileHandle, open } from 'node:fs/promises';
 import { dirname } from 'node:path';
-import { Refusal } from '../admin/errors.js';
+import { CliError } from '../admin/errors.js';
 
 const READ_BYTES = 512 * 1024;
 /** From this size on the file is emptied once everything was read. */
 const EMPTY_BYTES = 8 * 2 ** 20;
 
 /** A file of the import cannot be written here. */
-export function notWritten(path: string, { message }: Error): Refusal {
-  return new Refusal(`no room for the copy in ${dirname(path)} (${message}): set TMPDIR`);
+export function notWritten(path: string, { message }: Error): CliError {
+  return new CliError(`no room for the copy in ${dirname(path)} (${message}): set TMPDIR`);
 }
 
 export class Spool {

@@ -2,7 +2,7 @@
 // byte arrives, and it tracks the position from which an interrupted import can resume.
 
 import { STRING_BYTES_MAX } from '../../base/latin1.js';
-import { Refusal } from '../admin/errors.js';
+import { CliError } from '../admin/errors.js';
 import type { KeyCommand } from './target.js';
 
 const LF = 10;
@@ -60,7 +60,7 @@ export class StreamParser {
     if (this.#missingArguments > 0) {
       if (!/^\$\d+$/.test(line)) throw this.#invalid();
       if (number > STRING_BYTES_MAX)
-        throw new Refusal('the source sent a string of 512 MB or more');
+        throw new CliError('the source sent a string of 512 MB or more');
       this.#bulkBytes = number + 2;
     } else if (line !== '') {
       if (!/^\*\d+$/.test(line)) throw this.#invalid();
@@ -99,7 +99,7 @@ export class StreamParser {
     this.db = this.#selected;
   }
 
-  #invalid(): Refusal {
-    return new Refusal(`the replication stream is invalid at offset ${this.#position}`);
+  #invalid(): CliError {
+    return new CliError(`the replication stream is invalid at offset ${this.#position}`);
   }
 }

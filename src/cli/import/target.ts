@@ -6,7 +6,7 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { reasonOf } from '../../base/errors.js';
 import type { ImportStatus } from '../../store/commands/spec.js';
 import { DATABASE_COUNT } from '../../store/keyspace/keyspace.js';
-import { Refusal, Unreachable } from '../admin/errors.js';
+import { CliError, UnreachableError } from '../admin/errors.js';
 import type { NodeClient, Words } from '../admin/node-client.js';
 import type { CliSession } from '../admin/session.js';
 import { configNumber, isErrorReply, keyCounts, parseInfo, type SourceInfo } from './info.js';
@@ -66,7 +66,9 @@ export class ImportTarget {
   async prepare(source: string, databases: readonly number[]): Promise<ImportStatus | null> {
     const before = await this.status();
     if (before !== null && before.source !== source) {
-      throw new Refusal(`an import from ${before.source} is under way: finish it, or use --cancel`);
+      throw new CliError(
+        `an import from ${before.source} is under way: finish it, or use --cancel`,
+      );
     }
     // No import has this ID, so the command only tests the user's permissions.
     await this.ask(['IMPORT', 'END', this.#id, 0]).catch((error: Error) => {
@@ -75,10 +77,10 @@ export class ImportTarget {
     const counts = keyCounts([await this.info()]);
     for (const db of databases) {
       if (db >= DATABASE_COUNT) {
-        throw new Refusal(`the source uses database ${db}; Helios has 0 to ${DATABASE_COUNT - 1}`);
+        throw new CliError(`the source uses database ${db}; Helios has 0 to ${DATABASE_COUNT - 1}`);
       }
       if (counts.has(db) && !before?.databases.includes(db)) {
-        throw new Refusal(`database ${db} has ${counts.get(db)} keys here: it must be empty`);
+        throw new CliError(`database ${db} has ${counts.get(db)} keys here: it must be empty`);
       }
     }
     this.#argumentMax = (await this.#setting('proto-max-bulk-len')) ?? this.#argumentMax;
@@ -92,7 +94,7 @@ export class ImportTarget {
     const limit = Number(info.effective_maxmemory ?? info.maxmemory);
     const free = Math.max(0, limit - (replacesCopy ? 0 : Number(info.used_memory)));
     if (limit === 0 || needed <= free) return;
-    throw new Refusal(
+    throw new CliError(
       `the data needs ${megabytes(needed)}, but the target has ${megabytes(free)} free of its ` +
         `${megabytes(limit)} limit: raise maxmemory or add memory`,
     );
@@ -103,7 +105,7 @@ export class ImportTarget {
     const bytes = requestBytes(args) + HEADER_BYTES;
     if (bytes <= this.#requestMax && args.every(({ length }) => length <= this.#argumentMax))
       return;
-    throw new Refusal(
+    throw new CliError(
       `${args[0]} of the key ${quoteKey(args[1] ?? '')} in database ${db} cannot be split: raise ` +
         `proto-max-bulk-len and client-query-buffer-limit to ${Math.ceil(bytes / MB)}mb on every ` +
         'node, and repeat the command',
@@ -115,7 +117,7 @@ export class ImportTarget {
     const counts = keyCounts([await this.info()]);
     if (previous === null || !previous.databases.some((db) => counts.has(db))) return;
     const { id, offset, source } = previous;
-    throw new Refusal(
+    throw new CliError(
       `${source} has lost its keys, so the earlier copy is kept. "IMPORT END ${id} ${offset}" ` +
         'opens a complete copy for writes, and --cancel deletes it',
     );
@@ -171,7 +173,7 @@ export class ImportTarget {
 
   /**
    * Opens the databases for writes. `keys` is the size of the verified copy. Rejects with
-   * Unreachable if the outcome is unknown.
+   * UnreachableError if the outcome is unknown.
    */
   async end(keys: number): Promise<void> {
     let wasRetried = false;
@@ -184,7 +186,9 @@ export class ImportTarget {
       throw new Error('the copied keys are gone: the import may have been cancelled');
     };
     await this.ask(['IMPORT', 'END', this.#id, this.offset], isDone).catch((error: Error) => {
-      throw wasRetried || !isErrorReply(error) ? new Unreachable(reasonOf(error), true) : error;
+      throw wasRetried || !isErrorReply(error)
+        ? new UnreachableError(reasonOf(error), true)
+        : error;
     });
   }
 
@@ -201,8 +205,8 @@ export class ImportTarget {
         return await this.#session.ask(words);
       } catch (error) {
         const isTransient =
-          error instanceof Unreachable ||
-          error instanceof Refusal ||
+          error instanceof UnreachableError ||
+          error instanceof CliError ||
           TRANSIENT.test((error as Error).message);
         if (!isTransient || Date.now() > until) throw error;
         await pause(RETRY_MS);
@@ -216,7 +220,9 @@ export class ImportTarget {
     try {
       await this.ask(['IMPORT', 'APPLY', this.#id, this.offset, to, db, ...words], isDone);
     } catch (error) {
-      throw isErrorReply(error) && error.message.startsWith('OOM') ? new Refusal(NO_MEMORY) : error;
+      throw isErrorReply(error) && error.message.startsWith('OOM')
+        ? new CliError(NO_MEMORY)
+        : error;
     }
     this.offset = to;
   }

@@ -3,7 +3,7 @@
 
 import { dataCommands } from '../../store/commands/registry.js';
 import { withoutTrimLimit } from '../../store/commands/streams/trimming.js';
-import { Refusal } from '../admin/errors.js';
+import { CliError } from '../admin/errors.js';
 import { RESHARDING } from './primaries.js';
 import type { KeyCommand } from './target.js';
 
@@ -28,13 +28,13 @@ export function translate(
     case 'flushall':
     case 'flushdb':
       if (role !== 'only') {
-        throw new Refusal('a primary of the source cluster was flushed: repeat the command');
+        throw new CliError('a primary of the source cluster was flushed: repeat the command');
       }
       return databases
         .filter((index) => name === 'flushall' || index === db)
         .map((index) => [index, ['FLUSHDB']]);
     case 'restore-asking':
-      throw new Refusal(RESHARDING);
+      throw new CliError(RESHARDING);
     case 'publish':
     case 'spublish':
       return [[anyDb, args]];

@@ -24,7 +24,7 @@ const DISCONNECT_MS = 2_000;
 const FOREIGN = /discovery secret|^DENIED /;
 
 /** The node's reply shows that it does not belong to this cluster. */
-export class ChallengeFailed extends Error {}
+export class ChallengeFailedError extends Error {}
 
 export function dial({ host, port }: StoreHost, tls: ConnectionOptions | null): Socket {
   if (tls === null) return connectTcp({ host, port });
@@ -57,7 +57,7 @@ export async function challengeNode(
     const message = `discovery challenge failed: ${reason.replace(/[^ -~]/g, '?')}`;
     // Other errors, such as too many clients, may come from a member of this cluster.
     const isForeign = !line.startsWith('-') || FOREIGN.test(reason);
-    throw isForeign ? new ChallengeFailed(message) : new Error(message);
+    throw isForeign ? new ChallengeFailedError(message) : new Error(message);
   } catch (error) {
     socket.destroy();
     throw error;

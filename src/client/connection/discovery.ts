@@ -5,7 +5,7 @@ import type { ConnectionOptions } from 'node:tls';
 import { reasonOf } from '../../base/errors.js';
 import type { ProvenIdentity } from '../../platform/discovery-proof.js';
 import { findCandidates, type MdnsCandidate } from '../../platform/mdns.js';
-import { ChallengeFailed, challengeNode, dial } from './challenge.js';
+import { ChallengeFailedError, challengeNode, dial } from './challenge.js';
 import { describeHost, type StoreHost } from './store-url.js';
 
 export interface DiscoveryQuery {
@@ -60,7 +60,7 @@ async function check(
     if (names.includes(identity.name)) return { ...identity, at };
     return { address, reason: `its discovery name is ${identity.name}`, isForeign: true };
   } catch (error) {
-    return { address, reason: reasonOf(error), isForeign: error instanceof ChallengeFailed };
+    return { address, reason: reasonOf(error), isForeign: error instanceof ChallengeFailedError };
   }
 }
 

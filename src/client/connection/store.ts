@@ -43,7 +43,7 @@ export interface StoreOptions extends StoreClientOptions {
 }
 
 /** The command was not executed, or its outcome is unknown. */
-export class StoreUnavailable extends OperationalError {}
+export class StoreUnavailableError extends OperationalError {}
 
 /** Nothing was done, since the keys are at several places. */
 const ELSEWHERE = /^(MOVED|CROSSSLOT) /;
@@ -158,12 +158,12 @@ export class Store implements JobStore {
     });
   }
 
-  /** Sends a command once. Rejects with StoreUnavailable or the store's error reply. */
+  /** Sends a command once. Rejects with StoreUnavailableError or the store's error reply. */
   async run<T>(name: string, send: (client: StoreClient) => Promise<T>): Promise<T> {
     const started = this.#clock.monotonic();
     let failed = true;
     try {
-      if (!this.#up) throw new StoreUnavailable('E_STORE_DOWN', 'the store is not connected');
+      if (!this.#up) throw new StoreUnavailableError('E_STORE_DOWN', 'the store is not connected');
       const attempt = (): Promise<T> => this.#following(() => send(this.#corked()));
       const reply = await (this.#zone === null ? attempt() : this.#gate.run(attempt));
       failed = false;
@@ -219,7 +219,7 @@ export class Store implements JobStore {
     let open: WaiterConnection | null = null;
     let isClosed = false;
     const opened = async (): Promise<Waiter> => {
-      if (isClosed) throw new StoreUnavailable('E_STORE_DOWN', 'the connection is closed');
+      if (isClosed) throw new StoreUnavailableError('E_STORE_DOWN', 'the connection is closed');
       if (open === null || this.#isOutdated(open)) {
         open?.waiter.close();
         open = this.#connectWaiter();
@@ -265,7 +265,7 @@ export class Store implements JobStore {
       if (cluster || !(error instanceof Error && ELSEWHERE.test(error.message))) throw error;
       this.#spread ??= this.#becomeCluster();
       if (await settledWithin(this.#clock, this.#spread, commandTimeoutMs)) return send();
-      throw new StoreUnavailable('E_STORE_DOWN', `the store says ${error.message}`);
+      throw new StoreUnavailableError('E_STORE_DOWN', `the store says ${error.message}`);
     }
   }
 
@@ -335,6 +335,6 @@ function whyOf(error: unknown): string {
 
 /** Distinguishes error replies from failures of the connection. */
 function explain(name: string, error: unknown): unknown {
-  if (error instanceof StoreUnavailable || !isTemporary(error)) return error;
-  return new StoreUnavailable('E_STORE_UNKNOWN', `${name}: ${whyOf(error)}`, { cause: error });
+  if (error instanceof StoreUnavailableError || !isTemporary(error)) return error;
+  return new StoreUnavailableError('E_STORE_UNKNOWN', `${name}: ${whyOf(error)}`, { cause: error });
 }

@@ -3,7 +3,7 @@
 // While the default user has no password, who may connect without one is that user.
 
 import type { Entropy } from '../../platform/entropy.js';
-import { HttpFault, type HttpRequest } from '../../platform/http.js';
+import { HttpError, type HttpRequest } from '../../platform/http.js';
 import type { User } from '../../store/machine/acl/users.js';
 import type { Login } from '../../store/server/client.js';
 import type { Server } from '../../store/server/server.js';
@@ -42,19 +42,19 @@ export class Authentication {
     this.#throttle = new Throttle(server.clock);
   }
 
-  /** Throws an HttpFault for a client that may not even connect. */
+  /** Throws an HttpError for a client that may not even connect. */
   admit(request: HttpRequest): void {
     const refusal = this.#server.access.refusal(request.connection.remote);
-    if (refusal !== null) throw new HttpFault(403, refusal.text.replace(/^DENIED /, ''));
+    if (refusal !== null) throw new HttpError(403, refusal.text.replace(/^DENIED /, ''));
   }
 
-  /** Throws an HttpFault for a request that a page of another site has caused. */
+  /** Throws an HttpError for a request that a page of another site has caused. */
   refuseForeign(request: HttpRequest): void {
     if (!isForeign(request, originsOf(this.#server))) return;
-    throw new HttpFault(403, 'cross-site requests are refused');
+    throw new HttpError(403, 'cross-site requests are refused');
   }
 
-  /** Rejects with an HttpFault if the client does not show who it is. */
+  /** Rejects with an HttpError if the client does not show who it is. */
   async identify(request: HttpRequest): Promise<ApiCaller> {
     this.refuseForeign(request);
     const header = request.header('authorization');
@@ -68,7 +68,7 @@ export class Authentication {
     return found || this.#byNothing(request, cookie !== null);
   }
 
-  /** Rejects with an HttpFault. `password`: as text. */
+  /** Rejects with an HttpError. `password`: as text. */
   async logIn(request: HttpRequest, name: string, password: string): Promise<User> {
     const { access } = this.#server;
     const wrong = 'wrong user name or password, or the user is disabled';
@@ -154,7 +154,7 @@ export class Authentication {
     const names = [advertiseAddr.host, raftAdvertiseAddr.host, gatewayListen?.host ?? ''];
     const host = request.header('host') ?? '';
     if (!isLocalName(host, names)) {
-      throw new HttpFault(
+      throw new HttpError(
         403,
         `without a password, this node does not answer to the name ${host}; use its IP address, or ` +
           'set a password',
@@ -182,14 +182,14 @@ function cookieOf(request: HttpRequest): string | null {
   return found === undefined ? null : found.slice(COOKIE.length + 1);
 }
 
-function unauthorized(message: string): HttpFault {
+function unauthorized(message: string): HttpError {
   // Not Basic: browsers would ask for a password in a window of their own.
-  return new HttpFault(401, message, { 'www-authenticate': 'Bearer' });
+  return new HttpError(401, message, { 'www-authenticate': 'Bearer' });
 }
 
-function tooMany(waitMs: number): HttpFault {
+function tooMany(waitMs: number): HttpError {
   const seconds = String(Math.ceil(waitMs / 1000));
-  return new HttpFault(429, `too many failed logins; try again in ${seconds} s`, {
+  return new HttpError(429, `too many failed logins; try again in ${seconds} s`, {
     'retry-after': seconds,
   });
 }

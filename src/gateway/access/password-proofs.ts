@@ -5,7 +5,7 @@
 
 import { sameText, sha256 } from '../../platform/checksum.js';
 import type { Entropy } from '../../platform/entropy.js';
-import { HttpFault, type HttpRequest } from '../../platform/http.js';
+import { HttpError, type HttpRequest } from '../../platform/http.js';
 import {
   type Challenge,
   PasswordKeys,
@@ -56,14 +56,14 @@ export class PasswordProofs {
 
   /**
    * Resolves with what proves answers to the request; null if it does not prove the password.
-   * Rejects with an HttpFault if this node does not know the password.
+   * Rejects with an HttpError if this node does not know the password.
    */
   async check(request: HttpRequest, { nonce, proof }: Proof) {
     const { access, settings } = this.#server;
     const { requirepass } = settings.values;
     const hash = configuredHash(requirepass);
     if (hash === '' || !access.accepts(access.users.default, hash)) {
-      throw new HttpFault(409, 'requirepass of this node is not the password of the cluster');
+      throw new HttpError(409, 'requirepass of this node is not the password of the cluster');
     }
     const key = await this.#keys.keyOf(requirepass, this.challenge().salt);
     const body = (await request.body(BODY_MAX)).toString();

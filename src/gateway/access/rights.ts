@@ -1,7 +1,7 @@
 // Whether the sender of a request may do what it asks, also while it waits or streams. Rights end
 // when the user is deleted, switched off or narrowed, or gets another password, and with a logout.
 
-import { HttpFault } from '../../platform/http.js';
+import { HttpError } from '../../platform/http.js';
 import type { Server } from '../../store/server/server.js';
 import type { ApiCaller, Authentication } from './authentication.js';
 import { mayRun, nameOf } from './roles.js';
@@ -9,7 +9,7 @@ import { mayRun, nameOf } from './roles.js';
 /** Tokens expire without a change of the users. */
 const CHECK_MS = 5000;
 
-/** Throws an HttpFault if the rights have ended. */
+/** Throws an HttpError if the rights have ended. */
 type Check = () => unknown;
 
 export class Rights {
@@ -29,16 +29,16 @@ export class Rights {
   }
 
   /**
-   * Returns the caller with the present rights. `permission`: that of a route. Throws an HttpFault
+   * Returns the caller with the present rights. `permission`: that of a route. Throws an HttpError
    * if they do not suffice, or if the session has expired or was revoked.
    */
   check(caller: ApiCaller, permission: string): ApiCaller {
     const user = this.#authentication.presentUser(caller);
     if (user === null)
-      throw new HttpFault(401, 'the session has expired or was revoked; log in again');
+      throw new HttpError(401, 'the session has expired or was revoked; log in again');
     if (permission !== 'login' && !mayRun(this.#server, user, permission)) {
       const command = permission.toUpperCase();
-      throw new HttpFault(403, `the user ${nameOf(user)} may not do this; it needs ${command}`);
+      throw new HttpError(403, `the user ${nameOf(user)} may not do this; it needs ${command}`);
     }
     return { ...caller, user };
   }
@@ -54,7 +54,7 @@ export class Rights {
       try {
         check();
       } catch (error) {
-        if (!(error instanceof HttpFault)) throw error;
+        if (!(error instanceof HttpError)) throw error;
         this.#watched.delete(check);
         lost();
       }

@@ -3,7 +3,7 @@
 // string. A job header records what is needed to restore the exact bytes.
 
 import { isUtf8 } from 'node:buffer';
-import { HttpFault } from '../../platform/http.js';
+import { HttpError } from '../../platform/http.js';
 
 /** `base64`, or `json:BEFORE:AFTER` with the white space around a JSON value, in hex. */
 const ENCODING = 'helios-payload-encoding';
@@ -17,7 +17,7 @@ export type WireContent = JobContent<Buffer>;
 
 /** The payload of the result is JSON text. */
 export function toStored({ payload, headers }: WireContent): JobContent<string> {
-  if (ENCODING in headers) throw new HttpFault(400, `headers: ${ENCODING} is reserved`);
+  if (ENCODING in headers) throw new HttpError(400, `headers: ${ENCODING} is reserved`);
   const text = isUtf8(payload) ? payload.toString() : '';
   const json = text.trim();
   if (!isJson(json)) {

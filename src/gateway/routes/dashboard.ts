@@ -2,7 +2,7 @@
 // routes.
 
 import { z } from 'zod';
-import { HttpFault } from '../../platform/http.js';
+import { HttpError } from '../../platform/http.js';
 import { type PageFile, readPageFiles } from '../../platform/page-files.js';
 import { Response } from '../../service/response.js';
 import type { Server } from '../../store/server/server.js';
@@ -41,7 +41,7 @@ export const dashboardRoutes: readonly Route[] = [
 function send(name: string, { request }: Call, more: Record<string, string> = {}): Response {
   files ??= readPageFiles();
   const file = files.get(name);
-  if (file === undefined) throw new HttpFault(404, `the dashboard has no file ${name}`);
+  if (file === undefined) throw new HttpError(404, `the dashboard has no file ${name}`);
   const headers = {
     ...more,
     'content-type': file.type,

@@ -1,7 +1,7 @@
 // Health probes, metrics and the OpenAPI document.
 
 import { z } from 'zod';
-import { HttpFault } from '../../platform/http.js';
+import { HttpError } from '../../platform/http.js';
 import { Response } from '../../service/response.js';
 import { openApi } from '../openapi.js';
 import { withRemedies } from '../remedies.js';
@@ -16,7 +16,7 @@ function probe(path: string, summary: string, handle: Route['handle']): Route {
 function readiness(status: string): Route['handle'] {
   return async ({ server }) => {
     const problem = await server.readiness.check();
-    if (problem !== null) throw new HttpFault(503, withoutCommand(withRemedies(problem.text)));
+    if (problem !== null) throw new HttpError(503, withoutCommand(withRemedies(problem.text)));
     return { status };
   };
 }

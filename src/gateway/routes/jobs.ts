@@ -11,7 +11,7 @@ import {
   type NewJob,
   NoResult,
 } from '../../client/jobs/jobs.js';
-import { HttpFault } from '../../platform/http.js';
+import { HttpError } from '../../platform/http.js';
 import { jobsAnswer, jobText } from '../job-text.js';
 import { elementsOf, fieldOf } from '../json-source.js';
 import { type Call, type Route, route } from '../route.js';
@@ -69,7 +69,7 @@ function readLease({ job_id: id, lease_id: text }: z.output<typeof lease>): {
 } {
   const [, token, inline, parts, name] = /^(\d+)\.(i?)(\d{1,4})\.(.+)$/.exec(text) ?? [];
   if (name === undefined)
-    throw new HttpFault(400, 'lease_id: expected the lease id of a leased job');
+    throw new HttpError(400, 'lease_id: expected the lease id of a leased job');
   return { name, held: { id, token: token!, parts: Number(parts), isInline: inline === 'i' } };
 }
 
@@ -92,7 +92,7 @@ const LOST = 'the lease has expired, or the job was acknowledged';
 
 function done(isHeld: boolean): { success: true } {
   if (isHeld) return { success: true };
-  throw new HttpFault(409, LOST);
+  throw new HttpError(409, LOST);
 }
 
 const change = { method: 'POST', permission: 'evalsha' } as const;
@@ -202,7 +202,7 @@ export const jobRoutes: readonly Route[] = [
       const leases = input.leases.map(readLease);
       const parts = leases.reduce((sum, { held }) => sum + (held.parts ?? 0), 0);
       if (parts > PARTS_MAX) {
-        throw new HttpFault(400, `leases: the jobs have ${parts} parts, at most ${PARTS_MAX}`);
+        throw new HttpError(400, `leases: the jobs have ${parts} parts, at most ${PARTS_MAX}`);
       }
       const names = new Set(leases.map(({ name }) => name));
       const queues = new Map(
@@ -277,7 +277,7 @@ export const jobRoutes: readonly Route[] = [
 function admitWaiting({ request, server }: Pick<Call, 'request' | 'server'>): void {
   const workersMax = server.settings.values.gatewayWorkersMax;
   if (request.connection.mayWait(workersMax)) return;
-  throw new HttpFault(503, `${workersMax} workers wait at this node; use another one`, {
+  throw new HttpError(503, `${workersMax} workers wait at this node; use another one`, {
     'retry-after': '1',
   });
 }
@@ -301,7 +301,7 @@ async function resultOf(call: Call<Asked>): Promise<object> {
   } catch (error) {
     if (!(error instanceof NoResult)) throw error;
     if (error.code === 'E_JOB_LATE') return { done: false, progress };
-    throw new HttpFault(error.code === 'E_JOB_DEAD' ? 409 : 404, error.message);
+    throw new HttpError(error.code === 'E_JOB_DEAD' ? 409 : 404, error.message);
   }
 }
 

@@ -2,7 +2,7 @@
 
 import { isUtf8 } from 'node:buffer';
 import { z } from 'zod';
-import { HttpFault } from '../../platform/http.js';
+import { HttpError } from '../../platform/http.js';
 import { type Route, route } from '../route.js';
 
 const path = '/api/v1/kv/{key}';
@@ -53,7 +53,7 @@ export const kvRoutes: readonly Route[] = [
         data.bytes('get', input.key),
         data.call('ttl', input.key),
       ]);
-      if (value === null) throw new HttpFault(404, 'there is no such key');
+      if (value === null) throw new HttpError(404, 'there is no such key');
       const ttl = Number(seconds) < 0 ? {} : { ttl: seconds };
       const shown = isUtf8(value)
         ? { value: value.toString() }
@@ -73,7 +73,7 @@ export const kvRoutes: readonly Route[] = [
     },
     async ({ input, data }) => {
       if ((await data.call('del', input.key)) === 1) return { success: true };
-      throw new HttpFault(404, 'there is no such key');
+      throw new HttpError(404, 'there is no such key');
     },
   ),
 ];

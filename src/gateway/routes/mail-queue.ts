@@ -12,7 +12,7 @@ import {
   summaryByField,
 } from '../../mail/queue/queue-api.js';
 import { MAIL_CHANGES, MAIL_STATES, type MailChange } from '../../mail/queue/queue-control.js';
-import { HttpFault } from '../../platform/http.js';
+import { HttpError } from '../../platform/http.js';
 import { type Route, route } from '../route.js';
 import { namespace } from './mail.js';
 
@@ -109,7 +109,7 @@ function change(what: MailChange): Route {
       if (ids === undefined && wanted !== null) {
         return { changed: await mail.change(call).changeAll(what, wanted) };
       }
-      throw new HttpFault(400, 'which messages? expected ids, or from, to, state, older or all');
+      throw new HttpError(400, 'which messages? expected ids, or from, to, state, older or all');
     },
   );
 }

@@ -12,7 +12,7 @@ import { policyPrefix, refusalsOf } from '../../client/coordination/refusals.js'
 import type { ClusterNode } from '../../client/coordination/view.js';
 import { RECENT_MINUTES } from '../../client/jobs/lua.js';
 import { evaluate } from '../../client/jobs/store.js';
-import { HttpFault } from '../../platform/http.js';
+import { HttpError } from '../../platform/http.js';
 import { nameOf } from '../access/roles.js';
 import type { MailNode, Refusals } from '../api-types.js';
 import { type Call, type Route, route } from '../route.js';
@@ -59,7 +59,7 @@ function maintenance(verb: 'enter' | 'exit', state: WantedState, summary: string
       const { data } = call;
       const { node, namespace: prefix } = call.input;
       const found = (await mailNodes(call)).find(({ id }) => id === node);
-      if (found === undefined) throw new HttpFault(404, `there is no mail node ${node}`);
+      if (found === undefined) throw new HttpError(404, `there is no mail node ${node}`);
       const store = { script: evaluate.bind(null, data) };
       await wantState(store, prefix, node, state);
       note(call, `maintenance ${verb} ${node}`);
@@ -101,8 +101,8 @@ export const mailRoutes: readonly Route[] = [
       const { node, namespace: prefix } = call.input;
       const store = { script: evaluate.bind(null, call.data) };
       const outcome = await forgetNode(store, prefix, node);
-      if (outcome === 'unknown') throw new HttpFault(404, `there is no mail node ${node}`);
-      if (outcome === 'runs') throw new HttpFault(409, `${node} is running; stop it first`);
+      if (outcome === 'unknown') throw new HttpError(404, `there is no mail node ${node}`);
+      if (outcome === 'runs') throw new HttpError(409, `${node} is running; stop it first`);
       note(call, `remove mail node ${node}`);
       return { success: true };
     },

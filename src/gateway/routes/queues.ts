@@ -5,7 +5,7 @@ import { reasonOf } from '../../base/errors.js';
 import { AUDIT_LOG_LEVEL } from '../../base/feature-levels.js';
 import type { JobInfo, JobQueue, QueueStats } from '../../client/jobs/jobs.js';
 import { moveJobs } from '../../client/jobs/move.js';
-import { HttpFault } from '../../platform/http.js';
+import { HttpError } from '../../platform/http.js';
 import { jsonText } from '../../service/response.js';
 import { nameOf } from '../access/roles.js';
 import type { ApiJob, ApiJobBrief, Queue, QueueList, Worker } from '../api-types.js';
@@ -143,7 +143,7 @@ const reads: readonly Route[] = [
     },
     async (call) => {
       const job = await reading(call).admin.get(call.input.id);
-      if (job === null) throw new HttpFault(404, 'there is no such job; it may be done');
+      if (job === null) throw new HttpError(404, 'there is no such job; it may be done');
       return jsonText(200, listed(job));
     },
   ),
@@ -191,8 +191,8 @@ async function audited(call: About, verb: string, run: () => Promise<void>): Pro
   try {
     await run();
   } catch (error) {
-    // An HttpFault is a refusal. After any other error, the queue may have changed.
-    if (!(error instanceof HttpFault)) note(reasonOf(error));
+    // An HttpError is a refusal. After any other error, the queue may have changed.
+    if (!(error instanceof HttpError)) note(reasonOf(error));
     throw error;
   }
   note('OK');
@@ -207,8 +207,8 @@ async function deleteQueue({
   const { queue: name, only_empty: onlyEmpty } = input;
   const outcome = await services.queues.delete(caller!, name, onlyEmpty === 'true');
   if (outcome === 'deleted') return;
-  if (outcome === 'in use') throw new HttpFault(409, `the queue ${name} has jobs`);
-  throw new HttpFault(404, `there is no queue ${name}; it may have been deleted`);
+  if (outcome === 'in use') throw new HttpError(409, `the queue ${name} has jobs`);
+  throw new HttpError(404, `there is no queue ${name}; it may have been deleted`);
 }
 
 const changes: readonly Route[] = [
@@ -235,7 +235,7 @@ const changes: readonly Route[] = [
     },
     async (call) => {
       const [removed] = await changing(call).admin.remove([call.input.id]);
-      if (!removed) throw new HttpFault(404, 'there is no such job; it may be done');
+      if (!removed) throw new HttpError(404, 'there is no such job; it may be done');
       return { success: true };
     },
   ),
@@ -312,7 +312,7 @@ type Change = (ids: readonly string[]) => Promise<readonly boolean[]>;
 async function changeJobs(call: Call<z.output<typeof some>>, change: Change): Promise<object> {
   const { job_ids: named, place: from } = call.input;
   if ((named === undefined) === (from === undefined)) {
-    throw new HttpFault(400, 'expected either job_ids or place');
+    throw new HttpError(400, 'expected either job_ids or place');
   }
   if (from !== undefined) return { count: await changing(call).admin.eachIn(from, change) };
   const done = await change(named!);
@@ -341,7 +341,7 @@ const jobChanges: readonly Route[] = [
     },
     (call) => {
       const { caller, input, services } = call;
-      if (input.to === input.queue) throw new HttpFault(400, 'to: expected another queue');
+      if (input.to === input.queue) throw new HttpError(400, 'to: expected another queue');
       const to = services.queues.of(caller!, input.to, 'write');
       return changeJobs(call, (named) => moveJobs(changing(call), to, named));
     },

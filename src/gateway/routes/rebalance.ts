@@ -5,7 +5,7 @@ import { z } from 'zod';
 import type { RebalanceStatus } from '../../base/rebalance-status.js';
 import { queueName } from '../../client/jobs/queue-names.js';
 import { within } from '../../platform/deadline.js';
-import { HttpFault } from '../../platform/http.js';
+import { HttpError } from '../../platform/http.js';
 import { json } from '../../service/response.js';
 import { ReplyError } from '../exchange.js';
 import { type Call, type Route, route } from '../route.js';
@@ -28,8 +28,8 @@ async function control(
     await data.call('GROUPS', 'REBALANCE', ...action);
   } catch (error) {
     if (!(error instanceof ReplyError)) throw error;
-    if (error.code === 'TRYAGAIN') throw new HttpFault(503, error.message, { 'retry-after': '1' });
-    throw error.code === 'ERR' ? new HttpFault(409, error.message.replace(/^ERR /, '')) : error;
+    if (error.code === 'TRYAGAIN') throw new HttpError(503, error.message, { 'retry-after': '1' });
+    throw error.code === 'ERR' ? new HttpError(409, error.message.replace(/^ERR /, '')) : error;
   }
   return rebalanceStatus(server);
 }
@@ -73,7 +73,7 @@ export const rebalanceRoutes: readonly Route[] = [
     async (call) => {
       const { drain, preview } = call.input;
       if (call.request.query.size > 0) {
-        throw new HttpFault(400, 'send the options as JSON in the body, not in the query');
+        throw new HttpError(400, 'send the options as JSON in the body, not in the query');
       }
       if (preview) return rebalanceStatus(call.server, drain);
       const action = drain === undefined ? ['START'] : ['DRAIN', drain];

@@ -3,7 +3,7 @@
 import { z } from 'zod';
 import { keptPlan, nextOf } from '../../client/jobs/schedule.js';
 import type { ListedSlot } from '../../client/jobs/slots.js';
-import { HttpFault } from '../../platform/http.js';
+import { HttpError } from '../../platform/http.js';
 import { jsonText } from '../../service/response.js';
 import type { Schedule } from '../api-types.js';
 import { fieldOf } from '../json-source.js';
@@ -83,7 +83,7 @@ export const scheduleRoutes: readonly Route[] = [
     async ({ caller, input, services }) => {
       const { slots } = services.queues.of(caller!, input.queue, 'write');
       if (await slots.forget(input.name)) return { success: true };
-      throw new HttpFault(404, `there is no schedule ${input.name}; it may have been deleted`);
+      throw new HttpError(404, `there is no schedule ${input.name}; it may have been deleted`);
     },
   ),
 ];

@@ -1,7 +1,7 @@
 // The users, who are those of the Redis protocol. ACL SETUSER can give them finer rights.
 
 import { z } from 'zod';
-import { HttpFault } from '../../platform/http.js';
+import { HttpError } from '../../platform/http.js';
 import { json } from '../../service/response.js';
 import { nameOf, ROLES, RULES, roleOf } from '../access/roles.js';
 import { type Route, route } from '../route.js';
@@ -41,7 +41,7 @@ export const userRoutes: readonly Route[] = [
     async ({ data, input, server }) => {
       const { username: name, password, role } = input;
       if (server.access.users.find(Buffer.from(name).latin1Slice()) !== undefined) {
-        throw new HttpFault(409, `the user ${name} already exists`);
+        throw new HttpError(409, `the user ${name} already exists`);
       }
       await data.call('acl', 'setuser', name, 'on', `>${password}`, ...RULES[role]);
       return json(201, { username: name, role });
@@ -57,7 +57,7 @@ export const userRoutes: readonly Route[] = [
     },
     async ({ data, input }) => {
       if ((await data.call('acl', 'deluser', input.username)) === 1) return { success: true };
-      throw new HttpFault(404, `there is no user ${input.username}`);
+      throw new HttpError(404, `there is no user ${input.username}`);
     },
   ),
 ];

@@ -1,7 +1,7 @@
 // Clients by address or network, and sender domains, as smtp.allow and smtp.deny list them.
 
 import { type Kind, kind } from '../../config/kinds.js';
-import { shown, Wrong } from '../../config/problem.js';
+import { InvalidValue, shown } from '../../config/problem.js';
 import { parseDomainEntry } from './domains.js';
 import { isInNetworks, type Network, parseNetwork } from './networks.js';
 
@@ -18,10 +18,10 @@ export const listed: Kind<Listed> = kind(
   'addresses, networks such as 10.0.0.0/8, or domains such as example.org',
   (text) => {
     const network = parseNetwork(text);
-    if (!(network instanceof Wrong)) return network;
+    if (!(network instanceof InvalidValue)) return network;
     const domain = text.startsWith('.') ? null : parseDomainEntry(text);
     if (domain !== null && DOMAIN.test(domain)) return domain;
-    return text.includes('/') ? network : new Wrong(`${shown(text)} is not valid`);
+    return text.includes('/') ? network : new InvalidValue(`${shown(text)} is not valid`);
   },
 );
 

@@ -2,7 +2,7 @@
 // [2001:db8::]/32. An address without a prefix length is a network of one.
 
 import { isIP } from 'node:net';
-import { shown, Wrong } from '../../config/problem.js';
+import { InvalidValue, shown } from '../../config/problem.js';
 import { canonicalIp } from './ip-address.js';
 
 export interface Network {
@@ -15,32 +15,32 @@ export interface Network {
   readonly prefix: bigint;
 }
 
-export function parseNetwork(text: string): Network | Wrong {
+export function parseNetwork(text: string): Network | InvalidValue {
   return readNetwork(text, false);
 }
 
 /** Also accepts host bits after the prefix: 192.0.2.7/24 is 192.0.2.0/24. */
-export function parseLooseNetwork(text: string): Network | Wrong {
+export function parseLooseNetwork(text: string): Network | InvalidValue {
   return readNetwork(text, true);
 }
 
-function readNetwork(text: string, allowsHostBits: boolean): Network | Wrong {
+function readNetwork(text: string, allowsHostBits: boolean): Network | InvalidValue {
   const [, ipv6, plain, length] = /^(?:\[([^\]]+)\]|([^/]+))(?:\/(\d{1,3}))?$/.exec(text) ?? [];
   const address = canonicalIp(ipv6 ?? plain ?? '');
   const family = isIP(address);
-  if (family === 0) return new Wrong(`${shown(text)} is not a network`);
+  if (family === 0) return new InvalidValue(`${shown(text)} is not a network`);
   const bits = family === 4 ? 32 : 128;
   // IPv4 in the form of IPv6: ::ffff:127.0.0.0/104 is 127.0.0.0/8.
   const mappedBits = family === 4 && (ipv6 ?? plain ?? '').includes(':') ? 96 : 0;
   const prefixLength = length === undefined ? bits : Number(length) - mappedBits;
-  if (prefixLength < 0) return new Wrong(`${shown(text)} has a prefix of under 96 bits`);
+  if (prefixLength < 0) return new InvalidValue(`${shown(text)} has a prefix of under 96 bits`);
   if (prefixLength > bits) {
-    return new Wrong(`${shown(text)} has a prefix of over ${bits + mappedBits} bits`);
+    return new InvalidValue(`${shown(text)} has a prefix of over ${bits + mappedBits} bits`);
   }
   const hostBits = BigInt(bits - prefixLength);
   const prefix = numberOf(address) >> hostBits;
   if (!allowsHostBits && prefix << hostBits !== numberOf(address)) {
-    return new Wrong(`${shown(text)} has host bits set`);
+    return new InvalidValue(`${shown(text)} has host bits set`);
   }
   return { text, family, hostBits, prefix };
 }

@@ -7,7 +7,7 @@
 // so.
 
 import { reasonOf } from '../../base/errors.js';
-import { StoreUnavailable } from '../../client/connection/store.js';
+import { StoreUnavailableError } from '../../client/connection/store.js';
 import type { Job } from '../../client/jobs/job.js';
 import type { Logger } from '../../observe/logger.js';
 import type { Clock } from '../../platform/clock.js';
@@ -116,7 +116,7 @@ export class Delivery {
       if (result !== null) return await this.#finish(job, message, { result, head, startedAt });
       return this.#unanswered.has(job.id) ? await this.#leave(job) : await this.#release(job);
     } catch (error) {
-      if (!(error instanceof StoreUnavailable)) throw error;
+      if (!(error instanceof StoreUnavailableError)) throw error;
       return this.#release(job);
     } finally {
       this.#unanswered.delete(job.id);
@@ -177,7 +177,7 @@ export class Delivery {
     return Buffer.alloc(0);
   }
 
-  /** Null if the attempt was aborted. Rejects with StoreUnavailable if the body cannot be read. */
+  /** Null if the attempt was aborted. Rejects with StoreUnavailableError if the body cannot be read. */
   async #send(
     job: Job,
     { facts, attempt }: QueuedMessage,
@@ -252,7 +252,7 @@ export class Delivery {
     const { result, isInDoubt } = sent;
     if (!isInDoubt) this.#unanswered.delete(job.id);
     if (result.accepted.length > 0 || result.refused.some(({ code }) => code !== 0)) return result;
-    if (storeError instanceof StoreUnavailable) throw storeError;
+    if (storeError instanceof StoreUnavailableError) throw storeError;
     if (storeError === null) return this.#aborted ? null : result;
     const code = storeError instanceof PartMissing ? 554 : 0;
     return { ...allRefused(request.recipients, code, reasonOf(storeError)), server: result.server };

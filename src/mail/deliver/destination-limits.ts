@@ -4,7 +4,7 @@
 import { createHash } from 'node:crypto';
 import { isIP } from 'node:net';
 import { integer, type Kind, kind } from '../../config/kinds.js';
-import { Wrong } from '../../config/problem.js';
+import { InvalidValue } from '../../config/problem.js';
 import { findDomain, parseDomainEntry } from '../address/domains.js';
 import { GROUP_PREFIX } from './destination-status.js';
 import { parseFields } from './item-fields.js';
@@ -126,7 +126,7 @@ export function shortened(name: string): string {
 
 const pattern = kind('name', 'a name such as example.org or .example.org', (text) => {
   if (isIP(text) !== 0) return text;
-  return parseDomainEntry(text.replace(/^\*(?=\.)|\.$/g, '')) ?? new Wrong('is not a name');
+  return parseDomainEntry(text.replace(/^\*(?=\.)|\.$/g, '')) ?? new InvalidValue('is not a name');
 });
 
 const FIELDS = {
@@ -142,11 +142,11 @@ export const destinationKind: Kind<DestinationRule> = kind<DestinationRule>(
   'domain or mx, with any of concurrency, rate and messages_per_connection',
   (text) => {
     const fields = parseFields(text, FIELDS);
-    if (fields instanceof Wrong) return fields;
+    if (fields instanceof InvalidValue) return fields;
     const { domain, mx, concurrency, rate } = fields;
     const name = domain ?? mx;
-    if (name === undefined) return new Wrong('has neither domain nor mx');
-    if (domain !== undefined && mx !== undefined) return new Wrong('has both domain and mx');
+    if (name === undefined) return new InvalidValue('has neither domain nor mx');
+    if (domain !== undefined && mx !== undefined) return new InvalidValue('has both domain and mx');
     return {
       by: mx === undefined ? 'domain' : 'mx',
       pattern: name,

@@ -2,26 +2,26 @@
 
 import { didYouMean } from '../../base/suggest.js';
 import type { Kind } from '../../config/kinds.js';
-import { Wrong } from '../../config/problem.js';
+import { InvalidValue } from '../../config/problem.js';
 
 type Kinds = Readonly<Record<string, Pick<Kind<unknown>, 'parse' | 'expected'>>>;
 
 export type Fields<K extends Kinds> = {
-  readonly [N in keyof K]?: Exclude<ReturnType<K[N]['parse']>, Wrong>;
+  readonly [N in keyof K]?: Exclude<ReturnType<K[N]['parse']>, InvalidValue>;
 };
 
 /** A value runs up to the next key, so it may contain spaces. Errors never quote the text. */
-export function parseFields<K extends Kinds>(text: string, kinds: K): Fields<K> | Wrong {
+export function parseFields<K extends Kinds>(text: string, kinds: K): Fields<K> | InvalidValue {
   const fields: Record<string, unknown> = {};
   for (const field of text.split(/\s(?=\w+=)/).filter((part) => part.trim() !== '')) {
     const [, key = '', given = ''] = /^(\w+)=(.*)$/.exec(field.trim()) ?? [];
     const kind = Object.hasOwn(kinds, key) ? kinds[key] : undefined;
     if (kind === undefined) {
-      return new Wrong(`has an unknown key${didYouMean(key, Object.keys(kinds))}`);
+      return new InvalidValue(`has an unknown key${didYouMean(key, Object.keys(kinds))}`);
     }
-    if (key in fields) return new Wrong(`has ${key} twice`);
+    if (key in fields) return new InvalidValue(`has ${key} twice`);
     const value = kind.parse(given);
-    if (value instanceof Wrong) return new Wrong(`${key} is not ${kind.expected}`);
+    if (value instanceof InvalidValue) return new InvalidValue(`${key} is not ${kind.expected}`);
     fields[key] = value;
   }
   return fields as Fields<K>;

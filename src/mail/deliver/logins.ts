@@ -4,7 +4,7 @@
 import { linesOf } from '../../base/text-encoding.js';
 import { type Endpoint, isLoopback } from '../../config/endpoint.js';
 import { type Kind, kind, list, text as textKind } from '../../config/kinds.js';
-import { Wrong } from '../../config/problem.js';
+import { InvalidValue } from '../../config/problem.js';
 import { parseFields } from './item-fields.js';
 import { isSocketPath, type NextHopName, nextHopName, parseNextHop } from './next-hop-name.js';
 import { type OAuthClient, xoauth2 } from './oauth.js';
@@ -33,9 +33,10 @@ const passwordLogin = kind<NextHopLogin>(
   'a next hop or a sender, and its login, as smtp.isp.example:587 user:password',
   (text) => {
     const [, name = '', user = '', password = ''] = /^(\S+)\s+([^\s:][^:]*):(.+)$/.exec(text) ?? [];
-    if (user === '') return new Wrong('has no user:password after its first word');
+    if (user === '') return new InvalidValue('has no user:password after its first word');
     const key = parseSenderKey(name) ?? parseNextHop(name);
-    if (key instanceof Wrong) return new Wrong('does not begin with a next hop or a sender');
+    if (key instanceof InvalidValue)
+      return new InvalidValue('does not begin with a next hop or a sender');
     return { key, user, password };
   },
   {
@@ -47,10 +48,14 @@ const passwordLogin = kind<NextHopLogin>(
 const word = textKind('text', 'a single word', /^\S+$/);
 const OAUTH_FIELDS = {
   host: nextHopName,
-  sender: kind('sender', 'an address or @domain', (text) => parseSenderKey(text) ?? new Wrong('')),
+  sender: kind(
+    'sender',
+    'an address or @domain',
+    (text) => parseSenderKey(text) ?? new InvalidValue(''),
+  ),
   user: word,
   token_url: kind('url', 'an https URL (http only on this machine)', (text) =>
-    isTokenUrl(text) ? text : new Wrong(''),
+    isTokenUrl(text) ? text : new InvalidValue(''),
   ),
   client_id: word,
   client_secret: word,
@@ -71,16 +76,18 @@ const oauthLogin = kind<NextHopLogin>(
   'host or sender, user, token_url, client_id, and client_secret or refresh_token',
   (text) => {
     const fields = parseFields(text, OAUTH_FIELDS);
-    if (fields instanceof Wrong) return fields;
+    if (fields instanceof InvalidValue) return fields;
     const { host, sender, user, scope, token_url: tokenUrl, client_id: clientId } = fields;
     const { client_secret: clientSecret, refresh_token: refreshToken } = fields;
     const key = sender ?? host;
-    if (key === undefined) return new Wrong('has neither host nor sender');
-    if (sender !== undefined && host !== undefined) return new Wrong('has both host and sender');
-    if (user === undefined) return new Wrong('has no user');
-    if (tokenUrl === undefined) return new Wrong('has no token_url');
-    if (clientId === undefined) return new Wrong('has no client_id');
-    if (!clientSecret && !refreshToken) return new Wrong('has no client_secret or refresh_token');
+    if (key === undefined) return new InvalidValue('has neither host nor sender');
+    if (sender !== undefined && host !== undefined)
+      return new InvalidValue('has both host and sender');
+    if (user === undefined) return new InvalidValue('has no user');
+    if (tokenUrl === undefined) return new InvalidValue('has no token_url');
+    if (clientId === undefined) return new InvalidValue('has no client_id');
+    if (!clientSecret && !refreshToken)
+      return new InvalidValue('has no client_secret or refresh_token');
     const oauth = { tokenUrl, clientId, clientSecret, refreshToken, scope };
     return { key, user, password: '', oauth };
   },
@@ -92,7 +99,7 @@ export const oauthLogins = tableOf(oauthLogin);
 
 /** As in Postfix tables: one entry per line, indented lines continue it, and # starts a comment. */
 function tableOf(entry: Kind<NextHopLogin>): Kind<readonly NextHopLogin[]> {
-  const parse = (text: string): NextHopLogin[] | Wrong => {
+  const parse = (text: string): NextHopLogin[] | InvalidValue => {
     const entries: { readonly number: number; text: string }[] = [];
     for (const [at, line] of linesOf(text).entries()) {
       if (/^\s*(?:#|$)/.test(line)) continue;
@@ -103,7 +110,8 @@ function tableOf(entry: Kind<NextHopLogin>): Kind<readonly NextHopLogin[]> {
     const found: NextHopLogin[] = [];
     for (const { number, text: line } of entries) {
       const login = entry.parse(line.trim());
-      if (login instanceof Wrong) return new Wrong(`line ${number} of the value: ${login.what}`);
+      if (login instanceof InvalidValue)
+        return new InvalidValue(`line ${number} of the value: ${login.what}`);
       found.push(login);
     }
     return found;

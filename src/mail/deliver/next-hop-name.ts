@@ -4,7 +4,7 @@
 import { domainToASCII } from 'node:url';
 import { type Endpoint, formatEndpoint, parseEndpoint } from '../../config/endpoint.js';
 import { type Kind, kind } from '../../config/kinds.js';
-import { shown, Wrong } from '../../config/problem.js';
+import { InvalidValue, shown } from '../../config/problem.js';
 
 /** A host without a port has the one that the place of the setting implies. */
 export interface NextHopName {
@@ -37,20 +37,20 @@ export function isSocketPath(host: string): boolean {
   return host.startsWith('/');
 }
 
-export function parseNextHop(text: string): NextHopName | Wrong {
+export function parseNextHop(text: string): NextHopName | InvalidValue {
   // `lmtp:24` is an SMTP host that is named lmtp.
   const [, lmtp] = /^lmtp:(?!\d+$)(?:inet:)?(.*)$/i.exec(text.trim()) ?? [];
   if (lmtp === undefined) return parseHostAndPort(text);
   if (lmtp.startsWith('unix:')) {
     const path = lmtp.slice('unix:'.length);
-    if (!isSocketPath(path)) return new Wrong(`${shown(path)} is not an absolute path`);
+    if (!isSocketPath(path)) return new InvalidValue(`${shown(path)} is not an absolute path`);
     return { host: path, port: 0, isLmtp: true };
   }
   const found = parseHostAndPort(lmtp);
-  return found instanceof Wrong ? found : { ...endpointOf(found, LMTP_PORT), isLmtp: true };
+  return found instanceof InvalidValue ? found : { ...endpointOf(found, LMTP_PORT), isLmtp: true };
 }
 
-function parseHostAndPort(text: string): NextHopName | Wrong {
+function parseHostAndPort(text: string): NextHopName | InvalidValue {
   const plain = text
     .trim()
     .replace(/(?<=:)[a-z]+$/i, (service) => String(SERVICES.get(service.toLowerCase()) ?? service))
@@ -62,7 +62,7 @@ function parseHostAndPort(text: string): NextHopName | Wrong {
   const isNamed = !isBare && /^(?:\[.*\]|[^:[]*):/.test(plain);
   const place = isBare ? `[${plain}]` : plain;
   const found = parseEndpoint(isNamed ? place : `${place}:${SMTP_PORT}`, false);
-  return found instanceof Wrong || isNamed ? found : { host: found.host, port: null };
+  return found instanceof InvalidValue || isNamed ? found : { host: found.host, port: null };
 }
 
 export function endpointOf(name: NextHopName, usualPort: number): NextHop {

@@ -2,7 +2,7 @@
 
 import { isIP } from 'node:net';
 import { host, type Kind, kind } from '../../config/kinds.js';
-import { shown, Wrong } from '../../config/problem.js';
+import { InvalidValue, shown } from '../../config/problem.js';
 import { parseDomainEntry } from '../address/domains.js';
 import { parseFields } from './item-fields.js';
 import {
@@ -30,7 +30,7 @@ export interface MailRoute {
 }
 
 export const sourceAddress = kind('address', 'an IP address', (text) =>
-  isIP(text) === 0 ? new Wrong(`${shown(text)} is not an IP address`) : text,
+  isIP(text) === 0 ? new InvalidValue(`${shown(text)} is not an IP address`) : text,
 );
 
 const OPTIONS = { source_address: sourceAddress, helo: host(), fallback: nextHopName };
@@ -62,26 +62,26 @@ export const tlsRuleKind: Kind<TableRule<TlsRule>> = kind(
 function parseRule<T>(
   text: string,
   by: 'domain' | 'sender',
-  parseValue: (text: string) => T | Wrong,
-): TableRule<T> | Wrong {
+  parseValue: (text: string) => T | InvalidValue,
+): TableRule<T> | InvalidValue {
   const [, before = '', after = ''] = /^([^:]*):(.*)$/.exec(text) ?? [];
   const key = by === 'domain' ? parseDomainEntry(before) : parseSenderKey(before);
-  if (key === null) return new Wrong(`${shown(text)} does not begin with a ${by}`);
+  if (key === null) return new InvalidValue(`${shown(text)} does not begin with a ${by}`);
   const value = parseValue(after.trim());
-  return value instanceof Wrong ? value : [key, value];
+  return value instanceof InvalidValue ? value : [key, value];
 }
 
-function parseTls(text: string): TlsRule | Wrong {
+function parseTls(text: string): TlsRule | InvalidValue {
   const rule = TLS_RULES.find((one) => one === text.toLowerCase());
-  return rule ?? new Wrong(`${shown(text)} is not known`);
+  return rule ?? new InvalidValue(`${shown(text)} is not known`);
 }
 
-function parseRoute(text: string): MailRoute | Wrong {
+function parseRoute(text: string): MailRoute | InvalidValue {
   const [name = ''] = text.split(/\s(?=\w+=)/);
   const found = name.trim().toLowerCase() === 'mx' ? null : parseNextHop(name);
-  if (found instanceof Wrong) return found;
+  if (found instanceof InvalidValue) return found;
   const options = parseFields(text.slice(name.length), OPTIONS);
-  if (options instanceof Wrong) return options;
+  if (options instanceof InvalidValue) return options;
   return {
     host: found === null ? null : endpointOf(found, SMTP_PORT),
     sourceAddress: options.source_address,

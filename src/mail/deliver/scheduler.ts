@@ -9,7 +9,7 @@
 // A pause covers only the scope that failed: a set of servers, a login, or a recipient domain.
 
 import { reasonOf } from '../../base/errors.js';
-import { StoreUnavailable } from '../../client/connection/store.js';
+import { StoreUnavailableError } from '../../client/connection/store.js';
 import type { Job } from '../../client/jobs/job.js';
 import type { Logger } from '../../observe/logger.js';
 import type { Clock } from '../../platform/clock.js';
@@ -216,7 +216,7 @@ export class Scheduler {
       return await store.acquire({ limits, slot: slot.id, leaseMs, scopes, isLastAttempt, lease });
     } catch (error) {
       this.#pool.release(slot);
-      if (error instanceof StoreUnavailable) throw error;
+      if (error instanceof StoreUnavailableError) throw error;
       throw new SendError(
         0,
         oneLine(`4.3.0 the store refused a delivery slot: ${reasonOf(error)}`),

@@ -16,7 +16,7 @@ import {
   type RecordType,
 } from 'dns-packet';
 import { type Endpoint, formatEndpoint, isLoopback, parseEndpoint } from '../../config/endpoint.js';
-import { Wrong } from '../../config/problem.js';
+import { InvalidValue } from '../../config/problem.js';
 
 export interface SecureAnswer {
   /** Of the type that was asked for; none if there are none. */
@@ -162,7 +162,7 @@ function read(bytes: Buffer): DecodedPacket | null {
 
 function serverAt(text: string): Endpoint {
   const found = parseEndpoint(text, false);
-  return found instanceof Wrong ? { host: text, port: 53 } : found;
+  return found instanceof InvalidValue ? { host: text, port: 53 } : found;
 }
 
 function isHere({ host }: Endpoint): boolean {

@@ -2,7 +2,7 @@
 // `zone=127.0.0.[2..11;20]*weight` if only some of its answers count.
 
 import { type Kind, kind } from '../../config/kinds.js';
-import { shown, Wrong } from '../../config/problem.js';
+import { InvalidValue, shown } from '../../config/problem.js';
 import { parseDomainEntry } from '../address/domains.js';
 import { canonicalIp } from '../address/ip-address.js';
 import { reversedName } from '../address/networks.js';
@@ -30,7 +30,7 @@ export const dnsZone: Kind<DnsZone> = kind(
     const parts = codes === undefined ? [] : ANSWERS.exec(codes)?.slice(1).map(rangesOf);
     const isFit = zone !== null && !zone.startsWith('.') && parts !== undefined;
     if (!isFit || parts.some((ranges) => ranges.length === 0)) {
-      return new Wrong(`${shown(text)} is not valid`);
+      return new InvalidValue(`${shown(text)} is not valid`);
     }
     return { zone, weight: Number(weight), answers: parts };
   },

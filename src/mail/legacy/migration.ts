@@ -3,7 +3,7 @@
 // the store, so it is in one of the two queues at any moment.
 
 import { reasonOf } from '../../base/errors.js';
-import { StoreUnavailable } from '../../client/connection/store.js';
+import { StoreUnavailableError } from '../../client/connection/store.js';
 import { prolong } from '../../client/coordination/scripts.js';
 import { writeEvenIfFull } from '../../client/jobs/full-store.js';
 import { PARTS_MAX, prepare } from '../../client/jobs/job.js';
@@ -99,7 +99,7 @@ export class LegacyMigration {
   look(): Promise<void> {
     this.#looking ??= this.#takeAll()
       .catch((error: unknown) => {
-        const level = error instanceof StoreUnavailable ? 'debug' : 'warn';
+        const level = error instanceof StoreUnavailableError ? 'debug' : 'warn';
         const reason = reasonOf(error);
         this.#options.log[level]('Mail of version 0.1.0 not migrated yet', { reason });
       })
@@ -170,7 +170,7 @@ export class LegacyMigration {
       const isCopied = body !== null && jobs[0]?.payload.large !== undefined;
       return { message, jobs: withFailures(jobs, content.failures), isCopied };
     } catch (error) {
-      if (error instanceof StoreUnavailable) throw error;
+      if (error instanceof StoreUnavailableError) throw error;
       this.#options.log.warn('Message not migrated yet', { id, reason: reasonOf(error) });
       return null;
     }

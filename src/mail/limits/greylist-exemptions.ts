@@ -4,7 +4,7 @@
 import { reasonOf } from '../../base/errors.js';
 import { asciiText } from '../../base/text-encoding.js';
 import type { Kind } from '../../config/kinds.js';
-import { ConfigError, Wrong } from '../../config/problem.js';
+import { ConfigError, InvalidValue } from '../../config/problem.js';
 import { readSmallFile } from '../../platform/small-file.js';
 import { AccessList, type Listed } from '../address/access-list.js';
 import { domainOf } from '../address/domains.js';
@@ -73,7 +73,7 @@ export class GreylistExemptions {
       const warnings: LineWarning[] = [];
       for (const { number, text } of listLines(readWhitelist(setting, path), /#/)) {
         const parsed = entry.parse(text);
-        if (!(parsed instanceof Wrong)) entries.push(parsed);
+        if (!(parsed instanceof InvalidValue)) entries.push(parsed);
         else
           warnings.push({
             line: number,

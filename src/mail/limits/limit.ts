@@ -11,7 +11,7 @@ import {
   size,
   text as textKind,
 } from '../../config/kinds.js';
-import { shown, Wrong } from '../../config/problem.js';
+import { InvalidValue, shown } from '../../config/problem.js';
 
 /** What is counted, and by what it can be counted. */
 const SUBJECTS = {
@@ -95,16 +95,16 @@ const KEYS = Object.keys(kinds) as Key[];
 /** The problems say what would be right. */
 export const limitKind: Kind<Limit> = kind('limit', '', parseLimit, { hasFields: true });
 
-function parseLimit(row: string): Limit | Wrong {
+function parseLimit(row: string): Limit | InvalidValue {
   const fields = fieldsOf(row);
-  if (fields instanceof Wrong) return fields;
+  if (fields instanceof InvalidValue) return fields;
   const { name, of, by, max, per } = fields;
   if (name === undefined || of === undefined || by === undefined || max === undefined) {
     const missing = (['name', 'of', 'by', 'max'] as const).filter((key) => !(key in fields));
-    return new Wrong(`has no ${missing.join(', ')}; expected name, of, by, max and per`);
+    return new InvalidValue(`has no ${missing.join(', ')}; expected name, of, by, max and per`);
   }
   const problem = conflictIn(fields, of, by);
-  if (problem !== null) return new Wrong(problem);
+  if (problem !== null) return new InvalidValue(problem);
   return {
     name,
     of,
@@ -123,15 +123,15 @@ function usualAlgorithm(of: Counted): Algorithm {
   return of === 'bytes' ? 'token-bucket' : 'sliding-window';
 }
 
-function fieldsOf(row: string): Fields | Wrong {
+function fieldsOf(row: string): Fields | InvalidValue {
   const texts = new Map<string, string>();
   for (const word of row.split(/\s+/)) {
     const [, key = word, value] = /^([^=]*)=(.*)$/.exec(word) ?? [];
     if (!KEYS.some((known) => known === key)) {
       const expected = `${didYouMean(key, KEYS)}; expected ${KEYS.join(', ')}`;
-      return new Wrong(`unknown key ${shown(key)}${expected}`);
+      return new InvalidValue(`unknown key ${shown(key)}${expected}`);
     }
-    if (value === undefined) return new Wrong(`${key} has no value; expected ${key}=...`);
+    if (value === undefined) return new InvalidValue(`${key} has no value; expected ${key}=...`);
     texts.set(key, value);
   }
   const fields: Record<string, unknown> = {};
@@ -139,7 +139,8 @@ function fieldsOf(row: string): Fields | Wrong {
     const hasBytes = texts.get('of') === 'bytes' && (key === 'max' || key === 'burst');
     const of: Kind<unknown> = hasBytes ? size('1kb') : kinds[key as Key];
     const value = of.parse(text);
-    if (value instanceof Wrong) return new Wrong(`${key}: ${value.what}; expected ${of.expected}`);
+    if (value instanceof InvalidValue)
+      return new InvalidValue(`${key}: ${value.what}; expected ${of.expected}`);
     fields[key] = value;
   }
   return fields;

@@ -2,7 +2,7 @@
 // most specific override wins. Each client, user or domain still has its own counter.
 
 import { isIP } from 'node:net';
-import { shown, Wrong } from '../../config/problem.js';
+import { InvalidValue, shown } from '../../config/problem.js';
 import { domainOf, findDomain, parseDomainEntry } from '../address/domains.js';
 import { networkName, parseNetwork } from '../address/networks.js';
 import { type Limit, limitKind, type Subject } from './limit.js';
@@ -19,28 +19,33 @@ export interface Override {
 }
 
 /** The canonical name of whom an override is for. */
-export function parseTarget(by: Subject, text: string): string | Wrong {
-  if (by === 'cluster') return text === 'all' ? text : new Wrong('expected "all"');
+export function parseTarget(by: Subject, text: string): string | InvalidValue {
+  if (by === 'cluster') return text === 'all' ? text : new InvalidValue('expected "all"');
   if (by === 'client') {
     const network = parseNetwork(text);
-    if (network instanceof Wrong) return network;
+    if (network instanceof InvalidValue) return network;
     const [address = ''] = text.replace(/[[\]]/g, '').split('/');
     return networkName(address, (network.family === 4 ? 32 : 128) - Number(network.hostBits));
   }
   if (by === 'user' && !text.startsWith('@')) {
-    return /^\P{Cc}+$/u.test(text) ? text.toLowerCase() : new Wrong('expected a user name');
+    return /^\P{Cc}+$/u.test(text) ? text.toLowerCase() : new InvalidValue('expected a user name');
   }
   const domain = parseDomainEntry(text.replace(/^@/, ''));
   if (domain === null || (by === 'user' && domain.startsWith('.'))) {
-    return new Wrong(`${shown(text)} is not a domain`);
+    return new InvalidValue(`${shown(text)} is not a domain`);
   }
   return by === 'user' ? `@${domain}` : domain;
 }
 
 /** The row with the numbers of the override, validated like a configured row; null: unlimited. */
-export function applyOverride(row: Limit, { max, per, burst }: Override): Limit | null | Wrong {
+export function applyOverride(
+  row: Limit,
+  { max, per, burst }: Override,
+): Limit | null | InvalidValue {
   if (max === 'unlimited') {
-    return (per ?? burst) === undefined ? null : new Wrong('unlimited takes no per and no burst');
+    return (per ?? burst) === undefined
+      ? null
+      : new InvalidValue('unlimited takes no per and no burst');
   }
   const isRate = row.of !== 'open-connections';
   const fields = {
@@ -56,7 +61,7 @@ export function applyOverride(row: Limit, { max, per, burst }: Override): Limit 
     value === undefined ? [] : [`${key}=${value}`],
   );
   const parsed = limitKind.parse(words.join(' '));
-  if (parsed instanceof Wrong) return parsed;
+  if (parsed instanceof InvalidValue) return parsed;
   return { ...row, max: parsed.max, perMs: parsed.perMs, burst: parsed.burst };
 }
 
@@ -75,7 +80,7 @@ export class OverrideTable {
     for (const override of overrides) {
       const { target } = override;
       const limit = applyOverride(row, override);
-      if (limit instanceof Wrong || parseTarget(row.by, target) !== target) {
+      if (limit instanceof InvalidValue || parseTarget(row.by, target) !== target) {
         this.skipped.push(target);
         continue;
       }

@@ -1,7 +1,7 @@
 // Parses the entries of postgrey's whitelist_clients and whitelist_recipients.
 
 import { type Kind, kind, list } from '../../config/kinds.js';
-import { shown, Wrong } from '../../config/problem.js';
+import { InvalidValue, shown } from '../../config/problem.js';
 import type { Listed } from '../address/access-list.js';
 import { parseDomainEntry } from '../address/domains.js';
 import { parseLooseNetwork, parseNetwork } from '../address/networks.js';
@@ -33,13 +33,13 @@ export const exemptRecipient: Kind<string | RegExp> = kind(
     if (text.startsWith('/')) return parsePerlRegex(text);
     const [, local = '', rest = text] = /^([^\s@]+@)(.*)$/.exec(text) ?? [];
     const domain = rest === '' ? '' : parseDomain(rest);
-    return domain instanceof Wrong ? domain : local.toLowerCase() + domain;
+    return domain instanceof InvalidValue ? domain : local.toLowerCase() + domain;
   },
 );
 
-function parseDomain(text: string): string | Wrong {
+function parseDomain(text: string): string | InvalidValue {
   const domain = /^\.|\s/.test(text) ? null : parseDomainEntry(text);
-  return domain ?? new Wrong(`${shown(text)} is not a domain`);
+  return domain ?? new InvalidValue(`${shown(text)} is not a domain`);
 }
 
 /** Syntax that JavaScript would silently read as something else. */
@@ -56,8 +56,8 @@ const TRANSLATIONS: Readonly<Record<string, string>> = {
   '[:xdigit:]': 'a-f\\d',
 };
 
-function parsePerlRegex(text: string): RegExp | Wrong {
-  const wrong = new Wrong(`${shown(text)} is not a supported regular expression`);
+function parsePerlRegex(text: string): RegExp | InvalidValue {
+  const wrong = new InvalidValue(`${shown(text)} is not a supported regular expression`);
   const [, perl] = /^\/(\S+)\/i?$/.exec(text) ?? [];
   if (perl === undefined) return wrong;
   const isUnknown = (part: string): boolean => /[a-z]/i.test(part) && !(part in TRANSLATIONS);

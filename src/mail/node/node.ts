@@ -4,7 +4,7 @@
 
 import type { SMTPServer } from 'smtp-server';
 import { reasonOf } from '../../base/errors.js';
-import { StoreUnavailable } from '../../client/connection/store.js';
+import { StoreUnavailableError } from '../../client/connection/store.js';
 import {
   Cluster,
   lookAtCluster,
@@ -265,7 +265,7 @@ export class SmtpNode {
       onEvent: (event) => logEvent(log.child('cluster'), event),
       onWanted: (state) => void this.#maintenance.want(state),
       onError: (error) => {
-        const level = error instanceof StoreUnavailable ? 'debug' : 'warn';
+        const level = error instanceof StoreUnavailableError ? 'debug' : 'warn';
         log[level]('Heartbeat failed', { reason: reasonOf(error) });
       },
     });

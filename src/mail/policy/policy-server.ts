@@ -1,7 +1,7 @@
 // helios-policy: creates its parts, and starts and stops them in order.
 
 import { reasonOf } from '../../base/errors.js';
-import { Store, type StoreTls, StoreUnavailable } from '../../client/connection/store.js';
+import { Store, type StoreTls, StoreUnavailableError } from '../../client/connection/store.js';
 import { Cluster } from '../../client/coordination/cluster.js';
 import { policyPrefix } from '../../client/coordination/refusals.js';
 import type { Logger } from '../../observe/logger.js';
@@ -235,7 +235,7 @@ export class PolicyServer {
         limits: this.#parts.config.limits,
       }),
       onError: (error) => {
-        const level = error instanceof StoreUnavailable ? 'debug' : 'warn';
+        const level = error instanceof StoreUnavailableError ? 'debug' : 'warn';
         log[level]('Heartbeat failed', { reason: reasonOf(error) });
       },
     });

@@ -2,7 +2,7 @@
 
 import { type Endpoint, parseEndpoint } from '../../config/endpoint.js';
 import { boolean, type Kind, kind } from '../../config/kinds.js';
-import { shown, Wrong } from '../../config/problem.js';
+import { InvalidValue, shown } from '../../config/problem.js';
 import { programOf, setting, type Values } from '../../config/setting.js';
 import { mailSettings } from '../settings.js';
 
@@ -18,9 +18,9 @@ const listenAt: Kind<PolicyAddress> = kind(
     if (word === 'inet' || !(word !== '' || place.startsWith('/'))) {
       return parseEndpoint(place, true);
     }
-    if (!place.startsWith('/')) return new Wrong(`${shown(place)} is not an absolute path`);
+    if (!place.startsWith('/')) return new InvalidValue(`${shown(place)} is not an absolute path`);
     // The end of longer names is cut off (unix(7)).
-    return Buffer.byteLength(place) > 107 ? new Wrong('has more than 107 bytes') : place;
+    return Buffer.byteLength(place) > 107 ? new InvalidValue('has more than 107 bytes') : place;
   },
 );
 

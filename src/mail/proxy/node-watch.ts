@@ -2,7 +2,7 @@
 // it takes mail. While the store is away, the last known nodes stay.
 
 import { reasonOf } from '../../base/errors.js';
-import { type Store, StoreUnavailable } from '../../client/connection/store.js';
+import { type Store, StoreUnavailableError } from '../../client/connection/store.js';
 import { lookAtCluster } from '../../client/coordination/cluster.js';
 import type { ClusterNode } from '../../client/coordination/view.js';
 import type { Logger } from '../../observe/logger.js';
@@ -55,7 +55,7 @@ export class NodeWatch {
       await key.refresh();
       pool.update((await lookAtCluster(store, namespace)).nodes.flatMap(readFacts));
     } catch (error) {
-      const level = error instanceof StoreUnavailable ? 'debug' : 'warn';
+      const level = error instanceof StoreUnavailableError ? 'debug' : 'warn';
       log[level]('Failed to read the node registry', { reason: reasonOf(error) });
     }
   }

@@ -3,7 +3,7 @@
 // no round trip to the store.
 
 import { reasonOf } from '../../base/errors.js';
-import { type Store, StoreUnavailable } from '../../client/connection/store.js';
+import { type Store, StoreUnavailableError } from '../../client/connection/store.js';
 import { isOutOfMemory } from '../../client/jobs/full-store.js';
 import type { Logger } from '../../observe/logger.js';
 import type { Clock, Timer } from '../../platform/clock.js';
@@ -152,7 +152,7 @@ export class QueueCapacity {
 
   #logFailure(error: unknown): void {
     const reason = reasonOf(error);
-    if (error instanceof StoreUnavailable || reason === this.#loggedFailure) return;
+    if (error instanceof StoreUnavailableError || reason === this.#loggedFailure) return;
     this.#loggedFailure = reason;
     this.#options.log.warn('Cannot check the mail queue against queue.max_size', { reason });
   }

@@ -3,7 +3,7 @@
 
 import { z } from 'zod';
 import { parseDuration } from '../../config/duration.js';
-import { HttpFault } from '../../platform/http.js';
+import { HttpError } from '../../platform/http.js';
 import { Response } from '../../service/response.js';
 import type { MailDetails } from './mail-entry.js';
 import {
@@ -77,5 +77,5 @@ export async function changeMessages(
 }
 
 function notQueued(id: string): never {
-  throw new HttpFault(404, `${id} is not in the queue: it was delivered, returned or deleted`);
+  throw new HttpError(404, `${id} is not in the queue: it was delivered, returned or deleted`);
 }

@@ -2,7 +2,7 @@
 // usual port of a purpose stands for it.
 
 import { type Kind, kind } from '../../config/kinds.js';
-import { shown, Wrong } from '../../config/problem.js';
+import { InvalidValue, shown } from '../../config/problem.js';
 
 /**
  * `relay` takes mail from other servers and from mynetworks. The others are for users, who log in
@@ -30,7 +30,7 @@ export const portKind: Kind<MailPort> = kind(
     const isKnown = word === '' || named !== undefined;
     return isKnown && port >= 0 && port <= 65_535
       ? { port, purpose }
-      : new Wrong(`${shown(text)} is not valid`);
+      : new InvalidValue(`${shown(text)} is not valid`);
   },
   { itemKeys: ['purpose', 'port'] },
 );

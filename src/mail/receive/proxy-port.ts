@@ -3,7 +3,7 @@
 import type { Socket } from 'node:net';
 import { createServer, type Server, type TLSSocket } from 'node:tls';
 import { reasonOf } from '../../base/errors.js';
-import { StoreUnavailable } from '../../client/connection/store.js';
+import { StoreUnavailableError } from '../../client/connection/store.js';
 import type { Logger } from '../../observe/logger.js';
 import type { Clock, Timer } from '../../platform/clock.js';
 import {
@@ -80,7 +80,7 @@ export class ProxyPort {
   async #readKey(): Promise<void> {
     const { key, log } = this.#options;
     await key.refresh().catch((error: unknown) => {
-      const level = error instanceof StoreUnavailable ? 'debug' : 'warn';
+      const level = error instanceof StoreUnavailableError ? 'debug' : 'warn';
       log[level]('Failed to read the shared proxy key', { reason: reasonOf(error) });
     });
   }

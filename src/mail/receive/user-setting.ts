@@ -2,7 +2,7 @@
 // Error messages never quote a line, since it may contain a password.
 
 import { type Kind, kind } from '../../config/kinds.js';
-import { Wrong } from '../../config/problem.js';
+import { InvalidValue } from '../../config/problem.js';
 import { listLines } from '../list-file.js';
 import type { AuthUser } from './auth.js';
 import { parseHash } from './password-hash.js';
@@ -17,19 +17,20 @@ export const userList: Kind<readonly AuthUser[]> = kind(
     const users: AuthUser[] = [];
     for (const line of listLines(text)) {
       const user = parseUser(line.text);
-      if (!(user instanceof Wrong)) users.push(user);
-      else return /[\r\n]/.test(text) ? new Wrong(`line ${line.number} ${user.what}`) : user;
+      if (!(user instanceof InvalidValue)) users.push(user);
+      else return /[\r\n]/.test(text) ? new InvalidValue(`line ${line.number} ${user.what}`) : user;
     }
     return users;
   },
   { isList: true, itemKeys: ['name', 'hash'] },
 );
 
-function parseUser(line: string): AuthUser | Wrong {
+function parseUser(line: string): AuthUser | InvalidValue {
   const [name = '', hash = '', ...fields] = line.split(':');
   const password = parseHash(hash.trim());
-  if (name === '' || password === null) return new Wrong('is not a user with a hash');
+  if (name === '' || password === null) return new InvalidValue('is not a user with a hash');
   const [restriction] = RESTRICTION.exec(fields.join(' ')) ?? [];
-  if (restriction !== undefined) return new Wrong(`has the unsupported field ${restriction}`);
+  if (restriction !== undefined)
+    return new InvalidValue(`has the unsupported field ${restriction}`);
   return { name, password };
 }

@@ -9,8 +9,8 @@
 //   POST   /queue/retry               all that fit the options; also hold, release and delete
 
 import { z } from 'zod';
-import { StoreUnavailable } from '../../client/connection/store.js';
-import { HttpFault, type HttpRequest, type HttpResponse } from '../../platform/http.js';
+import { StoreUnavailableError } from '../../client/connection/store.js';
+import { HttpError, type HttpRequest, type HttpResponse } from '../../platform/http.js';
 import { responseOf } from '../../service/response.js';
 import { type Routable, Router } from '../../service/router.js';
 import {
@@ -72,28 +72,28 @@ export async function answerQueue(
   checkOperator(request, password);
   const { route, fields } = ROUTER.find(request.method, request.path);
   const { id } = fields;
-  if (id !== undefined && !MESSAGE_ID.test(id)) throw new HttpFault(404, 'not found');
+  if (id !== undefined && !MESSAGE_ID.test(id)) throw new HttpError(404, 'not found');
   const query = QUERY.safeParse(Object.fromEntries(request.query));
-  if (!query.success) throw new HttpFault(400, query.error.issues.map(textOf).join('; '));
+  if (!query.success) throw new HttpError(400, query.error.issues.map(textOf).join('; '));
   return responseOf(await route.answer(queue, { ...query.data, id: id ?? '' }).catch(unavailable));
 }
 
 function checkOperator(request: HttpRequest, password: string | null): void {
   if (password === null) {
-    throw new HttpFault(403, 'queued mail is not shown without a password: set metrics.token');
+    throw new HttpError(403, 'queued mail is not shown without a password: set metrics.token');
   }
   if (!hasPassword(request, password)) {
     const ask = { 'www-authenticate': 'Basic realm="helios-smtp"' };
-    throw new HttpFault(401, 'the password is missing or wrong (metrics.token)', ask);
+    throw new HttpError(401, 'the password is missing or wrong (metrics.token)', ask);
   }
   // Prevents CSRF: browsers add saved credentials to cross-site requests.
   if (request.method !== 'GET' && request.header('origin') !== undefined) {
-    throw new HttpFault(403, 'pages in a browser cannot change the queue');
+    throw new HttpError(403, 'pages in a browser cannot change the queue');
   }
 }
 
 function unavailable(error: unknown): never {
-  if (error instanceof StoreUnavailable) throw new HttpFault(503, error.message);
+  if (error instanceof StoreUnavailableError) throw new HttpError(503, error.message);
   throw error;
 }
 
@@ -109,7 +109,7 @@ function singleChangeRoute(change: MailChange): QueueRoute {
       const { changed } = await changeMessages(queue, change, [id]);
       if (changed > 0) return { changed };
       const { state } = await showMessage(queue, id);
-      throw new HttpFault(409, `${id} is ${state}`);
+      throw new HttpError(409, `${id} is ${state}`);
     },
   };
 }
@@ -121,7 +121,7 @@ function bulkChangeRoute(change: MailChange): QueueRoute {
     async answer(queue, input) {
       const filter = bulkFilterOf(input, input.all !== undefined);
       if (filter !== null) return { changed: await queue.changeAll(change, filter) };
-      throw new HttpFault(400, 'which messages? expected from, to, state, older, or all=true');
+      throw new HttpError(400, 'which messages? expected from, to, state, older, or all=true');
     },
   };
 }

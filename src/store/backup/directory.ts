@@ -2,7 +2,7 @@
 
 import { OperationalError } from '../../base/errors.js';
 import type { Disk, FileToRead } from '../../platform/disk.js';
-import { DiskFault, isDiskFull } from '../../platform/disk-fault.js';
+import { DiskError, isDiskFull } from '../../platform/disk-fault.js';
 import { SnapshotSink } from '../storage/snapshot-sink.js';
 import { DESCRIPTION, isBackupName, isFileOfBackup } from './names.js';
 import { type BackupTarget, pathIn, type StoredFile, shortened } from './target.js';
@@ -101,5 +101,5 @@ export class Directory implements BackupTarget {
 }
 
 function isMissing(error: unknown): boolean {
-  return error instanceof DiskFault && /^ENO(?:ENT|TDIR)$/.test(error.errno);
+  return error instanceof DiskError && /^ENO(?:ENT|TDIR)$/.test(error.errno);
 }

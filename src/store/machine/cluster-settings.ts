@@ -1,6 +1,6 @@
 // The settings that all members share (settings/cluster-settings.ts), as of this place in the log.
 
-import { Wrong } from '../../config/problem.js';
+import { InvalidValue } from '../../config/problem.js';
 import type { ScriptLimits } from '../commands/scripting/script-budget.js';
 import { type PackingLimits, packingLimits } from '../keyspace/packing-limits.js';
 import { ErrorReply, OK, type Reply } from '../resp/reply.js';
@@ -44,7 +44,8 @@ export class ClusterSettings implements ScriptLimits {
     for (let at = 0; at < pairs.length; at += 2) {
       const [name, text = ''] = pairs.slice(at, at + 2) as [string, string?];
       const value = readClusterSetting(name, text);
-      if (value instanceof Wrong) return new ErrorReply(`ERR CONFIG SET ${name}: ${value.redis}`);
+      if (value instanceof InvalidValue)
+        return new ErrorReply(`ERR CONFIG SET ${name}: ${value.redis}`);
       texts.set(name, text);
     }
     this.load([...texts]);

@@ -2,7 +2,7 @@
 // entry results in. CONFIG SET changes them through the log. A node's own flags, variables and file
 // only give a new cluster its first values.
 
-import { Wrong } from '../../config/problem.js';
+import { InvalidValue } from '../../config/problem.js';
 import { namesOf, type Setting } from '../../config/setting.js';
 import { ATLASD, type AtlasSettings, atlasSettings } from './atlas-settings.js';
 import type { Config } from './load.js';
@@ -29,11 +29,11 @@ export function initialText({ kind, fallback }: Setting): string {
 /** The value that a text stands for, or why the parameter cannot have it. */
 export function readClusterSetting(name: string, text: string): unknown {
   const row = clusterSettings.get(name);
-  if (row === undefined) return new Wrong(`'${name}' is no setting of the cluster`);
+  if (row === undefined) return new InvalidValue(`'${name}' is no setting of the cluster`);
   const initial = row.kind.parse(row.fallback);
   const value = row.kind.parseRedis(text, initial);
-  const isFixed = row.fixed !== undefined && !(value instanceof Wrong);
-  return isFixed && value !== initial ? new Wrong(row.fixed) : value;
+  const isFixed = row.fixed !== undefined && !(value instanceof InvalidValue);
+  return isFixed && value !== initial ? new InvalidValue(row.fixed) : value;
 }
 
 /** What this node was started with. */

@@ -3,7 +3,7 @@
 import { assert } from '../../base/assert.js';
 import { type Endpoint, formatEndpoint, isWildcard } from '../../config/endpoint.js';
 import type { Peer } from '../../config/peers.js';
-import { Wrong } from '../../config/problem.js';
+import { InvalidValue } from '../../config/problem.js';
 import type { Setting } from '../../config/setting.js';
 import {
   type Derived,
@@ -85,7 +85,8 @@ function finish(
     );
   }
   const grpc = grpcEndpointOf(values);
-  if (grpc instanceof Wrong) notes.push(`${origins.grpcAddr.label}: gRPC is off: ${grpc.what}`);
+  if (grpc instanceof InvalidValue)
+    notes.push(`${origins.grpcAddr.label}: gRPC is off: ${grpc.what}`);
   const definesDefault = redis.users?.some(({ name }) => name === 'default') === true;
   if (definesDefault && values.requirepass !== '') {
     notes.push(

@@ -1,7 +1,7 @@
 // The directives of Redis that set the addresses of a node: `bind` and the `announce` family.
 
 import { type Endpoint, isLoopback, isWildcard, parseHost } from '../../config/endpoint.js';
-import { type Problems, shown, Wrong } from '../../config/problem.js';
+import { InvalidValue, type Problems, shown } from '../../config/problem.js';
 import { type Directive, textOfBytes } from '../../platform/redis-conf-file.js';
 
 export interface BindAddress {
@@ -12,7 +12,7 @@ export interface BindAddress {
 }
 
 /** The first address of the result is the best one to advertise to clients. */
-export function parseBind(text: string): readonly BindAddress[] | Wrong {
+export function parseBind(text: string): readonly BindAddress[] | InvalidValue {
   const byHost = new Map<string, BindAddress>();
   for (const word of text.trim().split(/\s+/)) {
     const host = parseHost(
@@ -21,7 +21,7 @@ export function parseBind(text: string): readonly BindAddress[] | Wrong {
         .replace(/^\*$/, '0.0.0.0')
         .replace(/^::\*$/, '::'),
     );
-    if (host instanceof Wrong) return host;
+    if (host instanceof InvalidValue) return host;
     byHost.set(host, { host, isOptional: word.startsWith('-') });
   }
   // A socket for all IPv6 interfaces accepts IPv4 too.
@@ -68,7 +68,7 @@ export function announcedIn(
   const announced: { host?: string; port?: number } = {};
   if (host !== undefined) {
     const parsed = parseHost(host.text);
-    if (parsed instanceof Wrong) problems.add(host.label, parsed.what);
+    if (parsed instanceof InvalidValue) problems.add(host.label, parsed.what);
     else announced.host = parsed;
   }
   if (port !== undefined) {

@@ -1,7 +1,7 @@
 // Kinds of value that only parameters of Redis have. Their one text form is that of CONFIG SET.
 
 import { type Kind, kind } from '../../config/kinds.js';
-import { Wrong } from '../../config/problem.js';
+import { InvalidValue } from '../../config/problem.js';
 import { parseSize } from '../../config/size.js';
 
 function wordsOf(text: string): readonly string[] {
@@ -10,13 +10,15 @@ function wordsOf(text: string): readonly string[] {
 
 /** Bytes, or a share of maxmemory as `5%`, kept as the negative number of percent. */
 export function sizeOrPercent(): Kind<number> {
-  const parse = (text: string): number | Wrong => {
+  const parse = (text: string): number | InvalidValue => {
     const percent = /^([0-9]+)%$/.exec(text);
     if (percent === null) {
-      return parseSize(text) ?? new Wrong('argument must be a memory or percent value');
+      return parseSize(text) ?? new InvalidValue('argument must be a memory or percent value');
     }
     const share = Number(percent[1]);
-    return share <= 100 ? -share : new Wrong('percentage argument must be less or equal to 100');
+    return share <= 100
+      ? -share
+      : new InvalidValue('percentage argument must be less or equal to 100');
   };
   const formatRedis = (value: number): string => (value < 0 ? `${-value}%` : String(value));
   return kind('size|percent', 'an amount as 64mb, or 5%', parse, { formatRedis });
@@ -24,22 +26,22 @@ export function sizeOrPercent(): Kind<number> {
 
 /** Pairs of seconds (1 or more) and changes; none is allowed. */
 export function savePoints(): Kind<string> {
-  const parse = (text: string): string | Wrong => {
+  const parse = (text: string): string | InvalidValue => {
     const words = wordsOf(text);
     const isPair = words.length % 2 === 0 && words.every((word) => /^[0-9]+$/.test(word));
     const isValid = isPair && words.every((word, at) => at % 2 === 1 || Number(word) >= 1);
-    return isValid ? words.join(' ') : new Wrong('Invalid save parameters');
+    return isValid ? words.join(' ') : new InvalidValue('Invalid save parameters');
   };
   return kind('seconds changes', 'pairs of numbers, as in 900 1', parse, { isList: true });
 }
 
 export function percentiles(): Kind<readonly number[]> {
   const name = 'latency-tracking-info-percentiles parameters';
-  const parse = (text: string): readonly number[] | Wrong => {
+  const parse = (text: string): readonly number[] | InvalidValue => {
     const values = wordsOf(text).map(Number);
-    if (values.some((value) => Number.isNaN(value))) return new Wrong(`Invalid ${name}`);
+    if (values.some((value) => Number.isNaN(value))) return new InvalidValue(`Invalid ${name}`);
     const isValid = values.every((value) => value >= 0 && value <= 100);
-    return isValid ? values : new Wrong(`${name} should sit between [0.0,100.0]`);
+    return isValid ? values : new InvalidValue(`${name} should sit between [0.0,100.0]`);
   };
   return kind('percentiles', 'numbers from 0 to 100, as in 50 99 99.9', parse, {
     formatRedis: (values) => values.join(' '),
@@ -55,9 +57,9 @@ const COMMON_EVENTS = 'g$lshzxetd';
  * behind `A`.
  */
 export function eventClasses(): Kind<string> {
-  const parse = (text: string): string | Wrong => {
+  const parse = (text: string): string | InvalidValue => {
     if (!/^[Ag$lshzxeKEtmdn]*$/.test(text)) {
-      return new Wrong("Invalid event class character. Use 'Ag$lshzxeKEtmdn'.");
+      return new InvalidValue("Invalid event class character. Use 'Ag$lshzxeKEtmdn'.");
     }
     const has = (letter: string): boolean => text.includes(letter);
     const all = has('A') || [...COMMON_EVENTS].every(has);
@@ -85,7 +87,7 @@ const NO_LIMITS: OutputLimits = { normal: NO_LIMIT, slave: NO_LIMIT, pubsub: NO_
 
 /** Output buffer limits of each class of clients. A class that is not named keeps its limit. */
 export function outputLimits(initial: string): Kind<OutputLimits> {
-  const parse = (text: string): OutputLimits | Wrong =>
+  const parse = (text: string): OutputLimits | InvalidValue =>
     parseOutputLimits(`${initial} ${text}`, NO_LIMITS);
   return kind('class hard soft seconds', 'groups of four, as in normal 0 0 0', parse, {
     parseRedis: parseOutputLimits,
@@ -97,21 +99,21 @@ export function outputLimits(initial: string): Kind<OutputLimits> {
   });
 }
 
-function parseOutputLimits(text: string, before: OutputLimits): OutputLimits | Wrong {
+function parseOutputLimits(text: string, before: OutputLimits): OutputLimits | InvalidValue {
   const words = wordsOf(text);
   if (words.length === 0 || words.length % 4 !== 0) {
-    return new Wrong('Wrong number of arguments in buffer limit configuration.');
+    return new InvalidValue('Wrong number of arguments in buffer limit configuration.');
   }
   let limits = before;
   for (let at = 0; at < words.length; at += 4) {
     const name = words[at]!.toLowerCase().replace(/^replica$/, 'slave');
     if (!Object.hasOwn(limits, name)) {
-      return new Wrong('Invalid client class specified in buffer limit configuration.');
+      return new InvalidValue('Invalid client class specified in buffer limit configuration.');
     }
     const [hard = null, soft = null] = words.slice(at + 1, at + 3).map(parseSize);
     const seconds = words[at + 3]!;
     if (hard === null || soft === null || !/^[0-9]{1,9}$/.test(seconds)) {
-      return new Wrong(
+      return new InvalidValue(
         'Error in hard, soft or soft_seconds setting in buffer limit configuration.',
       );
     }

@@ -6,7 +6,7 @@ import { basename, resolve } from 'node:path';
 import { didYouMean } from '../../base/suggest.js';
 import { type Endpoint, isWildcard, parseEndpoint } from '../../config/endpoint.js';
 import { parseBoolean } from '../../config/kinds.js';
-import { Wrong } from '../../config/problem.js';
+import { InvalidValue } from '../../config/problem.js';
 import type { Setting } from '../../config/setting.js';
 import type { SettingSource, Sources } from '../../config/sources.js';
 import {
@@ -162,7 +162,7 @@ function give(row: Setting, given: SettingSource, sources: Atlas): void {
   // `--daemonize yes` stays an error: a script that passes it would wait for this process forever.
   const isHarmless = HARMLESS_AT_START.has(name) || name === 'daemonize';
   const value = row.kind.parse(text);
-  if (isHarmless && !(value instanceof Wrong)) {
+  if (isHarmless && !(value instanceof InvalidValue)) {
     if (value !== row.kind.parse(row.fallback))
       sources.notes.push(`${label}: has no effect: ${row.fixed}`);
   } else if (row === atlasSettings.logFormat && /^(?:legacy|logfmt)$/i.test(text)) {
@@ -219,7 +219,7 @@ function takeListenParts(
   }
   const addresses = bind === undefined ? [] : addressesOf(bind, sources);
   const before = parseEndpoint(sources.textOf(atlasSettings.listen), true);
-  const listen = before instanceof Wrong ? { host: '', port: 6379 } : before;
+  const listen = before instanceof InvalidValue ? { host: '', port: 6379 } : before;
   const host = addresses[0]?.host ?? listen.host;
   const text = `${host.includes(':') ? `[${host}]` : host}:${port?.text ?? listen.port}`;
   sources.give(atlasSettings.listen, { ...origin, text });
@@ -231,7 +231,7 @@ function addressesOf(
   { problems }: Atlas,
 ): readonly BindAddress[] {
   const addresses = parseBind(source === 'flag' && text === '' ? '*' : text);
-  if (addresses instanceof Wrong) {
+  if (addresses instanceof InvalidValue) {
     problems.add(label, `${addresses.what}; expected addresses, or * for all interfaces`);
     return [];
   }

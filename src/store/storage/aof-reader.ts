@@ -157,7 +157,7 @@ export class AofReader {
 }
 
 /**
- * Replays a file from `offset`. Rejects with E_AOF or DiskFault. Returns the length of an
+ * Replays a file from `offset`. Rejects with E_AOF or DiskError. Returns the length of an
  * incomplete command or transaction at the end, which was not applied.
  */
 export async function replayAof(

@@ -4,7 +4,7 @@
 import { basename, dirname, resolve } from 'node:path';
 import { OperationalError } from '../../base/errors.js';
 import { type Disk, readStart } from '../../platform/disk.js';
-import { DiskFault } from '../../platform/disk-fault.js';
+import { DiskError } from '../../platform/disk-fault.js';
 import {
   type ForeignData,
   foreignLog,
@@ -55,7 +55,7 @@ async function namesIn(disk: Disk, path: string): Promise<string[] | null> {
   try {
     return await disk.list(path);
   } catch (error) {
-    const errno = error instanceof DiskFault ? error.errno : '';
+    const errno = error instanceof DiskError ? error.errno : '';
     if (errno === 'ENOENT') throw noBackup(path, 'does not exist');
     if (errno === 'ENOTDIR') return null;
     throw error;

@@ -61,7 +61,7 @@ export async function findForeignData(
 /**
  * Loads the files into an empty keyspace: RDB parts directly, commands through `sink`. `addLibrary`
  * gets the code of each function library in an RDB part. `now`: ms since 1970. Rejects with E_RDB,
- * E_UNSUPPORTED, E_AOF or DiskFault. Changes nothing on disk.
+ * E_UNSUPPORTED, E_AOF or DiskError. Changes nothing on disk.
  */
 export async function importForeignData(
   disk: Disk,

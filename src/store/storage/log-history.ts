@@ -63,7 +63,7 @@ export class HistoryReader {
 
   /**
    * Reads records [from, through] of one file, at least one and about `maxBytes`. Returns none when
-   * `from` is not on disk. Rejects with E_LOG_HISTORY or DiskFault.
+   * `from` is not on disk. Rejects with E_LOG_HISTORY or DiskError.
    */
   async read(from: number, through: number, maxBytes: number): Promise<LoggedRecord[]> {
     if (from > through) return [];

@@ -41,7 +41,7 @@ export interface RecoveredLog {
 /**
  * Opens the store, or creates it. Rejects with LogCorruptError (E_LOG_CORRUPT) for a damaged log;
  * E_LOCKED, E_MANIFEST, E_LOG_MISSING, E_FORMAT_VERSION; E_FOREIGN_DATA for data of another node or
- * of a Redis server (see foreign-data.ts); E_RDB for a damaged snapshot header; DiskFault for
+ * of a Redis server (see foreign-data.ts); E_RDB for a damaged snapshot header; DiskError for
  * anything else.
  */
 export async function openLogStore(options: LogStoreOptions): Promise<RecoveredLog> {

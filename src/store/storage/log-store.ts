@@ -41,7 +41,7 @@ export interface LogStoreOptions {
   /** Size limit of the history; default 0, no history. */
   readonly historyBytesMax?: number;
   /**
-   * Called once, with a DiskFault, after a write or sync has failed. The process must end; no other
+   * Called once, with a DiskError, after a write or sync has failed. The process must end; no other
    * callback runs afterwards.
    */
   readonly onFatal: (error: Error) => void;

@@ -32,7 +32,7 @@ export interface LogContents {
 /**
  * Records of an older format are turned into the present one. `owner`: the UUID of the node that
  * the log must belong to; null for any. Rejects with LogCorruptError, E_RDB for a damaged snapshot
- * header, E_FORMAT_VERSION, E_FOREIGN_DATA or DiskFault.
+ * header, E_FORMAT_VERSION, E_FOREIGN_DATA or DiskError.
  */
 export async function readLog(
   disk: Disk,

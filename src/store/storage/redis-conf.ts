@@ -21,7 +21,7 @@ export const CONF_NAMES = ['redis.conf', 'valkey.conf'];
 
 /**
  * Reads the file, and each once of those that it includes and that are here. Rejects with
- * DiskFault.
+ * DiskError.
  */
 export async function readRedisConf(
   disk: Disk,

@@ -32,7 +32,7 @@ export class SnapshotSink {
   }
 
   /**
-   * Appends chunks. Wait for it before the next call. Rejects with DiskFault; then only abort is
+   * Appends chunks. Wait for it before the next call. Rejects with DiskError; then only abort is
    * allowed.
    */
   async write(chunks: readonly Uint8Array[]): Promise<void> {

@@ -41,7 +41,7 @@ export class SealFile {
     return this.#path;
   }
 
-  /** Rejects with DiskFault, or E_FORMAT_VERSION for a line of another format version. */
+  /** Rejects with DiskError, or E_FORMAT_VERSION for a line of another format version. */
   async scan(): Promise<SealScan> {
     if (!(await this.#disk.exists(this.#path))) {
       return { newest: null, flaw: 'absent', tailDamaged: false };

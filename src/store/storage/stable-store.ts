@@ -8,7 +8,7 @@
 import { OperationalError } from '../../base/errors.js';
 import type { Clock } from '../../platform/clock.js';
 import type { Disk } from '../../platform/disk.js';
-import { DiskFault, isDiskFull } from '../../platform/disk-fault.js';
+import { DiskError, isDiskFull } from '../../platform/disk-fault.js';
 import type { KeyValue, OpenKeyValue } from '../../platform/key-value.js';
 import { unknownFormat } from './data-format.js';
 import { FAIL_AT_ONCE, type Space } from './disk-space.js';
@@ -370,7 +370,7 @@ function describe({ nodeId, uuid, clusterId }: NodeIdentity): string {
 
 /** Describes the damage that keeps LevelDB from opening; throws when there is another reason. */
 function openFailure(directory: string, error: Error): string {
-  if (error instanceof DiskFault) throw error;
+  if (error instanceof DiskError) throw error;
   const cause = error.cause as { code?: string; message?: string } | undefined;
   const message = cause?.message ?? error.message;
   if (cause?.code === 'LEVEL_LOCKED') {
@@ -391,10 +391,10 @@ function levelFault(directory: string, error: Error): OperationalError {
 }
 
 /** Null unless the disk is full. LevelDB reports system errors only as text. */
-function fullDiskFault(directory: string, error: Error): DiskFault | null {
+function fullDiskFault(directory: string, error: Error): DiskError | null {
   const text = `${error.message} ${error.cause instanceof Error ? error.cause.message : ''}`;
   if (!/No space left on device|quota exceeded/i.test(text)) return null;
-  return new DiskFault('write', directory, Object.assign(new Error(text), { code: 'ENOSPC' }));
+  return new DiskError('write', directory, Object.assign(new Error(text), { code: 'ENOSPC' }));
 }
 
 function ioFailure(directory: string, error: Error): OperationalError {

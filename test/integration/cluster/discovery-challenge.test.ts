@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { Redis } from 'ioredis';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import {
-  ChallengeFailed,
+  ChallengeFailedError,
   challengeNode,
   challengingConnector,
   dial,
@@ -98,13 +98,13 @@ it('refuses a node that is not in the discovered cluster', async () => {
 it('does not mistake a node at maxclients for a foreign one', async () => {
   const failure = (secret: string): Promise<unknown> =>
     challengeNode(dial({ host, port: node.port }, null), [secret]).catch((error: unknown) => error);
-  expect(await failure('another')).toBeInstanceOf(ChallengeFailed);
+  expect(await failure('another')).toBeInstanceOf(ChallengeFailedError);
   const client = clientAt(node.port);
   await client.config('SET', 'maxclients', 1);
   const full = await failure(NEW);
   await client.config('SET', 'maxclients', 100);
   expect(full).toBeInstanceOf(Error);
-  expect(full).not.toBeInstanceOf(ChallengeFailed);
+  expect(full).not.toBeInstanceOf(ChallengeFailedError);
 });
 
 it('verifies the certificate chain', async () => {

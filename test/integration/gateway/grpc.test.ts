@@ -7,7 +7,7 @@ import { credentials, status } from '@grpc/grpc-js';
 import fc from 'fast-check';
 import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest';
 import { formatEndpoint } from '../../../src/config/endpoint.js';
-import { Wrong } from '../../../src/config/problem.js';
+import { InvalidValue } from '../../../src/config/problem.js';
 import { silentLogger } from '../../../src/observe/logger.js';
 import { TlsPort } from '../../../src/platform/tls-port.js';
 import { grpcEndpointOf } from '../../../src/store/settings/grpc-address.js';
@@ -198,6 +198,6 @@ it.each([
 ])('with HTTP on %s, grpc_addr %s gives %s', (http, grpc, expected) => {
   const config = configOf(`-gateway-listen=${http}`, `--grpc-addr=${grpc}`);
   const at = grpcEndpointOf(config);
-  expect(at instanceof Wrong ? 'warning' : at && formatEndpoint(at)).toBe(expected);
+  expect(at instanceof InvalidValue ? 'warning' : at && formatEndpoint(at)).toBe(expected);
   expect(config.notes.join().includes('gRPC is off')).toBe(expected === 'warning');
 });

@@ -15,7 +15,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { systemDisk } from '../../../src/platform/disk.js';
-import { DiskFault } from '../../../src/platform/disk-fault.js';
+import { DiskError } from '../../../src/platform/disk-fault.js';
 import { append, diskConformance } from '../../harness/disk-conformance.js';
 
 const directories: string[] = [];
@@ -34,7 +34,7 @@ describe('the real disk', () => {
   it('reports a full device with advice', async () => {
     const file = await systemDisk.open('/dev/full', { create: false });
     const writing = append(file, 'x');
-    await expect(writing).rejects.toBeInstanceOf(DiskFault);
+    await expect(writing).rejects.toBeInstanceOf(DiskError);
     await expect(writing).rejects.toMatchObject({
       code: 'E_DISK',
       operation: 'write',

@@ -6,7 +6,7 @@
 import { OperationalError } from '../../../src/base/errors.js';
 import type { Rng } from '../../../src/base/rng.js';
 import type { Disk, DiskFile } from '../../../src/platform/disk.js';
-import { DiskFault } from '../../../src/platform/disk-fault.js';
+import { DiskError } from '../../../src/platform/disk-fault.js';
 import type { Actor, Events } from './events.js';
 import { type CrashStyle, Inode } from './inode.js';
 
@@ -468,8 +468,8 @@ class FileView implements DiskFile {
   }
 }
 
-function fault(operation: string, path: string, errno: string): DiskFault {
+function fault(operation: string, path: string, errno: string): DiskError {
   const cause: NodeJS.ErrnoException = new Error(`simulated ${errno}`);
   cause.code = errno;
-  return new DiskFault(operation, path, cause);
+  return new DiskError(operation, path, cause);
 }

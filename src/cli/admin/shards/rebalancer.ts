@@ -6,7 +6,7 @@ import type { RebalanceStatus, SlotTransfer } from '../../../base/rebalance-stat
 import { queueName } from '../../../client/jobs/queue-names.js';
 import { systemClock } from '../../../platform/clock.js';
 import { pause } from '../../../platform/deadline.js';
-import { Refusal } from '../errors.js';
+import { CliError } from '../errors.js';
 import type { CliSession } from '../session.js';
 import { type Answer, STATUS, type Subcommand } from '../subcommand.js';
 import { amountText, bytesText, countText, table } from '../table.js';
@@ -78,7 +78,7 @@ async function askRebalancer(session: CliSession, words: readonly string[]): Pro
     return String(await session.ask(['GROUPS', ...words], REPLY_MS));
   } catch (error) {
     if (!TOO_OLD.test((error as Error).message)) throw error;
-    throw new Refusal('background rebalancing needs version 0.4.0 or later on all nodes');
+    throw new CliError('background rebalancing needs version 0.4.0 or later on all nodes');
   }
 }
 
@@ -175,7 +175,7 @@ async function moveQueue(
   if (data.moved) {
     return { lines: [`Queue ${queue} (slot ${slot}) is pinned to shard ${nameOf(shard)}.`], data };
   }
-  if (status.state === 'idle') throw new Refusal('the migration was cancelled');
+  if (status.state === 'idle') throw new CliError('the migration was cancelled');
   const pending = `The queue has not moved yet. "shards unpin-queue ${queue}" cancels the request.`;
   return { lines: [headline(status), pending], data, status: STATUS.failed };
 }

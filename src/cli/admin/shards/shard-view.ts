@@ -2,9 +2,9 @@
 
 import { parseSlots } from '../../../base/key-slot.js';
 import { parseEndpoint } from '../../../config/endpoint.js';
-import { Wrong } from '../../../config/problem.js';
+import { InvalidValue } from '../../../config/problem.js';
 import { type Info, infoOf, keysIn, numberIn } from '../cluster-view.js';
-import { Refusal, Unreachable } from '../errors.js';
+import { CliError, UnreachableError } from '../errors.js';
 import { peerFields } from '../members.js';
 import { type NodeAddress, NodeClient, type Words } from '../node-client.js';
 import type { CliSession } from '../session.js';
@@ -70,10 +70,11 @@ export function nameOf(id: string): string {
   return id.slice(0, 8);
 }
 
-/** Throws Unreachable. */
+/** Throws UnreachableError. */
 export function addressOf(text: string): NodeAddress {
   const at = parseEndpoint(text, false);
-  if (at instanceof Wrong) throw new Unreachable(`${text} is not a valid address`, false);
+  if (at instanceof InvalidValue)
+    throw new UnreachableError(`${text} is not a valid address`, false);
   return at;
 }
 
@@ -98,7 +99,7 @@ export class ShardClients {
     const found = shards.filter(({ id, members }) => id.startsWith(name) || members.includes(name));
     if (found.length === 1) return found[0]!;
     const why = found.length === 0 ? 'there is no shard' : 'more than one shard matches';
-    throw new Refusal(`${why} ${name}; "shards" lists them`);
+    throw new CliError(`${why} ${name}; "shards" lists them`);
   }
 
   /** What the members of the only shard have seen. Those that do not answer are left out. */
@@ -140,7 +141,7 @@ export class ShardClients {
       .map(peerFields)
       .find(({ self }) => self === 'yes');
     if (own?.id !== shard.id) {
-      throw new Unreachable(`another shard has the address of ${shard.id.slice(0, 8)}`, false);
+      throw new UnreachableError(`another shard has the address of ${shard.id.slice(0, 8)}`, false);
     }
     return parseSlots(own.slots ?? '') ?? [];
   }
@@ -191,7 +192,7 @@ export class ShardClients {
         failures.push((error as Error).message);
       }
     }
-    throw new Unreachable(`shard ${id.slice(0, 8)}: ${failures.join('; ')}`, false);
+    throw new UnreachableError(`shard ${id.slice(0, 8)}: ${failures.join('; ')}`, false);
   }
 
   async #clientAt(address: string): Promise<NodeClient> {

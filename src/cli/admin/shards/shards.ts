@@ -12,7 +12,7 @@ import {
 } from '../../../base/rebalance-plan.js';
 import { systemClock } from '../../../platform/clock.js';
 import { pause } from '../../../platform/deadline.js';
-import { Refusal, Unreachable } from '../errors.js';
+import { CliError, UnreachableError } from '../errors.js';
 import type { CliSession } from '../session.js';
 import { type Answer, STATUS, type Subcommand } from '../subcommand.js';
 import { amountText, bytesText, countText, table } from '../table.js';
@@ -144,7 +144,7 @@ async function list({ session, clients, all }: Known): Promise<Answer> {
   const shown = await Promise.all(
     all.map(async (shard) => {
       const moves = await ifReached(clients.migrationsOf(shard));
-      if (moves instanceof Unreachable) return { ...shard, problem: moves.message };
+      if (moves instanceof UnreachableError) return { ...shard, problem: moves.message };
       return { ...shard, ...(await clients.useOf(shard)), moves };
     }),
   );
@@ -184,10 +184,10 @@ async function alone(session: CliSession, clients: ShardClients): Promise<Answer
   return { lines: [...lines, '', why, ...table(heading, rows)], data };
 }
 
-/** Returns Unreachable as a value, so that the caller can continue with the other shards. */
-function ifReached<T>(asked: Promise<T>): Promise<T | Unreachable> {
+/** Returns UnreachableError as a value, so that the caller can continue with the other shards. */
+function ifReached<T>(asked: Promise<T>): Promise<T | UnreachableError> {
   return asked.catch((error: unknown) => {
-    if (error instanceof Unreachable) return error;
+    if (error instanceof UnreachableError) return error;
     throw error;
   });
 }
@@ -228,7 +228,7 @@ async function remove({ clients, all }: Known, [name = '']: readonly string[]): 
   const { id, slots } = clients.find(all, name);
   if (slots.length > 0) {
     const has = `${nameOf(id)} has ${amountText(slots.length, 'slot')}`;
-    throw new Refusal(
+    throw new CliError(
       `${has}: run "shards drain ${nameOf(id)}" first. If the shard is permanently lost, ` +
         `restore its backup, or abandon its keys: "shards claim ${formatSlots(slots)} --force"`,
     );
@@ -237,7 +237,7 @@ async function remove({ clients, all }: Known, [name = '']: readonly string[]): 
   // The connected shard goes last, so that an interrupted removal can be retried there.
   for (const other of all.filter((shard) => shard.id !== id).reverse()) {
     const asked = await ifReached(clients.forget(other, id, SILENCE_MS));
-    if (asked instanceof Unreachable && other.slots.length > 0) problems.push(asked.message);
+    if (asked instanceof UnreachableError && other.slots.length > 0) problems.push(asked.message);
   }
   return withProblems({ lines: [`Shard ${nameOf(id)} was removed.`], data: 'OK' }, problems);
 }
@@ -281,7 +281,7 @@ async function cancelMigrations({ clients, all }: Known): Promise<Answer> {
   const ended = await Promise.all(
     all.map(async (shard) => {
       const moves = await ifReached(clients.migrationsOf(shard));
-      if (moves instanceof Unreachable) return moves.message;
+      if (moves instanceof UnreachableError) return moves.message;
       if (!moves.some(isOpen)) return 0;
       await clients.ask(shard, ['GROUPS', 'CANCEL']);
       return 1;
@@ -302,7 +302,7 @@ async function manualConstraints({ session }: Known, given: Given): Promise<Plan
   const status = await statusIfSupported(session);
   if (status === null) return UNCONSTRAINED;
   if (isRebalancing(status) && status.remaining_slots > 0 && given.preview !== true) {
-    throw new Refusal('the cluster is rebalancing: wait, or run "shards pause" or "shards stop"');
+    throw new CliError('the cluster is rebalancing: wait, or run "shards pause" or "shards stop"');
   }
   const draining = status.shards.filter(({ state }) => state !== 'active').map(({ id }) => id);
   return { draining, pinned: status.pinned_slots };
@@ -316,10 +316,10 @@ async function move(
   const { clients, all } = known;
   const wanted = new Set(parseSlots(text));
   if (wanted.size === 0)
-    throw new Refusal(`invalid slots "${text}"; expected a list such as 0-99,200`);
+    throw new CliError(`invalid slots "${text}"; expected a list such as 0-99,200`);
   const { id: to } = clients.find(all, name);
   if ((await manualConstraints(known, given)).draining.includes(to)) {
-    throw new Refusal(
+    throw new CliError(
       `${nameOf(to)} is marked for removal: run "shards undrain ${nameOf(to)}" first`,
     );
   }
@@ -335,7 +335,7 @@ async function drain(known: Known, [name = '']: readonly string[], given: Given)
   if (given.background === true) return startInBackground(session, drained, given.preview === true);
   const { draining } = await manualConstraints(known, given);
   const involved = all.filter(({ id }) => id === drained || !draining.includes(id));
-  if (involved.length === 1) throw new Refusal('no other shard could take its slots');
+  if (involved.length === 1) throw new CliError('no other shard could take its slots');
   if (given.preview !== true) await markIfRefillable(session, drained);
   return carryOut(known, drainPlan(involved, drained), given);
 }
@@ -343,7 +343,7 @@ async function drain(known: Known, [name = '']: readonly string[], given: Given)
 async function rebalance(known: Known, _args: readonly string[], given: Given): Promise<Answer> {
   const [by = 'slots'] = (given.by ?? []) as readonly Measure[];
   if (given.background === true) {
-    if (by !== 'slots') throw new Refusal('--background balances by slots only');
+    if (by !== 'slots') throw new CliError('--background balances by slots only');
     return startInBackground(known.session, null, given.preview === true);
   }
   const constraints = await manualConstraints(known, given);
@@ -428,7 +428,7 @@ async function migrateBatch(
   }
   if (!(await clients.slotsOf(source)).includes(slots[0]!)) return;
   const reason = await clients.cancelReason(source, number);
-  throw new Refusal(`the migration was cancelled${reason === '' ? '' : `: ${reason}`}`);
+  throw new CliError(`the migration was cancelled${reason === '' ? '' : `: ${reason}`}`);
 }
 
 /** Empty while a migration makes progress. */

@@ -2,7 +2,7 @@
 // loaded. The check applies at all feature levels: it accepts everything that a released node
 // sends.
 
-import { Wrong } from '../../../config/problem.js';
+import { InvalidValue } from '../../../config/problem.js';
 import {
   clusterSettings,
   type NamedText,
@@ -60,7 +60,7 @@ const hasShape = tupleOf(
 
 /** A shard of a later version may have settings that are unknown here. */
 function isValidSetting([name, text]: NamedText): boolean {
-  return !(clusterSettings.has(name) && readClusterSetting(name, text) instanceof Wrong);
+  return !(clusterSettings.has(name) && readClusterSetting(name, text) instanceof InvalidValue);
 }
 
 function areConsistent({ next, users }: UsersDump): boolean {

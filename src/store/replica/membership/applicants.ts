@@ -5,7 +5,7 @@
 
 import { isLoopback } from '../../../config/endpoint.js';
 import { parseNodeId } from '../../../config/peers.js';
-import { Wrong } from '../../../config/problem.js';
+import { InvalidValue } from '../../../config/problem.js';
 import { type HandshakeRefusal, type Hello, refusalOf } from '../../peer/handshake.js';
 import type { MemberAddress } from '../../peer/links.js';
 import { allMembers } from '../../raft/membership.js';
@@ -102,6 +102,7 @@ export class Applicants {
 
 /** Null if the node is in a cluster, or has data, or an operator could not add it as it is. */
 function applicantOf({ nodeId, raftAddress, standing, clusterId }: Hello): MemberAddress | null {
-  if (standing !== 'new' || clusterId !== '' || parseNodeId(nodeId) instanceof Wrong) return null;
+  if (standing !== 'new' || clusterId !== '' || parseNodeId(nodeId) instanceof InvalidValue)
+    return null;
   return parseAddress(nodeId, raftAddress);
 }

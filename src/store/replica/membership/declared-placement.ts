@@ -1,6 +1,6 @@
 // The placement settings that a node declares in its greeting.
 
-import { Wrong } from '../../../config/problem.js';
+import { InvalidValue } from '../../../config/problem.js';
 import type { Setting, Values } from '../../../config/setting.js';
 import type { MemberProfile } from '../../peer/handshake.js';
 import { DEFAULT_PRIORITY, type MemberPlacement } from '../../raft/placement.js';
@@ -37,5 +37,5 @@ export function declaredPlacement(profile: PlacementProfile): DeclaredPlacement 
 
 function parsed<T>({ kind }: Setting<T>, text: string | undefined): T | null {
   const value = text === undefined ? null : kind.parse(text);
-  return value instanceof Wrong ? null : value;
+  return value instanceof InvalidValue ? null : value;
 }

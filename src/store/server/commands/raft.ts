@@ -3,7 +3,7 @@
 
 import { ZONES_LEVEL } from '../../../base/feature-levels.js';
 import { formatEndpoint, parseEndpoint } from '../../../config/endpoint.js';
-import { Wrong } from '../../../config/problem.js';
+import { InvalidValue } from '../../../config/problem.js';
 import { NOT_IN_MULTI } from '../../commands/errors.js';
 import { ErrorReply, OK, type Reply } from '../../resp/reply.js';
 import type { Client } from '../client.js';
@@ -82,7 +82,7 @@ function placementFields({ spare, zone, priority, lagMs }: Member): string {
 /** Where the client reaches it; empty if this node has not met it. */
 function placeOf({ respAddress, tlsPort }: Member, client: Client, { settings }: Server): string {
   const at = parseEndpoint(respAddress, false);
-  if (at instanceof Wrong) return '';
+  if (at instanceof InvalidValue) return '';
   return formatEndpoint(reachedBy(client, settings, { ...at, tlsPort: Number(tlsPort) }));
 }
 

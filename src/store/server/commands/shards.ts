@@ -9,7 +9,7 @@ import {
 } from '../../../base/feature-levels.js';
 import { formatSlots, parseSlots, SLOTS } from '../../../base/key-slot.js';
 import { type Endpoint, formatEndpoint, parseEndpoint } from '../../../config/endpoint.js';
-import { Wrong } from '../../../config/problem.js';
+import { InvalidValue } from '../../../config/problem.js';
 import { sameText } from '../../../platform/checksum.js';
 import { NOT_IN_MULTI, SYNTAX } from '../../commands/errors.js';
 import type { CommandFlag } from '../../commands/spec.js';
@@ -169,7 +169,7 @@ function crossings(_client: Client, _args: Args, server: Server): Reply {
 /** `host:port [AUTH [username] password]`, where the address is a member of an empty shard. */
 async function add(shards: Shards, [address, ...auth]: Args): Promise<Reply> {
   const at = parseEndpoint(address!, false);
-  if (at instanceof Wrong) return refusal(`the address ${at.what}`);
+  if (at instanceof InvalidValue) return refusal(`the address ${at.what}`);
   const login = loginIn(auth);
   if (login === null) return SYNTAX;
   const link = shards.connect(at);
@@ -214,7 +214,7 @@ async function relocated(shards: Shards, at: Endpoint): Promise<string | null> {
 export const meetShard = forOperators(async (shards, [host = '', port = '', ...rest]) => {
   if (rest.length > 1) return SYNTAX;
   const at = parseEndpoint(host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`, false);
-  if (at instanceof Wrong) return refusal(`Invalid node address specified: ${at.what}`);
+  if (at instanceof InvalidValue) return refusal(`Invalid node address specified: ${at.what}`);
   try {
     await shards.relocate(at);
     return OK;
@@ -305,7 +305,7 @@ async function claim(shards: Shards, args: Args): Promise<Reply> {
       request = { ...request, force: true };
     } else if (word === 'with' && at + 1 < args.length) {
       const address = parseEndpoint(args[++at]!, false);
-      if (address instanceof Wrong) return refusal(`the address ${address.what}`);
+      if (address instanceof InvalidValue) return refusal(`the address ${address.what}`);
       request = { ...request, with: address };
     } else {
       if (at > 0) return SYNTAX;

@@ -2,7 +2,7 @@
 // CLUSTER are printed from it, so that they never contradict each other.
 
 import { type Endpoint, parseEndpoint } from '../../../config/endpoint.js';
-import { Wrong } from '../../../config/problem.js';
+import { InvalidValue } from '../../../config/problem.js';
 import type { Clock, Timer } from '../../../platform/clock.js';
 import type { Group, PeerInfo } from '../../replica/group.js';
 import type { Settings } from '../settings/settings.js';
@@ -133,7 +133,7 @@ export class Topology {
       { ...advertiseAddr, id, match, peerPort, tlsPort, zone, connected: true, isSelf: true },
       ...peers.flatMap((peer) => {
         const place = parseEndpoint(peer.respAddress, false);
-        return place instanceof Wrong ? [] : [{ ...place, ...ofPeer(peer) }];
+        return place instanceof InvalidValue ? [] : [{ ...place, ...ofPeer(peer) }];
       }),
     ];
     const { infersHost } = this.#settings;
@@ -175,6 +175,6 @@ export class Topology {
 function ofPeer(peer: PeerInfo): Omit<TopologyMember, keyof Endpoint | 'usesReachedHost'> {
   const { id, connected, match, address, tlsPort, zone = '' } = peer;
   const place = parseEndpoint(address, false);
-  const peerPort = place instanceof Wrong ? 0 : place.port;
+  const peerPort = place instanceof InvalidValue ? 0 : place.port;
   return { id, connected, match, peerPort, tlsPort: Number(tlsPort), zone, isSelf: false };
 }

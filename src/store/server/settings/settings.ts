@@ -4,7 +4,7 @@ import { OperationalError } from '../../../base/errors.js';
 import { globMatches } from '../../../base/glob.js';
 import { isLoopback, isWildcard } from '../../../config/endpoint.js';
 import { REDACTED } from '../../../config/kinds.js';
-import { ConfigError, Wrong } from '../../../config/problem.js';
+import { ConfigError, InvalidValue } from '../../../config/problem.js';
 import { namesOf, type Setting } from '../../../config/setting.js';
 import { ATLASD, type AtlasValues, atlasSettings } from '../../settings/atlas-settings.js';
 import type { Config } from '../../settings/load.js';
@@ -93,7 +93,7 @@ export class Settings {
     for (const [at, name] of names.entries()) {
       const row = parameter(name)!;
       const value = this.#read(row, pairs[at * 2 + 1]!, changes);
-      if (value instanceof Wrong) {
+      if (value instanceof InvalidValue) {
         return `ERR CONFIG SET failed (possibly related to argument '${name}') - ${value.redis}`;
       }
       changes.push({ row, value });
@@ -148,13 +148,13 @@ export class Settings {
   #read(row: Setting, text: string, changes: readonly SettingChange[]): unknown {
     const isSame = row.secret !== true && text === this.#textOf(row);
     if (isSame && (row.set === 'start' || row.set === 'protected')) return this.#valueOf(row);
-    if (row.set === 'start') return new Wrong("can't set immutable config");
-    if (row.set === 'protected') return new Wrong("can't set protected config");
-    if (changes.some((other) => other.row === row)) return new Wrong('duplicate parameter');
+    if (row.set === 'start') return new InvalidValue("can't set immutable config");
+    if (row.set === 'protected') return new InvalidValue("can't set protected config");
+    if (changes.some((other) => other.row === row)) return new InvalidValue('duplicate parameter');
     const before = this.#valueOf(row);
     const value = row.kind.parseRedis(text, before);
-    const isFixed = row.fixed !== undefined && !(value instanceof Wrong);
-    return isFixed && value !== before ? new Wrong(row.fixed) : value;
+    const isFixed = row.fixed !== undefined && !(value instanceof InvalidValue);
+    return isFixed && value !== before ? new InvalidValue(row.fixed) : value;
   }
 
   #valueOf(row: Setting): unknown {

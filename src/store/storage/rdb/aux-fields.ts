@@ -24,7 +24,7 @@ export function readMagic(input: RdbInput): number {
 
 /**
  * Returns the AUX fields before the first key and the size of the file. Rejects with E_RDB, naming
- * the file, or DiskFault.
+ * the file, or DiskError.
  */
 export async function readAux(
   disk: FilesToRead,

@@ -1,7 +1,7 @@
 // Public lists of bad clients, asked at a DNS server of this test.
 
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { Wrong } from '../../../../src/config/problem.js';
+import { InvalidValue } from '../../../../src/config/problem.js';
 import { dnsZone } from '../../../../src/mail/filter/dns-zone.js';
 import { Dnsbls } from '../../../../src/mail/filter/dnsbl.js';
 import { systemClock } from '../../../../src/platform/clock.js';
@@ -93,4 +93,4 @@ it.each([
   'x.test=127.0.0',
   'x.test=127.0.0.[9..2]',
   'x.test*a',
-])('%j is none', (text) => expect(dnsZone.parse(text)).toBeInstanceOf(Wrong));
+])('%j is none', (text) => expect(dnsZone.parse(text)).toBeInstanceOf(InvalidValue));

@@ -1,7 +1,7 @@
 // Taking over the mail of version 0.1.0, with a real store that can go away at any moment.
 
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
-import { StoreUnavailable } from '../../../../src/client/connection/store.js';
+import { StoreUnavailableError } from '../../../../src/client/connection/store.js';
 import { JobQueue } from '../../../../src/client/jobs/queue.js';
 import type { JobStore } from '../../../../src/client/jobs/store.js';
 import { LegacyMigration } from '../../../../src/mail/legacy/migration.js';
@@ -24,7 +24,7 @@ function dyingStore(store: TestStore, changes: number): JobStore & { readonly is
   const reads = /^(?:time|exists|mget|hmget|hget|zmscore|zscan|hscan)$/;
   const check = (name: string): void => {
     if (left > 0 && !reads.test(name)) left -= 1;
-    else if (left <= 0) throw new StoreUnavailable('E_STORE_DOWN', 'the process was killed');
+    else if (left <= 0) throw new StoreUnavailableError('E_STORE_DOWN', 'the process was killed');
   };
   return {
     async script(script, ...args) {

@@ -1,14 +1,14 @@
 // Who may send mail to where, and how networks are written.
 
 import { describe, expect, it } from 'vitest';
-import { Wrong } from '../../../../src/config/problem.js';
+import { InvalidValue } from '../../../../src/config/problem.js';
 import { isInNetworks, parseNetwork } from '../../../../src/mail/address/networks.js';
 import { RelayPolicy } from '../../../../src/mail/receive/relay-policy.js';
 import { mailConfigOf } from '../../../harness/settings.js';
 
 const contains = (text: string, ip: string): boolean => {
   const network = parseNetwork(text);
-  if (network instanceof Wrong) throw new Error(network.what);
+  if (network instanceof InvalidValue) throw new Error(network.what);
   return isInNetworks([network], ip);
 };
 

@@ -5,7 +5,7 @@
 import { cpSync, existsSync } from 'node:fs';
 import { afterAll, describe, expect, it } from 'vitest';
 import type { Disk } from '../../../../src/platform/disk.js';
-import { DiskFault } from '../../../../src/platform/disk-fault.js';
+import { DiskError } from '../../../../src/platform/disk-fault.js';
 import { Keyspace } from '../../../../src/store/keyspace/keyspace.js';
 import { openLogStore } from '../../../../src/store/storage/log-recovery.js';
 import type { LogStore, SnapshotPosition } from '../../../../src/store/storage/log-store.js';
@@ -109,7 +109,7 @@ describe('at any step', () => {
   });
 
   it('a fault is reported once, and nothing is acknowledged after it', async () => {
-    const error = new DiskFault('write', 'x', Object.assign(new Error(), { code: 'ENOSPC' }));
+    const error = new DiskError('write', 'x', Object.assign(new Error(), { code: 'ENOSPC' }));
     for (let point = 0, finished = false; !finished; point++) {
       const directory = temporaryDirectory();
       const progress = { acknowledged: 0, base: 0 };

@@ -2,7 +2,7 @@
 // fails may leave part of its data.
 
 import { type Disk, type DiskFile, systemDisk } from '../../../../src/platform/disk.js';
-import { DiskFault } from '../../../../src/platform/disk-fault.js';
+import { DiskError } from '../../../../src/platform/disk-fault.js';
 
 export class FullDisk {
   readonly disk: Disk;
@@ -57,6 +57,6 @@ export class FullDisk {
   }
 }
 
-function fault(operation: string, path: string, code: string): DiskFault {
-  return new DiskFault(operation, path, Object.assign(new Error(code), { code }));
+function fault(operation: string, path: string, code: string): DiskError {
+  return new DiskError(operation, path, Object.assign(new Error(code), { code }));
 }

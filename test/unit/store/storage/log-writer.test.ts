@@ -3,7 +3,7 @@
 import { describe, expect, it } from 'vitest';
 import { systemClock } from '../../../../src/platform/clock.js';
 import type { DiskFile } from '../../../../src/platform/disk.js';
-import { DiskFault } from '../../../../src/platform/disk-fault.js';
+import { DiskError } from '../../../../src/platform/disk-fault.js';
 import { type FsyncPolicy, LogWriter } from '../../../../src/store/storage/log-writer.js';
 
 type Callback = (error: Error | null) => void;
@@ -73,7 +73,7 @@ function setup(policy: FsyncPolicy, passing = 100) {
   return { file, fatal, done, second, writer, append };
 }
 
-const eio = new DiskFault('write', 'x', Object.assign(new Error('bad'), { code: 'EIO' }));
+const eio = new DiskError('write', 'x', Object.assign(new Error('bad'), { code: 'EIO' }));
 
 describe('log writer', () => {
   it('writes everything appended during a write and sync in the next round', () => {
