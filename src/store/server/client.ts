@@ -37,6 +37,16 @@ export interface Login {
   readonly givenHash: string;
 }
 
+/** The commands that a client has queued with MULTI, and the keys that it watches. */
+export interface ClientMulti {
+  readonly queuedCommands: number;
+  readonly queuedBytes: number;
+  readonly watchedKeys: number;
+  /** Discards the transaction and unwatches all keys. */
+  discard(): void;
+  unwatch(): void;
+}
+
 export interface Client {
   /** Grows by one for each connection, never reused (CLIENT ID). */
   readonly id: number;
@@ -75,10 +85,7 @@ export interface Client {
   readonly inMulti: boolean;
   /** Set while EXEC runs commands: they may not answer later. */
   inExec: boolean;
-  readonly queuedCommands: number;
-  /** Bytes of memory that they hold. */
-  readonly queuedBytes: number;
-  readonly watchedKeys: number;
+  readonly multi: ClientMulti;
   /** Kept by CLIENT TRACKING. */
   tracking: TrackingState | null;
   /** Kept by pub/sub. */
@@ -125,9 +132,6 @@ export interface Client {
   isReplica: boolean;
   /** Sends bytes as they are. */
   sendBytes(parts: readonly Buffer[]): void;
-  /** Leaves MULTI and forgets WATCH (RESET). */
-  discard(): void;
-  unwatch(): void;
   /** Set by a command that ends its own connection: once it has been answered (CLIENT KILL). */
   closesAfterReply: boolean;
   /** Set while this node stops: it ends the connection once all that has come is answered. */

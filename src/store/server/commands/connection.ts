@@ -161,7 +161,7 @@ function reset(client: Client, _args: readonly string[], server: Server): Server
 
 function* stepsOfReset(client: Client, server: Server): Generator<void, Reply> {
   yield* PubSub.of(server).leave(client);
-  client.discard();
+  client.multi.discard();
   client.db = 0;
   client.protocol = 2;
   client.name = '';

@@ -13,7 +13,7 @@ const FLAGS: readonly CommandFlag[] = ['noscript', 'loading', 'stale', 'fast', '
 const routed = (): never => assertNever(undefined as never, 'dispatch runs this command');
 
 function unwatch(client: Client): Reply {
-  client.unwatch();
+  client.multi.unwatch();
   return OK;
 }
 

@@ -4,37 +4,54 @@
 // that exceeds its output limit.
 
 import type { RequestDecoder } from '../../resp/decoder.js';
-import { ClientState } from './client-state.js';
+import type { ErrorReply } from '../../resp/reply.js';
 import type { CommandEntry } from './command-table.js';
 import { HOLD, type Hold } from './hold.js';
-import type { ReplyQueue } from './reply-queue.js';
-import { LEFT, microsOfAll, type Sharer, SMALL_MICROS, type TimeSlices } from './time-slices.js';
+import { LEFT, microsOfAll, type Sharer, type TimeSlices } from './time-slices.js';
 
 /** Receiving a command of more bytes than this counts against the time slice. */
 export const LONG_INPUT = 256 * 1024;
 /** The size of one socket read. */
 const READ_BYTES = 64 * 1024;
 
-export abstract class ThrottledClient extends ClientState implements Sharer {
-  meanMicros = SMALL_MICROS;
+/** What backpressure needs from its connection. */
+export interface BackpressureOwner {
+  readonly decoder: RequestDecoder;
+  readonly replies: {
+    readonly length: number;
+    readonly pass: number;
+    unreadable(pass: number, error: ErrorReply): void;
+  };
+  readonly meanMicros: number;
+  readonly inputEnded: boolean;
+  writes(entry: CommandEntry): boolean;
+  /** Schedules `wakeUp`. */
+  wake(): void;
+  /** Runs the commands that no longer have to wait. */
+  wakeUp(): void;
+}
+
+export class Backpressure implements Sharer {
   /** If true, reads are refused instead of waiting for the next time slice. */
   readsRefused = false;
-  /** The HOLD bits that are set. Commands run only while there are none. */
-  protected holds = 0;
   /** The command just decoded has not been dispatched yet. */
-  protected postponed = false;
+  postponed = false;
+  /** The HOLD bits that are set. Commands run only while there are none. */
+  #holds = 0;
+  readonly #owner: BackpressureOwner;
+  readonly #slices: TimeSlices;
 
-  abstract readonly server: { readonly slices: TimeSlices };
-  abstract readonly decoder: RequestDecoder;
-  abstract readonly replies: ReplyQueue;
-  abstract readonly inputEnded: boolean;
-  /** Schedules `wakeUp`. */
-  abstract wake(): void;
-  /** Runs the commands that no longer have to wait. */
-  abstract wakeUp(): void;
+  constructor(owner: BackpressureOwner, slices: TimeSlices) {
+    this.#owner = owner;
+    this.#slices = slices;
+  }
+
+  get inputEnded(): boolean {
+    return this.#owner.inputEnded;
+  }
 
   get runs(): boolean {
-    return this.holds === 0;
+    return this.#holds === 0;
   }
 
   get closed(): boolean {
@@ -42,28 +59,29 @@ export abstract class ThrottledClient extends ClientState implements Sharer {
   }
 
   isHeld(why: Hold): boolean {
-    return (this.holds & why) !== 0;
+    return (this.#holds & why) !== 0;
   }
 
   hold(why: Hold): void {
-    this.holds |= why;
+    this.#holds |= why;
   }
 
   release(why: Hold): void {
-    if ((this.holds & why) === 0) return;
-    this.holds &= ~why;
-    this.wake();
+    if ((this.#holds & why) === 0) return;
+    this.#holds &= ~why;
+    this.#owner.wake();
   }
 
   /** The command being dispatched is dispatched again once `why` is released. */
   postpone(why: Hold): void {
     this.postponed = true;
-    this.holds |= why;
+    this.#holds |= why;
   }
 
+  /** Called when no reply is pending any more. */
   onSettled(): void {
-    if (this.holds === 0) {
-      if (this.inputEnded) this.wake();
+    if (this.#holds === 0) {
+      if (this.inputEnded) this.#owner.wake();
       return;
     }
     this.release(HOLD.ORDER);
@@ -72,39 +90,42 @@ export abstract class ThrottledClient extends ClientState implements Sharer {
 
   // Time slices.
 
+  /** True if a read may run in this time slice. Otherwise the connection resumes in the next. */
   mayRunNow(entry: CommandEntry): boolean {
-    if (this.server.slices.admits(this, entry.fast)) return true;
+    if (this.#slices.admits(this.#owner, entry.fast)) return true;
     this.waitForSlice(entry);
     return false;
   }
 
   expectedMicros({ stats }: CommandEntry): number {
     const usual = stats === null ? 0 : stats.micros / Math.max(1, stats.calls);
-    return this.meanMicros + usual;
+    return this.#owner.meanMicros + usual;
   }
 
   waitForSlice(entry: CommandEntry): void {
-    const { buffered, start, end } = this.decoder;
-    const commands = Math.max(1, this.replies.length) + buffered / Math.max(1, end - start);
-    this.queueForSlice(microsOfAll(this.expectedMicros(entry), commands), this.writes(entry));
+    const { decoder, replies } = this.#owner;
+    const { buffered, start, end } = decoder;
+    const commands = Math.max(1, replies.length) + buffered / Math.max(1, end - start);
+    const micros = microsOfAll(this.expectedMicros(entry), commands);
+    this.queueForSlice(micros, this.#owner.writes(entry));
   }
 
-  protected queueForSlice(micros: number, writes: boolean): void {
+  queueForSlice(micros: number, writes: boolean): void {
     if (this.isHeld(HOLD.SLICE)) return;
     this.hold(HOLD.SLICE);
-    this.server.slices.wait(this, micros, writes);
+    this.#slices.wait(this, micros, writes);
   }
 
   resume(): void {
-    this.holds &= ~HOLD.SLICE;
-    this.wakeUp();
+    this.#holds &= ~HOLD.SLICE;
+    this.#owner.wakeUp();
     // One socket read happens before the connection can be paused again.
-    if (this.decoder.reserved > LONG_INPUT) this.server.slices.chargeBytes(READ_BYTES);
+    if (this.#owner.decoder.reserved > LONG_INPUT) this.#slices.chargeBytes(READ_BYTES);
   }
 
   refuseReads(): void {
     this.readsRefused = true;
-    this.replies.unreadable(this.replies.pass, LEFT);
+    this.#owner.replies.unreadable(this.#owner.replies.pass, LEFT);
     this.resume();
   }
 }

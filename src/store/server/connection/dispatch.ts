@@ -65,7 +65,7 @@ export function dispatch(server: SessionServer, session: Session): void {
   }
   if (server.readiness.loading && entry !== null && isLoggedIn(server, session)) {
     const outcome = waitsForData(server, session, entry);
-    if (outcome === 'waits') session.postpone(HOLD.GATE);
+    if (outcome === 'waits') session.backpressure.postpone(HOLD.GATE);
     else if (outcome !== null) reject(server, session, entry, outcome);
     if (outcome !== null) return;
   }
@@ -76,19 +76,19 @@ export function dispatch(server: SessionServer, session: Session): void {
   }
   if (server.group.machine.slots.map !== null) {
     const place = placeOf(session, entry!);
-    if (place === 'waits') session.postpone(HOLD.GATE);
+    if (place === 'waits') session.backpressure.postpone(HOLD.GATE);
     else if (place !== null) refuseElsewhere(server, session, entry!, place);
     if (place !== null) return;
   } else if (entry!.mayCrossSlots) {
     noteCrossing(session, entry!);
   }
   if (server.gate !== null && mustWait(server, session, entry!, request)) {
-    session.postpone(HOLD.GATE);
+    session.backpressure.postpone(HOLD.GATE);
     return;
   }
   const stale = session.readOnlyMode ? checkStaleness(session, entry!) : null;
   if (stale === null) accept(server, session, entry!, request);
-  else if (stale === 'waits') session.postpone(HOLD.GATE);
+  else if (stale === 'waits') session.backpressure.postpone(HOLD.GATE);
   else reject(server, session, entry, stale);
 }
 
@@ -99,14 +99,14 @@ function accept(
   request: RequestDecoder,
 ): void {
   const { route } = entry;
-  if (session.transaction !== null && !UNQUEUED.has(route)) {
-    queue(server, session, entry, request, session.transaction);
+  if (session.multi.transaction !== null && !UNQUEUED.has(route)) {
+    queue(server, session, entry, request, session.multi.transaction);
     return;
   }
   const waiting = entry.waits === null ? null : waitingArguments(server, session, entry, request);
   const forwards = entry.changesFunctions && forwardsChanges(server);
   if (session.replies.length > 0 && (waiting !== null || forwards || needsReplies(entry))) {
-    session.postpone(HOLD.ORDER);
+    session.backpressure.postpone(HOLD.ORDER);
     return;
   }
   const isLong = session.meanMicros > LONG_MICROS;
@@ -126,7 +126,7 @@ function accept(
   else HANDLERS[route](server, session, entry, request);
   if (isShown && !entry.runsScript) onCommand(session, request.arguments());
   // Long reads that are ahead of a write would all run when it is applied.
-  if (isLong && session.replies.length > 0) session.hold(HOLD.ORDER);
+  if (isLong && session.replies.length > 0) session.backpressure.hold(HOLD.ORDER);
 }
 
 /**
@@ -139,14 +139,16 @@ function hasTime(server: SessionServer, session: Session, entry: CommandEntry): 
   const writes = session.writes(entry);
   const reads = route === 'read' || route === 'exec';
   // After a half-close only reads are refused, because later writes may depend on a SELECT.
-  const runsHere = reads ? session.canReadNow : entry.server !== null && !session.readsRefused;
+  const runsHere = reads
+    ? session.canReadNow
+    : entry.server !== null && !session.backpressure.readsRefused;
   if (writes && slices.admitsWrite(session)) return true;
   if (!writes && (!runsHere || slices.admits(session, entry.fast))) return true;
-  if (session.readsRefused && !writes) {
+  if (session.backpressure.readsRefused && !writes) {
     reject(server, session, entry, LEFT);
   } else {
-    session.waitForSlice(entry);
-    session.postpone(HOLD.SLICE);
+    session.backpressure.waitForSlice(entry);
+    session.backpressure.postpone(HOLD.SLICE);
   }
   return false;
 }
@@ -184,7 +186,7 @@ function refusalOf(
   if (entry === null) return unknownCommand(server, request);
   if (!arityMatches(entry, request.count)) return wrongArity(entry.name);
   if (!session.authenticated && !entry.noAuth && needsPassword(server, session)) return NO_AUTH;
-  if (session.transaction !== null && entry.noMulti) return NOT_IN_MULTI;
+  if (session.multi.transaction !== null && entry.noMulti) return NOT_IN_MULTI;
   if (session.user.permissions !== null) {
     const denied = denialOf(server, session, entry, request);
     if (denied !== null) return denied;
@@ -231,7 +233,7 @@ function denialOf(
   const args = request.arguments();
   const denial = permissions.denial(row, args, session.db);
   if (denial === null) return importRefusal(permissions, row, args, server.commands);
-  const context = session.transaction === null ? 'toplevel' : 'multi';
+  const context = session.multi.transaction === null ? 'toplevel' : 'multi';
   noteDenial(server, session, permissions, row, args, denial, context);
   return noPermission(permissions, row, denial);
 }
@@ -248,7 +250,7 @@ function usesData(entry: CommandEntry): boolean {
 }
 
 function deniedWithoutMemory(session: Session, entry: CommandEntry): boolean {
-  const { transaction } = session;
+  const { transaction } = session.multi;
   if (transaction === null) return entry.denyOom;
   if (entry.route === 'exec') return transaction.denyOom;
   return entry.route !== 'discard' && entry.route !== 'leave';
@@ -256,7 +258,7 @@ function deniedWithoutMemory(session: Session, entry: CommandEntry): boolean {
 
 /** Deletions and expiry commands are allowed, as are transactions that contain nothing else. */
 function deniedWithoutRoom(session: Session, entry: CommandEntry): boolean {
-  const { transaction } = session;
+  const { transaction } = session.multi;
   if (transaction !== null && entry.route === 'exec') return transaction.needsRoom;
   return entry.needsRoom;
 }
@@ -303,7 +305,7 @@ function reject(
     abortExec(session, error);
     return;
   }
-  if (session.transaction !== null) session.transaction.failed = true;
+  if (session.multi.transaction !== null) session.multi.transaction.failed = true;
   session.replies.add(error);
 }
 
@@ -322,7 +324,7 @@ function refuseElsewhere(
     return;
   }
   server.executor.reject(entry);
-  session.discard();
+  session.multi.discard();
   session.replies.add(error);
 }
 
@@ -337,7 +339,7 @@ function mustWait(
   const writes = (args: readonly string[]): boolean => scripting?.isReadOnly(args) !== true;
   const mayWrite =
     entry.route === 'exec'
-      ? session.transaction?.someMayWrite(writes) === true
+      ? session.multi.transaction?.someMayWrite(writes) === true
       : entry.mayWrite && (!entry.runsScript || writes(request.arguments()));
   return gate?.holds(entry.name, mayWrite) === true && clock.monotonic() < gate.until;
 }

@@ -40,13 +40,13 @@ export function dispatchMulti(
   entry: CommandEntry,
   request: RequestDecoder,
 ): void {
-  if (session.transaction !== null) {
+  if (session.multi.transaction !== null) {
     answer(server, session, entry, NESTED_MULTI);
     return;
   }
   const { chunk, start, end } = request;
   const { commandMax } = server.requestLimits;
-  session.transaction = new Transaction(session.db, chunk, start, end, commandMax);
+  session.multi.transaction = new Transaction(session.db, chunk, start, end, commandMax);
   answer(server, session, entry, OK);
 }
 
@@ -55,8 +55,8 @@ export function dispatchDiscard(
   session: Session,
   entry: CommandEntry,
 ): void {
-  const reply = session.transaction === null ? DISCARD_WITHOUT_MULTI : OK;
-  if (reply === OK) session.discard();
+  const reply = session.multi.transaction === null ? DISCARD_WITHOUT_MULTI : OK;
+  if (reply === OK) session.multi.discard();
   answer(server, session, entry, reply);
 }
 
@@ -66,22 +66,22 @@ export function dispatchWatch(
   entry: CommandEntry,
   request: RequestDecoder,
 ): void {
-  if (session.transaction !== null) {
+  if (session.multi.transaction !== null) {
     answer(server, session, entry, WATCH_IN_MULTI);
     return;
   }
   const { db } = session;
   const args = request.arguments();
   read(session, entry, request.end - request.start, () => {
-    const failed = session.watch !== null && session.watch.db !== db;
+    const failed = session.multi.watch !== null && session.multi.watch.db !== db;
     server.executor.record(session, entry, 0, failed, args);
     const elsewhere = server.group.machine.slots.guard.refusal(entry.row, args, false);
     if (elsewhere !== null) return elsewhere;
     if (failed) return WATCH_SEVERAL;
-    session.watchKeys(db, args.slice(1));
+    session.multi.watchKeys(db, args.slice(1), server.executor.now);
     return OK;
   });
-  if (session.replies.length > 0) session.hold(HOLD.ORDER);
+  if (session.replies.length > 0) session.backpressure.hold(HOLD.ORDER);
 }
 
 export function dispatchExec(
@@ -90,27 +90,27 @@ export function dispatchExec(
   entry: CommandEntry,
   request: RequestDecoder,
 ): void {
-  const { transaction, watch } = session;
+  const { transaction, watch } = session.multi;
   if (transaction === null) {
     answer(server, session, entry, EXEC_WITHOUT_MULTI);
   } else if (transaction.failed) {
-    session.discard();
+    session.multi.discard();
     answer(server, session, entry, ABORTED);
   } else if (watch !== null && server.watches.isTouched(watch, server.executor.now)) {
-    session.discard();
+    session.multi.discard();
     answer(server, session, entry, NULL_ARRAY);
   } else {
     const { onCommand } = server;
     if (onCommand !== null) transaction.forEachShown((args) => onCommand(session, args));
     if (transaction.mayWrite) execThroughLog(server, session, entry, request, transaction);
     else execHere(server, session, entry, transaction);
-    if (transaction.selects && session.replies.length > 0) session.hold(HOLD.ORDER);
+    if (transaction.selects && session.replies.length > 0) session.backpressure.hold(HOLD.ORDER);
   }
 }
 
 /** Ends a transaction whose EXEC was refused. */
 export function abortExec(session: Session, error: ErrorReply): void {
-  session.discard();
+  session.multi.discard();
   session.replies.add(execAbort(error));
 }
 
@@ -127,11 +127,11 @@ function execThroughLog(
     abortExec(session, refusal);
     return;
   }
-  const bytes = transaction.bytes(session.watch, request.chunk, request.start, request.end);
+  const bytes = transaction.bytes(session.multi.watch, request.chunk, request.start, request.end);
   const { chunk, start, end, db, endDb } = bytes;
   // From here on the machine guards the keys: nothing up to the applied index has touched them.
-  const watchIndex = session.watch === null ? 0 : Math.max(1, server.group.appliedIndex);
-  session.discard();
+  const watchIndex = session.multi.watch === null ? 0 : Math.max(1, server.group.appliedIndex);
+  session.multi.discard();
   server.group.write(
     new Proposal(session, entry, chunk, start, end, db, endDb, watchIndex, transaction),
   );
@@ -144,12 +144,12 @@ function execHere(
   transaction: Transaction,
 ): void {
   const { executor, watches } = server;
-  session.transaction = null;
-  const isWatched = session.watch !== null;
+  session.multi.transaction = null;
+  const isWatched = session.multi.watch !== null;
   read(session, entry, transaction.heldBytes, () => {
-    const watch = session.takeWatch();
+    const { watch } = session.multi;
     const touched = watch !== null && watches.isTouched(watch, executor.now);
-    if (watch !== null) watches.remove(watch);
+    session.multi.unwatch();
     executor.record(session, entry, 0, false, null);
     if (touched) return NULL_ARRAY;
     const redirection = redirectionOf(transaction, server.group.machine.slots);
@@ -158,5 +158,5 @@ function execHere(
     );
   });
   // Until it has run, the watch belongs to the connection, which removes it when it ends.
-  if (isWatched && session.replies.length > 0) session.hold(HOLD.ORDER);
+  if (isWatched && session.replies.length > 0) session.backpressure.hold(HOLD.ORDER);
 }

@@ -5,19 +5,19 @@
 // nothing is deadlocked, and is disconnected.
 
 import type { Connection } from '../../../platform/net.js';
-import { HOLD, type Hold } from './hold.js';
+import type { Backpressure } from './backpressure.js';
+import { HOLD } from './hold.js';
 
 /** ms that a client may take no output once its share is full. */
 const STUCK_MS = 60_000;
 
 /** The connection, as its intake sees it. */
 export interface IntakeOwner {
-  readonly runs: boolean;
+  readonly backpressure: Pick<Backpressure, 'runs' | 'isHeld'>;
   /** A command waits for its answer. */
   readonly answersLater: boolean;
   /** More input may wait in memory. */
   readonly hasRoom: boolean;
-  isHeld(why: Hold): boolean;
 }
 
 export class Intake {
@@ -43,7 +43,7 @@ export class Intake {
    * To be called when input has arrived that cannot be used yet, and when that may have changed.
    */
   steer(): void {
-    const reads = this.#owner.runs || this.#readsAhead;
+    const reads = this.#owner.backpressure.runs || this.#readsAhead;
     if (reads !== this.#paused) return;
     this.#paused = !reads;
     if (reads) this.#connection.resume();
@@ -52,8 +52,8 @@ export class Intake {
 
   get #readsAhead(): boolean {
     const owner = this.#owner;
-    if (owner.isHeld(HOLD.SLICE)) return false;
-    return (owner.isHeld(HOLD.OUTPUT) || owner.answersLater) && owner.hasRoom;
+    if (owner.backpressure.isHeld(HOLD.SLICE)) return false;
+    return (owner.backpressure.isHeld(HOLD.OUTPUT) || owner.answersLater) && owner.hasRoom;
   }
 
   /** To be called once a second. Returns whether the client is stuck. `now`: ms since 1970. */
@@ -61,7 +61,7 @@ export class Intake {
     if (this.#paused) this.steer();
     const owner = this.#owner;
     const unsent = this.#connection.unsentBytes ?? this.#connection.pendingBytes;
-    const isFull = this.#paused && owner.isHeld(HOLD.OUTPUT);
+    const isFull = this.#paused && owner.backpressure.isHeld(HOLD.OUTPUT);
     if (!isFull || unsent !== this.#unsent) this.#movedAt = now;
     this.#unsent = unsent;
     return now - this.#movedAt >= STUCK_MS;

@@ -43,6 +43,6 @@ export function releaseLate(server: SessionServer, sessions: Iterable<Session>):
   const before = clock.monotonic() - waits;
   for (const session of sessions) {
     const { dataWantedAt } = session;
-    if (dataWantedAt !== null && dataWantedAt <= before) session.release(HOLD.GATE);
+    if (dataWantedAt !== null && dataWantedAt <= before) session.backpressure.release(HOLD.GATE);
   }
 }

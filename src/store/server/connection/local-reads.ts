@@ -17,7 +17,8 @@ export function limitStaleness(server: Server, staleness: Staleness): void {
 
 /** For a connection with local reads. Null if the command can be dispatched. */
 export function checkStaleness(session: Session, entry: CommandEntry): ErrorReply | 'waits' | null {
-  const { transaction, server } = session;
+  const { server } = session;
+  const { transaction } = session.multi;
   // While min-replicas-to-write refuses writes, every script runs as a read.
   const isRead = entry.route === 'read' || (entry.runsScript && server.tooFewReplicas !== null);
   // A transaction that may write goes through the log, where its reads are never stale.

@@ -19,8 +19,9 @@ import { RingBuffer } from '../../../base/ring-buffer.js';
 import type { Group, PendingRead } from '../../replica/group.js';
 import type { ErrorReply, Reply } from '../../resp/reply.js';
 import { NOTHING } from '../command.js';
+import type { Backpressure } from './backpressure.js';
 import type { CommandEntry } from './command-table.js';
-import { HOLD, type Hold } from './hold.js';
+import { HOLD } from './hold.js';
 
 /** Slots, and bytes of memory they hold, before decoding stops; it goes on at half. */
 const SLOTS_MAX = 10_000;
@@ -40,7 +41,6 @@ const EARLY_BYTES_MAX = 4096;
 
 /** The connection, as its queue sees it. */
 export interface QueueOwner {
-  readonly closed: boolean;
   /** Bytes of all replies so far. */
   readonly sentBytes: number;
   /** A read may run before it is known whether its reply is sent. */
@@ -48,17 +48,8 @@ export interface QueueOwner {
   /** `follows`: right after another read. */
   read(read: QueuedRead, follows?: boolean): Reply;
   send(reply: Reply): void;
-  isHeld(why: Hold): boolean;
-  hold(why: Hold): void;
-  release(why: Hold): void;
   /** Asks for a call of `wakeUp` when commands may run. */
   wake(): void;
-  /** How long a command is likely to take. */
-  expectedMicros(entry: CommandEntry): number;
-  /** Whether a read may run in this slice of time. If not, `wakeUp` is called in the next one. */
-  mayRunNow(entry: CommandEntry): boolean;
-  /** No reply is owed any more. */
-  onSettled(): void;
 }
 
 /** A read that waits for its turn, or for a state that it may see. */
@@ -132,6 +123,7 @@ class ReadTicket implements PendingRead {
 
 export class ReplyQueue {
   readonly #owner: QueueOwner;
+  readonly #backpressure: Backpressure;
   readonly #group: Group;
   readonly #slots = new RingBuffer<Slot>();
   /** Number of the first slot; they are numbered in order and never reused. */
@@ -154,8 +146,9 @@ export class ReplyQueue {
   #passReads = false;
   #passWrites = false;
 
-  constructor(owner: QueueOwner, group: Group) {
+  constructor(owner: QueueOwner, backpressure: Backpressure, group: Group) {
     this.#owner = owner;
+    this.#backpressure = backpressure;
     this.#group = group;
   }
 
@@ -186,7 +179,7 @@ export class ReplyQueue {
   }
 
   endPass(): void {
-    if (!this.#passReads || this.#owner.closed) return;
+    if (!this.#passReads || this.#backpressure.closed) return;
     if (this.#group.canReadNow) this.advance();
     else this.#requestTicket();
   }
@@ -211,8 +204,8 @@ export class ReplyQueue {
     if (!this.#passWrites && !local) this.#passReads = true;
     this.#push(new QueuedRead(entry, args, db, this.#pass, local, held, task), held);
     if (entry.fast) return;
-    const aheadMicros = this.#owner.expectedMicros(entry) * this.#slots.length;
-    if (aheadMicros > AHEAD_MICROS_MAX) this.#owner.hold(HOLD.ORDER);
+    const aheadMicros = this.#backpressure.expectedMicros(entry) * this.#slots.length;
+    if (aheadMicros > AHEAD_MICROS_MAX) this.#backpressure.hold(HOLD.ORDER);
   }
 
   /** Makes a slot for the command being dispatched and returns its number, for `fill`. */
@@ -228,7 +221,7 @@ export class ReplyQueue {
     const slot = this.#first + this.#slots.length - 1;
     let isHeld = true;
     return () => {
-      if (isHeld && !this.#owner.closed) this.fill(slot, NOTHING, 0);
+      if (isHeld && !this.#backpressure.closed) this.fill(slot, NOTHING, 0);
       isHeld = false;
     };
   }
@@ -259,7 +252,7 @@ export class ReplyQueue {
     this.#slots.push(slot);
     this.#bytes += held;
     if (this.#slots.length >= this.#slotsMax) this.#limitSlots();
-    if (this.#bytes >= BYTES_MAX) this.#owner.hold(HOLD.OWED);
+    if (this.#bytes >= BYTES_MAX) this.#backpressure.hold(HOLD.OWED);
   }
 
   #limitSlots(): void {
@@ -271,7 +264,7 @@ export class ReplyQueue {
       this.#measuredSlot = this.#first;
       this.#measuredBytes = this.#owner.sentBytes;
     }
-    if (this.#slots.length >= this.#slotsMax) this.#owner.hold(HOLD.OWED);
+    if (this.#slots.length >= this.#slotsMax) this.#backpressure.hold(HOLD.OWED);
   }
 
   #sendFirst(reply: Reply | typeof NOTHING, held: number): void {
@@ -294,18 +287,18 @@ export class ReplyQueue {
     if (slots.length === 0) {
       this.#lastChunk = null;
       this.#slotsMax = SLOTS_FIRST;
-      this.#owner.onSettled();
+      this.#backpressure.onSettled();
     } else if (slots.length <= this.#slotsMax / 2 && this.#bytes <= BYTES_MAX / 2) {
-      this.#owner.release(HOLD.OWED);
+      this.#backpressure.release(HOLD.OWED);
     }
   }
 
   // When reads may run.
 
   #mayRun(read: QueuedRead): boolean {
-    if (this.#owner.isHeld(HOLD.OUTPUT)) return false;
+    if (this.#backpressure.isHeld(HOLD.OUTPUT)) return false;
     if (read.local || read.pass <= this.#readablePass || this.#group.canReadNow) {
-      return this.#owner.mayRunNow(read.entry);
+      return this.#backpressure.mayRunNow(read.entry);
     }
     if (this.#ticketPass < read.pass && !this.#needsTicket) {
       this.#needsTicket = true;
@@ -359,7 +352,7 @@ export class ReplyQueue {
   }
 
   readable(pass: number, early: EarlyReplies | null): void {
-    if (this.#owner.closed) return;
+    if (this.#backpressure.closed) return;
     if (pass > this.#readablePass) this.#readablePass = pass;
     if (early?.first === this.#first && this.#group.quarantine === null) {
       for (const reply of early.replies) {
@@ -373,7 +366,7 @@ export class ReplyQueue {
 
   /** Answers the reads that a ticket was for with its error. */
   unreadable(pass: number, error: ErrorReply): void {
-    if (this.#owner.closed) return;
+    if (this.#backpressure.closed) return;
     if (this.#ticketPass === pass) this.#ticketPass = 0;
     const slots = this.#slots;
     for (let slot = slots.peek(); slot !== undefined && slot !== UNKNOWN; slot = slots.peek()) {

@@ -298,10 +298,12 @@ export class RespServer implements SessionServer {
   setGate(gate: Gate | null): void {
     this.gate = gate;
     this.#stopExpiry(gate?.stopsExpiry === true);
-    const waiting = [...this.clients.values()].filter((session) => session.isHeld(HOLD.GATE));
+    const waiting = [...this.clients.values()].filter((session) =>
+      session.backpressure.isHeld(HOLD.GATE),
+    );
     // The first ones may close the gate again, so who has not written for longest goes first.
     waiting.sort((a, b) => a.lastWriteIndex - b.lastWriteIndex);
-    for (const session of waiting) session.release(HOLD.GATE);
+    for (const session of waiting) session.backpressure.release(HOLD.GATE);
   }
 
   /** Only without other members: they would read keys that have expired. */

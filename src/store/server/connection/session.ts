@@ -1,6 +1,5 @@
-// One client connection: it decodes input, dispatches commands, sends replies and closes. Its base
-// classes hold the client's settings (client-state.ts) and decide when it may run
-// (backpressure.ts). They form one object so that the hot path needs no indirection.
+// One client connection: it decodes input, dispatches commands, sends replies and closes. Its parts
+// are the decoder, the reply queue, the output, backpressure and the transaction state.
 //
 // Commands take effect in the order they were sent. Writes go to the Raft group immediately; reads
 // wait in the reply queue if necessary. A server command that is not `immediate` waits until no
@@ -9,23 +8,26 @@
 import { assert } from '../../../base/assert.js';
 import type { Timer } from '../../../platform/clock.js';
 import type { Connection } from '../../../platform/net.js';
+import type { User } from '../../machine/acl/users.js';
+import type { ReadObserver } from '../../machine/machine.js';
 import { FAULT, NEED_MORE, RequestDecoder } from '../../resp/decoder.js';
 import type { RequestLimits } from '../../resp/limits.js';
 import { ErrorReply, type Reply, SeveralReplies } from '../../resp/reply.js';
 import type { SharedPush } from '../../resp/shared-push.js';
-import type { Client } from '../client.js';
+import type { Client, TrackingState } from '../client.js';
 import type { Server } from '../server.js';
 import type { Arrivals } from './arrivals.js';
-import { LONG_INPUT, ThrottledClient } from './backpressure.js';
+import { Backpressure, type BackpressureOwner, LONG_INPUT } from './backpressure.js';
 import type { CommandEntry, CommandTable } from './command-table.js';
 import type { Executor } from './executor.js';
 import { HOLD } from './hold.js';
 import { Intake, type IntakeOwner } from './intake.js';
+import { MultiState } from './multi-state.js';
 import { Output, type OutputOwner } from './output.js';
 import { type QueuedRead, type QueueOwner, ReplyQueue } from './reply-queue.js';
-import type { TimeSlices } from './time-slices.js';
+import { SMALL_MICROS, type TimeSlices } from './time-slices.js';
 import type { UndecidedSlots } from './undecided-slots.js';
-import { Watch, type WatchTable } from './watches.js';
+import type { WatchTable } from './watches.js';
 
 /** How long a closing connection may take to accept its remaining output. */
 const LINGER_MS = 5000;
@@ -61,15 +63,52 @@ interface LateCommand {
   readonly held: number;
 }
 
-export class Session
-  extends ThrottledClient
-  implements Client, OutputOwner, QueueOwner, IntakeOwner
-{
+export class Session implements Client, OutputOwner, QueueOwner, IntakeOwner, BackpressureOwner {
+  readonly id: number;
+  readonly remote: string;
+  readonly local: string;
+  readonly connectedAt: number;
+  lastActiveAt: number;
+  receivedBytes = 0;
+  name = '';
+  libName = '';
+  libVersion = '';
+  db = 0;
+  protocol: 2 | 3 = 2;
+  user: User;
+  givenHash = '';
+  lastCommand = 'NULL';
+  noEvict = false;
+  noTouch = false;
+  followsRedirects = false;
+  readOnlyMode: boolean;
+  replyMode: 'on' | 'off' | 'skip' = 'on';
+  monitoring = false;
+  isReplica = false;
+  closesAfterReply = false;
+  closesWhenAnswered = false;
+  /** Bytes of the server command that runs now. */
+  runningBytes = 0;
+  commandsProcessed = 0;
+  featureBytes = 0;
+  readonly subscriptions = { channels: 0, patterns: 0, shardChannels: 0 };
+  tracking: TrackingState | null = null;
+  /** Receives the keys that the current command reads, for client-side caching. */
+  observer: ReadObserver | null = null;
+  lastWriteIndex = 0;
+  /** When a command first had to wait for the data to load (loading.ts), in monotonic ms. */
+  dataWantedAt: number | null = null;
+  inExec = false;
+  onUnblock: ((how: 'timeout' | 'error') => void) | null = null;
+  meanMicros = SMALL_MICROS;
   /** True if the client connected during shutdown, and is redirected to the leader. */
   readonly redirected: boolean;
+
   readonly server: SessionServer;
   readonly decoder: RequestDecoder;
+  readonly backpressure: Backpressure;
   readonly replies: ReplyQueue;
+  readonly multi: MultiState;
   readonly connection: Connection;
   readonly #output: Output;
   readonly #intake: Intake;
@@ -80,12 +119,20 @@ export class Session
   #linger: Timer | null = null;
 
   constructor(server: SessionServer, connection: Connection, id: number, now: number) {
-    super(server, connection, id, now);
+    this.id = id;
+    this.remote = connection.remote;
+    this.local = connection.local;
+    this.connectedAt = now;
+    this.lastActiveAt = now;
+    this.readOnlyMode = server.settings.values.readLevel === 'local';
+    this.user = server.access.users.default;
     this.server = server;
     this.redirected = server.redirects;
     this.decoder = new RequestDecoder(server.requestLimits);
     this.decoder.authenticated = server.access.isOpen;
-    this.replies = new ReplyQueue(this, server.group);
+    this.backpressure = new Backpressure(this, server.slices);
+    this.replies = new ReplyQueue(this, this.backpressure, server.group);
+    this.multi = new MultiState(server.watches);
     this.connection = connection;
     this.#output = new Output(this, connection);
     this.#intake = new Intake(this, connection);
@@ -93,7 +140,7 @@ export class Session
       (chunk) => this.#received(chunk),
       (lent) => this.#absorb(lent),
     );
-    connection.onDrain(() => this.release(HOLD.OUTPUT));
+    connection.onDrain(() => this.backpressure.release(HOLD.OUTPUT));
     connection.onEnd?.(() => this.#peerEnded());
     connection.onClose(() => {
       this.#linger?.cancel();
@@ -109,13 +156,26 @@ export class Session
     this.decoder.authenticated = value;
   }
 
+  get closed(): boolean {
+    return this.backpressure.closed;
+  }
+
+  get inMulti(): boolean {
+    return this.multi.transaction !== null || this.inExec;
+  }
+
+  get subscribed(): boolean {
+    const { channels, patterns, shardChannels } = this.subscriptions;
+    return channels + patterns + shardChannels > 0;
+  }
+
   get blocked(): boolean {
-    return this.#late !== null || this.isHeld(HOLD.GATE);
+    return this.#late !== null || this.backpressure.isHeld(HOLD.GATE);
   }
 
   get inputBytes(): number {
     const { buffered, start, end } = this.decoder;
-    return buffered + this.runningBytes + (this.postponed ? end - start : 0);
+    return buffered + this.runningBytes + (this.backpressure.postponed ? end - start : 0);
   }
 
   get outputBytes(): number {
@@ -127,7 +187,7 @@ export class Session
   }
 
   get memory(): number {
-    const queued = this.replies.bytes + this.queuedBytes;
+    const queued = this.replies.bytes + this.multi.queuedBytes;
     return this.inputBytes + queued + this.outputBytes + this.featureBytes;
   }
 
@@ -149,6 +209,11 @@ export class Session
     return this.replies.length === 0 && (this.readOnlyMode || this.replies.isPassReadable);
   }
 
+  /** True if a command that is about to start goes through the log. */
+  writes({ route }: CommandEntry): boolean {
+    return route === 'write' || this.multi.transaction?.mayWrite === true;
+  }
+
   // Input.
 
   #received(chunk: Buffer): void {
@@ -166,7 +231,7 @@ export class Session
 
   runInput(): void {
     this.lastActiveAt = this.server.executor.now;
-    if (this.holds === 0) this.#process();
+    if (this.backpressure.runs) this.#process();
     else if (!this.closed) this.#intake.steer();
   }
 
@@ -179,7 +244,7 @@ export class Session
     // Receiving a large command takes time, so it yields to other connections.
     slices.chargeBytes(bytes);
     if (!slices.over) return;
-    this.queueForSlice(this.decoder.buffered, false);
+    this.backpressure.queueForSlice(this.decoder.buffered, false);
     this.#intake.steer();
   }
 
@@ -196,11 +261,11 @@ export class Session
 
   /** Decodes and dispatches until the input is used up or a command has to wait. */
   #process(): void {
-    const { decoder, replies, server } = this;
+    const { decoder, replies, server, backpressure } = this;
     replies.beginPass();
-    while (this.holds === 0) {
-      if (this.postponed) {
-        this.postponed = false;
+    while (backpressure.runs) {
+      if (backpressure.postponed) {
+        backpressure.postponed = false;
       } else {
         const found = decoder.next();
         if (found === NEED_MORE) break;
@@ -217,7 +282,7 @@ export class Session
   /** Reports a protocol error after all pending replies. The decoder repeats it until then. */
   #fault(): void {
     if (this.replies.length > 0) {
-      this.hold(HOLD.ORDER);
+      this.backpressure.hold(HOLD.ORDER);
       return;
     }
     this.send(new ErrorReply(this.decoder.fault));
@@ -228,7 +293,7 @@ export class Session
 
   /** Applies backpressure to a client that is not reading its replies. */
   holdOutput(): void {
-    this.hold(HOLD.OUTPUT);
+    this.backpressure.hold(HOLD.OUTPUT);
     if (this.#intake.paused) this.wake();
   }
 
@@ -240,9 +305,9 @@ export class Session
   wakeUp(): void {
     if (this.closed) return;
     this.replies.wakeUp();
-    if (this.holds === 0) this.#process();
+    if (this.backpressure.runs) this.#process();
     if (this.#intake.paused) this.#intake.steer();
-    if (this.inputEnded && this.holds === 0 && this.replies.length === 0) this.close('soon');
+    if (this.inputEnded && this.backpressure.runs && this.replies.length === 0) this.close('soon');
   }
 
   // Commands that answer later.
@@ -254,7 +319,7 @@ export class Session
   answerLater(entry: CommandEntry, args: readonly string[], held: number): void {
     assert(this.#late === null, 'one command waits at a time');
     this.#late = { slot: this.replies.reserve(held), entry, args, held };
-    this.hold(HOLD.ORDER);
+    this.backpressure.hold(HOLD.ORDER);
   }
 
   resolve(reply: Reply, micros = 0): void {
@@ -267,24 +332,6 @@ export class Session
     this.server.executor.noteRunTime(this, entry, micros, args);
     this.server.executor.noteAction(this, entry, args, reply);
     this.replies.fill(slot, reply, held);
-  }
-
-  // WATCH.
-
-  discard(): void {
-    this.transaction = null;
-    this.unwatch();
-  }
-
-  unwatch(): void {
-    const watch = this.takeWatch();
-    if (watch !== null) this.server.watches.remove(watch);
-  }
-
-  watchKeys(db: number, keys: readonly string[]): void {
-    const { watches, executor } = this.server;
-    this.watch ??= new Watch(db);
-    for (const key of keys) watches.add(this.watch, key, executor.now);
   }
 
   holdReads(): () => void {
@@ -360,9 +407,15 @@ export class Session
   /** Releases the connection to another server in this process. Returns the unprocessed input. */
   handOver(): Buffer {
     this.flush();
-    const rest = this.decoder.takeRest(this.postponed);
+    const rest = this.decoder.takeRest(this.backpressure.postponed);
     this.#dispose();
     return rest;
+  }
+
+  /** Restores the client's settings after `handOver`. */
+  inheritFrom(previous: Session): void {
+    const { name, libName, libVersion, protocol, db, dataWantedAt, readOnlyMode } = previous;
+    Object.assign(this, { name, libName, libVersion, protocol, db, dataWantedAt, readOnlyMode });
   }
 
   /** Ends the connection as soon as everything is answered. */
@@ -372,7 +425,7 @@ export class Session
   }
 
   get #isOwed(): boolean {
-    return this.replies.length > 0 || this.blocked || this.isHeld(HOLD.SLICE);
+    return this.replies.length > 0 || this.blocked || this.backpressure.isHeld(HOLD.SLICE);
   }
 
   /**
@@ -417,13 +470,12 @@ export class Session
 
   #dispose(): void {
     if (this.closed) return;
-    this.hold(HOLD.CLOSED);
+    this.backpressure.hold(HOLD.CLOSED);
     this.#output.clear();
     this.replies.clear();
     this.#late = null;
     this.onUnblock = null;
-    this.transaction = null;
-    this.unwatch();
+    this.multi.discard();
     this.server.sessionClosed(this);
   }
 }

@@ -78,7 +78,7 @@ function placingWords({ keys }: Command, request: RequestDecoder): readonly stri
   return words;
 }
 
-function useOf({ transaction, decoder }: Session, entry: CommandEntry): Use {
+function useOf({ multi: { transaction }, decoder }: Session, entry: CommandEntry): Use {
   const use = new Use();
   if (entry.route !== 'exec') use.set(entry.row, decoder);
   else if (transaction !== null) use.addAll(transaction);
@@ -108,7 +108,8 @@ export function noteCrossing(session: Session, entry: CommandEntry): void {
  * decided. It has no sequence number yet, so it delays no other write.
  */
 export function placeOf(session: Session, entry: CommandEntry): ErrorReply | 'waits' | null {
-  const { transaction, server } = session;
+  const { server } = session;
+  const { transaction } = session.multi;
   const { slots } = server.group.machine;
   const use = useOf(session, entry);
   if (use.crossing !== null) return CROSS_SLOT;

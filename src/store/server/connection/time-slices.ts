@@ -35,7 +35,7 @@ const IN_ORDER_EVERY = 4;
 /** Node accepts one connection in a turn. While more come, a slice waits so many turns at most. */
 const ACCEPTING_TURNS = 32;
 
-export interface Sharer extends Pick<Client, 'meanMicros'> {
+export interface Sharer {
   readonly closed: boolean;
   /** It sends no more, so it may have left. */
   readonly inputEnded: boolean;

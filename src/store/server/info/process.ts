@@ -68,7 +68,7 @@ export function clientFields(server: Server): InfoField[] {
     input = Math.max(input, client.inputBytes);
     output = Math.max(output, client.outputBytes);
     if (client.blocked) blocked++;
-    if (client.watchedKeys > 0) watching++;
+    if (client.multi.watchedKeys > 0) watching++;
     if (client.subscribed) subscribed++;
   }
   return [

@@ -83,6 +83,7 @@ export class FakeClock implements Clock {
 const USERS = new Users(allCommands);
 
 export class FakeClient implements Client {
+  readonly multi: Client['multi'] = this;
   readonly id: number;
   readonly remote: string;
   readonly local = '127.0.0.1:6379';

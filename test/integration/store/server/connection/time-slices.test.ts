@@ -253,13 +253,14 @@ test('a write that takes longer than all others gets its turn', () => {
     { ...systemClock, endOfTurn: (run) => void due.push(run) },
     () => {},
   );
-  const log: { from: Sharer; expected: number }[] = [];
-  const write = (from: Sharer): void => {
+  type Writer = Sharer & { meanMicros: number };
+  const log: { from: Writer; expected: number }[] = [];
+  const write = (from: Writer): void => {
     if (slices.admitsWrite(from)) log.push({ from, expected: slices.beginWrite(from) });
     else slices.wait(from, from.meanMicros, true);
   };
-  const sharer = (meanMicros: number): Sharer => {
-    const made = { meanMicros, closed: false, inputEnded: false } as Sharer;
+  const sharer = (meanMicros: number): Writer => {
+    const made = { meanMicros, closed: false, inputEnded: false } as Writer;
     made.resume = () => write(made);
     return made;
   };
