@@ -9,7 +9,7 @@ export interface Latency {
   readonly max: number;
 }
 
-/** `commit`: until a quorum has the write on disk. It includes the leader's own `fsync`. */
+/** Stages of a write. `commit` lasts until a quorum has it on disk, and includes `fsync`. */
 export type WritePart = 'queue' | 'fsync' | 'commit' | 'apply';
 
 /** The part of a member's MemberReport that the dashboard relies on. */
@@ -18,13 +18,13 @@ export interface Report {
   readonly applied_index: number;
   /** Seconds. */
   readonly uptime: number;
-  /** Why it refuses clients now, or empty. */
+  /** Why the member currently refuses clients; empty if it serves them. */
   readonly problem: string;
   readonly clients: number;
   readonly keys: number;
   readonly reads_per_second: number;
   readonly writes_per_second: number;
-  /** Bytes; without a limit `limit` is 0. */
+  /** In bytes. A `limit` of 0 means unlimited. */
   readonly memory: { readonly used: number; readonly limit: number };
   /** Bytes; null if unknown. */
   readonly disk: {
@@ -32,7 +32,7 @@ export interface Report {
     readonly snapshot: number;
     readonly full: boolean;
   };
-  /** Until the first one, `last_unix` is when the node started. */
+  /** Before the first snapshot, `last_unix` is the node's start time. */
   readonly snapshot: {
     readonly running: boolean;
     readonly last_unix: number;
@@ -46,7 +46,7 @@ export type MemberState = 'alive' | 'suspect' | 'dead';
 /** Field names follow RivetQ. */
 export interface ApiMember {
   readonly id: string;
-  /** Where its HTTP API is, `host:port`; empty if it has none, or has not been met yet. */
+  /** The HTTP API's `host:port`; empty if the API is off or the member has never connected. */
   readonly addr: string;
   readonly url: string;
   readonly redis_addr: string;
@@ -55,7 +55,7 @@ export interface ApiMember {
   /** True if the member is down because of a graceful shutdown. */
   readonly stopped: boolean;
   readonly is_leader: boolean;
-  /** 0 if this node has not heard of it since its start. */
+  /** 0 if this node has not heard from the member since starting. */
   readonly last_seen_unix: number;
   readonly role: 'voter' | 'learner' | 'leaving';
   /** The role that the member has once it has caught up. */
@@ -63,7 +63,7 @@ export interface ApiMember {
   /** Empty if unknown. */
   readonly zone: string;
   readonly priority: number;
-  /** Fingerprint of its public key. */
+  /** Fingerprint of the member's public key. */
   readonly key: string;
   /** The Helios version that the member runs. */
   readonly version: string;
@@ -74,7 +74,7 @@ export interface ApiShard {
   /** Number of slots that the shard owns. */
   readonly slots: number;
   readonly nodes: readonly string[];
-  /** Where clients reach them, `host:port`. */
+  /** The nodes' client addresses, as `host:port`. */
   readonly addresses: readonly string[];
 }
 
@@ -90,13 +90,13 @@ export interface Member extends ApiMember {
 }
 
 export interface Overview {
-  /** ms since 1970. */
+  /** Unix time in ms. */
   readonly time: number;
   readonly answered_by: string;
   readonly cluster: {
     readonly id: string;
     readonly health: ClusterHealthName;
-    /** Empty while there is none. */
+    /** Empty if there is no leader. */
     readonly leader: string;
     readonly term: number;
     readonly commit_index: number;
@@ -110,18 +110,18 @@ export interface Overview {
   readonly groups: readonly ApiShard[];
 }
 
-/** The last hour, in steps. Values are as in Report; null is unknown. */
+/** Time series of the last hour, in the units of Report. Null marks a missing sample. */
 export type ApiHistory = Readonly<
   Record<'writes' | 'reads' | WritePart, readonly (number | null)[]>
 > & {
-  /** Seconds. */
+  /** Seconds between samples. */
   readonly step: number;
-  /** When the last step began, seconds since 1970. */
+  /** Start of the last sample, as Unix time in seconds. */
   readonly until: number;
 };
 
 export interface QueueList {
-  /** When they were counted, ms since 1970. */
+  /** When the statistics were read, as Unix time in ms. */
   readonly time: number;
   readonly queues: readonly Queue[];
   readonly total: number;
@@ -139,19 +139,19 @@ export interface Queue {
   readonly dlq: number;
   readonly paused: boolean;
   readonly totals: Readonly<Record<string, number>>;
-  /** When the oldest waiting job was added, ms since 1970. */
+  /** When the oldest waiting job was added, as Unix time in ms. */
   readonly oldest_at: number | null;
-  /** Why all numbers are 0: it is not a queue, or another program has overwritten its keys. */
+  /** Set if the name is invalid or the queue's keys are corrupt. All counts are then 0. */
   readonly problem?: string;
 }
 
 export type ApiJobState = 'dead' | 'ready' | 'delayed' | 'held' | 'leased';
 
-/** Times are ms since 1970. */
+/** Times are Unix times in ms. */
 export interface ApiJob {
   readonly id: string;
   readonly place: ApiJobState;
-  /** When it is due, its lease ends, or it failed. */
+  /** The due time, lease expiry or failure time, depending on the job's state. */
   readonly at: number | null;
   readonly tries: number;
   readonly max_retries: number;
@@ -178,10 +178,10 @@ export interface Schedule {
   readonly next_at: number | null;
 }
 
-/** What a limit has refused in the last minutes. */
+/** The number of requests that a rate limit has refused recently. */
 export interface Refusals {
   readonly of: 'mail' | 'postfix' | 'jobs';
-  /** Of the limit, or of the queue whose limit it is. */
+  /** The name of the limit, or of the rate-limited queue. */
   readonly name: string;
   readonly refused: number;
 }
@@ -189,14 +189,14 @@ export interface Refusals {
 export interface ApiUser {
   readonly username: string;
   readonly role: 'admin' | 'user' | 'readonly';
-  /** Seconds; not there without a login. */
+  /** Seconds until the token expires; absent without a token. */
   readonly expires_in?: number;
 }
 
 export interface MailNode {
   readonly node_id: string;
   readonly region: string;
-  /** ms since 1970. */
+  /** Unix time in ms. */
   readonly started_at: number;
   /** SMTP sessions. */
   readonly connections: number;
@@ -206,8 +206,8 @@ export interface MailNode {
   readonly queue_max_bytes?: number;
   /** Why new mail gets 452; empty if it is accepted. */
   readonly queue_refusal?: string;
-  /** `active` if it takes mail, `draining` before `maintenance`, `failed` if it died. */
+  /** `active`, `draining` (entering maintenance), `maintenance` or `failed`. */
   readonly state: string;
-  /** Set only for a node that is down; ms since 1970. */
+  /** Unix time in ms. Set only for a node that is down. */
   readonly silent_since?: number;
 }

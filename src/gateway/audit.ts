@@ -13,9 +13,9 @@ import { nameOf } from './access/roles.js';
 import { upToDate, write } from './group-calls.js';
 
 export interface AuditAction {
-  /** Grows with time. */
+  /** A stream ID, so later actions have higher IDs. */
   readonly id: string;
-  /** ms since 1970. */
+  /** Unix time in ms. */
   readonly time: number;
   readonly node: string;
   readonly user: string;
@@ -78,25 +78,25 @@ export class Audit {
     }
   }
 
-  /** The newest first. `before`: an id. */
+  /** Lists the actions before the given ID, newest first. */
   async list(count: number, before: string | null): Promise<readonly AuditAction[]> {
     const { group } = this.#server;
     await upToDate(group);
     return group.machine.audit.newest(count, before === null ? null : idOf(before)).map(actionOf);
   }
 
-  /** The oldest first. `id`: as `lastId`. */
+  /** Lists the actions after the given ID, oldest first. */
   after(id: string, count: number): readonly AuditAction[] {
     return this.#server.group.machine.audit.after(idOf(id), count).map(actionOf);
   }
 
-  /** Id of the last one that this node knows of. */
+  /** The ID of the newest action that this node has applied. */
   get lastId(): string {
     return formatId(this.#server.group.machine.audit.lastId);
   }
 }
 
-/** Arguments and replies have a character for each byte. */
+/** Decodes an argument or reply, which is a Latin-1 string of UTF-8 bytes. */
 function utf8(text: string): string {
   return Buffer.from(text.slice(0, 4 * TEXT_MAX), 'latin1').toString();
 }

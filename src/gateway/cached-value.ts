@@ -1,65 +1,64 @@
-// An answer that many ask for. It is made at most once a second, however many ask, and again when
-// its subject has changed. An answer that takes long is kept for longer, so that those who ask do
-// not load the node.
+// Caches an asynchronously computed value for a second. Expensive values are cached for longer, so
+// that polling cannot overload the node.
 
 import type { Clock } from '../platform/clock.js';
 
-const KEPT_MS = 1000;
-/** An answer may be slow for another reason than work, as an election. */
-const KEPT_MS_MAX = 10_000;
+const TTL_MS = 1000;
+/** Caps the TTL, because a slow computation may only have waited, for example for an election. */
+const TTL_MS_MAX = 10_000;
 
 interface Options {
-  /** A value that differs when the last answer is out of date. */
-  readonly subject?: () => unknown;
-  /** The part of the time in which answers may be made. */
-  readonly share?: number;
-  /** How long an answer is kept at most, ms. */
-  readonly keptMax?: number;
+  /** The cached value is discarded when the result of this function changes. */
+  readonly version?: () => unknown;
+  /** The largest fraction of time to spend recomputing the value. */
+  readonly dutyCycle?: number;
+  /** The maximum TTL, in ms. */
+  readonly maxTtlMs?: number;
 }
 
 export class CachedValue<T> {
   readonly #clock: Clock;
-  readonly #make: () => Promise<T>;
-  readonly #subject: () => unknown;
-  readonly #share: number;
-  readonly #keptMax: number;
+  readonly #compute: () => Promise<T>;
+  readonly #version: () => unknown;
+  readonly #dutyCycle: number;
+  readonly #maxTtlMs: number;
   #last: Promise<T> | null = null;
   /** Monotonic ms. */
-  #keptUntil = 0;
-  #madeOf: unknown;
-  /** Of the last one; an earlier one may still be under way. */
+  #expiresAt = 0;
+  #cachedVersion: unknown;
+  /** When the latest computation began. An earlier one may still be running. */
   #began = 0;
 
-  constructor(clock: Clock, make: () => Promise<T>, options: Options = {}) {
+  constructor(clock: Clock, compute: () => Promise<T>, options: Options = {}) {
     this.#clock = clock;
-    this.#make = make;
-    this.#subject = options.subject ?? (() => null);
-    this.#share = options.share ?? 1;
-    this.#keptMax = options.keptMax ?? KEPT_MS_MAX;
+    this.#compute = compute;
+    this.#version = options.version ?? (() => null);
+    this.#dutyCycle = options.dutyCycle ?? 1;
+    this.#maxTtlMs = options.maxTtlMs ?? TTL_MS_MAX;
   }
 
   get(): Promise<T> {
     const now = this.#clock.monotonic();
-    const subject = this.#subject();
-    if (this.#last === null || now >= this.#keptUntil || subject !== this.#madeOf) {
-      // Until it is there, others wait for the same one.
-      this.#keptUntil = now + this.#keptMax;
-      this.#madeOf = subject;
+    const version = this.#version();
+    if (this.#last === null || now >= this.#expiresAt || version !== this.#cachedVersion) {
+      // Concurrent callers share the pending computation.
+      this.#expiresAt = now + this.#maxTtlMs;
+      this.#cachedVersion = version;
       this.#began = now;
-      this.#last = this.#timed(now);
+      this.#last = this.#refresh(now);
     }
     return this.#last;
   }
 
-  async #timed(began: number): Promise<T> {
+  async #refresh(began: number): Promise<T> {
     let ms = 0;
     try {
-      const answer = await this.#make();
-      ms = (this.#clock.monotonic() - began) / this.#share;
-      return answer;
+      const value = await this.#compute();
+      ms = (this.#clock.monotonic() - began) / this.#dutyCycle;
+      return value;
     } finally {
       if (began === this.#began) {
-        this.#keptUntil = began + Math.min(this.#keptMax, Math.max(KEPT_MS, ms));
+        this.#expiresAt = began + Math.min(this.#maxTtlMs, Math.max(TTL_MS, ms));
       }
     }
   }

@@ -1,101 +1,101 @@
-// A client of the server in the same process. It sends commands through the code that serves
-// connections from outside, so that permissions, limits and the order of commands are the same.
+// An in-process client. Its commands take the same path as those of network clients, so the same
+// permissions, limits and ordering apply.
 
 import type { Clock } from '../platform/clock.js';
 import type { Connection } from '../platform/net.js';
 import type { Login } from '../store/server/client.js';
 import type { RespServer } from '../store/server/connection/resp-server.js';
-import { type Argument, CLOSED, Exchange, type RawAnswer, ReplyError } from './exchange.js';
 import { OtherShards } from './other-shards.js';
+import { type Argument, CLOSED, type RawReply, ReplyError, RespPipeline } from './resp-pipeline.js';
 
 /** Bulk strings are UTF-8 text. */
 export type DataReply = string | number | null | readonly DataReply[];
 
 export class DataClient {
-  readonly #wire: Wire;
-  readonly #exchange: Exchange;
-  readonly #others: OtherShards;
-  /** Closes when it has all answers. */
+  readonly #connection: InProcessConnection;
+  readonly #pipeline: RespPipeline;
+  readonly #otherShards: OtherShards;
+  /** If true, the client closes after the last pending reply. */
   #ending = false;
   readonly login: Login;
   /** The node's `read_level` when this client connected. */
   readonly readLevel: string;
 
-  /** `remote`: `address:port` of whom it works for. */
+  /** `remote` is the `address:port` of the HTTP client that this client acts for. */
   constructor(server: RespServer, remote: string, login: Login) {
     this.login = login;
     this.readLevel = server.settings.values.readLevel;
-    this.#others = new OtherShards(server);
-    this.#wire = new Wire(server.clock, remote, (bytes) => {
-      this.#exchange.take(bytes);
-      this.#leaveIfDone();
+    this.#otherShards = new OtherShards(server);
+    this.#connection = new InProcessConnection(server.clock, remote, (bytes) => {
+      this.#pipeline.receive(bytes);
+      this.#closeIfDrained();
     });
-    this.#exchange = new Exchange((bytes) => this.#wire.receive(bytes));
-    this.#wire.onClose(() => this.#exchange.end(new ReplyError(CLOSED)));
-    server.accept(this.#wire, login);
+    this.#pipeline = new RespPipeline((bytes) => this.#connection.receive(bytes));
+    this.#connection.onClose(() => this.#pipeline.end(new ReplyError(CLOSED)));
+    server.accept(this.#connection, login);
   }
 
   get ended(): boolean {
-    return this.#exchange.ended;
+    return this.#pipeline.ended;
   }
 
   /** Runs a command. Rejects with a ReplyError for an error reply. */
   async call(command: string, ...args: readonly Argument[]): Promise<DataReply> {
-    return textsOf(await this.#send([command, ...args]));
+    return decodeReply(await this.#send([command, ...args]));
   }
 
-  /** The same for a command whose reply is one string or nothing. */
+  /** Like `call`, but returns a bulk string reply as raw bytes. */
   async bytes(command: string, ...args: readonly Argument[]): Promise<Buffer | null> {
-    const answer = await this.#send([command, ...args]);
-    return Buffer.isBuffer(answer) ? answer : null;
+    const reply = await this.#send([command, ...args]);
+    return Buffer.isBuffer(reply) ? reply : null;
   }
 
-  /** Commands without an answer fail. */
+  /** Closes immediately. Pending commands fail. */
   disconnect(): void {
-    this.#wire.leave();
-    this.#others.close();
+    this.#connection.close();
+    this.#otherShards.close();
   }
 
-  /** Closes once all commands are answered. */
+  /** Closes after the last pending reply. */
   end(): void {
     this.#ending = true;
-    this.#leaveIfDone();
+    this.#closeIfDrained();
   }
 
-  async #send(args: readonly Argument[]): Promise<RawAnswer> {
+  async #send(args: readonly Argument[]): Promise<RawReply> {
     try {
-      return await this.#others.send(args, (words) => this.#exchange.send(words));
+      return await this.#otherShards.send(args, (words) => this.#pipeline.send(words));
     } finally {
-      this.#leaveIfDone();
+      this.#closeIfDrained();
     }
   }
 
-  #leaveIfDone(): void {
-    if (this.#ending && this.#exchange.open + this.#others.open === 0) this.disconnect();
+  #closeIfDrained(): void {
+    if (this.#ending && this.#pipeline.open + this.#otherShards.open === 0) this.disconnect();
   }
 }
 
 /** The server's end of the connection. */
-class Wire implements Connection {
+class InProcessConnection implements Connection {
   readonly remote: string;
-  /** Programs expect an address in CLIENT LIST. */
+  /** A placeholder, because parsers of CLIENT LIST expect an address. */
   readonly local = '127.0.0.1:0';
   readonly pendingBytes = 0;
   readonly #clock: Clock;
-  readonly #take: (bytes: Buffer) => void;
+  readonly #onReply: (bytes: Buffer) => void;
   #input: Buffer[] = [];
   #paused = false;
   #closed = false;
   #onData: (chunk: Buffer) => void = () => {};
   readonly #onClose: ((error: Error | null) => void)[] = [];
 
-  constructor(clock: Clock, remote: string, take: (bytes: Buffer) => void) {
+  constructor(clock: Clock, remote: string, onReply: (bytes: Buffer) => void) {
     this.#clock = clock;
     this.remote = remote;
-    this.#take = take;
+    this.#onReply = onReply;
   }
 
-  /** Bytes for the server. */
+  /** Passes request bytes to the server. */
   receive(bytes: Buffer): void {
     if (this.#closed) return;
     if (this.#paused || this.#input.length > 0) this.#input.push(bytes);
@@ -103,7 +103,7 @@ class Wire implements Connection {
   }
 
   write(data: string | Uint8Array): boolean {
-    this.#take(typeof data === 'string' ? Buffer.from(data, 'latin1') : Buffer.from(data));
+    this.#onReply(typeof data === 'string' ? Buffer.from(data, 'latin1') : Buffer.from(data));
     return true;
   }
 
@@ -132,14 +132,14 @@ class Wire implements Connection {
   }
 
   end(): void {
-    this.leave();
+    this.close();
   }
 
   destroy(): void {
-    this.leave();
+    this.close();
   }
 
-  leave(): void {
+  close(): void {
     if (this.#closed) return;
     this.#closed = true;
     this.#clock.endOfTurn(() => {
@@ -156,7 +156,7 @@ class Wire implements Connection {
   }
 }
 
-function textsOf(answer: RawAnswer): DataReply {
-  if (Buffer.isBuffer(answer)) return answer.toString();
-  return Array.isArray(answer) ? answer.map(textsOf) : (answer as DataReply);
+function decodeReply(reply: RawReply): DataReply {
+  if (Buffer.isBuffer(reply)) return reply.toString();
+  return Array.isArray(reply) ? reply.map(decodeReply) : (reply as DataReply);
 }

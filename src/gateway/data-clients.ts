@@ -1,5 +1,5 @@
-// The clients through which requests reach the data: one for each HTTP connection and user, so that
-// the requests of a connection run in order and count as one client.
+// Keeps one DataClient per HTTP connection and user, so that a connection's requests run in order
+// and count as one client.
 
 import type { HttpConnection } from '../platform/http.js';
 import type { Login } from '../store/server/client.js';
@@ -17,15 +17,16 @@ export class DataClients {
   of(connection: HttpConnection, login: Login): DataClient {
     const found = this.#open.get(connection);
     const { readLevel } = this.#server.settings.values;
-    if (found?.readLevel === readLevel && !found.ended && isSame(found.login, login)) return found;
+    if (found?.readLevel === readLevel && !found.ended && isSameLogin(found.login, login))
+      return found;
     found?.end();
-    const made = new DataClient(this.#server, connection.remote, login);
-    this.#open.set(connection, made);
+    const created = new DataClient(this.#server, connection.remote, login);
+    this.#open.set(connection, created);
     if (found === undefined) connection.onClose(() => this.#open.get(connection)?.disconnect());
-    return made;
+    return created;
   }
 }
 
-function isSame(a: Login, b: Login): boolean {
+function isSameLogin(a: Login, b: Login): boolean {
   return a.user === b.user && a.givenHash === b.givenHash;
 }

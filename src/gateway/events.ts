@@ -1,5 +1,5 @@
-// What happens in the cluster, as a stream of events for each page or program that asks (SSE). A
-// new stream begins with the last events. Nothing waits for who does not read: such a stream ends.
+// Publishes cluster events as server-sent events (SSE). A new stream starts with the recent events.
+// Slow readers are disconnected.
 
 import type { Timer } from '../platform/clock.js';
 import { HttpError, type HttpStream } from '../platform/http.js';
@@ -8,22 +8,22 @@ import type { ApiMember } from './api-types.js';
 import type { Audit, AuditAction } from './audit.js';
 import { membersOf } from './member-view.js';
 
-/** The data of each event has its `time` too, ms since 1970. */
+/** Event payloads by name. `emit` adds `time`, a Unix time in ms. */
 interface EventData {
-  /** Empty while there is none. */
+  /** `leader` is empty if there is no leader. */
   readonly leader: { readonly leader: string; readonly term: number };
   /** A member is new, or its state or role has changed. */
   readonly member: ApiMember | { readonly id: string; readonly status: 'removed' };
-  /** Of this node. */
+  /** A snapshot started or finished on this node. */
   readonly snapshot: { readonly node: string; readonly running: boolean; readonly ok: boolean };
   /** An entry of the audit log. */
   readonly action: AuditAction;
 }
 
 const TICK_MS = 500;
-/** After a longer pause this node was stopped itself, and has not read yet what others sent. */
-const OWN_PAUSE_MS = 1000;
-/** Proxies end connections without traffic, often after a minute. */
+/** A longer gap between ticks means that this node stalled, so its view of its peers is stale. */
+const STALL_MS = 1000;
+/** Proxies close idle connections, often after a minute. */
 const TICKS_TO_HEARTBEAT = 30;
 const RECENT_MAX = 100;
 const STREAMS_MAX = 400;
@@ -32,7 +32,7 @@ const PENDING_MAX = 64 * 1024;
 
 interface Stream {
   readonly to: HttpStream;
-  /** Whether it may have the audit log; asked for each action. */
+  /** Whether the client may read the audit log. Rechecked for each action. */
   readonly seesActions: () => boolean;
 }
 
@@ -72,10 +72,10 @@ export class Events {
     const event = { name, text: `event: ${name}\ndata: ${JSON.stringify({ time, ...data })}\n\n` };
     this.#recent.push(event);
     if (this.#recent.length > RECENT_MAX) this.#recent.shift();
-    for (const stream of this.#streams) if (isFor(stream, event)) send(stream, event.text);
+    for (const stream of this.#streams) if (mayReceive(stream, event)) send(stream, event.text);
   }
 
-  /** Returns the body of a response. */
+  /** Returns a streaming response body. Throws an HttpError if too many streams are open. */
   open(seesActions: Stream['seesActions']): (to: HttpStream) => void {
     if (this.#streams.size >= STREAMS_MAX) {
       throw new HttpError(503, `this node has ${STREAMS_MAX} event streams; use another node`);
@@ -91,13 +91,13 @@ export class Events {
   #add(stream: Stream): void {
     this.#streams.add(stream);
     stream.to.onClose(() => this.#streams.delete(stream));
-    const recent = this.#recent.filter((event) => isFor(stream, event));
+    const recent = this.#recent.filter((event) => mayReceive(stream, event));
     stream.to.write(`retry: 1000\n\n${recent.map(({ text }) => text).join('')}`);
   }
 
   #tick(): void {
     const now = this.#server.clock.monotonic();
-    if (now - this.#tickedAt < OWN_PAUSE_MS) this.#compareMembers();
+    if (now - this.#tickedAt < STALL_MS) this.#compareMembers();
     this.#tickedAt = now;
     const snapshot = this.#snapshotState();
     if (snapshot !== this.#snapshot) {
@@ -105,7 +105,7 @@ export class Events {
       const { snapshotRunning: running, lastSnapshotOk: ok } = this.#server.group.persistence();
       this.emit('snapshot', { node: this.#server.group.status().nodeId, running, ok });
     }
-    if (this.#audit.lastId !== this.#lastAction) this.#tellActions();
+    if (this.#audit.lastId !== this.#lastAction) this.#emitActions();
     if (++this.#ticks % TICKS_TO_HEARTBEAT !== 0) return;
     for (const stream of this.#streams) send(stream, ':\n\n');
   }
@@ -116,21 +116,21 @@ export class Events {
   }
 
   #compareMembers(): void {
-    const present = membersOf(this.#server);
-    for (const member of present) {
+    const current = membersOf(this.#server);
+    for (const member of current) {
       const before = this.#members.get(member.id);
       this.#members.set(member.id, member);
       if (before?.status === member.status && before.role === member.role) continue;
       this.emit('member', member);
     }
     for (const id of this.#members.keys()) {
-      if (present.some((member) => member.id === id)) continue;
+      if (current.some((member) => member.id === id)) continue;
       this.#members.delete(id);
       this.emit('member', { id, status: 'removed' });
     }
   }
 
-  #tellActions(): void {
+  #emitActions(): void {
     for (const action of this.#audit.after(this.#lastAction, RECENT_MAX)) {
       this.emit('action', action);
     }
@@ -138,7 +138,7 @@ export class Events {
   }
 }
 
-function isFor({ seesActions }: Stream, { name }: Event): boolean {
+function mayReceive({ seesActions }: Stream, { name }: Event): boolean {
   return name !== 'action' || seesActions();
 }
 

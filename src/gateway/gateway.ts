@@ -1,5 +1,5 @@
-// The HTTP API of a node. A request passes the same steps on every route: may this client connect,
-// which route is it, who sends it, may they, is the input right. Then the route's function runs.
+// The HTTP API of a node. Every request goes through the address check, routing, authentication,
+// authorization and input validation before its handler runs.
 
 import { assert } from '../base/assert.js';
 import { reasonOf } from '../base/errors.js';
@@ -22,16 +22,15 @@ import { Metrics } from '../store/metrics/metrics.js';
 import type { RespServer } from '../store/server/connection/resp-server.js';
 import { grpcEndpointOf } from '../store/settings/grpc-address.js';
 import { type ApiCaller, Authentication } from './access/authentication.js';
-import { sharingHeaders } from './access/origin.js';
-import { Rights } from './access/rights.js';
+import { Authorization } from './access/authorization.js';
+import { corsHeaders } from './access/origin.js';
 import { type Signer, Tokens } from './access/tokens.js';
 import type { Audit } from './audit.js';
 import { CachedValue } from './cached-value.js';
 import { DataClients } from './data-clients.js';
 import { Events } from './events.js';
-import { asFault } from './faults.js';
 import { clusterHistory } from './history.js';
-import { IGNORED_HEADER } from './ignored.js';
+import { toHttpError } from './http-errors.js';
 import { type Input, readInput } from './input.js';
 import { JobQueues } from './job-queues.js';
 import { MailQueues } from './mail-queues.js';
@@ -40,6 +39,7 @@ import type { Route } from './route.js';
 import { allRoutes } from './routes/all-routes.js';
 import type { Services } from './services.js';
 import { rebalanceStatus } from './sharding.js';
+import { IGNORED_HEADER } from './unknown-fields.js';
 
 export interface GatewayOptions {
   readonly server: RespServer;
@@ -50,7 +50,7 @@ export interface GatewayOptions {
   readonly reload: Services['reload'];
   /** Null for HTTP without TLS. */
   readonly tls: Handshakes | null;
-  /** The value of the setting; empty for no gRPC API. */
+  /** The `grpc_addr` setting; empty if gRPC is off. */
   readonly grpcAddr: string;
 }
 
@@ -121,13 +121,13 @@ class Gateway {
       audit,
       logger,
       reload,
-      rights: new Rights(server, authentication),
+      authorization: new Authorization(server, authentication),
       events: new Events(server, audit),
       overview: new CachedValue(server.clock, () => clusterOverview(server), {
-        subject: () => server.group.status().leaderId,
+        version: () => server.group.status().leaderId,
       }),
       shards: new CachedValue(server.clock, () => rebalanceStatus(server), {
-        subject: () => server.group.machine.slots.shardIds.join(),
+        version: () => server.group.machine.slots.shardIds.join(),
       }),
       history: new CachedValue(server.clock, () => clusterHistory(server)),
       queues: new JobQueues(server, logger),
@@ -138,22 +138,22 @@ class Gateway {
   }
 
   close(): void {
-    this.#services.rights.close();
+    this.#services.authorization.close();
     this.#services.events.close();
     this.#services.queues.close();
   }
 
   async answer(request: HttpRequest): Promise<HttpResponse> {
-    const sharing = sharingHeaders(request, this.#server);
-    if (Object.keys(sharing).length === 0) return this.#answer(request);
-    // A browser asks before it sends what a page of another member wants.
-    if (request.method === 'OPTIONS') return { status: 204, headers: sharing, body: '' };
+    const cors = corsHeaders(request, this.#server);
+    if (Object.keys(cors).length === 0) return this.#answer(request);
+    // A CORS preflight from another member's dashboard.
+    if (request.method === 'OPTIONS') return { status: 204, headers: cors, body: '' };
     try {
       const response = await this.#answer(request);
-      return { ...response, headers: { ...response.headers, ...sharing } };
+      return { ...response, headers: { ...response.headers, ...cors } };
     } catch (error) {
       if (!(error instanceof HttpError)) throw error;
-      throw new HttpError(error.status, error.message, { ...error.headers, ...sharing });
+      throw new HttpError(error.status, error.message, { ...error.headers, ...cors });
     }
   }
 
@@ -178,16 +178,16 @@ class Gateway {
     route: Route,
     read: () => Promise<Input>,
   ): Promise<HttpResponse> {
-    const { authentication, rights } = this.#services;
+    const { authentication, authorization } = this.#services;
     const { permission } = route;
     let caller = permission === 'public' ? null : await authentication.identify(request);
     if (caller !== null) {
       request.connection.trusted = true;
-      rights.check(caller, permission);
+      authorization.check(caller, permission);
     }
     const { ignored, ...input } = await read();
-    // The body may have taken long.
-    if (caller !== null) caller = rights.check(caller, permission);
+    // Permissions may have changed while the body was being read.
+    if (caller !== null) caller = authorization.check(caller, permission);
     const clients = this.#clients;
     try {
       const result = await route.handle({
@@ -201,17 +201,17 @@ class Gateway {
           return clients.of(request.connection, caller);
         },
       });
-      const response = proven(responseOf(result), caller);
+      const response = withResponseProof(responseOf(result), caller);
       if (ignored === '') return response;
       return { ...response, headers: { ...response.headers, [IGNORED_HEADER]: ignored } };
     } catch (error) {
-      throw asFault(error);
+      throw toHttpError(error);
     }
   }
 }
 
-/** With a proof of the password in the header, if the request has proven it. */
-function proven(response: Response, caller: ApiCaller | null): HttpResponse {
+/** Signs the response if the caller authenticated with a password proof. */
+function withResponseProof(response: Response, caller: ApiCaller | null): HttpResponse {
   const { body, headers } = response;
   if (caller?.prove === undefined || typeof body !== 'string') return response;
   return { ...response, headers: { ...headers, 'authentication-info': caller.prove(body) } };

@@ -1,4 +1,4 @@
-// What the node itself asks of the group, as promises. They reject with a ReplyError.
+// Promise wrappers for the node's own Raft reads and writes. They reject with a ReplyError.
 
 import { pause } from '../platform/deadline.js';
 import { NODE } from '../store/machine/acl/users.js';
@@ -7,12 +7,12 @@ import { ErrorReply } from '../store/resp/reply.js';
 import { InternalWrite } from '../store/server/internal-write.js';
 import type { Server } from '../store/server/server.js';
 import { Shards } from '../store/server/sharding/shards.js';
-import { ReplyError } from './exchange.js';
+import { ReplyError } from './resp-pipeline.js';
 
 /** The polling interval while the age of the data is unknown, which lasts a second at most. */
 const RECHECK_MS = 20;
 
-/** Resolves when the data of this node are up to date. */
+/** A read barrier: resolves when a local read is linearizable. */
 export function upToDate(group: Group): Promise<void> {
   if (group.canReadNow) return Promise.resolve();
   return new Promise((resolve, reject) => {
@@ -23,7 +23,7 @@ export function upToDate(group: Group): Promise<void> {
   });
 }
 
-/** Resolves when the data of this node may be read at its `read_level`. */
+/** Resolves when the local data satisfies this node's `read_level`. */
 export async function readable({ group, settings, clock }: Server): Promise<void> {
   if (settings.values.readLevel !== 'local') return upToDate(group);
   let stale = group.staleRefusal;
@@ -35,7 +35,7 @@ export async function readable({ group, settings, clock }: Server): Promise<void
   if (refusal !== null) throw new ReplyError(refusal.text);
 }
 
-/** Sends a command through the log. Resolves when it was carried out. */
+/** Proposes a command, and resolves when it has been applied. */
 export function write(group: Group, command: readonly string[], db = 0): Promise<void> {
   return new Promise((resolve, reject) => {
     const onEnd = (reply: unknown): void => {
@@ -48,7 +48,7 @@ export function write(group: Group, command: readonly string[], db = 0): Promise
   });
 }
 
-/** The same for a change of users: the group that has slot 0 makes it for all. */
+/** Writes a change of users to the shard that owns slot 0, which propagates it to the others. */
 export async function writeCommon(server: Server, command: readonly string[]): Promise<void> {
   const owner = server.group.machine.slots.commonElsewhere;
   if (owner === '') return write(server.group, command);

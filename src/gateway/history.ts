@@ -1,4 +1,4 @@
-// The last hour of the whole cluster, for charts. Each member keeps its own.
+// Merges the members' statistics of the last hour, for the dashboard's charts.
 
 import {
   type HourReport,
@@ -13,7 +13,7 @@ import type { ApiHistory } from './api-types.js';
 export const HOUR = 'hour';
 
 export async function clusterHistory({ group }: Server): Promise<ApiHistory> {
-  const hours = [...(await group.reports.ask(HOUR)).values()].flatMap(hourIn);
+  const hours = [...(await group.reports.ask(HOUR)).values()].flatMap(parseHourReport);
   const until = Math.max(0, ...hours.map((hour) => hour.until));
   const lines = LINES.map((line) => {
     const values = Array.from({ length: STEPS - 1 }, (_, at) =>
@@ -25,13 +25,13 @@ export async function clusterHistory({ group }: Server): Promise<ApiHistory> {
   return { step: STEP_SECONDS, until: until * STEP_SECONDS, ...all };
 }
 
-/** Nothing for a member of an older version, which answers something else. */
-function hourIn(text: string): HourReport[] {
+/** Returns no report for an older member, which replies in another format. */
+function parseHourReport(text: string): HourReport[] {
   const report = text === '' ? {} : (JSON.parse(text) as Partial<HourReport>);
   return report.until === undefined ? [] : [report as HourReport];
 }
 
-/** Latencies are known by one member at a time. */
+/** Summing also works for latencies, because only one member reports them at a time. */
 function sum(values: readonly (number | null)[]): number | null {
   const known = values.filter((value) => value !== null);
   return known.length === 0 ? null : known.reduce((all, value) => all + value, 0);

@@ -1,5 +1,5 @@
-// Who takes jobs over HTTP, so that operators see who works on a queue. Only the node that gave the
-// jobs knows when they are done; otherwise they count until their leases end.
+// Tracks HTTP workers, so that operators can see who works on a queue. A job that is acknowledged
+// on another node stays listed until its lease expires.
 
 import type { JobQueue } from '../client/jobs/jobs.js';
 import type { Presence } from '../client/jobs/presence.js';
@@ -7,44 +7,44 @@ import type { HttpRequest } from '../platform/http.js';
 import type { ApiCaller } from './access/authentication.js';
 import { nameOf } from './access/roles.js';
 
-const KNOWN_MAX = 1000;
+const WORKERS_MAX = 1000;
 
-interface Who {
+interface Requester {
   readonly caller: ApiCaller | null;
   readonly request: HttpRequest;
 }
 
 export class HttpWorkers {
-  readonly #known = new Map<string, Presence>();
+  readonly #workers = new Map<string, Presence>();
 
-  took(who: Who, queue: JobQueue, ids: readonly string[], leaseMs: number): void {
-    const name = nameFor(who);
+  took(requester: Requester, queue: JobQueue, ids: readonly string[], leaseMs: number): void {
+    const name = workerName(requester);
     const key = `${queue.name} ${name}`;
-    const presence = this.#known.get(key) ?? this.#add(key, queue.presence(name));
+    const presence = this.#workers.get(key) ?? this.#add(key, queue.presence(name));
     for (const id of ids) presence?.took(id, leaseMs);
   }
 
-  ended(who: Who, queue: JobQueue, id: string): void {
-    this.#known.get(`${queue.name} ${nameFor(who)}`)?.ended(id);
+  ended(requester: Requester, queue: JobQueue, id: string): void {
+    this.#workers.get(`${queue.name} ${workerName(requester)}`)?.ended(id);
   }
 
   close(): void {
-    for (const presence of this.#known.values()) presence.close();
-    this.#known.clear();
+    for (const presence of this.#workers.values()) presence.close();
+    this.#workers.clear();
   }
 
-  /** Null if there are too many. */
+  /** Returns null if too many workers are tracked already. */
   #add(key: string, presence: Presence): Presence | null {
-    if (this.#known.size >= KNOWN_MAX) {
-      for (const [name, { isIdle }] of this.#known) if (isIdle) this.#known.delete(name);
+    if (this.#workers.size >= WORKERS_MAX) {
+      for (const [name, { isIdle }] of this.#workers) if (isIdle) this.#workers.delete(name);
     }
-    if (this.#known.size >= KNOWN_MAX) return null;
-    this.#known.set(key, presence);
+    if (this.#workers.size >= WORKERS_MAX) return null;
+    this.#workers.set(key, presence);
     return presence;
   }
 }
 
-/** Each request may have a port of its own. */
-function nameFor({ caller, request }: Who): string {
+/** Omits the port, which may change with every request. */
+function workerName({ caller, request }: Requester): string {
   return `${nameOf(caller!.user)} at ${request.connection.remote.replace(/:\d+$/, '')}`;
 }

@@ -1,10 +1,10 @@
-// The input of a route: the fields in its path, and those in the query or in the body.
+// Reads and validates a route's input from the path, the query and the body.
 
 import type { z } from 'zod';
 import { HttpError, type HttpRequest } from '../platform/http.js';
 import { bodyText } from './body-text.js';
-import { ignoredFields, listOf } from './ignored.js';
 import type { RouteSpec } from './route.js';
+import { ignoredFields, ignoredHeader } from './unknown-fields.js';
 
 const BODY_MAX_DEFAULT = 64 * 1024;
 
@@ -12,38 +12,38 @@ export interface Input {
   readonly input: unknown;
   /** The body; empty for GET. */
   readonly text: string;
-  /** Names the fields that the route does not know; empty for none. */
+  /** The unknown fields, formatted as a header value; empty if there are none. */
   readonly ignored: string;
 }
 
-/** Rejects with an HttpError that says which field is wrong and what would be right. */
+/** Rejects with an HttpError that names each invalid field and what was expected. */
 export async function readInput(
   request: HttpRequest,
-  row: RouteSpec,
+  spec: RouteSpec,
   fields: Readonly<Record<string, string>>,
 ): Promise<Input> {
-  const isInBody = row.method === 'POST' || row.method === 'PUT';
+  const isInBody = spec.method === 'POST' || spec.method === 'PUT';
   const query = Object.fromEntries(request.query);
-  const text = row.method === 'GET' ? '' : await bodyText(request, bodyMaxOf(row));
-  const given = { ...(isInBody ? {} : query), ...objectIn(text) };
+  const text = spec.method === 'GET' ? '' : await bodyText(request, bodyMaxOf(spec));
+  const given = { ...(isInBody ? {} : query), ...parseObject(text) };
   const unused = isInBody ? Object.keys(query).map((name) => `${name} (not in the body)`) : [];
-  const ignored = listOf([...unused, ...ignoredFields(row, given)]);
-  return validInput(row, { ...given, ...fields }, text, ignored);
+  const ignored = ignoredHeader([...unused, ...ignoredFields(spec, given)]);
+  return validInput(spec, { ...given, ...fields }, text, ignored);
 }
 
-export function bodyMaxOf(row: RouteSpec): number {
-  return row.bodyMax ?? BODY_MAX_DEFAULT;
+export function bodyMaxOf(spec: RouteSpec): number {
+  return spec.bodyMax ?? BODY_MAX_DEFAULT;
 }
 
 /** Validates the fields and applies their defaults. Throws an HttpError. */
-export function validInput(row: RouteSpec, fields: object, text: string, ignored = ''): Input {
-  const parsed = row.input.safeParse(fields);
+export function validInput(spec: RouteSpec, fields: object, text: string, ignored = ''): Input {
+  const parsed = spec.input.safeParse(fields);
   if (parsed.success) return { input: parsed.data, text, ignored };
-  const hint = ignored === '' ? '' : `; not known: ${ignored}`;
-  throw new HttpError(400, parsed.error.issues.map(textOf).join('; ') + hint);
+  const hint = ignored === '' ? '' : `; unknown fields: ${ignored}`;
+  throw new HttpError(400, parsed.error.issues.map(formatIssue).join('; ') + hint);
 }
 
-function objectIn(text: string): object {
+function parseObject(text: string): object {
   if (text.trim() === '') return {};
   let value: unknown;
   try {
@@ -55,6 +55,6 @@ function objectIn(text: string): object {
   throw new HttpError(400, 'the body is not a JSON object');
 }
 
-function textOf({ path, message }: z.core.$ZodIssue): string {
+function formatIssue({ path, message }: z.core.$ZodIssue): string {
   return path.length === 0 ? message : `${path.join('.')}: ${message}`;
 }

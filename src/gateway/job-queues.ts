@@ -1,6 +1,6 @@
-// The queues of src/client/jobs/ for the HTTP API. Requests of the same turn share one step of
-// their queue, whoever sends them. So the steps run as the node, and the rights of the caller are
-// checked first: using a queue takes the right to read or to write its keys.
+// Serves job queues (src/client/jobs/) to the HTTP API. Requests of one turn are batched into one
+// script call per queue, across callers. The script therefore runs as the node, and this class
+// first checks that each caller may read or write the queue's keys.
 
 import { QueueKeys } from '../client/jobs/keys.js';
 import { JobQueue } from '../client/jobs/queue.js';
@@ -21,33 +21,33 @@ import { nameOf } from './access/roles.js';
 import { CachedValue } from './cached-value.js';
 import { readable } from './group-calls.js';
 import { HttpWorkers } from './http-workers.js';
+import { InternalClient } from './internal-client.js';
 import { LocalReads } from './local-reads.js';
-import { OwnClient } from './own-client.js';
 import { ScheduledJobs } from './scheduled-jobs.js';
 
 const PREFIX = 'helios:jobs:';
-/** While there is no leader a step waits for the next one. */
+/** How long an operation may wait, for example for a failover. */
 const TIMEOUT_MS = 5000;
-/** Of the time of a node, for statistics that pages ask for all the time. */
-const STATS_SHARE = 0.05;
+/** The largest fraction of time to spend on the statistics that dashboards poll. */
+const STATS_DUTY_CYCLE = 0.05;
 const STATS_MS_MAX = 60_000;
-/** Queues that this node has ready; the one that was not used for longest goes first. */
-const READY_MAX = 1000;
+/** The size of the LRU cache of open queues. */
+const OPEN_QUEUES_MAX = 1000;
 
-const RIGHTS = { read: ['hget', 'f'], write: ['hset', 'f', 'v'] } as const;
+const ACL_PROBES = { read: ['hget', 'f'], write: ['hset', 'f', 'v'] } as const;
 
-type Named = readonly [name: string, stats: StatsOrProblem];
+type NamedStats = readonly [name: string, stats: StatsOrProblem];
 
 interface AllStats {
-  /** ms since 1970. */
+  /** Unix time in ms. */
   readonly time: number;
-  readonly queues: readonly Named[];
+  readonly queues: readonly NamedStats[];
 }
 
 export interface RankedQueues extends AllStats {
-  /** When the job was added that waits for longest, ms; null if none waits. */
+  /** When each queue's oldest waiting job was added, in ms; null if no job is waiting. */
   readonly oldest: readonly (number | null)[];
-  /** Of all queues, and of those whose names fit. */
+  /** `total` counts all queues, and `found` counts the queues that match the search. */
   readonly total: number;
   readonly found: number;
   readonly failed: { readonly queues: number; readonly jobs: number };
@@ -55,11 +55,11 @@ export interface RankedQueues extends AllStats {
 
 export class JobQueues {
   readonly #server: RespServer;
-  readonly #client: OwnClient;
+  readonly #client: InternalClient;
   readonly #store: RedisJobStore;
   /** Reads have their own connection, so they do not wait behind writes that lack a quorum. */
   readonly #readStore: RedisJobStore;
-  readonly #ready = { read: new Map<string, JobQueue>(), write: new Map<string, JobQueue>() };
+  readonly #openQueues = { read: new Map<string, JobQueue>(), write: new Map<string, JobQueue>() };
   readonly #stats: CachedValue<AllStats>;
   readonly #localReads: LocalReads;
   readonly workers = new HttpWorkers();
@@ -67,13 +67,13 @@ export class JobQueues {
 
   constructor(server: RespServer, logger: Logger) {
     this.#server = server;
-    this.#client = new OwnClient(server);
+    this.#client = new InternalClient(server);
     this.#store = new RedisJobStore(this.#client, server.clock);
-    this.#readStore = new RedisJobStore(new OwnClient(server), server.clock);
+    this.#readStore = new RedisJobStore(new InternalClient(server), server.clock);
     this.#localReads = new LocalReads(server);
     this.#stats = new CachedValue(server.clock, () => this.#allStats(), {
-      share: STATS_SHARE,
-      keptMax: STATS_MS_MAX,
+      dutyCycle: STATS_DUTY_CYCLE,
+      maxTtlMs: STATS_MS_MAX,
     });
     const open = (name: string): JobQueue => this.#open(name, this.#store);
     const { clock } = server;
@@ -91,32 +91,32 @@ export class JobQueues {
     });
   }
 
-  /** Several groups have the queues: the one that is asked may be elsewhere. */
+  /** In a sharded cluster, reads need a client, because another shard may own the queue. */
   get #reads(): Pick<JobStore, 'command'> {
     return this.#server.group.machine.slots.map === null ? this.#localReads : this.#readStore;
   }
 
-  /** Throws an HttpError if the caller may not do this, and E_JOB for a name that cannot be. */
-  of(caller: ApiCaller, name: string, use: keyof typeof RIGHTS): JobQueue {
+  /** Throws an HttpError if the caller lacks permission, and E_JOB for an invalid name. */
+  of(caller: ApiCaller, name: string, use: keyof typeof ACL_PROBES): JobQueue {
     if (!this.#allows(caller, name, use)) throw this.#refusal(caller, name, use);
     return this.#get(name, use);
   }
 
-  #refusal({ user }: ApiCaller, name: string, use: keyof typeof RIGHTS): HttpError {
+  #refusal({ user }: ApiCaller, name: string, use: keyof typeof ACL_PROBES): HttpError {
     return new HttpError(
       403,
       `the user ${nameOf(user)} may not ${use} the queue ${shownName(name)}`,
     );
   }
 
-  /** Those that the caller may read, in order. */
+  /** The sorted names of the queues that the caller may read. */
   async names(caller: ApiCaller): Promise<readonly string[]> {
     return (await this.#names())
       .filter((name) => this.#allows(caller, name, 'read'))
       .map(shownName);
   }
 
-  /** The same with their statistics. The more queues there are, the older these may be. */
+  /** Statistics of the queues that the caller may read. More queues mean a longer cache TTL. */
   async stats(caller: ApiCaller): Promise<AllStats> {
     // The cache must not hide that this node has exceeded its staleness limit.
     if (this.#server.settings.values.readLevel === 'local') await readable(this.#server);
@@ -125,15 +125,15 @@ export class JobQueues {
     return { time, queues: allowed.map(([name, stats]) => [shownName(name), stats]) };
   }
 
-  /** Those whose names have the text `find`: first those with most failed and waiting jobs. */
+  /** The queues whose names contain `find`, ranked by their dead and waiting jobs. */
   async ranked(caller: ApiCaller, limit: number, find: string): Promise<RankedQueues> {
     const { queues: all } = await this.stats(caller);
     const failed = all.filter(([, { dead }]) => dead > 0);
     const wanted = find.toLowerCase();
     const found = all.filter(([name]) => name.toLowerCase().includes(wanted));
-    const first = found.toSorted(compare).slice(0, limit);
-    // The order may be some seconds old, but not what is shown.
-    const queues = await Promise.all(first.map(([name]) => this.#look(name)));
+    const first = found.toSorted(byUrgency).slice(0, limit);
+    // The ranking uses cached statistics, but the returned counts are fresh.
+    const queues = await Promise.all(first.map(([name]) => this.#statsOf(name)));
     const time = this.#server.group.now();
     const oldest = queues.map(([name, { ready, problem }]) =>
       ready === 0 || problem !== undefined ? null : this.#view(name).oldest(),
@@ -149,10 +149,7 @@ export class JobQueues {
     };
   }
 
-  /**
-   * Deletes a queue with its jobs, or takes what is no queue off the list. `missing`: it is not
-   * there, or somebody else has deleted it.
-   */
+  /** Deletes a queue with its jobs, or removes an invalid name from the list of queues. */
   async delete(
     caller: ApiCaller,
     shown: string,
@@ -172,7 +169,7 @@ export class JobQueues {
   close(): void {
     this.workers.close();
     this.#scheduled.close();
-    for (const ready of Object.values(this.#ready)) {
+    for (const ready of Object.values(this.#openQueues)) {
       for (const queue of ready.values()) queue.close();
     }
   }
@@ -189,28 +186,28 @@ export class JobQueues {
     const { group } = this.#server;
     await readable(this.#server);
     const names = await this.#names();
-    const queues: Named[] = [];
-    for (const name of names) queues.push(await this.#look(name));
+    const queues: NamedStats[] = [];
+    for (const name of names) queues.push(await this.#statsOf(name));
     return { time: group.now(), queues };
   }
 
-  async #look(name: string): Promise<Named> {
+  async #statsOf(name: string): Promise<NamedStats> {
     return [name, await statsOrProblem(async () => this.#view(name).stats())];
   }
 
-  /** Throws E_JOB for a name that cannot be. */
+  /** Throws E_JOB for an invalid name. */
   #view(name: string): QueueView {
     return new QueueView(this.#reads, new QueueKeys(PREFIX, queueName(name)));
   }
 
-  #get(name: string, use: keyof typeof RIGHTS): JobQueue {
-    const ready = this.#ready[use];
+  #get(name: string, use: keyof typeof ACL_PROBES): JobQueue {
+    const ready = this.#openQueues[use];
     const queue =
       ready.get(name) ?? this.#open(name, use === 'read' ? this.#readStore : this.#store);
     ready.delete(name);
     ready.set(name, queue);
     const [oldest] = ready.keys();
-    if (ready.size > READY_MAX && oldest !== undefined) {
+    if (ready.size > OPEN_QUEUES_MAX && oldest !== undefined) {
       ready.get(oldest)?.close();
       ready.delete(oldest);
     }
@@ -224,21 +221,21 @@ export class JobQueues {
     return new JobQueue(store, name, options);
   }
 
-  #allows({ user }: ApiCaller, name: string, use: keyof typeof RIGHTS): boolean {
-    const [command, ...args] = RIGHTS[use];
+  #allows({ user }: ApiCaller, name: string, use: keyof typeof ACL_PROBES): boolean {
+    const [command, ...args] = ACL_PROBES[use];
     const row = this.#server.commands.get(command)!;
     const key = `${PREFIX}{${name}}:state`;
     return (user.permissions?.denial(row, [command, key, ...args]) ?? null) === null;
   }
 }
 
-function compare([a, one]: Named, [b, other]: Named): number {
+function byUrgency([a, one]: NamedStats, [b, other]: NamedStats): number {
   return (
     other.dead - one.dead || digits(other.ready) - digits(one.ready) || (a < b ? -1 : Number(a > b))
   );
 }
 
-/** By this, queues seldom change places while somebody wants to click. */
+/** Ranking by order of magnitude keeps dashboard rows from moving under the pointer. */
 function digits(jobs: number): number {
   return String(jobs).length;
 }

@@ -1,11 +1,11 @@
-// The texts of values in a JSON object that JSON.parse has accepted, as they were sent.
+// Extracts the source text of values from JSON. The input must already have passed JSON.parse.
 
 const SPACE = 0x20;
 const QUOTE = 0x22;
 const COMMA = 0x2c;
 const BACKSLASH = 0x5c;
 
-/** The position behind the string that begins at `at`. */
+/** The index just past the string that starts at `at`. */
 function endOfString(text: string, at: number): number {
   let end = at + 1;
   for (let code = text.charCodeAt(end); code !== QUOTE; code = text.charCodeAt(end)) {
@@ -14,14 +14,14 @@ function endOfString(text: string, at: number): number {
   return end + 1;
 }
 
-/** Where the value ends that begins at `at`, with the spaces behind it. */
+/** The index just past the value that starts at `at`, including trailing white space. */
 function endOf(text: string, at: number): number {
   let depth = 0;
   for (let end = at; end < text.length; end++) {
     const code = text.charCodeAt(end);
     if (code === QUOTE) end = endOfString(text, end) - 1;
     else if (code === COMMA && depth === 0) return end;
-    // Brackets and braces are the only ones here with these bits.
+    // Setting bit 0x20 maps `[` to `{` and `]` to `}`.
     else if ((code | 0x20) === 0x7b) depth++;
     else if ((code | 0x20) === 0x7d && --depth < 0) return end;
   }
@@ -34,7 +34,7 @@ function skipSpaces(text: string, at: number): number {
   return next;
 }
 
-/** The elements of an array. */
+/** The source text of each array element. */
 export function elementsOf(array: string): string[] {
   const elements: string[] = [];
   for (let at = skipSpaces(array, 0) + 1; ; ) {
@@ -46,7 +46,7 @@ export function elementsOf(array: string): string[] {
   }
 }
 
-/** The value of a field, the last one if there are several; undefined if there is none. */
+/** The source text of a field's value. As in JSON.parse, the last duplicate wins. */
 export function fieldOf(object: string, wanted: string): string | undefined {
   let found: string | undefined;
   for (let at = skipSpaces(object, 0) + 1; ; ) {

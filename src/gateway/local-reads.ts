@@ -1,19 +1,19 @@
-// Reads the data of this node without a client, for what looks at thousands of keys. The node has
-// to be up to date before (group-calls.ts), and to have all keys: there is one group.
+// Reads the local keyspace directly, for requests that touch thousands of keys. The cluster must be
+// unsharded, and the caller must first await `readable` (group-calls.ts).
 
 import type { JobStore } from '../client/jobs/store.js';
 import { pause } from '../platform/deadline.js';
 import type { User } from '../store/machine/acl/users.js';
 import { DoubleReply, ErrorReply, ItemsReply, type Reply } from '../store/resp/reply.js';
 import type { Server } from '../store/server/server.js';
-import { ReplyError } from './exchange.js';
+import { ReplyError } from './resp-pipeline.js';
 
 type Value = string | number | null | readonly Value[];
 
-/** ms until others have their turn. The clock is not read for each command. */
+/** How long to run before yielding to the event loop. */
 const SLICE_MS = 5;
-const COMMANDS_TO_LOOK = 50;
-/** Needs no encoding. */
+const COMMANDS_PER_CLOCK_CHECK = 50;
+/** ASCII text is the same in Latin-1 and UTF-8, so it needs no conversion. */
 const ASCII = /^[ -~]*$/;
 
 export class LocalReads implements Pick<JobStore, 'command'> {
@@ -23,14 +23,14 @@ export class LocalReads implements Pick<JobStore, 'command'> {
   /** Monotonic ms. */
   #sliceEnd = 0;
 
-  /** `permissions`: of the user who asks; null for everything. */
+  /** Null `permissions` allow everything. */
   constructor(server: Server, permissions: User['permissions'] = null) {
     this.#server = server;
     this.#permissions = permissions;
   }
 
   async command(name: string, ...args: readonly (string | Buffer | number)[]): Promise<Value> {
-    return plain(await this.#read(name, args));
+    return toPlainValue(await this.#read(name, args));
   }
 
   async bytes(key: string): Promise<Buffer | null> {
@@ -41,7 +41,7 @@ export class LocalReads implements Pick<JobStore, 'command'> {
   async #read(name: string, args: readonly (string | Buffer | number)[]): Promise<Reply> {
     const { commands, group, clock } = this.#server;
     this.#commands += 1;
-    if (this.#commands % COMMANDS_TO_LOOK === 0 && clock.monotonic() > this.#sliceEnd) {
+    if (this.#commands % COMMANDS_PER_CLOCK_CHECK === 0 && clock.monotonic() > this.#sliceEnd) {
       await pause(clock, 0);
       this.#sliceEnd = clock.monotonic() + SLICE_MS;
     }
@@ -58,13 +58,13 @@ function latin1Of(text: string): string {
   return ASCII.test(text) ? text : Buffer.from(text).latin1Slice();
 }
 
-/** Of the replies that reads of keys have. */
-function plain(reply: Reply): Value {
+/** Converts a reply to plain values. Handles only the reply types of read commands. */
+function toPlainValue(reply: Reply): Value {
   if (typeof reply === 'string') {
     return ASCII.test(reply) ? reply : Buffer.from(reply, 'latin1').toString();
   }
   if (reply instanceof DoubleReply) return String(reply.value);
-  if (reply instanceof ItemsReply) return reply.items.map(plain);
-  if (Array.isArray(reply)) return (reply as readonly Reply[]).map(plain);
+  if (reply instanceof ItemsReply) return reply.items.map(toPlainValue);
+  if (Array.isArray(reply)) return (reply as readonly Reply[]).map(toPlainValue);
   return reply as number | null;
 }

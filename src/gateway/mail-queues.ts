@@ -1,5 +1,5 @@
-// The mail queue for the HTTP API, which is that of helios-cli. Commands run as the caller, so both
-// take the same rights. A list of all messages may take long; those who ask for the same share it.
+// Serves the mail queue to the HTTP API. Commands run as the caller, so they need the same
+// permissions as in helios-cli. Message listings are expensive, so they are cached.
 
 import { evaluate, type JobStore, repeated } from '../client/jobs/store.js';
 import type { MailList, MailPage, MailState } from '../mail/queue/mail-entry.js';
@@ -11,27 +11,27 @@ import type { DataClient } from './data-client.js';
 import { readable } from './group-calls.js';
 import { LocalReads } from './local-reads.js';
 
-/** A request about the mail nodes with these keys. */
-export interface About {
+/** A request for the mail queue in one namespace. */
+export interface MailCall {
   readonly caller: ApiCaller | null;
   readonly data: DataClient;
   readonly input: { readonly namespace: string };
 }
 
-/** Of the time of a node, for lists that pages ask for all the time. */
-const SHARE = 0.05;
-const KEPT_MS_MAX = 300_000;
-/** Lists that are kept, one for each question. */
+/** The largest fraction of time to spend on a listing that dashboards poll. */
+const DUTY_CYCLE = 0.05;
+const TTL_MS_MAX = 300_000;
+/** The maximum number of cached listings. */
 const LISTS_MAX = 50;
-/** Messages among which the oldest are looked for without a filter. */
-const COMPARED_MAX = 20_000;
+/** Above this many messages, an unfiltered listing is partial instead of sorted by age. */
+const SORTED_MAX = 20_000;
 const WAITING: readonly MailState[] = ['active', 'incoming', 'deferred', 'hold'];
 
 export class MailQueues {
   readonly #server: Server;
-  /** By question; the one that was not used for longest goes first. */
+  /** An LRU cache of listings, by query. */
   readonly #lists = new Map<string, CachedValue<MailList>>();
-  /** Changes that this node has made. */
+  /** Counts changes made through this node. Each change invalidates the cached listings. */
   #changes = 0;
 
   constructor(server: Server) {
@@ -39,13 +39,13 @@ export class MailQueues {
   }
 
   /** Rejects with a ReplyError if the caller may not read the queue. */
-  async read(call: About): Promise<QueueControl> {
+  async read(call: MailCall): Promise<QueueControl> {
     if (this.#server.group.machine.slots.map !== null)
       return this.#control(call, this.#store(call));
     await readable(this.#server);
     const local = new LocalReads(this.#server, call.caller!.user.permissions);
     const refuse = (): never => {
-      throw new Error('the queue is only read here');
+      throw new Error('this view of the mail queue is read-only');
     };
     return this.#control(call, {
       command: (name, ...args) => local.command(name, ...args),
@@ -55,12 +55,12 @@ export class MailQueues {
     });
   }
 
-  change(call: About): QueueControl {
+  change(call: MailCall): QueueControl {
     this.#changes += 1;
     return this.#control(call, this.#store(call));
   }
 
-  #store({ data }: About): JobStore {
+  #store({ data }: MailCall): JobStore {
     const { clock } = this.#server;
     return {
       command: (name, ...args) => data.call(name, ...args),
@@ -68,44 +68,44 @@ export class MailQueues {
       script: (script, keys, args, withinMs) =>
         repeated(() => evaluate(data, script, keys, args), withinMs, clock),
       openWaiter: () => {
-        throw new Error('nobody waits for mail here');
+        throw new Error('the gateway does not support blocking on the mail queue');
       },
     };
   }
 
-  async list(call: About, filter: MailFilter, limit: number): Promise<MailPage> {
+  async list(call: MailCall, filter: MailFilter, limit: number): Promise<MailPage> {
     const control = await this.read(call);
     const counts = await control.counts();
     const { states = WAITING, from, to, olderThanMs } = filter;
     const total = states.reduce((sum, state) => sum + counts[state], 0);
-    const isWhole = from === undefined && to === undefined && olderThanMs === undefined;
-    if (isWhole && total > COMPARED_MAX) {
+    const isUnfiltered = from === undefined && to === undefined && olderThanMs === undefined;
+    if (isUnfiltered && total > SORTED_MAX) {
       return { total, counts, messages: await control.next(states, limit), is_partial: true };
     }
-    const found = await this.#listed(call, filter, limit).get();
-    return { ...found, total: isWhole ? total : found.total, counts, is_partial: false };
+    const found = await this.#cachedList(call, filter, limit).get();
+    return { ...found, total: isUnfiltered ? total : found.total, counts, is_partial: false };
   }
 
-  #listed(call: About, filter: MailFilter, limit: number): CachedValue<MailList> {
-    const question = JSON.stringify([call.caller!.user.name, call.input.namespace, filter, limit]);
+  #cachedList(call: MailCall, filter: MailFilter, limit: number): CachedValue<MailList> {
+    const cacheKey = JSON.stringify([call.caller!.user.name, call.input.namespace, filter, limit]);
     const make = async (): Promise<MailList> => (await this.read(call)).list(filter, limit);
     const list =
-      this.#lists.get(question) ??
+      this.#lists.get(cacheKey) ??
       new CachedValue(this.#server.clock, make, {
-        share: SHARE,
-        keptMax: KEPT_MS_MAX,
-        subject: () => this.#changes,
+        dutyCycle: DUTY_CYCLE,
+        maxTtlMs: TTL_MS_MAX,
+        version: () => this.#changes,
       });
-    this.#lists.delete(question);
-    this.#lists.set(question, list);
+    this.#lists.delete(cacheKey);
+    this.#lists.set(cacheKey, list);
     const [oldest] = this.#lists.keys();
     if (this.#lists.size > LISTS_MAX && oldest !== undefined) this.#lists.delete(oldest);
     return list;
   }
 
-  #control({ input }: About, store: JobStore): QueueControl {
+  #control({ input }: MailCall, store: JobStore): QueueControl {
     const { clock, group } = this.#server;
-    // Times of messages are compared with that of the store.
+    // Message timestamps come from the store's clock.
     return new QueueControl(store, input.namespace, { ...clock, now: () => group.now() });
   }
 }

@@ -1,19 +1,19 @@
-// The members as the HTTP API shows them. Each node tells from its own connections who is alive.
+// Describes the members for the HTTP API. Each node judges liveness from its own peer connections.
 
 import type { MemberInfo, PeerInfo } from '../store/replica/group.js';
 import type { Server } from '../store/server/server.js';
 import type { ApiMember, ClusterHealthName, MemberState } from './api-types.js';
 
-/** ms of silence. Members answer each other at least twice a second. */
+/** Silence after which a member is suspect. Healthy members respond at least twice a second. */
 const SUSPECT_MS = 2000;
 const DEAD_MS = 10_000;
 
-/** `upMs`: time since the start of this node. */
+/** `upMs` is this node's uptime. */
 export function stateOf(
   { silentMs, connected }: Pick<PeerInfo, 'silentMs' | 'connected'>,
   upMs: number,
 ): MemberState {
-  // One that was never heard of may have been dead before this node started.
+  // A member that never responded has been silent for at least this node's uptime.
   const silence = silentMs ?? upMs;
   if (silence >= DEAD_MS) return 'dead';
   return connected && silence < SUSPECT_MS ? 'alive' : 'suspect';
@@ -45,7 +45,7 @@ export function membersOf({ group, clock, stats }: Server): readonly ApiMember[]
   }));
 }
 
-/** `healthy`: all voters are alive; `no_quorum`: nothing can be written. */
+/** `healthy` means that all members are alive, and `no_quorum` that there is no leader. */
 export function healthOf(server: Server): ClusterHealthName {
   if (server.group.leaderId === '') return 'no_quorum';
   return membersOf(server).every(({ status }) => status === 'alive') ? 'healthy' : 'degraded';

@@ -1,15 +1,11 @@
-// Changes of the members. They are the commands that operators use, so that the same rules and the
-// same audit log hold.
+// Runs membership changes as ordinary commands, so that they get the same checks and audit entries.
 
 import { HttpError } from '../platform/http.js';
 import type { DataClient } from './data-client.js';
-import { ReplyError } from './exchange.js';
-import { withRemedies } from './remedies.js';
+import { withHttpAdvice } from './http-errors.js';
+import { ReplyError } from './resp-pipeline.js';
 
-/**
- * Returns what the cluster says of the change. A refusal is 409: it depends on the state of the
- * members, and the text says what to do.
- */
+/** Returns the command's reply. A refusal becomes 409, since it depends on the cluster's state. */
 export async function changeMembers(
   data: DataClient,
   command: string,
@@ -19,6 +15,6 @@ export async function changeMembers(
     return String(await data.call(command, ...args));
   } catch (error) {
     if (!(error instanceof ReplyError) || error.code !== 'ERR') throw error;
-    throw new HttpError(409, withRemedies(error.message.replace(/^ERR /, '')));
+    throw new HttpError(409, withHttpAdvice(error.message.replace(/^ERR /, '')));
   }
 }

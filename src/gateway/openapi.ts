@@ -1,12 +1,12 @@
 // The OpenAPI 3.1 document of the routes.
 
-import { IGNORED_HEADER, schemaOf } from './ignored.js';
 import type { Route } from './route.js';
+import { IGNORED_HEADER, schemaOf } from './unknown-fields.js';
 
 type Json = Readonly<Record<string, unknown>>;
 
 const ERROR = {
-  description: 'What was wrong',
+  description: 'The request failed',
   content: {
     'application/json': {
       schema: {

@@ -1,19 +1,19 @@
-// Runs commands whose keys another group has (docs/operate/sharding.md). The caller was allowed to
-// run them here, and the groups trust each other: there they run as the node.
+// Forwards commands to the shard that owns their keys. This node has already checked the caller's
+// permissions, and shards trust each other, so forwarded commands run as the node.
 
 import { pause } from '../platform/deadline.js';
 import type { Server } from '../store/server/server.js';
 import { Shards } from '../store/server/sharding/shards.js';
-import { type Argument, CLOSED, Exchange, type RawAnswer, ReplyError } from './exchange.js';
+import { type Argument, CLOSED, type RawReply, ReplyError, RespPipeline } from './resp-pipeline.js';
 
-/** While slots move, two groups may send a command to and fro for a moment. */
+/** During a slot migration, two shards may briefly redirect a command to each other. */
 const ATTEMPTS = 50;
 const PAUSE_MS = 20;
 
 export class OtherShards {
   readonly #server: Server;
-  /** By shard and oldest valid secret: the other side closes links whose secret is retired. */
-  readonly #exchanges = new Map<string, Promise<Exchange>>();
+  /** Keyed by shard and oldest valid secret, because shards close links with a retired secret. */
+  readonly #pipelines = new Map<string, Promise<RespPipeline>>();
   readonly #close = new Set<() => void>();
   #open = 0;
 
@@ -21,21 +21,21 @@ export class OtherShards {
     this.#server = server;
   }
 
-  /** Commands without an answer. */
+  /** The number of forwarded commands awaiting a reply. */
   get open(): number {
     return this.#open;
   }
 
-  /** Sends a command where its keys are, `here` first. */
+  /** Tries the command locally with `here`, and follows MOVED redirections. */
   async send(
     args: readonly Argument[],
-    here: (args: readonly Argument[]) => Promise<RawAnswer>,
-  ): Promise<RawAnswer> {
+    here: (args: readonly Argument[]) => Promise<RawReply>,
+  ): Promise<RawReply> {
     for (let attempt = 1; ; attempt++) {
       try {
         return await here(args);
       } catch (error) {
-        const slot = slotOf(error);
+        const slot = movedSlot(error);
         if (slot === null || attempt > ATTEMPTS) throw error;
         const answer = await this.#sendTo(slot, args);
         if (answer !== undefined) return answer;
@@ -48,52 +48,52 @@ export class OtherShards {
     for (const close of this.#close) close();
   }
 
-  /** Undefined if the slot is not there either. */
-  async #sendTo(slot: number, args: readonly Argument[]): Promise<RawAnswer | undefined> {
+  /** Resolves with undefined if the other shard redirects the command too. */
+  async #sendTo(slot: number, args: readonly Argument[]): Promise<RawReply | undefined> {
     this.#open += 1;
     try {
-      const group = this.#server.group.machine.slots.map?.ownerOf(slot) ?? '';
-      const exchange = await this.#exchangeWith(group);
-      return await exchange.send(args);
+      const shard = this.#server.group.machine.slots.map?.ownerOf(slot) ?? '';
+      const pipeline = await this.#pipelineTo(shard);
+      return await pipeline.send(args);
     } catch (error) {
-      if (slotOf(error) !== null) return undefined;
+      if (movedSlot(error) !== null) return undefined;
       throw error;
     } finally {
       this.#open -= 1;
     }
   }
 
-  #exchangeWith(group: string): Promise<Exchange> {
-    const key = `${group} ${this.#server.group.machine.slots.secrets.oldestId}`;
-    const known = this.#exchanges.get(key);
+  #pipelineTo(shard: string): Promise<RespPipeline> {
+    const key = `${shard} ${this.#server.group.machine.slots.secrets.oldestId}`;
+    const known = this.#pipelines.get(key);
     if (known !== undefined) return known;
-    const made = this.#connect(group, key);
-    this.#exchanges.set(key, made);
-    made.catch(() => this.#exchanges.delete(key));
+    const made = this.#connect(shard, key);
+    this.#pipelines.set(key, made);
+    made.catch(() => this.#pipelines.delete(key));
     return made;
   }
 
-  async #connect(group: string, key: string): Promise<Exchange> {
-    const groups = Shards.of(this.#server);
-    if (groups === null) throw new ReplyError('CLUSTERDOWN the other groups cannot be reached');
-    const link = await groups.openLink(group).catch((error: Error) => {
-      throw new ReplyError(`CLUSTERDOWN the group of the key cannot be reached: ${error.message}`);
+  async #connect(shard: string, key: string): Promise<RespPipeline> {
+    const shards = Shards.of(this.#server);
+    if (shards === null) throw new ReplyError('CLUSTERDOWN the other shards cannot be reached');
+    const link = await shards.openLink(shard).catch((error: Error) => {
+      throw new ReplyError(`CLUSTERDOWN the key's shard cannot be reached: ${error.message}`);
     });
-    const exchange = new Exchange((bytes) => link.write(bytes));
+    const pipeline = new RespPipeline((bytes) => link.write(bytes));
     const close = (): void => link.close();
-    link.pass((bytes) => exchange.take(bytes));
+    link.pass((bytes) => pipeline.receive(bytes));
     link.onEnd(() => {
-      exchange.end(new ReplyError(CLOSED));
-      this.#exchanges.delete(key);
+      pipeline.end(new ReplyError(CLOSED));
+      this.#pipelines.delete(key);
       this.#close.delete(close);
     });
     this.#close.add(close);
-    return exchange;
+    return pipeline;
   }
 }
 
-/** The slot that another group has, if that is the error. */
-function slotOf(error: unknown): number | null {
+/** The slot of a MOVED error; null for any other error. */
+function movedSlot(error: unknown): number | null {
   const [, slot] = (error instanceof ReplyError && /^MOVED (\d+) /.exec(error.message)) || [];
   return slot === undefined ? null : Number(slot);
 }

@@ -1,4 +1,4 @@
-// All that a page about the cluster shows, in one answer from any node. It asks the other members.
+// Collects reports from all members into the cluster overview that the dashboard shows.
 
 import type { MemberReport } from '../store/server/info/report.js';
 import type { Server } from '../store/server/server.js';
@@ -10,7 +10,7 @@ export async function clusterOverview(server: Server): Promise<Overview> {
   const { group, clock } = server;
   const reports = new Map<string, MemberReport>();
   for (const [id, text] of await group.reports.ask()) {
-    // A member that starts says nothing yet.
+    // A member that is still starting sends an empty report.
     if (text !== '') reports.set(id, JSON.parse(text));
   }
   const { nodeId, leaderId, term, commitIndex, voters } = group.status();

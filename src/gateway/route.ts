@@ -1,5 +1,4 @@
-// What a route of the HTTP API is: a row and a function. Checks of the request, permissions and the
-// OpenAPI document follow from the row.
+// A route is a spec and a handler. Validation, permissions and OpenAPI all derive from the spec.
 
 import type { z } from 'zod';
 import type { HttpRequest } from '../platform/http.js';
@@ -10,7 +9,7 @@ import type { Services } from './services.js';
 
 export type Method = 'GET' | 'POST' | 'PUT' | 'DELETE';
 
-/** A request that has passed all checks of its row. */
+/** An authorized and validated request. */
 export interface Call<Input = unknown> {
   readonly input: Input;
   /** The body; empty for GET. */
@@ -18,7 +17,7 @@ export interface Call<Input = unknown> {
   readonly request: HttpRequest;
   /** Null in a public route. */
   readonly caller: ApiCaller | null;
-  /** Runs commands as the caller, so not in a public route. One HTTP connection has one client. */
+  /** Runs commands as the caller. Not available in public routes. */
   readonly data: DataClient;
   readonly server: RespServer;
   readonly services: Services;
@@ -26,23 +25,20 @@ export interface Call<Input = unknown> {
 
 export interface RouteSpec<Schema extends z.ZodObject = z.ZodObject> {
   readonly method: Method;
-  /** `{name}` stands for one segment, which is the field `name` of the input. */
+  /** `{name}` matches one path segment, which becomes the input field `name`. */
   readonly path: string;
   /** For the OpenAPI document. */
   readonly summary: string;
-  /**
-   * Who may call it. `public`: everybody; `login`: every user; otherwise users who may run this
-   * command.
-   */
+  /** `public`, `login` (any authenticated user), or a command that the user must be able to run. */
   readonly permission: string;
   /**
-   * Fields in the path, and the others: for GET in the query (as texts, so numbers need
-   * `z.coerce`), for POST and PUT in a JSON object in the body, for DELETE in either.
+   * The input fields. Those not in the path come from the query for GET (as strings, so numbers
+   * need `z.coerce`), from the JSON body for POST and PUT, and from either for DELETE.
    */
   readonly input: Schema;
-  /** Bytes of the body; 64 KiB by default. */
+  /** The maximum body size in bytes; 64 KiB by default. */
   readonly bodyMax?: number;
-  /** Status of the response to a success, for the OpenAPI document; 200 by default. */
+  /** The success status, for the OpenAPI document; 200 by default. */
   readonly success?: number;
 }
 
@@ -52,8 +48,8 @@ export interface Route extends RouteSpec {
 
 /** `handle` returns a value to send as JSON, a Response, or a promise of either. */
 export function route<Schema extends z.ZodObject>(
-  row: RouteSpec<Schema>,
+  spec: RouteSpec<Schema>,
   handle: (call: Call<z.output<Schema>>) => unknown,
 ): Route {
-  return { ...row, handle: handle as Route['handle'] };
+  return { ...spec, handle: handle as Route['handle'] };
 }

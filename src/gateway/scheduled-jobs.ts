@@ -1,5 +1,5 @@
-// Runs the schedules that are kept in the store (src/client/jobs/slots.ts), at every node with the
-// HTTP API. Each time has one job, whichever node is first.
+// Runs stored schedules (src/client/jobs/slots.ts) on every node that serves the HTTP API. Each
+// occurrence enqueues one job, no matter how many nodes try.
 
 import { reasonOf } from '../base/errors.js';
 import type { JobQueue } from '../client/jobs/queue.js';
@@ -10,11 +10,10 @@ import type { JobStore } from '../client/jobs/store.js';
 import type { Logger } from '../observe/logger.js';
 import type { Clock, Timer } from '../platform/clock.js';
 
-/** How soon a change counts. */
-const LOOK_MS = 1000;
+/** How often to poll for changed schedules. */
+const POLL_MS = 1000;
 
 export interface ScheduledJobsOptions {
-  /** Reads the data. */
   readonly reads: () => Pick<JobStore, 'command'>;
   readonly prefix: string;
   readonly open: (queue: string) => JobQueue;
@@ -24,7 +23,7 @@ export interface ScheduledJobsOptions {
 
 interface ScheduledQueue {
   readonly queue: JobQueue;
-  /** By name, with the stored plan. `schedule` is null if this node does not run the plan. */
+  /** By schedule name. `text` is the stored plan; `schedule` is null if this node skips it. */
   readonly schedules: Map<string, { readonly text: string; readonly schedule: JobSchedule | null }>;
 }
 
@@ -33,11 +32,11 @@ export class ScheduledJobs {
   /** By queue name. Closing a queue stops its schedules. */
   readonly #running = new Map<string, ScheduledQueue>();
   readonly #timer: Timer;
-  #isLooking = false;
+  #isPolling = false;
 
   constructor(options: ScheduledJobsOptions) {
     this.#options = options;
-    this.#timer = options.clock.every(LOOK_MS, () => void this.#look());
+    this.#timer = options.clock.every(POLL_MS, () => void this.#poll());
   }
 
   close(): void {
@@ -45,15 +44,15 @@ export class ScheduledJobs {
     this.#keepOnly(new Set());
   }
 
-  async #look(): Promise<void> {
-    if (this.#isLooking) return;
-    this.#isLooking = true;
-    // Data that others have damaged is no reason to end those that run.
-    await this.#compare().catch(() => {});
-    this.#isLooking = false;
+  async #poll(): Promise<void> {
+    if (this.#isPolling) return;
+    this.#isPolling = true;
+    // A failed read or corrupt data must not stop the running schedules.
+    await this.#reconcile().catch(() => {});
+    this.#isPolling = false;
   }
 
-  async #compare(): Promise<void> {
+  async #reconcile(): Promise<void> {
     const { prefix } = this.#options;
     const reads = this.#options.reads();
     const wanted = new Set<string>();
@@ -73,30 +72,30 @@ export class ScheduledJobs {
       this.#running.set(name, { queue: this.#options.open(name), schedules: new Map() });
     }
     const { queue, schedules } = this.#running.get(name)!;
-    for (const [of, { text, schedule }] of schedules) {
-      if (texts.get(of) === text) continue;
+    for (const [id, { text, schedule }] of schedules) {
+      if (texts.get(id) === text) continue;
       schedule?.stop();
-      schedules.delete(of);
+      schedules.delete(id);
     }
-    for (const [of, text] of texts) {
-      if (!schedules.has(of)) schedules.set(of, { text, schedule: this.#begin(queue, of, text) });
+    for (const [id, text] of texts) {
+      if (!schedules.has(id)) schedules.set(id, { text, schedule: this.#begin(queue, id, text) });
     }
   }
 
-  /** Null for a plan that programs run themselves, is damaged, or comes from a later version. */
-  #begin(queue: JobQueue, of: string, text: string): JobSchedule | null {
+  /** Returns null if a client runs the plan, or if it is corrupt or from a newer version. */
+  #begin(queue: JobQueue, id: string, text: string): JobSchedule | null {
     const plan = planOf(text);
     if (plan?.job === undefined) return null;
     const { logger } = this.#options;
-    const about = { queue: queue.name, schedule: of };
+    const logFields = { queue: queue.name, schedule: id };
     const onError = (error: unknown): void =>
-      logger.warn('A scheduled job is late', { ...about, reason: reasonOf(error) });
+      logger.warn('A scheduled job is late', { ...logFields, reason: reasonOf(error) });
     const { job, ...times } = plan;
     try {
       const options = { ...times, onError };
-      return new JobSchedule(queue, of, options, repeatedJob(job), plan);
+      return new JobSchedule(queue, id, options, repeatedJob(job), plan);
     } catch (error) {
-      logger.warn('A schedule cannot run', { ...about, reason: reasonOf(error) });
+      logger.warn('A schedule cannot run', { ...logFields, reason: reasonOf(error) });
       return null;
     }
   }

@@ -1,11 +1,11 @@
-// What the routes share besides the server.
+// The services that route handlers share.
 
 import type { RebalanceStatus } from '../base/rebalance-status.js';
 import type { Logger } from '../observe/logger.js';
 import type { Metrics } from '../store/metrics/metrics.js';
 import type { ReloadReport } from '../store/settings/reload.js';
 import type { Authentication } from './access/authentication.js';
-import type { Rights } from './access/rights.js';
+import type { Authorization } from './access/authorization.js';
 import type { Tokens } from './access/tokens.js';
 import type { ApiHistory, Overview } from './api-types.js';
 import type { Audit } from './audit.js';
@@ -16,7 +16,7 @@ import type { MailQueues } from './mail-queues.js';
 
 export interface Services {
   readonly authentication: Authentication;
-  readonly rights: Rights;
+  readonly authorization: Authorization;
   readonly tokens: Tokens;
   readonly audit: Audit;
   readonly events: Events;
@@ -27,6 +27,6 @@ export interface Services {
   readonly mail: MailQueues;
   readonly metrics: Metrics;
   readonly logger: Logger;
-  /** Reads the configuration of this node again. Throws ConfigError. */
+  /** Reloads this node's configuration. Throws ConfigError. */
   readonly reload: () => ReloadReport;
 }

@@ -80,7 +80,7 @@ export function shardsOf(server: Server): readonly ApiShard[] {
   }));
 }
 
-/** Where the queues are. A queue's node is the leader of its shard. */
+/** Maps each queue to its shard and to that shard's leader. */
 export function queueDistribution(
   server: Server,
   { shards, pinned_slots }: RebalanceStatus,

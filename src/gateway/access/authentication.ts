@@ -1,6 +1,5 @@
-// Who sends a request: the users are those of the Redis protocol. They show a token that a login
-// has given them, in a header or a cookie, or their password (Basic), or prove that they know it.
-// While the default user has no password, who may connect without one is that user.
+// Authenticates requests as ACL users: by token (header or cookie), Basic credentials or password
+// proof. If the default user has no password, anonymous requests run as that user.
 
 import type { Entropy } from '../../platform/entropy.js';
 import { HttpError, type HttpRequest } from '../../platform/http.js';
@@ -10,20 +9,20 @@ import type { Server } from '../../store/server/server.js';
 import { hashOf } from '../../store/server/settings/access.js';
 import { upToDate } from '../group-calls.js';
 import { LoginCodes } from './login-codes.js';
-import { isForeign, isLocalName, originsOf } from './origin.js';
+import { isCrossSite, isLocalName, originsOf } from './origin.js';
 import { PasswordProofs } from './password-proofs.js';
 import { Throttle } from './throttle.js';
 import type { Token, Tokens } from './tokens.js';
 
 export interface ApiCaller extends Login {
-  /** What it showed; null for a password or nothing. */
+  /** Null unless the caller authenticated with a token. */
   readonly token: Token | null;
-  /** For a caller who has proven a password without showing it: what proves an answer. */
+  /** Signs a response. Set only if the caller authenticated with a password proof. */
   readonly prove?: (answer: string) => string;
 }
 
 export const COOKIE = 'helios_token';
-/** Marks a connection as one that has given a password, which a token does not contain. */
+/** Stands in for the password hash, which a token does not contain. */
 const BY_TOKEN = 'token';
 
 export class Authentication {
@@ -42,21 +41,21 @@ export class Authentication {
     this.#throttle = new Throttle(server.clock);
   }
 
-  /** Throws an HttpError for a client that may not even connect. */
+  /** Throws an HttpError if the client's address may not connect. */
   admit(request: HttpRequest): void {
     const refusal = this.#server.access.refusal(request.connection.remote);
     if (refusal !== null) throw new HttpError(403, refusal.text.replace(/^DENIED /, ''));
   }
 
-  /** Throws an HttpError for a request that a page of another site has caused. */
-  refuseForeign(request: HttpRequest): void {
-    if (!isForeign(request, originsOf(this.#server))) return;
+  /** Throws an HttpError for a cross-site request. */
+  refuseCrossSite(request: HttpRequest): void {
+    if (!isCrossSite(request, originsOf(this.#server))) return;
     throw new HttpError(403, 'cross-site requests are refused');
   }
 
-  /** Rejects with an HttpError if the client does not show who it is. */
+  /** Rejects with an HttpError if the request has no valid credentials. */
   async identify(request: HttpRequest): Promise<ApiCaller> {
-    this.refuseForeign(request);
+    this.refuseCrossSite(request);
     const header = request.header('authorization');
     const [scheme = '', value = ''] = (header ?? '').trim().split(/ +/, 2);
     if (/^basic$/i.test(scheme)) return this.#byPassword(request, value);
@@ -64,44 +63,44 @@ export class Authentication {
     if (/^proof$/i.test(scheme)) return this.#byProof(request, value);
     if (header !== undefined) throw unauthorized('expected "Authorization: Bearer TOKEN" or Basic');
     const cookie = cookieOf(request);
-    const found = cookie && (await this.#upToDate(() => this.#callerOf(cookie)));
-    return found || this.#byNothing(request, cookie !== null);
+    const found = cookie && (await this.#findFresh(() => this.#callerOf(cookie)));
+    return found || this.#anonymous(request, cookie !== null);
   }
 
-  /** Rejects with an HttpError. `password`: as text. */
+  /** Rejects with an HttpError if the credentials are wrong or the client is throttled. */
   async logIn(request: HttpRequest, name: string, password: string): Promise<User> {
     const { access } = this.#server;
-    const wrong = 'wrong user name or password, or the user is disabled';
-    return this.#attempt(request, name, wrong, () =>
-      this.#upToDate(() => access.authenticate(latin1(name), latin1(password))),
+    const failureMessage = 'wrong user name or password, or the user is disabled';
+    return this.#attempt(request, name, failureMessage, () =>
+      this.#findFresh(() => access.authenticate(latin1(name), latin1(password))),
     );
   }
 
-  /** The same with a code of `codes`. */
-  logInOnce(request: HttpRequest, code: string): Promise<User> {
-    const wrong = 'the code was used before, or has expired';
-    return this.#attempt(request, '', wrong, async () => this.codes.redeem(code));
+  /** Logs in with a one-time code. */
+  logInWithCode(request: HttpRequest, code: string): Promise<User> {
+    const failureMessage = 'the code has expired or was already used';
+    return this.#attempt(request, '', failureMessage, async () => this.codes.redeem(code));
   }
 
   async #attempt<Found>(
     { connection: { remote } }: HttpRequest,
     name: string,
-    wrong: string,
+    failureMessage: string,
     find: () => Promise<Found | null>,
   ): Promise<Found> {
     const wait = this.#throttle.wait(remote, name);
-    if (wait > 0) throw tooMany(wait);
+    if (wait > 0) throw throttled(wait);
     const found = await find();
     if (found === null) {
       this.#throttle.failed(remote, name);
-      throw unauthorized(wrong);
+      throw unauthorized(failureMessage);
     }
     this.#throttle.succeeded(remote, name);
     return found;
   }
 
-  /** The user of a caller who was identified before; null if they would not be let in now. */
-  presentUser({ user: { name, number }, token, givenHash }: ApiCaller): User | null {
+  /** Revalidates an authenticated caller. Returns null if the credentials are no longer valid. */
+  currentUser({ user: { name, number }, token, givenHash }: ApiCaller): User | null {
     if (token !== null) return this.#tokens.userOf(token);
     const { access } = this.#server;
     const user = access.users.find(name);
@@ -112,8 +111,8 @@ export class Authentication {
     const [name, ...password] = Buffer.from(value, 'base64').toString().split(':');
     const given = password.join(':');
     const user = await this.logIn(request, name || 'default', given);
-    const isNeeded = !this.#server.access.accepts(user, '');
-    return { user, token: null, givenHash: isNeeded ? hashOf(latin1(given)) : '' };
+    const needsPassword = !this.#server.access.accepts(user, '');
+    return { user, token: null, givenHash: needsPassword ? hashOf(latin1(given)) : '' };
   }
 
   async #byProof(request: HttpRequest, value: string): Promise<ApiCaller> {
@@ -128,10 +127,10 @@ export class Authentication {
 
   async #byToken(request: HttpRequest, text: string): Promise<ApiCaller> {
     const { remote } = request.connection;
-    const found = await this.#upToDate(() => this.#callerOf(text));
+    const found = await this.#findFresh(() => this.#callerOf(text));
     if (found !== null) return found;
     const wait = this.#throttle.wait(remote, '');
-    if (wait > 0) throw tooMany(wait);
+    if (wait > 0) throw throttled(wait);
     this.#throttle.failed(remote, '');
     throw unauthorized('the token is invalid or has expired; log in again');
   }
@@ -139,11 +138,11 @@ export class Authentication {
   #callerOf(text: string): ApiCaller | null {
     const found = this.#tokens.check(text);
     if (found === null) return null;
-    const isNeeded = !this.#server.access.accepts(found.user, '');
-    return { ...found, givenHash: isNeeded ? BY_TOKEN : '' };
+    const needsPassword = !this.#server.access.accepts(found.user, '');
+    return { ...found, givenHash: needsPassword ? BY_TOKEN : '' };
   }
 
-  #byNothing(request: HttpRequest, hadCookie: boolean): ApiCaller {
+  #anonymous(request: HttpRequest, hadCookie: boolean): ApiCaller {
     const { access, settings } = this.#server;
     if (!access.isOpen) {
       throw unauthorized(
@@ -163,8 +162,10 @@ export class Authentication {
     return { user: access.users.default, token: null, givenHash: '' };
   }
 
-  /** The user may have been made or changed at another member a moment ago. */
-  async #upToDate<T>(find: () => T | null): Promise<T | null> {
+  /**
+   * Retries a failed lookup after a read barrier: another member may have just changed the user.
+   */
+  async #findFresh<T>(find: () => T | null): Promise<T | null> {
     const found = find();
     if (found !== null || this.#server.group.canReadNow) return found;
     await upToDate(this.#server.group).catch(() => {});
@@ -183,11 +184,11 @@ function cookieOf(request: HttpRequest): string | null {
 }
 
 function unauthorized(message: string): HttpError {
-  // Not Basic: browsers would ask for a password in a window of their own.
+  // A Basic challenge would make browsers open their own password dialog.
   return new HttpError(401, message, { 'www-authenticate': 'Bearer' });
 }
 
-function tooMany(waitMs: number): HttpError {
+function throttled(waitMs: number): HttpError {
   const seconds = String(Math.ceil(waitMs / 1000));
   return new HttpError(429, `too many failed logins; try again in ${seconds} s`, {
     'retry-after': seconds,

@@ -1,16 +1,16 @@
-// Codes that log in once, at the node that has made them: for an address that a program prints, so
-// that somebody can open it without typing a password.
+// One-time login codes, valid only on the node that issued them. They let a program print a
+// dashboard URL that opens without a password.
 
 import type { Clock } from '../../platform/clock.js';
 import type { Entropy } from '../../platform/entropy.js';
 import type { User } from '../../store/machine/acl/users.js';
 import type { Access } from '../../store/server/settings/access.js';
 
-export const CODE_MS = 10 * 60 * 1000;
+export const CODE_TTL_MS = 10 * 60 * 1000;
 const CODES_MAX = 100;
 
 interface Grant extends Pick<User, 'name' | 'number' | 'passwordSince'> {
-  /** Monotonic ms. */
+  /** Expiry time, in monotonic ms. */
   readonly until: number;
 }
 
@@ -28,7 +28,7 @@ export class LoginCodes {
 
   issue({ name, number, passwordSince }: User): string {
     const code = this.#entropy.bytes(18).toString('base64url');
-    const until = this.#clock.monotonic() + CODE_MS;
+    const until = this.#clock.monotonic() + CODE_TTL_MS;
     this.#grants.set(code, { name, number, passwordSince, until });
     const [oldest] = this.#grants.keys();
     if (this.#grants.size > CODES_MAX) this.#grants.delete(oldest!);

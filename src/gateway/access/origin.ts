@@ -1,18 +1,18 @@
-// Which web pages may use the API: those of this node and of the other members. A browser sends its
-// cookies, and reaches this machine, also for pages of other sites that somebody has open.
+// Cross-site request protection. Only pages served by cluster members may use the API, because a
+// browser also sends its cookies with requests from other sites' pages.
 
 import { splitHostPort } from '../../base/host-port.js';
 import type { HttpRequest } from '../../platform/http.js';
 import type { Server } from '../../store/server/server.js';
 
-/** `members`: the origins of the pages of all members. */
-export function isForeign(request: HttpRequest, members: readonly string[]): boolean {
+/** `members` lists the HTTP origins of all cluster members. */
+export function isCrossSite(request: HttpRequest, members: readonly string[]): boolean {
   const origin = request.header('origin');
   if (origin !== undefined && members.includes(origin)) return false;
   const site = request.header('sec-fetch-site');
   if (site !== undefined) return site !== 'same-origin' && site !== 'none';
   if (origin === undefined) return false;
-  // Other sites cannot set the second header, and proxies that change the first one do.
+  // Proxies that rewrite Host set X-Forwarded-Host, which a cross-site page cannot forge.
   const own = [request.header('host'), request.header('x-forwarded-host')];
   return !URL.canParse(origin) || !own.includes(new URL(origin).host);
 }
@@ -21,11 +21,8 @@ export function originsOf({ group }: Server): readonly string[] {
   return group.membership().members.flatMap(({ httpUrl }) => (httpUrl === '' ? [] : [httpUrl]));
 }
 
-/**
- * Headers that let a page of another member read the response: when its node has died, it goes on
- * with another one.
- */
-export function sharingHeaders(
+/** CORS headers that let another member's dashboard fail over to this node. */
+export function corsHeaders(
   request: HttpRequest,
   server: Server,
 ): Readonly<Record<string, string>> {

@@ -1,7 +1,6 @@
-// Checks requests that prove the password of the default user without showing it, as those of new
-// nodes that look for their cluster (store/replica/boot/seed-node.ts). The log has only the hash of
-// that password, which backups have too. So it has to be `requirepass` in this node's
-// configuration.
+// Challenge-response authentication of the default user, used by joining nodes
+// (store/replica/boot/seed-node.ts). Proofs derive from this node's `requirepass`, not from the
+// replicated password hash, which anyone with a backup could read.
 
 import { sameText, sha256 } from '../../platform/checksum.js';
 import type { Entropy } from '../../platform/entropy.js';
@@ -28,9 +27,9 @@ export class PasswordProofs {
   readonly #entropy: Entropy;
   readonly #keys = new PasswordKeys();
   #nonce = '';
-  /** Monotonic ms. */
+  /** When the nonce expires, in monotonic ms. */
   #until = 0;
-  /** Those accepted with this nonce: none counts twice. */
+  /** Proofs accepted under the current nonce, kept to prevent replays. */
   readonly #used = new Set<string>();
 
   constructor(server: Server, entropy: Entropy) {
@@ -49,14 +48,14 @@ export class PasswordProofs {
     return { salt, nonce: this.#nonce };
   }
 
-  /** Whether the proof was made for the present challenge, and has not been used. */
+  /** True if the proof is for the current challenge and has not been used. */
   isNew({ nonce, proof }: Proof): boolean {
     return nonce.startsWith(`${this.challenge().nonce}.`) && !this.#used.has(proof);
   }
 
   /**
-   * Resolves with what proves answers to the request; null if it does not prove the password.
-   * Rejects with an HttpError if this node does not know the password.
+   * Resolves with a function that signs the response, or null if the proof is wrong. Rejects with
+   * an HttpError if this node does not know the password.
    */
   async check(request: HttpRequest, { nonce, proof }: Proof) {
     const { access, settings } = this.#server;

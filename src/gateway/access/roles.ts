@@ -1,5 +1,5 @@
-// What users may do, in the words of the HTTP API. A role is a set of rules of ACL SETUSER, which
-// decide everywhere; a user with other rules has the role that comes closest.
+// The roles of the HTTP API. A role is a preset of ACL rules, and only the rules are enforced. A
+// user with custom rules is shown with the closest role.
 
 import type { User } from '../../store/machine/acl/users.js';
 import type { Server } from '../../store/server/server.js';
@@ -7,21 +7,21 @@ import type { Server } from '../../store/server/server.js';
 export const ROLES = ['admin', 'user', 'readonly'] as const;
 export type UserRole = (typeof ROLES)[number];
 
-/** Everybody may look at the state of the cluster, also with helios-cli. */
-const LOOK = ['+info', '+ping', '+time', '+raft.status', '+raft.listpeers'];
+/** Every role may read the cluster status, over HTTP or with helios-cli. */
+const STATUS_COMMANDS = ['+info', '+ping', '+time', '+raft.status', '+raft.listpeers'];
 
 export const RULES: Readonly<Record<UserRole, readonly string[]>> = {
   admin: ['~*', '&*', '+@all'],
-  user: ['~*', '&*', '+@all', '-@admin', '-@dangerous', ...LOOK],
-  readonly: ['%R~*', '+@read', '-@dangerous', ...LOOK],
+  user: ['~*', '&*', '+@all', '-@admin', '-@dangerous', ...STATUS_COMMANDS],
+  readonly: ['%R~*', '+@read', '-@dangerous', ...STATUS_COMMANDS],
 };
 
-/** The text of a name, which has a character for each byte. */
+/** Decodes the user's name, which is stored as a Latin-1 string of UTF-8 bytes. */
 export function nameOf({ name }: User): string {
   return Buffer.from(name, 'latin1').toString();
 }
 
-/** Whether the user may run the command at all, whatever the keys. */
+/** True if the user may run the command, ignoring key patterns. */
 export function mayRun({ commands }: Server, { permissions }: User, name: string): boolean {
   const command = commands.get(name);
   return command !== undefined && (permissions === null || permissions.allowsCommand(command));

@@ -1,35 +1,36 @@
-// Slows down whoever guesses passwords or tokens: so many failures at once, then one at a time. It
-// counts by the address of the client and by user, on this node.
+// Rate-limits failed logins on this node, per client address and per user.
 
 import { splitHostPort } from '../../base/host-port.js';
 import type { Clock } from '../../platform/clock.js';
 
 interface Limit {
   readonly burst: number;
-  readonly msEach: number;
+  readonly refillMs: number;
 }
 
-const BY_ADDRESS: Limit = { burst: 10, msEach: 6000 };
-const BY_USER: Limit = { burst: 50, msEach: 2000 };
-/** Entries kept; the oldest go first. */
+const BY_ADDRESS: Limit = { burst: 10, refillMs: 6000 };
+const BY_USER: Limit = { burst: 50, refillMs: 2000 };
+/** Beyond this many entries, the oldest is evicted. */
 const ENTRIES_MAX = 10_000;
 
 export class Throttle {
   readonly #clock: Clock;
-  /** When the failures of each will be forgotten, monotonic ms. */
+  /** When each address's or user's failures expire, in monotonic ms. */
   readonly #failures = new Map<string, number>();
-  /** Who has logged in from where: guesses of others do not keep them out. */
-  readonly #welcome = new Set<string>();
+  /** Address-user pairs that have logged in. An attacker's guesses cannot lock them out. */
+  readonly #knownLogins = new Set<string>();
 
   constructor(clock: Clock) {
     this.#clock = clock;
   }
 
-  /** ms until this client may try again; 0 for now. */
+  /** Milliseconds until this client may try again; 0 if it is not throttled. */
   wait(remote: string, user: string): number {
     const host = hostOf(remote);
     const own = this.#wait(`from ${host}`, BY_ADDRESS);
-    return this.#welcome.has(`${host} ${user}`) ? own : Math.max(own, this.#wait(user, BY_USER));
+    return this.#knownLogins.has(`${host} ${user}`)
+      ? own
+      : Math.max(own, this.#wait(user, BY_USER));
   }
 
   failed(remote: string, user: string): void {
@@ -39,20 +40,20 @@ export class Throttle {
 
   succeeded(remote: string, user: string): void {
     const entry = `${hostOf(remote)} ${user}`;
-    this.#welcome.delete(entry);
-    this.#welcome.add(entry);
-    dropOldest(this.#welcome);
+    this.#knownLogins.delete(entry);
+    this.#knownLogins.add(entry);
+    dropOldest(this.#knownLogins);
   }
 
-  #wait(key: string, { burst, msEach }: Limit): number {
+  #wait(key: string, { burst, refillMs }: Limit): number {
     const until = this.#failures.get(key) ?? 0;
-    return Math.max(0, until - this.#clock.monotonic() - (burst - 1) * msEach);
+    return Math.max(0, until - this.#clock.monotonic() - (burst - 1) * refillMs);
   }
 
-  #add(key: string, { msEach }: Limit): void {
+  #add(key: string, { refillMs }: Limit): void {
     const until = Math.max(this.#failures.get(key) ?? 0, this.#clock.monotonic());
     this.#failures.delete(key);
-    this.#failures.set(key, until + msEach);
+    this.#failures.set(key, until + refillMs);
     dropOldest(this.#failures);
   }
 }
@@ -63,7 +64,7 @@ function dropOldest(entries: Map<string, unknown> | Set<string>): void {
   entries.delete(oldest!);
 }
 
-/** The address without the port; of IPv6 the network, since a host has many addresses there. */
+/** The IPv4 address, or the /64 prefix for IPv6, where one host has many addresses. */
 function hostOf(remote: string): string {
   const host = splitHostPort(remote).host.replace(/^::ffff:(?=\d+\.)/, '');
   if (!host.includes(':')) return host;

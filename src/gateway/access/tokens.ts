@@ -1,9 +1,8 @@
-// Tokens of users who have logged in. A token is a statement that the member which issued it has
-// signed with its key. Every member can check it, since the cluster knows the keys of its members.
-// Nobody can make one who can write all keys, or has a backup: the private keys are in neither.
+// Session tokens. The issuing member signs a token with its private key, and any member can verify
+// it against the roster. Private keys are in neither the keyspace nor backups, so access to those
+// is not enough to forge a token.
 //
-// A token ends when it expires, with a logout, and when its user is deleted, switched off or gets
-// another password.
+// A token is revoked on logout, and when its user is deleted, disabled or given a new password.
 
 import { REVOKED_LOGINS_LEVEL } from '../../base/feature-levels.js';
 import type { Entropy } from '../../platform/entropy.js';
@@ -12,9 +11,9 @@ import { endLoginCommand, setAgainCommand } from '../../store/server/acl/user-wr
 import type { Server } from '../../store/server/server.js';
 import { write, writeCommon } from '../group-calls.js';
 
-/** The key of this member; PeerNet implements it. */
+/** Signs with this member's key. Implemented by PeerNet. */
 export interface Signer {
-  /** Its fingerprint. */
+  /** The key's fingerprint. */
   readonly key: string;
   sign(purpose: string, text: string): string;
   /** Fingerprint of the key that signed the text; empty if the signature is not valid. */
@@ -23,34 +22,34 @@ export interface Signer {
 
 export interface Token {
   readonly id: string;
-  /** Of EndedLogins. */
+  /** The generation of the user's revocation list when the token was issued. */
   readonly generation: number;
-  /** Number of the user, which no later user gets. */
+  /** The user's number, which is never reused. */
   readonly user: number;
   readonly name: string;
   readonly passwordSince: number;
   readonly cluster: string;
-  /** ms since 1970. */
+  /** Unix time in ms. */
   readonly expires: number;
 }
 
-interface Checked {
+interface VerifiedToken {
   readonly token: Token;
-  /** Fingerprint of the member that signed it. */
+  /** Key fingerprint of the member that signed the token. */
   readonly signer: string;
 }
 
 const PURPOSE = 'helios http token';
-export const TOKEN_MS = 12 * 3600 * 1000;
+export const TOKEN_TTL_MS = 12 * 3600 * 1000;
 const LENGTH_MAX = 4096;
-const CHECKED_MAX = 10_000;
+const VERIFIED_MAX = 10_000;
 
 export class Tokens {
   readonly #server: Server;
   readonly #signer: Signer;
   readonly #entropy: Entropy;
-  /** Signatures that were checked; checking one takes about 0.1 ms. */
-  readonly #checked = new Map<string, Checked>();
+  /** Caches verified tokens, because verifying a signature takes about 0.1 ms. */
+  readonly #verified = new Map<string, VerifiedToken>();
 
   constructor(server: Server, signer: Signer, entropy: Entropy) {
     this.#server = server;
@@ -66,43 +65,42 @@ export class Tokens {
       name,
       passwordSince,
       cluster: this.#cluster,
-      expires: Math.ceil(this.#server.group.now()) + TOKEN_MS,
+      expires: Math.ceil(this.#server.group.now()) + TOKEN_TTL_MS,
     };
     const text = Buffer.from(JSON.stringify(token)).toString('base64url');
     // The signature has two parts in base64.
     return `${text}.${this.#signer.sign(PURPOSE, text).replace(' ', '.')}`;
   }
 
-  /** The token and its user, if it is valid. */
+  /** Returns the token and its user, or null if the token is invalid. */
   check(text: string): { token: Token; user: User } | null {
-    const checked = this.#checked.get(text) ?? this.#read(text);
-    if (checked === null) return null;
-    const { token, signer } = checked;
+    const verified = this.#verified.get(text) ?? this.#verify(text);
+    if (verified === null) return null;
+    const { token, signer } = verified;
     const user = this.userOf(token);
     return user !== null && this.#isMember(signer) ? { token, user } : null;
   }
 
-  /** Null if the token has ended. */
+  /** Null if the token has expired or was revoked. */
   userOf(token: Token): User | null {
     const user = this.#server.access.users.find(token.name);
-    if (user === undefined || !isOf(token, user) || !user.rules.enabled) return null;
+    if (user === undefined || !belongsTo(token, user) || !user.rules.enabled) return null;
     if (token.expires <= this.#server.group.now() || token.cluster !== this.#cluster) return null;
     return user.endedLogins.has(token.id, token.generation) ? null : user;
   }
 
   /**
-   * Ends a login on all nodes. Members of an older version do not know ended logins, only when a
-   * password was set: as long as there are any, all logins of the user end. Rejects with a
-   * ReplyError if the cluster cannot write.
+   * Revokes a token on all nodes. Below REVOKED_LOGINS_LEVEL this sets the password again, which
+   * revokes all of the user's tokens. Rejects with a ReplyError if the write fails.
    */
-  async end({ user: number, name, id, expires }: Token): Promise<void> {
+  async revoke({ user: number, name, id, expires }: Token): Promise<void> {
     const { access, group } = this.#server;
     const { users } = access;
     if (users.level >= REVOKED_LOGINS_LEVEL) {
       return writeCommon(this.#server, endLoginCommand(number, id, expires));
     }
     const [hash] = users.find(name)?.rules.passwords ?? [];
-    // Without a password anybody can log in again.
+    // Revocation is pointless for a user without a password.
     if (hash !== undefined) await write(group, setAgainCommand(name, hash));
   }
 
@@ -115,21 +113,24 @@ export class Tokens {
     return this.#server.group.membership().clusterId;
   }
 
-  #read(text: string): Checked | null {
+  #verify(text: string): VerifiedToken | null {
     if (text.length > LENGTH_MAX) return null;
     const [payload = '', ...signature] = text.split('.');
     const signer = this.#signer.signerOf(signature.join(' '), PURPOSE, payload);
-    // Anybody can sign with a key of their own.
+    // A valid signature is not enough: the key must belong to a member.
     if (signer === '' || !this.#isMember(signer)) return null;
     const token = JSON.parse(Buffer.from(payload, 'base64url').toString()) as Token;
-    const checked = { token, signer };
-    this.#checked.set(text, checked);
-    const [oldest] = this.#checked.keys();
-    if (this.#checked.size > CHECKED_MAX) this.#checked.delete(oldest!);
-    return checked;
+    const verified = { token, signer };
+    this.#verified.set(text, verified);
+    const [oldest] = this.#verified.keys();
+    if (this.#verified.size > VERIFIED_MAX) this.#verified.delete(oldest!);
+    return verified;
   }
 }
 
-function isOf({ user, passwordSince }: Token, { number, passwordSince: since }: User): boolean {
+function belongsTo(
+  { user, passwordSince }: Token,
+  { number, passwordSince: since }: User,
+): boolean {
   return user === number && passwordSince === since;
 }

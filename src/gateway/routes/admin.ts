@@ -1,4 +1,4 @@
-// Administration with the paths and fields of Helios.
+// The /admin routes: membership, status, snapshots, configuration and the audit log.
 
 import { z } from 'zod';
 import { json } from '../../service/response.js';
@@ -24,7 +24,7 @@ const changes: readonly Route[] = [
         role: z
           .enum(['voter', 'replica', 'spare'])
           .optional()
-          .describe('Its role; voter by default'),
+          .describe('Role of the node; voter by default'),
       }),
     },
     async ({ data, input }) => {
@@ -90,7 +90,7 @@ const reads: readonly Route[] = [
       method: 'GET',
       path,
       permission: 'raft.listpeers',
-      summary: 'The members',
+      summary: 'Lists the members',
       input: z.object({}),
     },
     ({ server }) => ({ peers: membersOf(server) }),
@@ -100,14 +100,14 @@ const reads: readonly Route[] = [
       method: 'GET',
       path: '/admin/audit',
       permission: 'acl|log',
-      summary: 'Administrative actions at all nodes, the newest first',
+      summary: 'Lists administrative actions on all nodes, newest first',
       input: z.object({
         count: z.coerce.number().int().min(1).max(1000).default(100),
         before: z
           .string()
           .regex(/^\d+-\d+$/)
           .optional()
-          .describe('Id of an entry'),
+          .describe('Lists only entries before this ID'),
       }),
     },
     async ({ input: { count, before }, services }) => ({
@@ -141,7 +141,7 @@ const reads: readonly Route[] = [
           commit_index: status.commitIndex,
           applied_index: status.appliedIndex,
         },
-        // The leader knows how far they are, and this node whether it hears of them.
+        // Replication progress comes from the leader, and liveness from this node.
         peers: status.peers.map((peer) => {
           const { match, lag } = listed.find((member) => member.id === peer.id) ?? peer;
           const { address, silentMs } = peer;
@@ -150,7 +150,7 @@ const reads: readonly Route[] = [
         }),
         latency_us: group.latencies(),
         sessions: { active_count: server.clients.size },
-        // Connections between members always are encrypted and mutually authenticated.
+        // Peer connections are always encrypted and mutually authenticated.
         tls: { enabled: true, verify_peer: true },
         uptime: Math.floor(upMs / 1000),
         cluster_health: healthOf(server),

@@ -1,4 +1,4 @@
-// The routes of the HTTP API. Each file has those of one subject.
+// The list of all HTTP routes.
 
 import type { Route } from '../route.js';
 import { adminRoutes } from './admin.js';
@@ -15,7 +15,7 @@ import { rebalanceRoutes } from './rebalance.js';
 import { scheduleRoutes } from './schedules.js';
 import { userRoutes } from './users.js';
 
-const rows: readonly Route[] = [
+const apiRoutes: readonly Route[] = [
   ...authRoutes,
   ...userRoutes,
   ...kvRoutes,
@@ -29,4 +29,8 @@ const rows: readonly Route[] = [
   ...mailQueueRoutes,
 ];
 
-export const allRoutes: readonly Route[] = [...rows, ...documentRoutes(rows), ...dashboardRoutes];
+export const allRoutes: readonly Route[] = [
+  ...apiRoutes,
+  ...documentRoutes(apiRoutes),
+  ...dashboardRoutes,
+];

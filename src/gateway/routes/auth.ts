@@ -1,12 +1,12 @@
-// Logging in and out. The users are those of ACL SETUSER.
+// Login and logout routes for ACL users.
 
 import { z } from 'zod';
 import type { HttpRequest } from '../../platform/http.js';
 import { json } from '../../service/response.js';
 import { COOKIE } from '../access/authentication.js';
-import { CODE_MS } from '../access/login-codes.js';
+import { CODE_TTL_MS } from '../access/login-codes.js';
 import { nameOf, roleOf } from '../access/roles.js';
-import { TOKEN_MS } from '../access/tokens.js';
+import { TOKEN_TTL_MS } from '../access/tokens.js';
 import type { ApiUser } from '../api-types.js';
 import { type Route, route } from '../route.js';
 
@@ -28,17 +28,17 @@ export const authRoutes: readonly Route[] = [
         }),
     },
     async ({ input, request, server, services: { authentication, tokens } }) => {
-      authentication.refuseForeign(request);
+      authentication.refuseCrossSite(request);
       const { username, password = '', code } = input;
       const user = await (code === undefined
         ? authentication.logIn(request, username, password)
-        : authentication.logInOnce(request, code));
+        : authentication.logInWithCode(request, code));
       const token = tokens.issue(user);
-      const expires = { token, token_type: 'Bearer', expires_in: TOKEN_MS / 1000 };
+      const expires = { token, token_type: 'Bearer', expires_in: TOKEN_TTL_MS / 1000 };
       return json(
         200,
         { ...expires, username: nameOf(user), role: roleOf(server, user) },
-        { 'set-cookie': cookie(request, token, TOKEN_MS / 1000) },
+        { 'set-cookie': cookie(request, token, TOKEN_TTL_MS / 1000) },
       );
     },
   ),
@@ -62,7 +62,7 @@ export const authRoutes: readonly Route[] = [
     },
     ({ caller, services: { authentication } }) => ({
       code: authentication.codes.issue(caller!.user),
-      expires_in: CODE_MS / 1000,
+      expires_in: CODE_TTL_MS / 1000,
     }),
   ),
   route(
@@ -75,7 +75,7 @@ export const authRoutes: readonly Route[] = [
     },
     async ({ caller, request, services }) => {
       const { token } = caller!;
-      if (token !== null) await services.tokens.end(token);
+      if (token !== null) await services.tokens.revoke(token);
       return json(200, { success: true }, { 'set-cookie': cookie(request, '', 0) });
     },
   ),
@@ -96,7 +96,7 @@ export const authRoutes: readonly Route[] = [
   ),
 ];
 
-/** Other sites and scripts of the page cannot use it. */
+/** The session cookie, hidden from scripts and from cross-site requests. */
 function cookie({ connection }: HttpRequest, token: string, seconds: number): string {
   const secure = connection.encrypted ? '; Secure' : '';
   return `${COOKIE}=${token}; Path=/; Max-Age=${seconds}; HttpOnly; SameSite=Strict${secure}`;

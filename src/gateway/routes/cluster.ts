@@ -1,4 +1,4 @@
-// The cluster with the paths and fields of RivetQ. Changes are accepted at any node.
+// RivetQ-compatible cluster routes. Any node accepts changes.
 
 import { z } from 'zod';
 import { eventStream } from '../../service/response.js';
@@ -12,7 +12,7 @@ const read = { method: 'GET', permission: 'raft.status', input: z.object({}) } a
 
 const reads: readonly Route[] = [
   route(
-    { ...read, path: '/v1/cluster/info', summary: 'The leader and the members' },
+    { ...read, path: '/v1/cluster/info', summary: 'Returns the leader and the members' },
     ({ server }) => {
       const members = membersOf(server);
       return {
@@ -23,7 +23,7 @@ const reads: readonly Route[] = [
       };
     },
   ),
-  route({ ...read, path: '/v1/cluster/members', summary: 'The members' }, ({ server }) =>
+  route({ ...read, path: '/v1/cluster/members', summary: 'Lists the members' }, ({ server }) =>
     membersOf(server),
   ),
   route(
@@ -57,14 +57,14 @@ const reads: readonly Route[] = [
       path: '/v1/events',
       summary: 'A stream of events (SSE): leader, member, snapshot, action',
     },
-    ({ caller, server, services: { authentication, events, rights } }) => {
+    ({ caller, server, services: { authentication, events, authorization } }) => {
       const begin = events.open(() => {
-        const user = authentication.presentUser(caller!);
+        const user = authentication.currentUser(caller!);
         return user !== null && mayRun(server, user, 'acl|log');
       });
-      const check = (): unknown => rights.check(caller!, read.permission);
+      const check = (): unknown => authorization.check(caller!, read.permission);
       return eventStream((to) => {
-        to.onClose(rights.watch(check, () => to.end()));
+        to.onClose(authorization.watch(check, () => to.end()));
         begin(to);
       });
     },
@@ -81,9 +81,12 @@ const changes: readonly Route[] = [
       summary: 'Adds a node; beyond the replication factor it becomes a spare replica',
       input: z.object({
         node_id: z.string().min(1),
-        addr: z.string().default('').describe('Its HTTP address'),
-        raft_addr: z.string().min(1).describe('Raft address of the node; ":port" is at addr'),
-        key: z.string().optional().describe('Fingerprint of the key that it must have'),
+        addr: z.string().default('').describe('HTTP address of the node'),
+        raft_addr: z
+          .string()
+          .min(1)
+          .describe('Raft address of the node; ":port" uses the host of addr'),
+        key: z.string().optional().describe('Expected fingerprint of the node key'),
       }),
     },
     async ({ server, data, input: { node_id, addr, raft_addr, key } }) => {

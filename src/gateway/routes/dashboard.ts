@@ -1,5 +1,4 @@
-// The dashboard: a page and the files that it loads. They have no data; the page asks the other
-// routes.
+// Serves the dashboard's static files. They are public, since all data comes from other routes.
 
 import { z } from 'zod';
 import { HttpError } from '../../platform/http.js';
@@ -8,7 +7,7 @@ import { Response } from '../../service/response.js';
 import type { Server } from '../../store/server/server.js';
 import { type Call, type Route, route } from '../route.js';
 
-/** Not with the weight 0, which refuses it. */
+/** Matches gzip in Accept-Encoding, unless `q=0` refuses it. */
 const WANTS_GZIP = /\bgzip\b(?!\s*;\s*q=0(?:\.0*)?\s*(?:,|$))/i;
 
 let files: ReadonlyMap<string, PageFile> | null = null;
@@ -46,20 +45,19 @@ function send(name: string, { request }: Call, more: Record<string, string> = {}
     ...more,
     'content-type': file.type,
     'x-content-type-options': 'nosniff',
-    // A browser asks each time whether a file is still the same.
+    // Browsers revalidate the ETag on every load.
     'cache-control': 'no-cache',
     etag: file.tag,
     vary: 'accept-encoding',
   };
   if (request.header('if-none-match') === file.tag) return new Response(304, '', headers);
-  // curl shows what it gets.
   if (!WANTS_GZIP.test(request.header('accept-encoding') ?? '')) {
     return new Response(200, file.text, headers);
   }
   return new Response(200, file.gzipped, { ...headers, 'content-encoding': 'gzip' });
 }
 
-/** The page loads nothing from elsewhere, and asks nobody but the members. */
+/** The content security policy: assets from this node only, API calls to members only. */
 function policyOf({ group }: Server): string {
   const members = group.membership().members.map(({ httpUrl }) => httpUrl);
   return [

@@ -3,20 +3,20 @@
 import { z } from 'zod';
 import { HttpError } from '../../platform/http.js';
 import { Response } from '../../service/response.js';
+import { withHttpAdvice } from '../http-errors.js';
 import { openApi } from '../openapi.js';
-import { withRemedies } from '../remedies.js';
 import { type Route, route } from '../route.js';
 
-const nothing = z.object({});
+const noInput = z.object({});
 
 function probe(path: string, summary: string, handle: Route['handle']): Route {
-  return route({ method: 'GET', path, permission: 'public', input: nothing, summary }, handle);
+  return route({ method: 'GET', path, permission: 'public', input: noInput, summary }, handle);
 }
 
 function readiness(status: string): Route['handle'] {
   return async ({ server }) => {
     const problem = await server.readiness.check();
-    if (problem !== null) throw new HttpError(503, withoutCommand(withRemedies(problem.text)));
+    if (problem !== null) throw new HttpError(503, withoutCommand(withHttpAdvice(problem.text)));
     return { status };
   };
 }
@@ -27,14 +27,14 @@ const probes: readonly Route[] = [
   probe('/healthz', 'The same check as /readyz', readiness('healthy')),
 ];
 
-/** `described`: the other routes. */
+/** `described` lists the other routes, for the OpenAPI document. */
 export function documentRoutes(described: readonly Route[]): readonly Route[] {
   const metrics = route(
     {
       method: 'GET',
       path: '/metrics',
       permission: 'info',
-      input: nothing,
+      input: noInput,
       summary: 'The metrics of this node for Prometheus',
     },
     async ({ services: { metrics: all } }) =>
@@ -45,7 +45,7 @@ export function documentRoutes(described: readonly Route[]): readonly Route[] {
       method: 'GET',
       path: '/openapi.json',
       permission: 'public',
-      input: nothing,
+      input: noInput,
       summary: 'This document',
     },
     ({ server }) =>

@@ -1,5 +1,4 @@
-// Jobs with the paths and fields of RivetQ, and what it lacks: extending leases, waiting for jobs,
-// batches.
+// RivetQ-compatible job routes, plus lease extension, long polling, batches and results.
 
 import { z } from 'zod';
 import type { JobQueue } from '../../client/jobs/jobs.js';
@@ -12,7 +11,7 @@ import {
   NoResult,
 } from '../../client/jobs/jobs.js';
 import { HttpError } from '../../platform/http.js';
-import { jobsAnswer, jobText } from '../job-text.js';
+import { jobsResponse, jobText } from '../job-text.js';
 import { elementsOf, fieldOf } from '../json-source.js';
 import { type Call, type Route, route } from '../route.js';
 
@@ -21,7 +20,7 @@ const BATCH_MAX = 1000;
 const BATCH_BYTES_MAX = 8 * 1024 * 1024;
 const JOB_BYTES_MAX = 512 * 1024;
 const WAIT_MS_MAX = 60_000;
-/** Of all jobs that a request acknowledges; each part is a key. */
+/** Limits the payload parts in one batch of acknowledgements, since each part is a key. */
 const PARTS_MAX = 10_000;
 
 export const newJob = z.object({
@@ -34,14 +33,14 @@ export const newJob = z.object({
     .string()
     .default('')
     .describe('Deduplicates jobs with the same key for one day'),
-  group: z.string().default('').describe('Groups take turns, whatever their number of jobs'),
+  group: z.string().default('').describe('Fairness group; groups are served round-robin'),
   keep_result: z
     .boolean()
     .default(false)
     .describe('Keeps the result for an hour after the job finishes'),
 });
 
-/** `text`: that of the same job. */
+/** `text` is the JSON source of `input`. */
 function jobOf(input: z.output<typeof newJob>, text: string): NewJob {
   const { headers, priority, idempotency_key: key, group } = input;
   const job = {
@@ -56,7 +55,7 @@ function jobOf(input: z.output<typeof newJob>, text: string): NewJob {
   return key === '' ? job : { ...job, idempotencyKey: key };
 }
 
-/** What a caller proves a lease with: also the queue, since RivetQ's /v1/ack does not name it. */
+/** The lease ID includes the queue name, because RivetQ's /v1/ack has no field for it. */
 function leaseIdOf({ name }: JobQueue, { token, parts, isInline }: Job): string {
   return `${token}.${isInline ? 'i' : ''}${parts}.${name}`;
 }
@@ -81,18 +80,18 @@ function leaseOf(
   return { queue: services.queues.of(caller!, name, 'write'), held };
 }
 
-/** The same for a worker that has ended the job. */
+/** Like `leaseOf`, but also removes the job from the worker's list. */
 function endedLease(call: Call<z.output<typeof lease>>): ReturnType<typeof leaseOf> {
   const found = leaseOf(call, call.input);
   call.services.queues.workers.ended(call, found.queue, found.held.id);
   return found;
 }
 
-const LOST = 'the lease has expired, or the job was acknowledged';
+const LEASE_LOST = 'the lease has expired, or the job was acknowledged';
 
-function done(isHeld: boolean): { success: true } {
+function requireHeld(isHeld: boolean): { success: true } {
   if (isHeld) return { success: true };
-  throw new HttpError(409, LOST);
+  throw new HttpError(409, LEASE_LOST);
 }
 
 const change = { method: 'POST', permission: 'evalsha' } as const;
@@ -122,7 +121,7 @@ export const jobRoutes: readonly Route[] = [
       const to = services.queues.of(caller!, input.queue, 'write');
       const texts = elementsOf(fieldOf(text, 'jobs')!);
       const jobs = input.jobs.map((job, at) => jobOf(job, texts[at]!));
-      return { jobs: await Promise.all(jobs.map((job) => added(to, job))) };
+      return { jobs: await Promise.all(jobs.map((job) => enqueueOrError(to, job))) };
     },
   ),
   route(
@@ -146,30 +145,30 @@ export const jobRoutes: readonly Route[] = [
           .describe('How long to wait for the first job'),
       }),
     },
-    async ({ caller, input, request, server, services: { queues, rights } }) => {
+    async ({ caller, input, request, server, services: { queues, authorization } }) => {
       const { left } = request;
       const open = (): JobQueue =>
-        queues.of(rights.check(caller!, change.permission), input.queue, 'write');
+        queues.of(authorization.check(caller!, change.permission), input.queue, 'write');
       const from = open();
       const { max_jobs: max, visibility_ms: leaseMs, wait_ms: waitMs } = input;
-      if (waitMs > 0) admitWaiting({ request, server });
+      if (waitMs > 0) admitLongPoll({ request, server });
       const lost = new AbortController();
-      const end = rights.watch(open, () => lost.abort());
+      const end = authorization.watch(open, () => lost.abort());
       const signal = AbortSignal.any([left, lost.signal]);
       const jobs = await from.lease({ max, leaseMs, waitMs, signal }).finally(end);
-      const giveBack = (): Promise<unknown> => Promise.all(jobs.map((job) => from.release(job)));
+      const releaseJobs = (): Promise<unknown> => Promise.all(jobs.map((job) => from.release(job)));
       try {
         open();
       } catch (error) {
-        await giveBack();
+        await releaseJobs();
         throw error;
       }
-      if (left.aborted) await giveBack();
+      if (left.aborted) await releaseJobs();
       else if (jobs.length > 0) {
         const ids = jobs.map(({ id }) => id);
         queues.workers.took({ caller, request }, from, ids, leaseMs);
       }
-      return jobsAnswer(jobs.map((job) => shown(from, job)));
+      return jobsResponse(jobs.map((job) => leasedJobText(from, job)));
     },
   ),
   route(
@@ -187,7 +186,7 @@ export const jobRoutes: readonly Route[] = [
     },
     async (call) => {
       const { queue: from, held } = endedLease(call);
-      return done(await from.ack(held, call.input.result));
+      return requireHeld(await from.ack(held, call.input.result));
     },
   ),
   route(
@@ -227,7 +226,7 @@ export const jobRoutes: readonly Route[] = [
       const { input } = call;
       const { queue: from, held } = endedLease(call);
       const delay = input.delay_ms === undefined ? {} : { delayMs: input.delay_ms };
-      return done((await from.nack(held, { reason: input.reason, ...delay })) !== 'lost');
+      return requireHeld((await from.nack(held, { reason: input.reason, ...delay })) !== 'lost');
     },
   ),
   route(
@@ -242,7 +241,7 @@ export const jobRoutes: readonly Route[] = [
     },
     async (call) => {
       const { queue: from, held } = leaseOf(call, call.input);
-      return done(await from.progress(held, call.input.progress));
+      return requireHeld(await from.progress(held, call.input.progress));
     },
   ),
   route(
@@ -264,35 +263,41 @@ export const jobRoutes: readonly Route[] = [
       ...change,
       path: '/v1/extend',
       summary: 'Extends a lease',
-      input: lease.extend({ visibility_ms: z.int().min(1).describe('From now') }),
+      input: lease.extend({
+        visibility_ms: z.int().min(1).describe('New lease duration, from now'),
+      }),
     },
     async (call) => {
       const { queue: from, held } = leaseOf(call, call.input);
-      return done(await from.extend(held, call.input.visibility_ms));
+      return requireHeld(await from.extend(held, call.input.visibility_ms));
     },
   ),
 ];
 
-/** Throws if too many others wait. */
-function admitWaiting({ request, server }: Pick<Call, 'request' | 'server'>): void {
+/** Throws an HttpError if this node has too many long polls open. */
+function admitLongPoll({ request, server }: Pick<Call, 'request' | 'server'>): void {
   const workersMax = server.settings.values.gatewayWorkersMax;
   if (request.connection.mayWait(workersMax)) return;
-  throw new HttpError(503, `${workersMax} workers wait at this node; use another one`, {
-    'retry-after': '1',
-  });
+  throw new HttpError(
+    503,
+    `${workersMax} workers are already waiting on this node; use another node`,
+    {
+      'retry-after': '1',
+    },
+  );
 }
 
-interface Asked {
+interface ResultQuery {
   readonly queue: string;
   readonly id: string;
   readonly wait_ms: number;
 }
 
-async function resultOf(call: Call<Asked>): Promise<object> {
+async function resultOf(call: Call<ResultQuery>): Promise<object> {
   const { caller, input, request, services } = call;
   const { id, wait_ms: waitMs } = input;
   const from = services.queues.of(caller!, input.queue, 'read');
-  if (waitMs > 0) admitWaiting(call);
+  if (waitMs > 0) admitLongPoll(call);
   let progress: unknown;
   const onProgress = (value: unknown): void => void (progress = value);
   try {
@@ -305,7 +310,7 @@ async function resultOf(call: Call<Asked>): Promise<object> {
   }
 }
 
-async function added(to: JobQueue, job: NewJob): Promise<object> {
+async function enqueueOrError(to: JobQueue, job: NewJob): Promise<object> {
   try {
     return { job_id: await to.enqueue(job) };
   } catch (error) {
@@ -314,9 +319,9 @@ async function added(to: JobQueue, job: NewJob): Promise<object> {
   }
 }
 
-function shown(from: JobQueue, job: Job): string {
+function leasedJobText(from: JobQueue, job: Job): string {
   const { id, headers, priority, tries } = job;
-  // JSON has no field whose value is undefined.
+  // JSON.stringify omits undefined fields.
   const given = Object.keys(headers).length > 0 ? headers : undefined;
   const leaseId = leaseIdOf(from, job);
   return jobText({ id, queue: from.name, headers: given, priority, tries, lease_id: leaseId }, job);

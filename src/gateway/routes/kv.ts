@@ -1,4 +1,4 @@
-// Keys with string values. What is not UTF-8 text is in base64.
+// Key-value routes for strings. Values that are not valid UTF-8 are sent as base64.
 
 import { isUtf8 } from 'node:buffer';
 import { z } from 'zod';

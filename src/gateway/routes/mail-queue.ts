@@ -19,7 +19,7 @@ import { namespace } from './mail.js';
 const filter = { namespace, ...filterFields };
 const path = '/v1/mail/queue';
 const read = { method: 'GET', permission: 'hget' } as const;
-const about = z.object({ id: z.string(), namespace });
+const messageInput = z.object({ id: z.string(), namespace });
 
 const reads: readonly Route[] = [
   route(
@@ -61,8 +61,8 @@ const reads: readonly Route[] = [
     {
       ...read,
       path: `${path}/{id}`,
-      summary: 'Envelope, header and last reply',
-      input: about,
+      summary: 'Returns the envelope, header and last SMTP reply of a message',
+      input: messageInput,
     },
     async (call) => showMessage(await call.services.mail.read(call), call.input.id),
   ),
@@ -70,8 +70,8 @@ const reads: readonly Route[] = [
     {
       ...read,
       path: `${path}/{id}/body`,
-      summary: 'A message as it was received',
-      input: about,
+      summary: 'Downloads a message as it was received',
+      input: messageInput,
     },
     async (call) => downloadMessage(await call.services.mail.read(call), call.input.id),
   ),
@@ -79,18 +79,18 @@ const reads: readonly Route[] = [
 
 const SUMMARIES: Readonly<Record<MailChange, string>> = {
   retry: 'Delivers deferred messages now',
-  hold: 'Keeps messages from being delivered',
+  hold: 'Puts messages on hold',
   release: 'Delivers messages that are on hold',
   delete: 'Deletes messages without a bounce',
 };
 
-function change(what: MailChange): Route {
+function change(action: MailChange): Route {
   return route(
     {
       method: 'POST',
-      path: `${path}/${what}`,
+      path: `${path}/${action}`,
       permission: 'evalsha',
-      summary: SUMMARIES[what],
+      summary: SUMMARIES[action],
       input: z.object({
         ...filter,
         state: z.array(z.enum(MAIL_STATES)).min(1).optional(),
@@ -105,11 +105,12 @@ function change(what: MailChange): Route {
       const { ids, all } = call.input;
       const wanted = bulkFilterOf(call.input, all);
       const { mail } = call.services;
-      if (ids !== undefined && wanted === null) return changeMessages(mail.change(call), what, ids);
+      if (ids !== undefined && wanted === null)
+        return changeMessages(mail.change(call), action, ids);
       if (ids === undefined && wanted !== null) {
-        return { changed: await mail.change(call).changeAll(what, wanted) };
+        return { changed: await mail.change(call).changeAll(action, wanted) };
       }
-      throw new HttpError(400, 'which messages? expected ids, or from, to, state, older or all');
+      throw new HttpError(400, 'expected either ids or a filter (from, to, state, older or all)');
     },
   );
 }

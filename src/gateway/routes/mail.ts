@@ -1,5 +1,4 @@
-// The mail nodes (helios-smtp) that use this cluster, and what their limits and those of the job
-// queues refuse.
+// Routes for the mail nodes (helios-smtp) that use this cluster, and for rate-limit statistics.
 
 import { z } from 'zod';
 import {
@@ -22,30 +21,33 @@ export const namespace = z
   .default('helios:mail:')
   .describe('store.namespace of the mail nodes');
 
-type About<More = object> = Call<{ readonly namespace: string } & More>;
+type MailCall<More = object> = Call<{ readonly namespace: string } & More>;
 
-async function nodesOf({ data, server }: About, prefix: string): Promise<readonly ClusterNode[]> {
+async function nodesOf(
+  { data, server }: MailCall,
+  prefix: string,
+): Promise<readonly ClusterNode[]> {
   const command = data.call.bind(data);
   return (await lookAtCluster({ command }, prefix, server.group.now())).nodes;
 }
 
-function mailNodes(call: About): Promise<readonly ClusterNode[]> {
+function mailNodes(call: MailCall): Promise<readonly ClusterNode[]> {
   return nodesOf(call, call.input.namespace);
 }
 
-/** In the last minutes, by those whose cluster has the namespace. */
-async function refusalsBy(of: Refusals['of'], call: About, prefix: string): Promise<Refusals[]> {
+/** Sums the recent refusals of the nodes that are registered under `prefix`. */
+async function refusalsBy(of: Refusals['of'], call: MailCall, prefix: string): Promise<Refusals[]> {
   const sums = refusalsOf(await nodesOf(call, prefix));
   return [...sums].map(([name, refused]) => ({ of, name, refused }));
 }
 
-/** In the audit log. */
-function note({ caller, request, services }: Call, action: string): void {
+/** Records the action in the audit log. */
+function recordAction({ caller, request, services }: Call, action: string): void {
   const who = { user: nameOf(caller!.user), from: request.connection.remote };
   services.audit.note({ ...who, action, result: 'OK' });
 }
 
-/** A node does it at its next heartbeat, wherever its HTTP port can be reached from. */
+/** The mail node sees the request at its next heartbeat, so its HTTP port need not be reachable. */
 function maintenance(verb: 'enter' | 'exit', state: WantedState, summary: string): Route {
   return route(
     {
@@ -62,7 +64,7 @@ function maintenance(verb: 'enter' | 'exit', state: WantedState, summary: string
       if (found === undefined) throw new HttpError(404, `there is no mail node ${node}`);
       const store = { script: evaluate.bind(null, data) };
       await wantState(store, prefix, node, state);
-      note(call, `maintenance ${verb} ${node}`);
+      recordAction(call, `maintenance ${verb} ${node}`);
       return { node_id: node, state: found.state, wanted: state };
     },
   );
@@ -103,7 +105,7 @@ export const mailRoutes: readonly Route[] = [
       const outcome = await forgetNode(store, prefix, node);
       if (outcome === 'unknown') throw new HttpError(404, `there is no mail node ${node}`);
       if (outcome === 'runs') throw new HttpError(409, `${node} is running; stop it first`);
-      note(call, `remove mail node ${node}`);
+      recordAction(call, `remove mail node ${node}`);
       return { success: true };
     },
   ),

@@ -1,4 +1,4 @@
-// Queues: what is in them, their limits, and what an operator does with their jobs.
+// Queue administration routes: statistics, listings, rate limits and bulk job operations.
 
 import { z } from 'zod';
 import { reasonOf } from '../../base/errors.js';
@@ -9,7 +9,7 @@ import { HttpError } from '../../platform/http.js';
 import { jsonText } from '../../service/response.js';
 import { nameOf } from '../access/roles.js';
 import type { ApiJob, ApiJobBrief, Queue, QueueList, Worker } from '../api-types.js';
-import { jobsAnswer, jobText } from '../job-text.js';
+import { jobsResponse, jobText } from '../job-text.js';
 import { type Call, type Route, route } from '../route.js';
 
 const queue = z.string();
@@ -21,29 +21,29 @@ const page = {
 
 const place = z.enum(['ready', 'delayed', 'held', 'leased', 'dead']);
 const flag = z.enum(['true', 'false']).default('false');
-/** Queues in one answer. */
+/** The maximum number of queues in one response. */
 const STATS_MAX = 1000;
 
 const read = { method: 'GET', permission: 'hget' } as const;
 const change = { method: 'POST', permission: 'evalsha' } as const;
 
-type About<More = object> = Call<{ readonly queue: string } & More>;
+type QueueCall<More = object> = Call<{ readonly queue: string } & More>;
 
-function reading({ caller, input, services }: About): JobQueue {
+function readableQueue({ caller, input, services }: QueueCall): JobQueue {
   return services.queues.of(caller!, input.queue, 'read');
 }
 
-function changing({ caller, input, services }: About): JobQueue {
+function writableQueue({ caller, input, services }: QueueCall): JobQueue {
   return services.queues.of(caller!, input.queue, 'write');
 }
 
-/** The first three have the names of RivetQ. */
+/** `ready`, `inflight` and `dlq` are RivetQ's field names. */
 function counts({ leased, dead, ...more }: QueueStats): Omit<Queue, 'name' | 'oldest_at'> {
   const { ready, ...others } = more;
   return { ready, inflight: leased, dlq: dead, ...others };
 }
 
-function listed(job: JobInfo): string {
+function listedJobText(job: JobInfo): string {
   const { attempts, enqueuedAt, parts: _, payload: __, payloadText: ___, ...more } = job;
   return jobText({ ...more, max_retries: attempts, enqueued_at: enqueuedAt } satisfies ApiJob, job);
 }
@@ -62,21 +62,23 @@ const reads: readonly Route[] = [
           .min(1)
           .max(STATS_MAX)
           .optional()
-          .describe('Those with most failed and waiting jobs; otherwise the first 1,000'),
-        find: z.string().default('').describe('A part of the name, with limit'),
+          .describe(
+            'Returns this many queues, ranked by dead and waiting jobs; by default the first 1,000',
+          ),
+        find: z.string().default('').describe('Filters by a substring of the name; requires limit'),
       }),
     },
-    async ({ caller, input: { stats: isWanted, limit, find }, services: { queues } }) => {
-      if (isWanted === 'false') return { queues: await queues.names(caller!) };
+    async ({ caller, input: { stats: withStats, limit, find }, services: { queues } }) => {
+      if (withStats === 'false') return { queues: await queues.names(caller!) };
       const shown = ([name, stats]: readonly [string, QueueStats]) => ({ name, ...counts(stats) });
       if (limit === undefined) {
         const { time, queues: all } = await queues.stats(caller!);
         return { time, queues: all.slice(0, STATS_MAX).map(shown) };
       }
-      const { queues: some, oldest, ...more } = await queues.ranked(caller!, limit, find);
+      const { queues: selection, oldest, ...more } = await queues.ranked(caller!, limit, find);
       return {
         ...more,
-        queues: some.map((each, at) => ({ ...shown(each), oldest_at: oldest[at] ?? null })),
+        queues: selection.map((each, at) => ({ ...shown(each), oldest_at: oldest[at] ?? null })),
       } satisfies QueueList;
     },
   ),
@@ -88,7 +90,7 @@ const reads: readonly Route[] = [
       input: z.object({ queue }),
     },
     async (call) => {
-      const { admin } = reading(call);
+      const { admin } = readableQueue(call);
       const [stats, oldest] = await Promise.all([admin.stats(), admin.oldest()]);
       return { ...counts(stats), oldest_at: oldest };
     },
@@ -101,7 +103,7 @@ const reads: readonly Route[] = [
       input: z.object({ queue }),
     },
     async (call) => ({
-      workers: (await reading(call).admin.workers()) satisfies readonly Worker[],
+      workers: (await readableQueue(call).admin.workers()) satisfies readonly Worker[],
     }),
   ),
   route(
@@ -114,14 +116,15 @@ const reads: readonly Route[] = [
         ...page,
         place: place.default('ready'),
         newest: flag.describe('Newest first'),
-        brief: flag.describe('Only the beginnings of the payloads'),
+        brief: flag.describe('Truncates the payloads'),
       }),
     },
     async (call) => {
       const { place: from, offset, limit, newest, brief } = call.input;
-      const { admin } = reading(call);
+      const { admin } = readableQueue(call);
       const range = { offset, limit, newestFirst: newest === 'true' };
-      if (brief === 'false') return jobsAnswer((await admin.list(from, range)).map(listed));
+      if (brief === 'false')
+        return jobsResponse((await admin.list(from, range)).map(listedJobText));
       return {
         jobs: (await admin.briefs(from, range)).map(
           ({ attempts, enqueuedAt, start, parts: _, isInline: __, ...job }): ApiJobBrief => ({
@@ -142,9 +145,9 @@ const reads: readonly Route[] = [
       input: z.object({ queue, id: z.string() }),
     },
     async (call) => {
-      const job = await reading(call).admin.get(call.input.id);
+      const job = await readableQueue(call).admin.get(call.input.id);
       if (job === null) throw new HttpError(404, 'there is no such job; it may be done');
-      return jsonText(200, listed(job));
+      return jsonText(200, listedJobText(job));
     },
   ),
   route(
@@ -157,7 +160,7 @@ const reads: readonly Route[] = [
     async (call) => {
       const { offset, limit } = call.input;
       const range = { offset, limit, newestFirst: true };
-      return jobsAnswer((await reading(call).admin.list('dead', range)).map(listed));
+      return jobsResponse((await readableQueue(call).admin.list('dead', range)).map(listedJobText));
     },
   ),
   route(
@@ -168,7 +171,7 @@ const reads: readonly Route[] = [
       input: z.object({ queue }),
     },
     async (call) => {
-      const rate = (await reading(call).admin.limits('enqueue'))?.rate;
+      const rate = (await readableQueue(call).admin.limits('enqueue'))?.rate;
       const { capacity = 0, perSecond = 0 } = rate ?? {};
       return { capacity, refill_rate: perSecond, exists: rate !== undefined };
     },
@@ -176,7 +179,7 @@ const reads: readonly Route[] = [
 ];
 
 /** Runs an operation on a whole queue, and records its outcome in the audit log. */
-async function audited(call: About, verb: string, run: () => Promise<void>): Promise<object> {
+async function audited(call: QueueCall, verb: string, run: () => Promise<void>): Promise<object> {
   const { caller, input, request, services } = call;
   const note = (result: string): void =>
     services.audit.note(
@@ -203,7 +206,7 @@ async function deleteQueue({
   caller,
   input,
   services,
-}: About<{ only_empty: string }>): Promise<void> {
+}: QueueCall<{ only_empty: string }>): Promise<void> {
   const { queue: name, only_empty: onlyEmpty } = input;
   const outcome = await services.queues.delete(caller!, name, onlyEmpty === 'true');
   if (outcome === 'deleted') return;
@@ -234,7 +237,7 @@ const changes: readonly Route[] = [
       input: z.object({ queue, id: z.string() }),
     },
     async (call) => {
-      const [removed] = await changing(call).admin.remove([call.input.id]);
+      const [removed] = await writableQueue(call).admin.remove([call.input.id]);
       if (!removed) throw new HttpError(404, 'there is no such job; it may be done');
       return { success: true };
     },
@@ -247,9 +250,14 @@ const changes: readonly Route[] = [
       input: z.object({ queue, job_ids: ids }),
     },
     async (call) => {
-      const { admin } = changing(call);
-      const { job_ids: some } = call.input;
-      return { count: some === undefined ? await admin.retryDead() : all(await admin.retry(some)) };
+      const { admin } = writableQueue(call);
+      const { job_ids: selection } = call.input;
+      return {
+        count:
+          selection === undefined
+            ? await admin.retryDead()
+            : countChanged(await admin.retry(selection)),
+      };
     },
   ),
   route(
@@ -260,7 +268,7 @@ const changes: readonly Route[] = [
       input: z.object({ queue, older_than_ms: z.int().min(0).default(0) }),
     },
     async (call) => ({
-      count: await changing(call).admin.purgeDead({ olderThanMs: call.input.older_than_ms }),
+      count: await writableQueue(call).admin.purgeDead({ olderThanMs: call.input.older_than_ms }),
     }),
   ),
   route(
@@ -270,7 +278,7 @@ const changes: readonly Route[] = [
       input: z.object({ queue }),
       summary: 'Pauses leasing; jobs can still be added',
     },
-    (call) => audited(call, 'pause', () => changing(call).admin.pause()),
+    (call) => audited(call, 'pause', () => writableQueue(call).admin.pause()),
   ),
   route(
     {
@@ -279,7 +287,7 @@ const changes: readonly Route[] = [
       input: z.object({ queue }),
       summary: 'Resumes leasing',
     },
-    (call) => audited(call, 'resume', () => changing(call).admin.resume()),
+    (call) => audited(call, 'resume', () => writableQueue(call).admin.resume()),
   ),
   route(
     {
@@ -295,28 +303,28 @@ const changes: readonly Route[] = [
     (call) => {
       const { capacity, refill_rate: perSecond } = call.input;
       const rate = { capacity: Math.floor(capacity), perSecond };
-      return changing(call).admin.limit('enqueue', { rate }).then(success);
+      return writableQueue(call).admin.limit('enqueue', { rate }).then(success);
     },
   ),
 ];
 
-/** What is done with jobs that are named, or with all in one place. */
-const some = z.object({
+/** Selects jobs by ID or by state. */
+const selection = z.object({
   queue,
-  job_ids: ids.describe('Or place'),
-  place: place.optional().describe('All jobs there'),
+  job_ids: ids.describe('Selects jobs by ID, instead of place'),
+  place: place.optional().describe('Selects all jobs in this state'),
 });
 
 type Change = (ids: readonly string[]) => Promise<readonly boolean[]>;
 
-async function changeJobs(call: Call<z.output<typeof some>>, change: Change): Promise<object> {
+async function changeJobs(call: Call<z.output<typeof selection>>, change: Change): Promise<object> {
   const { job_ids: named, place: from } = call.input;
   if ((named === undefined) === (from === undefined)) {
     throw new HttpError(400, 'expected either job_ids or place');
   }
-  if (from !== undefined) return { count: await changing(call).admin.eachIn(from, change) };
+  if (from !== undefined) return { count: await writableQueue(call).admin.eachIn(from, change) };
   const done = await change(named!);
-  return { count: all(done), unchanged: named!.filter((_, at) => done[at] !== true) };
+  return { count: countChanged(done), unchanged: named!.filter((_, at) => done[at] !== true) };
 }
 
 const JOB_CHANGES = {
@@ -328,8 +336,8 @@ const JOB_CHANGES = {
 
 const jobChanges: readonly Route[] = [
   ...Object.entries(JOB_CHANGES).map(([word, [verb, summary]]) =>
-    route({ ...change, path: `/v1/queues/{queue}/${word}`, summary, input: some }, (call) =>
-      changeJobs(call, (named) => changing(call).admin[verb](named)),
+    route({ ...change, path: `/v1/queues/{queue}/${word}`, summary, input: selection }, (call) =>
+      changeJobs(call, (named) => writableQueue(call).admin[verb](named)),
     ),
   ),
   route(
@@ -337,13 +345,13 @@ const jobChanges: readonly Route[] = [
       ...change,
       path: '/v1/queues/{queue}/move',
       summary: 'Moves unleased jobs to another queue, where they start over',
-      input: some.extend({ to: z.string().describe('Name of the other queue') }),
+      input: selection.extend({ to: z.string().describe('Name of the target queue') }),
     },
     (call) => {
       const { caller, input, services } = call;
       if (input.to === input.queue) throw new HttpError(400, 'to: expected another queue');
       const to = services.queues.of(caller!, input.to, 'write');
-      return changeJobs(call, (named) => moveJobs(changing(call), to, named));
+      return changeJobs(call, (named) => moveJobs(writableQueue(call), to, named));
     },
   ),
 ];
@@ -352,7 +360,7 @@ function success(): object {
   return { success: true };
 }
 
-function all(done: readonly boolean[]): number {
+function countChanged(done: readonly boolean[]): number {
   return done.filter(Boolean).length;
 }
 

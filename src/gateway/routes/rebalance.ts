@@ -7,7 +7,7 @@ import { queueName } from '../../client/jobs/queue-names.js';
 import { within } from '../../platform/deadline.js';
 import { HttpError } from '../../platform/http.js';
 import { json } from '../../service/response.js';
-import { ReplyError } from '../exchange.js';
+import { ReplyError } from '../resp-pipeline.js';
 import { type Call, type Route, route } from '../route.js';
 import { queueDistribution, queueSlot, rebalanceStatus } from '../sharding.js';
 

@@ -1,4 +1,4 @@
-// Repeated jobs: the nodes add them, so that no program has to run for that.
+// Routes for cron and interval schedules. The nodes run them, so no client has to stay connected.
 
 import { z } from 'zod';
 import { keptPlan, nextOf } from '../../client/jobs/schedule.js';
@@ -20,14 +20,14 @@ const schedule = newJob.omit({ delay_ms: true, idempotency_key: true }).extend({
   name: z.string(),
   cron: z.string().optional().describe('minute hour day month weekday'),
   time_zone: z.string().optional().describe('Such as Europe/Berlin; UTC by default'),
-  every_ms: z.int().optional().describe('Instead of cron'),
+  every_ms: z.int().optional().describe('Interval between runs, instead of cron'),
   missed: z
     .enum(['latest', 'all', 'skip'])
     .optional()
     .describe('Which missed runs are added after downtime; latest by default'),
 });
 
-function listed(slot: ListedSlot, now: number): string {
+function scheduleText(slot: ListedSlot, now: number): string {
   const { name, plan, last } = slot;
   const { cron, timeZone: time_zone, everyMs: every_ms, missed, job } = plan;
   const times = { cron, time_zone, every_ms, missed, last_at: last, next_at: nextOf(slot, now) };
@@ -49,7 +49,10 @@ export const scheduleRoutes: readonly Route[] = [
     async ({ caller, input, services, server }) => {
       const all = await services.queues.of(caller!, input.queue, 'read').slots.all();
       const now = server.group.now();
-      return jsonText(200, `{"schedules":[${all.map((each) => listed(each, now)).join(',')}]}`);
+      return jsonText(
+        200,
+        `{"schedules":[${all.map((each) => scheduleText(each, now)).join(',')}]}`,
+      );
     },
   ),
   route(

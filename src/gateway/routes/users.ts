@@ -1,4 +1,4 @@
-// The users, who are those of the Redis protocol. ACL SETUSER can give them finer rights.
+// User management routes. These are ordinary ACL users; ACL SETUSER offers finer permissions.
 
 import { z } from 'zod';
 import { HttpError } from '../../platform/http.js';

@@ -1,4 +1,4 @@
-// Who gets into the HTTP API, and what ends a login.
+// Authentication and token revocation in the HTTP API.
 
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { LoginCodes } from '../../../src/gateway/access/login-codes.js';
@@ -40,19 +40,19 @@ function closeDefaultUser(): void {
 }
 
 describe('without a password', () => {
-  it('a client on the same machine is the default user', async () => {
+  it('treats a local client as the default user', async () => {
     const { body } = await gateway.call('GET', ME);
     expect(body).toEqual({ username: 'default', role: 'admin' });
   });
 
-  it('a page of another site gets nothing', async () => {
+  it('refuses cross-site requests', async () => {
     expect(await statusOf({ origin: 'http://evil.example' })).toBe(403);
     expect(await statusOf({ 'sec-fetch-site': 'cross-site' })).toBe(403);
     expect(await statusOf({ 'sec-fetch-site': 'same-origin' })).toBe(200);
     expect(await statusOf({ origin: gateway.url })).toBe(200);
   });
 
-  it('a name in the Internet that points to this machine is refused', async () => {
+  it('refuses a public host name, to prevent DNS rebinding', async () => {
     const { port } = new URL(gateway.url);
     const { request } = await import('node:http');
     const ask = (host: string): Promise<number | undefined> =>
@@ -74,7 +74,7 @@ describe('with a password', () => {
     closeDefaultUser();
   });
 
-  it('a user gets in with it, or with the token or cookie of a login', async () => {
+  it('accepts Basic credentials, a bearer token or a session cookie', async () => {
     expect(await statusOf({})).toBe(401);
     expect(await statusOf(gateway.user('ann'))).toBe(200);
     const { authorization } = await logIn('ann');
@@ -84,7 +84,7 @@ describe('with a password', () => {
     expect(await statusOf({ cookie, origin: 'http://evil.example' })).toBe(403);
   });
 
-  it('a code logs in once', async () => {
+  it('accepts a login code only once', async () => {
     const { body } = await gateway.call('POST', '/api/v1/auth/code', {}, gateway.user('ann'));
     const login = (): Promise<Answer> =>
       gateway.call('POST', '/api/v1/auth/login', { code: body.code });
@@ -94,7 +94,7 @@ describe('with a password', () => {
     expect((await login()).status).toBe(401);
   });
 
-  it('a code is for the users of now, not those that a node knew when it started', () => {
+  it('redeems a login code after the user table has been replaced', () => {
     const { commands, group } = gateway.server;
     const access = { users: new Users(commands) };
     const codes = new LoginCodes(access, systemClock, systemEntropy);
@@ -103,7 +103,7 @@ describe('with a password', () => {
     expect(codes.redeem(codes.issue(ann))).toBe(ann);
   });
 
-  it('a token ends with a logout, for good', async () => {
+  it('revokes a token on logout, even after FLUSHALL', async () => {
     const first = await logIn('ann');
     const second = await logIn('ann');
     expect((await gateway.call('POST', '/api/v1/auth/logout', undefined, first)).status).toBe(200);
@@ -114,7 +114,7 @@ describe('with a password', () => {
     expect(await statusOf(second)).toBe(200);
   });
 
-  it('all tokens of the user end with a logout while a member has an older version', async () => {
+  it('revokes all tokens of the user on logout at feature level 1', async () => {
     const { users } = gateway.group.machine;
     users.level = 1;
     gateway.user('bob', ...EVERYTHING);
@@ -128,23 +128,26 @@ describe('with a password', () => {
   });
 
   it.each([
-    ['another password', () => gateway.group.machine.users.set('ann', [`#${'0'.repeat(64)}`], 1)],
-    ['a user who is switched off', () => gateway.group.machine.users.set('ann', ['off'], 1)],
     [
-      'a user who was deleted and made again',
+      'gets a new password',
+      () => gateway.group.machine.users.set('ann', [`#${'0'.repeat(64)}`], 1),
+    ],
+    ['is disabled', () => gateway.group.machine.users.set('ann', ['off'], 1)],
+    [
+      'is deleted and recreated',
       () => {
         gateway.group.machine.users.delete(['ann'], 1);
         gateway.user('ann', ...EVERYTHING);
       },
     ],
-  ])('a token ends with %s', async (_name, change) => {
+  ])('revokes a token when its user %s', async (_name, change) => {
     const token = await logIn('ann');
     expect(await statusOf(token)).toBe(200);
     change();
     expect(await statusOf(token)).toBe(401);
   });
 
-  it('a changed token, and one that another key has signed, are refused', async () => {
+  it('refuses a token that was altered or signed by a non-member', async () => {
     const { authorization } = await logIn('ann');
     const [payload = '', ...signature] = authorization.slice('Bearer '.length).split('.');
     const claims = JSON.parse(Buffer.from(payload, 'base64url').toString());
@@ -162,7 +165,7 @@ describe('with a password', () => {
     expect(await statusOf({ authorization: `Bearer ${body.token}` })).toBe(401);
   });
 
-  it('guessing passwords is slowed down, and does not keep out who has logged in before', async () => {
+  it('throttles password guesses, while existing tokens keep working', async () => {
     const login = (password: string): Promise<{ status: number; headers: Answer['headers'] }> =>
       gateway.call('POST', '/api/v1/auth/login', { username: 'ann', password });
     const token = await logIn('ann');
@@ -175,7 +178,7 @@ describe('with a password', () => {
     expect(await statusOf(token)).toBe(200);
   });
 
-  it('a user is refused what the rules of ACL SETUSER do not allow', async () => {
+  it('enforces ACL rules', async () => {
     const reader = gateway.user('reader', '~a*', '+get', '+ttl');
     const ask = (method: string, path: string, body?: unknown): Promise<unknown> =>
       gateway.call(method, path, body, reader).then(({ status }) => status);
@@ -186,7 +189,7 @@ describe('with a password', () => {
   });
 });
 
-it('names and actions that are no ASCII are the same text in the audit log', async () => {
+it('preserves non-ASCII names and actions in the audit log', async () => {
   const jörg = Buffer.from('jörg').latin1Slice();
   gateway.user(jörg, ...EVERYTHING);
   const headers = await logIn('jörg');

@@ -3,7 +3,7 @@
 import { expect, it } from 'vitest';
 import { startGateway } from './test-gateway.js';
 
-it('jobs with too many parts for one request are refused', async () => {
+it('refuses a batch of acknowledgements with too many payload parts', async () => {
   const gateway = await startGateway();
   const leases = ['a', 'b'].map((id) => ({ job_id: id, lease_id: '1.9999.q' }));
   const answer = await gateway.call('POST', '/v1/ack_batch', { leases });

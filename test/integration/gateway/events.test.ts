@@ -1,4 +1,4 @@
-// Event streams: what they begin with, and what happens to those that nobody reads.
+// Event streams: replay of recent events, slow readers, and member liveness.
 
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { Audit } from '../../../src/gateway/audit.js';
@@ -13,7 +13,7 @@ const LEADER = { leader: 'node-2', term: 7 };
 let events: Events;
 let group: ReturnType<typeof makeServer>['group'];
 let close: () => void;
-/** `tick` is what happens twice a second. */
+/** Runs the callback of the periodic timer. */
 let tick: () => void;
 let now = 0;
 beforeEach(() => {
@@ -57,7 +57,7 @@ class Reader implements HttpStream {
   }
 }
 
-it('a stream begins with what has happened, but only some see the audit log', () => {
+it('replays recent events, and sends audit entries only to authorized readers', () => {
   events.emit('leader', LEADER);
   const action = { id: '1-1', time: 1, node: 'a', user: 'b', from: 'c', action: 'd', result: 'e' };
   events.emit('action', action);
@@ -71,7 +71,7 @@ it('a stream begins with what has happened, but only some see the audit log', ()
   expect(viewer.text).not.toContain('event: action');
 });
 
-it('a stream that nobody reads ends, and there are not more than 400', () => {
+it('limits streams to 400 and disconnects slow readers', () => {
   const readers = Array.from({ length: 400 }, () => new Reader());
   expect(() => new Reader()).toThrow('400 event streams');
   for (const reader of readers.slice(1)) reader.pendingBytes = 1e6;
@@ -80,7 +80,7 @@ it('a stream that nobody reads ends, and there are not more than 400', () => {
   expect(new Reader().open).toBe(true);
 });
 
-it('a node that was stopped itself does not call the others silent', () => {
+it('does not report peers as suspect right after this node has stalled', () => {
   const reader = new Reader();
   const { members, ...status } = group.membership();
   const silent = members.map((member) => ({ ...member, silentMs: 3000 }));

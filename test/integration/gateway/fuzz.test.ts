@@ -1,5 +1,4 @@
-// Random requests to all routes, made from their schemas and from what earlier answers had, and
-// then spoiled. None may fail because of the server (5xx), and it answers the next one.
+// Fuzzes all routes with requests generated from their schemas and from earlier responses.
 
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { z } from 'zod';
@@ -54,7 +53,7 @@ const ODD: readonly unknown[] = [
   { a: [1] },
 ];
 
-/** Texts of earlier answers, such as the ids of jobs and leases. */
+/** Strings from earlier responses, such as job and lease IDs. */
 const seen = ['a', 'b', 'node-1', '127.0.0.1:7001', 'aGk=', '1-1'];
 const SEEN_MAX = 60;
 
@@ -106,7 +105,7 @@ function requestTo(route: Route): { url: string; body: string | null } {
 
 const AUTHORIZATION = ['Bearer', 'Bearer a.b.c', 'Basic', 'Basic Og==', 'Basic ////', 'x y z'];
 
-it('random requests are answered without a fault of the server', async () => {
+it('never responds to a random request with a 5xx status', async () => {
   const reached = new Set<number>();
   for (let i = 0; i < 200 * SCALE; i++) {
     const route = random.pick(allRoutes);

@@ -1,25 +1,27 @@
-// Steps of queues whose connection closes before the answer, as when the leader dies.
+// Queue operations whose connection closes before the reply, as in a failover.
 
 import { expect, it } from 'vitest';
 import { JobQueue } from '../../../src/client/jobs/queue.js';
 import { RedisJobStore } from '../../../src/client/jobs/store.js';
-import { OwnClient } from '../../../src/gateway/own-client.js';
+import { InternalClient } from '../../../src/gateway/internal-client.js';
 import { systemClock } from '../../../src/platform/clock.js';
 import { readLuaBinary } from '../../../src/platform/lua-binary.js';
 import { LuaInterpreter } from '../../../src/store/lua/lua-vm.js';
 import { makeServer } from '../store/server/test-server.js';
 
-class Interrupted extends OwnClient {
+class Interrupted extends InternalClient {
   interruptions = 0;
 
-  override call(...command: Parameters<OwnClient['call']>): ReturnType<OwnClient['call']> {
+  override call(
+    ...command: Parameters<InternalClient['call']>
+  ): ReturnType<InternalClient['call']> {
     const answer = super.call(...command);
     if (command[0] === 'evalsha' && this.interruptions++ % 2 === 0) this.disconnect();
     return answer;
   }
 }
 
-it('a step is repeated when its connection closes, and happens once', async () => {
+it('retries an operation after a disconnect and applies it exactly once', async () => {
   const { server } = makeServer([], systemClock, LuaInterpreter.of(readLuaBinary()));
   const client = new Interrupted(server);
   const queue = new JobQueue(new RedisJobStore(client), 'q');

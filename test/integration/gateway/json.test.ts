@@ -1,4 +1,4 @@
-// What is sent as JSON is what others get: numbers, encodings, and fields that no route knows.
+// JSON handling: exact payloads, character encodings and unknown fields.
 
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { Rng } from '../../../src/base/rng.js';
@@ -66,7 +66,7 @@ describe('a payload', () => {
       await fetch(`${gateway.url}${at}/jobs/${each.id}`, { method: 'DELETE' });
   });
 
-  it('that is too large only because of spaces and escapes is accepted, and no number changes', async () => {
+  it('is minified to fit the size limit, without changing its numbers', async () => {
     const escaped = `[${' '.repeat(200_000)}"${'\\u00e9'.repeat(40_000)}", 12345678901234567890]`;
     expect((await send('/v1/queues/large/enqueue', `{"payload":${escaped}}`)).status).toBe(200);
     const { text } = await send('/v1/queues/large/lease', '{}');
@@ -74,7 +74,7 @@ describe('a payload', () => {
   });
 });
 
-it('the texts of fields and elements are those that JSON.parse reads', () => {
+it('fieldOf and elementsOf agree with JSON.parse', () => {
   const rng = new Rng(7);
   const pick = <T>(all: readonly T[]): T => all[rng.below(all.length)]!;
   const space = (): string => pick(['', '', ' ', '\n\t ']);
@@ -105,14 +105,18 @@ describe('a body', () => {
   it.each([
     ['UTF-8 with a byte order mark', Buffer.from(`\ufeff${TEXT}`), 'application/json'],
     ['UTF-16 with a byte order mark', Buffer.from(`\ufeff${TEXT}`, 'utf16le'), 'application/json'],
-    ['big-endian UTF-16 with one', swapped(`\ufeff${TEXT}`), 'text/plain; charset=utf-16'],
-    ['UTF-16 that the header names', Buffer.from(TEXT, 'utf16le'), 'a/b;charset=UTF-16LE'],
     [
-      'Windows-1252, as the header says',
+      'big-endian UTF-16 with a byte order mark',
+      swapped(`\ufeff${TEXT}`),
+      'text/plain; charset=utf-16',
+    ],
+    ['UTF-16 declared in Content-Type', Buffer.from(TEXT, 'utf16le'), 'a/b;charset=UTF-16LE'],
+    [
+      'Windows-1252 declared in Content-Type',
       Buffer.from(TEXT.replace('€', '\x80'), 'latin1'),
       'application/json; charset="Windows-1252"',
     ],
-  ])('in %s means the same text', async (_name, body, type) => {
+  ])('is decoded from %s', async (_name, body, type) => {
     expect((await send('/api/v1/kv/zoe', body, type, 'PUT')).status).toBe(200);
     expect(JSON.parse(await read('/api/v1/kv/zoe'))).toEqual({ key: 'zoe', value: 'Zoë €' });
   });
@@ -126,14 +130,14 @@ describe('a body', () => {
       400,
       'value: contains an unpaired surrogate',
     ],
-  ])('that would be changed is refused: %s %s', async (body, type, status, message) => {
+  ])('is refused if decoding would lose data: %s %s', async (body, type, status, message) => {
     const answer = await send('/api/v1/kv/zoe', body, type, 'PUT');
     expect([answer.status, answer.text]).toEqual([status, expect.stringContaining(message)]);
   });
 });
 
-describe('a field that the route does not know', () => {
-  it('is ignored, and the answer names it with what was probably meant', async () => {
+describe('an unknown field', () => {
+  it('is ignored and listed in a response header, with a suggestion', async () => {
     const job = { payload: 1, priorty: 9, headers: { any: 'x' }, other: { tll: 1 } };
     const one = await send('/v1/queues/typo/enqueue', JSON.stringify(job));
     expect(one).toMatchObject({
@@ -155,9 +159,11 @@ describe('a field that the route does not know', () => {
     expect((await send('/v1/queues/typo/enqueue', '{"payload":{"priorty":1}}')).ignored).toBeNull();
   });
 
-  it('is named in the error if another one is missing', async () => {
+  it('is listed in the error for a missing required field', async () => {
     const { status, text } = await send('/v1/queues/typo/enqueue', '{"paylod":1}');
     expect(status).toBe(400);
-    expect(text).toContain('payload: is missing; not known: paylod (did you mean \\"payload\\"?)');
+    expect(text).toContain(
+      'payload: is missing; unknown fields: paylod (did you mean \\"payload\\"?)',
+    );
   });
 });

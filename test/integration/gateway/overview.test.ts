@@ -1,4 +1,4 @@
-// The overview costs the cluster the same however many ask for it.
+// Caching of the cluster overview.
 
 import { expect, it } from 'vitest';
 import { CachedValue } from '../../../src/gateway/cached-value.js';
@@ -6,7 +6,7 @@ import { clusterOverview } from '../../../src/gateway/overview.js';
 import { systemClock } from '../../../src/platform/clock.js';
 import { makeServer } from '../store/server/test-server.js';
 
-it('many who ask at once get the same answer, and the members are asked once', async () => {
+it('queries the members once for concurrent requests', async () => {
   const { group, server } = makeServer();
   let asked = 0;
   const { ask } = group.reports;
@@ -24,15 +24,15 @@ it('many who ask at once get the same answer, and the members are asked once', a
   expect(second).toMatchObject({ id: 'node-2', lag: 0, report: null });
 });
 
-it('an answer about another leader is not given again', async () => {
+it('discards the cached value when the leader changes', async () => {
   let leader = 'node-1';
-  const recent = new CachedValue(systemClock, async () => leader, { subject: () => leader });
+  const recent = new CachedValue(systemClock, async () => leader, { version: () => leader });
   expect(await recent.get()).toBe('node-1');
   leader = 'node-2';
   expect(await recent.get()).toBe('node-2');
 });
 
-it('an answer that takes long is kept for longer', async () => {
+it('caches an expensive value for longer', async () => {
   let now = 0;
   let made = 0;
   const clock = { ...systemClock, monotonic: () => now };
@@ -40,7 +40,7 @@ it('an answer that takes long is kept for longer', async () => {
     now += 200;
     return ++made;
   };
-  const recent = new CachedValue(clock, make, { share: 0.1 });
+  const recent = new CachedValue(clock, make, { dutyCycle: 0.1 });
   expect(await recent.get()).toBe(1);
   now = 1900;
   expect(await recent.get()).toBe(1);

@@ -1,4 +1,4 @@
-// The routes of the HTTP API, and what it answers to wrong requests.
+// HTTP routes and their error responses.
 
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { DataClient } from '../../../src/gateway/data-client.js';
@@ -14,7 +14,7 @@ afterAll(() => gateway.close());
 describe('/api/v1/kv/{key}', () => {
   const at = '/api/v1/kv/a%2Fb%20%C3%A9';
 
-  it('sets, returns and deletes a text, and the Redis protocol sees the same', async () => {
+  it('sets, gets and deletes a UTF-8 value in the Redis keyspace', async () => {
     expect((await gateway.call('PUT', at, { value: 'é\n', ttl: 100 })).status).toBe(200);
     const { body } = await gateway.call('GET', at);
     expect(body).toEqual({ key: 'a/b é', value: 'é\n', ttl: expect.any(Number) });
@@ -26,14 +26,14 @@ describe('/api/v1/kv/{key}', () => {
     expect((await gateway.call('DELETE', at)).status).toBe(404);
   });
 
-  it('keeps bytes that are no text', async () => {
+  it('round-trips binary values as base64', async () => {
     const base64 = Buffer.from([0, 255, 128]).toString('base64');
     await gateway.call('POST', at, { base64 });
     expect((await gateway.call('GET', at)).body).toEqual({ key: 'a/b é', base64 });
   });
 });
 
-it('its own connections do not break programs that split the lines of CLIENT LIST', async () => {
+it('lists internal connections in the standard CLIENT LIST format', async () => {
   await gateway.call('POST', '/v1/queues/any/enqueue', { payload: 1 });
   const user = gateway.group.machine.users.default;
   const client = new DataClient(gateway.server, '127.0.0.1:1', { user, givenHash: '' });
@@ -69,7 +69,7 @@ describe('mail nodes', () => {
     expect(nodes[0]).toEqual({ node_id: 'mx1', state: 'active', refused: { ip: 3, logins: 1 } });
   });
 
-  it('are told to leave for maintenance and to come back', async () => {
+  it('can be asked to enter and exit maintenance mode', async () => {
     const wanted = (): unknown => {
       const { keyspace, time } = gateway.group.machine;
       const nodes = keyspace.databases[0]!.peek('helios:mail:{cluster}:wanted', time);
@@ -85,7 +85,7 @@ describe('mail nodes', () => {
     expect(unknown.status).toBe(404);
   });
 
-  it('tell what their limits have refused, and so do Postfix and job queues', async () => {
+  it('report rate-limit refusals, along with policy servers and job queues', async () => {
     const at = '/v1/queues/limited';
     await gateway.call('POST', `${at}/rate_limit`, { capacity: 1, refill_rate: 0.001 });
     const jobs = [{ payload: 1 }, { payload: 2 }, { payload: 3 }];
@@ -102,7 +102,7 @@ describe('mail nodes', () => {
   });
 });
 
-describe('a wrong request', () => {
+describe('a failed request', () => {
   it.each([
     [404, 'GET', '/nothing', undefined, '/nothing not found'],
     [405, 'PUT', '/healthz', {}, 'expected GET'],
@@ -119,7 +119,7 @@ describe('a wrong request', () => {
     expect(answer.body.error).toContain(text);
   });
 
-  it('gets the status of the error of the server', async () => {
+  it('gets the HTTP status that matches the store error', async () => {
     gateway.group.foreign('RPUSH', 'list', 'a');
     gateway.group.applyNext();
     expect((await gateway.call('GET', '/api/v1/kv/list')).status).toBe(409);

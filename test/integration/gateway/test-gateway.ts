@@ -24,7 +24,7 @@ export interface TestGateway extends Pick<TestServer, 'group' | 'server'> {
   readonly grpcPort: number | null;
   /** `body`: sent as JSON, unless it is a string. */
   call(method: string, path: string, body?: unknown, headers?: Headers): Promise<Answer>;
-  /** Makes a user; the rules are those of ACL SETUSER. Returns headers that log in as this user. */
+  /** Creates a user with these ACL rules, and returns its Authorization header. */
   user(name: string, ...rules: string[]): { readonly authorization: string };
   close(): Promise<void>;
 }
@@ -77,5 +77,5 @@ export async function startGateway(options: Partial<GatewayOptions> = {}): Promi
 }
 
 export const PASSWORD = 'secret';
-/** SHA-256 of it. */
+/** The SHA-256 hash of PASSWORD. */
 const PASSWORD_HASH = '2bb80d537b1da3e38bd30361aa855686bde0eacd7162fef6a25fe97bf527a25b';

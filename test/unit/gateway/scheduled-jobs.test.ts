@@ -1,4 +1,4 @@
-// The schedules that nodes run: following changes in the store, and what idle ones cost.
+// Schedules that nodes run: reacting to changes, and memory use while idle.
 
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';

@@ -1,5 +1,4 @@
-// Which role may call which route. The table is in docs/reference/http-routes.md (vitest -u writes
-// it), and each of its cells is tried.
+// Checks every cell of the permission table in docs/reference/http-routes.md (update: vitest -u).
 
 import { readFile } from 'node:fs/promises';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
@@ -23,7 +22,7 @@ function isFor({ permission }: Route, role: UserRole): boolean {
   return isForAll || mayRun(gateway.server, user, permission);
 }
 
-/** Without input, so that routes that need some do nothing. */
+/** Sends no input, so that routes with required fields have no effect. */
 async function statusOf({ method, path }: Route, headers: Headers): Promise<number> {
   const leave = new AbortController();
   const url = gateway.url + path.replace(/\{\w+\}/g, 'none');
@@ -48,7 +47,7 @@ describe('the routes', () => {
     await expect(next).toMatchFileSnapshot(`../../../../${file}`);
   });
 
-  it.each(allRoutes)('$method $path is for the roles in the table', async (route) => {
+  it.each(allRoutes)('$method $path allows exactly the documented roles', async (route) => {
     for (const role of ROLES) {
       const status = await statusOf(route, logins[role]);
       expect([role, status === 403]).toEqual([role, !isFor(route, role)]);

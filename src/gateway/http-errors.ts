@@ -1,13 +1,12 @@
-// Which HTTP status an error of the server or of a queue becomes.
+// Maps store and queue errors to HTTP errors.
 
 import { OperationalError } from '../base/errors.js';
 import { EnqueueLimited } from '../client/jobs/jobs.js';
 import { ConfigError } from '../config/problem.js';
 import { HttpError } from '../platform/http.js';
-import { ReplyError } from './exchange.js';
-import { withRemedies } from './remedies.js';
+import { ReplyError } from './resp-pipeline.js';
 
-/** By the code of the error; all others are 400. */
+/** HTTP status by error code. The default is 400. */
 const STATUS: Readonly<Record<string, number>> = {
   NOAUTH: 401,
   WRONGPASS: 401,
@@ -15,20 +14,20 @@ const STATUS: Readonly<Record<string, number>> = {
   DENIED: 403,
   WRONGTYPE: 409,
   BUSYKEY: 409,
-  // Not executed: another node, or the same one later, may do it.
+  // The command did not run, so it is safe to retry.
   CLUSTERDOWN: 503,
   LOADING: 503,
   BUSY: 503,
-  // Whether it was executed is not known.
+  // The command may or may not have run.
   UNKNOWN: 504,
   CLOSED: 504,
-  // No room in memory, or on the disk.
+  // Memory or disk is full.
   OOM: 507,
   MISCONF: 507,
 };
 
-/** As an error response if it is one of these; otherwise the same. */
-export function asFault(error: unknown): unknown {
+/** Converts a known error to an HttpError, and returns any other error unchanged. */
+export function toHttpError(error: unknown): unknown {
   if (error instanceof EnqueueLimited) {
     const seconds = String(Math.ceil(error.retryAfterMs / 1000));
     return new HttpError(429, error.message, { 'retry-after': seconds });
@@ -46,7 +45,24 @@ export function asFault(error: unknown): unknown {
   const status = /max number of clients/.test(error.message) ? 503 : (STATUS[error.code] ?? 400);
   return new HttpError(
     status,
-    withRemedies(error.message),
+    withHttpAdvice(error.message),
     status === 503 ? { 'retry-after': '1' } : {},
   );
+}
+
+const REPLACEMENTS: readonly (readonly [pattern: RegExp, replacement: string])[] = [
+  // HTTP has no equivalent of READONLY.
+  [/[;,] (?:or )?use READONLY for \w+ \w+/g, ''],
+  [/RAFT\.LISTPEERS/g, 'GET /admin/cluster/peers'],
+  [/RAFT\.(\w+)( [^\s;,.)]+)?/g, 'helios-cli $1$2'],
+  [/ You can only call SCRIPT KILL or SHUTDOWN NOSAVE\./g, ' Try again later.'],
+];
+
+/** Rewrites advice in an error for HTTP clients, which cannot send Redis commands. */
+export function withHttpAdvice(error: string): string {
+  const text = REPLACEMENTS.reduce(
+    (sum, [pattern, replacement]) => sum.replace(pattern, replacement),
+    error,
+  );
+  return text.replace(/helios-cli [A-Z]+/g, (command) => command.toLowerCase());
 }

@@ -1,18 +1,18 @@
-// Whether the sender of a request may do what it asks, also while it waits or streams. Rights end
-// when the user is deleted, switched off or narrowed, or gets another password, and with a logout.
+// Authorizes requests, and rechecks long polls and streams while they are open. A caller loses
+// access on logout, or when the user is deleted, disabled, restricted or given a new password.
 
 import { HttpError } from '../../platform/http.js';
 import type { Server } from '../../store/server/server.js';
 import type { ApiCaller, Authentication } from './authentication.js';
 import { mayRun, nameOf } from './roles.js';
 
-/** Tokens expire without a change of the users. */
+/** Polling is needed because token expiry triggers no event. */
 const CHECK_MS = 5000;
 
-/** Throws an HttpError if the rights have ended. */
+/** Throws an HttpError if the caller has lost access. */
 type Check = () => unknown;
 
-export class Rights {
+export class Authorization {
   readonly #server: Server;
   readonly #authentication: Authentication;
   readonly #watched = new Map<Check, () => void>();
@@ -22,18 +22,18 @@ export class Rights {
     const { clock, group } = server;
     this.#server = server;
     this.#authentication = authentication;
-    // Not while the entry is applied.
+    // Deferred, so that the checks do not run inside `apply`.
     group.machine.users.onChange(() => clock.endOfTurn(() => this.#checkAll()));
     const timer = clock.every(CHECK_MS, () => this.#checkAll());
     this.close = () => timer.cancel();
   }
 
   /**
-   * Returns the caller with the present rights. `permission`: that of a route. Throws an HttpError
-   * if they do not suffice, or if the session has expired or was revoked.
+   * Returns the caller with the user's current ACL rules. Throws an HttpError if the user lacks the
+   * route's permission, or if the session has expired or was revoked.
    */
   check(caller: ApiCaller, permission: string): ApiCaller {
-    const user = this.#authentication.presentUser(caller);
+    const user = this.#authentication.currentUser(caller);
     if (user === null)
       throw new HttpError(401, 'the session has expired or was revoked; log in again');
     if (permission !== 'login' && !mayRun(this.#server, user, permission)) {
@@ -43,7 +43,7 @@ export class Rights {
     return { ...caller, user };
   }
 
-  /** Calls `lost` once `check` throws. Returns what ends the watch. */
+  /** Calls `lost` once `check` throws. Returns a function that stops watching. */
   watch(check: Check, lost: () => void): () => void {
     this.#watched.set(check, lost);
     return () => this.#watched.delete(check);

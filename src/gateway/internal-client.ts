@@ -1,12 +1,11 @@
-// A client that works for the node itself, not for a user, and connects again if it has to. The
-// queues use it.
+// An in-process client that runs commands as the node and reconnects on demand. Job queues use it.
 
 import type { RedisClient } from '../client/jobs/store.js';
 import type { RespServer } from '../store/server/connection/resp-server.js';
 import { DataClient, type DataReply } from './data-client.js';
-import type { Argument } from './exchange.js';
+import type { Argument } from './resp-pipeline.js';
 
-export class OwnClient implements RedisClient {
+export class InternalClient implements RedisClient {
   readonly #server: RespServer;
   #client: DataClient | null = null;
 
@@ -22,16 +21,16 @@ export class OwnClient implements RedisClient {
     return this.#connected().bytes('get', key);
   }
 
-  duplicate(): OwnClient {
-    return new OwnClient(this.#server);
+  duplicate(): InternalClient {
+    return new InternalClient(this.#server);
   }
 
-  /** Commands without an answer fail. The next one connects again. */
+  /** Fails pending commands. The next command reconnects. */
   disconnect(): void {
     this.#client?.disconnect();
   }
 
-  /** Errors are those of the commands. */
+  /** This client emits no events: errors reject the commands. */
   on(): this {
     return this;
   }

@@ -1,4 +1,4 @@
-// Queues that other programs have damaged, or that are none.
+// Corrupt queues and invalid queue names.
 
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { startGateway, type TestGateway } from './test-gateway.js';
@@ -9,7 +9,7 @@ beforeAll(async () => {
 });
 afterAll(() => gateway.close());
 
-it('what other programs write to the list of queues hides no queue', async () => {
+it('lists healthy queues beside corrupt queues and invalid names', async () => {
   await gateway.call('POST', '/v1/queues/good/enqueue', { payload: 1 });
   for (const name of ['two words', '\x1b[2J', 'broken']) {
     gateway.group.foreign('SADD', 'helios:jobs:queues', name);

@@ -1,4 +1,4 @@
-// Requests that wait or stream while the rights of their sender end.
+// Callers that lose access during a long poll, an upload or a stream.
 
 import { once } from 'node:events';
 import { type IncomingMessage, request } from 'node:http';
@@ -24,27 +24,27 @@ const set = (...rules: string[]): unknown => gateway.group.machine.users.set('an
 
 const CHANGES: readonly (readonly [string, number, () => unknown])[] = [
   ['is deleted', 401, () => gateway.group.machine.users.delete(['ann'], 7)],
-  ['is switched off', 401, () => set('off')],
-  ['gets another password', 401, () => set(`#${'0'.repeat(64)}`)],
-  ['loses the command', 403, () => set('resetkeys', '-@all', ...RULES.readonly)],
-  ['loses the queue', 403, () => set('resetkeys', '~helios:jobs:{other}:*')],
+  ['is disabled', 401, () => set('off')],
+  ['gets a new password', 401, () => set(`#${'0'.repeat(64)}`)],
+  ['loses access to the command', 403, () => set('resetkeys', '-@all', ...RULES.readonly)],
+  ['loses access to the queue', 403, () => set('resetkeys', '~helios:jobs:{other}:*')],
   ['logs out', 401, () => gateway.call('POST', '/api/v1/auth/logout', undefined, token)],
 ];
 
-describe('a worker that waits for jobs', () => {
+describe('a long-polling worker', () => {
   const waits = async (): Promise<{ readonly answer: Promise<{ status: number }> }> => {
     const answer = gateway.call('POST', `${QUEUE}/lease`, { wait_ms: 60_000 }, token);
-    await eventually('it waits', () => gateway.server.waits.keys > 0);
+    await eventually('the worker is waiting', () => gateway.server.waits.keys > 0);
     return { answer };
   };
 
-  it.each(CHANGES)('gets an answer at once when its user %s', async (_what, status, change) => {
+  it.each(CHANGES)('is refused immediately when its user %s', async (_what, status, change) => {
     const { answer } = await waits();
     await change();
     expect((await answer).status).toBe(status);
   });
 
-  it('gives back a job that it has leased while its user was deleted', async () => {
+  it('releases a job that was leased just as its user was deleted', async () => {
     const { answer } = await waits();
     const { group } = gateway;
     const { keyspace, time, users } = group.machine;
@@ -61,13 +61,13 @@ describe('a worker that waits for jobs', () => {
 });
 
 it.each(CHANGES.slice(0, 4))(
-  'a body that is complete after its user %s does nothing',
+  'refuses a request if its user %s during the upload',
   async (...each) => {
     const [, status, change] = each;
     const sent = request(`${gateway.url}${QUEUE}/enqueue`, { method: 'POST', headers: token });
     const answer = once(sent, 'response') as Promise<[IncomingMessage]>;
     sent.write('{"payload":');
-    // The request was identified when the server waits for the rest.
+    // This round trip gives the server time to authenticate the partial request.
     await gateway.call('GET', `${QUEUE}/stats`, undefined, token);
     await change();
     sent.end('1}');
@@ -77,8 +77,8 @@ it.each(CHANGES.slice(0, 4))(
   },
 );
 
-describe('a stream of events', () => {
-  /** Its text grows until it ends. */
+describe('an event stream', () => {
+  /** Opens a stream, and accumulates its output in `text`. */
   const open = async (headers = {}): Promise<{ text: string; ended: boolean }> => {
     const stream = { text: '', ended: false };
     const { body } = await fetch(`${gateway.url}/v1/events`, { headers });
@@ -86,28 +86,28 @@ describe('a stream of events', () => {
       for await (const bytes of body!) stream.text += Buffer.from(bytes).toString();
       stream.ended = true;
     })();
-    await eventually('it has begun', () => stream.text !== '');
+    await eventually('the stream has started', () => stream.text !== '');
     return stream;
   };
 
-  it('has no more of the audit log once its user may not read it', async () => {
+  it('omits audit entries once its user loses access to them', async () => {
     const ann = await open(token);
     const admin = await open();
     const actions = ({ text }: typeof ann): number => text.split('event: action').length - 1;
     const act = async (count: number): Promise<void> => {
       await gateway.call('POST', '/admin/config/reload', {});
-      await eventually('the action is told', () => actions(admin) === count);
+      await eventually('the admin receives the action', () => actions(admin) === count);
     };
     await act(1);
-    await eventually('to both', () => actions(ann) === 1);
+    await eventually('ann receives the action', () => actions(ann) === 1);
     set('-acl');
     await act(2);
     expect([actions(ann), ann.ended]).toEqual([1, false]);
   });
 
-  it.each(CHANGES.slice(0, 3))('ends when its user %s', async (_what, _status, change) => {
+  it.each(CHANGES.slice(0, 3))('closes when its user %s', async (_what, _status, change) => {
     const stream = await open(token);
     await change();
-    await eventually('it ends', () => stream.ended);
+    await eventually('the stream closes', () => stream.ended);
   });
 });

@@ -1,20 +1,19 @@
-// Commands and their answers on a connection in the Redis protocol. Answers come in the order of
-// the commands.
+// Pipelines commands over a RESP connection and matches the replies to them in order.
 
 import RedisParser from 'redis-parser';
 import { encodeCommand } from '../store/resp/request.js';
 
 export type Argument = string | Buffer | number;
-export type RawAnswer = Buffer | string | number | null | readonly RawAnswer[];
+export type RawReply = Buffer | string | number | null | readonly RawReply[];
 
 interface Waiter {
-  readonly resolve: (answer: RawAnswer) => void;
+  readonly resolve: (reply: RawReply) => void;
   readonly reject: (error: Error) => void;
 }
 
 /** An error reply of the server; its first word is the code. */
 export class ReplyError extends Error {
-  // The name that clients of Redis give it.
+  // Redis client libraries use the same name.
   override readonly name = 'ReplyError';
   get code(): string {
     return this.message.split(' ', 1)[0]!;
@@ -23,19 +22,19 @@ export class ReplyError extends Error {
 
 export const CLOSED = 'CLOSED The server has closed the connection; the outcome is unknown';
 
-export class Exchange {
+export class RespPipeline {
   readonly #write: (bytes: Buffer) => void;
   readonly #parser: RedisParser;
   readonly #waiting: Waiter[] = [];
-  /** Why there are no more answers. */
+  /** The error that closed the connection, if any. */
   #ended: Error | null = null;
 
   constructor(write: (bytes: Buffer) => void) {
     this.#write = write;
     this.#parser = new RedisParser({
       returnBuffers: true,
-      returnReply: (answer: RawAnswer) => this.#waiting.shift()?.resolve(answer),
-      returnError: ({ message }: Error) => this.#refused(new ReplyError(message)),
+      returnReply: (reply: RawReply) => this.#waiting.shift()?.resolve(reply),
+      returnError: ({ message }: Error) => this.#onErrorReply(new ReplyError(message)),
       returnFatalError: (error: Error) => this.end(error),
     });
   }
@@ -44,13 +43,13 @@ export class Exchange {
     return this.#ended !== null;
   }
 
-  /** Commands without an answer. */
+  /** The number of commands awaiting a reply. */
   get open(): number {
     return this.#waiting.length;
   }
 
   /** Rejects with a ReplyError for an error reply. */
-  send(args: readonly Argument[]): Promise<RawAnswer> {
+  send(args: readonly Argument[]): Promise<RawReply> {
     return new Promise((resolve, reject) => {
       if (this.#ended !== null) {
         reject(this.#ended);
@@ -61,20 +60,20 @@ export class Exchange {
     });
   }
 
-  /** Bytes from the server. */
-  take(bytes: Buffer): void {
+  /** Parses bytes received from the server. */
+  receive(bytes: Buffer): void {
     this.#parser.execute(bytes);
   }
 
-  /** Commands without an answer fail, and so do all that follow. */
+  /** Fails all pending and future commands. */
   end(error: Error): void {
     this.#ended ??= error;
     for (const { reject } of this.#waiting.splice(0)) reject(this.#ended);
   }
 
-  #refused(error: Error): void {
+  #onErrorReply(error: Error): void {
     const waiter = this.#waiting.shift();
-    // The server did not accept the connection.
+    // An unsolicited error means that the server refused the connection.
     if (waiter === undefined) this.end(error);
     else waiter.reject(error);
   }

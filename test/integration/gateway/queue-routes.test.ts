@@ -1,10 +1,10 @@
-// What the page does with queues of jobs and with mail, over the HTTP API.
+// The job and mail queue routes that the dashboard uses.
 
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { JobQueue } from '../../../src/client/jobs/queue.js';
 import { RedisJobStore } from '../../../src/client/jobs/store.js';
 import { RULES } from '../../../src/gateway/access/roles.js';
-import { OwnClient } from '../../../src/gateway/own-client.js';
+import { InternalClient } from '../../../src/gateway/internal-client.js';
 import { BEHIND } from '../../../src/store/replica/errors.js';
 import { startGateway, type TestGateway } from './test-gateway.js';
 
@@ -17,7 +17,7 @@ afterAll(() => gateway.close());
 const post = (path: string, body: object = {}) => gateway.call('POST', path, body);
 const get = async (path: string) => (await gateway.call('GET', path)).body;
 
-/** Adds jobs, and lets the first one fail. */
+/** Adds jobs and dead-letters the first one. */
 async function fill(queue: string, jobs: number): Promise<readonly string[]> {
   const ids: string[] = [];
   for (let at = 0; at < jobs; at++) {
@@ -30,8 +30,8 @@ async function fill(queue: string, jobs: number): Promise<readonly string[]> {
   return ids;
 }
 
-describe('queues of jobs', () => {
-  it('come with those first that have failed jobs, and are found by name', async () => {
+describe('the job queue API', () => {
+  it('ranks queues with dead jobs first, and searches by name', async () => {
     await post('/v1/queues/Tenant-1/enqueue', { payload: 1 });
     await fill('broken', 2);
     const list = await get('/v1/queues/?stats=true&limit=1');
@@ -46,7 +46,7 @@ describe('queues of jobs', () => {
     });
   });
 
-  it('show their jobs briefly, and change some or all of a place', async () => {
+  it('lists job summaries and bulk-updates jobs by ID or state', async () => {
     const [first, second] = await fill('some', 3);
     const dead = await get('/v1/queues/some/jobs?place=dead&brief=true');
     expect(dead.jobs).toMatchObject([
@@ -57,7 +57,7 @@ describe('queues of jobs', () => {
       count: 1,
       unchanged: [second],
     });
-    // Somebody else has pressed the same button.
+    // Repeating the request changes nothing.
     expect((await post(`${path}/run`, { job_ids: [first] })).body.unchanged).toEqual([first]);
     expect((await post(`${path}/hold`, { place: 'ready' })).body).toEqual({ count: 3 });
     expect((await post(`${path}/move`, { place: 'held', to: 'next' })).body).toEqual({ count: 3 });
@@ -67,7 +67,7 @@ describe('queues of jobs', () => {
     expect((await post('/v1/queues/next/delete', { place: 'ready' })).body).toEqual({ count: 3 });
   });
 
-  it('tell who works on them, until the job is done', async () => {
+  it('lists the workers that hold leases', async () => {
     await post('/v1/queues/busy/enqueue', { payload: 1 });
     const { body } = await post('/v1/queues/busy/lease');
     const [job] = body.jobs as readonly { id: string; lease_id: string }[];
@@ -76,8 +76,8 @@ describe('queues of jobs', () => {
     await post('/v1/ack', { job_id: job!.id, lease_id: job!.lease_id });
   });
 
-  it('have results for those who wait with the library', async () => {
-    const queue = new JobQueue(new RedisJobStore(new OwnClient(gateway.server)), 'sums');
+  it('passes the result of an HTTP worker to a library client', async () => {
+    const queue = new JobQueue(new RedisJobStore(new InternalClient(gateway.server)), 'sums');
     const id = await queue.enqueue({ payload: [1, 2], keepResult: true });
     const { body } = await post('/v1/queues/sums/lease');
     const [job] = body.jobs as readonly { id: string; lease_id: string }[];
@@ -86,7 +86,7 @@ describe('queues of jobs', () => {
     queue.close();
   });
 
-  it('tell how far a job is, and its result', async () => {
+  it('reports the progress and result of a job', async () => {
     const { job_id: id } = (await post('/v1/queues/far/enqueue', { payload: 1, keep_result: true }))
       .body;
     const { body } = await post('/v1/queues/far/lease');
@@ -107,7 +107,7 @@ describe('queues of jobs', () => {
     expect((await gateway.call('GET', path, undefined, reader)).status).toBe(200);
   });
 
-  it('have repeated jobs, which the nodes add', async () => {
+  it('creates, runs, lists and deletes schedules', async () => {
     const path = '/v1/queues/nightly/schedules';
     const put = (name: string, body: object) => gateway.call('PUT', `${path}/${name}`, body);
     const job = '{"payload": 12345678901234567890, "every_ms": 100, "priority": 7}';
@@ -134,7 +134,7 @@ describe('queues of jobs', () => {
     expect((await get(path)).schedules).toHaveLength(1);
   });
 
-  it('are deleted, and so is what other programs write into their list', async () => {
+  it('deletes queues and invalid queue names', async () => {
     const remove = (name: string, body = {}) =>
       gateway.call('DELETE', `/v1/queues/${encodeURIComponent(name)}`, body);
     await fill('old', 2);
@@ -150,7 +150,7 @@ describe('queues of jobs', () => {
   });
 });
 
-describe('the mail queue', () => {
+describe('the mail queue API', () => {
   const add = async (id: string, to: string, more: object = {}): Promise<void> => {
     const facts = {
       envelope: { from: 'a@b.test', to: [to], eightBit: false, smtpUtf8: false },
@@ -165,10 +165,10 @@ describe('the mail queue', () => {
     const queue = new JobQueue(store(), 'q', { prefix: 'helios:mail:' });
     await queue.enqueue({ id, payload: { facts, failures: [], body }, ...more });
   };
-  const store = () => new RedisJobStore(new OwnClient(gateway.server));
+  const store = () => new RedisJobStore(new InternalClient(gateway.server));
   const path = '/v1/mail/queue';
 
-  it('is listed, shown and changed', async () => {
+  it('lists, shows, holds, releases and deletes messages', async () => {
     await add('m1', 'ann@example.net', { delayMs: 60_000 });
     await add('m2', 'bob@example.com');
     const list = await get(`${path}?limit=1`);
@@ -192,7 +192,7 @@ describe('the mail queue', () => {
       changed: 1,
       unchanged: ['gone'],
     });
-    // At once, although lists are kept for a moment.
+    // The change invalidates cached listings.
     expect(await get(`${path}?state=hold`)).toMatchObject({ total: 1, messages: [{ id: 'm1' }] });
     expect((await post(`${path}/delete`)).status).toBe(400);
     expect((await post(`${path}/delete`, { to: 'example.com' })).body).toEqual({ changed: 1 });
@@ -200,7 +200,7 @@ describe('the mail queue', () => {
     expect((await gateway.call('GET', `${path}/m2`)).status).toBe(404);
   });
 
-  it('is for those who may read and write its keys', async () => {
+  it('requires ACL access to the keys of the queue', async () => {
     const reader = gateway.user('reader', ...RULES.readonly);
     const stranger = gateway.user('stranger', ...RULES.user, 'resetkeys', '~other:*');
     const status = async (headers: { authorization: string }, method: string, to: string) =>
@@ -213,7 +213,7 @@ describe('the mail queue', () => {
   });
 });
 
-it('errors advise nothing that HTTP does not have', async () => {
+it('removes advice about Redis commands from HTTP errors', async () => {
   gateway.group.refused = BEHIND;
   const { status, body } = await post('/v1/queues/x/enqueue', { payload: 1 });
   gateway.group.refused = null;

@@ -1,0 +1,63 @@
+// Finds unknown request fields. They are ignored, but a response header lists them because they may
+// be typos.
+
+import { z } from 'zod';
+import { didYouMean } from '../base/suggest.js';
+import type { RouteSpec } from './route.js';
+
+type JsonSchema = z.core.JSONSchema.BaseSchema;
+
+/** The subset of JSON Schema that this file reads. */
+interface Schema {
+  readonly properties?: Readonly<Record<string, Schema>>;
+  readonly items?: Schema;
+}
+
+export const IGNORED_HEADER = 'helios-ignored';
+const LISTED_MAX = 10;
+const NAME_LENGTH_MAX = 50;
+
+const schemas = new WeakMap<RouteSpec, JsonSchema>();
+
+/** The JSON Schema of a route's input. */
+export function schemaOf(spec: RouteSpec): JsonSchema {
+  const known = schemas.get(spec);
+  if (known !== undefined) return known;
+  const made = z.toJSONSchema(spec.input, { io: 'input', unrepresentable: 'any' });
+  schemas.set(spec, made);
+  return made;
+}
+
+/** Lists unknown fields with suggestions: `priorty (did you mean "priority"?)`. */
+export function ignoredFields(spec: RouteSpec, given: object): readonly string[] {
+  const found: string[] = [];
+  visit(schemaOf(spec) as Schema, given, '', found);
+  return found;
+}
+
+/** Formats the fields as a header value: printable ASCII of bounded length. */
+export function ignoredHeader(ignored: readonly string[]): string {
+  const more = ignored.length > LISTED_MAX ? `, and ${ignored.length - LISTED_MAX} more` : '';
+  return (
+    ignored
+      .slice(0, LISTED_MAX)
+      .join(', ')
+      .replace(/[^ -~]/g, '?') + more
+  );
+}
+
+function visit(schema: Schema, value: unknown, path: string, found: string[]): void {
+  if (Array.isArray(value)) {
+    if (schema.items?.properties === undefined) return;
+    for (const [at, each] of value.entries()) visit(schema.items, each, `${path}[${at}]`, found);
+    return;
+  }
+  const { properties } = schema;
+  if (properties === undefined || typeof value !== 'object' || value === null) return;
+  for (const [name, each] of Object.entries(value)) {
+    const field = Object.hasOwn(properties, name) ? properties[name] : undefined;
+    const fieldPath = (path === '' ? '' : `${path}.`) + name.slice(0, NAME_LENGTH_MAX);
+    if (field === undefined) found.push(fieldPath + didYouMean(name, Object.keys(properties)));
+    else visit(field, each, fieldPath, found);
+  }
+}
