@@ -1,6 +1,6 @@
-// What bin/helios-atlasd runs, and what programs need that run it with a part replaced, such as
-// test/harness/fault-daemon.mjs. The build puts it and all that it imports into few files
-// (scripts/bundle.mjs). What is imported later is in files of its own.
+// The bundle entry point for bin/helios-atlasd, and for programs that replace a part of the daemon,
+// such as test/harness/fault-daemon.mjs. Dynamic imports become separate chunks
+// (scripts/bundle.mjs).
 
 export { AssertionError } from '../base/assert.js';
 export { configure } from '../cli/atlasd.js';

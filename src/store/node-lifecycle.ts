@@ -101,7 +101,7 @@ function profileOf({ config, platform, version: program }: LifecycleOptions): Me
 }
 
 export class NodeLifecycle {
-  /** Null until the node takes part in the group. */
+  /** Null until the Raft group has started. */
   audit: Audit | null = null;
   readonly #options: LifecycleOptions;
   readonly #member: GroupMember;
@@ -151,14 +151,13 @@ export class NodeLifecycle {
     });
   }
 
-  /** For tests and the simulator; null until the node takes part in the group. */
+  /** For tests and the simulator. Null until the Raft group has started. */
   get parts(): GroupParts | null {
     return this.#member.parts;
   }
 
   /**
-   * Resolves when clients can connect. Rejects with an OperationalError for what an operator can
-   * correct.
+   * Resolves when clients can connect. Rejects with an OperationalError if the operator must act.
    */
   async start(): Promise<void> {
     const { config, logger } = this.#options;
@@ -190,7 +189,7 @@ export class NodeLifecycle {
     if (shared.isAlone) await waitUntil(server.clock, SETTLE_MS_MAX, isDone);
   }
 
-  /** Resolves when clients are served; with false if the node stops before. */
+  /** Resolves with true once clients are served, or false if the node stops first. */
   async #load({ readiness, clock }: RespServer, shared: SharedSettings): Promise<boolean> {
     while (!this.#stopping) {
       if (shared.ready && (await readiness.tryLoaded())) return true;
@@ -278,7 +277,7 @@ export class NodeLifecycle {
 
   async #openGateway(server: RespServer, at: { host: string; port: number }): Promise<void> {
     const { config, logger, platform, reload } = this.#options;
-    // Loaded only where it is used: it takes time and memory.
+    // Load the gateway lazily, to save start-up time and memory.
     const { openGateway } = await import('../gateway/gateway.js');
     const options = {
       server,
@@ -298,7 +297,7 @@ export class NodeLifecycle {
 
   async #scheduleBackups(server: RespServer, to: string): Promise<void> {
     const { config, logger, platform } = this.#options;
-    // Loaded only where they are used, as the gateway is.
+    // Load the backup code lazily, to save start-up time and memory.
     const [{ ScheduledBackups }, { openTarget }] = await Promise.all([
       import('./server/scheduled-backups.js'),
       import('./backup/open-target.js'),
@@ -328,7 +327,7 @@ export class NodeLifecycle {
     return this.#shared?.isAlone ?? false;
   }
 
-  /** Throws a ConfigError if a value is refused; then nothing has changed. */
+  /** Throws a ConfigError, without changing anything, if a value is invalid. */
   reload(reload: Reload): void {
     const { config } = reload;
     buildUsers(config.users, allCommands);
@@ -346,7 +345,7 @@ export class NodeLifecycle {
     if (this.#stopping) return;
     this.#stopping = true;
     this.#shards?.stop();
-    // Until then clients are told that this node is the master, so they must be able to connect.
+    // Keep the ports open during the transfer: clients are still told that this node is the master.
     await this.#member.handOver();
     const { clusterEnabled } = this.#options.config;
     // Cluster clients reconnect to be redirected, so notify them before the ports close.
@@ -472,7 +471,7 @@ export class NodeLifecycle {
       if (isUpgraded && group.quarantine === null) {
         isUpgraded = false;
         void removeLegacyData(platform.disk, config.dataDir).catch((error: unknown) =>
-          logger.warn('Files of an older version not removed', { error }),
+          logger.warn('Failed to remove legacy data files', { error }),
         );
       }
       this.#memoryPolicy!.tick();

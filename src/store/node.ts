@@ -16,7 +16,7 @@ type NodeOptions = Pick<LifecycleOptions, Given> &
   Partial<Pick<LifecycleOptions, 'platform' | 'limits' | 'level'>>;
 
 export class Node {
-  /** What SHUTDOWN does. */
+  /** Called by the SHUTDOWN command. */
   onShutdown: (save: boolean) => void = () => {};
   #options: LifecycleOptions;
   #lifecycle: NodeLifecycle;
@@ -38,14 +38,13 @@ export class Node {
     this.#lifecycle = new NodeLifecycle(this.#options);
   }
 
-  /** For tests and the simulator; null until the node takes part in the group. */
+  /** For tests and the simulator. Null until the Raft group has started. */
   get parts(): GroupParts | null {
     return this.#lifecycle.parts;
   }
 
   /**
-   * Resolves when clients can connect. Rejects with an OperationalError for what an operator can
-   * correct.
+   * Resolves when clients can connect. Rejects with an OperationalError if the operator must act.
    */
   start(): Promise<void> {
     return this.#lifecycle.start();

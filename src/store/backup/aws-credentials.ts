@@ -24,7 +24,7 @@ export interface Credentials {
 }
 
 export interface CredentialSource {
-  /** What error messages call the key and the session token. */
+  /** Names of the key and the session token, for error messages. */
   readonly names: { readonly key: string; readonly token: string };
   /** `refresh` bypasses any cache. A rejection other than OperationalError is worth a retry. */
   get(refresh: boolean): Promise<Credentials>;
@@ -47,7 +47,7 @@ export async function findCredentials(
       get: async () => ({ accessKeyId, secretAccessKey, sessionToken }),
     };
   }
-  // Half a key is a mistake. Falling back would run the backup under another identity.
+  // An incomplete key pair is a mistake. Falling back would run the backup under another identity.
   if (accessKeyId || secretAccessKey) return null;
   if (env('AWS_WEB_IDENTITY_TOKEN_FILE')) return webIdentity(env, disk, clock);
   const profile = env('AWS_PROFILE') || 'default';

@@ -1,4 +1,4 @@
-// What requests to S3 and STS share: endpoint URLs, and reading a whole reply within limits.
+// HTTP helpers for S3 and STS: endpoint URLs, and reading a reply with size and time limits.
 
 import { OperationalError } from '../../base/errors.js';
 

@@ -21,12 +21,12 @@ import { type BackupTarget, pathIn, type StoredFile, shortened } from './target.
 
 export type { Variables };
 
-/** A larger file is sent in parts of this size, or larger ones: there are 10,000 at most. */
+/** Minimum part size. Larger files use a multipart upload, which S3 limits to 10,000 parts. */
 const PART_BYTES = 8 * 2 ** 20;
 const PARTS_MAX = 10_000;
-/** Asked for at a time. */
+/** Size of each range request. */
 const READ_BYTES = 8 * 2 ** 20;
-/** Delete markers can leave pages of a listing empty, but a listing must end. */
+/** Delete markers can produce empty pages. This limit stops an endless listing. */
 const EMPTY_PAGES_MAX = 1_000;
 
 /** The body of a PUT with its checksum, which the store verifies and Object Lock requires. */
@@ -70,7 +70,7 @@ class Bucket implements BackupTarget {
     this.#client = client;
   }
 
-  /** The store refuses to look into a bucket that does not exist. */
+  /** Always empty: S3 reports a missing bucket as an error when it is listed. */
   async absence(): Promise<string> {
     return '';
   }

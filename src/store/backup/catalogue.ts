@@ -1,4 +1,4 @@
-// Finds the backups in a place, and the one that has a moment.
+// Lists the backups in a target, and selects the backup that covers a restore point.
 
 import { OperationalError, reasonOf } from '../../base/errors.js';
 import { isoTime } from '../../platform/iso-time.js';
@@ -9,37 +9,36 @@ import { type BackupTarget, pathIn, readWhole, type StoredFile } from './target.
 
 export interface StoredBackup {
   readonly place: BackupTarget;
-  /** Empty if the place is the backup itself. */
+  /** Empty if the target points directly at the backup. */
   readonly folder: string;
-  /** What --from takes. */
+  /** The backup's path or URL, as accepted by --from. */
   readonly title: string;
   readonly about: Description;
   readonly pieces: readonly StoredPiece[];
   readonly bytes: number;
-  /** Its last entry, and the time of that, ms since 1970. */
+  /** The last entry in the backup. `time` is Unix time in ms. */
   readonly last: { readonly index: number; readonly term: number; readonly time: number };
 }
 
-/** A folder that is no backup, and why. */
+/** A folder that holds an unfinished, damaged or unreadable backup. */
 export interface BrokenBackup {
   readonly folder: string;
   readonly files: readonly StoredFile[];
   /** False only if the backup is known to be unfinished. */
   readonly isComplete: boolean;
-  /** A sentence without its subject. */
   readonly problem: string;
 }
 
 export interface BackupCatalogue {
   /**
-   * By how far each led when it was made: the clock of a member may have jumped, and its snapshot
-   * may be older than that of the last backup.
+   * Sorted by last log index at creation. Timestamps and snapshot indexes are unreliable: a clock
+   * may jump, and a member's snapshot may be older than the previous backup's.
    */
   readonly backups: readonly StoredBackup[];
   readonly broken: readonly BrokenBackup[];
 }
 
-/** Whether there is a backup, complete or not. */
+/** True if the target contains any backup, even an unfinished one. */
 export async function hasBackups(place: BackupTarget): Promise<boolean> {
   return (await place.files('')).some(isOfBackup) || (await place.folders()).length > 0;
 }
@@ -63,7 +62,7 @@ export async function catalogueOf(place: BackupTarget): Promise<BackupCatalogue>
       if (!(error instanceof OperationalError)) throw error;
       // A member may be removing this backup right now.
       if (files !== null && (await place.files(folder)).length === 0) continue;
-      // Rejects if the whole place has become unavailable, rather than this one backup.
+      // Rejects if the whole target has become unavailable, rather than this one backup.
       if (files === null) await place.files('');
       const isComplete = files?.some(({ name }) => name === DESCRIPTION) ?? true;
       const subject = OF_A_BACKUP.has(error.code)
@@ -101,7 +100,7 @@ async function backupOf(
   const about = parseDescription(await readWhole(place, path), `${title}/${DESCRIPTION}`);
   const bytes = sizeOf(SNAPSHOT);
   if (bytes !== about.bytes) {
-    const what = bytes < 0 ? 'is missing' : `has ${bytes} bytes in place of ${about.bytes}`;
+    const what = bytes < 0 ? 'is missing' : `has ${bytes} bytes instead of ${about.bytes}`;
     throw new OperationalError('E_BACKUP', `${title} is damaged: ${SNAPSHOT} ${what}`);
   }
   const { pieces, last } = withoutGaps(about, piecesAmong(files));
@@ -113,7 +112,7 @@ async function backupOf(
   return { place, folder, title, about, pieces, bytes: all, last };
 }
 
-/** The pieces that follow the snapshot one after another. Two members may have stored the same. */
+/** Selects contiguous log segments after the snapshot. Segments from two members may overlap. */
 function withoutGaps(
   { index, term, time }: Description,
   found: readonly StoredPiece[],
@@ -129,15 +128,15 @@ function withoutGaps(
   return { pieces, last };
 }
 
-/** The error for a place without any. */
 export async function noBackups(place: BackupTarget): Promise<OperationalError> {
   const why = (await place.absence()) || 'has no backups';
   return new OperationalError('E_BACKUP', `${place.title} ${why}`);
 }
 
 /**
- * The newest backup that begins at or before the moment, or the newest one. Rejects with E_BACKUP,
- * with the reason. `onSkipped` is called for each newer backup that is damaged or unreadable.
+ * Finds the newest backup that starts at or before the restore point, or the newest overall if the
+ * point is null. Rejects with E_BACKUP. Calls `onSkipped` for each newer backup that is damaged or
+ * unreadable.
  */
 export async function backupWith(
   place: BackupTarget,

@@ -1,10 +1,10 @@
-// The data of a member while it is copied. The member itself has it
-// (replica/snapshots/data-copies), or a connection to it (cli/admin/remote-copy).
+// Interfaces for streaming a member's snapshot and log into a backup. They have a local
+// implementation (replica/snapshots/data-copies.ts) and a remote one (cli/admin/remote-copy.ts).
 
 import type { Position } from './moment.js';
 import type { Piece } from './names.js';
 
-/** The snapshot of the copy, and who made it. */
+/** Describes the copied snapshot and the member that it came from. */
 export interface CopyFacts extends Position {
   /** Id of the cluster. */
   readonly cluster: string;
@@ -12,12 +12,12 @@ export interface CopyFacts extends Position {
   readonly timeline?: string;
   /** Id of the member. */
   readonly node: string;
-  /** Version of its program. */
+  /** The member's Helios version. */
   readonly program: string;
-  /** Of the snapshot, ms since 1970. */
+  /** Snapshot time, as Unix time in ms. */
   readonly time: number;
   readonly bytes: number;
-  /** Of the whole state, as the members compare it. */
+  /** Digest of the replicated state at the snapshot. */
   readonly digest: string;
   /** The last entry that belongs to the copy. */
   readonly through: number;
@@ -28,13 +28,13 @@ export interface LogPiece extends Piece {
   readonly bytes: Uint8Array;
 }
 
-/** The log of a member while it is copied. The member keeps what was not read yet. */
+/** Reads a member's log. The member retains the entries that have not been read yet. */
 export interface LogCopy {
-  /** The last entry there is; for a backup that is being made, the last that belongs to it. */
+  /** Index of the last available entry. It is fixed while a full backup is being taken. */
   readonly end: number;
   /**
-   * The next entries, at least one, if `after` is before the end. Rejects with E_LOG_GAP if the
-   * member does not have them any more, or another entry in that place.
+   * Reads at least one entry following `after`, which must be before `end`. Rejects with E_LOG_GAP
+   * if the entries were compacted, or the log does not match at `after`.
    */
   log(after: Position): Promise<LogPiece>;
   close(): void;
@@ -42,6 +42,6 @@ export interface LogCopy {
 
 export interface DataCopy extends LogCopy {
   readonly facts: CopyFacts;
-  /** The bytes of the snapshot. A chunk is not valid any more when the next one is asked for. */
+  /** Streams the snapshot. Each chunk is valid only until the next is requested. */
   snapshot(): AsyncIterable<Uint8Array>;
 }

@@ -1,14 +1,14 @@
-// What backup.json says of a backup.
+// Reads and writes backup.json, the metadata file of a backup.
 
 import { OperationalError } from '../../base/errors.js';
 import { isoTime } from '../../platform/iso-time.js';
 import type { CopyFacts } from './copy.js';
 
-/** Increase it when an older program would misread a backup. */
+/** Increase this when an older version would misread a backup. */
 const FORMAT = 1;
 
 export interface Description extends CopyFacts {
-  /** When the backup was complete, by the clock of who made it, ms since 1970. */
+  /** Completion time on the writer's clock, as Unix time in ms. */
   readonly made: number;
 }
 
@@ -22,13 +22,13 @@ export function formatDescription(description: Description): Buffer {
 const NUMBERS = ['index', 'term', 'time', 'bytes', 'through', 'made'] as const;
 const TEXTS = ['cluster', 'node', 'program', 'digest'] as const;
 
-/** Throws E_BACKUP. `what`: the file, for the message. */
+/** Throws E_BACKUP. `what` names the file in error messages. */
 export function parseDescription(bytes: Buffer, what: string): Description {
   const fields = fieldsOf(bytes);
   if (typeof fields?.format === 'number' && fields.format > FORMAT) {
     throw new OperationalError(
       'E_FORMAT_VERSION',
-      `${what} is of a newer version of Helios (${String(fields.program)}): use that one`,
+      `${what} was written by a newer version of Helios (${String(fields.program)}): use that one`,
     );
   }
   const isWhole =

@@ -81,7 +81,7 @@ export class Directory implements BackupTarget {
 
   async remove(folder: string): Promise<void> {
     if (!isBackupName(folder)) return;
-    // Whoever looks in the middle finds no backup, rather than half of one.
+    // Remove backup.json first, so that a concurrent reader never sees a partial backup.
     await this.#disk.remove(this.#path(pathIn(folder, DESCRIPTION)));
     await this.#disk.removeDirectory(this.#path(folder));
   }

@@ -1,8 +1,8 @@
-// A place in the log up to which data is wanted.
+// The target of a point-in-time recovery.
 
 import { parseIsoTime } from '../../platform/iso-time.js';
 
-/** An entry, or a time in ms since 1970; both are included. */
+/** A log index, or Unix time in ms. Both are inclusive. */
 export type Moment = { readonly index: number } | { readonly time: number };
 
 export interface Position {
@@ -23,10 +23,7 @@ export function isWithin({ index, time }: InTime, moment: Moment | null): boolea
 const TIME =
   /^(\d{4}-\d\d-\d\d)(?:[T ](\d\d:\d\d)(:\d\d)?(?:[.,](\d{1,6}))?)? ?(Z|[+-]\d\d:?\d\d)?$/i;
 
-/**
- * Reads a number of an entry, or a time as ISO 8601 has it, without a zone in that of this machine.
- * Null if it is neither. A time without fractions stands for the whole second.
- */
+/** Parses a log index or an ISO 8601 time, which defaults to the local zone. Null if invalid. */
 export function parseMoment(text: string): Moment | null {
   if (/^\d{1,15}$/.test(text)) return { index: Number(text) };
   const match = TIME.exec(text.trim());

@@ -1,11 +1,11 @@
-// The names in a place with backups:
+// File and folder names in a backup target:
 //
-//   2026-12-24T071000Z-3fa9c1/            a backup: when it was begun, and a number by chance
+//   2026-12-24T071000Z-3fa9c1/            one backup: start time and a random suffix
 //     snapshot.rdb                        the state at one entry of the log
-//     log-1001-1730-5-1766560200123.aof   entries after it: first, last, term and time of the last
+//     log-1001-1730-5-1766560200123.aof   first index, last index, last term, last time
 //     backup.json                         written last: without it the backup is not complete
 //
-// Further pieces of the log may follow later.
+// Log archiving may add more segments later.
 
 import { isoTime, parseIsoTime } from '../../platform/iso-time.js';
 import type { Position } from './moment.js';
@@ -17,7 +17,7 @@ export const DESCRIPTION = 'backup.json';
 const BACKUP = /^\d{4}-\d\d-\d\dT\d{6}Z-[0-9a-f]{6}$/;
 const PIECE = /^log-(\d{1,16})-(\d{1,16})-(\d{1,16})-(\d{1,16})\.aof$/;
 
-/** Entries `first` to `index`, the last one, which has this term and time (ms since 1970). */
+/** Entries `first` to `index`. `term` and `time` (Unix ms) are those of the last entry. */
 export interface Piece extends Position {
   readonly first: number;
   readonly time: number;
@@ -25,7 +25,7 @@ export interface Piece extends Position {
 
 export interface StoredPiece extends Piece, StoredFile {}
 
-/** `now`: ms since 1970. `chance`: three bytes. */
+/** `now` is Unix time in ms. `random` must have three bytes. */
 export function backupName(now: number, chance: Buffer): string {
   const time = isoTime(now).replace(/\..*/, '').replaceAll(':', '');
   const [date, clock] = time.split('T');
@@ -49,7 +49,7 @@ export function pieceName({ first, index, term, time }: Piece): string {
   return `log-${first}-${index}-${term}-${Math.floor(time)}.aof`;
 }
 
-/** The pieces of the log among files, in their order. */
+/** Returns the log segments among `files`, sorted by index. */
 export function piecesAmong(files: readonly StoredFile[]): readonly StoredPiece[] {
   const pieces = files.flatMap((file) => {
     const numbers = PIECE.exec(file.name)?.slice(1).map(Number);

@@ -1,4 +1,4 @@
-// The place that an operator names.
+// Opens a backup target from its path or URL.
 
 import type { Disk } from '../../platform/disk.js';
 import type { Variables } from './bucket.js';
@@ -12,7 +12,7 @@ export function isBucket(text: string): boolean {
 /** `text`: a directory, or `s3://bucket/prefix`. Rejects with E_BACKUP_PLACE. */
 export async function openTarget(text: string, disk: Disk, env: Variables): Promise<BackupTarget> {
   if (!isBucket(text)) return new Directory(disk, text.replace(/(?<=.)\/+$/, ''));
-  // Loaded only where it is used.
+  // Load the S3 client lazily.
   const { openBucket } = await import('./bucket.js');
   return openBucket(text, disk, env);
 }

@@ -7,7 +7,7 @@ import type { StoredFile } from './target.js';
 import { elementsOf, rootOf, textOf } from './xml.js';
 
 export interface ListingPage {
-  /** With their full keys as names. */
+  /** Each `name` is the full object key. */
   readonly objects: readonly StoredFile[];
   readonly prefixes: readonly string[];
   /** Empty on the last page. */

@@ -1,5 +1,5 @@
-// Where backups are kept: a directory, or a bucket of an object store. Files in it are whole or not
-// there, and each backup has a folder of its own.
+// A backup target is a directory or an S3 bucket. Files are written atomically, and each backup has
+// its own folder.
 
 import type { FileToRead } from '../../platform/disk.js';
 
@@ -9,19 +9,19 @@ export interface StoredFile {
 }
 
 export interface BackupTarget {
-  /** As an operator names it. */
+  /** The configured path or URL. */
   readonly title: string;
-  /** Why nothing can be in it, as the end of a sentence; empty if something could be. */
+  /** Why the target is missing, such as "does not exist"; empty if it exists. */
   absence(): Promise<string>;
-  /** The names of folders in it. Resolves with none if there is no such place. */
+  /** Lists the backup folders. Empty if the target does not exist. */
   folders(): Promise<readonly string[]>;
-  /** The files of a folder; those beside the folders if it is empty. */
+  /** Lists the files in `folder`, or at the top level if `folder` is ''. */
   files(folder: string): Promise<readonly StoredFile[]>;
-  /** `name`: with the folder. */
+  /** `name` includes the folder. */
   open(name: string): Promise<FileToRead>;
   /**
-   * Stores a file of this size. If it rejects, there is no file. A chunk is not used any more when
-   * the next one is asked for.
+   * Atomically writes a file of `bytes` bytes. The producer may reuse a chunk's memory once the
+   * next chunk is requested.
    */
   write(name: string, bytes: number, chunks: AsyncIterable<Uint8Array>): Promise<void>;
   remove(folder: string, files: readonly StoredFile[]): Promise<void>;
@@ -29,7 +29,6 @@ export interface BackupTarget {
   abortUploads?(before: number): Promise<void>;
 }
 
-/** Reads a whole file of a place. */
 export async function readWhole(place: BackupTarget, name: string): Promise<Buffer> {
   const file = await place.open(name);
   try {

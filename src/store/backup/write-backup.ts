@@ -1,5 +1,5 @@
-// Stores the copy of a member as a backup, and what follows in its log. The description comes last:
-// until then nobody takes the files for a backup.
+// Writes a member's snapshot and log to a backup target. backup.json is written last and marks the
+// backup as complete.
 
 import type { StoredBackup } from './catalogue.js';
 import type { DataCopy, LogCopy } from './copy.js';
@@ -8,18 +8,17 @@ import { backupName, DESCRIPTION, pieceName, SNAPSHOT } from './names.js';
 import { type BackupTarget, pathIn, writeWhole } from './target.js';
 
 export interface WriteOptions {
-  /** Ms since 1970. */
+  /** Unix time in ms. */
   readonly now: () => number;
-  /** Random bytes. */
   readonly chance: (length: number) => Buffer;
-  /** Called often, with what is stored of the snapshot and of the log. */
+  /** Reports the snapshot bytes and log entries written so far, each with its total. */
   readonly progress?: (bytes: number, of: number, entry: number, through: number) => void;
 }
 
-/** A backup that grows. */
+/** A backup to which log segments are still being added. */
 export type GrowingBackup = Pick<StoredBackup, 'place' | 'folder' | 'title' | 'about' | 'last'>;
 
-/** If it rejects, nothing of it is left, or only files that nobody takes for a backup. */
+/** On failure, tries to remove the partial backup. */
 export async function writeBackup(
   place: BackupTarget,
   copy: DataCopy,
@@ -52,14 +51,14 @@ export async function writeBackup(
   }
 }
 
-/** Stores the entries that the copy has and the backup has not. Resolves with the longer backup. */
+/** Archives the entries that the backup lacks, and returns the extended backup. */
 export async function followLog<Backup extends Pick<GrowingBackup, 'place' | 'folder' | 'last'>>(
   backup: Backup,
   copy: LogCopy,
   progress: (entry: number) => void = () => {},
 ): Promise<Backup> {
   const { place, folder } = backup;
-  // Writes go on: it ends with what is there now.
+  // Capture the end now, because the log keeps growing.
   const { end } = copy;
   let { last } = backup;
   while (last.index < end) {
@@ -75,6 +74,6 @@ async function removeUnfinished(place: BackupTarget, folder: string): Promise<vo
   try {
     await place.remove(folder, await place.files(folder));
   } catch {
-    // The place may be gone. Without a description the rest is no backup.
+    // The target may be unavailable. Leftover files are ignored, because backup.json is missing.
   }
 }

@@ -50,7 +50,7 @@ export class NodeDiscovery {
   #hasSeenCluster = false;
   #timer: Timer | null = null;
   #isStopped = false;
-  /** By message: the fields that were logged last. */
+  /** The fields last logged with each message, to suppress repeats. */
   readonly #logged = new Map<string, string>();
 
   constructor(parts: NodeDiscoveryParts) {
@@ -74,7 +74,7 @@ export class NodeDiscovery {
     return identityOf(this.#parts.member, this.#parts.config);
   }
 
-  /** A node with a list of peers forms its cluster with those. */
+  /** True while the node looks for a cluster. A node with configured peers never does. */
   get #isSeeking(): boolean {
     const { state } = this.#self;
     return (

@@ -1,4 +1,4 @@
-// What this node tells a client that has proven the discovery secret.
+// The identity that this node reveals to a client that has proven the discovery secret.
 
 import { formatEndpoint } from '../../config/endpoint.js';
 import type { ClusterStanding, ProvenIdentity } from '../../platform/discovery-proof.js';

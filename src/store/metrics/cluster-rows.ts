@@ -1,4 +1,4 @@
-// The health of shards: CLUSTER INFO under the names of redis_exporter, quorums and migrations.
+// Shard health metrics: CLUSTER INFO fields under redis_exporter's names, quorums and migrations.
 
 import {
   clusterInfo,

@@ -1,25 +1,25 @@
-// Metrics of the job queues (src/client/jobs), under the names that RivetQ gives them. They are
-// read from the data of this node, which is that of all members.
+// Job queue metrics (src/client/jobs) under RivetQ's names. They are read from the replicated data,
+// so every member reports the same values.
 
 import type { Server } from '../server/server.js';
 import type { MetricRow } from './metric-row.js';
 
 const PREFIX = 'helios:jobs:';
-/** Whoever may write can make queues; only so many have metrics. */
+/** Bounds label cardinality, because any client with write access can create queues. */
 const QUEUES_MAX = 1000;
 
 const TOTALS = [
   ['rivetq_jobs_enqueued_total', 'enqueued', 'Jobs added'],
-  ['rivetq_jobs_leased_total', 'leased', 'Jobs given to workers'],
+  ['rivetq_jobs_leased_total', 'leased', 'Jobs leased to workers'],
   ['rivetq_jobs_acked_total', 'acked', 'Jobs done'],
   ['rivetq_jobs_nacked_total', 'nacked', 'Attempts that failed'],
-  ['rivetq_rate_limit_rejections_total', 'refused', 'Jobs refused by the limit of the queue'],
+  ['rivetq_rate_limit_rejections_total', 'refused', 'Jobs rejected by the queue rate limit'],
 ] as const;
 
 const PLACES = [
   ['rivetq_jobs_ready', 'ready', 'Jobs that can be leased'],
   ['rivetq_jobs_inflight', 'leased', 'Leased jobs'],
-  ['rivetq_jobs_dlq', 'dead', 'Dead jobs'],
+  ['rivetq_jobs_dlq', 'dead', 'Jobs in the dead-letter queue'],
 ] as const;
 
 export const QUEUE_ROWS: readonly MetricRow[] = [

@@ -1,4 +1,4 @@
-// What a metric is: its name, kind and help, and a function that reads its values at each scrape.
+// A metric definition: name, type, help text, and a function that reads its values at each scrape.
 
 import type { GroupStatus, Latencies } from '../replica/group.js';
 import type { Server } from '../server/server.js';
@@ -14,7 +14,7 @@ export interface Sample {
 
 export type Labels = Readonly<Record<string, string>>;
 
-/** Reports a value of the metric. `part`: `_count` and the like, for summaries and histograms. */
+/** Emits one sample. `part` is a name suffix such as `_count`, for summaries and histograms. */
 export type Emit = (value: number, labels?: Labels, part?: string) => void;
 
 export interface MetricRow {
@@ -34,7 +34,7 @@ export function counter(name: string, help: string, value: Value): MetricRow {
   return { name, help, kind: 'counter', read: (sample, emit) => emit(value(sample)) };
 }
 
-/** The metric in the text format of Prometheus. */
+/** Renders the metric in the Prometheus text format. */
 export function textOf({ name, help, kind, read }: MetricRow, sample: Sample): string {
   const lines = [`# HELP ${name} ${help}`, `# TYPE ${name} ${kind}`];
   read(sample, (value, labels = {}, part = '') => {

@@ -1,5 +1,4 @@
-// The table of metrics: name, kind, help, and where the value is read. Names follow the dashboards
-// for Valkey (valkey_...) where those have the metric.
+// The metric definitions. Where Valkey dashboards have an equivalent metric, its name is used.
 
 import { SLOTS } from '../../base/key-slot.js';
 import type { Latencies } from '../replica/group.js';
@@ -10,7 +9,7 @@ import { REDIS_ROWS } from './redis-rows.js';
 
 const MICROS = 1e-6;
 
-/** `count` is of all samples, the quantiles are of the last ones. */
+/** `count` covers all samples; the quantiles cover only recent samples. */
 function latency(name: string, what: string, stage: keyof Latencies): MetricRow {
   return {
     name,
@@ -27,11 +26,11 @@ function latency(name: string, what: string, stage: keyof Latencies): MetricRow 
 }
 
 const SERVER_ROWS: readonly MetricRow[] = [
-  gauge('valkey_up', '1: the server answers', () => 1),
+  gauge('valkey_up', '1: the server is up', () => 1),
   gauge('valkey_uptime_in_seconds', 'Seconds since start', ({ server }) =>
     Math.floor((server.clock.monotonic() - server.stats.startedAt) / 1000),
   ),
-  gauge('valkey_connected_clients', 'Connections now', ({ server }) => server.clients.size),
+  gauge('valkey_connected_clients', 'Open client connections', ({ server }) => server.clients.size),
   gauge(
     'valkey_used_memory_bytes',
     'Size of keys and values, as used_memory in INFO',
@@ -92,7 +91,7 @@ const SERVER_ROWS: readonly MetricRow[] = [
   ),
   counter(
     'valkey_keyspace_misses_total',
-    'Lookups that found none',
+    'Lookups that found no key',
     ({ server }) => server.group.machine.keyspace.stats.misses,
   ),
   counter(
@@ -115,7 +114,7 @@ const SERVER_ROWS: readonly MetricRow[] = [
   },
   {
     name: 'valkey_errors_total',
-    help: 'Error replies by their first word',
+    help: 'Error replies by error code',
     kind: 'counter',
     read({ server }, emit) {
       for (const [err, count] of server.stats.errors) emit(count, { err });
@@ -123,7 +122,7 @@ const SERVER_ROWS: readonly MetricRow[] = [
   },
   {
     name: 'helios_certificate_days_left',
-    help: 'Until the TLS certificate expires',
+    help: 'Days until the TLS certificate expires',
     kind: 'gauge',
     read({ server }, emit) {
       if (server.instruments.certificateExpiresAt !== 0) emit(daysLeft(server));
@@ -146,7 +145,7 @@ const SERVER_ROWS: readonly MetricRow[] = [
 ];
 
 const RAFT_ROWS: readonly MetricRow[] = [
-  gauge('helios_raft_is_leader', '1: this node leads', ({ status }) =>
+  gauge('helios_raft_is_leader', '1: this node is the leader', ({ status }) =>
     status.role === 'Leader' ? 1 : 0,
   ),
   gauge(
@@ -168,13 +167,13 @@ const RAFT_ROWS: readonly MetricRow[] = [
     'Elections started by this node',
     ({ status }) => status.elections,
   ),
-  gauge('helios_raft_lease_held', '1: reads need no round of heartbeats', ({ status }) =>
+  gauge('helios_raft_lease_held', '1: this node holds the read lease', ({ status }) =>
     status.lease.state === 'held' ? 1 : 0,
   ),
   gauge('helios_behind', '1: this node is catching up and refuses clients', ({ status }) =>
     status.behind ? 1 : 0,
   ),
-  gauge('helios_quarantined', "1: the data here differs from the majority's", ({ status }) =>
+  gauge('helios_quarantined', '1: this node\'s data differs from the quorum\'s', ({ status }) =>
     status.integrity.quarantine === '' ? 0 : 1,
   ),
   gauge(
@@ -184,17 +183,17 @@ const RAFT_ROWS: readonly MetricRow[] = [
   ),
   counter(
     'helios_digest_mismatches_total',
-    "Checkpoints at which the data here differed from the majority's",
+    'Checkpoints at which this node\'s data differed from the quorum\'s',
     ({ status }) => status.integrity.mismatches,
   ),
   counter(
     'helios_digest_splits_total',
-    'Checkpoints at which no majority had the same data',
+    'Checkpoints at which no quorum had the same data',
     ({ status }) => status.integrity.splits,
   ),
   {
     name: 'helios_peer_refused_total',
-    help: 'Refused connections and data of other nodes, by cause',
+    help: 'Peer connections and messages rejected, by cause',
     kind: 'counter',
     read: ({ status }, emit) => {
       for (const [reason, count] of Object.entries(status.peerRefusals)) emit(count, { reason });
@@ -202,7 +201,7 @@ const RAFT_ROWS: readonly MetricRow[] = [
   },
   {
     name: 'helios_raft_peer_match_index',
-    help: 'Last entry known to be on a member',
+    help: 'Last entry known to be replicated to a member',
     kind: 'gauge',
     read: ({ status }, emit) => {
       for (const { id, match } of status.peers) emit(match, { peer: id });
@@ -210,7 +209,7 @@ const RAFT_ROWS: readonly MetricRow[] = [
   },
   {
     name: 'helios_raft_peer_lag',
-    help: 'Entries a member is behind the leader',
+    help: 'Replication lag of a member, in entries',
     kind: 'gauge',
     read: ({ status }, emit) => {
       for (const { id, lag } of status.peers) emit(lag, { peer: id });
@@ -238,7 +237,7 @@ const RAFT_ROWS: readonly MetricRow[] = [
   },
   gauge(
     'helios_raft_replication_factor',
-    'Wanted number of voters; 0: every member votes',
+    'Target number of voters; 0: every member votes',
     ({ info }) => Number(info.get('raft_replication_factor') ?? 0),
   ),
   {
@@ -326,17 +325,17 @@ const DISK_ROWS: readonly MetricRow[] = [
   ),
   gauge(
     'helios_backup_last_timestamp_seconds',
-    'Time at which this node last completed a scheduled backup; 0: it makes none',
+    'Time at which this node last completed a scheduled backup; 0: never',
     ({ server }) => Math.floor((server.backups?.madeAt ?? 0) / 1000),
   ),
 ];
 
-/** What the dashboards of RivetQ show of a cluster. */
+/** Cluster metrics that RivetQ dashboards use. */
 const RIVETQ_ROWS: readonly MetricRow[] = [
   gauge('rivetq_cluster_nodes', 'Members', ({ server }) => {
     return server.group.membership().members.length;
   }),
-  gauge('rivetq_cluster_is_leader', '1: this node leads', ({ status }) =>
+  gauge('rivetq_cluster_is_leader', '1: this node is the leader', ({ status }) =>
     status.role === 'Leader' ? 1 : 0,
   ),
   gauge('rivetq_raft_committed_index', 'Last committed entry', (sample) => {
@@ -359,7 +358,6 @@ const RIVETQ_ROWS: readonly MetricRow[] = [
   ),
 ];
 
-/** All metrics of a node. */
 export function metricRows(server: Server): MetricRow[] {
   return [
     ...SERVER_ROWS,

@@ -18,7 +18,7 @@ import { metricRows } from './metric-rows.js';
 export class Metrics {
   readonly server: Server;
   readonly #rows: readonly MetricRow[];
-  /** Of the runtime. */
+  /** Holds the Node.js runtime metrics. */
   readonly #registry = new Registry();
 
   constructor(server: Server) {
@@ -56,7 +56,7 @@ export interface MetricsListenOptions {
   readonly logger: Logger;
 }
 
-const LOADING = 'LOADING This node loads its data';
+const LOADING = 'LOADING This node is loading its data';
 
 /** Serves until closed. Rejects if the port is in use. */
 export function listenMetrics(options: MetricsListenOptions): Promise<HttpListener> {

@@ -1,6 +1,5 @@
-// The metrics of redis_exporter, for dashboards and alerts that were made for it. Most are a field
-// of INFO under another name. Names that `promtool check metrics` refuses, such as those that end
-// in _duration_sec, are not among them.
+// Metrics under redis_exporter's names, for existing dashboards and alerts. Most are renamed INFO
+// fields. Names that `promtool check metrics` rejects, such as *_duration_sec, are omitted.
 
 import type { Server } from '../server/server.js';
 import { CLUSTER_ROWS } from './cluster-rows.js';
@@ -8,7 +7,7 @@ import { type Emit, gauge, type Labels, type MetricRow, type Sample } from './me
 
 type Names = Readonly<Record<string, string>>;
 
-/** By field of INFO. */
+/** Maps INFO fields to metric names. */
 const GAUGES: Names = {
   uptime_in_seconds: 'uptime_in_seconds',
   process_id: 'process_id',
@@ -90,7 +89,7 @@ const GAUGES: Names = {
   sync_partial_err: 'replica_partial_resync_denied',
 };
 
-/** Since the start or the last CONFIG RESETSTAT. */
+/** CONFIG RESETSTAT resets these counters. */
 const COUNTERS: Names = {
   total_connections_received: 'connections_received_total',
   total_commands_processed: 'commands_processed_total',
@@ -115,7 +114,7 @@ const COUNTERS: Names = {
 const MICROS = 1e-6;
 const STATES: Readonly<Record<string, number>> = { ok: 1, err: 0, up: 1, down: 0 };
 
-/** A node that lacks the field, such as one that is no replica, has no such metric. */
+/** Emits nothing if INFO lacks the field, as it does for replica fields on a leader. */
 function readField(
   field: string,
   labelsOf?: (sample: Sample) => Labels,
@@ -128,11 +127,11 @@ function readField(
 
 function fieldRows(names: Names, kind: MetricRow['kind']): MetricRow[] {
   return Object.entries(names).map(([field, name]) => {
-    return { name: `redis_${name}`, help: `${field} of INFO`, kind, read: readField(field) };
+    return { name: `redis_${name}`, help: `INFO field ${field}`, kind, read: readField(field) };
   });
 }
 
-/** Values of INFO as labels of the same names. */
+/** Turns the named INFO fields into labels. */
 function labelsFrom({ info }: Sample, names: readonly string[]): Labels {
   return Object.fromEntries(names.map((name) => [name, String(info.get(name) ?? '')]));
 }
@@ -141,7 +140,7 @@ const ROLE = ['role', 'redis_version', 'redis_build_id', 'redis_mode', 'os', 'ma
 const IDENTITY = ['tcp_port', 'run_id', 'process_id', 'master_replid'];
 const MASTER = ['master_host', 'master_port'];
 
-/** Of a follower, with the address of the leader. */
+/** Follower-only fields, labelled with the leader's address. */
 const MASTER_FIELDS: Names = {
   master_link_status: 'master_link_up',
   master_last_io_seconds_ago: 'master_last_io_seconds_ago',
@@ -150,9 +149,9 @@ const MASTER_FIELDS: Names = {
 };
 
 const NODE_ROWS: readonly MetricRow[] = [
-  gauge('redis_up', '1: the server answers', () => 1),
+  gauge('redis_up', '1: the server is up', () => 1),
   gauge('redis_exporter_last_scrape_error', '0: the values are complete', () => 0),
-  gauge('redis_start_time_seconds', 'Time of the start', ({ server: { clock, stats } }) => {
+  gauge('redis_start_time_seconds', 'Process start time', ({ server: { clock, stats } }) => {
     return Math.floor((clock.now() - clock.monotonic() + stats.startedAt) / 1000);
   }),
   {
@@ -173,7 +172,7 @@ const NODE_ROWS: readonly MetricRow[] = [
   },
   ...Object.entries(MASTER_FIELDS).map(([field, name]): MetricRow => {
     const read = readField(field, (sample) => labelsFrom(sample, MASTER));
-    return { name: `redis_${name}`, help: `${field} of INFO`, kind: 'gauge', read };
+    return { name: `redis_${name}`, help: `INFO field ${field}`, kind: 'gauge', read };
   }),
   slaveRow('redis_connected_slave_offset_bytes', 'Last entry that a follower has', 'offset'),
   slaveRow('redis_connected_slave_lag_seconds', '0 while a follower is connected', 'lag'),
@@ -186,7 +185,7 @@ const NODE_ROWS: readonly MetricRow[] = [
   gauge('redis_slowlog_length', 'Entries of SLOWLOG', ({ server }) => {
     return server.instruments.slowlog.length;
   }),
-  gauge('redis_slowlog_last_id', 'Number of the newest entry of SLOWLOG', ({ server }) => {
+  gauge('redis_slowlog_last_id', 'ID of the newest SLOWLOG entry', ({ server }) => {
     return server.instruments.slowlog.latest(1)[0]?.id ?? 0;
   }),
   gauge(
@@ -196,7 +195,7 @@ const NODE_ROWS: readonly MetricRow[] = [
   ),
 ];
 
-/** A number of the fields `slave0` and so on of a leader. */
+/** Extracts one number from each of the leader's `slaveN` INFO fields. */
 function slaveRow(name: string, help: string, part: 'offset' | 'lag'): MetricRow {
   return {
     name,
@@ -290,7 +289,7 @@ const COMMAND_ROWS: readonly MetricRow[] = [
   ),
   {
     name: 'redis_errors_total',
-    help: 'Error replies by their first word',
+    help: 'Error replies by error code',
     kind: 'counter',
     read({ server }, emit) {
       for (const [err, count] of server.stats.errors) emit(count, { err });

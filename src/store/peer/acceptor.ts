@@ -1,6 +1,6 @@
-// The listening side of member connections: does the handshake, then passes frames on with their
-// sender. Connections without a valid hello in time, or with invalid frames, are closed. Those that
-// have not greeted yet are limited in number.
+// The listening side of peer connections. It performs the handshake, then delivers frames with
+// their sender. It closes connections that time out or send invalid frames, and limits the number
+// of pending handshakes.
 
 import type { Clock } from '../../platform/clock.js';
 import type { LinkProof } from '../../platform/member-net.js';
@@ -23,7 +23,7 @@ import type { PeerNet } from './peer-net.js';
 import type { RefusalCause } from './refusals.js';
 
 const GREETING_MS_MAX = 5000;
-/** Connections that have not greeted yet. Above that the oldest is closed. */
+/** Maximum number of pending handshakes. Above it, the oldest connection is closed. */
 const UNAUTHENTICATED_MAX = 128;
 const NO_HELLO = refusalOf('expected a hello', '', 'greeting');
 
@@ -39,7 +39,7 @@ export interface AcceptedLink {
 }
 
 export interface AcceptorEvents {
-  /** Null to accept the member, or why it is refused. */
+  /** Returns a refusal, or null to accept the peer. */
   checkHello(hello: Hello): HandshakeRefusal | null;
   onOpen(link: AcceptedLink): void;
   onFrame(link: AcceptedLink, kind: number, body: Buffer): void;
@@ -51,7 +51,7 @@ export interface AcceptorEvents {
 }
 
 export class Acceptor {
-  /** The memory of large incoming frames. */
+  /** Buffer pool for large incoming frames. */
   readonly buffers = new EntryBuffers();
   readonly #self: () => MemberIdentity;
   readonly #net: PeerNet;
@@ -72,7 +72,7 @@ export class Acceptor {
   /** Rejects with the system's error if the address is not available. Returns the port. */
   async listen(at: { host: string; port: number }): Promise<number> {
     const failed = (remote: string, reason: string): void => {
-      this.#events.onFault(remote, 'greeting', `no member connection: ${reason}`);
+      this.#events.onFault(remote, 'greeting', `not a member connection: ${reason}`);
     };
     this.#listener = await this.#net.listen({ ...at, failed }, (connection, proof) => {
       this.#accept(connection, proof);
@@ -90,12 +90,12 @@ export class Acceptor {
     for (const link of [...this.#links]) if (link !== by && isSameSender(link, by)) link.close();
   }
 
-  /** Whether this node has a `raft` connection open. */
+  /** True if `nodeId` has an inbound `raft` connection. */
   hasLinkFrom(nodeId: string): boolean {
     return [...this.#links].some(({ hello }) => hello.kind === 'raft' && hello.nodeId === nodeId);
   }
 
-  /** The node that has a `raft` connection with this key open; null if there is none. */
+  /** Returns the hello of the `raft` connection that authenticated with `key`, or null. */
   holderOf(key: string): Hello | null {
     const isHolder = ({ hello }: AcceptedLink): boolean =>
       hello.kind === 'raft' && hello.key === key;
@@ -132,7 +132,7 @@ export class Acceptor {
         decoder.stop();
         return;
       }
-      // Who asks this node to join has proven nothing, and has no more to say.
+      // A `join` connection is unauthenticated and sends nothing more, so it keeps the small limit.
       if (link.hello.kind !== 'join') decoder.bytesMax = FRAME_BYTES_MAX;
       this.#unauthenticated.delete(connection);
       this.#links.add(link);

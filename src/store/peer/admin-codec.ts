@@ -13,8 +13,8 @@ export interface AdminRequest {
   readonly id: number;
   readonly words: readonly string[];
   /**
-   * An earlier leader may have executed the request. If its effect is already there, it counts as
-   * done.
+   * Marks a retry. An earlier leader may have executed the request, so it succeeds if its effect is
+   * already present.
    */
   readonly again?: boolean;
 }
@@ -23,7 +23,7 @@ export interface AdminRequest {
 export interface AdminOutcome {
   readonly outcome: 'done' | 'refused' | 'unknown';
   readonly text: string;
-  /** The node that answered is not the leader (any more); ask the leader. */
+  /** The responder is not the leader; retry on the current leader. */
   readonly moved?: boolean;
 }
 
@@ -53,8 +53,8 @@ export function decodeAdminRequest(body: Buffer): AdminRequest | string {
 }
 
 /**
- * Why no member accepts a request with these words; null if they do. Whoever takes a request from
- * an operator has to ask: a link ends at a request that is not sound.
+ * Returns why peers would reject these arguments, or null. Check operator input with this before
+ * forwarding it, because a malformed request closes the link.
  */
 export function faultOfWords(words: readonly unknown[]): string | null {
   if (words.length > WORDS_MAX) return `expected at most ${WORDS_MAX - 1} arguments`;

@@ -10,7 +10,7 @@ import { inflateExactly } from '../../platform/deflate.js';
 import { BODY_AT, FrameKind, frameHead } from './frame.js';
 import type { MemberProfile } from './handshake.js';
 
-/** What a member offers in its greeting, unless compression is turned off. */
+/** The compression that a member offers in its handshake, unless compression is off. */
 export const DEFLATE = 'deflate';
 /** Inflating a block of this size takes one or two milliseconds. */
 export const BLOCK_BYTES_MAX = 512 * 1024;
@@ -39,7 +39,7 @@ export function encodeDeflated(deflated: Uint8Array, inflatedLength: number): Ui
   return [Buffer.concat([head, deflated])];
 }
 
-/** The bytes of a block, or what is wrong with it. */
+/** Returns the block's bytes, or an error message. */
 export function decodeBlock(kind: number, body: Buffer): Buffer | string {
   if (kind === FrameKind.storedBlock) return body;
   const length = body.length < LENGTH_BYTES ? 0 : body.readUInt32LE(0);

@@ -73,7 +73,7 @@ export class BlockReader {
     else this.#parts.connection.pause();
   }
 
-  /** Returns what is wrong with the first block, or null. */
+  /** Delivers the first queued block. Returns an error message or null. */
   #deliverBlock(): string | null {
     const { kind, body } = this.#blocks.shift()!;
     const bytes = decodeBlock(kind, body);

@@ -12,7 +12,7 @@ const DEFLATED_BYTES_MIN = 512;
 const INLINE_BYTES_MAX = 16 * 1024;
 /** A block is incompressible if more than this share of its size remains. */
 const SHARE_MAX = 0.95;
-/** After an incompressible block, this many times its size is sent without an attempt. */
+/** After an incompressible block, compression is skipped for this multiple of its size. */
 const SKIP_FACTOR = 4;
 
 type BlockOutput = Pick<Connection, 'writev' | 'end' | 'pendingBytes'>;
@@ -22,7 +22,7 @@ export class BlockWriter {
   readonly #queue = new RingBuffer<Uint8Array>();
   /** Bytes at the start of the first queued buffer that are in a block already. */
   #taken = 0;
-  /** Queued or being deflated. */
+  /** Bytes that are queued or being deflated. */
   #bytes = 0;
   #bytesToSkip = 0;
   #isDeflating = false;

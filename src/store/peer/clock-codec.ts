@@ -1,7 +1,7 @@
-// The frames with which members compare their clocks. Question: number, microseconds on the
-// monotonic clock of the member that asks. Answer: that number, and in ms since 1970 the clock of
-// the member that answers and, if it leads, the time of the log and that of the clocks that the log
-// follows; -1 for what it does not know. Each with a CRC.
+// Frames for comparing the members' clocks, each with a CRC. A probe carries the sender's monotonic
+// time in microseconds. The reply echoes it and adds the responder's wall clock. A leader also adds
+// the log time and the reference time that the log time follows. These three are Unix times in ms,
+// or -1 if unknown.
 
 import { crcFrame, openCrcFrame } from './crc-frame.js';
 import { FrameKind } from './frame.js';
@@ -26,12 +26,12 @@ export function encodeClockAnswer({ askedAt, clock, time, goal }: ClockAnswer): 
   });
 }
 
-/** Decodes a frame body, or says what is wrong. */
+/** Decodes a frame body, or returns an error message. */
 export function decodeClockQuestion(body: Buffer): number | string {
-  const reader = openCrcFrame('question for the clock', body, QUESTION_BYTES);
+  const reader = openCrcFrame('clock probe', body, QUESTION_BYTES);
   if (typeof reader === 'string') return reader;
   const askedAt = reader.number();
-  return reader.ok && askedAt >= 0 ? askedAt : 'question for the clock with a time out of range';
+  return reader.ok && askedAt >= 0 ? askedAt : 'clock probe has an invalid timestamp';
 }
 
 export function decodeClockAnswer(body: Buffer): ClockAnswer | string {
@@ -40,5 +40,5 @@ export function decodeClockAnswer(body: Buffer): ClockAnswer | string {
   const askedAt = reader.number();
   const clock = reader.number();
   const answer = { askedAt, clock, time: reader.number(), goal: reader.number() };
-  return reader.ok && askedAt >= 0 && clock >= 0 ? answer : 'clock with a time out of range';
+  return reader.ok && askedAt >= 0 && clock >= 0 ? answer : 'clock reply has an invalid timestamp';
 }

@@ -17,7 +17,7 @@ export function crcFrame(
   const frame = frameHead(kind, bytes + CRC_BYTES, bytes + CRC_BYTES);
   const writer = new FieldWriter(frame, BODY_AT);
   write(writer);
-  assert(writer.at === BODY_AT + bytes, 'a sealed frame has the size it was made for');
+  assert(writer.at === BODY_AT + bytes, 'frame fields must fill the declared size');
   writer.u32(crc32(frame.subarray(BODY_AT, writer.at)));
   return frame;
 }
@@ -30,7 +30,7 @@ export function crcJsonFrame(kind: FrameKindCode, value: object): Buffer {
   return Buffer.concat([frameHead(kind, json.length + CRC_BYTES, 0), json, crc]);
 }
 
-/** Returns the object in a frame body, or says what is wrong. `name` is used in that text. */
+/** Returns the JSON object in a frame body, or an error message that mentions `name`. */
 export function openCrcJson(
   name: string,
   body: Buffer,
@@ -43,14 +43,12 @@ export function openCrcJson(
     const value: unknown = JSON.parse(json.toString('utf8'));
     if (typeof value === 'object' && value !== null) return { ...value };
   } catch {
-    // Malformed.
+    // Reported as malformed below.
   }
   return `malformed ${name}`;
 }
 
-/**
- * Returns a reader for `bytes` bytes of fields, or says what is wrong. `name` is used in that text.
- */
+/** Returns a reader for `bytes` bytes of fields, or an error message that mentions `name`. */
 export function openCrcFrame(name: string, body: Buffer, bytes: number): FieldReader | string {
   const expected = bytes + CRC_BYTES;
   if (body.length !== expected) return `${name} of ${body.length} bytes, expected ${expected}`;

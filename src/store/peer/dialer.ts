@@ -1,6 +1,6 @@
-// The outgoing connection to one member: dials, does the handshake, and reconnects for ever with a
-// limited delay. Frames are lost while it is not connected, which Raft tolerates. keep-alive.ts
-// detects `raft` connections that are dead.
+// The outgoing connection to one member. It dials, performs the handshake, and reconnects with
+// capped exponential backoff. Frames are dropped while it is disconnected, which Raft tolerates.
+// keep-alive.ts detects dead `raft` connections.
 
 import type { Clock, Timer } from '../../platform/clock.js';
 import type { LinkProof } from '../../platform/member-net.js';
@@ -25,7 +25,7 @@ const RETRY_MS_MIN = 25;
 const RETRY_MS_MAX = 500;
 /** Retry delay after this node was removed from the cluster. It may be added again. */
 const RETRY_REMOVED_MS = 5000;
-/** There is no such name, or no server that knows it answers. */
+/** DNS error codes: the name does not exist, or the resolver is unavailable. */
 const UNKNOWN_HOST: readonly string[] = ['ENOTFOUND', 'EAI_AGAIN'];
 /** Time limit for connecting and the handshake. */
 const GREETING_MS_MAX = 2000;
@@ -37,7 +37,7 @@ export interface DialerEvents {
   onDown(): void;
   /** The handshake failed. `key`: fingerprint of the key of the node that answered. */
   onRefused(refusal: HandshakeRefusal, key: string): void;
-  /** The name in the member's address does not resolve now. */
+  /** The member's host name did not resolve. */
   onUnknownHost?(host: string): void;
   /** The other side sent invalid frames; the connection is closed. */
   onFault(reason: string): void;
@@ -52,7 +52,7 @@ export interface PeerAddress {
 
 export interface DialTarget extends PeerAddress {
   readonly nodeId: string;
-  /** Tried in turn with host and port. */
+  /** Connection attempts alternate between the primary address and this one. */
   readonly alternative?: PeerAddress;
 }
 
@@ -72,13 +72,13 @@ export class Dialer {
   #retry: Timer | null = null;
   #closed = false;
   #dials = 0;
-  /** Of the present connection, once both ends have shown their keys. */
+  /** Set once the current connection has completed its key exchange. */
   #proof: LinkProof | null = null;
   #endpoint: PeerAddress;
   readonly #pinger: Pinger;
   /** Bytes sent since the start. */
   sentBytes = 0;
-  /** When the member last showed that it lives, monotonic ms. */
+  /** When the member was last heard from, in monotonic ms. */
   heardAt = Number.NEGATIVE_INFINITY;
 
   constructor(options: {
@@ -88,7 +88,7 @@ export class Dialer {
     net: PeerNet;
     clock: Clock;
     events: DialerEvents;
-    /** Null if the member that answered is the expected one. */
+    /** Returns a refusal, or null if the expected member answered. */
     check: (member: GreetedMember) => HandshakeRefusal | null;
   }) {
     this.target = options.target;
@@ -147,7 +147,7 @@ export class Dialer {
     this.#connection?.destroy();
   }
 
-  /** Sends what is queued and closes for good. */
+  /** Sends queued frames, then closes without reconnecting. */
   finish(): void {
     if (this.#up) this.#output?.end();
     else this.#connection?.destroy();
@@ -240,7 +240,7 @@ export class Dialer {
     const { nodeId } = this.target;
     const { host, port } = this.#endpoint;
     if (member.nodeId !== nodeId) return refusalOf(`${host}:${port} is ${member.nodeId}`);
-    // The code would tell this node something about itself.
+    // Drop the refusal code: it describes the peer, but onRefused would apply it to this node.
     const objection = this.#check(member);
     return objection && refusalOf(objection.reason, '', objection.cause);
   }

@@ -30,7 +30,7 @@ export function encodeDigest({ index, digest, wanted }: DigestNote): Buffer {
   });
 }
 
-/** Decodes a frame body, or says what is wrong. */
+/** Decodes a frame body, or returns an error message. */
 export function decodeDigest(body: Buffer): DigestNote | string {
   const reader = openCrcFrame('digest', body, DIGEST_BYTES);
   if (typeof reader === 'string') return reader;
@@ -46,7 +46,7 @@ export function encodeSnapshotWanted(index: number): Buffer {
   return crcFrame(FrameKind.snapshotWanted, WANTED_BYTES, (writer) => writer.number(index));
 }
 
-/** Decodes a frame body, or says what is wrong. */
+/** Decodes a frame body, or returns an error message. */
 export function decodeSnapshotWanted(body: Buffer): number | string {
   const reader = openCrcFrame('snapshot request', body, WANTED_BYTES);
   if (typeof reader === 'string') return reader;

@@ -8,11 +8,11 @@
 import { RingBuffer } from '../../base/ring-buffer.js';
 
 const MB = 2 ** 20;
-/** The C library reuses smaller blocks by itself. */
+/** malloc already reuses smaller blocks. */
 const POOLED_BYTES_MIN = 64 * 1024;
 const POOLED_BYTES_MAX = 8 * MB;
 const FREE_BYTES_MAX = 24 * MB;
-/** Beyond this, new buffers have their exact size and are not tracked. */
+/** Once this many bytes are held, new buffers bypass the pool. */
 const HELD_BYTES_MAX = 48 * MB;
 /** A buffer is at most this many times as large as its content. */
 const OVERSIZE_MAX = 1.5;
@@ -44,19 +44,19 @@ export class EntryBuffers {
     return this.#held.peek()?.index ?? Number.POSITIVE_INFINITY;
   }
 
-  /** Only entries up to `index` use the buffer that `view` is a part of. */
+  /** Keeps the buffer behind `view` out of the pool until entry `index` is released. */
   holdUntil(view: Buffer, index: number): void {
     if (!this.#takeBack(view)) return;
     this.#held.push({ memory: view.buffer, index });
     this.#heldBytes += view.buffer.byteLength;
   }
 
-  /** Nothing uses the buffer that `view` is a part of. Other owners' buffers are ignored. */
+  /** Returns the buffer behind `view` to the pool. Ignores buffers allocated elsewhere. */
   release(view: Buffer): void {
     if (this.#takeBack(view)) this.#addFree(view.buffer);
   }
 
-  /** Neither the log in memory, a disk write nor a socket uses any entry up to `index`. */
+  /** Call when no entry up to `index` is used by the in-memory log, a disk write or a socket. */
   releaseThrough(index: number): void {
     while (this.oldestHeld <= index) {
       const { memory } = this.#held.shift()!;
@@ -65,13 +65,13 @@ export class EntryBuffers {
     }
   }
 
-  /** The held buffers are never reused. */
+  /** Leaves the held buffers to the garbage collector. */
   abandonHeld(): void {
     this.#held = new RingBuffer();
     this.#heldBytes = 0;
   }
 
-  /** Called periodically. */
+  /** Empties the pool once it has been idle for IDLE_POLLS calls. */
   poll(): void {
     if (++this.#idlePolls < IDLE_POLLS) return;
     this.#idlePolls = 0;

@@ -28,7 +28,7 @@ export class FieldWriter {
 
   /** At most 255 latin1 characters. */
   word(value: string): void {
-    assert(value.length <= WORD_MAX, 'a word fits its length byte');
+    assert(value.length <= WORD_MAX, 'string is too long for a one-byte length');
     this.u8(value.length);
     this.latin1(value);
   }

@@ -30,7 +30,7 @@ export const FrameKind = {
   /** See liveness-codec.ts. */
   liveness: 18,
   subscribers: 19,
-  /** See clock-codec.ts. Only for members that know them: others close the connection. */
+  /** See clock-codec.ts. Send these only to members that support them; older ones disconnect. */
   clockQuestion: 20,
   clockAnswer: 21,
   /** See block-codec.ts. Only for members that offer compression. */
@@ -62,7 +62,7 @@ export class FrameDecoder {
   /** An incomplete length prefix. */
   #prefix = Buffer.alloc(4);
   #prefixFilled = 0;
-  /** A frame that spans chunks. The system gives memory to it as it is filled. */
+  /** A frame that spans chunks. The OS commits its pages only as they are filled. */
   #partial: Buffer | null = null;
   #partialFilled = 0;
   #stopped = false;
@@ -77,7 +77,7 @@ export class FrameDecoder {
     this.#stopped = true;
   }
 
-  /** Copies bytes that belong to the frame that is arriving, and do not complete it. */
+  /** Copies a borrowed chunk into the partial frame. False if the chunk must go through push(). */
   absorb(lent: Buffer): boolean {
     if (this.#partial === null || this.#partialFilled + lent.length >= this.#partial.length) {
       return false;
@@ -86,7 +86,7 @@ export class FrameDecoder {
     return true;
   }
 
-  /** Delivers all complete frames. Returns what is wrong with the data, or null. */
+  /** Delivers all complete frames. Returns an error message or null. */
   push(chunk: Buffer): string | null {
     let at = 0;
     while (at < chunk.length && !this.#stopped) {
@@ -116,7 +116,9 @@ export class FrameDecoder {
     return null;
   }
 
-  /** A block may contain several frames, so it never gets a buffer that one of them can release. */
+  /**
+   * Blocks are not pooled: one of the frames inside could release the buffer while others use it.
+   */
   #allocate(length: number, kind: number | undefined): Buffer {
     const hasEntries = kind === FrameKind.raft || kind === FrameKind.propose;
     if (hasEntries && this.#buffers !== undefined) return this.#buffers.allocate(length);

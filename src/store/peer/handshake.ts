@@ -1,6 +1,6 @@
-// The handshake of member connections, once both ends have shown their keys (peer-net.ts). The
-// dialer sends a hello; the acceptor answers with a welcome, or with a refusal and its reason, and
-// then closes. No other frame is read before. Bodies are JSON, and each field is checked.
+// The peer handshake, which follows the key exchange (peer-net.ts). The dialer sends a hello. The
+// acceptor answers with a welcome, or sends a refusal and closes. No other frame is read until
+// then. Bodies are JSON, and every field is validated.
 
 import { isTimeline, type Timeline } from '../raft/timeline.js';
 import type { Admission } from '../raft/types.js';
@@ -27,13 +27,12 @@ const REFUSAL_CODES: readonly RefusalCode[] = ['removed', 'superseded', 'again']
 
 const ADMISSIONS: readonly unknown[] = ['new', 'joining', 'admitted'] satisfies Admission[];
 
-/** What a member says of itself besides its identity; texts, empty for none. */
+/** Metadata that a member advertises. Unset values are empty strings. */
 export interface MemberProfile {
-  /** Where its HTTP API is. */
   readonly httpUrl: string;
-  /** Version of its program. */
+  /** The member's Helios version. */
   readonly program: string;
-  /** Its port for clients with TLS. */
+  /** TLS port for clients. */
   readonly tlsPort: string;
   /** Bytes of data that fit into its memory. Missing before version 0.4.0. */
   readonly capacity?: string;
@@ -68,7 +67,7 @@ export interface MemberIdentity extends Partial<MemberProfile> {
   readonly members: string;
 }
 
-/** A member that has greeted: what it says of itself, and what it has proven. */
+/** A peer after the handshake: its claimed identity and its verified credentials. */
 export interface GreetedMember extends MemberIdentity, Proven {}
 
 /** The fields that another node sent. */
@@ -92,7 +91,7 @@ export function encodeHello(self: Greeting, kind: LinkKind, to: string): Buffer 
   return encodeJson(FrameKind.hello, { version: PROTOCOL_VERSION, kind, to, ...self });
 }
 
-/** The hello in a frame body, or why it is refused. */
+/** Decodes a hello, or returns the refusal to send. */
 export function decodeHello(body: Buffer): HelloFields | HandshakeRefusal {
   const fields = parseFields(body, [...IDENTITY_FIELDS, 'kind', 'to']);
   // Check the version first: other versions may have other fields.
@@ -102,7 +101,7 @@ export function decodeHello(body: Buffer): HelloFields | HandshakeRefusal {
     return refusalOf(reason, '', 'version');
   }
   if (typeof fields === 'string') return refusalOf(fields, '', 'greeting');
-  if (version === null) return refusalOf('greeting without a version', '', 'greeting');
+  if (version === null) return refusalOf('handshake has no version', '', 'greeting');
   if (!LINK_KINDS.includes(fields.kind)) return refusalOf('unknown link kind', '', 'greeting');
   return fields as unknown as HelloFields;
 }
@@ -112,7 +111,6 @@ export function decodeWelcome(body: Buffer): Greeting | string {
   return typeof fields === 'string' ? fields : (fields as unknown as Greeting);
 }
 
-/** Null if there is none. */
 function versionOf(body: Buffer): number | null {
   try {
     const { version } = JSON.parse(body.toString('utf8')) as { version?: unknown };
@@ -175,28 +173,25 @@ const PROFILE_FIELDS = [
   'role',
   'replication',
 ] as const;
-/** Members refuse a greeting with a longer text. */
+/** Maximum length of a string field in a handshake. */
 export const FIELD_LENGTH_MAX = 4096;
 
-/**
- * The fields `names` of a JSON object, all strings of limited length (`level` is a number), or what
- * is wrong.
- */
+/** Extracts and validates the named fields of a JSON object, or returns an error message. */
 function parseFields(body: Buffer, names: readonly string[]): Record<string, unknown> | string {
   let value: unknown;
   try {
     value = JSON.parse(body.toString('utf8'));
   } catch {
-    return 'greeting is not JSON';
+    return 'handshake is not JSON';
   }
-  if (typeof value !== 'object' || value === null) return 'greeting is not an object';
+  if (typeof value !== 'object' || value === null) return 'handshake is not an object';
   const fields: Record<string, unknown> = {};
   for (const name of names) {
     const field = (value as Record<string, unknown>)[name];
     const isText = typeof field === 'string' && field.length <= FIELD_LENGTH_MAX;
     const isValid = name === 'level' ? Number.isSafeInteger(field) : isText;
     if (!isValid || (name === 'standing' && !ADMISSIONS.includes(field))) {
-      return `greeting without a valid ${name}`;
+      return `handshake has no valid ${name}`;
     }
     fields[name] = field;
   }
@@ -206,5 +201,5 @@ function parseFields(body: Buffer, names: readonly string[]): Record<string, unk
   }
   const { timeline } = value as Record<string, unknown>;
   if (timeline === undefined) return fields;
-  return isTimeline(timeline) ? { ...fields, timeline } : 'greeting without a valid timeline';
+  return isTimeline(timeline) ? { ...fields, timeline } : 'handshake has no valid timeline';
 }

@@ -1,24 +1,24 @@
-// Detects connections that lose everything sent on them. TCP alone is too slow: after a network
-// failure it waits for its next retransmission, which may take as long as the failure lasted, and
-// for a machine that is gone about 15 minutes. So the sending side sends a ping at each interval,
-// and the receiving side answers any data with a pong. Without any pong for several intervals the
-// connection is replaced. A slow connection still gets pongs and is kept.
+// Detects black-holed connections. TCP alone is too slow: after an outage, its next retransmission
+// can take as long as the outage lasted, and it needs about 15 minutes to give up on a dead host.
+// The sender therefore pings periodically, and the receiver answers any data with a pong. A
+// connection is replaced after several intervals without a pong. A slow connection still gets pongs
+// and is kept.
 
 import type { Clock, Timer } from '../../platform/clock.js';
 import { FrameKind, frameHead } from './frame.js';
 
 const PING_MS = 500;
 /**
- * Pings without a pong before the connection is dead. They are counted, not timed: after a pause of
- * this process only one ping has gone by.
+ * Unanswered pings before the connection is declared dead. Counting pings instead of time means
+ * that a pause of this process costs only one miss.
  */
 const MISSES_MAX = 6;
 /**
- * The same while liveness messages say that the member is busy. They come on another connection, so
- * this one may be dead all the same.
+ * The miss limit while liveness messages report the member as busy. Those use a separate
+ * connection, so this connection may still be dead.
  */
 const BUSY_MISSES_MAX = 40;
-/** Least time between pongs; short enough that each ping gets one. */
+/** Minimum interval between pongs; short enough that every ping is answered. */
 const PONG_MS_MIN = PING_MS / 2;
 
 export const PING: Buffer = frameHead(FrameKind.ping, 0, 0);
@@ -31,7 +31,7 @@ export class Pinger {
   readonly #dead: () => void;
   #timer: Timer | null = null;
   #misses = 0;
-  /** Of #misses: those that liveness messages have excused. */
+  /** Number of misses during which the member reported itself busy. */
   #excused = 0;
 
   /** `ping` sends PING; `dead` is called once when the connection is dead. */
@@ -47,7 +47,9 @@ export class Pinger {
     this.#timer ??= this.#clock.every(PING_MS, () => this.#tick());
   }
 
-  /** The member is alive but too busy to answer. A script fully explains its silence. */
+  /**
+   * The member is alive but too busy to answer. If it is running a script, the misses are reset.
+   */
   noteLiveness(inScript = false): void {
     if (inScript) this.#misses = 0;
     this.#excused = this.#misses;

@@ -61,7 +61,6 @@ export interface LinkEvents {
   onSnapshotWanted(from: string, index: number): void;
   onDiskState(from: string, state: DiskState): void;
   onSubscribers(from: string, note: SubscriberNote): void;
-  /** A member asks for this one's clock. */
   onClockQuestion(from: string, askedAt: number): void;
   onClockAnswer(from: string, answer: ClockAnswer): void;
   /** The member is alive and in this term, but too busy to send messages. */
@@ -73,21 +72,21 @@ export interface LinkEvents {
   /** A connection was lost: `in` is the one this node receives on, `out` the one it sends on. */
   onDown(nodeId: string, way: 'in' | 'out'): void;
   onUnreachable(nodeId: string): void;
-  /** Null to accept the connection, or why it is refused. */
+  /** Returns a refusal, or null to accept the connection. */
   checkHello(hello: Hello): HandshakeRefusal | null;
-  /** Null if the member that answered is the expected one, or why it is not. */
+  /** Returns a refusal, or null if the expected member answered. */
   checkMember(member: GreetedMember): HandshakeRefusal | null;
   /** Whether the roster has the sender's id with the sender's UUID. */
   isKnown(member: GreetedMember): boolean;
   /**
-   * A node at the member's address, with this key, refused this node's connection. Or there is no
-   * such address; then the key is empty.
+   * The node at the member's address refused the connection. `key` is that node's fingerprint, or
+   * empty if the host name did not resolve.
    */
   onRefused(nodeId: string, refusal: HandshakeRefusal, key: string): void;
   /** A frame on a `bulk` connection. */
   onBulkFrame(link: AcceptedLink, kind: number, body: Buffer): void;
   onBulkClose(link: AcceptedLink): void;
-  /** A line for the log about a refusal or damaged data; repeated ones at most once a minute. */
+  /** Logs a refusal or corrupt data. Repeats are limited to one per minute. */
   onNotice(text: string): void;
 }
 
@@ -97,22 +96,21 @@ export interface LinkOptions {
   readonly self: () => MemberIdentity;
   readonly net: PeerNet;
   readonly clock: Clock;
-  /** Ms between two calls of `tick`. */
+  /** Interval between calls to `tick`. */
   readonly tickMs: number;
   readonly decodeEntry: EntryDecoder;
   readonly events: LinkEvents;
 }
 
 /**
- * Messages accepted from a sender whose UUID is not in the roster. It may be a member by an entry
- * that this node does not have yet. Votes and acknowledgements count only for the data directory
- * that the roster names.
+ * Messages accepted from a sender whose UUID is not in the roster. An entry that this node lacks
+ * may have added the sender. Votes and acknowledgements count only from the UUID in the roster.
  */
 const ACCEPTED_FROM_UNKNOWN: ReadonlySet<MessageType> = new Set<MessageType>([
   ...(['append', 'heartbeat', 'vote', 'preVote', 'timeoutNow', 'readIndexResponse'] as const),
 ]);
 
-/** Other frames that are accepted from it. */
+/** Non-Raft frames accepted from a sender whose UUID is not in the roster. */
 const KINDS_FROM_UNKNOWN: ReadonlySet<number> = new Set([
   FrameKind.proposeNack,
   FrameKind.adminResponse,
@@ -129,7 +127,7 @@ export class PeerLinks {
   readonly #outbox = new Map<string, Buffer[]>();
   #hasNews = false;
   readonly #liveness: LivenessSender;
-  /** Counts and logs refusals, also those found elsewhere. */
+  /** Counts and logs refusals, including those that other components report. */
   readonly refusals: PeerRefusals;
 
   constructor(options: LinkOptions) {
@@ -141,7 +139,7 @@ export class PeerLinks {
       checkHello: (hello) => events.checkHello(hello),
       onOpen: (link) => {
         const { nodeId: from, kind } = link.hello;
-        // Who asks this node to join need not have proven anything.
+        // A `join` connection may be unauthenticated.
         if (kind === 'join') return;
         this.#identities.set(from, link.hello);
         this.#acceptor.closeReplaced(link);
@@ -190,7 +188,7 @@ export class PeerLinks {
     }
   }
 
-  /** Connects again, so that the member hears who this node is now. */
+  /** Reconnects, so that a new handshake tells the member this node's current identity. */
   greetAgain(nodeId: string): void {
     this.#dialers.get(nodeId)?.drop();
   }
@@ -199,13 +197,13 @@ export class PeerLinks {
     return this.#dialers.get(nodeId)?.up ?? false;
   }
 
-  /** ms since the member last showed that it lives; Infinity if it never did. */
+  /** Milliseconds since the member was last heard from; Infinity if never. */
   silenceOf(nodeId: string): number {
     const heardAt = this.#dialers.get(nodeId)?.heardAt ?? Number.NEGATIVE_INFINITY;
     return this.#options.clock.monotonic() - heardAt;
   }
 
-  /** The system has not taken everything yet that was sent to this member. */
+  /** True while data for this member is waiting to be written to the socket. */
   isSending(nodeId: string): boolean {
     return (this.#dialers.get(nodeId)?.pendingBytes ?? 0) > 0;
   }
@@ -236,7 +234,7 @@ export class PeerLinks {
     this.#queue(message.to, encodeRaft(message), isNotice);
   }
 
-  /** More is queued than notices of commits. */
+  /** True if anything other than commit notifications is queued. */
   get hasNews(): boolean {
     return this.#hasNews;
   }
@@ -281,19 +279,16 @@ export class PeerLinks {
     }
   }
 
-  /**
-   * To be called at each tick and change of the core, which is in `term` and knows this leader.
-   */
+  /** Call on every tick, and whenever the term or the leader changes. */
   tick(term: number, leader: string): void {
     this.#liveness.tick(term, leader, this.#dialers);
   }
 
-  /** A script starts: the other members wait for this one until the script has ended. */
+  /** Call before running a script, so that peers do not consider this node down meanwhile. */
   enterScript(): void {
     this.#liveness.enterScript();
   }
 
-  /** There are no more ticks. */
   stopLiveness(): Promise<void> {
     return this.#liveness.stop();
   }

@@ -1,7 +1,6 @@
-// A liveness message: number term, with a CRC. The sender is alive and in this term
-// (platform/liveness.ts). It is the only frame on its connection: the key that the connection has
-// shown says who sends it. From feature level 4 on, a further byte says that the sender is running
-// a script.
+// A liveness message (number term, with a CRC) says that the sender is alive and in this term; see
+// platform/liveness.ts. It uses a dedicated connection, whose key identifies the sender. From
+// feature level 4, an extra byte says that the sender is running a script.
 
 import { crcFrame, openCrcFrame } from './crc-frame.js';
 import { FrameKind } from './frame.js';
@@ -20,7 +19,7 @@ export function encodeLiveness(term: number, inScript = false): Buffer {
   });
 }
 
-/** Decodes a frame body, or says what is wrong. */
+/** Decodes a frame body, or returns an error message. */
 export function decodeLiveness(body: Buffer): LivenessNote | string {
   const plain = openCrcFrame('liveness', body, LIVENESS_BYTES);
   const inScript = typeof plain === 'string';

@@ -1,6 +1,6 @@
-// Tells the second thread (platform/liveness.ts) how the main thread is doing, and what to send
-// while it is busy: liveness messages of the leader to all members, those of another member to the
-// leader. Starts the thread when there is another member.
+// Controls the liveness thread (platform/liveness.ts), which sends liveness messages while the main
+// thread is busy. The leader sends them to all members, and a follower to the leader. The thread
+// starts once the node has a peer.
 
 import type { LivenessThread } from '../../platform/liveness.js';
 import type { Dialer, PeerAddress } from './dialer.js';
@@ -8,15 +8,14 @@ import { encodeLiveness } from './liveness-codec.js';
 import type { PeerNet } from './peer-net.js';
 
 /**
- * Heartbeats may be late while the links have more bytes than this to send. What the system has
- * taken of a large value may still be on its way: how much of it is not known, so it counts less
- * with each tick. Values are large if there are so many bytes in one tick.
+ * A send backlog above this size may delay heartbeats. The backlog in kernel buffers is unknown, so
+ * it is estimated from the ticks that sent more than this, with exponential decay.
  */
 const BACKLOG_BYTES = 256 * 1024;
 const KEPT_EACH_TICK = 0.99;
-/** For how long liveness messages are answered while the leader's Raft messages are late. */
+/** After a liveness message from the leader, a follower sends its own for this many ticks. */
 const TICKS_TO_ANSWER = 20;
-/** In place of a thread that the system did not start. */
+/** Fallback if the thread fails to start. */
 const NO_THREAD: LivenessThread = { tick() {}, enterScript() {}, order() {}, async stop() {} };
 
 export interface LivenessSenderParts {
@@ -29,10 +28,10 @@ export interface LivenessSenderParts {
 export class LivenessSender {
   readonly #parts: LivenessSenderParts;
   #thread: LivenessThread | null = null;
-  /** What the thread was told last. */
+  /** The term and recipients last passed to the thread. */
   #term = 0;
   #to: readonly PeerAddress[] = [];
-  /** Sent, and perhaps on the way. */
+  /** Estimated bytes still in transit. */
   #bytes = 0;
   #sentBytes = 0;
   #leads = false;
@@ -86,7 +85,6 @@ export class LivenessSender {
     return Math.max(this.#bytes, pending) > BACKLOG_BYTES;
   }
 
-  /** There are no more ticks. */
   async stop(): Promise<void> {
     await this.#thread?.stop();
   }

@@ -1,7 +1,7 @@
-// The network as one member uses it: its key, its secrets, and what others prove to it in their
-// greetings. A secret is never sent. Each side sends an HMAC of the connection's binding under
-// every secret that it knows; the other side looks for one that it can compute too. A key that the
-// other side does not know comes with the statements of the leaders that took it in.
+// Authenticates peer connections with member keys and cluster secrets. A secret is never sent: each
+// side sends an HMAC of the channel binding under every secret that it knows, and the other side
+// looks for a match. A key comes with vouchers from the leaders that admitted it, for peers that do
+// not know the key yet.
 
 import { hmac, sameText } from '../../platform/checksum.js';
 import type { LinkIdentity, MemberKeys } from '../../platform/member-keys.js';
@@ -10,56 +10,53 @@ import type { Voucher } from '../raft/types.js';
 
 export type Side = 'dialer' | 'acceptor';
 
-/** The fields of a greeting that prove who sent it. */
+/** The handshake fields that authenticate the sender. */
 export interface Evidence {
   /** HMACs under the sender's secrets, joined by commas. */
   readonly proofs: string;
-  /**
-   * Who vouches for the sender's key, who vouches for the key of that member, and so on: `id proof`
-   * of each Voucher, joined by commas.
-   */
+  /** The voucher chain for the sender's key, as comma-separated `id proof` pairs. */
   readonly vouchers: string;
 }
 
-/** What a greeting has proven. */
+/** The verified credentials of a peer. */
 export interface Proven {
   /** Fingerprint of the sender's key. */
   readonly key: string;
   /**
-   * Fingerprints of the key that vouches for it, of the key that vouches for that one, and so on.
-   * The first may be the sender's own former key.
+   * Fingerprints of the signers along the voucher chain. The first may be the sender's own previous
+   * key.
    */
   readonly vouchedBy: readonly string[];
-  /** It knows the operator's secret, or has a certificate of the operator's authority. */
+  /** True if the peer knows a cluster secret or has a certificate from the configured CA. */
   readonly trusted: boolean;
 }
 
-/** The key of a member, as its directory keeps it. */
+/** A member key, as stored in the data directory. */
 export interface OwnKey {
   /** Private key and certificate, PEM. */
   readonly pem: string;
-  /** The key that it replaced has signed voucherText() with it; empty if there was none. */
+  /** The previous key's signature of voucherText() for this key; empty for a first key. */
   readonly endorsement: string;
 }
 
-/** What the operator gave this node; may change while it runs. */
+/** The configured cluster secrets and CAs. A reload can change them. */
 export interface OperatorTrust {
-  /** Each of them is accepted, so that they can be exchanged one member after another. */
+  /** All listed secrets are accepted, which allows a rolling rotation. */
   readonly secrets: readonly string[];
-  /** Certificates of the authorities that issue certificates for members, PEM; empty for none. */
+  /** CA certificates for members, in PEM format; empty for none. */
   readonly authorities: string;
 }
 
-/** The part of the roster that a greeting shows. */
+/** Looks up voucher chains in the roster. */
 export interface KnownVouchers {
   vouchersFor(key: string): readonly Voucher[];
 }
 
-/** Enough to tell one connection's proofs from another's, and short in a greeting. */
+/** HMACs are truncated to this many characters to keep the handshake small. */
 const PROOF_LENGTH = 32;
-/** More than any member sends. */
+/** Bounds the work per handshake. Real members send fewer proofs. */
 const PROOFS_MAX = 16;
-/** They have to fit into a field of a greeting. */
+/** The voucher chain must fit in one handshake field. */
 const VOUCHERS_LENGTH_MAX = 4000;
 
 export class PeerNet {
@@ -100,12 +97,12 @@ export class PeerNet {
     return this.#key;
   }
 
-  /** The operator gave this node a way to tell who belongs to the cluster. */
+  /** True if a cluster secret or a CA is configured. */
   get demandsTrust(): boolean {
     return this.#trust.secrets.length > 0 || this.#trust.authorities !== '';
   }
 
-  /** Signs a text with this node's key. `purpose` keeps it apart from what else is signed. */
+  /** Signs `text` with this node's key. `purpose` provides domain separation. */
   sign(purpose: string, text: string): string {
     return this.#keys.endorse(this.#own.pem, `${purpose}\n${text}`);
   }
@@ -115,7 +112,7 @@ export class PeerNet {
     return this.#keys.endorserOf(signature, `${purpose}\n${text}`);
   }
 
-  /** New connections use them. Throws if the key cannot be used; then nothing changes. */
+  /** Sets the credentials for new connections. Throws, changing nothing, if the key is unusable. */
   use(own: OwnKey, trust: OperatorTrust): void {
     this.#net.identify({ key: own.pem, authorities: trust.authorities });
     this.#key = this.#keys.fingerprintOf(own.pem);
@@ -123,7 +120,7 @@ export class PeerNet {
     this.#trust = trust;
   }
 
-  /** This node says with its key that the member `id` has `key`. */
+  /** Signs a statement that member `id` owns `key`. */
   vouch(id: string, key: string): Voucher {
     return {
       id,
@@ -133,7 +130,7 @@ export class PeerNet {
     };
   }
 
-  /** This node's former key vouches for the present one; null if there was none. */
+  /** The previous key's voucher for the current key; null if the key was never rotated. */
   get ownVoucher(): Voucher | null {
     const { endorsement: proof } = this.#own;
     if (proof === '') return null;
@@ -142,7 +139,7 @@ export class PeerNet {
     return { id, key, by: this.#keys.endorserOf(proof, voucherText(id, key)), proof };
   }
 
-  /** For a greeting that this node sends as `side`. */
+  /** Builds the credentials that this node sends as `side`. */
   evidence({ binding }: LinkProof, side: Side): Evidence {
     const { secrets } = this.#trust;
     const proofs = secrets.map((secret) => proofOf(secret, binding, side)).join(',');
@@ -155,7 +152,7 @@ export class PeerNet {
     return { proofs, vouchers };
   }
 
-  /** Of a greeting that was sent as `side`. */
+  /** Verifies the credentials that a peer sent as `side`. */
   examine(link: LinkProof, greeting: Evidence & { nodeId: string }, side: Side): Proven {
     const given = greeting.proofs.split(',', PROOFS_MAX);
     const proves = (secret: string): boolean => {
@@ -175,7 +172,7 @@ export class PeerNet {
     return own === null ? recorded : [own, ...this.#known.vouchersFor(own.by)];
   }
 
-  /** Stops at the first statement that is not valid. */
+  /** Follows the voucher chain up to the first invalid signature. */
   #vouchedBy(nodeId: string, key: string, vouchers: string): string[] {
     const found: string[] = [];
     let about = key;
@@ -191,7 +188,7 @@ export class PeerNet {
   }
 }
 
-/** What is signed to say that the member `id` has `key`. */
+/** The text that a voucher signs. */
 export function voucherText(id: string, key: string): string {
   return `${id} ${key}`;
 }

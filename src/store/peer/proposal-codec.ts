@@ -75,7 +75,7 @@ export function decodeProposal(body: Buffer): ForwardedBatch | string {
   const own = reader.at;
   const sum = reader.u32();
   const payload = reader.rest();
-  if (!reader.ok || count === 0) return 'proposal cut short';
+  if (!reader.ok || count === 0) return 'truncated proposal';
   // The payload is covered too: nothing else would detect damage to a client's write.
   if (sum !== crc32(payload, crc32(body.subarray(0, own)))) return 'proposal with a wrong CRC';
   return { incarnation, runs, payload };

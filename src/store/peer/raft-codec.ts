@@ -28,7 +28,7 @@ type PeerEntry = Entry<LoggedRecord>;
 type SentType = Exclude<MessageType, 'snapshot'>;
 type Field = number | boolean | string;
 
-/** `read` takes the fields in the order in which `fields` gives them. */
+/** `read` must consume the fields in the order that `fields` returns them. */
 interface Layout<M> {
   readonly code: number;
   fields(message: M): readonly Field[];
@@ -133,7 +133,7 @@ for (const layout of Object.values(LAYOUTS)) BY_CODE[layout.code] = layout;
 
 /** The frame of a message, as buffers to write in order. */
 export function encodeRaft(message: PeerMessage): Buffer[] {
-  assert(message.type !== 'snapshot', 'a snapshot has a connection of its own');
+  assert(message.type !== 'snapshot', 'snapshots must use a bulk connection');
   const layout: Layout<PeerMessage> = LAYOUTS[message.type];
   const fields = layout.fields(message);
   const entries = message.type === 'append' ? message.entries : [];
@@ -165,10 +165,10 @@ function bytesOf(field: Field): number {
   return typeof field === 'boolean' ? 1 : 1 + field.length;
 }
 
-/** Decodes one record to an entry, or says what is wrong. */
+/** Decodes one record to an entry, or returns an error message. */
 export type EntryDecoder = (bytes: Buffer) => PeerEntry | string;
 
-/** Decodes a frame body, or says what is wrong. */
+/** Decodes a frame body, or returns an error message. */
 export function decodeRaft(
   body: Buffer,
   from: string,
@@ -191,8 +191,8 @@ export function decodeRaft(
     const fault = checkAppend(Object.assign(message, { entries }));
     if (fault !== null) return fault;
   }
-  if (!reader.ok) return `${type} message cut short or with a number out of range`;
-  if (reader.left > 0) return `${type} message with ${reader.left} bytes too many`;
+  if (!reader.ok) return `${type} message is truncated or has a number out of range`;
+  if (reader.left > 0) return `${type} message has ${reader.left} trailing bytes`;
   return message;
 }
 
@@ -212,7 +212,7 @@ function decodeEntries(
   const entries: PeerEntry[] = [];
   for (const length of lengths) {
     const entry = decodeEntry(reader.bytes(length));
-    if (!reader.ok) return 'append with entries cut short';
+    if (!reader.ok) return 'append with truncated entries';
     if (typeof entry === 'string') return `append with a damaged entry: ${entry}`;
     entries.push(entry);
   }

@@ -1,5 +1,5 @@
-// Counts refused connections and data of other nodes by cause, for metrics, and logs them at most
-// once a minute for each cause and source. The number of sources is limited.
+// Counts rejected peer connections and messages by cause, for metrics. Logs at most one line per
+// minute for each cause and source, and tracks a bounded number of sources.
 
 import { splitHostPort } from '../../base/host-port.js';
 import type { Clock } from '../../platform/clock.js';
@@ -8,8 +8,8 @@ import type { Clock } from '../../platform/clock.js';
  * Causes:
  *
  * - cluster: a node of another cluster.
- * - identity: a removed UUID, or another UUID than the id has in the roster.
- * - key: the node does not have the key of the member that it says it is, or not the secret.
+ * - identity: a removed UUID, or a UUID that differs from the roster's.
+ * - key: a wrong member key or cluster secret.
  * - stranger: not a member, or not the expected one.
  * - version: another protocol version.
  * - greeting: an invalid handshake.
@@ -27,7 +27,7 @@ export type RefusalCause = (typeof REFUSAL_CAUSES)[number];
 
 export type RefusalCounts = { readonly [cause in RefusalCause]: number };
 
-/** Least time between two lines for the same cause and source. */
+/** Minimum interval between log lines for the same cause and source. */
 const QUIET_MS = 60_000;
 const SOURCES_MAX = 64;
 
@@ -43,7 +43,6 @@ export class PeerRefusals {
   readonly #counts = new Map<RefusalCause, number>();
   readonly #sources = new Map<string, Source>();
 
-  /** `say` writes a line to the log. */
   constructor(clock: Clock, say: (text: string) => void) {
     this.#clock = clock;
     this.#say = say;
@@ -63,7 +62,7 @@ export class PeerRefusals {
       known.unsaid++;
       return;
     }
-    const more = known.unsaid === 0 ? '' : ` (${known.unsaid} similar ones since the last line)`;
+    const more = known.unsaid === 0 ? '' : ` (${known.unsaid} similar messages suppressed)`;
     known.saidAt = now;
     known.unsaid = 0;
     this.#say(`${text}${more}`);

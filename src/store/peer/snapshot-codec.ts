@@ -27,7 +27,7 @@ export interface SnapshotBegin {
 
 const PROGRESS_BYTES = 8;
 
-/** Whether the received part of one can be continued with the other. */
+/** True if a partial transfer of `a` can be resumed from `b`. */
 export function isSameSnapshot(a: SnapshotBegin, b: SnapshotBegin): boolean {
   return (
     a.meta.index === b.meta.index &&
@@ -55,7 +55,7 @@ export function decodeBegin(body: Buffer): SnapshotBegin | string {
       return { term: begin.term, meta: { index, term, membership }, bytes, checksum };
     }
   } catch {
-    // Malformed.
+    // Reported as malformed below.
   }
   return 'malformed snapshot header';
 }
@@ -100,8 +100,8 @@ export function encodeVerdict(reason: string): Buffer {
 export function decodeVerdict(body: Buffer): string {
   try {
     const { reason } = JSON.parse(body.toString('utf8')) as { reason: unknown };
-    return typeof reason === 'string' ? reason : 'malformed verdict';
+    return typeof reason === 'string' ? reason : 'malformed snapshot acknowledgement';
   } catch {
-    return 'malformed verdict';
+    return 'malformed snapshot acknowledgement';
   }
 }

@@ -1,6 +1,6 @@
-// The frame that tells how many clients of the sender subscribe to what: u8 fresh (1: what it told
-// before counts no more), u32 number of names, for each u8 kind, u32 subscribers, u32 length, and
-// the name, then a CRC of all that.
+// The frame that reports the sender's Pub/Sub subscriber counts: u8 fresh (1: discard earlier
+// counts), u32 number of names, then per name {u8 kind, u32 subscribers, u32 length, name}, and a
+// CRC.
 
 import { crc32 } from '../../platform/checksum.js';
 import { FieldReader, FieldWriter } from './fields.js';
@@ -13,7 +13,7 @@ export interface SubscriberCount {
   readonly kind: CountedSubscription;
   /** Latin1. */
   readonly name: string;
-  /** 0 when nobody subscribes any more. */
+  /** 0 after the last subscriber has left. */
   readonly count: number;
 }
 
@@ -42,7 +42,7 @@ export function encodeSubscribers({ fresh, counts }: SubscriberNote): Buffer {
   return frame;
 }
 
-/** Decodes a frame body, or says what is wrong. */
+/** Decodes a frame body, or returns an error message. */
 export function decodeSubscribers(body: Buffer): SubscriberNote | string {
   const reader = new FieldReader(body);
   const fresh = reader.u8();

@@ -38,10 +38,7 @@ import type {
   SnapshotMeta,
 } from './types.js';
 
-/**
- * Upper limit for the wait after the connection to the leader closed, as a part of the election
- * timeout.
- */
+/** Maximum election delay after the leader disconnects, as a fraction of the election timeout. */
 const LINK_DOWN_TIMEOUT = 1 / 4;
 
 export class RaftCore<B> {
@@ -119,8 +116,8 @@ export class RaftCore<B> {
   }
 
   /**
-   * This node leads and the membership in force is final: committed, not joint, and followed by a
-   * committed entry of this term, so that no earlier change can still take effect.
+   * True if this node is the leader and no membership change can still take effect: the current
+   * membership is committed and not joint, and an entry of this term is committed.
    */
   get membershipSettled(): boolean {
     const { role, memberships, commitIndex, termStart } = this.#state;
@@ -132,7 +129,7 @@ export class RaftCore<B> {
     return this.#state.admission;
   }
 
-  /** Votes in this node's last won election. */
+  /** Votes received in the last election that this node won. */
   get votesGranted(): number {
     return this.#state.votesGranted;
   }
@@ -208,7 +205,8 @@ export class RaftCore<B> {
     }
     state.electionElapsed++;
     if (state.electionElapsed < state.electionTimeout) return;
-    // The candidate's own vote is not durable yet. A new campaign would need another one.
+    // The candidate's own vote is not durable yet. A new campaign would only add another disk
+    // write.
     if (state.role === 'candidate' && !state.votes.has(state.id)) return;
     if (state.promotable) {
       campaign(state);
@@ -231,9 +229,9 @@ export class RaftCore<B> {
   }
 
   /**
-   * Leader: changes the voters and learners, through joint consensus if more than one voter
-   * changes; the core ends the joint membership itself. `roster` describes the members, by default
-   * as now. Returns the first entry of the change, or why nothing was appended.
+   * Leader: changes the voters and learners. If more than one voter changes, the core enters and
+   * later leaves joint consensus. Returns the first entry of the change, or the reason for refusing
+   * it.
    */
   proposeMembership(
     voters: readonly string[],
@@ -254,7 +252,7 @@ export class RaftCore<B> {
     return appendMembership(state, stepTowards(current, target));
   }
 
-  /** The answer is in Ready.reads. */
+  /** Requests a read index. The result arrives in Ready.reads. */
   readIndex(id: number): void {
     const state = this.#state;
     let taken = false;
@@ -335,8 +333,9 @@ export class RaftCore<B> {
   }
 
   /**
-   * A snapshot of this node at meta.index is durable: removes entries before `keepFrom` from
-   * memory, by default all that the snapshot contains. Entries kept save slow followers a snapshot.
+   * Call when a local snapshot is durable. Removes entries before `keepFrom` from memory, by
+   * default all that the snapshot covers. Retained entries let slow followers catch up without a
+   * snapshot.
    */
   compact(meta: SnapshotMeta, keepFrom: number = meta.index + 1): void {
     const state = this.#state;
@@ -416,7 +415,7 @@ export class RaftCore<B> {
     const state = this.#state;
     const waited = may && !state.mayBootstrap && state.log.lastIndex === 0 && state.leader === '';
     state.mayBootstrap = may;
-    // Nobody can lead yet, so the wait only keeps the members from campaigning together.
+    // No leader can exist yet, so the delay only needs to avoid a split vote.
     if (waited) shortenElectionTimer(state, state.config.electionTicks / 2);
   }
 
@@ -445,7 +444,7 @@ export class RaftCore<B> {
     if (this.#state.fault === '') campaign(this.#state);
   }
 
-  /** The work of this turn for the driver; null when there is none. */
+  /** Returns the driver's pending work, or null. */
   takeReady(): Ready<B> | null {
     return this.#reporter.take();
   }

@@ -39,7 +39,7 @@ export function candidateDurable<B>(state: RaftState<B>): void {
   count(state, state.id, true);
 }
 
-/** Granting a pre-vote is no commitment and changes nothing but timers. */
+/** A pre-vote is not binding, and changes only timers. */
 export function onPreVote<B>(state: RaftState<B>, message: VoteRequest): void {
   const granted =
     message.term > state.term &&

@@ -79,7 +79,7 @@ const FROM_MEMBERS_ONLY: ReadonlySet<MessageType> = new Set([
 
 const FROM_LEADER: ReadonlySet<MessageType> = new Set(['append', 'heartbeat', 'snapshot']);
 
-/** No real cluster reaches it; a larger value could exhaust the safe integers. */
+/** No real cluster reaches this term. A larger one could overflow the safe integer range. */
 const TERM_MAX = 2 ** 52;
 
 /** Asserts that each role has a handler for each message type. */
@@ -115,7 +115,7 @@ export function dispatch<B>(state: RaftState<B>, message: Message<B>): void {
   handler(state, message);
 }
 
-/** Changes to the newer term of the message where it counts. False: ignore the message. */
+/** Adopts the message's higher term, except for pre-votes. Returns false to drop the message. */
 function adoptTerm<B>(state: RaftState<B>, message: Message<B>): boolean {
   if (message.type === 'preVote') return true;
   if (message.type === 'preVoteResponse' && message.granted) return true;

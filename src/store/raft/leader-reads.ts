@@ -31,7 +31,7 @@ export function onReadIndex<B>(state: RaftState<B>, message: ReadIndexRequest): 
   else if (!state.leaderReads.add({ from, id })) state.answerRead(from, id, -1);
 }
 
-/** Whether this node and `other` are a majority: no leader is elected without one of them. */
+/** True if this node and `other` form a quorum, so no leader can be elected without one of them. */
 function isMajorityWith<B>(state: RaftState<B>, other: string): boolean {
   const confirms = ({ id }: Progress): number => (id === state.id || id === other ? 1 : 0);
   return jointIndex(state.voters.map(confirms), state.outgoing.map(confirms)) === 1;
@@ -52,9 +52,9 @@ export function startReadRound<B>(state: RaftState<B>): void {
 }
 
 /**
- * Only as many voters as the round needs, first those that answered the latest rounds. In a joint
- * membership, all voters. askRemainingVoters() asks the rest if the round stays open for a whole
- * tick.
+ * Picks just enough voters for a quorum, preferring those that answered most recently. In joint
+ * consensus it picks all voters. askRemainingVoters() asks the rest if the round stays open for a
+ * whole tick.
  */
 function roundTargets<B>(state: RaftState<B>): readonly Progress[] {
   const others = state.voters.filter((peer) => peer.id !== state.id);

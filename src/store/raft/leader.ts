@@ -1,5 +1,4 @@
-// What only a leader does: proposals, acknowledgements, heartbeats, the quorum check, and
-// membership changes.
+// Leader logic: proposals, acknowledgements, heartbeats, the quorum check and membership changes.
 
 import { askRemainingVoters, openRound } from './leader-reads.js';
 import { continueTransfer, expireTransfer, stepDownRemoved } from './leadership-transfer.js';
@@ -105,7 +104,7 @@ export function leaderTick<B>(state: RaftState<B>): void {
   }
 }
 
-/** More of the leader's own log is durable. */
+/** Call when the leader's durable index advances. */
 export function leaderDurable<B>(state: RaftState<B>): void {
   const self = state.progress.get(state.id);
   if (self?.acknowledge(state.durability.index)) afterProgress(state);

@@ -41,9 +41,9 @@ export function expireTransfer<B>(state: RaftState<B>): boolean {
 }
 
 /**
- * Ends the leadership of a node that a committed membership no longer contains. If no successor
- * has the whole log yet, the node leads on until one has, at most for an election timeout: clients
- * wait less than for an ordinary election.
+ * Steps down after a committed membership change has removed this leader. It first waits up to an
+ * election timeout for a successor to catch up, because a transfer is faster than an ordinary
+ * election.
  */
 export function stepDownRemoved<B>(state: RaftState<B>): void {
   for (const peer of state.peers) sendHeartbeat(state, peer, 0);

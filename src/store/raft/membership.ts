@@ -12,7 +12,7 @@ export function isJoint(membership: Membership): boolean {
   return membership.outgoing.length > 0;
 }
 
-/** A membership never changes, and its members are asked for many times a second. */
+/** Cache for allMembers(), which is called often. Memberships are immutable. */
 const MEMBERS = new WeakMap<Membership, readonly string[]>();
 
 /** All members, sorted and without duplicates. */

@@ -6,7 +6,7 @@ import type { Roster, RosterMember } from './types.js';
 
 export const DEFAULT_PRIORITY = 1;
 
-/** A `spare` is a read replica that the leader promotes when it needs a voter. A `replica` stays. */
+/** The leader promotes a `spare` when it needs a voter, but never promotes a `replica`. */
 export type WantedRole = 'voter' | 'spare' | 'replica';
 
 export interface MemberPlacement {

@@ -20,7 +20,7 @@ export class Progress {
   next: number;
   /** A message arrived since the last quorum check. */
   recentlyActive = false;
-  /** A message arrived in the interval before that check. */
+  /** A message arrived in the previous quorum-check interval. */
   wasActive = false;
   /** In probe: an append was sent. The next response to it or to a heartbeat allows another. */
   paused = false;
@@ -71,7 +71,7 @@ export class Progress {
     }
   }
 
-  /** The member has `index` durably. False if that was known. */
+  /** Records that `index` is durable on the member. Returns true if `match` advanced. */
   acknowledge(index: number): boolean {
     if (index <= this.match) return false;
     this.match = index;

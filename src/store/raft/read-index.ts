@@ -42,7 +42,7 @@ export class LeaderReads {
     return this.#rounds.length > 0;
   }
 
-  /** To be called at each tick. Whether a round that was open at the last tick still is. */
+  /** Call once per tick. True if a round has been open since the previous tick. */
   isLate(): boolean {
     const oldest = this.#rounds.peek()?.number ?? Number.POSITIVE_INFINITY;
     const late = oldest <= this.#roundAtTick;
@@ -50,7 +50,7 @@ export class LeaderReads {
     return late;
   }
 
-  /** False if there are too many. */
+  /** Returns false if the queue is full. */
   add(request: ReadRequest): boolean {
     if (this.#pending >= PENDING_READS_MAX) return false;
     this.#collecting.push(request);
@@ -124,7 +124,7 @@ export class ForwardedReads {
     return this.#collecting.length > 0;
   }
 
-  /** False if there are too many. */
+  /** Returns false if the queue is full. */
   add(read: number): boolean {
     if (this.#pending >= PENDING_READS_MAX) return false;
     this.#collecting.push(read);

@@ -46,12 +46,12 @@ export class ReadLease {
     if (now > this.#clock) this.#clock = now;
   }
 
-  /** Member: the promise is in force: the node neither votes for others nor campaigns. */
+  /** Follower: true while the promise forbids voting and campaigning. */
   get promised(): boolean {
     return this.#clock < this.#promisedUntil;
   }
 
-  /** Member: renews the promise. */
+  /** Follower: renews the promise. */
   promise(): void {
     if (this.#config !== null) this.#promisedUntil = this.#clock + this.#config.promiseMs;
   }

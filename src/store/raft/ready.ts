@@ -1,5 +1,5 @@
-// What the core asks of its driver after each turn, and the reporter that puts it together. The
-// reporter remembers what it reported last, so that only changes are reported.
+// Ready describes the driver's work after each turn. Reporter builds it from the changes since the
+// previous Ready.
 
 import { startReadRound } from './leader-reads.js';
 import type { Message } from './messages.js';
@@ -56,7 +56,7 @@ export interface Ready<B> {
   readonly fault: string;
 }
 
-/** What a turn reports besides the outbox. */
+/** The fields of Ready that do not come from the outbox. */
 type Turn<B> = Pick<
   Ready<B>,
   'hardState' | 'entries' | 'token' | 'change' | 'admitted' | 'commitIndex'

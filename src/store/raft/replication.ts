@@ -128,9 +128,8 @@ function sendEmpty<B>(state: RaftState<B>, peer: Progress): void {
 }
 
 /**
- * Tells the commit index to members that have not been told it, because their acknowledgements are
- * on the way. The leader does so before it is busy for long: then they apply the same entries
- * meanwhile, and not after it.
+ * Builds commit notifications for peers whose acknowledgements are still in flight. The leader
+ * sends them before a long command, so that followers apply the command in parallel with it.
  */
 export function commitNotices<B>(state: RaftState<B>): readonly Append<B>[] {
   const { commitIndex, log } = state;
@@ -138,7 +137,7 @@ export function commitNotices<B>(state: RaftState<B>): readonly Append<B>[] {
   for (const peer of state.peers) {
     const prevIndex = peer.next - 1;
     const prevTerm = log.termAt(prevIndex);
-    // A member that is further behind than the log in memory has other work.
+    // Skip peers that already know the commit index or are still catching up.
     if (peer.state !== 'replicate' || peer.sentCommit >= commitIndex || prevTerm < 0) continue;
     peer.sentCommit = Math.min(commitIndex, prevIndex);
     notices.push(appendTo(state, peer, prevIndex, prevTerm, NO_ENTRIES));

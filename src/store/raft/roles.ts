@@ -78,8 +78,8 @@ export function restartElectionTimer<B>(state: RaftState<B>): void {
   const ticks = state.config.electionTicks;
   state.electionElapsed = 0;
   state.shortTimeout = false;
-  // The only voter need not wait. A candidate must, or a slow disk would cause one term after
-  // another.
+  // A sole voter campaigns immediately. A candidate still waits, or a slow disk would keep
+  // increasing the term.
   const alone = state.soleVoter && state.role === 'follower';
   state.electionTimeout = alone ? 1 : ticks + state.rng.below(ticks);
 }
@@ -125,7 +125,7 @@ export function trackMembers<B>(state: RaftState<B>): void {
 function setLeader<B>(state: RaftState<B>, leader: string): void {
   if (state.leader === leader) return;
   state.leader = leader;
-  // Another leader needs a majority, so the voters are not lost.
+  // Another node won a quorum, so the voters are alive: cancel the disaster recovery.
   if (leader !== '' && leader !== state.id) state.recovery = null;
   state.forwardedReads.refuseAll((id) => state.answerRead(state.id, id, -1));
 }

@@ -1,7 +1,6 @@
-// Who the members are: for each id the UUID of its data directory, its key and its Raft address,
-// the cluster's id, and the UUIDs and keys that were removed. These stay in the roster for ever, so
-// that an old data directory cannot rejoin. Each membership carries a roster, so it takes effect
-// when appended and is undone by truncation.
+// The roster holds the cluster ID and each member's UUID, key and Raft address. It also keeps
+// removed UUIDs and keys permanently, so that an old data directory cannot rejoin. Each membership
+// carries a roster, which takes effect when appended and is undone by truncation.
 
 import { BASE_LEVEL } from '../../base/feature-levels.js';
 import type { Roster, RosterMember, Voucher } from './types.js';
@@ -15,7 +14,7 @@ export const NO_ROSTER: Roster = {
   vouchers: [],
 };
 
-/** A member that is away for longer cannot tell who the present members are. */
+/** A member that misses more key changes than this cannot verify newer members by voucher. */
 const VOUCHERS_MAX = 64;
 
 /** The roster of a configured membership: ids and addresses, no UUIDs yet. */
@@ -39,7 +38,7 @@ export function uuidOf(roster: Roster, id: string): string {
   return rosterMember(roster, id)?.uuid ?? '';
 }
 
-/** Adds the member or replaces the one with its id, whose UUID is then removed for good. */
+/** Adds or replaces a member. A replaced UUID or key is banned permanently. */
 export function withMember(roster: Roster, member: RosterMember): Roster {
   const before = rosterMember(roster, member.id);
   const others = roster.members.filter(({ id }) => id !== member.id);
@@ -53,8 +52,8 @@ export function withMember(roster: Roster, member: RosterMember): Roster {
 }
 
 /**
- * Keeps only these ids. The UUIDs and keys of the others are removed for good. One that was never
- * seen has none, and leaves its id: the roster shows that somebody was removed.
+ * Keeps only `ids`, and permanently bans the other members' UUIDs and keys. A member that never
+ * connected has no UUID, so its ID records the removal instead.
  */
 export function keepOnly(roster: Roster, ids: readonly string[]): Roster {
   const members = roster.members.filter(({ id }) => ids.includes(id));
@@ -73,7 +72,7 @@ export function withVouchers(roster: Roster, vouchers: readonly Voucher[]): Rost
   return { ...roster, vouchers: [...vouchers, ...roster.vouchers].slice(0, VOUCHERS_MAX) };
 }
 
-/** Who vouches for this key, who vouches for the key of that leader, and so on. */
+/** Returns the voucher chain for `key`: its voucher, the signer's voucher, and so on. */
 export function vouchersFor({ vouchers }: Roster, key: string): Voucher[] {
   const chain: Voucher[] = [];
   const next = (about: string) => vouchers.find((each) => each.key === about);
@@ -83,7 +82,7 @@ export function vouchersFor({ vouchers }: Roster, key: string): Voucher[] {
   return chain;
 }
 
-/** Whether both describe the same members; the vouchers do not count. */
+/** Compares two rosters, ignoring vouchers. */
 export function sameRoster(a: Roster, b: Roster): boolean {
   if (a === b) return true;
   if (a.clusterId !== b.clusterId || a.removed.length !== b.removed.length) return false;
@@ -99,7 +98,7 @@ function sameRow(a: RosterMember, b: RosterMember): boolean {
   return same && sameRole && samePlace;
 }
 
-/** The list with those that are new and not empty. */
+/** Appends the non-empty values that `list` does not contain yet. */
 function joined(list: readonly string[], ...more: (string | undefined)[]): readonly string[] {
   const news = more.filter((each): each is string => !!each && !list.includes(each));
   return news.length === 0 ? list : [...list, ...news];

@@ -75,7 +75,7 @@ export class RaftState<B> {
 
   /** Candidate: the votes received so far. */
   readonly votes = new Map<string, boolean>();
-  /** Votes in this node's last won election. */
+  /** Votes received in the last election that this node won. */
   votesGranted = 0;
   /** Candidate: the campaign was requested by the leader. */
   transferCampaign = false;

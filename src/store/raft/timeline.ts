@@ -29,7 +29,7 @@ export interface Timeline {
   readonly lost: readonly string[];
 }
 
-/** Bounds the size of a greeting. An even older timeline is treated as a rival. */
+/** Bounds the handshake size. An older ancestor is treated as a conflicting timeline. */
 const ANCESTORS_MAX = 32;
 
 export function ancestorsAfter(parent: Timeline | undefined): readonly string[] {

@@ -43,11 +43,11 @@ export interface RosterMember {
    * time.
    */
   readonly uuid: string;
-  /** Fingerprint of the member's public key; empty as long as the UUID is. */
+  /** Fingerprint of the member's public key; empty until the member first connects. */
   readonly key: string;
   /** `host:port` for the other members. */
   readonly address: string;
-  /** A learner becomes a voter when it has caught up. */
+  /** If true, a learner is promoted to voter once it has caught up. */
   readonly promote: boolean;
   /** These three exist from ZONES_LEVEL on; see placement.ts. */
   readonly spare?: true;
@@ -55,7 +55,7 @@ export interface RosterMember {
   readonly priority?: number;
 }
 
-/** Who the members are; see roster.ts. Sorted by id. */
+/** Member identities, sorted by ID; see roster.ts. */
 export interface Roster {
   /** Empty until the first leader creates it. */
   readonly clusterId: string;
@@ -74,7 +74,7 @@ export interface Roster {
   readonly replication?: number;
 }
 
-/** A leader's statement that a member has a certain key, signed with the leader's own. */
+/** A leader's signed statement that a member owns a key. */
 export interface Voucher {
   readonly id: string;
   readonly key: string;
@@ -93,10 +93,7 @@ export interface Voucher {
  */
 export type Admission = 'new' | 'joining' | 'admitted';
 
-/**
- * Who votes and who only receives the log. While voters change, a majority of `voters` and one of
- * `outgoing` are needed.
- */
+/** The voters and learners. Joint consensus needs a quorum of both `voters` and `outgoing`. */
 export interface Membership {
   readonly voters: readonly string[];
   readonly outgoing: readonly string[];
@@ -139,7 +136,7 @@ export interface RaftConfig {
    * when nothing is uncommitted.
    */
   readonly uncommittedBytesMax: number;
-  /** Without it each linearizable read confirms leadership with a round of heartbeats. */
+  /** If unset, each linearizable read confirms leadership with a round of heartbeats. */
   readonly lease?: LeaseConfig;
 }
 
@@ -180,7 +177,7 @@ export interface BulkProgress {
   readonly hint: number;
   /** Appends refused by the peer so far. */
   readonly refusals: number;
-  /** Last entry that the core does not have. */
+  /** The last entry that is no longer in memory. */
   readonly base: number;
   readonly commitIndex: number;
 }

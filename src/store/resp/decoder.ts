@@ -1,11 +1,9 @@
-// Finds commands in the bytes of one untrusted connection: RESP arrays of bulk strings, and inline
-// commands. The result is offsets: arguments become strings only on request, and the raw bytes go
-// to the log as they are.
+// Incremental parser for RESP and inline commands from an untrusted connection. It produces
+// offsets: arguments become strings only on demand, and the raw bytes go to the log unchanged.
 //
-// Each byte is read a bounded number of times, however the input is divided. Bytes of a command
-// that was returned never change. The memory for an incomplete command grows with the bytes that
-// arrive, whatever length is announced. Nothing is decoded after an error. Input never makes it
-// throw.
+// Parsing takes linear time however the input is split. The bytes of a returned command never
+// change. An incomplete command uses memory in proportion to the bytes received, not the declared
+// length. The parser stops at the first error, and never throws on bad input.
 
 import { latin1 } from '../../base/latin1.js';
 import { splitQuoted } from '../../base/quoted-words.js';
@@ -13,7 +11,7 @@ import { DEFAULT_LIMITS, type RequestLimits } from './limits.js';
 import { encodeCommand } from './request.js';
 import { WaitingInput } from './waiting-input.js';
 
-/** What `next` found. */
+/** Results of next(). */
 export const NEED_MORE = 0;
 export const COMMAND = 1;
 export const FAULT = 2;
@@ -30,14 +28,14 @@ const ZERO = 48;
 const STEP = 1024;
 /** Bytes reserved for what follows an argument that is not the last. */
 const SLACK = 1024;
-/** An announced argument gets this many times the memory that has arrived of the command. */
+/** The buffer for an incomplete command grows to at most this multiple of the bytes received. */
 const GROWTH = 4;
 /** A larger array of offsets is not kept between commands. */
 const OFFSETS_KEPT = 2048;
 /** A length with more digits is refused. */
 const DIGITS_MAX = 10;
 
-/** What `#length` returns instead of a length: the line has not ended, or `fault` is set. */
+/** Sentinel results of #length(). REFUSED also sets `fault`. */
 const UNFINISHED = -1;
 const REFUSED = -2;
 const NEGATIVE = -3;
@@ -61,9 +59,9 @@ export class RequestDecoder {
   /** Bytes received; those before #at are decoded. */
   #input: Buffer = EMPTY;
   #at = 0;
-  /** What arrived behind #input; null for nothing. */
+  /** Input queued behind #input, if any. */
   #waiting: WaitingInput | null = null;
-  /** A buffer of its own for an incomplete command, of which #filled bytes have arrived. */
+  /** Reassembly buffer for an incomplete command; #filled bytes are in use. */
   #assembly: Buffer | null = null;
   #filled = 0;
 
@@ -73,11 +71,11 @@ export class RequestDecoder {
   #expected = 0;
   /** Arguments complete so far. */
   #done = 0;
-  /** Length of the argument whose body is next; -1 when its header is. */
+  /** Length of the current argument; -1 until its header is parsed. */
   #bulk = -1;
-  /** No line end before here. */
+  /** Position at which the search for a line ending resumes. */
   #scanned = 0;
-  /** Where a length line ended. */
+  /** End of the last length line parsed. */
   #lineEnd = 0;
 
   constructor(limits: RequestLimits = DEFAULT_LIMITS) {
@@ -89,12 +87,12 @@ export class RequestDecoder {
     return this.#input.length - this.#at + this.#filled + this.waiting;
   }
 
-  /** Bytes of them that arrived while others were not decoded yet. */
+  /** Bytes queued behind the chunk that is being decoded. */
   get waiting(): number {
     return this.#waiting === null ? 0 : this.#waiting.bytes;
   }
 
-  /** Bytes of memory reserved for an incomplete command, and for what waits. */
+  /** Memory used by the incomplete command and the queued input, in bytes. */
   get reserved(): number {
     return (this.#assembly === null ? 0 : this.#assembly.length) + this.waiting;
   }
@@ -110,8 +108,8 @@ export class RequestDecoder {
   }
 
   /**
-   * Copies bytes that wait for others, or that belong to the argument that is arriving and do not
-   * complete it. False if they must be given to `feed`.
+   * Copies a borrowed chunk if it would be queued anyway, or lies within an incomplete argument.
+   * Returns false if the chunk must go through feed().
    */
   absorb(lent: Buffer): boolean {
     if (!this.#isUsedUp) {
@@ -166,7 +164,7 @@ export class RequestDecoder {
     return NEED_MORE;
   }
 
-  /** Takes out what was not decoded yet; `found`: with the command that was found last. */
+  /** Removes and returns the undecoded input. If `found`, it includes the last decoded command. */
   takeRest(found: boolean): Buffer {
     const parts = [
       found ? this.chunk.subarray(this.start, this.end) : EMPTY,
@@ -276,7 +274,7 @@ export class RequestDecoder {
     }
   }
 
-  /** How many bytes of the incomplete command to have before it is parsed again. */
+  /** Bytes of the incomplete command to collect before parsing resumes. */
   #wanted(): number {
     if (this.#bulk >= 0) return this.#position + this.#bulk + 2;
     return this.#filled + STEP;
@@ -356,7 +354,7 @@ export class RequestDecoder {
     return COMMAND;
   }
 
-  /** `$n`, or UNFINISHED or REFUSED. */
+  /** Parses `$n`. Returns n, UNFINISHED or REFUSED. */
   #bulkLength(bytes: Buffer, begin: number, at: number, limit: number): number {
     if (at >= limit) return UNFINISHED;
     const mark = bytes[at]!;
@@ -399,7 +397,7 @@ export class RequestDecoder {
     return length;
   }
 
-  /** The number of the length line at `at`: canonical decimal, CR LF. Sets #lineEnd. */
+  /** Parses the length line at `at` (a canonical decimal and CRLF), and sets #lineEnd. */
   #length(
     bytes: Buffer,
     begin: number,
@@ -434,7 +432,7 @@ export class RequestDecoder {
     return negative ? NEGATIVE : value;
   }
 
-  /** A length line without a valid length: as in Redis, refused when it ends or gets too long. */
+  /** Like Redis, rejects an invalid length line only once it ends or gets too long. */
   #refuseLine(
     bytes: Buffer,
     begin: number,

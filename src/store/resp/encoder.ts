@@ -31,12 +31,12 @@ export type Protocol = 2 | 3;
  * string object for each of them, which takes several times as long.
  */
 const APPEND_LIMIT = 16;
-/** Elements of a list that is never joined to one string. */
+/** Lists with at least this many elements are encoded as buffers instead of one string. */
 const LONG_LIST = 10_000;
-/** Where the elements of a long list are put together. */
+/** Size of the scratch buffer for encoding long lists. */
 const SCRATCH_BYTES = 64 * 1024;
 const scratch = Buffer.allocUnsafeSlow(SCRATCH_BYTES);
-/** Longer elements are not copied to it. */
+/** Longer elements bypass the scratch buffer. */
 const COPIED_MAX = 4096;
 /** Shorter texts are copied in JavaScript, since a call into C++ costs more. */
 const SHORT = 48;
@@ -178,8 +178,8 @@ function encodeMany(items: readonly Reply[], protocol: Protocol): string {
 }
 
 /**
- * The bytes of a reply that is a list with many elements; null for any other, which encodeReply
- * encodes. Joining the parts of a very long one to a string would take as long again.
+ * Encodes a long list as buffers, because joining it into a string would double the time. Returns
+ * null for other replies; use encodeReply() for those.
  */
 export function encodeLongList(reply: Reply, protocol: Protocol): Buffer[] | null {
   if (reply instanceof EncodedList) {
@@ -197,8 +197,8 @@ export function encodeLongList(reply: Reply, protocol: Protocol): Buffer[] | nul
 }
 
 /**
- * Calls `take` with one part after the other; bytes are valid during the call. Between elements
- * the scratch buffer is free: an element may be a long list itself.
+ * Passes each encoded part to `take`; a Buffer is valid only during the call. The scratch buffer is
+ * flushed before a nested list, which may need it too.
  */
 function writeItems(
   items: readonly Reply[],
@@ -226,11 +226,11 @@ function writeItems(
   take(scratch.subarray(0, at));
 }
 
-/** Whether a reply has at most COPIED_MAX characters, and is none that needs the scratch buffer. */
+/** True for a scalar reply that is short enough to copy into the scratch buffer. */
 function isShort(item: Reply): boolean {
   if (typeof item === 'string') return item.length <= COPIED_MAX;
   if (typeof item !== 'object' || item === null) return true;
-  // A transaction may have a million of them.
+  // The reply to EXEC may contain a million simple strings.
   return item instanceof SimpleString && item.text.length <= COPIED_MAX;
 }
 

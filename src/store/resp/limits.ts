@@ -2,25 +2,22 @@
 // proto-max-bulk-len, client-query-buffer-limit and constants.
 
 export interface RequestLimits {
-  /** Arguments of one command. */
+  /** Maximum number of arguments in a command. */
   readonly argumentsMax: number;
-  /** One argument. */
+  /** Maximum size of an argument. */
   readonly bulkMax: number;
-  /** An inline command, and a length line that does not end. */
+  /** Maximum size of an inline command or an unterminated length line. */
   readonly lineMax: number;
-  /** One whole command. */
+  /** Maximum size of a whole command. */
   readonly commandMax: number;
-  /** The first two, while the connection has not authenticated. */
+  /** Stricter limits that apply before authentication. */
   readonly unauthenticatedArgumentsMax: number;
   readonly unauthenticatedBulkMax: number;
 }
 
 const MIB = 1024 * 1024;
 
-/**
- * The longest string of V8 has 2^29 - 24 characters: an argument must fit, with the header of a
- * reply.
- */
+/** An argument plus a reply header must fit in V8's maximum string length of 2^29 - 24. */
 export const LONGEST_BULK = 512 * MIB - 1024;
 
 export const DEFAULT_LIMITS: RequestLimits = {

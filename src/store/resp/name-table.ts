@@ -1,5 +1,5 @@
-// Finds a row by the bytes of its name in any case, without making a string. A hash table with open
-// addressing, at most half full, that never changes after it was built.
+// Case-insensitive lookup by name bytes, without allocating a string. The table is immutable, uses
+// open addressing, and is at most half full.
 
 import { assert } from '../../base/assert.js';
 
@@ -38,7 +38,7 @@ export class NameTable<T> {
 
   #insert(name: string, row: T): void {
     const bytes = Buffer.from(name, 'latin1');
-    assert(this.find(bytes, 0, bytes.length) === null, `${name} is in the table once`);
+    assert(this.find(bytes, 0, bytes.length) === null, `duplicate name ${name}`);
     let at = hash(bytes, 0, bytes.length) & this.#mask;
     while (this.#slots[at] !== null) at = (at + 1) & this.#mask;
     this.#slots[at] = { name: bytes, row };

@@ -39,8 +39,8 @@ export class SimpleString {
 }
 
 /**
- * `-text`, which begins with a code (`ERR`, `WRONGTYPE`, ...). It is no Error, since it needs no
- * stack. A command that fails returns or throws one before it has changed anything.
+ * `-text`, which begins with a code (`ERR`, `WRONGTYPE`, ...). It does not extend Error, because it
+ * needs no stack trace. A failing command must return or throw it before changing any data.
  */
 export class ErrorReply {
   readonly text: string;
@@ -60,7 +60,7 @@ export class NullArray {}
 /** RESP3 `,`; RESP2 a bulk string with the same digits. */
 export class DoubleReply {
   readonly value: number;
-  /** How it is written if not in the usual way. */
+  /** Overrides the default number formatting. */
   readonly text: string | null;
   constructor(value: number, text: string | null = null) {
     this.value = value;
@@ -80,7 +80,7 @@ export class MapReply extends ItemsReply {}
 
 /** `items` are arrays of a key and its value. RESP3 `%`; RESP2 an array of them (XREAD). */
 export class EntriesReply extends ItemsReply {
-  /** As in a MapReply. */
+  /** Alternating keys and values, as in MapReply. */
   get flat(): readonly Reply[] {
     return this.items.flat() as Reply[];
   }
@@ -137,22 +137,22 @@ export class SeveralReplies {
   }
 }
 
-/** Bytes around a text: `$`, the length and two line ends. */
+/** Maximum overhead of a bulk string: `$`, the length and two CRLFs. */
 const TEXT_FRAME_MAX = 16;
 const CHUNK_MIN = 512;
 const CHUNK_MAX = 256 * 1024;
 
-/** An array whose elements are encoded already, which both versions of the protocol do alike. */
+/** An array of pre-encoded elements, whose encoding is the same in RESP2 and RESP3. */
 export abstract class EncodedList {
   /** Number of elements. */
   count = 0;
-  /** The elements as they are sent. */
+  /** The elements in wire format. */
   abstract get encoded(): readonly Buffer[];
 }
 
 /**
- * Bulk strings that are copied from other bytes. As JavaScript strings a million of them would take
- * several times as long.
+ * An array of bulk strings copied directly from buffers. For large replies this is several times
+ * faster than creating JavaScript strings.
  */
 export class TextsReply extends EncodedList {
   readonly #full: Buffer[] = [];

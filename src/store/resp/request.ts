@@ -1,6 +1,5 @@
-// Commands in the log: RESP arrays of bulk strings that a RequestDecoder has accepted, or that
-// Helios has written. Bytes that are not valid are damage that a checksum did not find: reading
-// them fails an assertion.
+// Reads and writes commands in the log, as RESP arrays of bulk strings. They were validated before
+// they were logged, so invalid bytes mean undetected corruption and fail an assertion.
 
 import { assert } from '../../base/assert.js';
 import { latin1, putLatin1 } from '../../base/latin1.js';
@@ -9,7 +8,7 @@ import { latin1, putLatin1 } from '../../base/latin1.js';
 export interface RequestView {
   /** Arguments as latin1, the name first. */
   readonly args: string[];
-  /** Offset of what follows. */
+  /** Offset of the next command. */
   readonly end: number;
 }
 
@@ -29,7 +28,7 @@ export function nextCommand(payload: Buffer, offset: number): RequestView {
   return { args, end: readArguments(payload, at + 2, args, 0) };
 }
 
-/** Fills `args` from position `first` on, and returns the offset of what follows. */
+/** Fills `args` starting at index `first`, and returns the offset of the next command. */
 function readArguments(payload: Buffer, offset: number, args: string[], first: number): number {
   let at = offset;
   for (let i = first; i < args.length; i++) {
@@ -107,13 +106,13 @@ function afterLine(payload: Buffer, start: number): number {
   return at + 2;
 }
 
-/** A command as it is in the log. */
+/** Encodes a command as a RESP array of bulk strings. */
 export function encodeCommand(args: readonly string[]): Buffer {
   let size = headerSize(args.length);
   for (const arg of args) size += headerSize(arg.length) + arg.length + 2;
   const bytes = Buffer.allocUnsafe(size);
   const end = writeCommand(bytes, 0, args);
-  assert(end === size, 'the size of a command was computed right');
+  assert(end === size, 'encoded command must match its computed size');
   return bytes;
 }
 

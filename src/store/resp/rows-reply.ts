@@ -4,14 +4,14 @@
 import { encodeReply } from './encoder.js';
 import { EncodedList } from './reply.js';
 
-/** What both versions of the protocol encode alike. */
+/** Values that have the same encoding in RESP2 and RESP3. */
 export type Row = string | number | readonly Row[];
 
 const PART_CHARS = 64 * 1024;
 
 export class RowsReply extends EncodedList {
   readonly #parts: Buffer[] = [];
-  /** The last rows. */
+  /** Encoded rows not yet moved to #parts. */
   #text = '';
 
   push(row: Row): void {
@@ -35,7 +35,7 @@ export class RowsReply extends EncodedList {
   }
 }
 
-/** Where a command puts its rows. A script gets them as they are. */
+/** Creates a container for result rows. Scripts need them unencoded. */
 export function newRows(inScript: boolean): Row[] | RowsReply {
   return inScript ? [] : new RowsReply();
 }

@@ -1,10 +1,10 @@
-// A push for many clients. Each protocol's form is made once, at first use, and a long one is kept
-// as bytes, which the sockets of all clients share.
+// A push message for many clients, encoded lazily once per protocol version. A long message is kept
+// in a Buffer that all sockets share.
 
 import { encodeReply, type Protocol } from './encoder.js';
 import type { PushReply } from './reply.js';
 
-/** Characters from which on the form is bytes: copies of short ones cost less than a write each. */
+/** Shorter messages stay strings, because copying them is cheaper than a separate write. */
 const LONG = 16 * 1024;
 
 export class SharedPush {
@@ -15,7 +15,7 @@ export class SharedPush {
     this.#reply = reply;
   }
 
-  /** Latin1 text or bytes. Throws as encodeReply. */
+  /** Returns a latin1 string or a Buffer. Throws a RangeError if the message is too long. */
   encoded(protocol: Protocol): string | Buffer {
     let form = this.#forms[protocol];
     if (form === undefined) {

@@ -1,7 +1,7 @@
-// Input that waits because the commands before it cannot run yet. It is copied to blocks that grow
-// with what arrives, so that it takes little more memory than it has bytes, however it was divided.
+// Queues input behind commands that cannot run yet. Chunks are copied into growing blocks, so that
+// many small chunks add little memory overhead.
 
-/** Bytes from which on the C library returns a block to the system (bin/node-with-heap). */
+/** malloc returns freed blocks of at least this size to the OS; see bin/node-with-heap. */
 const BLOCK = 128 * 1024;
 
 export class WaitingInput {
@@ -27,7 +27,7 @@ export class WaitingInput {
     this.#bytes += input.length;
   }
 
-  /** Removes the first bytes, which do not change any more. Something must wait. */
+  /** Removes and returns the oldest block. The queue must not be empty. */
   take(): Buffer {
     const block = this.#blocks.shift()!;
     const bytes = this.#blocks.length === 0 ? block.subarray(0, this.#filled) : block;

@@ -1,5 +1,4 @@
-// Every setting of helios-atlasd that has an effect. A new one is one row here; setting.ts says
-// what follows from it.
+// The settings of helios-atlasd, one row each. See config/setting.ts for what a row generates.
 
 import {
   ANY,
@@ -214,14 +213,14 @@ export const atlasSettings = {
     'atlas.sentinel_port',
     integer(0, 65_535),
     '0',
-    'a second port for clients that speak Sentinel, the same at all members; 0: none',
+    'additional port for Sentinel clients; must be the same on all members; 0: none',
     { set: 'start' },
   ),
   sentinelMaster: setting(
     'atlas.sentinel_master',
     text('name', 'a name without spaces', /^[!-~]+$/),
     'mymaster',
-    'the name that SENTINEL MASTERS lists; clients may ask for any',
+    'master name listed by SENTINEL MASTERS; lookups accept any name',
     { set: 'live' },
   ),
   ...clientSettings,
@@ -252,7 +251,7 @@ export const atlasSettings = {
     'atlas.memory_capacity',
     size(),
     '0',
-    'keys and values that fit on this node; 0: estimated from memory_limit',
+    'size of the keys and values that fit on this node; 0: estimated from memory_limit',
   ),
   maxmemoryPolicy: setting(
     'atlas.maxmemory_policy',
@@ -301,14 +300,14 @@ export const atlasSettings = {
     'atlas.proto_max_bulk_len',
     size('1mb', '512mb'),
     '32mb',
-    'longest argument of a command; all clients wait while a long one is written',
+    'maximum size of a command argument; writing a large one delays all clients',
     { set: 'live' },
   ),
   clientQueryBufferLimit: setting(
     'atlas.client_query_buffer_limit',
     size('1mb'),
     '40mb',
-    'longest command, all arguments together, and longest transaction',
+    'maximum size of a command or transaction',
     { set: 'live' },
   ),
   clientOutputBufferLimit: setting(
@@ -322,8 +321,8 @@ export const atlasSettings = {
     'atlas.maxmemory_clients',
     sizeOrPercent(),
     '512mb',
-    'buffers of all clients, or a share of maxmemory as 5%; above it the client with the largest is ' +
-      'disconnected. The default has room for one longest argument; 0: no limit',
+    'limit for all client buffers, as a size or a share of maxmemory (5%); above it the largest client is ' +
+      'disconnected. The default fits one maximum-size argument; 0: no limit',
     { set: 'live' },
   ),
   trackingTableMaxKeys: setting(
@@ -379,7 +378,7 @@ export const atlasSettings = {
     'atlas.raft.enabled',
     boolean(),
     'false',
-    'be a member of a cluster; false: one member and no peer listener',
+    'run as a cluster member; false: single node without a peer listener',
     { flag: 'raft', rivetq: 'cluster.enabled' },
   ),
   raftNodeId: setting(
@@ -406,7 +405,7 @@ export const atlasSettings = {
     'atlas.raft.data_dir',
     path,
     '<data_dir/raft>',
-    'term, vote and identity of this member',
+    'directory for the term, vote and identity of this member',
   ),
   raftHeartbeatTimeout: setting(
     'atlas.raft.heartbeat_timeout',
@@ -443,7 +442,7 @@ export const atlasSettings = {
     'atlas.raft.peers',
     list(peer()),
     '',
-    'the members the cluster starts with, with or without this one',
+    'initial members of the cluster; listing this node is optional',
   ),
   raftFormWithout: setting(
     'atlas.raft.form_without',
@@ -473,7 +472,7 @@ export const atlasSettings = {
     'atlas.raft.bootstrap',
     boolean(),
     'false',
-    'a new node without peers begins a cluster; the others find it as a seed node',
+    'start a new cluster if this node has no data and no peers; others use it as a seed node',
     { rivetq: 'cluster.bootstrap' },
   ),
   raftSeedNodes: setting(
@@ -487,7 +486,7 @@ export const atlasSettings = {
     'atlas.raft.bootstrap_grace',
     duration('1ms', '1h', 'at once'),
     '3s',
-    'without peers: how long to wait for a cluster before becoming a cluster of one',
+    'without peers: how long to wait for an existing cluster before starting a single-node cluster',
   ),
   ...placementSettings,
   ...discoverySettings,
@@ -495,7 +494,7 @@ export const atlasSettings = {
     'gateway.listen',
     optional(listenAddress(), 'off'),
     'off',
-    'where the HTTP API answers; with `tls_cert_file` it is HTTPS',
+    'address of the HTTP API; uses HTTPS if `tls_cert_file` is set',
     { rivetq: 'server.http_addr', alias: 'http-addr' },
   ),
   // Any text is accepted; grpc-address.ts says why.
@@ -544,14 +543,14 @@ export const atlasSettings = {
     'observability.metrics_port',
     listenAddress(),
     ':9090',
-    'where /metrics answers: 9090, :9090 or host:port',
+    'address of the metrics endpoint: 9090, :9090 or host:port',
   ),
 };
 
 export type AtlasSettings = typeof atlasSettings;
 export type AtlasValues = Values<AtlasSettings>;
 
-/** It never had an effect: 16 are part of the format of the data. */
+/** Accepted for compatibility only: the data format fixes the number of databases at 16. */
 const databases = setting('atlas.databases', integer(1, 16_384), '16', '', {
   isLegacy: true,
   noEffect: 'there are always 16 databases',

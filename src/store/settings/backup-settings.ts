@@ -8,7 +8,7 @@ export const backupSettings = {
     'atlas.backup_to',
     text('path', 'a directory, s3://bucket/prefix, or nothing', /^/),
     '',
-    'directory or s3://bucket/prefix to which a follower makes backups; empty: none',
+    'directory or s3://bucket/prefix for scheduled backups, which a follower writes; empty: none',
   ),
   backupInterval: setting(
     'atlas.backup_interval',

@@ -1,4 +1,4 @@
-// What must hold between the settings of helios-atlasd.
+// Validation rules that involve several settings of helios-atlasd.
 
 import { OperationalError } from '../../base/errors.js';
 import { type Endpoint, formatEndpoint, isWildcard } from '../../config/endpoint.js';
@@ -171,7 +171,7 @@ function clash(a: Endpoint, b: Endpoint): boolean {
   return a.host === b.host || isWildcard(a.host) || isWildcard(b.host);
 }
 
-/** For a change while the node runs. Throws an OperationalError. */
+/** Validates a runtime change of the election timeout. Throws an OperationalError. */
 export function checkElectionTimeout(values: AtlasValues, changed: readonly Setting[]): void {
   if (!changed.includes(atlasSettings.raftElectionTimeout)) return;
   const { raftHeartbeatTimeout: heartbeat, raftElectionTimeout: election } = values;

@@ -1,5 +1,5 @@
-// The ports for clients, with and without TLS: which there are, and what must hold between their
-// settings. The HTTP API uses TLS if there is a certificate.
+// Derives and validates the plaintext and TLS client ports. The HTTP API uses TLS if a certificate
+// is configured.
 
 import { OperationalError } from '../../base/errors.js';
 import { type Endpoint, formatEndpoint, isLoopback, isWildcard } from '../../config/endpoint.js';
@@ -15,21 +15,21 @@ function othersIn({ raftPeers, raftSeedNodes }: Others): readonly Endpoint[] {
   return [...raftPeers.map(({ address }) => address), ...raftSeedNodes];
 }
 
-/** Whether there are other members, all of them on this machine. */
+/** True if peers or seed nodes are configured, and all have loopback addresses. */
 export function areHere(values: Others): boolean {
   const others = othersIn(values);
   return others.length > 0 && others.every(({ host }) => isLoopback(host));
 }
 
-/** The usual ports of a first member, and how many others on its machine count up from them. */
+/** Default ports. Additional members on the same machine use up to OTHERS_MAX higher ports. */
 const MEMBER_PORT = 7000;
 const CLIENT_PORT = 6379;
 const OTHERS_MAX = 100;
 
 /**
- * Where clients connect if nobody says so. Members on one machine cannot share a port: it follows
- * the one for members there. `isRivetq`: the command line is that of a node of RivetQ, which has no
- * such port, so that this one is free to follow also while the node knows no others.
+ * The default client address. Members on one machine cannot share a port, so the client port gets
+ * the same offset as the Raft port (7001 gives 6380). A RivetQ command line (`isRivetq`) has no
+ * Redis port, so there the offset applies even without peers.
  */
 export function usualListen(
   values: Others & Pick<AtlasValues, 'raftEnabled' | 'raftAddr'>,
@@ -61,7 +61,7 @@ export function usesTls({
   return tlsPort !== 0 || (gatewayListen !== null && tlsCertFile !== '');
 }
 
-/** Where others reach the HTTP API; empty if there is none, or its port is not known before. */
+/** The advertised URL of the HTTP API; empty if the API is off or uses an ephemeral port. */
 export function httpUrlOf({
   gatewayListen: at,
   advertiseAddr,
@@ -113,7 +113,7 @@ export const TLS_RULES: readonly Rule<AtlasSettings>[] = [
   },
 ];
 
-/** What made TLS necessary. */
+/** Returns the label of the setting that enabled TLS. */
 function causeOf({ values, origins }: Atlas): string {
   return (values.tlsPort === 0 ? origins.gatewayListen : origins.tlsPort).label;
 }
@@ -134,7 +134,7 @@ function checkClientCa(atlas: Atlas): void {
   if (tlsAuthClients === 'no' || tlsCaCertFile !== '') return;
   problems.add(
     causeOf(atlas),
-    `tls_auth_clients is ${tlsAuthClients}, so clients need a certificate; expected the authority ` +
+    `tls_auth_clients is ${tlsAuthClients}, so clients need a certificate; expected the CA ` +
       'that signs them in atlas.tls_ca_cert_file, or -tls-auth-clients=no',
   );
 }

@@ -1,4 +1,4 @@
-// Settings for the ways in which clients reach a node and authenticate, besides TCP and TLS.
+// Settings for the Unix socket, the ACL file and the Sentinel port.
 
 import { boolean, integer, type Kind, text } from '../../config/kinds.js';
 import { setting } from '../../config/setting.js';

@@ -1,6 +1,5 @@
-// The settings whose values all members of a cluster share, since they influence what applying an
-// entry results in. CONFIG SET changes them through the log. A node's own flags, variables and file
-// only give a new cluster its first values.
+// Cluster-wide settings, which affect the result of applying an entry. CONFIG SET changes them
+// through the log. A node's own configuration only supplies the initial values for a new cluster.
 
 import { InvalidValue } from '../../config/problem.js';
 import { namesOf, type Setting } from '../../config/setting.js';
@@ -10,14 +9,14 @@ import type { Config } from './load.js';
 /** A parameter's name in CONFIG, and its value as CONFIG GET shows it. */
 export type NamedText = readonly [name: string, text: string];
 
-/** By name in CONFIG; each has one name here, that of namesOf which comes first. */
+/** Keyed by each setting's primary CONFIG name, without aliases. */
 export const clusterSettings: ReadonlyMap<string, Setting> = new Map(
   [...Object.values<Setting>(atlasSettings), ...ATLASD.redisRows]
     .filter(isClusterSetting)
     .map((row) => [namesOf(row)[0]!, row]),
 );
 
-/** The password is shared too, but its hash is with the users, not among the settings. */
+/** Excludes the password, whose hash is replicated with the ACL users instead. */
 export function isClusterSetting({ scope, secret }: Setting): boolean {
   return scope === 'cluster' && secret !== true;
 }
@@ -26,7 +25,7 @@ export function initialText({ kind, fallback }: Setting): string {
   return kind.formatRedis(kind.parse(fallback));
 }
 
-/** The value that a text stands for, or why the parameter cannot have it. */
+/** Parses the value of a cluster setting. Returns an InvalidValue on failure. */
 export function readClusterSetting(name: string, text: string): unknown {
   const row = clusterSettings.get(name);
   if (row === undefined) return new InvalidValue(`'${name}' is no setting of the cluster`);
@@ -36,7 +35,7 @@ export function readClusterSetting(name: string, text: string): unknown {
   return isFixed && value !== initial ? new InvalidValue(row.fixed) : value;
 }
 
-/** What this node was started with. */
+/** The cluster settings that this node's configuration sets explicitly. */
 export function givenClusterSettings(config: Config): NamedText[] {
   const keys = Object.keys(atlasSettings) as (keyof AtlasSettings)[];
   return keys.flatMap((key): NamedText[] => {

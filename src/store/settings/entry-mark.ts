@@ -1,12 +1,12 @@
-// An entry of the log as -skip-entry names it: `INDEX:CRC`, as in the error of a member that cannot
-// apply it. The CRC prevents that another entry is skipped by mistake.
+// Parses the `INDEX:CRC` value of -skip-entry, as printed by a member that cannot apply an entry.
+// The CRC guards against skipping the wrong entry.
 
 import { type Kind, kind } from '../../config/kinds.js';
 import { InvalidValue, shown } from '../../config/problem.js';
 
 export interface EntryMark {
   readonly index: number;
-  /** Of the entry's header: eight hexadecimal digits. */
+  /** CRC of the entry's header, as eight hexadecimal digits. */
   readonly crc: string;
 }
 

@@ -26,8 +26,8 @@ export interface Config extends AtlasValues, Omit<RedisOptions, 'announced'> {
   /** The other members named by the operator. */
   readonly raftPeers: readonly Peer[];
   /**
-   * All initial members with this one, sorted by id, when peers were named (it may be only this
-   * one); empty when not: then the node waits `raftBootstrapGrace` to be contacted.
+   * All initial members including this node, sorted by ID. Empty if no peers are configured; the
+   * node then waits `raftBootstrapGrace` to be contacted.
    */
   readonly raftMembers: readonly Peer[];
   /** False if `advertiseAddr` has a default host. */
@@ -35,15 +35,13 @@ export interface Config extends AtlasValues, Omit<RedisOptions, 'announced'> {
   /** Empty when there is none. */
   readonly configFile: string;
   readonly origins: Loaded<AtlasSettings>['origins'];
-  /** What was accepted and has no effect, or another than its name says; for the log. */
+  /** Log messages about options that are ignored or reinterpreted. */
   readonly notes: readonly string[];
-  /**
-   * Values of parameters without a row in atlasSettings that have an effect, if they were given.
-   */
+  /** Explicitly set Redis parameters that have an effect but no row in atlasSettings. */
   readonly parameters: ReadonlyMap<Setting, unknown>;
   /** Words of the command line that contain passwords, besides the values of secret settings. */
   readonly secretArguments: readonly string[];
-  /** The same sources with their present contents. Throws ConfigError. */
+  /** Reloads the configuration from the same sources. Throws ConfigError. */
   readonly readAgain: () => Config;
 }
 
@@ -122,7 +120,7 @@ const DERIVED: Derived<AtlasSettings> = {
   listen: ({ values, origins }) =>
     usualListen(values, origins.gatewayListen.label === '--http-addr'),
   raftDataDir: ({ values }) => `${values.dataDir.replace(/\/+$/, '')}/raft`,
-  // Other nodes look for it there.
+  // RivetQ nodes expect the bootstrap node's HTTP API on port 8080.
   gatewayListen: ({ values, origins }) =>
     values.raftBootstrap && origins.raftBootstrap.isRivetq === true ? ':8080' : 'off',
   metricsEnabled: ({ origins }) => String(origins.metricsPort.source !== 'default'),
@@ -133,14 +131,14 @@ const DERIVED: Derived<AtlasSettings> = {
   },
 };
 
-/** Where clients reach this node if no address translation is in between. */
+/** This node's client address, assuming no NAT. */
 function ownAddress(values: AtlasValues): Endpoint {
   const { listen, tlsPort, raftEnabled, raftAdvertiseAddr } = values;
   const port = hasPlainPort(values) ? listen.port : tlsPort;
   return reachable({ host: listen.host, port }, raftEnabled ? raftAdvertiseAddr.host : '');
 }
 
-/** `at`, with `host` in place of all interfaces. */
+/** Replaces a wildcard host in `at` with `host`. */
 function reachable(at: Endpoint, host: string): Endpoint {
   const named = isWildcard(host) ? LOCAL : host;
   return isWildcard(at.host) ? { host: named, port: at.port } : at;

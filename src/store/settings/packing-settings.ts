@@ -1,4 +1,4 @@
-// When values have their small form. All members share these settings (keyspace/packing-limits.ts).
+// Cluster-wide thresholds for the compact value encodings; see keyspace/packing-limits.ts.
 
 import { ANY, integer, size } from '../../config/kinds.js';
 import { setting } from '../../config/setting.js';

@@ -1,5 +1,5 @@
-// Separates what only redis-server's command line has from ordinary options: the program name, a
-// configuration file, and directives that are not settings.
+// Extracts redis-server syntax from the command line: the program name, a configuration file, and
+// directives that are not settings.
 
 import { splitQuoted } from '../../base/quoted-words.js';
 import type { Invocation } from '../../config/sources.js';
@@ -79,7 +79,7 @@ function takeArguments(words: string[], name: string): string[] {
   return words.splice(0, end < 0 ? words.length : end);
 }
 
-/** YAML keeps comments in a folded text, so compose passes them on as words. */
+/** Docker Compose passes comments inside a folded YAML string as arguments. This removes them. */
 function withoutComments(words: readonly string[]): string[] {
   let isComment = false;
   return words.filter((word) => {

@@ -4,7 +4,7 @@
 export interface DirectivePolicy {
   readonly action: 'ignore' | 'refuse';
   readonly why: string;
-  /** Values that describe what Helios does anyway, and need no remark. */
+  /** Values that match Helios's behaviour, and are accepted silently. */
   readonly usual?: RegExp;
 }
 
@@ -56,7 +56,7 @@ export const OTHER_DIRECTIVES: ReadonlyMap<string, DirectivePolicy> = new Map([
     tls-client-key-file tls-client-key-file-pass`,
   ),
   ...ignore(
-    'TLS clients are told tls-port',
+    'tls-port is advertised to TLS clients',
     'cluster-announce-tls-port cluster-announce-client-tls-port',
   ),
   ...ignore('SIGHUP reloads the certificates', 'tls-auto-reload-interval'),

@@ -1,4 +1,4 @@
-// Kinds of value that only parameters of Redis have. Their one text form is that of CONFIG SET.
+// Value types specific to Redis parameters. They always use CONFIG SET syntax.
 
 import { type Kind, kind } from '../../config/kinds.js';
 import { InvalidValue } from '../../config/problem.js';
@@ -8,7 +8,7 @@ function wordsOf(text: string): readonly string[] {
   return text.split(/\s+/).filter((word) => word !== '');
 }
 
-/** Bytes, or a share of maxmemory as `5%`, kept as the negative number of percent. */
+/** A size in bytes, or a percentage of maxmemory, which is stored negated (`5%` is -5). */
 export function sizeOrPercent(): Kind<number> {
   const parse = (text: string): number | InvalidValue => {
     const percent = /^([0-9]+)%$/.exec(text);
@@ -24,7 +24,7 @@ export function sizeOrPercent(): Kind<number> {
   return kind('size|percent', 'an amount as 64mb, or 5%', parse, { formatRedis });
 }
 
-/** Pairs of seconds (1 or more) and changes; none is allowed. */
+/** Zero or more pairs of seconds (at least 1) and changes. */
 export function savePoints(): Kind<string> {
   const parse = (text: string): string | InvalidValue => {
     const words = wordsOf(text);
@@ -52,10 +52,7 @@ export function percentiles(): Kind<readonly number[]> {
 /** What `A` stands for: every class but key misses and new keys. */
 const COMMON_EVENTS = 'g$lshzxetd';
 
-/**
- * Class letters of notify-keyspace-events, printed in the order of Redis, which leaves out `n`
- * behind `A`.
- */
+/** The class letters of notify-keyspace-events, normalized to Redis's order. */
 export function eventClasses(): Kind<string> {
   const parse = (text: string): string | InvalidValue => {
     if (!/^[Ag$lshzxeKEtmdn]*$/.test(text)) {

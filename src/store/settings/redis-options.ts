@@ -21,7 +21,7 @@ import { type RedisCommandLine, STRUCTURAL } from './redis-command-line.js';
 import { HARMLESS_AT_START, OTHER_DIRECTIVES, RENAMED } from './redis-directives.js';
 import { type ConfiguredUser, usersIn } from './redis-users.js';
 
-/** What the configuration says about the files of a Redis server, for a first start on them. */
+/** The configured Redis file names, used to import Redis data at the first start. */
 export interface RedisFiles {
   /** Where `appendonly` was given. */
   readonly by: string;
@@ -35,14 +35,14 @@ export interface RedisOptions {
   readonly redisFiles: RedisFiles;
   /** The addresses of `bind`; empty if the host of `listen` applies. */
   readonly bind: readonly BindAddress[];
-  /** The default of `advertiseAddr` takes these parts. */
+  /** Overrides the default host or port of `advertiseAddr`. */
   readonly announced: Partial<Endpoint>;
   /** Null if there is no redis.conf, ACL file or `--user`. */
   readonly users: readonly ConfiguredUser[] | null;
 }
 
 type Atlas = Sources<AtlasSettings>;
-/** Values by the names of their options. */
+/** Values keyed by option name. */
 type Named = Map<string, SettingSource>;
 
 const FILE_NAMES = /^(?:appendonly|dbfilename|appendfilename|appenddirname)$/;
@@ -187,7 +187,8 @@ function takeAppendOnly(named: Named, options: Map<string, string>, sources: Atl
   if (given.source === 'flag') {
     options.set('appendfsync', 'none');
   } else {
-    // Most shipped files say this. It does not override a durability that was chosen for Helios.
+    // Most stock redis.conf files say `appendonly no`, so an explicit fsync setting takes
+    // precedence.
     named.delete('appendfsync');
     const isChosen =
       options.has('aof-fsync') || options.has('appendfsync') || named.has('aof-fsync');
@@ -214,7 +215,7 @@ function takeListenParts(
   if (origin === undefined) return [];
   if (options.has('listen') && origin.source === 'file') return [];
   if (options.has('listen') || named.has('listen')) {
-    sources.problems.add(origin.label, 'says the same as -listen; expected only one of them');
+    sources.problems.add(origin.label, 'conflicts with -listen; expected only one of them');
     return [];
   }
   const addresses = bind === undefined ? [] : addressesOf(bind, sources);

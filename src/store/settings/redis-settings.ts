@@ -1,6 +1,6 @@
-// Parameters of Redis 7.2 that clients, tools and test suites read or set, and that Helios knows by
-// name only. Where nobody could tell the difference any value is accepted, and has no effect. Where
-// another value would promise what Helios does not do, only the default is accepted.
+// Redis 7.2 parameters that clients, tools and test suites use, most of which Helios does not
+// implement. If a value makes no observable difference, it is accepted and ignored. If it would
+// promise behaviour that Helios lacks, only the default is accepted.
 
 import { ANY, boolean, choice, integer, type Kind, kind, size } from '../../config/kinds.js';
 import { type Extra, type Setting, setting } from '../../config/setting.js';
@@ -10,7 +10,7 @@ type Known = readonly [kind: Kind<unknown>, fallback: string];
 /** `fixed`: why no other value is accepted. */
 type KnownOrFixed = Known | readonly [...Known, fixed: string];
 
-/** By name, or by name and older name. */
+/** Each key of `rows` is a parameter name, optionally followed by its legacy alias. */
 function known(common: Extra, rows: Readonly<Record<string, KnownOrFixed>>, help = ''): Setting[] {
   return Object.entries(rows).map(([names, [of, fallback, fixed]]) => {
     const [redis, alias] = names.split(' ') as [string, string?];
@@ -27,7 +27,7 @@ const count = integer(0, ANY);
 const guard = choice(['no', 'yes', 'local']);
 
 const RUNTIME = known(
-  { noEffect: 'memory, threads and periodic tasks are those of the JavaScript runtime' },
+  { noEffect: 'the JavaScript runtime manages memory, threads and periodic tasks' },
   {
     hz: [integer(0), '10'],
     'dynamic-hz': YES,
@@ -67,7 +67,7 @@ const SNAPSHOTS = known(
 );
 
 const REPLICATION = known(
-  { noEffect: 'members replicate by the Raft log, and each holds all keys' },
+  { noEffect: 'members replicate through the Raft log, and each holds all keys' },
   {
     'min-replicas-max-lag min-slaves-max-lag': [integer(0), '10'],
     'replica-ignore-maxmemory slave-ignore-maxmemory': YES,
@@ -84,7 +84,7 @@ const REPLICATION = known(
   },
 );
 
-/** For servers that follow a node by PSYNC. */
+/** Parameters for Redis replicas that connect with PSYNC. */
 const REPLICAS = known(
   {},
   {
@@ -96,7 +96,7 @@ const REPLICAS = known(
     'lazyfree-lazy-expire': NO,
     'lazyfree-lazy-server-del': NO,
   },
-  'as in Redis, for servers that follow a node as replicas (`lazyfree-...`: they are told UNLINK instead of DEL)',
+  'as in Redis, for Redis replicas of a node (`lazyfree-...`: replicas receive UNLINK instead of DEL)',
 );
 
 const COPIES = known(
@@ -106,7 +106,7 @@ const COPIES = known(
 );
 
 const FILE_NAMES =
-  'the names of files are fixed, except of those that a first start takes over from Redis';
+  'file names are fixed; this only locates Redis files to import at the first start';
 
 const OTHERS = [
   known(
@@ -115,16 +115,16 @@ const OTHERS = [
     'CLUSTER INFO reports `fail` while any slot is unavailable; the other slots are served either way',
   ),
   known(
-    { noEffect: 'members prove themselves on the peer port', secret: true },
+    { noEffect: 'members authenticate on the peer port', secret: true },
     { masterauth: NONE, masteruser: NONE },
   ),
   known(
-    { noEffect: 'it slows Redis down for its own tests', hidden: true },
+    { noEffect: 'it is a test-only delay in Redis', hidden: true },
     { 'rdb-key-save-delay': [integer(-1e9), '0'], 'key-load-delay': [integer(-1e9), '0'] },
   ),
   known({ noEffect: 'the base of the log is always an RDB file' }, { 'aof-use-rdb-preamble': YES }),
   known(
-    { noEffect: 'RESTORE always checks' },
+    { noEffect: 'RESTORE always validates its payload' },
     { 'sanitize-dump-payload': [choice(['no', 'yes', 'clients']), 'no'] },
   ),
   known({ noEffect: FILE_NAMES, set: 'protected' }, { dbfilename: [anyText, 'dump.rdb'] }),

@@ -40,7 +40,7 @@ export function withHash(rule: string): string {
   return rule.startsWith('<') ? `!${sha256(rule.slice(1))}` : rule;
 }
 
-/** An error of ACL SETUSER for a log. A word that is no rule may be a password without its `>`. */
+/** Formats an ACL SETUSER error for the log. Redacts unknown rules, which may be passwords. */
 export function describeRefusal({ label, name }: ConfiguredUser, error: string): string {
   return `${label} ${name}: ${error.replace(/^ERR /, '').replace(/ '[^-+~&%(].*':/s, ':')}`;
 }

@@ -1,5 +1,5 @@
-// Reading the configuration again while the node runs. What can change does, and all else is named
-// with what it takes. If anything in it is wrong, nothing changes.
+// Reloads the configuration at runtime. Live settings are applied, and other changes are reported
+// with the action that they need. An invalid configuration changes nothing.
 
 import { namesOf, type Setting } from '../../config/setting.js';
 import { type AtlasValues, atlasSettings } from './atlas-settings.js';
@@ -7,23 +7,23 @@ import { isClusterSetting } from './cluster-settings.js';
 import type { Config } from './load.js';
 
 export interface Kept {
-  /** Its path in the YAML file. */
+  /** The setting's YAML path. */
   readonly setting: string;
-  /** What it takes to change it. */
+  /** The action needed to apply the change, such as a restart. */
   readonly needs: string;
 }
 
 export interface Reload {
-  /** The present configuration with all that can change. */
+  /** The running configuration with the reloadable changes applied. */
   readonly config: Config;
-  /** The settings of this node that change now. */
+  /** Changed node-local settings. */
   readonly changed: readonly Setting[];
-  /** Those of the cluster that its only member now changes for it. */
+  /** Changed cluster settings, which a single-node cluster writes to its log. */
   readonly written: readonly Setting[];
   readonly kept: readonly Kept[];
 }
 
-/** What an operator is told about it. */
+/** The result of a reload, as reported to the operator. */
 export interface ReloadReport {
   readonly changed: readonly string[];
   readonly kept: readonly Kept[];
@@ -60,7 +60,7 @@ export function reloadConfig(before: Config, isAlone: boolean): Reload {
   };
 }
 
-/** All members share it, so the file of one cannot decide. */
+/** Returns the command that changes a cluster setting, since one member's file cannot. */
 function commandFor(row: Setting, next: unknown): string {
   const value = row.secret === true ? 'VALUE' : row.kind.formatRedis(next) || '""';
   return `CONFIG SET ${namesOf(row)[0]} ${value}, at any member`;

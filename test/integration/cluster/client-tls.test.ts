@@ -196,7 +196,7 @@ describe('the configuration of TLS', () => {
     const flags = ['-tls-port=6380', '-data-dir=/nowhere'];
     const { err, code } = configured(flags);
     expect(err).toMatch(/-tls-port: TLS needs a certificate; expected atlas.tls_cert_file/);
-    expect(err).toMatch(/clients need a certificate; expected the authority/);
+    expect(err).toMatch(/clients need a certificate; expected the CA/);
     expect(code).toBe(2);
     const absent = ['-tls-auth-clients=no', '-tls-cert-file=/none', '-tls-key-file=/none'];
     const missing = await atlasd([...flags, ...absent]);

@@ -172,7 +172,7 @@ describe('a connection before its greeting', () => {
       /version 99/,
     ],
     ['no hello', () => frame(FrameKind.raft, Buffer.alloc(9)), /expected a hello/],
-    ['JSON of another kind', () => encodeJson(FrameKind.hello, [1, 2]), /without a valid/],
+    ['JSON of another kind', () => encodeJson(FrameKind.hello, [1, 2]), /has no valid/],
     ['no JSON', () => frame(FrameKind.hello, Buffer.from('{')), /not JSON/],
   ])('is refused with the reason: %s', async (_, hello, reason) => {
     const client = connect();
@@ -344,7 +344,7 @@ describe('a refusal', () => {
     ['key', null, () => hello({ nodeId: cluster.others(target)[1]!.id }), /not have the key/],
     ['stranger', null, () => hello({ nodeId: 'node-9', clusterId: '' }), /same secret/],
     ['version', null, () => encodeJson(FrameKind.hello, { version: 99 }), /protocol version 99/],
-    ['greeting', null, () => encodeJson(FrameKind.hello, { version: 'x' }), /greeting without/],
+    ['greeting', null, () => encodeJson(FrameKind.hello, { version: 'x' }), /handshake has no/],
     ['frame', null, () => lengthOnly(2 ** 31), /frame of \d+ bytes/],
     ['frame', 'raft', () => lengthOnly(2 ** 30 + 1), /frame of \d+ bytes/],
     ['message', 'raft', () => flipped(Buffer.concat(encodeRaft(heartbeat(1)))), /wrong CRC/],

@@ -224,15 +224,15 @@ describe('a place', () => {
         rmSync(join(path, first!), { recursive: true });
         truncateSync(join(path, second!, 'snapshot.rdb'), 100);
       },
-      /is damaged: snapshot\.rdb has 100 bytes in place of \d+$/,
+      /is damaged: snapshot\.rdb has 100 bytes instead of \d+$/,
     ],
     [
-      'whose only backup is of a newer version',
+      'whose only backup was written by a newer version',
       (path, [first, second]) => {
         rmSync(join(path, first!), { recursive: true });
         writeFileSync(join(path, second!, 'backup.json'), '{"format":2,"program":"9.0"}');
       },
-      /is of a newer version of Helios \(9\.0\): use that one$/,
+      /was written by a newer version of Helios \(9\.0\): use that one$/,
     ],
     [
       'with backups of two clusters',

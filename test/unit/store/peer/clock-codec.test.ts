@@ -16,9 +16,9 @@ it('They are decoded as they were encoded', () => {
 });
 
 it('They are refused if damaged or out of range', () => {
-  expect(decodeClockQuestion(encodeClockQuestion(-1).subarray(BODY_AT))).toMatch(/out of range/);
+  expect(decodeClockQuestion(encodeClockQuestion(-1).subarray(BODY_AT))).toMatch(/invalid timestamp/);
   const answer = { askedAt: 1, clock: -1, time: 1, goal: 1 };
-  expect(decodeClockAnswer(encodeClockAnswer(answer).subarray(BODY_AT))).toMatch(/out of range/);
+  expect(decodeClockAnswer(encodeClockAnswer(answer).subarray(BODY_AT))).toMatch(/invalid timestamp/);
   const body = encodeClockAnswer({ ...answer, clock: 1 }).subarray(BODY_AT);
   body[9]! ^= 1;
   expect(decodeClockAnswer(body)).toBe('clock with a wrong CRC');

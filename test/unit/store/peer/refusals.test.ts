@@ -30,7 +30,7 @@ describe('refusals', () => {
     expect(said).toHaveLength(1);
     at(60_000);
     refusals.note('frame', 'node-2', 'a frame');
-    expect(said[1]).toBe('a frame (5 similar ones since the last line)');
+    expect(said[1]).toBe('a frame (5 similar messages suppressed)');
     at(200_000);
     refusals.note('frame', 'node-2', 'a frame');
     expect(said[2]).toBe('a frame');

@@ -263,7 +263,7 @@ describe('options of redis-server', () => {
       ['--hz', 'fast'],
       '--hz: "fast" is not a whole number; expected a whole number from 0 to 2147483647',
     ],
-    [['-listen=:1', '--port', '2'], '--port: says the same as -listen; expected only one of them'],
+    [['-listen=:1', '--port', '2'], '--port: conflicts with -listen; expected only one of them'],
     [
       ['-aof-fsync=every', '--appendfsync', 'no'],
       '--appendfsync: says the same as -aof-fsync; expected only one of them',
