@@ -110,7 +110,7 @@ export class NodeLifecycle {
   readonly #configuredUsers: ConfiguredUsers;
   #server: RespServer | null = null;
   /** Holds the clients that connect while the data is loading; null afterwards. */
-  #lobby: RespServer | null = null;
+  #loadingServer: RespServer | null = null;
   readonly #listeners: Listener[] = [];
   #tls: ClientTls | null = null;
   #gateway: HttpListener | null = null;
@@ -162,7 +162,7 @@ export class NodeLifecycle {
   async start(): Promise<void> {
     const { config, logger } = this.#options;
     if (config.metricsEnabled) await this.#openMetrics();
-    await this.#openLobby();
+    await this.#openLoadingServer();
     if (config.discoveryMdns) await this.#startDiscovery();
     const group = await this.#startMember();
     if (group === null) return;
@@ -175,8 +175,8 @@ export class NodeLifecycle {
     this.#tls?.follow(server);
     const { gatewayListen } = config;
     if (gatewayListen !== null) await this.#openGateway(server, gatewayListen);
-    server.takeOver(this.#lobby!);
-    this.#lobby = null;
+    server.takeOver(this.#loadingServer!);
+    this.#loadingServer = null;
     if (config.backupTo !== '') await this.#scheduleBackups(server, config.backupTo);
     if (config.metricsEnabled) this.#metrics = new Metrics(server).withProcessMetrics();
     const address = this.#listeners.map(({ host, port }) => formatAddress(host, port)).join(' ');
@@ -210,22 +210,25 @@ export class NodeLifecycle {
   }
 
   /** Opens the client ports before the data is loaded. */
-  async #openLobby(): Promise<void> {
+  async #openLoadingServer(): Promise<void> {
     const { config, platform, logger } = this.#options;
     const { clock, disk, net } = platform;
-    const lobby = this.#newServer(new LoadingGroup(config.raftNodeId, allCommands, clock), '');
-    lobby.readiness.loading = true;
-    lobby.readiness.opening = true;
-    await new KnownUsers(disk, config.raftDataDir, logger, lobby).recall();
+    const loadingServer = this.#newServer(
+      new LoadingGroup(config.raftNodeId, allCommands, clock),
+      '',
+    );
+    loadingServer.readiness.loading = true;
+    loadingServer.readiness.opening = true;
+    await new KnownUsers(disk, config.raftDataDir, logger, loadingServer).recall();
     await this.#configuredUsers.open();
-    this.#configuredUsers.guard(lobby);
-    this.#lobby = lobby;
+    this.#configuredUsers.guard(loadingServer);
+    this.#loadingServer = loadingServer;
     const accept = (connection: Connection): void => {
-      if (this.#lobby === null) this.#server!.accept(connection);
-      else this.#lobby.accept(new MovedConnection(connection));
+      if (this.#loadingServer === null) this.#server!.accept(connection);
+      else this.#loadingServer.accept(new MovedConnection(connection));
     };
-    const settingsNow = (): Settings => (this.#server ?? lobby).settings;
-    const entrance = {
+    const settingsNow = (): Settings => (this.#server ?? loadingServer).settings;
+    const acceptor = {
       accept: (connection: Connection) =>
         this.#configuredUsers.admit(connection, () => accept(connection)),
       get settings() {
@@ -233,13 +236,13 @@ export class NodeLifecycle {
       },
     };
     const { listen: at, sentinelPort, tlsPort } = config;
-    if (usesTls(config)) this.#tls = new ClientTls(lobby, logger.child('tls'));
-    if (hasPlainPort(config)) await this.#open(net, at.port, '-listen', entrance);
-    if (sentinelPort !== 0) await this.#open(net, sentinelPort, '-sentinel-port', entrance);
-    if (tlsPort !== 0) await this.#open(this.#tls!, tlsPort, '-tls-port', entrance);
+    if (usesTls(config)) this.#tls = new ClientTls(loadingServer, logger.child('tls'));
+    if (hasPlainPort(config)) await this.#open(net, at.port, '-listen', acceptor);
+    if (sentinelPort !== 0) await this.#open(net, sentinelPort, '-sentinel-port', acceptor);
+    if (tlsPort !== 0) await this.#open(this.#tls!, tlsPort, '-tls-port', acceptor);
     if (config.unixSocket !== '') {
       const mode = Number.parseInt(String(config.unixSocketPerm), 8);
-      this.#listeners.push(await listenUnix(config.unixSocket, mode, entrance.accept));
+      this.#listeners.push(await listenUnix(config.unixSocket, mode, acceptor.accept));
     }
   }
 
@@ -249,7 +252,7 @@ export class NodeLifecycle {
     if (this.#stopping) return;
     this.#discovery = new NodeDiscovery({
       config,
-      settings: () => (this.#server ?? this.#lobby!).settings.values,
+      settings: () => (this.#server ?? this.#loadingServer!).settings.values,
       member: this.#member,
       clock: platform.clock,
       logger: logger.child('discovery'),
@@ -260,7 +263,7 @@ export class NodeLifecycle {
     try {
       return await this.#member.start();
     } catch (error) {
-      this.#lobby?.close();
+      this.#loadingServer?.close();
       await Promise.all([this.#closeListeners(), this.#health?.close()]);
       throw error;
     }
@@ -332,7 +335,7 @@ export class NodeLifecycle {
     const { config } = reload;
     buildUsers(config.users, allCommands);
     this.#shared?.reload(reload);
-    this.#lobby?.settings.reload(config, reload.changed);
+    this.#loadingServer?.settings.reload(config, reload.changed);
     this.#configuredUsers.reload(config.users);
     this.#tls?.reload();
     this.#member.reload(config).catch((error: unknown) => {
@@ -356,7 +359,7 @@ export class NodeLifecycle {
     });
     if (!clusterEnabled) await this.#maintenance?.moveClients();
     await Promise.all([this.#member.drain(), this.#backups?.stop()]);
-    this.#lobby?.close();
+    this.#loadingServer?.close();
     this.#server?.close();
     await this.#member.stop(save);
     await waitUntil(this.#options.platform.clock, LINGER_MS_MAX, () => clientsGone);
@@ -371,7 +374,7 @@ export class NodeLifecycle {
     this.#shards?.stop();
     const listenerClosed = this.#closeListeners();
     this.#member.abandon();
-    this.#lobby?.close();
+    this.#loadingServer?.close();
     this.#server?.close();
     await Promise.all([listenerClosed, this.#backups?.stop()]);
     await this.#member.setAside(order);

@@ -2,7 +2,7 @@
 
 import { parseEndpoint } from '../../config/endpoint.js';
 import { InvalidValue } from '../../config/problem.js';
-import type { CopyFacts, DataCopy, LogPiece } from '../../store/backup/copy.js';
+import type { CopiedSegment, CopyMetadata, DataCopy } from '../../store/backup/copy.js';
 import type { Position } from '../../store/backup/moment.js';
 import { ClusterWatch, type MemberView } from './cluster-view.js';
 import { CliError } from './errors.js';
@@ -49,7 +49,7 @@ function byUse(a: MemberView, b: MemberView): number {
   return first! - second!;
 }
 
-type Facts = CopyFacts & { readonly current: number };
+type Facts = CopyMetadata & { readonly current: number };
 
 async function begin(client: NodeClient, wait: () => void): Promise<Facts> {
   for (;;) {
@@ -83,7 +83,7 @@ function copyOf(client: NodeClient, { current: _, ...facts }: Facts): DataCopy {
       }
     },
     end: facts.through,
-    async log({ index: after, term: afterTerm }: Position): Promise<LogPiece> {
+    async log({ index: after, term: afterTerm }: Position): Promise<CopiedSegment> {
       const reply: unknown = await client.askBytes(['BACKUP', 'LOG', after, afterTerm]);
       const [first, index, term, time, bytes] = reply as [number, number, number, number, Buffer];
       return { first, index, term, time, bytes };

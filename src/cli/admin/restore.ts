@@ -3,7 +3,7 @@
 import { InvalidArgumentError } from 'commander';
 import { type Kind, list, nodeId } from '../../config/kinds.js';
 import { InvalidValue } from '../../config/problem.js';
-import { parseMoment } from '../../store/backup/moment.js';
+import { parseRestorePoint } from '../../store/backup/moment.js';
 import { entryMark } from '../../store/settings/entry-mark.js';
 import type { RestoreRequest } from '../restore/restore.js';
 import type { Subcommand, SubcommandOption } from './subcommand.js';
@@ -12,7 +12,7 @@ const AT: SubcommandOption = {
   flags: '--at <time>',
   help: 'point-in-time recovery: a time such as 2026-01-31T12:00:00, or a log index (see "log")',
   read(text) {
-    const moment = parseMoment(text);
+    const moment = parseRestorePoint(text);
     if (moment !== null) return moment;
     throw new InvalidArgumentError('expected a time such as 2026-01-31T12:00:00Z, or a log index');
   },

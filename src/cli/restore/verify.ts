@@ -5,7 +5,7 @@ import { OperationalError, reasonOf } from '../../base/errors.js';
 import { isoTime } from '../../platform/iso-time.js';
 import { systemPlatform } from '../../platform/platform.js';
 import type { Variables } from '../../store/backup/bucket.js';
-import { catalogueOf, noBackups, type StoredBackup } from '../../store/backup/catalogue.js';
+import { catalogueOf, noBackupsError, type StoredBackup } from '../../store/backup/catalogue.js';
 import { openTarget } from '../../store/backup/open-target.js';
 import { type LoadedBackup, loadBackup } from '../../store/replica/boot/restore.js';
 import { allCommands } from '../../store/server/commands/registry.js';
@@ -30,7 +30,7 @@ export async function verify(
 ): Promise<readonly Verified[]> {
   const place = await openTarget(from, systemPlatform.disk, env);
   const { backups, broken } = await catalogueOf(place);
-  if (backups.length + broken.length === 0) throw await noBackups(place);
+  if (backups.length + broken.length === 0) throw await noBackupsError(place);
   const results: Verified[] = broken.map(({ folder, problem }) => {
     return { backup: folder === '' ? from : `${from}/${folder}`, problem, ...NOTHING };
   });

@@ -17,7 +17,7 @@ import {
   sizeOf,
   uploadIdOf,
 } from './s3-replies.js';
-import { type BackupTarget, pathIn, type StoredFile, shortened } from './target.js';
+import { type BackupTarget, pathIn, type StoredFile, truncatedError } from './target.js';
 
 export type { Variables };
 
@@ -241,6 +241,6 @@ async function* inParts(
       length += taken.length;
     }
   }
-  if (total !== bytes) throw shortened(total, bytes);
+  if (total !== bytes) throw truncatedError(total, bytes);
   yield payload();
 }

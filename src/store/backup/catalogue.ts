@@ -4,7 +4,7 @@ import { OperationalError, reasonOf } from '../../base/errors.js';
 import { isoTime } from '../../platform/iso-time.js';
 import { type Description, parseDescription } from './description.js';
 import { type InTime, isWithin, type Moment } from './moment.js';
-import { DESCRIPTION, piecesAmong, SNAPSHOT, type StoredPiece, startOf } from './names.js';
+import { DESCRIPTION, parseSegmentFiles, SNAPSHOT, type StoredSegment, startOf } from './names.js';
 import { type BackupTarget, pathIn, readWhole, type StoredFile } from './target.js';
 
 export interface StoredBackup {
@@ -14,7 +14,7 @@ export interface StoredBackup {
   /** The backup's path or URL, as accepted by --from. */
   readonly title: string;
   readonly about: Description;
-  readonly pieces: readonly StoredPiece[];
+  readonly pieces: readonly StoredSegment[];
   readonly bytes: number;
   /** The last entry in the backup. `time` is Unix time in ms. */
   readonly last: { readonly index: number; readonly term: number; readonly time: number };
@@ -40,16 +40,16 @@ export interface BackupCatalogue {
 
 /** True if the target contains any backup, even an unfinished one. */
 export async function hasBackups(place: BackupTarget): Promise<boolean> {
-  return (await place.files('')).some(isOfBackup) || (await place.folders()).length > 0;
+  return (await place.files('')).some(isBackupMarker) || (await place.folders()).length > 0;
 }
 
-function isOfBackup({ name }: StoredFile): boolean {
+function isBackupMarker({ name }: StoredFile): boolean {
   return name === DESCRIPTION || name === SNAPSHOT;
 }
 
 export async function catalogueOf(place: BackupTarget): Promise<BackupCatalogue> {
   const own = await place.files('');
-  const isBackup = own.some(isOfBackup);
+  const isBackup = own.some(isBackupMarker);
   const folders = isBackup ? [''] : [...(await place.folders())].sort();
   const backups: StoredBackup[] = [];
   const broken: BrokenBackup[] = [];
@@ -57,7 +57,7 @@ export async function catalogueOf(place: BackupTarget): Promise<BackupCatalogue>
     let files: readonly StoredFile[] | null = null;
     try {
       files = folder === '' ? own : await place.files(folder);
-      backups.push(await backupOf(place, folder, files));
+      backups.push(await readBackup(place, folder, files));
     } catch (error) {
       if (!(error instanceof OperationalError)) throw error;
       // A member may be removing this backup right now.
@@ -65,7 +65,7 @@ export async function catalogueOf(place: BackupTarget): Promise<BackupCatalogue>
       // Rejects if the whole target has become unavailable, rather than this one backup.
       if (files === null) await place.files('');
       const isComplete = files?.some(({ name }) => name === DESCRIPTION) ?? true;
-      const subject = OF_A_BACKUP.has(error.code)
+      const subject = BACKUP_ERROR_CODES.has(error.code)
         ? ''
         : `${titleOf(place, folder)} is unreadable: `;
       broken.push({ folder, files: files ?? [], isComplete, problem: subject + reasonOf(error) });
@@ -75,7 +75,7 @@ export async function catalogueOf(place: BackupTarget): Promise<BackupCatalogue>
   return { backups, broken };
 }
 
-const OF_A_BACKUP: ReadonlySet<string> = new Set(['E_BACKUP', 'E_FORMAT_VERSION']);
+const BACKUP_ERROR_CODES: ReadonlySet<string> = new Set(['E_BACKUP', 'E_FORMAT_VERSION']);
 
 const DESCRIPTION_BYTES_MAX = 2 ** 20;
 
@@ -83,7 +83,7 @@ function titleOf(place: BackupTarget, folder: string): string {
   return folder === '' ? place.title : `${place.title}/${folder}`;
 }
 
-async function backupOf(
+async function readBackup(
   place: BackupTarget,
   folder: string,
   files: readonly StoredFile[],
@@ -103,7 +103,7 @@ async function backupOf(
     const what = bytes < 0 ? 'is missing' : `has ${bytes} bytes instead of ${about.bytes}`;
     throw new OperationalError('E_BACKUP', `${title} is damaged: ${SNAPSHOT} ${what}`);
   }
-  const { pieces, last } = withoutGaps(about, piecesAmong(files));
+  const { pieces, last } = contiguousSegments(about, parseSegmentFiles(files));
   if (last.index < about.through) {
     const gap = `the log after entry ${last.index} is missing`;
     throw new OperationalError('E_BACKUP', `${title} is damaged: ${gap}`);
@@ -113,11 +113,11 @@ async function backupOf(
 }
 
 /** Selects contiguous log segments after the snapshot. Segments from two members may overlap. */
-function withoutGaps(
+function contiguousSegments(
   { index, term, time }: Description,
-  found: readonly StoredPiece[],
+  found: readonly StoredSegment[],
 ): Pick<StoredBackup, 'pieces' | 'last'> {
-  const pieces: StoredPiece[] = [];
+  const pieces: StoredSegment[] = [];
   let last = { index, term, time };
   for (const piece of found) {
     if (piece.first > last.index + 1) break;
@@ -128,7 +128,7 @@ function withoutGaps(
   return { pieces, last };
 }
 
-export async function noBackups(place: BackupTarget): Promise<OperationalError> {
+export async function noBackupsError(place: BackupTarget): Promise<OperationalError> {
   const why = (await place.absence()) || 'has no backups';
   return new OperationalError('E_BACKUP', `${place.title} ${why}`);
 }
@@ -138,7 +138,7 @@ export async function noBackups(place: BackupTarget): Promise<OperationalError> 
  * point is null. Rejects with E_BACKUP. Calls `onSkipped` for each newer backup that is damaged or
  * unreadable.
  */
-export async function backupWith(
+export async function findBackupCovering(
   place: BackupTarget,
   moment: Moment | null,
   onSkipped: (problem: string) => void = () => {},
@@ -147,7 +147,7 @@ export async function backupWith(
   if (backups.length === 0) {
     const problem = broken.at(-1)?.problem;
     throw problem === undefined
-      ? await noBackups(place)
+      ? await noBackupsError(place)
       : new OperationalError('E_BACKUP', problem);
   }
   const clusters = new Set(backups.map(({ about }) => about.cluster));
@@ -162,14 +162,14 @@ export async function backupWith(
     );
   }
   const found = backups.findLast(({ about }) => isWithin(about, moment));
-  if (found === undefined) throw beginsLater(place.title, backups[0]!.about);
+  if (found === undefined) throw pointTooEarlyError(place.title, backups[0]!.about);
   for (const { folder, isComplete, problem } of broken) {
     if (isComplete && startOf(folder) >= startOf(found.folder)) onSkipped(problem);
   }
   return found;
 }
 
-export function beginsLater(what: string, { index, time }: InTime): OperationalError {
+export function pointTooEarlyError(what: string, { index, time }: InTime): OperationalError {
   const begins = `${what} begins at entry ${index} of ${isoTime(time)}`;
   return new OperationalError('E_BACKUP', `${begins}: earlier points cannot be restored`);
 }

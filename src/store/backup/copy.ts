@@ -5,7 +5,7 @@ import type { Position } from './moment.js';
 import type { Piece } from './names.js';
 
 /** Describes the copied snapshot and the member that it came from. */
-export interface CopyFacts extends Position {
+export interface CopyMetadata extends Position {
   /** Id of the cluster. */
   readonly cluster: string;
   /** Id of the timeline, if the cluster has had a disaster recovery. */
@@ -23,7 +23,7 @@ export interface CopyFacts extends Position {
   readonly through: number;
 }
 
-export interface LogPiece extends Piece {
+export interface CopiedSegment extends Piece {
   /** A segment of the log (storage/segment.ts). */
   readonly bytes: Uint8Array;
 }
@@ -36,12 +36,12 @@ export interface LogCopy {
    * Reads at least one entry following `after`, which must be before `end`. Rejects with E_LOG_GAP
    * if the entries were compacted, or the log does not match at `after`.
    */
-  log(after: Position): Promise<LogPiece>;
+  log(after: Position): Promise<CopiedSegment>;
   close(): void;
 }
 
 export interface DataCopy extends LogCopy {
-  readonly facts: CopyFacts;
+  readonly facts: CopyMetadata;
   /** Streams the snapshot. Each chunk is valid only until the next is requested. */
   snapshot(): AsyncIterable<Uint8Array>;
 }

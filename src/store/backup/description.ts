@@ -2,12 +2,12 @@
 
 import { OperationalError } from '../../base/errors.js';
 import { isoTime } from '../../platform/iso-time.js';
-import type { CopyFacts } from './copy.js';
+import type { CopyMetadata } from './copy.js';
 
 /** Increase this when an older version would misread a backup. */
 const FORMAT = 1;
 
-export interface Description extends CopyFacts {
+export interface Description extends CopyMetadata {
   /** Completion time on the writer's clock, as Unix time in ms. */
   readonly made: number;
 }
@@ -31,11 +31,11 @@ export function parseDescription(bytes: Buffer, what: string): Description {
       `${what} was written by a newer version of Helios (${String(fields.program)}): use that one`,
     );
   }
-  const isWhole =
+  const isValid =
     fields?.format === FORMAT &&
     NUMBERS.every((name) => Number.isSafeInteger(fields[name])) &&
     TEXTS.every((name) => typeof fields[name] === 'string');
-  if (!isWhole) throw new OperationalError('E_BACKUP', `${what} is damaged`);
+  if (!isValid) throw new OperationalError('E_BACKUP', `${what} is damaged`);
   return fields as unknown as Description;
 }
 

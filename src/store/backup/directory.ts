@@ -4,8 +4,8 @@ import { OperationalError } from '../../base/errors.js';
 import type { Disk, FileToRead } from '../../platform/disk.js';
 import { DiskError, isDiskFull } from '../../platform/disk-fault.js';
 import { SnapshotSink } from '../storage/snapshot-sink.js';
-import { DESCRIPTION, isBackupName, isFileOfBackup } from './names.js';
-import { type BackupTarget, pathIn, type StoredFile, shortened } from './target.js';
+import { DESCRIPTION, isBackupFile, isBackupName } from './names.js';
+import { type BackupTarget, pathIn, type StoredFile, truncatedError } from './target.js';
 
 const TEMPORARY = 'temp-';
 
@@ -35,7 +35,7 @@ export class Directory implements BackupTarget {
   async files(folder: string): Promise<readonly StoredFile[]> {
     const names = await this.#names(this.#path(folder));
     const files = await Promise.all(
-      names.filter(isFileOfBackup).map(async (name) => {
+      names.filter(isBackupFile).map(async (name) => {
         const bytes = await this.#sizeOf(pathIn(folder, name));
         return bytes === null ? [] : [{ name, bytes }];
       }),
@@ -68,7 +68,7 @@ export class Directory implements BackupTarget {
     try {
       await disk.makeDirectory(directory);
       for await (const chunk of chunks) await sink.write([chunk]);
-      if (sink.bytes !== bytes) throw shortened(sink.bytes, bytes);
+      if (sink.bytes !== bytes) throw truncatedError(sink.bytes, bytes);
       await sink.finish();
       await disk.rename(sink.path, path);
       await disk.syncDirectory(directory);

@@ -24,7 +24,7 @@ const TIME =
   /^(\d{4}-\d\d-\d\d)(?:[T ](\d\d:\d\d)(:\d\d)?(?:[.,](\d{1,6}))?)? ?(Z|[+-]\d\d:?\d\d)?$/i;
 
 /** Parses a log index or an ISO 8601 time, which defaults to the local zone. Null if invalid. */
-export function parseMoment(text: string): Moment | null {
+export function parseRestorePoint(text: string): Moment | null {
   if (/^\d{1,15}$/.test(text)) return { index: Number(text) };
   const match = TIME.exec(text.trim());
   if (match === null) return null;

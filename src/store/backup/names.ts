@@ -15,7 +15,7 @@ export const SNAPSHOT = 'snapshot.rdb';
 export const DESCRIPTION = 'backup.json';
 
 const BACKUP = /^\d{4}-\d\d-\d\dT\d{6}Z-[0-9a-f]{6}$/;
-const PIECE = /^log-(\d{1,16})-(\d{1,16})-(\d{1,16})-(\d{1,16})\.aof$/;
+const SEGMENT_FILE = /^log-(\d{1,16})-(\d{1,16})-(\d{1,16})-(\d{1,16})\.aof$/;
 
 /** Entries `first` to `index`. `term` and `time` (Unix ms) are those of the last entry. */
 export interface Piece extends Position {
@@ -23,7 +23,7 @@ export interface Piece extends Position {
   readonly time: number;
 }
 
-export interface StoredPiece extends Piece, StoredFile {}
+export interface StoredSegment extends Piece, StoredFile {}
 
 /** `now` is Unix time in ms. `random` must have three bytes. */
 export function backupName(now: number, chance: Buffer): string {
@@ -41,18 +41,18 @@ export function isBackupName(name: string): boolean {
   return BACKUP.test(name);
 }
 
-export function isFileOfBackup(name: string): boolean {
-  return name === SNAPSHOT || name === DESCRIPTION || PIECE.test(name);
+export function isBackupFile(name: string): boolean {
+  return name === SNAPSHOT || name === DESCRIPTION || SEGMENT_FILE.test(name);
 }
 
-export function pieceName({ first, index, term, time }: Piece): string {
+export function segmentFileName({ first, index, term, time }: Piece): string {
   return `log-${first}-${index}-${term}-${Math.floor(time)}.aof`;
 }
 
 /** Returns the log segments among `files`, sorted by index. */
-export function piecesAmong(files: readonly StoredFile[]): readonly StoredPiece[] {
+export function parseSegmentFiles(files: readonly StoredFile[]): readonly StoredSegment[] {
   const pieces = files.flatMap((file) => {
-    const numbers = PIECE.exec(file.name)?.slice(1).map(Number);
+    const numbers = SEGMENT_FILE.exec(file.name)?.slice(1).map(Number);
     if (numbers === undefined) return [];
     const [first = 0, index = 0, term = 0, time = 0] = numbers;
     return [{ ...file, first, index, term, time }];

@@ -54,6 +54,6 @@ export function pathIn(folder: string, name: string): string {
   return folder === '' ? name : `${folder}/${name}`;
 }
 
-export function shortened(found: number, expected: number): Error {
+export function truncatedError(found: number, expected: number): Error {
   return new Error(`the data ended after ${found} of ${expected} bytes`);
 }

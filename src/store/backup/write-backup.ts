@@ -4,7 +4,7 @@
 import type { StoredBackup } from './catalogue.js';
 import type { DataCopy, LogCopy } from './copy.js';
 import { formatDescription } from './description.js';
-import { backupName, DESCRIPTION, pieceName, SNAPSHOT } from './names.js';
+import { backupName, DESCRIPTION, SNAPSHOT, segmentFileName } from './names.js';
 import { type BackupTarget, pathIn, writeWhole } from './target.js';
 
 export interface WriteOptions {
@@ -63,7 +63,7 @@ export async function followLog<Backup extends Pick<GrowingBackup, 'place' | 'fo
   let { last } = backup;
   while (last.index < end) {
     const piece = await copy.log(last);
-    await writeWhole(place, pathIn(folder, pieceName(piece)), piece.bytes);
+    await writeWhole(place, pathIn(folder, segmentFileName(piece)), piece.bytes);
     last = { index: piece.index, term: piece.term, time: piece.time };
     progress(last.index);
   }

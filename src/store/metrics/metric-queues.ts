@@ -16,7 +16,7 @@ const TOTALS = [
   ['rivetq_rate_limit_rejections_total', 'refused', 'Jobs rejected by the queue rate limit'],
 ] as const;
 
-const PLACES = [
+const STATE_GAUGES = [
   ['rivetq_jobs_ready', 'ready', 'Jobs that can be leased'],
   ['rivetq_jobs_inflight', 'leased', 'Leased jobs'],
   ['rivetq_jobs_dlq', 'dead', 'Jobs in the dead-letter queue'],
@@ -31,7 +31,7 @@ export const QUEUE_ROWS: readonly MetricRow[] = [
     };
     return rowOf({ name, help, kind: 'counter' }, read);
   }),
-  ...PLACES.map(([name, place, help]): MetricRow => {
+  ...STATE_GAUGES.map(([name, place, help]): MetricRow => {
     const read = (server: Server, queue: string): number => {
       const jobs = valueIn(server, `{${queue}}:${place}`);
       return typeof jobs === 'object' && jobs.type === 'zset' ? jobs.size : 0;

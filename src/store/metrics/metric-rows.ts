@@ -173,7 +173,7 @@ const RAFT_ROWS: readonly MetricRow[] = [
   gauge('helios_behind', '1: this node is catching up and refuses clients', ({ status }) =>
     status.behind ? 1 : 0,
   ),
-  gauge('helios_quarantined', '1: this node\'s data differs from the quorum\'s', ({ status }) =>
+  gauge('helios_quarantined', "1: this node's data differs from the quorum's", ({ status }) =>
     status.integrity.quarantine === '' ? 0 : 1,
   ),
   gauge(
@@ -183,7 +183,7 @@ const RAFT_ROWS: readonly MetricRow[] = [
   ),
   counter(
     'helios_digest_mismatches_total',
-    'Checkpoints at which this node\'s data differed from the quorum\'s',
+    "Checkpoints at which this node's data differed from the quorum's",
     ({ status }) => status.integrity.mismatches,
   ),
   counter(

@@ -63,7 +63,7 @@ export function listenMetrics(options: MetricsListenOptions): Promise<HttpListen
   const { host, port, logger } = options;
   const onError = (error: unknown): void => logger.error('Metrics request failed', { error });
   const router = new Router([
-    ...healthRoutes(STORE_PROBES, () => unready(options.metrics())),
+    ...healthRoutes(STORE_PROBES, () => readinessProblems(options.metrics())),
     getRoute('/metrics', () => scrape(options.metrics())),
   ]);
   return listenHttp({ host, port, onError }, (request) => {
@@ -73,7 +73,7 @@ export function listenMetrics(options: MetricsListenOptions): Promise<HttpListen
   });
 }
 
-async function unready(metrics: Metrics | null): Promise<string[]> {
+async function readinessProblems(metrics: Metrics | null): Promise<string[]> {
   if (metrics === null) return [LOADING];
   const problem = await metrics.server.readiness.check();
   return problem === null ? [] : [problem.text];

@@ -22,7 +22,7 @@ import { PONG, PongLimiter } from './keep-alive.js';
 import type { PeerNet } from './peer-net.js';
 import type { RefusalCause } from './refusals.js';
 
-const GREETING_MS_MAX = 5000;
+const HANDSHAKE_TIMEOUT_MS = 5000;
 /** Maximum number of pending handshakes. Above it, the oldest connection is closed. */
 const UNAUTHENTICATED_MAX = 128;
 const NO_HELLO = refusalOf('expected a hello', '', 'greeting');
@@ -114,7 +114,7 @@ export class Acceptor {
     this.#open.add(connection);
     let link: IncomingLink | null = null;
     let pongs: PongLimiter | null = null;
-    const limit = this.#clock.after(GREETING_MS_MAX, () => {
+    const limit = this.#clock.after(HANDSHAKE_TIMEOUT_MS, () => {
       if (this.#unauthenticated.has(connection)) connection.destroy();
     });
     const decoder = new FrameDecoder((kind, body) => {
@@ -127,7 +127,7 @@ export class Acceptor {
         else connection.destroy();
         return;
       }
-      link = this.#greet(connection, proof, kind, body, () => decoder.stop());
+      link = this.#handshake(connection, proof, kind, body, () => decoder.stop());
       if (link === null) {
         decoder.stop();
         return;
@@ -166,7 +166,7 @@ export class Acceptor {
     });
   }
 
-  #greet(
+  #handshake(
     connection: Connection,
     proof: LinkProof,
     kind: number,

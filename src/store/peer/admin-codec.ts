@@ -47,8 +47,8 @@ export function decodeAdminRequest(body: Buffer): AdminRequest | string {
   const fields = openCrcJson('administrative request', body);
   if (typeof fields === 'string') return fields;
   const { id, words, again } = fields;
-  const isSound = isId(id) && Array.isArray(words) && faultOfWords(words) === null;
-  if (!isSound) return 'malformed administrative request';
+  const isValid = isId(id) && Array.isArray(words) && faultOfWords(words) === null;
+  if (!isValid) return 'malformed administrative request';
   return { id: id as number, words, again: again === true };
 }
 

@@ -13,11 +13,11 @@ export interface ClockAnswer {
   readonly goal: number;
 }
 
-const QUESTION_BYTES = 8;
+const PROBE_BYTES = 8;
 const ANSWER_BYTES = 32;
 
-export function encodeClockQuestion(askedAt: number): Buffer {
-  return crcFrame(FrameKind.clockQuestion, QUESTION_BYTES, (writer) => writer.number(askedAt));
+export function encodeClockProbe(askedAt: number): Buffer {
+  return crcFrame(FrameKind.clockProbe, PROBE_BYTES, (writer) => writer.number(askedAt));
 }
 
 export function encodeClockAnswer({ askedAt, clock, time, goal }: ClockAnswer): Buffer {
@@ -27,8 +27,8 @@ export function encodeClockAnswer({ askedAt, clock, time, goal }: ClockAnswer): 
 }
 
 /** Decodes a frame body, or returns an error message. */
-export function decodeClockQuestion(body: Buffer): number | string {
-  const reader = openCrcFrame('clock probe', body, QUESTION_BYTES);
+export function decodeClockProbe(body: Buffer): number | string {
+  const reader = openCrcFrame('clock probe', body, PROBE_BYTES);
   if (typeof reader === 'string') return reader;
   const askedAt = reader.number();
   return reader.ok && askedAt >= 0 ? askedAt : 'clock probe has an invalid timestamp';

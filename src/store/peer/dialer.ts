@@ -28,7 +28,7 @@ const RETRY_REMOVED_MS = 5000;
 /** DNS error codes: the name does not exist, or the resolver is unavailable. */
 const UNKNOWN_HOST: readonly string[] = ['ENOTFOUND', 'EAI_AGAIN'];
 /** Time limit for connecting and the handshake. */
-const GREETING_MS_MAX = 2000;
+const HANDSHAKE_TIMEOUT_MS = 2000;
 /** Frames are dropped while more bytes than this are waiting to be sent. */
 const PENDING_BYTES_MAX = 256 * 2 ** 20;
 
@@ -179,7 +179,7 @@ export class Dialer {
       connection.write(encodeHello(greeting, this.#kind, nodeId));
     });
     this.#connection = connection;
-    const limit = this.#clock.after(GREETING_MS_MAX, () => {
+    const limit = this.#clock.after(HANDSHAKE_TIMEOUT_MS, () => {
       if (!this.#up) connection.destroy();
     });
     connection.onData(
@@ -223,7 +223,7 @@ export class Dialer {
       typeof fields === 'string'
         ? refusalOf(fields, '', 'greeting')
         : { ...fields, ...this.#net.examine(this.#proof!, fields, 'acceptor') };
-    const refusal = 'reason' in member ? member : this.#objection(member);
+    const refusal = 'reason' in member ? member : this.#checkPeer(member);
     if (refusal !== null || 'reason' in member) {
       this.#refused(refusal!);
       return;
@@ -236,7 +236,7 @@ export class Dialer {
     this.#events.onUp(member);
   }
 
-  #objection(member: GreetedMember): HandshakeRefusal | null {
+  #checkPeer(member: GreetedMember): HandshakeRefusal | null {
     const { nodeId } = this.target;
     const { host, port } = this.#endpoint;
     if (member.nodeId !== nodeId) return refusalOf(`${host}:${port} is ${member.nodeId}`);

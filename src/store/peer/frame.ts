@@ -31,7 +31,7 @@ export const FrameKind = {
   liveness: 18,
   subscribers: 19,
   /** See clock-codec.ts. Send these only to members that support them; older ones disconnect. */
-  clockQuestion: 20,
+  clockProbe: 20,
   clockAnswer: 21,
   /** See block-codec.ts. Only for members that offer compression. */
   deflatedBlock: 22,

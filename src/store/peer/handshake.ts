@@ -5,7 +5,7 @@
 import { isTimeline, type Timeline } from '../raft/timeline.js';
 import type { Admission } from '../raft/types.js';
 import { FrameKind, type FrameKindCode, frameHead } from './frame.js';
-import type { Evidence, Proven } from './peer-net.js';
+import type { Evidence, VerifiedCredentials } from './peer-net.js';
 import type { RefusalCause } from './refusals.js';
 
 /** Increased when older members could not read new frames or messages. */
@@ -68,7 +68,7 @@ export interface MemberIdentity extends Partial<MemberProfile> {
 }
 
 /** A peer after the handshake: its claimed identity and its verified credentials. */
-export interface GreetedMember extends MemberIdentity, Proven {}
+export interface GreetedMember extends MemberIdentity, VerifiedCredentials {}
 
 /** The fields that another node sent. */
 export type Greeting = MemberIdentity & Evidence;

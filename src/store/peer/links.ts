@@ -11,7 +11,7 @@ import {
   decodeAdminRequest,
   decodeAdminResponse,
 } from './admin-codec.js';
-import { type ClockAnswer, decodeClockAnswer, decodeClockQuestion } from './clock-codec.js';
+import { type ClockAnswer, decodeClockAnswer, decodeClockProbe } from './clock-codec.js';
 import { Dialer, type DialTarget, type PeerAddress } from './dialer.js';
 import {
   type DigestNote,
@@ -125,7 +125,7 @@ export class PeerLinks {
   readonly #identities = new Map<string, GreetedMember>();
   /** Frames to each member in this turn, written at once by flush(). */
   readonly #outbox = new Map<string, Buffer[]>();
-  #hasNews = false;
+  #hasUrgentFrames = false;
   readonly #liveness: LivenessSender;
   /** Counts and logs refusals, including those that other components report. */
   readonly refusals: PeerRefusals;
@@ -211,7 +211,7 @@ export class PeerLinks {
   /** No entry is queued or being sent on any connection. */
   get isDrained(): boolean {
     for (const dialer of this.#dialers.values()) if (dialer.pendingBytes > 0) return false;
-    return !this.#hasNews;
+    return !this.#hasUrgentFrames;
   }
 
   get buffers(): EntryBuffers {
@@ -235,8 +235,8 @@ export class PeerLinks {
   }
 
   /** True if anything other than commit notifications is queued. */
-  get hasNews(): boolean {
-    return this.#hasNews;
+  get hasUrgentFrames(): boolean {
+    return this.#hasUrgentFrames;
   }
 
   /** Queues a proposal; false if the member is not connected. */
@@ -269,7 +269,7 @@ export class PeerLinks {
 
   /** Writes the queued frames, with one system call for each member. */
   flush(): void {
-    this.#hasNews = false;
+    this.#hasUrgentFrames = false;
     if (this.#outbox.size === 0) return;
     for (const [id, frames] of this.#outbox) {
       if (frames.length === 0) continue;
@@ -301,7 +301,7 @@ export class PeerLinks {
   }
 
   #queue(to: string, frames: Buffer[], isNotice = false): void {
-    if (!isNotice) this.#hasNews = true;
+    if (!isNotice) this.#hasUrgentFrames = true;
     const queue = this.#outbox.get(to);
     if (queue === undefined) this.#outbox.set(to, frames);
     else for (const frame of frames) queue.push(frame);
@@ -397,23 +397,33 @@ export class PeerLinks {
     const { events } = this.#options;
     switch (kind) {
       case FrameKind.proposeNack:
-        return pass(decodeNack(body), (nack) => events.onNack(from, nack));
+        return deliverDecoded(decodeNack(body), (nack) => events.onNack(from, nack));
       case FrameKind.digest:
-        return pass(decodeDigest(body), (note) => events.onDigest(from, note));
+        return deliverDecoded(decodeDigest(body), (note) => events.onDigest(from, note));
       case FrameKind.snapshotWanted:
-        return pass(decodeSnapshotWanted(body), (at) => events.onSnapshotWanted(from, at));
+        return deliverDecoded(decodeSnapshotWanted(body), (at) =>
+          events.onSnapshotWanted(from, at),
+        );
       case FrameKind.diskState:
-        return pass(decodeDiskState(body), (state) => events.onDiskState(from, state));
+        return deliverDecoded(decodeDiskState(body), (state) => events.onDiskState(from, state));
       case FrameKind.subscribers:
-        return pass(decodeSubscribers(body), (note) => events.onSubscribers(from, note));
-      case FrameKind.clockQuestion:
-        return pass(decodeClockQuestion(body), (askedAt) => events.onClockQuestion(from, askedAt));
+        return deliverDecoded(decodeSubscribers(body), (note) => events.onSubscribers(from, note));
+      case FrameKind.clockProbe:
+        return deliverDecoded(decodeClockProbe(body), (askedAt) =>
+          events.onClockQuestion(from, askedAt),
+        );
       case FrameKind.clockAnswer:
-        return pass(decodeClockAnswer(body), (answer) => events.onClockAnswer(from, answer));
+        return deliverDecoded(decodeClockAnswer(body), (answer) =>
+          events.onClockAnswer(from, answer),
+        );
       case FrameKind.adminRequest:
-        return pass(decodeAdminRequest(body), (request) => events.onAdminRequest(from, request));
+        return deliverDecoded(decodeAdminRequest(body), (request) =>
+          events.onAdminRequest(from, request),
+        );
       case FrameKind.adminResponse:
-        return pass(decodeAdminResponse(body), (response) => events.onAdminResponse(response));
+        return deliverDecoded(decodeAdminResponse(body), (response) =>
+          events.onAdminResponse(response),
+        );
       default:
         return `unexpected frame kind ${kind}`;
     }
@@ -421,7 +431,10 @@ export class PeerLinks {
 }
 
 /** Passes a decoded value on; returns the error text if it could not be decoded. */
-function pass<T extends object | number>(value: T | string, to: (value: T) => void): string | null {
+function deliverDecoded<T extends object | number>(
+  value: T | string,
+  to: (value: T) => void,
+): string | null {
   if (typeof value === 'string') return value;
   to(value);
   return null;

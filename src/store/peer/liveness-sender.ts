@@ -12,7 +12,7 @@ import type { PeerNet } from './peer-net.js';
  * it is estimated from the ticks that sent more than this, with exponential decay.
  */
 const BACKLOG_BYTES = 256 * 1024;
-const KEPT_EACH_TICK = 0.99;
+const BACKLOG_DECAY = 0.99;
 /** After a liveness message from the leader, a follower sends its own for this many ticks. */
 const TICKS_TO_ANSWER = 20;
 /** Fallback if the thread fails to start. */
@@ -81,7 +81,7 @@ export class LivenessSender {
     }
     const added = sent - this.#sentBytes;
     this.#sentBytes = sent;
-    this.#bytes = this.#bytes * KEPT_EACH_TICK + (added > BACKLOG_BYTES ? added : 0);
+    this.#bytes = this.#bytes * BACKLOG_DECAY + (added > BACKLOG_BYTES ? added : 0);
     return Math.max(this.#bytes, pending) > BACKLOG_BYTES;
   }
 

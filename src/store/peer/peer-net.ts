@@ -19,7 +19,7 @@ export interface Evidence {
 }
 
 /** The verified credentials of a peer. */
-export interface Proven {
+export interface VerifiedCredentials {
   /** Fingerprint of the sender's key. */
   readonly key: string;
   /**
@@ -153,7 +153,11 @@ export class PeerNet {
   }
 
   /** Verifies the credentials that a peer sent as `side`. */
-  examine(link: LinkProof, greeting: Evidence & { nodeId: string }, side: Side): Proven {
+  examine(
+    link: LinkProof,
+    greeting: Evidence & { nodeId: string },
+    side: Side,
+  ): VerifiedCredentials {
     const given = greeting.proofs.split(',', PROOFS_MAX);
     const proves = (secret: string): boolean => {
       const expected = proofOf(secret, link.binding, side);

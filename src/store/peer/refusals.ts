@@ -28,24 +28,24 @@ export type RefusalCause = (typeof REFUSAL_CAUSES)[number];
 export type RefusalCounts = { readonly [cause in RefusalCause]: number };
 
 /** Minimum interval between log lines for the same cause and source. */
-const QUIET_MS = 60_000;
+const LOG_INTERVAL_MS = 60_000;
 const SOURCES_MAX = 64;
 
 interface Source {
-  saidAt: number;
+  loggedAt: number;
   /** Refusals that were not logged since the last line. */
-  unsaid: number;
+  suppressed: number;
 }
 
 export class PeerRefusals {
   readonly #clock: Clock;
-  readonly #say: (text: string) => void;
+  readonly #log: (text: string) => void;
   readonly #counts = new Map<RefusalCause, number>();
   readonly #sources = new Map<string, Source>();
 
-  constructor(clock: Clock, say: (text: string) => void) {
+  constructor(clock: Clock, log: (text: string) => void) {
     this.#clock = clock;
-    this.#say = say;
+    this.#log = log;
   }
 
   get counts(): RefusalCounts {
@@ -58,32 +58,32 @@ export class PeerRefusals {
     this.#counts.set(cause, (this.#counts.get(cause) ?? 0) + 1);
     const now = this.#clock.monotonic();
     const known = this.#sourceOf(cause, source, now);
-    if (now - known.saidAt < QUIET_MS) {
-      known.unsaid++;
+    if (now - known.loggedAt < LOG_INTERVAL_MS) {
+      known.suppressed++;
       return;
     }
-    const more = known.unsaid === 0 ? '' : ` (${known.unsaid} similar messages suppressed)`;
-    known.saidAt = now;
-    known.unsaid = 0;
-    this.#say(`${text}${more}`);
+    const more = known.suppressed === 0 ? '' : ` (${known.suppressed} similar messages suppressed)`;
+    known.loggedAt = now;
+    known.suppressed = 0;
+    this.#log(`${text}${more}`);
   }
 
   #sourceOf(cause: RefusalCause, source: string, now: number): Source {
     const own = `${cause} ${source}`;
     const known = this.#sources.get(own);
     if (known !== undefined) return known;
-    if (this.#sources.size >= SOURCES_MAX) this.#forgetQuiet(now);
+    if (this.#sources.size >= SOURCES_MAX) this.#evictIdleSources(now);
     const key = this.#sources.size >= SOURCES_MAX ? cause : own;
     const shared = this.#sources.get(key);
     if (shared !== undefined) return shared;
-    const fresh = { saidAt: Number.NEGATIVE_INFINITY, unsaid: 0 };
+    const fresh = { loggedAt: Number.NEGATIVE_INFINITY, suppressed: 0 };
     this.#sources.set(key, fresh);
     return fresh;
   }
 
-  #forgetQuiet(now: number): void {
-    for (const [key, { saidAt }] of this.#sources) {
-      if (now - saidAt >= QUIET_MS) this.#sources.delete(key);
+  #evictIdleSources(now: number): void {
+    for (const [key, { loggedAt }] of this.#sources) {
+      if (now - loggedAt >= LOG_INTERVAL_MS) this.#sources.delete(key);
     }
   }
 }

@@ -93,11 +93,11 @@ export function encodeEnd(): Buffer {
 }
 
 /** The receiver's answer: why the snapshot was refused, or an empty string. */
-export function encodeVerdict(reason: string): Buffer {
+export function encodeSnapshotAck(reason: string): Buffer {
   return encodeJson(FrameKind.snapshotEnd, { reason });
 }
 
-export function decodeVerdict(body: Buffer): string {
+export function decodeSnapshotAck(body: Buffer): string {
   try {
     const { reason } = JSON.parse(body.toString('utf8')) as { reason: unknown };
     return typeof reason === 'string' ? reason : 'malformed snapshot acknowledgement';

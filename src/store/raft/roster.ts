@@ -18,7 +18,7 @@ export const NO_ROSTER: Roster = {
 const VOUCHERS_MAX = 64;
 
 /** The roster of a configured membership: ids and addresses, no UUIDs yet. */
-export function unseenRoster(members: readonly { id: string; address: string }[]): Roster {
+export function initialRoster(members: readonly { id: string; address: string }[]): Roster {
   const rows = members.map(({ id, address }) => ({
     id,
     uuid: '',
@@ -45,9 +45,12 @@ export function withMember(roster: Roster, member: RosterMember): Roster {
   return {
     ...roster,
     members: sorted([...others, member]),
-    removed: before?.uuid === member.uuid ? roster.removed : joined(roster.removed, before?.uuid),
+    removed:
+      before?.uuid === member.uuid ? roster.removed : appendUnique(roster.removed, before?.uuid),
     removedKeys:
-      before?.key === member.key ? roster.removedKeys : joined(roster.removedKeys, before?.key),
+      before?.key === member.key
+        ? roster.removedKeys
+        : appendUnique(roster.removedKeys, before?.key),
   };
 }
 
@@ -62,8 +65,8 @@ export function keepOnly(roster: Roster, ids: readonly string[]): Roster {
   return {
     ...roster,
     members,
-    removed: joined(roster.removed, ...gone.map(({ uuid, id }) => uuid || id)),
-    removedKeys: joined(roster.removedKeys, ...gone.map(({ key }) => key)),
+    removed: appendUnique(roster.removed, ...gone.map(({ uuid, id }) => uuid || id)),
+    removedKeys: appendUnique(roster.removedKeys, ...gone.map(({ key }) => key)),
   };
 }
 
@@ -99,9 +102,9 @@ function sameRow(a: RosterMember, b: RosterMember): boolean {
 }
 
 /** Appends the non-empty values that `list` does not contain yet. */
-function joined(list: readonly string[], ...more: (string | undefined)[]): readonly string[] {
-  const news = more.filter((each): each is string => !!each && !list.includes(each));
-  return news.length === 0 ? list : [...list, ...news];
+function appendUnique(list: readonly string[], ...more: (string | undefined)[]): readonly string[] {
+  const added = more.filter((each): each is string => !!each && !list.includes(each));
+  return added.length === 0 ? list : [...list, ...added];
 }
 
 function sorted(members: readonly RosterMember[]): RosterMember[] {

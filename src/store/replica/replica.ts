@@ -197,7 +197,7 @@ export class Replica {
       if (this.#readPace.needsTurn) this.schedule();
       this.#transfer.dropUnwanted();
       this.#parts.subscribers.flush();
-      if (this.#links.hasNews || !this.#writes.holdsNotices) this.#links.flush();
+      if (this.#links.hasUrgentFrames || !this.#writes.holdsNotices) this.#links.flush();
       this.#members.updateLinks();
       this.#apply();
       this.#inTurn = false;

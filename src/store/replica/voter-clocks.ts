@@ -7,7 +7,7 @@ import type { LoggedRecord } from '../../base/log-entry.js';
 import type { Logger } from '../../observe/logger.js';
 import type { Clock } from '../../platform/clock.js';
 import type { Machine } from '../machine/machine.js';
-import { type ClockAnswer, encodeClockAnswer, encodeClockQuestion } from '../peer/clock-codec.js';
+import { type ClockAnswer, encodeClockAnswer, encodeClockProbe } from '../peer/clock-codec.js';
 import type { PeerLinks } from '../peer/links.js';
 import type { RaftCore } from '../raft/core.js';
 import { allMembers } from '../raft/membership.js';
@@ -123,7 +123,7 @@ export class VoterClocks {
   ask(id: string): void {
     const { core, links, clock } = this.#parts;
     if (id === core.id || !this.#answers(id)) return;
-    links.sendFrame(id, encodeClockQuestion(Math.round(clock.monotonic() * 1000)));
+    links.sendFrame(id, encodeClockProbe(Math.round(clock.monotonic() * 1000)));
   }
 
   onQuestion(from: string, askedAt: number): void {

@@ -31,7 +31,7 @@ const SLACK = 1024;
 /** The buffer for an incomplete command grows to at most this multiple of the bytes received. */
 const GROWTH = 4;
 /** A larger array of offsets is not kept between commands. */
-const OFFSETS_KEPT = 2048;
+const RETAINED_OFFSETS_MAX = 2048;
 /** A length with more digits is refused. */
 const DIGITS_MAX = 10;
 
@@ -99,7 +99,7 @@ export class RequestDecoder {
 
   /** Adds the next bytes of the connection. The buffer must not change afterwards. */
   feed(chunk: Buffer): void {
-    if (this.#isUsedUp) {
+    if (this.#isDrained) {
       this.#input = chunk;
       this.#at = 0;
     } else {
@@ -112,7 +112,7 @@ export class RequestDecoder {
    * Returns false if the chunk must go through feed().
    */
   absorb(lent: Buffer): boolean {
-    if (!this.#isUsedUp) {
+    if (!this.#isDrained) {
       this.#addWaiting(lent);
       return true;
     }
@@ -202,7 +202,7 @@ export class RequestDecoder {
     return this.start + this.#offsets[2 * i + 1]!;
   }
 
-  get #isUsedUp(): boolean {
+  get #isDrained(): boolean {
     return this.#at >= this.#input.length && this.#waiting === null;
   }
 
@@ -234,7 +234,8 @@ export class RequestDecoder {
       this.#input = EMPTY;
       this.#at = 0;
     }
-    if (this.#offsets.length > OFFSETS_KEPT && this.#done === 0) this.#offsets = new Int32Array(16);
+    if (this.#offsets.length > RETAINED_OFFSETS_MAX && this.#done === 0)
+      this.#offsets = new Int32Array(16);
   }
 
   /** Copies the incomplete command at the end of the input to a buffer of its own. */
@@ -460,12 +461,12 @@ export class RequestDecoder {
     const end = p > begin && bytes[p - 1] === CR ? p - 1 : p;
     const words = splitQuoted(bytes.latin1Slice(begin, end));
     if (words === null) return this.#fail('unbalanced quotes in request');
-    this.#publishWords(words);
+    this.#encodeInline(words);
     return COMMAND;
   }
 
   /** Encodes an inline command as an array of bulk strings. */
-  #publishWords(words: readonly string[]): void {
+  #encodeInline(words: readonly string[]): void {
     this.count = words.length;
     if (words.length === 0) return;
     this.chunk = encodeCommand(words);

@@ -5,11 +5,11 @@ import { encodeReply, type Protocol } from './encoder.js';
 import type { PushReply } from './reply.js';
 
 /** Shorter messages stay strings, because copying them is cheaper than a separate write. */
-const LONG = 16 * 1024;
+const BUFFER_THRESHOLD = 16 * 1024;
 
 export class SharedPush {
   readonly #reply: PushReply;
-  readonly #forms: (string | Buffer | undefined)[] = [];
+  readonly #encodings: (string | Buffer | undefined)[] = [];
 
   constructor(reply: PushReply) {
     this.#reply = reply;
@@ -17,11 +17,11 @@ export class SharedPush {
 
   /** Returns a latin1 string or a Buffer. Throws a RangeError if the message is too long. */
   encoded(protocol: Protocol): string | Buffer {
-    let form = this.#forms[protocol];
+    let form = this.#encodings[protocol];
     if (form === undefined) {
       const text = encodeReply(this.#reply, protocol);
-      form = text.length < LONG ? text : Buffer.from(text, 'latin1');
-      this.#forms[protocol] = form;
+      form = text.length < BUFFER_THRESHOLD ? text : Buffer.from(text, 'latin1');
+      this.#encodings[protocol] = form;
     }
     return form;
   }

@@ -18,10 +18,10 @@ export const RULES: readonly Rule<AtlasSettings>[] = [
   { about: ['raftEnabled', 'raftPeers'], check: peersNeedRaft },
   { about: ['raftHeartbeatTimeout', 'raftElectionTimeout'], check: heartbeatBelowElection },
   { about: ['raftPeers', 'raftNodeId'], check: distinctPeers },
-  { about: ['raftPeers', 'raftFormWithout'], check: missingArePeers },
+  { about: ['raftPeers', 'raftFormWithout'], check: formWithoutNamesPeers },
   { about: ['raftTlsKeyFile', 'raftTlsCertFile'], check: keyHasCertificate },
   { about: ['raftPeers', 'raftNodeId', 'raftAdvertiseAddr'], check: ownPeerAddress },
-  { about: ['raftPeers', 'raftNodeId', 'raftAddr'], check: peersAreOthers },
+  { about: ['raftPeers', 'raftNodeId', 'raftAddr'], check: peersExcludeOwnAddress },
   {
     about: [
       ...(['listen', 'tlsPort', 'raftEnabled', 'raftAddr', 'gatewayListen'] as const),
@@ -92,7 +92,7 @@ function distinctPeers({ values, origins, problems }: Atlas): void {
   }
 }
 
-function missingArePeers({ values, origins, problems }: Atlas): void {
+function formWithoutNamesPeers({ values, origins, problems }: Atlas): void {
   const ids = values.raftPeers.map(({ id }) => id);
   for (const id of values.raftFormWithout) {
     if (ids.includes(id)) continue;
@@ -129,7 +129,7 @@ function ownPeerAddress(atlas: Atlas): void {
   );
 }
 
-function peersAreOthers({ values, origins, problems }: Atlas): void {
+function peersExcludeOwnAddress({ values, origins, problems }: Atlas): void {
   const { raftPeers, raftNodeId, raftAddr } = values;
   if (isWildcard(raftAddr.host) || raftAddr.port === 0) return;
   const own = formatEndpoint(raftAddr);

@@ -11,13 +11,13 @@ type Atlas = Loaded<AtlasSettings>;
 
 type Others = Pick<AtlasValues, 'raftPeers' | 'raftSeedNodes'>;
 
-function othersIn({ raftPeers, raftSeedNodes }: Others): readonly Endpoint[] {
+function peerEndpoints({ raftPeers, raftSeedNodes }: Others): readonly Endpoint[] {
   return [...raftPeers.map(({ address }) => address), ...raftSeedNodes];
 }
 
 /** True if peers or seed nodes are configured, and all have loopback addresses. */
-export function areHere(values: Others): boolean {
-  const others = othersIn(values);
+export function arePeersLocal(values: Others): boolean {
+  const others = peerEndpoints(values);
   return others.length > 0 && others.every(({ host }) => isLoopback(host));
 }
 
@@ -31,15 +31,16 @@ const OTHERS_MAX = 100;
  * the same offset as the Raft port (7001 gives 6380). A RivetQ command line (`isRivetq`) has no
  * Redis port, so there the offset applies even without peers.
  */
-export function usualListen(
+export function defaultListenAddress(
   values: Others & Pick<AtlasValues, 'raftEnabled' | 'raftAddr'>,
   isRivetq: boolean,
 ): string {
   const { raftEnabled, raftAddr: own } = values;
-  const isHere = isWildcard(own.host) || isLoopback(own.host);
+  const isLocal = isWildcard(own.host) || isLoopback(own.host);
   const distance = own.port - MEMBER_PORT;
-  const isOther = raftEnabled && isHere && distance > 0 && distance < OTHERS_MAX;
-  const follows = isOther && (areHere(values) || (isRivetq && othersIn(values).length === 0));
+  const isOther = raftEnabled && isLocal && distance > 0 && distance < OTHERS_MAX;
+  const follows =
+    isOther && (arePeersLocal(values) || (isRivetq && peerEndpoints(values).length === 0));
   return `:${CLIENT_PORT + (follows ? distance : 0)}`;
 }
 
@@ -108,7 +109,7 @@ export const TLS_RULES: readonly Rule<AtlasSettings>[] = [
     check: (atlas) => {
       if (!usesTls(atlas.values)) return;
       checkClientCa(atlas);
-      if (hasCertificate(atlas)) filesWork(atlas);
+      if (hasCertificate(atlas)) checkTlsFiles(atlas);
     },
   },
 ];
@@ -139,7 +140,7 @@ function checkClientCa(atlas: Atlas): void {
   );
 }
 
-function filesWork({ values, origins, problems }: Atlas): void {
+function checkTlsFiles({ values, origins, problems }: Atlas): void {
   try {
     openTls(tlsFilesOf(values));
   } catch (error) {

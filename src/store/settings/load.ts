@@ -16,7 +16,12 @@ import {
 import { outsideAddress } from '../../platform/process.js';
 import { ATLASD, type AtlasSettings, type AtlasValues } from './atlas-settings.js';
 import { RULES } from './check.js';
-import { areHere, hasPlainPort, UNIX_SOCKET_RULE, usualListen } from './client-ports.js';
+import {
+  arePeersLocal,
+  defaultListenAddress,
+  hasPlainPort,
+  UNIX_SOCKET_RULE,
+} from './client-ports.js';
 import { grpcEndpointOf } from './grpc-address.js';
 import { type RedisCommandLine, readRedisCommandLine } from './redis-command-line.js';
 import { type RedisOptions, takeRedisOptions } from './redis-options.js';
@@ -73,9 +78,9 @@ function finish(
   const hasMembers = values.raftEnabled && values.raftPeers.length > 0;
   const raftMembers = hasMembers ? [...raftPeers, self].sort((a, b) => (a.id < b.id ? -1 : 1)) : [];
   const { notes } = sources;
-  const isTold = origins.raftAdvertiseAddr.source !== 'default' || areHere(values);
+  const isAddressKnown = origins.raftAdvertiseAddr.source !== 'default' || arePeersLocal(values);
   const isListed = values.raftPeers.length > raftPeers.length;
-  if (values.raftEnabled && isWildcard(values.raftAddr.host) && !isTold && !isListed) {
+  if (values.raftEnabled && isWildcard(values.raftAddr.host) && !isAddressKnown && !isListed) {
     const told = formatEndpoint(values.raftAdvertiseAddr);
     notes.push(
       `${origins.raftAddr.label}: is all interfaces; other members connect to ${told} unless ` +
@@ -118,7 +123,7 @@ const LOCAL = '127.0.0.1';
 const DERIVED: Derived<AtlasSettings> = {
   raftAddr: ({ values }) => (values.discoveryMdns ? ':7000' : ATLASD.rows.raftAddr.fallback),
   listen: ({ values, origins }) =>
-    usualListen(values, origins.gatewayListen.label === '--http-addr'),
+    defaultListenAddress(values, origins.gatewayListen.label === '--http-addr'),
   raftDataDir: ({ values }) => `${values.dataDir.replace(/\/+$/, '')}/raft`,
   // RivetQ nodes expect the bootstrap node's HTTP API on port 8080.
   gatewayListen: ({ values, origins }) =>
@@ -126,7 +131,7 @@ const DERIVED: Derived<AtlasSettings> = {
   metricsEnabled: ({ origins }) => String(origins.metricsPort.source !== 'default'),
   raftAdvertiseAddr: ({ values }) => {
     const own = values.raftPeers.find((peer) => peer.id === values.raftNodeId);
-    const host = areHere(values) ? LOCAL : outsideAddress(LOCAL);
+    const host = arePeersLocal(values) ? LOCAL : outsideAddress(LOCAL);
     return formatEndpoint(own?.address ?? reachable(values.raftAddr, host));
   },
 };

@@ -95,7 +95,7 @@ function settingsIn(directives: readonly Directive[], sources: Atlas): Named {
     if (STRUCTURAL.has(name)) continue;
     const row = ATLASD.byOption.get(name);
     if (row === undefined) {
-      judge(name, text, label, sources);
+      reportUnsupported(name, text, label, sources);
     } else if (args.length === 0 || (args.length > 1 && !row.kind.isList)) {
       sources.problems.add(
         label,
@@ -114,7 +114,12 @@ function settingsIn(directives: readonly Directive[], sources: Atlas): Named {
   return named;
 }
 
-function judge(name: string, text: string, label: string, { problems, notes }: Atlas): void {
+function reportUnsupported(
+  name: string,
+  text: string,
+  label: string,
+  { problems, notes }: Atlas,
+): void {
   const verdict = OTHER_DIRECTIVES.get(name);
   if (verdict === undefined) {
     const known = [...ATLASD.byOption.keys(), ...STRUCTURAL, ...OTHER_DIRECTIVES.keys()];

@@ -99,7 +99,7 @@ const REPLICAS = known(
   'as in Redis, for Redis replicas of a node (`lazyfree-...`: replicas receive UNLINK instead of DEL)',
 );
 
-const COPIES = known(
+const MIN_REPLICAS = known(
   {},
   { 'min-replicas-to-write min-slaves-to-write': [count, '0'] },
   'writes are refused while fewer other members and replicas are connected; a majority is always needed',
@@ -199,5 +199,14 @@ const DEFAULT_ONLY = [
 ].flat();
 
 export const redisSettings: readonly Setting[] = [
-  ...[RUNTIME, SNAPSHOTS, REPLICATION, REPLICAS, COPIES, OTHERS, AT_START, DEFAULT_ONLY].flat(),
+  ...[
+    RUNTIME,
+    SNAPSHOTS,
+    REPLICATION,
+    REPLICAS,
+    MIN_REPLICAS,
+    OTHERS,
+    AT_START,
+    DEFAULT_ONLY,
+  ].flat(),
 ];

@@ -6,7 +6,7 @@ import { type AtlasValues, atlasSettings } from './atlas-settings.js';
 import { isClusterSetting } from './cluster-settings.js';
 import type { Config } from './load.js';
 
-export interface Kept {
+export interface SkippedSetting {
   /** The setting's YAML path. */
   readonly setting: string;
   /** The action needed to apply the change, such as a restart. */
@@ -20,13 +20,13 @@ export interface Reload {
   readonly changed: readonly Setting[];
   /** Changed cluster settings, which a single-node cluster writes to its log. */
   readonly written: readonly Setting[];
-  readonly kept: readonly Kept[];
+  readonly kept: readonly SkippedSetting[];
 }
 
 /** The result of a reload, as reported to the operator. */
 export interface ReloadReport {
   readonly changed: readonly string[];
-  readonly kept: readonly Kept[];
+  readonly kept: readonly SkippedSetting[];
 }
 
 /** Throws ConfigError with all problems. `isAlone`: this node is the only member of its cluster. */
@@ -34,7 +34,7 @@ export function reloadConfig(before: Config, isAlone: boolean): Reload {
   const after = before.readAgain();
   const changed: Setting[] = [];
   const written: Setting[] = [];
-  const kept: Kept[] = [];
+  const kept: SkippedSetting[] = [];
   const values: Record<string, unknown> = {};
   for (const [key, row] of Object.entries<Setting>(atlasSettings)) {
     const next = after[key as keyof AtlasValues];

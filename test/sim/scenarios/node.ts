@@ -7,7 +7,7 @@ import { RaftCore } from '../../../src/store/raft/core.js';
 import { allMembers } from '../../../src/store/raft/membership.js';
 import type { Message } from '../../../src/store/raft/messages.js';
 import type { Ready } from '../../../src/store/raft/ready.js';
-import { unseenRoster, withMember } from '../../../src/store/raft/roster.js';
+import { initialRoster, withMember } from '../../../src/store/raft/roster.js';
 import type {
   Admission,
   Entry,
@@ -339,7 +339,7 @@ export function newDisk(uuid: string, membership: Membership, terms: readonly nu
 
 /** The roster of these nodes with the UUIDs of their disks. */
 export function seenRoster(disks: readonly (readonly [id: string, disk: Disk])[]): Roster {
-  let roster = unseenRoster([]);
+  let roster = initialRoster([]);
   for (const [id, { uuid }] of disks) {
     roster = withMember(roster, { id, uuid, key: '', address: `${id}:7000`, promote: true });
   }

@@ -2,7 +2,7 @@
 
 import type { Logger } from '../../../observe/logger.js';
 import type { Platform } from '../../../platform/platform.js';
-import { beginsLater } from '../../backup/catalogue.js';
+import { pointTooEarlyError } from '../../backup/catalogue.js';
 import { type InTime, isWithin, type Moment } from '../../backup/moment.js';
 import { LuaInterpreter } from '../../lua/lua-vm.js';
 import type { Machine } from '../../machine/machine.js';
@@ -49,7 +49,7 @@ export async function loadOwnData(
     machine.loadState(parseAux(aux, machine, path).state);
   }
   const begun = { index: machine.appliedIndex, time: machine.time };
-  if (!isWithin(begun, moment)) throw beginsLater(directory, begun);
+  if (!isWithin(begun, moment)) throw pointTooEarlyError(directory, begun);
   const applier = new EntryApplier(machine, skipEntry, logger);
   const wanted = records.filter(({ record }) => isWithin(record, moment));
   for (const entry of wanted) applier.apply(entry, NO_RESULTS);

@@ -5,7 +5,7 @@
 import { OperationalError } from '../../../base/errors.js';
 import type { Disk } from '../../../platform/disk.js';
 import type { Variables } from '../../backup/bucket.js';
-import { backupWith, hasBackups, type StoredBackup } from '../../backup/catalogue.js';
+import { findBackupCovering, hasBackups, type StoredBackup } from '../../backup/catalogue.js';
 import type { Moment } from '../../backup/moment.js';
 import { isBucket, openTarget } from '../../backup/open-target.js';
 import type { Catalogue } from '../../commands/catalogue.js';
@@ -92,7 +92,7 @@ async function load(options: RestoreOptions, machine: Machine): Promise<Loaded> 
   const own = { libraries: [], users: [], plain: null, from };
   const place = await openTarget(from, disk, env);
   if (isBucket(from) || (await hasBackups(place))) {
-    const backup = await backupWith(place, moment, (problem) =>
+    const backup = await findBackupCovering(place, moment, (problem) =>
       options.logger.warn('Skipping a newer backup', { problem }),
     );
     const reached = await loadStoredData(options, backup, machine, moment);

@@ -6,7 +6,7 @@
 import type { Logger } from '../../../observe/logger.js';
 import type { MemberAddress } from '../../peer/links.js';
 import { allMembers } from '../../raft/membership.js';
-import { unseenRoster } from '../../raft/roster.js';
+import { initialRoster } from '../../raft/roster.js';
 import type { Config } from '../../settings/load.js';
 import { formatAddress, formatRoster } from '../membership/member-addresses.js';
 import type { Contact, Invitation } from './contact.js';
@@ -61,7 +61,7 @@ export function configuredMembers({ raftMembers }: Config): readonly MemberAddre
 
 function textOf(members: readonly MemberAddress[]): string {
   const rows = members.map(({ id, host, port }) => ({ id, address: formatAddress(host, port) }));
-  return formatRoster(unseenRoster(rows));
+  return formatRoster(initialRoster(rows));
 }
 
 /** The configured peers, if the log is that of a cluster that never had another member. */

@@ -3,7 +3,7 @@
 
 import type { MemberAddress } from '../../peer/links.js';
 import { rosterFrom } from '../../raft/membership-json.js';
-import { NO_ROSTER, unseenRoster } from '../../raft/roster.js';
+import { initialRoster, NO_ROSTER } from '../../raft/roster.js';
 import type { Roster } from '../../raft/types.js';
 
 const MEMBER = /^([^=,\s]{1,200})=(?:\[([0-9A-Fa-f:.]+)\]|([^[\]:,\s]+)):([1-9][0-9]{0,4})$/;
@@ -39,7 +39,7 @@ export function formatRoster(roster: Roster): string {
 export function parseRoster(text: string | null): Roster {
   const members = parseMembers(text ?? '');
   if (members !== null) {
-    return unseenRoster(
+    return initialRoster(
       members.map(({ id, host, port }) => ({ id, address: formatAddress(host, port) })),
     );
   }

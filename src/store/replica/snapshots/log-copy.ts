@@ -7,7 +7,7 @@ import type { Clock } from '../../../platform/clock.js';
 import { pause } from '../../../platform/deadline.js';
 import type { Disk } from '../../../platform/disk.js';
 import { Pacer } from '../../../platform/pacer.js';
-import type { LogCopy, LogPiece } from '../../backup/copy.js';
+import type { CopiedSegment, LogCopy } from '../../backup/copy.js';
 import type { Position } from '../../backup/moment.js';
 import type { Machine } from '../../machine/machine.js';
 import { HistoryReader } from '../../storage/log-history.js';
@@ -66,7 +66,7 @@ export class MemberLog implements LogCopy {
     this.#movedAt = this.#parts.clock.monotonic();
   }
 
-  async log(after: Position): Promise<LogPiece> {
+  async log(after: Position): Promise<CopiedSegment> {
     if (after.index > this.#stored) {
       this.#stored = after.index;
       this.moved();

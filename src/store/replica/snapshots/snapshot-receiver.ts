@@ -16,7 +16,7 @@ import {
   decodeBegin,
   decodeChunk,
   encodeProgress,
-  encodeVerdict,
+  encodeSnapshotAck,
   isSameSnapshot,
   type SnapshotBegin,
 } from '../../peer/snapshot-codec.js';
@@ -224,7 +224,7 @@ export class SnapshotReceiver {
     const reason = await this.#port.onReceived({ from, begin, sink });
     alive.cancel();
     if (this.#loading === loading) this.#loading = null;
-    for (const link of links) link.send(encodeVerdict(reason));
+    for (const link of links) link.send(encodeSnapshotAck(reason));
   }
 
   /** The stream broke. The sender can continue with what was received. */
@@ -273,7 +273,7 @@ export class SnapshotReceiver {
 
   #refuse(link: AcceptedLink, reason: string): void {
     this.#port.onRefused(link.hello.nodeId, reason);
-    link.send(encodeVerdict(reason));
+    link.send(encodeSnapshotAck(reason));
     link.close();
   }
 }

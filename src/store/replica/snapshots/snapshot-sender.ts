@@ -12,7 +12,7 @@ import type { MemberAddress } from '../../peer/links.js';
 import type { PeerNet } from '../../peer/peer-net.js';
 import {
   decodeProgress,
-  decodeVerdict,
+  decodeSnapshotAck,
   encodeBegin,
   encodeChunk,
   encodeEnd,
@@ -128,7 +128,7 @@ class Sender {
 
   #receive(kind: number, body: Buffer): void {
     if (kind === FrameKind.snapshotEnd) {
-      this.#end(decodeVerdict(body));
+      this.#end(decodeSnapshotAck(body));
       return;
     }
     if (kind !== FrameKind.snapshotProgress) return;

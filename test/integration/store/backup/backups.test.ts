@@ -17,8 +17,8 @@ import type { Disk } from '../../../../src/platform/disk.js';
 import { systemPlatform } from '../../../../src/platform/platform.js';
 import type { Variables } from '../../../../src/store/backup/bucket.js';
 import {
-  backupWith,
   catalogueOf,
+  findBackupCovering,
   type StoredBackup,
 } from '../../../../src/store/backup/catalogue.js';
 import type { Moment } from '../../../../src/store/backup/moment.js';
@@ -104,8 +104,8 @@ afterAll(async () => {
 describe.each(['a directory', 'a bucket'])('backups in %s', (kind) => {
   it('have the keys as they were before a mistake, and as they are now', async () => {
     const place = places.get(kind)!;
-    expect(await valuesAt(await backupWith(place, before), before)).toEqual(['1', '2']);
-    expect(await valuesAt(await backupWith(place, null), null)).toEqual(['new', '']);
+    expect(await valuesAt(await findBackupCovering(place, before), before)).toEqual(['1', '2']);
+    expect(await valuesAt(await findBackupCovering(place, null), null)).toEqual(['new', '']);
   });
 
   it('lead from one to the next with the digests that the member had', async () => {
@@ -244,12 +244,12 @@ describe('a place', () => {
       /has backups of 2 clusters\. Name one of them: the newest of each are .* and /,
     ],
   ])('%s is refused', async (_, change, message) => {
-    await expect(backupWith(await changed(change), null)).rejects.toThrow(message);
+    await expect(findBackupCovering(await changed(change), null)).rejects.toThrow(message);
   });
 
   it('has nothing from before its first backup', async () => {
     const moment = { time: Date.UTC(2020, 0) };
-    await expect(backupWith(places.get('a directory')!, moment)).rejects.toThrow(
+    await expect(findBackupCovering(places.get('a directory')!, moment)).rejects.toThrow(
       /^.* begins at entry/,
     );
   });
@@ -303,7 +303,7 @@ describe('an object store', () => {
       return response.writableEnded;
     };
     const skipped: string[] = [];
-    const found = await backupWith(place, null, (problem) => skipped.push(problem));
+    const found = await findBackupCovering(place, null, (problem) => skipped.push(problem));
     store.intercept = () => false;
     expect(found.folder).toBe(older.folder);
     expect(skipped).toEqual([expect.stringContaining(`${newer.folder} is unreadable`)]);

@@ -1,7 +1,7 @@
 // Moments as people type them.
 
 import { expect, it } from 'vitest';
-import { isWithin, parseMoment } from '../../../../src/store/backup/moment.js';
+import { isWithin, parseRestorePoint } from '../../../../src/store/backup/moment.js';
 
 it.each<[string, number]>([
   ['2026-01-31T12:00:00.250Z', Date.UTC(2026, 0, 31, 12, 0, 0, 250)],
@@ -11,17 +11,17 @@ it.each<[string, number]>([
   ['2026-01-31', new Date(2026, 0, 31).getTime()],
   ['2026-01-31 12:30', new Date(2026, 0, 31, 12, 30).getTime()],
 ])('%s is a time', (text, time) => {
-  expect(parseMoment(text)).toEqual({ time });
+  expect(parseRestorePoint(text)).toEqual({ time });
 });
 
 it('is an entry if it is only a number', () => {
-  expect(parseMoment('1234')).toEqual({ index: 1234 });
+  expect(parseRestorePoint('1234')).toEqual({ index: 1234 });
 });
 
 it.each(['', 'yesterday', '2026-13-01', '12:00', '-5', '2026-01-31T25:00:00Z'])(
   '%j is no moment',
   (text) => {
-    expect(parseMoment(text)).toBeNull();
+    expect(parseRestorePoint(text)).toBeNull();
   },
 );
 

@@ -3,22 +3,24 @@
 import { expect, it } from 'vitest';
 import {
   decodeClockAnswer,
-  decodeClockQuestion,
+  decodeClockProbe,
   encodeClockAnswer,
-  encodeClockQuestion,
+  encodeClockProbe,
 } from '../../../../src/store/peer/clock-codec.js';
 import { BODY_AT } from '../../../../src/store/peer/frame.js';
 
 it('They are decoded as they were encoded', () => {
-  expect(decodeClockQuestion(encodeClockQuestion(123_456).subarray(BODY_AT))).toBe(123_456);
+  expect(decodeClockProbe(encodeClockProbe(123_456).subarray(BODY_AT))).toBe(123_456);
   const answer = { askedAt: 123_456, clock: 1_800_000_000_000, time: -1, goal: -1 };
   expect(decodeClockAnswer(encodeClockAnswer(answer).subarray(BODY_AT))).toEqual(answer);
 });
 
 it('They are refused if damaged or out of range', () => {
-  expect(decodeClockQuestion(encodeClockQuestion(-1).subarray(BODY_AT))).toMatch(/invalid timestamp/);
+  expect(decodeClockProbe(encodeClockProbe(-1).subarray(BODY_AT))).toMatch(/invalid timestamp/);
   const answer = { askedAt: 1, clock: -1, time: 1, goal: 1 };
-  expect(decodeClockAnswer(encodeClockAnswer(answer).subarray(BODY_AT))).toMatch(/invalid timestamp/);
+  expect(decodeClockAnswer(encodeClockAnswer(answer).subarray(BODY_AT))).toMatch(
+    /invalid timestamp/,
+  );
   const body = encodeClockAnswer({ ...answer, clock: 1 }).subarray(BODY_AT);
   body[9]! ^= 1;
   expect(decodeClockAnswer(body)).toBe('clock with a wrong CRC');

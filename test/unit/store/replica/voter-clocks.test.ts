@@ -4,7 +4,7 @@ import { describe, expect, it } from 'vitest';
 import {
   type ClockAnswer,
   decodeClockAnswer,
-  decodeClockQuestion,
+  decodeClockProbe,
 } from '../../../../src/store/peer/clock-codec.js';
 import { BODY_AT, FrameKind } from '../../../../src/store/peer/frame.js';
 import { membershipOf } from '../../../../src/store/raft/membership.js';
@@ -44,7 +44,7 @@ class Leader {
           this.told.push((decodeClockAnswer(frame.subarray(BODY_AT)) as ClockAnswer).time);
           return;
         }
-        const askedAt = decodeClockQuestion(frame.subarray(BODY_AT));
+        const askedAt = decodeClockProbe(frame.subarray(BODY_AT));
         expect(askedAt).toBe(this.clock.passed * 1000);
         this.questions.push(to);
       },

@@ -13,7 +13,7 @@ import { BODY_AT, FrameKind } from '../../../../../src/store/peer/frame.js';
 import type { Hello, MemberIdentity } from '../../../../../src/store/peer/handshake.js';
 import {
   decodeChunk,
-  decodeVerdict,
+  decodeSnapshotAck,
   encodeBegin,
   encodeChunk,
   encodeEnd,
@@ -276,7 +276,7 @@ describe('a receiver refuses', () => {
     expect(by.closed).toBe(true);
     const last = by.sent.at(-1)!;
     expect(last[4]).toBe(FrameKind.snapshotEnd);
-    expect(decodeVerdict(last.subarray(BODY_AT))).toMatch(told);
+    expect(decodeSnapshotAck(last.subarray(BODY_AT))).toMatch(told);
     expect(to.received).toEqual([]);
     await eventually('nothing is left', () => temporaries().length === 0);
   });
@@ -287,7 +287,7 @@ describe('a receiver refuses', () => {
     await feed(to, first, encodeBegin(BEGIN), encodeChunk(0, TEN));
     const rival = new HandLink('c');
     await feed(to, rival, encodeBegin(BEGIN));
-    const told = decodeVerdict(rival.sent.at(-1)!.subarray(BODY_AT));
+    const told = decodeSnapshotAck(rival.sent.at(-1)!.subarray(BODY_AT));
     expect([told, rival.closed]).toEqual(['a snapshot of a is on its way', true]);
     await feed(to, first, encodeChunk(10, TEN));
     expect(first.sent.at(-1)!.readDoubleLE(BODY_AT)).toBe(20);

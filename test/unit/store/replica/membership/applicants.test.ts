@@ -4,7 +4,7 @@
 import { describe, expect, it } from 'vitest';
 import type { Hello } from '../../../../../src/store/peer/handshake.js';
 import { membershipOf } from '../../../../../src/store/raft/membership.js';
-import { keepOnly, unseenRoster } from '../../../../../src/store/raft/roster.js';
+import { initialRoster, keepOnly } from '../../../../../src/store/raft/roster.js';
 import {
   Applicants,
   type ApplicantsParts,
@@ -21,7 +21,7 @@ const HELLO = {
   members: 'a=127.0.0.1:1,b=127.0.0.1:2,c=127.0.0.1:3',
   trusted: false,
 } as const;
-const ROSTER = unseenRoster([
+const ROSTER = initialRoster([
   { id: 'b', address: '127.0.0.1:2' },
   { id: 'c', address: '127.0.0.1:3' },
 ]);
