@@ -92,13 +92,13 @@ export const atlasSettings = {
     'atlas.snapshot_interval_cmds',
     integer(0),
     '10000',
-    'write commands after which a snapshot is taken; 0: no limit',
+    'writes after which a snapshot is taken, if the log is half as large as the last one; 0: no limit',
   ),
   snapshotIntervalTime: setting(
     'atlas.snapshot_interval_time',
     duration('1s', '2400h', 'never because of time'),
     '5m',
-    'time after which a snapshot is taken if something was written; 0: no limit',
+    'time between snapshots; data above 4 MB waits up to a day for the log to grow; 0: no limit',
   ),
   snapshotMinInterval: setting(
     'atlas.snapshot_min_interval',

@@ -47,6 +47,8 @@ export class OwnSnapshots {
   /** Somebody has stopped the snapshot that runs. */
   #cancelled = false;
   #running = false;
+  /** Applies to the running attempt, whose walk may not have begun yet. */
+  #hurried = false;
   /** The present or the last attempt, and its walk once that has begun. */
   #attempt: Promise<unknown> = Promise.resolve();
   #walk: SnapshotWalk | null = null;
@@ -99,10 +101,17 @@ export class OwnSnapshots {
     return this.#written.index === index ? this.#written.digest : '';
   }
 
-  /** Waits for the snapshot that is being taken, or takes one. */
+  /** Waits for the snapshot that is being taken, or takes one, at full speed. */
   async renew(): Promise<void> {
+    this.hurry();
     if (this.#running) await this.#attempt.catch(() => {});
-    else await this.take(false);
+    else await this.take(true);
+  }
+
+  /** Finishes the running snapshot at full speed, because a backup or a member waits for it. */
+  hurry(): void {
+    this.#hurried = true;
+    this.#walk?.hurry();
   }
 
   /**
@@ -159,14 +168,14 @@ export class OwnSnapshots {
     const { generation } = base;
     const ending = this.#ending;
     const isVoid = (): boolean => generation !== base.generation || base.closed;
-    return this.#begin(async () => {
+    return this.#begin(hurried, async () => {
       // The snapshot can replace the log up to here.
       const index = await store.rotate();
       const isApplied = (): boolean => machine.appliedIndex >= index;
       await waitUntil(clock, limitMs, () => isApplied() || isVoid() || ending !== this.#ending);
       if (isVoid()) throw new Superseded();
       if (!isApplied()) throw new UncommittedEnd(`entry ${index} of the log is not committed yet`);
-      return this.#write(this.#beginWalk(hurried), false);
+      return this.#write(this.#beginWalk(), false);
     });
   }
 
@@ -210,7 +219,7 @@ export class OwnSnapshots {
   async takeLast(limitMs: number): Promise<void> {
     const { machine, store } = this.#parts;
     this.#ending = true;
-    this.#walk?.hurry();
+    this.hurry();
     this.#parts.integrity.stopWaiting();
     await this.#attempt.catch(() => {});
     if (machine.appliedIndex > (store.snapshot?.index ?? 0)) await this.take(true, limitMs);
@@ -261,7 +270,7 @@ export class OwnSnapshots {
 
   /** The machine has just applied a checkpoint: the snapshot is taken at exactly this index. */
   #checkpoint(index: number): void {
-    const { base, lag, logger, machine } = this.#parts;
+    const { base, lag, logger, machine, due } = this.#parts;
     assert(machine.appliedIndex === index, 'a checkpoint is handled before the next entry');
     if (this.#ending || base.closed) return;
     if (this.#running || lag.behind) {
@@ -269,11 +278,13 @@ export class OwnSnapshots {
       logger.info('Checkpoint skipped', { index, reason });
       return;
     }
-    this.#begin(() => this.#write(this.#beginWalk(false), true)).catch(() => {});
+    due.checkpointed();
+    this.#begin(false, () => this.#write(this.#beginWalk(), true)).catch(() => {});
   }
 
-  #begin(work: () => Promise<SnapshotMeta>): Promise<void> {
+  #begin(hurried: boolean, work: () => Promise<SnapshotMeta>): Promise<void> {
     assert(!this.#running, 'one snapshot is taken at a time');
+    this.#hurried = hurried;
     this.#running = true;
     const attempt = this.#carryOut(work);
     this.#attempt = attempt;
@@ -281,9 +292,9 @@ export class OwnSnapshots {
   }
 
   async #carryOut(work: () => Promise<SnapshotMeta>): Promise<void> {
-    const { clock, store, logger, machine, base, due } = this.#parts;
+    const { clock, store, logger, base, due } = this.#parts;
     const begun = clock.monotonic();
-    const applied = { writes: machine.writes, work: machine.work };
+    const applied = due.mark();
     try {
       const { index, term } = await work();
       // A compaction is local, and must not postpone the checkpoint that the others wait for.
@@ -326,7 +337,7 @@ export class OwnSnapshots {
     });
   }
 
-  #beginWalk(hurried: boolean): SnapshotWalk {
+  #beginWalk(): SnapshotWalk {
     const { core, machine, disk, clock, store, due } = this.#parts;
     const meta = core.snapshotMeta(machine.appliedIndex);
     const ports = {
@@ -336,7 +347,7 @@ export class OwnSnapshots {
       logBytes: () => store.logBytes,
       logBytesMax: due.logBytesMax,
     };
-    this.#walk = new SnapshotWalk(ports, meta, hurried);
+    this.#walk = new SnapshotWalk(ports, meta, this.#hurried);
     return this.#walk;
   }
 

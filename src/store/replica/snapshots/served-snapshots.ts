@@ -76,6 +76,7 @@ export class ServedSnapshots {
     const { core, base, integrity, own } = this.#parts;
     if (this.#rebuilding.has(peer) || integrity.quarantined) return;
     if ((base.meta?.index ?? 0) < index) {
+      own.hurry();
       if (core.role === 'leader' && !own.running) own.proposeCheckpoint();
       return;
     }
@@ -121,10 +122,11 @@ export class ServedSnapshots {
   /** The next checkpoint may be a long time away. */
   #renew(peer: string): void {
     const { clock, logger, own } = this.#parts;
+    own.hurry();
     if (own.running || clock.monotonic() < this.#renewsFrom) return;
     this.#renewsFrom = clock.monotonic() + RENEW_MS;
     logger.warn('Member cannot catch up from the log on disk; taking a snapshot', { peer });
-    own.take(false).catch(() => {});
+    own.take(true).catch(() => {});
   }
 
   /** The snapshot of this node from which the member is catching up; null if there is none. */
@@ -168,8 +170,7 @@ export class ServedSnapshots {
       if (store.snapshot !== file || base.closed) return;
       const fields = { path: file.path, error: String(error) };
       logger.error('Snapshot on disk is damaged; taking a new snapshot', fields);
-      // Rejects if one is running already, which then takes its place.
-      own.take(false).catch(() => {});
+      own.renew().catch(() => {});
     }
   }
 }

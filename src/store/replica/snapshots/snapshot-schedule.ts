@@ -1,5 +1,5 @@
-// Says when a snapshot is due: by the number of writes, the time, the size of the log, or how long
-// a restart would take to apply it.
+// Decides when a snapshot is due. A snapshot rewrites all data, so it must be justified: by the
+// growth of the log, the cost of replaying it, a large deletion, or the daily digest comparison.
 
 import type { Clock } from '../../../platform/clock.js';
 import { WORK_PER_MS } from '../../keyspace/work.js';
@@ -7,9 +7,9 @@ import type { Machine } from '../../machine/machine.js';
 import type { LogStore } from '../../storage/log-store.js';
 
 export interface SnapshotPolicy {
-  /** A snapshot is due after this many writes; 0 for never. */
+  /** A snapshot is due after this many writes, if the log is large enough; 0 for never. */
   readonly intervalWrites: number;
-  /** It is due after this time if anything was written, ms; 0 for never. */
+  /** The same after this time in ms, or after any write if the data is small; 0 for never. */
   readonly intervalMs: number;
   /** Least time between two snapshots, ms. */
   readonly intervalMsMin: number;
@@ -17,11 +17,17 @@ export interface SnapshotPolicy {
 
 /** If the log is smaller than this share of the snapshot, a new one is not worth writing. */
 const LOG_SHARE_MIN = 0.5;
+/** A snapshot up to this size is cheap enough to rewrite at every interval. */
+const CHEAP_BYTES = 4 * 2 ** 20;
+/** Members compare digests at checkpoints, so writes lead to a checkpoint within a day. */
+const CHECKPOINT_MS_MAX = 86_400_000;
 /** A snapshot is always due when the log has this size, bytes. */
 const LOG_BYTES_MAX = 512 * 2 ** 20;
 /** A restart reads the log into memory, so small nodes keep it below this share of their limit. */
 const LOG_SHARE_OF_MEMORY = 0.5;
 const LOG_BYTES_MIN = 32 * 2 ** 20;
+/** The memory that a restart needs for each entry, in addition to the entry's bytes. */
+const ENTRY_OVERHEAD_BYTES = 600;
 /**
  * A snapshot is also due when long commands and scripts since the last one would take a restart
  * this time, ms, and longer than it takes to load that snapshot.
@@ -32,28 +38,37 @@ const LOADED_PER_MS = 50_000;
 /** A failed snapshot is tried again after this time, ms. */
 const RETRY_MS = 30_000;
 
-/** What a machine has applied since its start. */
-type Applied = Pick<Machine, 'writes' | 'work'>;
+interface ScheduledMachine extends Pick<Machine, 'writes' | 'work' | 'appliedIndex' | 'time'> {
+  readonly keyspace: { readonly bytes: number };
+}
+
+/** The machine's counters at the start of a snapshot. */
+export interface SnapshotMark extends Pick<Machine, 'writes' | 'work' | 'appliedIndex'> {
+  readonly dataBytes: number;
+}
 
 export class SnapshotSchedule {
   readonly #policy: SnapshotPolicy;
   readonly #clock: Pick<Clock, 'now' | 'monotonic'>;
-  readonly #machine: Applied;
+  readonly #machine: ScheduledMachine;
   readonly #store: Pick<LogStore, 'logBytes' | 'snapshot'>;
   readonly #memory: { readonly hardLimit: number };
   /** Wall clock when the last snapshot ended. */
   #lastAt: number;
   /** The same on the monotonic clock. */
   #endedAt: number;
-  /** What was applied when the last snapshot began. */
-  #last: Applied = { writes: 0, work: 0 };
+  #last: SnapshotMark;
+  /** When the daily checkpoint is due, in monotonic ms, and the write count at the last one. */
+  #checkpointAt: number;
+  #checkpointWrites = 0;
   /** When a failed snapshot is tried again, monotonic ms; 0 if the last one succeeded. */
   #retryAt = 0;
 
+  /** `machine` holds the state of the last snapshot; the log has not been replayed yet. */
   constructor(
     policy: SnapshotPolicy,
     clock: Pick<Clock, 'now' | 'monotonic'>,
-    machine: Applied,
+    machine: ScheduledMachine,
     store: Pick<LogStore, 'logBytes' | 'snapshot'>,
     memory = { hardLimit: Number.POSITIVE_INFINITY },
   ) {
@@ -64,6 +79,10 @@ export class SnapshotSchedule {
     this.#store = store;
     this.#lastAt = clock.now();
     this.#endedAt = clock.monotonic();
+    this.#last = this.mark();
+    // The age of the snapshot counts, so that frequent restarts cannot postpone the checkpoint.
+    const age = Math.max(0, clock.now() - machine.time);
+    this.#checkpointAt = this.#endedAt + Math.max(policy.intervalMs, CHECKPOINT_MS_MAX - age);
   }
 
   get logBytesMax(): number {
@@ -75,11 +94,22 @@ export class SnapshotSchedule {
     return this.#lastAt;
   }
 
-  /** With what was applied when the snapshot began. */
-  succeeded({ writes, work }: Applied): void {
+  mark(): SnapshotMark {
+    const { writes, work, appliedIndex, keyspace } = this.#machine;
+    return { writes, work, appliedIndex, dataBytes: keyspace.bytes };
+  }
+
+  /** Call when a checkpoint is applied. Local snapshots do not count: they compare no digests. */
+  checkpointed(): void {
+    const intervalMs = Math.max(this.#policy.intervalMs, CHECKPOINT_MS_MAX);
+    this.#checkpointAt = this.#clock.monotonic() + intervalMs;
+    this.#checkpointWrites = this.#machine.writes;
+  }
+
+  succeeded(begun: SnapshotMark): void {
     this.#lastAt = this.#clock.now();
     this.#endedAt = this.#clock.monotonic();
-    this.#last = { writes, work };
+    this.#last = begun;
     this.#retryAt = 0;
   }
 
@@ -94,19 +124,50 @@ export class SnapshotSchedule {
 
   /** For the leader: it is time for a checkpoint. */
   get due(): boolean {
-    const policy = this.#policy;
+    if (this.#retryAt > 0) return false;
+    const { intervalWrites, intervalMs, intervalMsMin } = this.#policy;
     const writes = this.#machine.writes - this.#last.writes;
-    const { logBytes, snapshot } = this.#store;
-    if (writes === 0 || this.#retryAt > 0) return false;
-    if (logBytes > this.logBytesMax) return true;
-    const age = this.#clock.monotonic() - this.#endedAt;
-    if (age < policy.intervalMsMin) return false;
-    if (policy.intervalMs > 0 && age >= policy.intervalMs) return true;
-    const repeatedMs = (this.#machine.work - this.#last.work) / WORK_PER_MS;
-    const loadingMs = (snapshot?.bytes ?? 0) / LOADED_PER_MS;
-    if (repeatedMs > Math.max(REPEATED_MS_MAX, loadingMs)) return true;
-    const worth = logBytes >= LOG_SHARE_MIN * (snapshot?.bytes ?? 0);
-    return policy.intervalWrites > 0 && writes >= policy.intervalWrites && worth;
+    const { logBytes } = this.#store;
+    if (writes > 0 && logBytes > this.logBytesMax) return true;
+    const now = this.#clock.monotonic();
+    const age = now - this.#endedAt;
+    if (age < intervalMsMin) return false;
+    if (this.#hasShrunk || this.#isComparisonDue(now)) return true;
+    if (writes === 0) return false;
+    if (this.#isReplaySlow) return true;
+    const isWorthwhile = logBytes >= LOG_SHARE_MIN * this.#snapshotBytes;
+    if (intervalMs > 0 && age >= intervalMs) {
+      return isWorthwhile || this.#snapshotBytes <= CHEAP_BYTES || this.#hasTooManyEntries;
+    }
+    return intervalWrites > 0 && writes >= intervalWrites && isWorthwhile;
+  }
+
+  get #snapshotBytes(): number {
+    return this.#store.snapshot?.bytes ?? 0;
+  }
+
+  /** More than half of the data in a large snapshot has been deleted or has expired. */
+  get #hasShrunk(): boolean {
+    const { dataBytes } = this.#last;
+    const freed = dataBytes - this.#machine.keyspace.bytes;
+    const bytes = this.#snapshotBytes;
+    return bytes > CHEAP_BYTES && freed > Math.max(dataBytes, bytes) / 2;
+  }
+
+  #isComparisonDue(now: number): boolean {
+    const hasWrites = this.#machine.writes > this.#checkpointWrites;
+    return this.#policy.intervalMs > 0 && hasWrites && now >= this.#checkpointAt;
+  }
+
+  get #isReplaySlow(): boolean {
+    const replayMs = (this.#machine.work - this.#last.work) / WORK_PER_MS;
+    return replayMs > Math.max(REPEATED_MS_MAX, this.#snapshotBytes / LOADED_PER_MS);
+  }
+
+  /** Light traffic makes small entries, which need far more memory than disk space. */
+  get #hasTooManyEntries(): boolean {
+    const entries = this.#machine.appliedIndex - this.#last.appliedIndex;
+    return this.#store.logBytes + entries * ENTRY_OVERHEAD_BYTES > this.logBytesMax;
   }
 
   /** No leader has appended a checkpoint for too long: this member takes a snapshot by itself. */

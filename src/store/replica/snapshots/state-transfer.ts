@@ -134,7 +134,7 @@ export class StateTransfer {
       assert(machine.appliedIndex === meta.index, 'the loaded state is at the snapshot index');
       base.meta = meta;
     });
-    due.succeeded(machine);
+    due.succeeded(due.mark());
     logger.info('Snapshot installed', { index: meta.index, term: meta.term });
   }
 

@@ -6,23 +6,78 @@ import { SnapshotSchedule } from '../../../../../src/store/replica/snapshots/sna
 
 const POLICY = { intervalWrites: 1000, intervalMs: 300_000, intervalMsMin: 10_000 };
 const MB = 2 ** 20;
+const DAY = 86_400_000;
 
 /** A member whose last snapshot has `snapshotBytes`, and what it has applied since. */
-function memberWith(snapshotBytes: number) {
-  const machine = { writes: 1, work: 0 };
+function memberWith(bytes: number, policy = POLICY, ageMs = 0) {
+  const machine = { writes: 0, work: 0, appliedIndex: 1, time: -ageMs, keyspace: { bytes } };
   const time = { ms: 0 };
   const clock = { now: () => time.ms, monotonic: () => time.ms };
-  const snapshot = { bytes: snapshotBytes, index: 1, term: 1, path: '' };
-  const schedule = new SnapshotSchedule(POLICY, clock, machine, { logBytes: 100, snapshot });
-  return { machine, time, schedule };
+  const store = { logBytes: 100, snapshot: { bytes, index: 1, term: 1, path: '' } };
+  const memory = { hardLimit: 1024 * MB };
+  const schedule = new SnapshotSchedule(policy, clock, machine, store, memory);
+  machine.writes++;
+  const dueAt = (ms: number): boolean => {
+    time.ms = ms;
+    return schedule.due;
+  };
+  return { machine, time, store, memory, schedule, dueAt };
 }
 
 describe('a snapshot', () => {
+  it('of small data is due at each interval', () => {
+    const { dueAt } = memberWith(MB);
+    expect([POLICY.intervalMs - 1, POLICY.intervalMs].map(dueAt)).toEqual([false, true]);
+  });
+
+  it('of large data waits until the log is half as large', () => {
+    const { store, dueAt } = memberWith(100 * MB);
+    store.logBytes = 49 * MB;
+    expect(dueAt(POLICY.intervalMs)).toBe(false);
+    store.logBytes = 50 * MB;
+    expect(dueAt(POLICY.intervalMs)).toBe(true);
+  });
+
+  it('is due daily after writes, even if local snapshots were taken meanwhile', () => {
+    const { schedule, dueAt } = memberWith(100 * MB);
+    expect(dueAt(DAY / 2)).toBe(false);
+    schedule.succeeded(schedule.mark());
+    expect([DAY - 1, DAY].map(dueAt)).toEqual([false, true]);
+    schedule.checkpointed();
+    expect(dueAt(3 * DAY)).toBe(false);
+  });
+
+  it('is due daily across restarts', () => {
+    const { dueAt } = memberWith(100 * MB, POLICY, DAY / 2);
+    expect([DAY / 2 - 1, DAY / 2].map(dueAt)).toEqual([false, true]);
+  });
+
+  it.each([0, 7 * DAY])('is not due daily with an interval of %d ms', (intervalMs) => {
+    expect(memberWith(100 * MB, { ...POLICY, intervalMs }).dueAt(6 * DAY)).toBe(false);
+  });
+
+  it('is due once after half of the data has expired', () => {
+    const { machine, schedule, dueAt } = memberWith(100 * MB);
+    machine.writes = 0;
+    machine.keyspace.bytes = 51 * MB;
+    expect(dueAt(POLICY.intervalMsMin)).toBe(false);
+    machine.keyspace.bytes = 49 * MB;
+    expect(schedule.due).toBe(true);
+    schedule.succeeded(schedule.mark());
+    expect(dueAt(2 * DAY)).toBe(false);
+  });
+
+  it('is due before many small entries outgrow the memory of a restart', () => {
+    const { machine, store, dueAt } = memberWith(1000 * MB);
+    store.logBytes = 100 * MB;
+    expect(dueAt(POLICY.intervalMs)).toBe(false);
+    machine.appliedIndex += 1_000_000;
+    expect(dueAt(POLICY.intervalMs)).toBe(true);
+  });
+
   it('is due before the log outgrows the memory that a restart has for it', () => {
-    const clock = { now: () => 0, monotonic: () => 0 };
-    const store = { logBytes: 100 * MB, snapshot: null };
-    const memory = { hardLimit: 1024 * MB };
-    const schedule = new SnapshotSchedule(POLICY, clock, { writes: 1, work: 0 }, store, memory);
+    const { store, memory, schedule } = memberWith(MB);
+    store.logBytes = 100 * MB;
     expect(schedule.due).toBe(false);
     memory.hardLimit = 128 * MB;
     expect(schedule.due).toBe(true);
@@ -34,7 +89,7 @@ describe('a snapshot', () => {
     expect(schedule.due).toBe(false);
     machine.work += 5000 * WORK_PER_MS;
     expect(schedule.due).toBe(true);
-    schedule.succeeded(machine);
+    schedule.succeeded(schedule.mark());
     machine.writes++;
     time.ms += POLICY.intervalMsMin;
     expect(schedule.due).toBe(false);
