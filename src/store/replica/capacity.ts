@@ -13,7 +13,7 @@ const PROCESS_BYTES = 256 * MB;
 const HEAP_BYTES = 112 * MB;
 /** Machines of one type report slightly different sizes. Down to this ratio they count as equal. */
 const SAME_SIZE = 15 / 16;
-/** A learner follows a little past its capacity, so that it receives a promotion under way. */
+/** A learner replicates slightly past its capacity, so that a pending promotion reaches it. */
 const LEARNER_MARGIN = 9 / 8;
 
 type MemorySettings = Pick<Config, 'memoryLimit' | 'memoryCapacity'>;
@@ -56,7 +56,6 @@ export class Capacities {
     this.hardLimit = own;
   }
 
-  /** Called periodically. */
   poll(): void {
     const { core, machine, nodeId, logger } = this.#context;
     const smallest = this.#smallestVoter('');

@@ -10,27 +10,27 @@
 
 import type { Clock } from '../../platform/clock.js';
 
-/** A clock that differs by less is followed at once, ms: it is read in whole ms. */
+/** Smaller clock differences are corrected immediately, since clocks have 1 ms resolution. */
 const CLOSE_MS = 5;
-/** `clocksAhead` is 0 below this, ms. */
+/** `clocksAhead` reports smaller differences as 0. */
 const FAR_MS = 100;
 
 export class ClusterTime {
   readonly #clock: Pick<Clock, 'now' | 'monotonic'>;
-  /** The time of the log at #at, ms since 1970 with fractions. */
+  /** Cluster time at the monotonic time #at, as fractional Unix ms. */
   #time = 0;
   /** Monotonic ms. */
   #at: number;
   /** The time of the last entry; 0 if there is none. */
   #last = 0;
   #leads = false;
-  /** Since its start this node has known what time it is in the log, and has carried it on. */
+  /** True once this node has established the cluster time since it started. */
   isCurrent = false;
-  /** Leader: how far the clocks that it follows are ahead of its own, ms; null if unknown. */
+  /** Leader: offset of the quorum's clocks from the local clock, in ms; null if unknown. */
   #aheadOfOwn: number | null = null;
   /** Leader: cluster time may be this far past #aheadOfOwn before a quorum is behind it, ms. */
   #spread = 0;
-  /** Others: what these clocks show when the monotonic clock shows 0; null if unknown. */
+  /** Follower: offset of the quorum's clocks from the monotonic clock, in ms; null if unknown. */
   #goalAtZero: number | null = null;
 
   constructor(clock: Pick<Clock, 'now' | 'monotonic'>) {
@@ -38,35 +38,35 @@ export class ClusterTime {
     this.#at = clock.monotonic();
   }
 
-  /** For a new entry: ms since 1970, never less than in an earlier entry; 0 before there is any. */
+  /** The timestamp for a new entry, in Unix ms. It never decreases, and is 0 until initialized. */
   forEntry(): number {
     if (!this.isCurrent && !this.hasBegun) return 0;
     return Math.max(this.#last, Math.floor(this.#carryOn()));
   }
 
-  /** The time of the log as far as this node knows, ms since 1970. */
+  /** This node's estimate of the cluster time, in Unix ms. */
   now(): number {
     const time = this.forEntry();
-    // A leader of an older version follows its own clock, and tells nobody.
+    // An older leader uses its own clock and does not report the cluster time.
     const isKnown = this.#leads || this.goal >= 0;
     return isKnown ? time : Math.max(time, this.#clock.now());
   }
 
-  /** Ms until it is `moment`, if the clocks run evenly. */
+  /** Real milliseconds until cluster time reaches `moment`, allowing for slewing. */
   msUntil(moment: number): number {
     const left = Math.max(0, moment - this.#carryOn());
     const behind = this.#behind();
     return behind > 0 ? Math.max(left / 2, left - behind) : Math.min(2 * left, left - behind);
   }
 
-  /** The log or the state has this time. */
+  /** Records a timestamp from an entry or a snapshot. */
   note(time: number): void {
     if (time <= this.#last) return;
     this.#last = time;
     if (time > this.#time) this.#time = Math.max(time, this.#carryOn());
   }
 
-  /** An entry has had a time. */
+  /** True once any entry has carried a timestamp. */
   get hasBegun(): boolean {
     return this.#last > 0;
   }
@@ -84,25 +84,25 @@ export class ClusterTime {
     this.#goalAtZero = null;
   }
 
-  /** So much time has passed while the monotonic clock stood still, ms. */
+  /** Advances cluster time after a system suspend, during which the monotonic clock stopped. */
   skip(ms: number): void {
     this.#time += ms;
   }
 
-  /** The time may step forward to a clock that is so far ahead of the one here, ms; null: not. */
+  /** Initializes cluster time, stepping it forward to the local clock plus `ahead` unless null. */
   begin(ahead: number | null): void {
     this.isCurrent = true;
     if (ahead !== null) this.#time = Math.max(this.#carryOn(), this.#clock.now() + ahead);
   }
 
-  /** Another member leads, or none. */
+  /** Call when this node is not the leader. */
   follow(): void {
     this.#leads = false;
   }
 
   /**
-   * The leader said half of `tripMs` ago what time it is in the log, and by the clocks that it
-   * follows (-1 if it does not know).
+   * Synchronizes with the leader, which reported the cluster time and the quorum's wall time
+   * (`goal`, -1 if unknown) half a round trip ago.
    */
   told(time: number, goal: number, tripMs: number): void {
     const late = tripMs / 2;
@@ -115,7 +115,7 @@ export class ClusterTime {
     this.isCurrent = true;
   }
 
-  /** What the clocks show that the log follows, ms since 1970; -1 if that is not known. */
+  /** The quorum's wall time, towards which cluster time slews, in Unix ms; -1 if unknown. */
   get goal(): number {
     return this.#goalNearest(this.#time);
   }
@@ -129,8 +129,8 @@ export class ClusterTime {
   }
 
   /**
-   * Ms by which the clocks of clients are ahead of the time of the log; 0 if that is little, and
-   * while the time may still step to them.
+   * How far wall clocks are ahead of cluster time, in ms. It is 0 if the difference is small or
+   * cluster time is not initialized yet.
    */
   get clocksAhead(): number {
     if (!this.isCurrent) return 0;
@@ -139,7 +139,7 @@ export class ClusterTime {
     return Math.abs(behind) < FAR_MS ? 0 : Math.round(behind);
   }
 
-  /** Ms from the time of the log to the clocks that it follows. */
+  /** How far cluster time lags behind `goal`, in ms. */
   #behind(): number {
     const { goal } = this;
     return goal < 0 ? 0 : goal - this.#time;

@@ -1,8 +1,8 @@
-// Decides what a full or hanging disk means for the group. The disk is stalled if a flush makes no
-// progress for an election timeout or a write waits for room: then this node does not campaign, and
-// a leader resigns. All nodes refuse writes that need room if the disk is full here, at the leader,
-// or at so many voters that the others are no majority. Time is counted in ticks: they stop with
-// the process, so a paused process does not find its disk stalled.
+// Handles full and stalled disks. A disk is stalled if a flush makes no progress for an election
+// timeout, or a write is waiting for space. A stalled node does not campaign, and resigns if it
+// leads. A node refuses writes that add data if its own disk or the leader's is full, or if no
+// quorum has space. Time is counted in ticks, so a paused process does not mistake its pause for a
+// stall.
 
 import type { LoggedRecord } from '../../base/log-entry.js';
 import type { Logger } from '../../observe/logger.js';
@@ -13,11 +13,10 @@ import type { DiskStatus } from './group.js';
 
 export interface DiskMonitorParts {
   readonly core: RaftCore<LoggedRecord>;
-  /** Room on this node's disk. */
   readonly space: { readonly full: boolean; readonly blocked: boolean };
   /** Changes when a flush ends or makes progress; null while none is under way. */
   readonly flush: () => number | null;
-  /** A flush without progress for more ticks hangs. */
+  /** A flush is stalled after this many ticks without progress. */
   readonly stallTicks: number;
   readonly isUp: (id: string) => boolean;
   readonly tellPeer: (to: string, state: DiskState) => void;
@@ -33,14 +32,14 @@ export class DiskMonitor {
   #flush: number | null = null;
   #flushTicks = 0;
   #groupFull = false;
-  /** How often this disk was stalled since the start. */
+  /** Number of stalls since start-up. */
   stalls = 0;
 
   constructor(parts: DiskMonitorParts) {
     this.#parts = parts;
   }
 
-  /** This node refuses writes that need room. */
+  /** True while this node refuses writes that need disk space. */
   get groupFull(): boolean {
     return this.#groupFull;
   }
@@ -53,7 +52,6 @@ export class DiskMonitor {
     return this.#own;
   }
 
-  /** So many ticks have passed. */
   tick(ticks: number): void {
     const { space, core } = this.#parts;
     const stalled = space.blocked || this.#flushHangs(ticks);
@@ -74,7 +72,7 @@ export class DiskMonitor {
     this.#parts.tellPeer(to, this.#own);
   }
 
-  /** The state of its disk is unknown now. */
+  /** Forgets the disk state of a disconnected peer. */
   onLinkDown(from: string): void {
     this.#peers.delete(from);
   }
@@ -90,7 +88,7 @@ export class DiskMonitor {
     return this.#flushTicks >= this.#parts.stallTicks;
   }
 
-  /** The other voters that are up and not stalled are a majority. */
+  /** True if the other connected voters with working disks form a quorum. */
   #othersCanLead(): boolean {
     const { core, isUp } = this.#parts;
     const { voters } = core.membership;
@@ -103,7 +101,7 @@ export class DiskMonitor {
     const { core, logger, tellPeer, space } = this.#parts;
     if (own.stalled && !this.#own.stalled) {
       this.stalls++;
-      const why = space.blocked ? 'a write waits for room' : 'a flush hangs';
+      const why = space.blocked ? 'a write is waiting for disk space' : 'a flush is hanging';
       logger.warn('Disk is stalled: this node cannot vote, lead or acknowledge', { why });
     } else if (this.#own.stalled && !own.stalled) {
       logger.info('Disk is no longer stalled');

@@ -1,11 +1,10 @@
-// The errors that clients get from the group. UNKNOWN means that the command may or may not have
-// been executed; all others promise that it was not and never will be. At the end, the errors after
-// which this node cannot go on.
+// Errors from the Raft group. UNKNOWN means that the command may or may not have been executed. All
+// other replies guarantee that it was not and never will be. Fatal errors are at the end.
 
 import { OperationalError } from '../../base/errors.js';
 import { ErrorReply } from '../resp/reply.js';
 
-/** The write was not given to any leader. */
+/** The write was never sent to a leader. */
 export const CLUSTER_DOWN = new ErrorReply(
   'CLUSTERDOWN No leader within the time limit; the command was not executed',
 );
@@ -59,7 +58,7 @@ export const UNKNOWN_RESULT = new ErrorReply(
   'UNKNOWN outcome: the write was processed, but this node was behind and does not have its reply',
 );
 
-/** The numbers of this node's writes cannot continue those in the majority's data. */
+/** The rebuilt state lacks writes that this node acknowledged, so its sequence has a gap. */
 export function lostWrites(nodeId: string): OperationalError {
   return new OperationalError(
     'E_ORIGIN_LOST',
@@ -68,7 +67,7 @@ export function lostWrites(nodeId: string): OperationalError {
   );
 }
 
-/** The core found that entries or votes are lost which this node had acknowledged. */
+/** The Raft core detected that this node has lost entries or votes that it had acknowledged. */
 export function lostLog(fault: string, nodeId: string): OperationalError {
   return new OperationalError(
     'E_LOG_LOST',

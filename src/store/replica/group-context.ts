@@ -1,4 +1,4 @@
-// What the parts of a group have in common.
+// Dependencies shared by the components of a Raft group.
 
 import type { LoggedRecord } from '../../base/log-entry.js';
 import type { Logger } from '../../observe/logger.js';
@@ -20,8 +20,8 @@ export interface GroupContext {
   readonly disk: Disk;
   readonly net: PeerNet;
   readonly logger: Logger;
-  /** Runs a turn soon: the core, the links or a queue has something new. */
+  /** Schedules a turn. Call it after giving the core, the links or a queue new work. */
   readonly schedule: () => void;
-  /** Ends this node, or lets it rejoin if that helps. */
+  /** Stops this node, or makes it rejoin if the error is recoverable. */
   readonly fatal: (error: unknown) => void;
 }

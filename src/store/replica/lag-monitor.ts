@@ -1,10 +1,9 @@
-// Decides whether this member is behind: whether it takes long to apply what the leader has
-// committed. A member that is behind refuses its clients, since the others can serve them.
+// Detects whether this member is lagging behind the leader. A lagging member refuses clients, since
+// other members can serve them.
 //
-// It asks the leader for a read index, as for a client's read, and watches how long the machine
-// takes to reach it. After a pause of the process, or a time without a leader, a member cannot know
-// where it is. Then writes wait until it has asked: a write that the leader has got can only be
-// answered when this member has applied it.
+// The monitor requests a read index as a probe, and measures how long it takes to apply that index.
+// After a process pause or a leaderless period, the lag is unknown. Writes are then held until a
+// probe completes, because a forwarded write can only be answered once this member has applied it.
 
 import type { LoggedRecord } from '../../base/log-entry.js';
 import type { Logger } from '../../observe/logger.js';
@@ -17,26 +16,26 @@ export interface LagMonitorParts {
   readonly machine: Pick<Machine, 'appliedIndex'>;
   readonly clock: Pick<Clock, 'monotonic'>;
   readonly logger: Pick<Logger, 'info' | 'warn'>;
-  /** Clients are refused from now on. */
+  /** Called when the member starts refusing clients. */
   readonly onBehind: () => void;
-  /** Writes that waited can go on. */
+  /** Schedules a turn, which releases held writes. */
   readonly schedule: () => void;
 }
 
-/** Without a leader, or without a turn, for longer than this the member may be behind, ms. */
+/** After this long without a leader or a turn, the lag is unknown. */
 const AWAY_MS = 2000;
-/** It is behind if it takes longer than this to reach a read index, ms. */
+/** The member is lagging if it needs longer than this to reach a read index. */
 const LATE_MS = 1000;
-/** After it was behind, it serves clients again when it takes less than this, ms. */
+/** A lagging member has caught up once it reaches a read index within this time. */
 const SOON_MS = 250;
-/** After it was away, it is behind if it takes longer than this to reach a read index, ms. */
+/** The stricter lag limit that applies while the lag is unknown. */
 const UNSURE_MS_MAX = 500;
-/** One turn counts as so much at most, ms: a long command holds up all members alike. */
+/** Caps the time counted per turn, because a long command delays all members equally. */
 const TURN_MS_MAX = 100;
-/** Between two questions, ms: if all is well, and after a refusal. */
+/** The normal probe interval, and the retry delay after a refusal. */
 const ASK_MS = 250;
 const ASK_AGAIN_MS = 20;
-/** A question without an answer for so long was lost, ms. */
+/** A probe that is unanswered for this long is considered lost. */
 const LOST_MS = 2000;
 
 type State = 'level' | 'unsure' | 'behind';
@@ -46,25 +45,25 @@ export class LagMonitor {
   #state: State = 'unsure';
   /** When a leader was last known at the beginning of a turn, monotonic ms. */
   #inTouchAt = Number.NEGATIVE_INFINITY;
-  /** The last question; they are numbered downwards, apart from those of reads.ts. */
+  /** ID of the last probe. IDs are negative, to distinguish them from those in reads.ts. */
   #question = 0;
-  /** When the next question is due, monotonic ms. */
+  /** When the next probe is due, in monotonic ms. */
   #askAt = 0;
-  /** The answer that the machine has not reached, or 0, and the time it has had for it, ms. */
+  /** The read index still to be reached (0 for none), and the time spent on it so far. */
   #index = 0;
   #spentMs = 0;
   /** When the last turn began, monotonic ms. */
   #turnAt = 0;
   /** When the present state began, monotonic ms. */
   #since = 0;
-  /** The end of the log at the last question. */
+  /** The last log index at the time of the last probe. */
   #lastIndex = 0;
 
   constructor(parts: LagMonitorParts) {
     this.#parts = parts;
   }
 
-  /** Clients are refused. */
+  /** True while the member is lagging and refuses clients. */
   get behind(): boolean {
     return this.#state === 'behind';
   }
@@ -92,7 +91,7 @@ export class LagMonitor {
     }
   }
 
-  /** The answer to a question; -1 if it was refused. */
+  /** Handles a probe's result. `index` is -1 if the probe was refused. */
   answered(question: number, index: number): void {
     if (question !== this.#question) return;
     const now = this.#parts.clock.monotonic();
@@ -105,7 +104,7 @@ export class LagMonitor {
     this.#compare(now);
   }
 
-  /** All is well, and there is nothing new to apply. */
+  /** True if no probe is needed: the member is caught up, and leads or has no new entries. */
   get #quiet(): boolean {
     const { role, lastIndex } = this.#parts.core;
     return this.#state === 'level' && (role === 'leader' || lastIndex === this.#lastIndex);
@@ -122,7 +121,7 @@ export class LagMonitor {
   #compare(now: number): void {
     const { core, machine } = this.#parts;
     const limitMs = this.#state === 'unsure' ? UNSURE_MS_MAX : LATE_MS;
-    // Nobody else could serve the clients of a leader sooner.
+    // A leader never counts as lagging, because no other member could serve its clients sooner.
     if (machine.appliedIndex >= this.#index || core.role === 'leader') {
       this.#askAt = now + ASK_MS;
       this.#index = 0;
@@ -146,7 +145,7 @@ export class LagMonitor {
     const ms = Math.round(now - this.#since);
     if (this.#state === 'behind') logger.info('Caught up: clients are served again', { ms });
     this.#enter('level', now);
-    // Writes have waited for this.
+    // Release the held writes.
     schedule();
   }
 

@@ -1,5 +1,5 @@
-// What the server asks of the group while this node still loads its data and has none. It knows no
-// users, members or keys; the server lets all commands wait that would need them.
+// A placeholder Group for use while the node loads its data. It has no users, members or keys; the
+// server holds back commands that need them.
 
 import type { Clock } from '../../platform/clock.js';
 import type { Catalogue } from '../commands/catalogue.js';

@@ -1,44 +1,44 @@
-// Decides when this node asks for a read index, and whether it sleeps until the answer. A request
-// takes as much time as ten reads, so while many clients read, it waits for those that are about
-// to. With few clients it leaves at once, and the node sleeps.
+// Decides when to request a read index, and whether to busy-poll for the answer. A request costs as
+// much as ten reads, so under load it is delayed briefly to batch more clients. Under light load it
+// is sent immediately and the node sleeps.
 
-/** With fewer clients in a request, on average, nothing here applies. */
+/** Batching and busy-polling start at this average number of clients per request. */
 const WORTH_SHARING = 4;
-/** Requests in the averages. */
+/** Window of the moving averages, in requests. */
 const RECENT = 16;
-/** A request waits for at most so many turns that bring clients, and so many that bring none. */
+/** Maximum number of turns to wait, with and without new clients arriving. */
 const GROWING_TURNS = 4;
 const QUIET_TURNS = 6;
-/** Nor does it wait longer for the next client, ms. */
+/** Maximum wait for the next client. */
 const QUIET_MS = 0.05;
 /**
- * Waking up takes a quarter of the way to a member nearby and back. So the node goes on making
- * turns while the answer is due: for about half of the time that its clients take, ms.
+ * Waking from sleep costs a quarter of a local round trip, so the node busy-polls for the answer.
+ * The budget per client is about half the time needed to serve that client.
  */
 const AWAKE_MS_EACH = 0.006;
 const AWAKE_MS_MAX = 0.3;
 
 export class ReadPace {
-  /** The next turn is to follow at once, also without new input. */
+  /** True if the next turn should run immediately, even without new input. */
   needsTurn = false;
-  /** Moving averages. The second is the share of answers that came while they were due. */
+  /** Moving averages. #inTime is the share of answers that arrived within the polling budget. */
   #clientsPerRequest = 0;
   #inTime = 0;
-  /** Of the request under way; 0 without one. */
+  /** Number of clients in the request in flight; 0 if there is none. */
   #clients = 0;
-  /** Monotonic ms. */
+  /** End of the polling budget, in monotonic ms. */
   #dueUntil = 0;
-  /** Those that waited at the last answer, and those that got it: these mostly read again. */
+  /** Expected batch size: the waiting clients plus those just answered, who usually read again. */
   #expected = 0;
-  /** Clients that waited in the last turn, and since when no more have come, in monotonic ms. */
+  /** The batch size in the previous turn, and when it last grew, in monotonic ms. */
   #gathered = 0;
   #grownAt = 0;
   #growingTurns = 0;
   #quietTurns = 0;
 
   /**
-   * Called once in a turn: whether a request leaves now, for so many `waiting` clients.
-   * `isAsking`: the last one is still under way.
+   * Call once per turn. Returns true to send a request for the `waiting` clients now. `isAsking`
+   * means that the previous request is still in flight.
    */
   asksNow(waiting: number, isAsking: boolean, now: number): boolean {
     if (isAsking) {

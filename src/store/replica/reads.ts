@@ -1,10 +1,9 @@
-// Linearizable reads of this node's clients. The reads that arrive while a ReadIndex request is
-// under way share the next one. They run when the machine has applied the index in the answer. A
-// refused or lost request is repeated until the reads time out. When a request leaves is up to
-// read-pace.ts.
+// Linearizable reads for local clients. Reads that arrive while a ReadIndex request is in flight
+// share the next request, whose timing read-pace.ts decides. They run once the returned index is
+// applied. A refused or lost request is retried until the reads time out.
 //
-// Mostly the machine has that index already when the request leaves. So reads may run early, while
-// it is under way; what they have found counts only if the answer says so.
+// Usually that index is already applied when the request is sent. Reads may therefore run
+// speculatively, and their results are used if the answer confirms them.
 
 import { RingBuffer } from '../../base/ring-buffer.js';
 import type { ErrorReply } from '../resp/reply.js';
@@ -14,10 +13,10 @@ import type { PendingRead } from './group.js';
 interface ReadBatch {
   id: number;
   readonly reads: PendingRead[];
-  /** In the time of `dispatch` and `poll`, ms. */
+  /** In ms, on the clock passed to `dispatch` and `poll`. */
   readonly arrivedAt: number;
   askedAt: number;
-  /** The applied index when its first request had left; -1 before, and after that has failed. */
+  /** The applied index when the first request was sent; -1 before that, and on a retry. */
   earlyIndex: number;
 }
 
@@ -44,11 +43,13 @@ export class Reads {
   #polledAt = 0;
   /** Dispatched in this turn. */
   #fresh: ReadBatch | null = null;
-  /** The last batch could have run early. A member that is behind would do its reads twice. */
+  /**
+   * True if speculation was valid for the last batch. On a lagging member it would double the work.
+   */
   #wasInTime = false;
-  /** Asked and not answered, by id. */
+  /** Requests in flight, by ID. */
   readonly #asked = new Map<number, ReadBatch>();
-  /** Refused: repeated at the next poll. */
+  /** Batches to retry at the next poll. */
   readonly #refused: ReadBatch[] = [];
   /** Answered, and waiting for the machine to reach the index; by ascending index. */
   readonly #confirmed = new RingBuffer<ConfirmedBatch>();
@@ -87,7 +88,7 @@ export class Reads {
     this.#send(batch, now);
   }
 
-  /** Called when the request of this turn has left. */
+  /** Runs the new batch speculatively. Call after its request has been sent. */
   runEarly(appliedIndex: number): void {
     const batch = this.#fresh;
     this.#fresh = null;
@@ -156,7 +157,7 @@ export class Reads {
     if (this.#isCurrent) run();
   }
 
-  /** This member has a state that reads may see. */
+  /** Marks the local state as recent enough to serve reads. */
   becomeCurrent(): void {
     if (this.#isCurrent) return;
     this.#isCurrent = true;

@@ -1,5 +1,5 @@
-// What the server asks of the group on this node (group.ts): takes its writes and reads, or says
-// why not, and describes the group.
+// Implements Group (group.ts) for the server: accepts or refuses reads and writes, and reports the
+// group's status.
 
 import type { MemoryLimits } from '../../base/log-entry.js';
 import { waitUntil } from '../../platform/wait-until.js';
@@ -42,7 +42,7 @@ import type { WritePath } from './writes/write-path.js';
 /** Bytes of clients' writes that may wait on this node; beyond them new writes are refused. */
 const WAITING_BYTES_MAX = 512 * 2 ** 20;
 
-/** While a node stops: without a leader for this long there will be none, ms. */
+/** During shutdown, stop waiting for pending writes after this long without a leader. */
 const ELECTION_MS_MAX = 500;
 
 export class ServerPort implements Group {
@@ -78,7 +78,7 @@ export class ServerPort implements Group {
     const { appliedIndex } = this.machine;
     if (!core.isAlone) return 0;
     if (core.lastIndex === appliedIndex) return now;
-    // A write that waits for the disk runs at the time of its entry, and may give a key more time.
+    // A pending write runs at its entry's timestamp, and may extend a key's TTL.
     const next = core.tailFrom(appliedIndex + 1).find(({ kind }) => kind === 'batch');
     return next?.body.record.time ?? now;
   }
@@ -275,7 +275,7 @@ export class ServerPort implements Group {
     this.abandon();
   }
 
-  /** Refuses new work and answers what was accepted: its outcome is unknown. */
+  /** Refuses new writes, and fails pending writes with an unknown outcome. */
   abandon(): void {
     this.#stopping = true;
     this.#writes.proposals.failAll();

@@ -1,6 +1,6 @@
-// How many clients subscribe to what at the other members, for the reply of PUBLISH and for PUBSUB.
-// Each member tells all others its counts: all of them on a new link, and then those that change.
-// Messages themselves come out of the log.
+// Tracks the other members' subscriber counts, for PUBLISH and PUBSUB replies. Each member sends
+// all its counts on a new link, and then only changes. The messages themselves travel through the
+// log.
 
 import { GlobIndex } from '../../base/glob-index.js';
 import type { LoggedRecord } from '../../base/log-entry.js';
@@ -23,10 +23,10 @@ export interface SubscriberCountsParts {
   readonly schedule: () => void;
 }
 
-/** Names in one frame. */
+/** Maximum number of names per frame. */
 const FRAME_NAMES = 4096;
 
-/** What one member has told. */
+/** The counts reported by one member. */
 class MemberCounts {
   readonly channels = new Map<string, number>();
   readonly patterns = new GlobIndex<number>();
@@ -43,7 +43,7 @@ export class SubscriberCounts implements SubscribersElsewhere {
   readonly #parts: SubscriberCountsParts;
   readonly #members = new Map<string, MemberCounts>();
   #changes: SubscriberCount[] = [];
-  /** Members that do not have all counts of this node yet, and those that are still to be sent. */
+  /** The counts still to be sent to each newly connected member. */
   readonly #greetings = new Map<string, Iterator<SubscriberCount>>();
 
   constructor(parts: SubscriberCountsParts) {
@@ -90,12 +90,12 @@ export class SubscriberCounts implements SubscribersElsewhere {
     this.#parts.schedule();
   }
 
-  /** Its clients do not count while it cannot be reached. */
+  /** Subscribers on an unreachable member are not counted. */
   onLinkDown(from: string): void {
     this.#members.delete(from);
   }
 
-  /** To be called in each turn: sends what is new. */
+  /** Sends pending updates. Call once per turn. */
   flush(): void {
     if (this.#changes.length > 0) this.#tellChanges();
     if (this.#greetings.size > 0) this.#goOnGreeting();
@@ -132,7 +132,7 @@ export class SubscriberCounts implements SubscribersElsewhere {
     }
   }
 
-  /** This node's counts. Those that change meanwhile are told in any case. */
+  /** Iterates over the local counts. Concurrent changes are sent separately. */
   *#all(): IterableIterator<SubscriberCount> {
     for (const kind of SUBSCRIPTION_KINDS) {
       for (const [name, { size }] of this.own(kind)) yield { kind, name, count: size };

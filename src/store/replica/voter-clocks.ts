@@ -1,6 +1,6 @@
-// Compares this node's clock with those of the other members, so that the time of the log follows
-// the clocks of a majority and not the leader's. All members ask each other all the time: a new
-// leader knows the answers already. The last answer of a voter counts until there is another one.
+// Compares the members' clocks, so that cluster time follows a quorum and not only the leader. All
+// members probe each other continuously, so a new leader already has measurements. Each measurement
+// stays valid until it is replaced.
 
 import { CLOCK_QUERY_LEVEL } from '../../base/feature-levels.js';
 import type { LoggedRecord } from '../../base/log-entry.js';
@@ -24,28 +24,28 @@ export interface VoterClocksParts {
 }
 
 interface Comparison {
-  /** What the member's clock shows when the monotonic clock here shows 0, ms since 1970. */
+  /** Offset of the member's wall clock from the local monotonic clock, in ms. */
   readonly atZero: number;
-  /** It may be wrong by half of this, ms. */
+  /** Round-trip time. The offset is accurate to half of it. */
   tripMs: number;
 }
 
-/** Between two questions to a member, ms; while writes wait for the answers. */
+/** The normal probe interval, and the shorter interval while writes wait for the result. */
 const ASK_MS = 1000;
 const HURRIED_MS = 100;
-/** So long a new leader waits for the answers of all members that it reaches, ms. */
+/** How long a new leader waits for all reachable voters to answer. */
 const PATIENCE_MS = 500;
-/** An answer that took longer says little, ms. */
+/** Slower replies are too imprecise to use. */
 const TRIP_MS_MAX = 1000;
-/** A clock that steps forward by more may show that the machine has slept, ms. */
+/** A larger forward step of the clock may indicate a system suspend. */
 const SLEEP_MS_MIN = 1000;
 /** Members report their clocks in whole milliseconds. */
 const RESOLUTION_MS = 1;
-/** So much less a comparison is worth with each later one. */
+/** Each newer sample multiplies the stored sample's uncertainty by this factor. */
 const AGING = 1.2;
-/** A clock that is so far behind the time of the log is wrong, and not just imprecise, ms. */
+/** A clock this far behind cluster time is considered faulty. */
 const WRONG_MS = 1000;
-/** The operator is told when the time of the log is so far from the clocks, ms. */
+/** Clock differences of at least this size are logged. */
 const NOTED_MS = 1000;
 
 export class VoterClocks {
@@ -54,15 +54,15 @@ export class VoterClocks {
   /** Monotonic ms. */
   #askAt = 0;
   #askedLeader = '';
-  /** Monotonic ms; null while another member leads, or none. */
+  /** When this node became the leader, in monotonic ms; null if it is not the leader. */
   #leadsSince: number | null = null;
-  /** Enough voters can be asked. */
+  /** True if a quorum of voters can be probed. */
   #canKnow = false;
   #isFar = false;
   #isDisputed = false;
-  /** How far the clock was ahead of the monotonic one at the last look, ms. */
+  /** Offset of the wall clock from the monotonic clock at the last poll, in ms. */
   #ahead: number;
-  /** See Clock. */
+  /** The last value of Clock.slept(). */
   #slept: number;
 
   constructor(parts: VoterClocksParts) {
@@ -73,8 +73,8 @@ export class VoterClocks {
   }
 
   /**
-   * A new leader will soon know the time. Entries with writes wait until then: keys that they set
-   * could die when it steps.
+   * True while a new leader is establishing cluster time. Writes wait, because a step in time could
+   * expire their keys early.
    */
   get awaited(): boolean {
     return this.#canKnow && !this.#parts.time.isCurrent;
@@ -105,9 +105,7 @@ export class VoterClocks {
     this.#compare();
   }
 
-  /**
-   * The time that a laptop slept has passed for clients too. A clock that was set shows nothing.
-   */
+  /** Advances cluster time after a system suspend, but not after the clock was merely set. */
   #noticeSleep(): void {
     const { clock, time } = this.#parts;
     const ahead = clock.now() - clock.monotonic();
@@ -129,7 +127,7 @@ export class VoterClocks {
   onQuestion(from: string, askedAt: number): void {
     const { core, links, clock, time } = this.#parts;
     if (!links.isUp(from)) return;
-    // Who is told takes it for the time of the log, also as the next leader.
+    // Report only an established time: the peer adopts it, and keeps it if it becomes the leader.
     const leads = core.role === 'leader' && time.isCurrent;
     const log = { time: leads ? time.forEntry() : -1, goal: leads ? Math.floor(time.goal) : -1 };
     links.sendFrame(from, encodeClockAnswer({ askedAt, clock: Math.max(0, clock.now()), ...log }));
@@ -143,7 +141,7 @@ export class VoterClocks {
     if (from === core.leader && time >= 0) this.#parts.time.told(time, goal, tripMs);
     const atZero = clock + tripMs / 2 - now;
     const known = this.#others.get(from);
-    // The one with the shorter way is more precise, unless the clock has been set meanwhile.
+    // Prefer the sample with the shorter round trip, unless the peer's clock has stepped.
     const agrees = Math.abs(atZero - (known?.atZero ?? 0)) <= (tripMs + (known?.tripMs ?? 0)) / 2;
     if (known === undefined || !agrees || tripMs <= known.tripMs) {
       this.#others.set(from, { atZero, tripMs: tripMs + RESOLUTION_MS });
@@ -179,7 +177,7 @@ export class VoterClocks {
     const isComplete = able.every((id) => id === core.id || this.#others.has(id));
     const isLate = now - this.#leadsSince > PATIENCE_MS;
     if (!this.#canKnow) {
-      // Without the others a new log can only begin with the clock here.
+      // Without a quorum of clocks, a new log starts from the local clock.
       time.begin(time.hasBegun ? null : 0);
     } else if (isComplete || isLate) {
       const ahead = this.#majorityAhead(time.forEntry() - now - WRONG_MS);
@@ -188,10 +186,9 @@ export class VoterClocks {
   }
 
   /**
-   * How far the latest time that the clocks of a majority have reached is ahead of the clock here,
-   * ms: the median, of an even number the lower middle. Null if too few are known. Clocks that were
-   * earlier than `least` when the monotonic clock showed 0 are wrong: they help to make a majority
-   * of known ones, and the middle is that of the others.
+   * Offset of the voters' (lower) median clock from the local clock, in ms; null without a quorum.
+   * Clocks whose `atZero` is below `least` are faulty: they count towards the quorum, but not the
+   * median.
    */
   #majorityAhead(least = Number.NEGATIVE_INFINITY): number | null {
     const { core, clock } = this.#parts;
@@ -206,7 +203,7 @@ export class VoterClocks {
     return clocks[place - 1]! - own;
   }
 
-  /** What the voters' clocks showed when the monotonic clock here showed 0, latest first. */
+  /** The voters' clock offsets from the local monotonic clock, in descending order. */
   #knownClocks(own: number): readonly number[] {
     const { core } = this.#parts;
     return core.membership.voters
@@ -252,7 +249,7 @@ export class VoterClocks {
     }
   }
 
-  /** A member that can be asked. */
+  /** True if the member is connected and supports clock probes. */
   #answers(id: string): boolean {
     const { links } = this.#parts;
     return links.isUp(id) && (links.identityOf(id)?.level ?? 0) >= CLOCK_QUERY_LEVEL;

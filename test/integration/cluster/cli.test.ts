@@ -207,7 +207,7 @@ describe('without a leader', () => {
     for (const args of [['removepeer', third.id], ['transfer']]) {
       const { code, error } = await at(left, ...args);
       expect(code).toBe(1);
-      expect(error).toMatch(/no leader is known here: ask again when there is one/);
+      expect(error).toMatch(/no leader is known here; retry later/);
     }
     const { code, out } = await at(left, 'listpeers');
     expect(code).toBe(0);

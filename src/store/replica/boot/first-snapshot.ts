@@ -1,4 +1,4 @@
-// Makes the data of a machine the first snapshot of a new cluster, whose only member is this node.
+// Writes a state machine's data as the first snapshot of a new single-node cluster.
 
 import type { Keyspace } from '../../keyspace/keyspace.js';
 import type { Machine } from '../../machine/machine.js';
@@ -17,7 +17,7 @@ export interface FirstSnapshotOptions {
   readonly clusterId: string;
   readonly store: LogStoreOptions;
   readonly stable: StableStore;
-  /** Ms since 1970. Keys that have expired by then are left out. */
+  /** Unix time in ms. Keys that have expired by then are skipped. */
   readonly now: number;
 }
 
@@ -25,14 +25,14 @@ const KEYS_PER_STEP = 1024;
 const ORIGINS = 'helios-part-origins';
 
 /**
- * The snapshot has the machine's index and term, and replaces the log in the directory. The writes
- * of the old members are not numbered on: no old member can write here.
+ * The snapshot keeps the machine's index and term, and replaces the log on disk. Deduplication
+ * state is dropped, because no old member can write to the new cluster.
  */
 export async function writeFirstSnapshot(
   machine: Machine,
   { nodeId: id, clusterId, store, stable, now }: FirstSnapshotOptions,
 ): Promise<void> {
-  // The first entry of a log makes a cluster, and this one exists already.
+  // Entry 1 initializes a cluster, so the log must continue after it.
   machine.appliedIndex = Math.max(machine.appliedIndex, 1);
   machine.appliedTerm = Math.max(machine.appliedTerm, 1);
   machine.time = Math.max(machine.time, now);
@@ -50,7 +50,7 @@ export async function writeFirstSnapshot(
   await adoption.commit(position);
 }
 
-/** Writes the whole file at once: nobody else uses the keyspace. */
+/** Writes the file without pacing, because no clients are being served. */
 export async function writeSnapshot(
   keyspace: Keyspace,
   aux: ReadonlyMap<string, string>,

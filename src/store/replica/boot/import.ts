@@ -1,6 +1,6 @@
-// Takes over the data directory of a Redis or Valkey server: its data becomes this node's first
-// snapshot, at index 1 and term 1. Only a node without other members can do this, since they would
-// not have the data. Nothing on disk changes before all files were read without an error.
+// Imports a Redis or Valkey data directory as this node's first snapshot, at index 1 and term 1.
+// Only a single-node cluster can import, because other members would lack the data. Nothing on disk
+// changes until all files have been read successfully.
 
 import { OperationalError } from '../../../base/errors.js';
 import type { Logger } from '../../../observe/logger.js';
@@ -18,19 +18,19 @@ export interface ImportOptions {
   readonly nodeId: string;
   /** There are no other members. */
   readonly alone: boolean;
-  /** The id of the new cluster of one. */
+  /** The ID of the new single-node cluster. */
   readonly clusterId: string;
-  /** What the operator said of the files of Redis. */
+  /** The configured Redis file names and persistence mode. */
   readonly given: Directives;
   readonly store: LogStoreOptions;
   readonly stable: StableStore;
   readonly clock: Clock;
-  /** For libraries of functions; null: they are left out. */
+  /** Loads function libraries. If null, they are skipped. */
   readonly interpreter: LuaInterpreter | null;
   readonly logger: Logger;
 }
 
-/** Does nothing if the directory has no such data. Rejects with an OperationalError. */
+/** Does nothing if the directory has no Redis data. Rejects with an OperationalError. */
 export async function importPlainDirectory(options: ImportOptions): Promise<void> {
   const { clock, interpreter, logger } = options;
   const { disk, directory } = options.store;

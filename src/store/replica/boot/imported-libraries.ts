@@ -1,5 +1,5 @@
-// The libraries of functions in the files of a Redis or Valkey server: from an RDB part, and from
-// the FUNCTION commands of an append-only file. One that cannot be loaded here is left out.
+// Imports function libraries from an RDB file, or from FUNCTION commands in an append-only file. A
+// library that fails to load is skipped.
 
 import type { FunctionHost } from '../../commands/spec.js';
 import { ErrorReply } from '../../resp/reply.js';
@@ -7,7 +7,7 @@ import { restoreLibraries } from '../../storage/rdb/dump.js';
 
 export class ImportedLibraries {
   readonly #functions: FunctionHost | null;
-  /** Why, by name. */
+  /** Maps each skipped library to the reason. */
   readonly #leftOut = new Map<string, string>();
 
   /** `functions`: null without an interpreter. */
@@ -15,7 +15,7 @@ export class ImportedLibraries {
     this.#functions = functions;
   }
 
-  /** Those that were left out, each as `name: reason`. */
+  /** The skipped libraries, each as `name: reason`. */
   get leftOut(): readonly string[] {
     return [...this.#leftOut].map(([name, why]) => `${name}: ${why}`);
   }
@@ -33,7 +33,7 @@ export class ImportedLibraries {
     }
   }
 
-  /** Carries out what FUNCTION changes. */
+  /** Replays a FUNCTION command. */
   run(args: readonly string[]): void {
     const what = args[1]?.toLowerCase();
     if (what === 'flush' || (what === 'restore' && /^flush$/i.test(args[3] ?? ''))) this.#flush();

@@ -1,6 +1,5 @@
-// When a key, or fields of its hash, went away because their time was over. The log has no command
-// for that, since members see it by themselves. So what the log says about the key is carried out
-// again, at the times it has there, by a machine that knows nothing else.
+// Reconstructs when a key or its hash fields expired. Expiry is not logged, so the key's commands
+// are replayed at their logged times on an otherwise empty state machine.
 
 import type { LogRecord } from '../../../base/log-entry.js';
 import type { EventName, KeyspaceListener } from '../../keyspace/events.js';
@@ -11,31 +10,28 @@ import { encodeCommand } from '../../resp/request.js';
 import { NO_RESULTS } from './own-data.js';
 
 export interface KeyEvent {
-  /** The entry, and its time in ms since 1970. */
+  /** The entry's index, and its Unix time in ms. */
   readonly index: number;
   readonly time: number;
   readonly db: number;
-  /** Empty for what the nodes do themselves, such as evictions. */
+  /** Empty for internal writes, such as evictions. */
   readonly user: string;
-  /**
-   * A character for each byte. If no command did it, the keyspace event of Redis: `expired` and the
-   * key, or `hexpired`, the key and a field.
-   */
+  /** The command as latin1 strings. An expiry is `expired KEY` or `hexpired KEY FIELD`. */
   readonly command: readonly string[];
 }
 
-/** What the log says about the key, and what that needs: scripts. */
+/** A command to replay: it touches the key, or loads a script that later commands may call. */
 export interface Step extends Pick<LogRecord, 'seed' | 'outOfMemory'> {
   readonly event: KeyEvent;
   readonly isAboutKey: boolean;
 }
 
-/** When the entries of a log were written, in their order. */
+/** Maps log indexes to timestamps. */
 export class EntryTimes {
   #first = 0;
   readonly #times: number[] = [];
 
-  /** An entry replaces those from its place on. Between backups some can be missing. */
+  /** A repeated index overwrites the tail. Gaps between backups get the last known time. */
   add({ index, time }: LogRecord): void {
     if (this.#times.length === 0 || index < this.#first) this.#first = index;
     const before = index - this.#first;
@@ -52,7 +48,7 @@ export class EntryTimes {
     return this.#times.at(-1) ?? 0;
   }
 
-  /** The first entry that was written at a time or later. */
+  /** Returns the index of the first entry at or after `time`. */
   entryAt(time: number): number {
     let low = 0;
     let high = this.#times.length - 1;
@@ -65,7 +61,7 @@ export class EntryTimes {
   }
 }
 
-/** These say that the key is there, also if it is older than the log. */
+/** These commands imply that the key exists, even if it was created before the log starts. */
 const KEEPS_VALUE = /^(?:p?expire(?:at)?|getex)$/i;
 
 export class KeyReplay implements KeyspaceListener {
@@ -83,7 +79,7 @@ export class KeyReplay implements KeyspaceListener {
     machine.keyspace.onFieldExpired = (db, of, field) => this.#note(db, 'hexpired', of, field);
   }
 
-  /** The events of `steps`, and those that followed from them, in their order. */
+  /** Returns the key's commands and the resulting expiry events, in order. */
   run(steps: readonly Step[]): readonly KeyEvent[] {
     const first = steps.find(({ isAboutKey }) => isAboutKey);
     for (const step of steps) {
@@ -112,7 +108,7 @@ export class KeyReplay implements KeyspaceListener {
     this.#events.push({ index: this.#times.entryAt(time), time, db, user: '', command: words });
   }
 
-  /** Lets everything expire that does until then, each at its time. */
+  /** Advances to `time`, stopping at each expiry deadline on the way. */
   #advance(time: number): void {
     const { keyspace } = this.#machine;
     for (let at = keyspace.nextDeadline(); at <= time; at = keyspace.nextDeadline()) {

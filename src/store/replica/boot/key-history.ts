@@ -1,5 +1,5 @@
-// What happened to a key, as the log has it: the commands that name the key, those that change all
-// keys, and when it expired. The log of a data directory goes back further than its snapshot.
+// Extracts a key's history from the log: commands that name the key, commands that affect all keys,
+// and expiries. It also searches the log segments retained from before the snapshot.
 
 import { OperationalError } from '../../../base/errors.js';
 import type { LogRecord, OriginRun } from '../../../base/log-entry.js';
@@ -22,7 +22,7 @@ import { parseAux } from '../snapshots/snapshot-aux.js';
 import { EntryTimes, type KeyEvent, KeyReplay, type Step } from './key-expiry.js';
 import { luaOf } from './own-data.js';
 
-/** Files of a log, the oldest first, and what a snapshot of that time has besides keys. */
+/** Log segments, oldest first, and the AUX fields of their snapshot. */
 interface LogFiles {
   readonly files: AsyncIterable<{ readonly name: string; readonly bytes: Buffer }>;
   readonly aux: ReadonlyMap<string, string>;
@@ -35,8 +35,8 @@ export interface KeyHistoryOptions {
 }
 
 /**
- * `from`: a place with backups, one of them, or a data directory, which may be in use. `key`: a
- * character for each byte. Rejects with an OperationalError.
+ * `from` is a backup target, a single backup, or a data directory, which may be in use. `key` is a
+ * latin1 byte string. Rejects with an OperationalError.
  */
 export async function keyHistory(
   { platform, env, commands }: KeyHistoryOptions,
@@ -53,7 +53,7 @@ export async function keyHistory(
   let last = 0;
   for await (const { name, bytes } of files) {
     for (const record of recordsIn(name, bytes)) {
-      // An entry replaces those from its place on. Backups have some of them twice.
+      // A repeated index overwrites the tail. Backups can also overlap.
       if (record.index <= last) steps = steps.filter(({ event }) => event.index < record.index);
       last = record.index;
       times.add(record);
@@ -116,7 +116,7 @@ function usersIn(aux: ReadonlyMap<string, string>): ReadonlyMap<number, string> 
   return new Map(users.map(({ number, name }) => [number, name]));
 }
 
-/** Change what EVALSHA and FCALL run. */
+/** Commands that change what EVALSHA and FCALL run. */
 const LOADS = /^(?:script|function)\|/;
 
 class Search {
@@ -124,7 +124,7 @@ class Search {
   readonly #key: string;
   readonly #users: ReadonlyMap<number, string>;
   readonly #reader = new PayloadReader();
-  /** Of EVAL, which keeps them for EVALSHA. */
+  /** Script bodies seen in EVAL, which caches them for EVALSHA. */
   readonly #scripts = new Set<string>();
 
   constructor(commands: Catalogue, key: string, users: ReadonlyMap<number, string>) {
@@ -158,7 +158,7 @@ class Search {
     return steps;
   }
 
-  /** The command that loads the script or functions that `args` do; null if they load none. */
+  /** Returns a command that loads the same script or functions as `args`, or null. */
   #loads(args: readonly string[]): readonly string[] | null {
     const name = this.#commands.find(args)?.name ?? '';
     if (LOADS.test(name)) return args;

@@ -1,4 +1,4 @@
-// The members by the log on the disk, read without opening it.
+// Reads the latest membership from disk without opening the log for writing.
 
 import type { Disk } from '../../../platform/disk.js';
 import type { Membership } from '../../raft/types.js';
@@ -8,7 +8,7 @@ import { readLog } from '../../storage/read-log.js';
 import { membershipOfSnapshot } from '../snapshots/snapshot-aux.js';
 import { entryOf } from '../writes/core-entry.js';
 
-/** Null if there is no log, or none that can be read. */
+/** Null if the log is missing or unreadable. */
 export async function loggedMembership(disk: Disk, dataDir: string): Promise<Membership | null> {
   try {
     const data = await findBackup(disk, dataDir);

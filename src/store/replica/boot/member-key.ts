@@ -1,6 +1,6 @@
-// The key that says which member this node is: a file in the raft directory, made at the first
-// start, or the operator's own key and certificate. The file is kept when data is set aside, so
-// that the member is still known by its key when it comes back with nothing else.
+// The key that identifies this member. It is either generated in the raft directory at the first
+// start, or supplied by the operator with a certificate. The file is kept when data is set aside,
+// so that peers still recognize the member when it rejoins.
 
 import { OperationalError } from '../../../base/errors.js';
 import type { Logger } from '../../../observe/logger.js';
@@ -20,8 +20,8 @@ export interface MemberSecurity {
 }
 
 /**
- * Reads the keys and certificates that the configuration names. Rejects with E_MEMBER_KEY if one
- * cannot be used. `inUse`: the key that this node has shown until now.
+ * Reads the configured keys and certificates. Rejects with E_MEMBER_KEY if any is unusable. On a
+ * reload, `inUse` is the current key.
  */
 export async function readSecurity(
   config: Config,
@@ -42,7 +42,7 @@ export async function readSecurity(
   const pem = (await Promise.all(files)).join('\n');
   const fault = memberKeys.faultOf(pem);
   if (fault !== '') throw unusable(`${raftTlsKeyFile} and ${raftTlsCertFile}: ${fault}`);
-  // The others may know this member by the key that it made before.
+  // Peers may still know this member by its previous key.
   const before = inUse ?? (await storedKey(raftDataDir, disk));
   if (before === null || memberKeys.faultOf(before.pem) !== '') {
     return { own: { pem, endorsement: '' }, trust };
@@ -50,10 +50,7 @@ export async function readSecurity(
   return { own: endorsed(pem, config.raftNodeId, memberKeys, before), trust };
 }
 
-/**
- * Makes a new key for this member and stores it. The old one endorses it, so that the others accept
- * it without the operator.
- */
+/** Generates and stores a new key. The old key signs it, so that peers accept it automatically. */
 export async function replaceKey(
   { raftNodeId, raftDataDir }: Config,
   { disk, memberKeys }: Platform,
@@ -64,12 +61,12 @@ export async function replaceKey(
   return next;
 }
 
-/** The next start makes a new key. */
+/** Deletes the key, so that the next start generates a new one. */
 export function forgetKey({ raftDataDir }: Config, disk: Disk): Promise<void> {
   return disk.remove(`${raftDataDir}/${FILE}`);
 }
 
-/** The key with the statement of the old one that it replaces it. */
+/** Signs the new key with the key that it replaces. */
 function endorsed(pem: string, nodeId: string, keys: MemberKeys, old: OwnKey): OwnKey {
   const key = keys.fingerprintOf(pem);
   // Only the certificate is new.
@@ -87,9 +84,9 @@ async function ownKey(
   const path = `${directory}/${FILE}`;
   if (await disk.exists(path)) {
     const found = await storedKey(directory, disk);
-    const fault = found === null ? 'not the file that was written' : keys.faultOf(found.pem);
+    const fault = found === null ? 'corrupt key file' : keys.faultOf(found.pem);
     if (found !== null && fault === '') return found;
-    const next = 'RAFT.READMIT at another member, if the others refuse it';
+    const next = 'if peers refuse this node, run RAFT.READMIT on another member';
     logger.error('Member key is damaged; generating a new key', { path, fault, next });
   }
   const made = { pem: keys.create(), endorsement: '' };
@@ -103,7 +100,7 @@ async function save(directory: string, disk: Disk, key: OwnKey): Promise<void> {
   await disk.replaceFile(`${directory}/${FILE}`, Buffer.from(text), PRIVATE);
 }
 
-/** Null if there is none, or it is damaged. */
+/** Null if the key file is missing or corrupt. */
 async function storedKey(directory: string, disk: Disk): Promise<OwnKey | null> {
   const path = `${directory}/${FILE}`;
   if (!(await disk.exists(path))) return null;
@@ -116,7 +113,7 @@ async function storedKey(directory: string, disk: Disk): Promise<OwnKey | null> 
   }
 }
 
-/** A file that the operator named; empty if there is none. */
+/** Reads a configured file. Returns '' if `path` is unset. */
 async function readGiven(disk: Disk, path: string): Promise<string> {
   if (path === '') return '';
   try {

@@ -64,17 +64,17 @@ export interface OpenedMember {
   readonly space: DiskSpace;
   readonly machine: Machine;
   readonly uuid: string;
-  /** Empty if the member was in no cluster yet. */
+  /** Empty if the node has never been in a cluster. */
   readonly clusterId: string;
   readonly admission: Admission;
-  /** It has left a cluster, to be taken into another one. */
+  /** True if the node has left its cluster and is waiting to join another. */
   readonly hasLeft: boolean;
-  /** As stored at an earlier start; without members at the first. */
+  /** The stored roster; empty at the first start. */
   readonly roster: Roster;
   readonly members: readonly MemberAddress[];
   readonly incarnation: number;
   readonly hardState: BootState<LoggedRecord>['hardState'];
-  /** Emptied when the core has taken them over, so that their memory can be freed. */
+  /** Cleared once the core owns the entries, so that they can be garbage-collected. */
   entries: readonly Entry<LoggedRecord>[];
   readonly snapshot: SnapshotMeta | null;
 }
@@ -136,9 +136,7 @@ function isDamage(error: unknown): error is OperationalError {
   return error instanceof OperationalError && DAMAGED.has(error.code);
 }
 
-/**
- * Nobody else has this node's data, as far as is known: what is stored counts before what is said.
- */
+/** True if no other member is known. The stored roster takes precedence over the configuration. */
 function isAlone(
   { raftMembers, raftNodeId }: Config,
   { membership }: Pick<StableState, 'membership'>,
@@ -149,8 +147,8 @@ function isAlone(
 }
 
 /**
- * Opens term and vote. If both copies are damaged, they are set aside, unless nobody else has the
- * data: the log says so, whatever peers this node was started with.
+ * Opens the store for term and vote. If both copies are corrupt, they are set aside and the node
+ * rejoins. That fails if the log shows no other member, regardless of the configured peers.
  */
 async function openStable(options: OpenOptions, space: DiskSpace): Promise<StableStore> {
   const { config, platform, logger } = options;
@@ -185,12 +183,12 @@ async function openStable(options: OpenOptions, space: DiskSpace): Promise<Stabl
   }
   stable ??= await openStableStore(stableOptions);
   const { identity } = await stable.load();
-  // Also if an earlier start ended here: the log still belongs to what was set aside.
+  // This also covers a crash right after the files were set aside.
   if (identity === null && (await stableWasSetAside(stableOptions)) && !(await alone())) {
     logger.error('Term and vote are damaged: set aside, rejoining as a learner', found);
     const nodeId = config.raftNodeId;
     const uuid = entropy.uuid();
-    // A node of no cluster could form a new one with others that are as empty.
+    // Keep the cluster ID, or this node could bootstrap a new cluster with other empty nodes.
     const clusterId = (await logged())?.roster.clusterId ?? '';
     await stable.saveIdentity({ clusterId, nodeId, uuid });
     await stable.beginRejoin(nodeId, uuid);
@@ -210,7 +208,7 @@ async function openDirectories(
     await upgradeData(options);
     await nameNode({ ...options, stable });
   } catch (error) {
-    // Its own old log is discarded below.
+    // A rejoining node discards its old log below, so damage does not matter.
     if (!(await stable.load()).rejoining || !isDamage(error)) throw error;
   }
   const state = await stable.load();
@@ -240,7 +238,7 @@ async function openDirectories(
   }
   const { hardState } = await stable.load();
   const recovered = await openLog(storeOptions, state.rejoining, logger).catch((error) => {
-    // Also if an earlier start ended here.
+    // An interrupted start may have saved an identity, so check admission and membership instead.
     const isNew = !state.admitted && state.membership === null;
     const lostIdentity = isNew && error.code === 'E_FOREIGN_DATA';
     throw lostIdentity ? withoutIdentity(config) : error;
@@ -305,7 +303,7 @@ function hasLeft({ rejoining, identity }: StableState): boolean {
   return rejoining && identity?.clusterId === '';
 }
 
-/** A node that left its cluster is new: only an empty cluster counts on it, if any. */
+/** A node that has left its cluster counts as new: no existing log depends on its votes. */
 function admissionOf(state: StableState): Admission {
   if (hasLeft(state)) return 'new';
   if (state.rejoining) return 'joining';
@@ -322,7 +320,9 @@ export function newestMembership(
   return membership;
 }
 
-/** Without connections to the other members, this node would never have a majority. */
+/**
+ * Refuses -raft=false on a multi-node cluster's data, because the node would never get a quorum.
+ */
 function refuseOthers(membership: Membership | null, { dataDir, raftNodeId }: Config): void {
   const members = membership === null ? [] : allMembers(membership);
   if (members.every((id) => id === raftNodeId)) return;
@@ -343,7 +343,7 @@ function withoutIdentity({ dataDir, raftDataDir }: Config): OperationalError {
   );
 }
 
-/** Other members would be told to empty the directories of this one. */
+/** Replaces the usual advice to empty the directories, which would delete the only copy. */
 function damagedAlone({ dataDir, raftDataDir }: Config, cause: OperationalError): OperationalError {
   return new OperationalError(
     cause.code,

@@ -1,4 +1,4 @@
-// Loads the data of a Helios node into a machine, as a node does that starts, but without the node.
+// Loads a Helios data directory into a state machine, without starting a node.
 
 import type { Logger } from '../../../observe/logger.js';
 import type { Platform } from '../../../platform/platform.js';
@@ -15,18 +15,18 @@ import { EntryApplier } from '../writes/entry-applier.js';
 
 export interface OwnDataOptions {
   readonly platform: Platform;
-  /** Entries to leave out, because applying them fails. */
+  /** Entries to skip because applying them fails. */
   readonly skipEntry: readonly EntryMark[];
   readonly logger: Pick<Logger, 'warn' | 'error'>;
 }
 
 export const NO_RESULTS = { beforeApply: () => {}, applied: () => {} };
 
-/** How far a log led. */
+/** Where a log replay ended. */
 export interface Reached {
   /** The last entry. */
   readonly last: InTime;
-  /** The log ends before the moment that was asked for: more may have been written until then. */
+  /** True if the log ends before the restore point, so some writes may be missing. */
   readonly endsEarly: boolean;
 }
 
@@ -35,7 +35,7 @@ export interface OwnDataReport extends Reached {
   readonly cutBytes: number;
 }
 
-/** Loads the snapshot and applies the log after it, up to a moment. */
+/** Loads the snapshot and replays the log up to the restore point. */
 export async function loadOwnData(
   { platform: { disk }, skipEntry, logger }: OwnDataOptions,
   { directory, files }: OwnBackup,
@@ -58,7 +58,7 @@ export async function loadOwnData(
   return { cutBytes: cut?.bytes ?? 0, last, endsEarly: isAll && endsEarly(last, moment) };
 }
 
-/** For the last entry of a log. */
+/** True if the log's last entry precedes the restore point. */
 export function endsEarly(last: InTime, moment: Moment | null): boolean {
   if (moment === null) return false;
   return 'index' in moment ? last.index < moment.index : last.time < moment.time;

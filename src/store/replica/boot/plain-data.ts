@@ -16,13 +16,13 @@ import { keyName } from '../../storage/rdb/unsupported.js';
 import { ImportedLibraries } from './imported-libraries.js';
 
 export interface PlainReport extends ImportReport {
-  /** The function libraries that were left out, each with the reason. */
+  /** The skipped function libraries, each with the reason. */
   readonly libraries: readonly string[];
 }
 
 const SEED = 1;
 
-/** `machine` is new; `now`: ms since 1970. Rejects with an OperationalError. */
+/** `machine` must be empty. `now` is Unix time in ms. Rejects with an OperationalError. */
 export async function loadPlainData(
   disk: Disk,
   data: ForeignData,

@@ -1,6 +1,5 @@
-// Gives the only member of a cluster another id, if it is started without one now, or was so far:
-// such a node has the default. Its data becomes the first snapshot of a cluster of one under the
-// new id. Interrupted, it begins anew.
+// Renames a single-node cluster's member to or from the default node ID. Its data becomes the first
+// snapshot of a new cluster under the new ID. An interrupted rename starts over.
 
 import type { Logger } from '../../../observe/logger.js';
 import type { Platform } from '../../../platform/platform.js';
@@ -26,7 +25,7 @@ export interface RenameOptions {
   readonly fatal: (error: unknown) => void;
 }
 
-/** Whether nobody chose one of the two ids, and nobody else knows the old one. */
+/** True if the ID has changed to or from the default, and the cluster has no other member. */
 function getsOther(
   { raftNodeId, origins }: Config,
   { identity, membership, rejoining }: StableState,
@@ -38,7 +37,6 @@ function getsOther(
   return isAlone && (wasUnnamed || origins.raftNodeId.source === 'default');
 }
 
-/** Does nothing unless the node has another id now, and nobody chose one of the two. */
 export async function nameNode(options: RenameOptions): Promise<void> {
   const { config, commands, platform, logger, stable, fatal } = options;
   const { clock, disk, entropy } = platform;
@@ -62,7 +60,7 @@ export async function nameNode(options: RenameOptions): Promise<void> {
       onFatal: fatal,
     } as const;
     const clusterId = entropy.uuid();
-    // The log as it was is kept for a while. If this start has upgraded it, that was kept already.
+    // Keep the old files for a rollback, unless a format upgrade has already saved them.
     if (!(await hasLegacyLog(disk, dataDir))) {
       await keepTermAndVote(disk, dataDir, config.raftDataDir);
     }

@@ -22,18 +22,18 @@ import { type KnownDigest, loadStoredData } from './stored-data.js';
 
 export interface RestoreOptions extends OwnDataOptions {
   /**
-   * A place with backups or one of them (backup/), a data directory, an append-only directory, an
-   * RDB file or a redis.conf.
+   * A backup target, a single backup, a data directory, an AOF directory, an RDB file or a
+   * redis.conf.
    */
   readonly from: string;
-  /** For a bucket. */
+  /** Supplies the S3 settings and credentials. */
   readonly env: Variables;
-  /** What came later is left out; null for nothing. */
+  /** Later writes are skipped. Null restores everything. */
   readonly moment: Moment | null;
   /** Must be empty or not exist. */
   readonly dataDir: string;
   readonly nodeId: string;
-  /** One of several groups becomes a cluster of its own. */
+  /** Restores a shard as a standalone, unsharded cluster. */
   readonly alone?: boolean;
   /** All commands; scripts may call some of them. */
   readonly commands: Catalogue;
@@ -43,30 +43,30 @@ export interface RestoreReport {
   readonly keys: number;
   /** The log of the new cluster continues after this index. */
   readonly index: number;
-  /** Its time, ms since 1970. */
+  /** Time of the last restored entry, as Unix time in ms. */
   readonly time: number;
-  /** It is one of several groups, and has no slots yet. */
+  /** True if the data is a shard's. A restored shard owns no slots yet. */
   readonly isGroup: boolean;
-  /** See Reached. */
+  /** True if the log ends before the restore point. */
   readonly endsEarly: boolean;
-  /** Keys that have expired since. */
+  /** Number of keys that have expired since the backup. */
   readonly expired: number;
   /** Length of an unfinished write at the end of the log, which was left out. */
   readonly cutBytes: number;
-  /** The function libraries that were left out, each with the reason. */
+  /** The skipped function libraries, each with the reason. */
   readonly libraries: readonly string[];
-  /** What became of the passwords and users of a Redis server, as lines for the operator. */
+  /** Messages for the operator about restored Redis passwords and users. */
   readonly users: readonly string[];
-  /** The backup that was taken. */
+  /** The backup that was selected. */
   readonly from: string;
-  /** Which files of a Redis server were taken, and why; null for a backup of Helios. */
+  /** Which Redis files were used, and why; null for a Helios backup. */
   readonly plain: Pick<ForeignData, 'description' | 'why'> | null;
 }
 
 /** Made by mkfs in the root of a file system. */
 const LOST_AND_FOUND = 'lost+found';
 
-/** Rejects with an OperationalError; then no node starts on `dataDir`. */
+/** Rejects with an OperationalError. A node refuses to start on an unfinished restore. */
 export async function restoreBackup(options: RestoreOptions): Promise<RestoreReport> {
   const { dataDir, platform, nodeId, commands } = options;
   const { disk } = platform;
@@ -116,7 +116,7 @@ export interface LoadedBackup extends Reached {
   readonly keys: number;
 }
 
-/** Loads a whole backup and forgets it again. Rejects with what is wrong with it. */
+/** Verifies a backup by loading it into a temporary state machine. Rejects if it is invalid. */
 export async function loadBackup(
   options: Pick<RestoreOptions, 'platform' | 'commands' | 'skipEntry' | 'logger'>,
   backup: StoredBackup,

@@ -1,7 +1,6 @@
-// Decides which members a node starts with: those that its log knows, those in the configuration,
-// those of a member that contacts it, or itself. What was decided is stored, and a later start
-// does not decide again. A node that was alone until now can be started with peers: own-cluster.ts
-// decides whether they join it, or it joins them.
+// Determines a node's initial members from its log, its configuration or an invitation, and
+// otherwise starts it alone. The result is stored for later starts. If a single-node cluster is
+// restarted with peers, own-cluster.ts decides who joins whom.
 
 import type { Logger } from '../../../observe/logger.js';
 import type { MemberAddress } from '../../peer/links.js';
@@ -14,9 +13,9 @@ import { newestMembership, type OpenedMember } from './open-member.js';
 
 export interface SettledMembers {
   readonly members: readonly MemberAddress[];
-  /** An existing cluster takes this node in: its log will say who the members are. */
+  /** True if this node is joining an existing cluster, whose log will supply the members. */
   readonly joining: boolean;
-  /** This node is a cluster of one, and was started with these others for the first time. */
+  /** Newly configured peers of a single-node cluster. */
   readonly newPeers: readonly MemberAddress[];
 }
 
@@ -34,7 +33,8 @@ export async function settleMembers(
   const { host, port } = config.raftAdvertiseAddr;
   const joining = admission === 'joining';
   const configured = configuredMembers(config);
-  // With a list of only itself a node that left its cluster would be alone again at once.
+  // A node that has left its cluster ignores a peer list of only itself, or it would bootstrap
+  // again.
   const isAlone = configured.every((peer) => peer.id === id);
   if (configured.length > 0 && !(isAlone && opened.hasLeft)) {
     const newPeers = compareMembers(configured, opened, id, logger);

@@ -1,4 +1,4 @@
-// The Raft core of a node that starts, made of what was found on its disk.
+// Creates the Raft core from the state recovered from disk.
 
 import type { LoggedRecord } from '../../../base/log-entry.js';
 import { Rng } from '../../../base/rng.js';
@@ -14,7 +14,7 @@ import type { EntryMaker } from '../writes/entry-maker.js';
 import type { OpenedMember } from './open-member.js';
 import type { SettledMembers } from './settle-members.js';
 
-/** Bounds of replication. A simulation makes them tiny, so that it reaches them often. */
+/** The simulator makes these limits tiny, so that it reaches them often. */
 export interface ReplicationLimits {
   readonly appendBytesMax: number;
   readonly inflightMessagesMax: number;
@@ -27,7 +27,7 @@ export interface ReplicationLimits {
 
 export const REPLICATION_LIMITS: ReplicationLimits = {
   appendBytesMax: 2 ** 20,
-  // Sent in one turn to a member that is behind: encrypting it takes some tens of milliseconds.
+  // A lagging member gets a whole window in one turn, and encrypting it takes tens of ms.
   inflightMessagesMax: 16,
   uncommittedBytesMax: 2 ** 30,
   snapshotChunkBytes: 2 ** 21,
@@ -38,7 +38,7 @@ const TICKS_PER_HEARTBEAT = 10;
 /** The clock of one member may run this much faster than that of another; see read-lease.ts. */
 const CLOCK_DRIFT_MAX = 0.1;
 
-/** Ms of one tick of the core. */
+/** Duration of one Raft tick. */
 export function tickMsOf(config: Config): number {
   return Math.max(1, config.raftHeartbeatTimeout / TICKS_PER_HEARTBEAT);
 }

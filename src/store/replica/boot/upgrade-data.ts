@@ -1,8 +1,7 @@
-// Turns the log and the snapshot of a released older format into the present one, entry by entry,
-// so that the members of a cluster, which do this each for itself, stay equal. Everything is
-// written beside the old files and then takes their place. Interrupted before that, it begins anew,
-// and the old program still starts; afterwards the old files are kept for a while
-// (storage/legacy-data.ts).
+// Converts a log and snapshot from an older released format. It preserves every entry, so that
+// members stay identical although each converts its own data. The new files are written beside the
+// old ones and then replace them. Until then, the old version can still start and an interrupted
+// conversion starts over. The old files are kept for a rollback (storage/legacy-data.ts).
 
 import type { Logger } from '../../../observe/logger.js';
 import type { Platform } from '../../../platform/platform.js';
@@ -28,7 +27,7 @@ export interface UpgradeOptions {
   readonly fatal: (error: unknown) => void;
 }
 
-/** Does nothing if the format is the present one. Rejects with an OperationalError. */
+/** Does nothing if the format is current. Rejects with an OperationalError. */
 export async function upgradeData(options: UpgradeOptions): Promise<void> {
   const { config, commands, level, platform, logger } = options;
   const { disk, clock } = platform;

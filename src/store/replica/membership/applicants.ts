@@ -21,7 +21,7 @@ export interface ApplicantsParts extends GroupContext {
   readonly members: Members;
 }
 
-/** Refused nodes greet twice a second: one that has been silent for longer is gone. */
+/** Refused nodes redial twice per second, so an applicant that is silent this long has stopped. */
 const FRESH_MS = 5000;
 /** Interval between attempts to add applicants. */
 const PAUSE_MS = 1000;
@@ -100,7 +100,7 @@ export class Applicants {
   }
 }
 
-/** Null if the node is in a cluster, or has data, or an operator could not add it as it is. */
+/** Null if the node is in a cluster, has data, or has an invalid ID or address. */
 function applicantOf({ nodeId, raftAddress, standing, clusterId }: Hello): MemberAddress | null {
   if (standing !== 'new' || clusterId !== '' || parseNodeId(nodeId) instanceof InvalidValue)
     return null;

@@ -1,6 +1,6 @@
-// Holds back the first election of a new cluster until every member that this node was started with
-// has said that it is empty. Two nodes that lost their disks would otherwise be a majority, and
-// form a second cluster beside the one node that has the data.
+// Delays a new cluster's first election until every configured member has reported that it is
+// empty. Otherwise two nodes that lost their disks could form a quorum, and start a second cluster
+// beside the node that still has the data.
 
 import type { LoggedRecord } from '../../../base/log-entry.js';
 import type { LogFields, Logger } from '../../../observe/logger.js';
@@ -27,7 +27,7 @@ const SAY_MS = 10_000;
 const SAY_MS_MAX = 300_000;
 /** Members that start together find each other within this time. */
 const QUIET_MS = 2000;
-/** A cluster that asks a node to join has added it within this time, or asks again. */
+/** How long an invitation reserves this node for the inviting cluster. */
 const INVITED_MS = 15_000;
 
 export class Formation {
@@ -36,7 +36,7 @@ export class Formation {
   /** The reason that was logged last. */
   #said = '';
   #allowed = true;
-  /** The cluster that asked this node to join, and until when it waits for it, monotonic ms. */
+  /** The inviting cluster, and when its reservation expires, in monotonic ms. */
   #invitedBy = '';
   #invitedUntil = 0;
   /** Current delay before the same reason is logged again. */
@@ -86,7 +86,7 @@ export class Formation {
     logger.warn(why, fields);
   }
 
-  /** There is a cluster, with or without this node. */
+  /** True once a cluster is known to exist. */
   #isOver(): boolean {
     const { core } = this.#parts;
     return core.admission !== 'new' || core.lastIndex > 0;

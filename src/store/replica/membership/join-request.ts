@@ -1,5 +1,5 @@
-// Asks the node at an address who it is and whether it can join this cluster. A node that has to
-// leave its own empty cluster of one first answers `again`, and is asked until it has.
+// Invites the node at an address to join this cluster, and learns its identity. A node that must
+// first leave its empty single-node cluster answers `again`, and the request is retried.
 
 import type { Clock } from '../../../platform/clock.js';
 import { Dialer } from '../../peer/dialer.js';
@@ -12,7 +12,7 @@ import {
 import type { MemberAddress } from '../../peer/links.js';
 import type { PeerNet } from '../../peer/peer-net.js';
 
-/** How long a node has to answer, and to leave its own cluster of one. */
+/** Overall timeout, including the time that the node needs to leave its own cluster. */
 const ANSWER_MS = 10_000;
 /** How long to wait if nothing at all answers at the address. */
 const SILENCE_MS = 4000;
@@ -21,13 +21,13 @@ export interface JoinRequest {
   readonly to: MemberAddress;
   /** This node's greeting, with the new node among the members. */
   readonly self: () => MemberIdentity;
-  /** Null if the node that answers may join. */
+  /** Returns a refusal, or null if the responding node may join. */
   readonly check: (member: GreetedMember) => HandshakeRefusal | null;
   readonly net: PeerNet;
   readonly clock: Clock;
 }
 
-/** Resolves with the node's identity, or with the reason why there is none. Never rejects. */
+/** Resolves with the node's identity or an error message. Never rejects. */
 export function askToJoin(request: JoinRequest): Promise<GreetedMember | string> {
   const { to, self, check, net, clock } = request;
   return new Promise((resolve) => {

@@ -1,5 +1,5 @@
-// The membership changes that the leader makes by itself (membership-plan.ts), and what it knows of
-// the members for these and for the operator's changes.
+// Makes the leader's automatic membership changes (membership-plan.ts), and gathers the member
+// state that both automatic and manual changes are planned from.
 
 import { assert } from '../../../base/assert.js';
 import { allMembers } from '../../raft/membership.js';
@@ -37,7 +37,7 @@ export class LeaderChanges {
   #lastIndexThen = 0;
   #lookedAt: number;
   #leads = false;
-  /** Members that have taken entries of this leader. */
+  /** Members that have accepted entries from this leader. */
   readonly #replicating = new Set<string>();
   /** Members that were reported as too small for the data. */
   readonly #tooSmall = new Set<string>();
@@ -55,7 +55,7 @@ export class LeaderChanges {
     this.#lookedAt = parts.clock.monotonic();
   }
 
-  /** What is known of a member now. */
+  /** Looks up a member's current state. */
   readonly facts: MemberLookup = (id) => this.#allFacts(this.#parts.core.status().peers)(id);
 
   /** Leader: every member was heard within an election timeout. */
@@ -77,7 +77,7 @@ export class LeaderChanges {
     return this.facts(to).alive ? null : `${to} cannot be reached`;
   }
 
-  /** The roster in the first entry of a log, which this node makes as the leader. */
+  /** Builds the roster for the first entry of a new log. */
   firstRoster(initial: Membership): Roster {
     const { newUuid } = this.#parts;
     return firstRoster(initial, (id) => this.#factsOf(id, undefined), newUuid());
@@ -94,7 +94,7 @@ export class LeaderChanges {
     return core.proposeMembership(voters, learners, withVouchers(roster, vouchers));
   }
 
-  /** Called often: makes the next change that is due, if this node leads. */
+  /** Makes the next automatic change, if this node is the leader. */
   poll(): void {
     const { core } = this.#parts;
     const led = this.#leads;
@@ -150,7 +150,7 @@ export class LeaderChanges {
     }
   }
 
-  /** The message is documented. */
+  /** The documentation quotes this log message, so its wording must not change. */
   #logReplication(peers: readonly PeerStatus[]): void {
     for (const { id, state, match } of peers) {
       if (state !== 'replicate' || this.#replicating.has(id)) continue;

@@ -24,23 +24,21 @@ interface Request {
   to: string;
   /** Id of the last message sent. Responses to earlier messages are ignored. */
   id: number;
-  /** A lost leader may have executed it. */
+  /** True if a failed leader may have executed the request. */
   doubtful: boolean;
   /** The node asked first. */
   first: string;
-  /** Monotonic ms since when there is no leader. */
+  /** When the request lost its leader, in monotonic ms. */
   since: number;
 }
 
-/** Longer than the leader takes for any request. */
+/** Request timeout. It exceeds the leader's own time limits. */
 const LIMIT_MS = 30_000;
 /** Without a leader for this long there is probably no majority. */
 const LEADERLESS_MS = 2000;
 const REQUESTS_MAX = 64;
 
-const NO_LEADER = refused(
-  'no leader is known here: ask again when there is one, or at another node',
-);
+const NO_LEADER = refused('no leader is known here; retry later or on another node');
 
 export class LeaderRequests {
   readonly #parts: LeaderRequestsParts;
@@ -86,19 +84,19 @@ export class LeaderRequests {
     }
   }
 
-  /** A request or its answer may be lost. */
+  /** Retries the requests sent to `nodeId`, since they or their responses may have been lost. */
   linkDown(nodeId: string): void {
     for (const request of this.#waiting) if (request.to === nodeId) this.#lost(request, true);
     this.follow();
   }
 
-  /** Called often: asks a new leader. */
+  /** Resends pending requests after a leader change. Call periodically. */
   follow(): void {
     if (this.#waiting.size === 0) return;
     const { leader, nodeId, clock } = this.#parts;
     const to = leader();
     for (const request of this.#waiting) {
-      // This node executes it, and answers when it is deposed.
+      // A locally executed request completes by itself, even if this node is deposed.
       if (request.to === nodeId) continue;
       if (request.to !== '' && request.to !== to) this.#lost(request, true);
       if (request.to !== '') continue;

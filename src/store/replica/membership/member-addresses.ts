@@ -1,5 +1,5 @@
-// Addresses of members as text: `host:port`, and lists of `id=host:port` joined by commas. And the
-// roster as a member stores it.
+// Parses and formats member addresses (`host:port`), member lists (`id=host:port,...`) and the
+// stored roster.
 
 import type { MemberAddress } from '../../peer/links.js';
 import { rosterFrom } from '../../raft/membership-json.js';
@@ -16,7 +16,7 @@ export function formatMembers(members: readonly MemberAddress[]): string {
   return members.map(({ id, host, port }) => `${id}=${formatAddress(host, port)}`).join(',');
 }
 
-/** Null if the text is no list of members. */
+/** Returns null for invalid input. */
 export function parseMembers(text: string): MemberAddress[] | null {
   if (text === '') return [];
   const members: MemberAddress[] = [];
@@ -32,10 +32,7 @@ export function formatRoster(roster: Roster): string {
   return JSON.stringify(roster);
 }
 
-/**
- * Reads what formatRoster() wrote, or the list of addresses that the first release stored; null and
- * anything else is NO_ROSTER.
- */
+/** Parses formatRoster()'s output or the address list of 0.1.0. Otherwise returns NO_ROSTER. */
 export function parseRoster(text: string | null): Roster {
   const members = parseMembers(text ?? '');
   if (members !== null) {
@@ -50,12 +47,12 @@ export function parseRoster(text: string | null): Roster {
   }
 }
 
-/** Those whose address is known. */
+/** Skips members without a known address. */
 export function addressesOf({ members }: Roster): MemberAddress[] {
   return members.flatMap(({ id, address }) => parseAddress(id, address) ?? []);
 }
 
-/** Null if the text is no address. */
+/** Returns null for invalid input. */
 export function parseAddress(id: string, text: string): MemberAddress | null {
   const [member] = (text === '' ? null : parseMembers(`${id}=${text}`)) ?? [];
   return member ?? null;

@@ -6,15 +6,15 @@ import type { HealthTimes } from './member-health.js';
 
 /** What a leader knows of a member, or of itself. */
 export interface MemberFacts extends Partial<HealthTimes> {
-  /** From its last greeting; null if there was none. */
+  /** Data from the member's last handshake; null if it never connected. */
   readonly seen: SeenMember | null;
   /** The member with the roster's UUID was heard within an election timeout. */
   readonly alive: boolean;
-  /** It has what the log held a moment ago. */
+  /** True if the member has replicated the log as of the previous check. */
   readonly caughtUp: boolean;
   /** Why the data does not fit into its memory, if it does not. */
   readonly tooSmall?: string | null;
-  /** Raft address at which it answers; empty if it does not. */
+  /** The Raft address at which the member is connected; empty if disconnected. */
   readonly reachedAt: string;
   /** Raft address to use if the roster has none. */
   readonly knownAddress: string;
@@ -22,10 +22,10 @@ export interface MemberFacts extends Partial<HealthTimes> {
 
 export interface SeenMember {
   readonly uuid: string;
-  /** Fingerprint of the key that it has proven. */
+  /** Fingerprint of the key that the member authenticated with. */
   readonly key: string;
   readonly address: string;
-  /** It says that it is a full member. */
+  /** True if the member reports that it is admitted. */
   readonly admitted: boolean;
   /** The highest feature level it supports. */
   readonly level: number;

@@ -29,7 +29,7 @@ export interface KnownOfMember {
   readonly saidStopping: boolean;
 }
 
-/** Only the leader knows how far each member is. */
+/** Replication progress is available only on the leader. */
 export function listMembers(
   { nodeId, respAddress, profile, core, links, health }: ListSources,
   known: (id: string) => KnownOfMember,

@@ -13,17 +13,14 @@ export interface MemberReportsParts {
   readonly clock: Clock;
 }
 
-/**
- * The request, and what is asked for; `words` of AdminRequest. Every member answers it, not only
- * the leader.
- */
+/** The admin request `report TOPIC`. Every member answers it, not only the leader. */
 export const REPORT = 'report';
 const ANSWER_MS = 300;
 
 export class MemberReports implements Reports {
   own: Reports['own'] = () => '';
   readonly #parts: MemberReportsParts;
-  /** By the id of the question. */
+  /** Pending callbacks by request ID. */
   readonly #waiting = new Map<number, (response: AdminResponse | null) => void>();
 
   constructor(parts: MemberReportsParts) {

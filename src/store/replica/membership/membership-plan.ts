@@ -55,7 +55,7 @@ export function planChange(membership: Membership, facts: MemberLookup): Planned
   );
 }
 
-/** A member with its data has another address, or another key. */
+/** Records a new address or key of a member that still has its data. */
 function planIdentity(membership: Membership, facts: MemberLookup): PlannedChange | null {
   const { voters, learners, roster } = membership;
   for (const row of roster.members) {
@@ -124,7 +124,7 @@ function planLevel(membership: Membership, facts: MemberLookup): PlannedChange |
   return { voters, learners, roster: { ...roster, level }, what, member: '' };
 }
 
-/** 0 if a member was not seen. */
+/** The lowest feature level among the members; 0 if any has not connected yet. */
 function commonLevel(members: readonly RosterMember[], facts: MemberLookup): number {
   const levels = members.map(({ id, uuid }) => {
     const { seen } = facts(id);

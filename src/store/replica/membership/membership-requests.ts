@@ -95,7 +95,7 @@ export function planAddAll(
   return { ...next, roster, what: 'Members added as learners', member };
 }
 
-/** Why the node cannot be added; null if it can. Its UUID is empty before it was asked. */
+/** Returns why the node cannot be added, or null. `uuid` is empty until the node is contacted. */
 export function faultOf(
   membership: Membership,
   { id, uuid, address }: Omit<Newcomer, 'key'>,
@@ -122,12 +122,12 @@ export function faultOf(
     : `the ids and addresses of all members together have more than ${FIELD_LENGTH_MAX} characters`;
 }
 
-/** Why no member can have the data directory with this UUID; null if one can. */
+/** Rejects a data directory that was removed or belongs to another member. */
 function faultOfDirectory({ removed, members }: Roster, id: string, uuid: string): string | null {
   if (removed.includes(uuid)) {
     return (
       `${id} was removed from this cluster with the data it has. ` +
-      `Reset it with RAFT.RESET ${id} at it (or empty its directories), then ask again`
+      `Reset it with RAFT.RESET ${id} on that node (or empty its directories), then retry`
     );
   }
   const same = members.find((member) => member.uuid === uuid && uuid !== '' && member.id !== id);
@@ -169,7 +169,10 @@ export function planPromote(membership: Membership, facts: MemberLookup, id: str
   if (!alive) return `${id} cannot be reached at ${row.address}: bring it back first`;
   if (!caughtUp) {
     if (row.promote) return `${id} is not caught up; it becomes a voter by itself when it is`;
-    return { ...same(membership, withRole(row, 'voter')), what: 'Learner is to become a voter' };
+    return {
+      ...same(membership, withRole(row, 'voter')),
+      what: 'Learner will be promoted once it has caught up',
+    };
   }
   return {
     voters: [...voters, id],
@@ -301,7 +304,7 @@ function faultOfVoters(
 ): string | null {
   if (next.length === 0) {
     const [last] = membership.voters;
-    return `${last} is the last voter: add another first, or end the cluster with RAFT.RESET at it`;
+    return `${last} is the last voter: add another first, or delete the cluster with RAFT.RESET on that node`;
   }
   const away = next.filter((id) => !facts(id).alive);
   const needed = majority(next.length);

@@ -15,7 +15,7 @@ import type { Administration } from './administration.js';
 export interface OwnClusterParts extends GroupContext {
   readonly settled: { readonly newPeers: readonly MemberAddress[] };
   readonly administration: Pick<Administration, 'addAll'>;
-  /** This node gives up its cluster of one, and starts again. */
+  /** Discards the single-node cluster and restarts. */
   readonly reset: (reason: string) => void;
 }
 
@@ -40,19 +40,18 @@ export class OwnCluster {
     return this.#state === 'decided' ? null : PEERS_UNKNOWN;
   }
 
-  /** Whether this node is about to take in the node with this id. */
+  /** True if this node is about to add `id` to its cluster. */
   awaits(id: string): boolean {
     return this.#state !== 'decided' && this.#parts.settled.newPeers.some((peer) => peer.id === id);
   }
 
-  /** Called often. */
   poll(): void {
     const { clock, core, machine, reset } = this.#parts;
     if (this.#state !== 'alone' || clock.monotonic() < this.#askAt) return;
     if (!core.membershipSettled || machine.appliedIndex < core.commitIndex) return;
     this.#state = 'asking';
     if (hasData(core, machine)) void this.#takeIn();
-    else reset('it was started with peers, and its own cluster of one is empty');
+    else reset('it was started with peers, and its single-node cluster is empty');
   }
 
   async #takeIn(): Promise<void> {
@@ -72,7 +71,7 @@ export class OwnCluster {
         peers: namesOf(newPeers),
         reason: text,
         next:
-          'start those that are missing, or start this node without peers and it serves alone. If ' +
+          'start the missing peers, or start this node without peers to run it alone. If ' +
           'several have data, keep one and reset the others (helios-cli reset)',
       });
     }

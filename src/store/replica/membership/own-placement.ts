@@ -39,7 +39,6 @@ export class OwnPlacement {
     this.#parts = parts;
   }
 
-  /** Called periodically. */
   poll(): void {
     const { core, clock, nodeId, profile } = this.#parts;
     const { roster } = core.membership;

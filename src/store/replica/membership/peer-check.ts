@@ -14,17 +14,17 @@ import type { Admission, Membership, Roster, RosterMember, Voucher } from '../..
 import { type DeclaredPlacement, declaredPlacement } from './declared-placement.js';
 import type { TimelineGuard } from './timeline-guard.js';
 
-/** What a member said of itself in its last greeting. */
+/** Data from a member's last handshake. */
 export interface LastGreeting {
   readonly uuid: string;
-  /** Fingerprint of the key it has proven. */
+  /** Fingerprint of the key that the member authenticated with. */
   readonly key: string;
   readonly clusterId: string;
   readonly standing: Admission;
   readonly level: number;
   /** Raft address, `host:port`. */
   readonly address: string;
-  /** The members it knows, as in a greeting. */
+  /** The peer's member list; see MemberIdentity.members. */
   readonly members: string;
   /** See MemberProfile. */
   readonly capacity: string | undefined;
@@ -35,7 +35,7 @@ export interface LastGreeting {
 
 export interface PeerCheckParts {
   readonly nodeId: string;
-  /** In force, committed or not. */
+  /** The latest membership, even if uncommitted. */
   readonly membership: () => Membership;
   readonly committed: () => Membership;
   readonly timelines: Pick<TimelineGuard, 'compare' | 'meet'>;
@@ -48,13 +48,12 @@ export interface PeerCheckParts {
 const UNLISTED_MAX = 16;
 
 export class PeerCheck {
-  /** Of this node; empty while it belongs to no cluster. */
+  /** This node's cluster; empty until it joins one. */
   clusterId = '';
-  /** The last roster that this node stored. It counts until there is one in the log. */
+  /** The roster stored on disk, used until the log supplies one. */
   storedRoster: Roster = NO_ROSTER;
   /**
-   * Until there is a roster, only nodes with these keys are accepted, besides those that the
-   * operator trusts. Null for all.
+   * Until there is a roster, only these keys and trusted peers are accepted. Null accepts any key.
    */
   invitedBy: readonly string[] | null = null;
   readonly #parts: PeerCheckParts;
@@ -62,11 +61,11 @@ export class PeerCheck {
   /** The latest refusal received from each member that this node dials. */
   readonly refusals = new Map<string, string>();
   /**
-   * Raft addresses, by id, of accepted nodes that are no members by this node's log. The log may be
-   * old: they are dialed and heard like members (Raft paper, section 6).
+   * Raft addresses of accepted peers that the local log does not list as members. The log may be
+   * outdated, so they are connected like members (Raft paper, section 6).
    */
   readonly unlisted = new Map<string, string>();
-  /** Increases when a node greets with another address than before. */
+  /** Incremented whenever a peer reports a new address. */
   changes = 0;
 
   constructor(parts: PeerCheckParts) {
@@ -95,7 +94,7 @@ export class PeerCheck {
     return refusal;
   }
 
-  /** Notes the greeting. Returns null if the node is accepted. */
+  /** Records the handshake. Returns a refusal, or null if the peer is accepted. */
   check(member: GreetedMember): HandshakeRefusal | null {
     const byRoster = this.#refusalFor(member);
     if (this.#isFullMember(member, byRoster)) {
@@ -104,7 +103,7 @@ export class PeerCheck {
       if (byTimeline !== null && byTimeline.code !== 'again') return byTimeline;
     }
     const refusal = byRoster ?? this.#parts.timelines.compare(member);
-    // It has not proven that it is this member, or is its old directory.
+    // Do not record a handshake from an unauthenticated peer or a removed data directory.
     if (refusal?.cause === 'key' || refusal?.code === 'removed') return refusal;
     const { nodeId: id, uuid, key, clusterId, standing, level, members } = member;
     const { raftAddress: address, capacity } = member;
@@ -125,7 +124,8 @@ export class PeerCheck {
         at,
       });
     } else if (refusal === null) {
-      // A node without a cluster accepts anybody, so the leader may come after others.
+      // Evict the oldest: a node without a cluster accepts any peer, and the leader may connect
+      // last.
       this.unlisted.delete(id);
       const [oldest] = this.unlisted.keys();
       if (this.unlisted.size >= UNLISTED_MAX) this.unlisted.delete(oldest!);
@@ -141,8 +141,8 @@ export class PeerCheck {
   }
 
   /**
-   * Whether the roster in force has this data directory under this id. The core itself ignores the
-   * answers of ids that are no members.
+   * False if the roster has a different UUID for this ID. Non-members pass, because the core
+   * ignores their responses anyway.
    */
   isKnown({ nodeId, uuid }: GreetedMember): boolean {
     const row = rosterMember(this.#parts.membership().roster, nodeId);
@@ -164,7 +164,7 @@ export class PeerCheck {
     // Until its removal is committed a member is needed: it may be the leader.
     const leaving = row === null ? rosterMember(committed, id) : null;
     if (leaving?.uuid === uuid && this.#isHolder(member, leaving)) return null;
-    // It may be a member, and the leader, by entries that this node does not have yet.
+    // Entries that this node lacks may have made the peer a member, or even the leader.
     if (this.#isFellowMember(member, row, committed)) return null;
     if (row !== null && !member.trusted && !this.#isHolder(member, row)) {
       const seenAt = this.#greetings.get(id)?.address ?? '';
@@ -234,8 +234,8 @@ export class PeerCheck {
   }
 
   /**
-   * The node has the member's key, or one for which that key vouches. Data of the first release has
-   * no keys: until the leader has noted one, the data directory tells the member, as it did there.
+   * True if the peer has the member's key, or a key that it signed. Rosters from 0.1.0 have no
+   * keys, so the UUID identifies the member until the leader records its key.
    */
   #isHolder({ key, uuid, vouchedBy }: GreetedMember, row: RosterMember): boolean {
     if (row.key !== '') return row.key === key || row.key === vouchedBy[0];
@@ -289,7 +289,7 @@ function unproven(
   const other = seenAt === '' ? '' : `If ${id} runs at ${seenAt}, this one needs another id. `;
   return refusalOf(
     `a node that says it is ${id} ${why}. ${other}If its disk is new, RAFT.READMIT ${id} at a ` +
-      'member takes it in (helios-cli readmit), or start it with the secret of the cluster',
+      'member readmits it (helios-cli readmit), or start it with the secret of the cluster',
     'again',
     'key',
   );
@@ -299,7 +299,7 @@ function unproven(
 export function untrusted(id: string, here: string): HandshakeRefusal {
   return refusalOf(
     `${id} and ${here} do not have the same secret: start the new one with the -cluster-secret ` +
-      'of the cluster, or with a certificate of the same authority',
+      'of the cluster, or with a certificate from the same CA',
     '',
     'key',
   );

@@ -1,5 +1,5 @@
-// Copies of this member's data for backups: its snapshot as it is on disk, and the log after it.
-// Nothing is computed for them, unless this member has not taken a snapshot since its start.
+// Serves backups from the snapshot on disk and the log after it. A new snapshot is needed only if
+// this member has taken none since it started.
 
 import { OperationalError } from '../../../base/errors.js';
 import type { DiskFile } from '../../../platform/disk.js';
@@ -18,7 +18,7 @@ export interface DataCopiesParts extends SnapshotParts {
   readonly program: string;
 }
 
-/** Read, and sent to a client, at a time. */
+/** Size of the chunks in which a snapshot is streamed. */
 const CHUNK_BYTES = 512 * 1024;
 
 export class DataCopies {
@@ -28,7 +28,7 @@ export class DataCopies {
     this.#parts = parts;
   }
 
-  /** The log after an entry that is stored already. */
+  /** Opens the log after index `stored`, for archiving. */
   follow(stored: number): LogCopy {
     return this.#logAfter(stored);
   }
@@ -52,7 +52,7 @@ export class DataCopies {
         return this.#copyOf(snapshot, Number(aux.get('helios-time')), file, log);
       } catch (error) {
         log.close();
-        // A newer snapshot has taken its place, and the file is gone.
+        // Retry if a newer snapshot has replaced the file.
         if (store.snapshot === snapshot) throw error;
       }
     }
@@ -78,7 +78,7 @@ export class DataCopies {
       facts: { ...by, index, term, time, bytes, digest, through: end },
       end,
       async *snapshot() {
-        // Always the same memory: for each 64 MB of new buffers V8 marks the whole keyspace.
+        // Reuse one buffer: V8 runs a full collection for every 64 MB of new buffers.
         const room = Buffer.allocUnsafeSlow(CHUNK_BYTES);
         for (let at = 0; at < bytes; ) {
           log.moved();

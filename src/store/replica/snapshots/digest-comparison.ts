@@ -1,5 +1,4 @@
-// Remembers the members' digests at the last few checkpoints, and compares them: the right data is
-// that of a majority of voters.
+// Compares the members' digests at recent checkpoints. The digest of a quorum is taken as correct.
 
 import type { Membership } from '../../raft/types.js';
 import type { DigestVerdict } from '../group.js';
@@ -15,7 +14,7 @@ export class DigestComparison {
     this.#self = self;
   }
 
-  /** The first digest of a member at an index counts. */
+  /** Records a digest. Later digests from the same member at the same index are ignored. */
   note(from: string, index: number, digest: string): void {
     let known = this.#digests.get(from);
     if (known === undefined) {

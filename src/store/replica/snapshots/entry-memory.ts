@@ -1,20 +1,19 @@
-// Which entries stay in memory. Those that are applied are on disk, from where a member that is far
-// behind gets them (history-feeder.ts). So only the last ones are kept, for members that are a
-// little late.
+// Decides which applied entries stay in memory. Only recent entries are kept, for slightly lagging
+// members. A member that is far behind is served from disk (history-feeder.ts).
 
-/** Bytes of entries that are kept although every member has them, and for a member that is late. */
+/** Retention limits: normally, for a lagging member, and during a snapshot. */
 const KEPT_BYTES_MAX = 8 * 2 ** 20;
 const LATE_BYTES_MAX = 64 * 2 ** 20;
 const SNAPSHOT_BYTES_MAX = 24 * 2 ** 20;
 /**
- * A member that is alone removes its entries at this size. V8 then frees them with other new
- * objects. Older ones wait for a full collection, and the C library keeps most of their memory.
+ * A single node trims at this size, so that V8 frees entries in the young generation. Older entries
+ * would wait for a full collection, and malloc would keep most of their memory.
  */
 const ALONE_BYTES_MAX = 128 * 1024;
-/** Entries are removed when there are so many more than are kept. */
+/** Trimming starts this many entries above the limit, so that it runs in batches. */
 const EXCESS = 64;
 
-/** What is used of the core (raft/core.ts). */
+/** The subset of RaftCore that this file uses. */
 export interface EntrySource {
   readonly firstIndex: number;
   readonly appliedIndex: number;
@@ -30,7 +29,7 @@ export class EntryMemory {
   readonly #applier: { readonly lastSkipped: number };
   readonly #entriesKept: number;
 
-  /** `entriesKept`: at most so many behind the last one that is applied. */
+  /** `entriesKept` is the maximum number of applied entries to retain. */
   constructor(core: EntrySource, applier: { readonly lastSkipped: number }, entriesKept: number) {
     this.#core = core;
     this.#applier = applier;
@@ -38,9 +37,8 @@ export class EntryMemory {
   }
 
   /**
-   * Called often. `inSnapshot`: the comparison of a snapshot may send this member back to its
-   * checkpoint. Later entries are kept for that within a bound; past it, the member would ask for
-   * a newer snapshot.
+   * During a snapshot, a digest mismatch may roll this member back to the checkpoint. Later entries
+   * are then retained for replay, up to a limit beyond which a newer snapshot would be needed.
    */
   trim(inSnapshot = false): void {
     const { appliedIndex, appliedBytes, firstIndex, isAlone } = this.#core;

@@ -16,7 +16,7 @@ export type FeederParts = Pick<
 
 /** Read and sent at a time; each read takes a turn of the event loop, which is long under load. */
 const APPEND_BYTES = 4 * 2 ** 20;
-/** Bytes sent and not acknowledged, at most. */
+/** Maximum number of unacknowledged bytes. */
 const WINDOW_BYTES = 16 * 2 ** 20;
 /** Log of this size is sent even if the snapshot is smaller. */
 const CHEAP_BYTES = 8 * 2 ** 20;
@@ -24,22 +24,22 @@ const CHEAP_BYTES = 8 * 2 ** 20;
 const STALL_MS_MAX = 5000;
 /** Unacknowledged entries are sent again after this time, ms. */
 const RESEND_MS = 1000;
-/** Between two looks at the acknowledgements, ms. */
+/** Interval for checking acknowledgements. */
 const LOOK_MS = 5;
-/** After this many refusals the logs probably do not match in what is on disk. */
+/** After this many refusals, the log on disk probably has no matching entry. */
 const REFUSALS_MAX = 16;
 const SLICE_MS = 1;
 
 /**
- * done: the member has reached the log in memory, or this node does not lead it any more. silent:
- * it does not answer. cannot: it needs a snapshot, or a snapshot costs less.
+ * `done`: the peer reached the in-memory log, or this node lost leadership. `silent`: the peer does
+ * not respond. `cannot`: a snapshot is required or cheaper.
  */
 export type FeedOutcome = 'done' | 'silent' | 'cannot';
 
 /**
- * `taken`: the snapshot that the member has just taken, if any. Then it gets the log after it at
- * any cost: another snapshot would take as long, and meanwhile the log would grow as much again.
- * Never rejects.
+ * `taken` is the snapshot that the peer has just received, if any. The log after it is then sent
+ * regardless of size, because it would grow just as much during another snapshot transfer. Never
+ * rejects.
  */
 export async function feedHistory(
   parts: FeederParts,
@@ -67,10 +67,7 @@ export async function feedHistory(
   }
 }
 
-/**
- * The logs may match up to the hint. Even if that is the base, one entry is sent: otherwise it
- * would not show that they do not match.
- */
+/** Starts after the peer's hint, but always sends at least one entry to detect a mismatch. */
 function firstToSend({ hint, base }: BulkProgress): number {
   return Math.max(1, Math.min(hint + 1, base));
 }
@@ -143,7 +140,7 @@ class Feed {
       this.#refusals = refusals;
       this.#refused++;
       this.#movedAt = now;
-      // Before the entry that did not match, or after the end of the peer's log.
+      // Back up to before the mismatch, or to the end of the peer's log.
       const refused = this.#inFlight[0]?.first ?? this.#next;
       this.#inFlight.length = 0;
       this.#next = Math.max(match + 1, Math.min(hint + 1, refused - 1));
@@ -157,7 +154,7 @@ class Feed {
     return now - this.#movedAt;
   }
 
-  /** Null if it is not known. The entry of a snapshot may not be on disk any more. */
+  /** Null if unknown. A snapshot's last entry may already have been compacted. */
   async #termAt(index: number): Promise<number | null> {
     if (index === 0) return 0;
     return index === this.#taken?.index ? this.#taken.term : this.#reader.termAt(index);

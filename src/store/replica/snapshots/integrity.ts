@@ -11,11 +11,11 @@ import type { GroupContext } from '../group-context.js';
 import { DigestComparison } from './digest-comparison.js';
 
 /**
- * The snapshot of a checkpoint waits for the other members' digests this long, ms, and as long
- * again as the snapshot took here: another member may need twice the time.
+ * How long to wait for other members' digests. The local snapshot duration is added, because
+ * another member may take twice as long.
  */
 const AGREE_MS_MAX = 5000;
-/** Between two requests for a snapshot, ms. Each goes to another member with the right data. */
+/** Interval between snapshot requests, which rotate among the healthy members. */
 const ASK_MS = 1000;
 
 export interface IntegrityParts extends GroupContext {
@@ -27,16 +27,16 @@ export class Integrity {
   readonly #parts: IntegrityParts;
   readonly #comparison: DigestComparison;
   #quarantine = '';
-  /** The checkpoint at which it began. */
+  /** The checkpoint at which the quarantine began. */
   #differsAt = 0;
   #asked = 0;
   #askAt = 0;
-  /** The data was replaced; clients are served again from this index on. 0 otherwise. */
+  /** After a rebuild, the index at which the quarantine ends; otherwise 0. */
   #rebuildingTo = 0;
   #mismatches = 0;
   #splits = 0;
   #splitAt = 0;
-  /** Called with the verdict at an index. */
+  /** Callbacks waiting for a verdict, by checkpoint index. */
   readonly #waiting = new Map<number, (verdict: DigestVerdict) => void>();
 
   constructor(parts: IntegrityParts) {

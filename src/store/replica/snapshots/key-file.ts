@@ -1,4 +1,4 @@
-// An RDB file for servers that are no members: it has keys and functions, no users or settings.
+// Exports an RDB file for Redis replicas. It contains keys and functions, but no users or settings.
 
 import type { Clock } from '../../../platform/clock.js';
 import { type Disk, readBytes } from '../../../platform/disk.js';
@@ -17,8 +17,8 @@ interface Ports {
 }
 
 /**
- * `begun` is called at the moment whose state the file has, and `onSlice` often: it may throw to
- * end the work. Rejects, with no file, if anything fails.
+ * `begun` is called at the instant that the file captures. `onSlice` is called after each time
+ * slice, and may throw to cancel. On failure the file is removed.
  */
 export async function writeKeyFile(
   { machine, disk, clock }: Ports,

@@ -1,5 +1,5 @@
-// The log of this member as a backup follows it: committed entries, read from the disk. The files
-// are kept until they are stored, but not for ever if nothing can be stored.
+// Reads committed entries from disk for a backup. Log segments are retained until they are
+// archived, unless the backup stops making progress.
 
 import { OperationalError } from '../../../base/errors.js';
 import type { LoggedRecord } from '../../../base/log-entry.js';
@@ -20,22 +20,22 @@ export interface LogCopyParts {
   readonly disk: Disk;
   readonly clock: Clock;
   readonly machine: Pick<Machine, 'appliedIndex'>;
-  /** Of this member's data directory. */
+  /** UUID of this member's data directory. */
   readonly uuid: () => string;
 }
 
-/** Read at a time. */
+/** Target size of an archived segment. */
 const PIECE_BYTES = 4 * 2 ** 20;
 /** How long files are kept without progress, ms. */
 const KEPT_MS_MAX = 15 * 60_000;
-/** How long an applied entry may take to be on this disk, ms. */
+/** How long to wait for an applied entry to appear on disk. */
 const WRITTEN_MS_MAX = 10_000;
 const LOOK_MS = 5;
 
 export class MemberLog implements LogCopy {
   readonly #parts: LogCopyParts;
   readonly #reader: HistoryReader;
-  /** The last entry that is stored, and when there was progress. */
+  /** The last archived index, and the time of the last progress. */
   #stored: number;
   #movedAt = 0;
   readonly #hold: { readonly from: number };
@@ -61,7 +61,7 @@ export class MemberLog implements LogCopy {
     return appliedIndex;
   }
 
-  /** There is progress. */
+  /** Records progress, which extends the retention of log segments. */
   moved(): void {
     this.#movedAt = this.#parts.clock.monotonic();
   }
@@ -74,7 +74,7 @@ export class MemberLog implements LogCopy {
     const first = after.index + 1;
     const known = await this.#reader.termAt(after.index);
     const records = await this.#read(first);
-    // After a recovery without a majority the log has other entries there.
+    // A disaster recovery may have replaced the entries at these indexes.
     const isOther = known !== null && known !== after.term;
     if (isOther || records[0]!.record.term < after.term) throw gap(first);
     const { index, term, time } = records.at(-1)!.record;
@@ -93,7 +93,7 @@ export class MemberLog implements LogCopy {
     return isUsed ? this.#stored : Number.POSITIVE_INFINITY;
   }
 
-  /** At least one record. Rejects with E_LOG_GAP. */
+  /** Reads at least one record, or rejects with E_LOG_GAP. */
   async #read(first: number): Promise<readonly LoggedRecord[]> {
     const { machine, clock } = this.#parts;
     const records: LoggedRecord[] = [];
@@ -117,6 +117,6 @@ export class MemberLog implements LogCopy {
 }
 
 function gap(index: number): OperationalError {
-  const what = `the log of this member does not have entry ${index} after the one before it`;
+  const what = `entry ${index} is missing from this member's log, or does not continue the backup`;
   return new OperationalError('E_LOG_GAP', what);
 }

@@ -6,27 +6,24 @@ import type { SnapshotMeta } from '../../raft/types.js';
 import type { GroupContext } from '../group-context.js';
 import type { Integrity } from './integrity.js';
 
-/** What own, served and received snapshots all need. */
+/** Dependencies shared by the code that takes, sends and receives snapshots. */
 export interface SnapshotParts extends GroupContext {
   readonly integrity: Integrity;
   readonly base: SnapshotBase;
 }
 
 export class SnapshotBase {
-  /**
-   * What the base stands for; null if there is none. While the base is being replaced, the store
-   * may have the new file already.
-   */
+  /** Metadata of the base snapshot, or null. It lags behind the store during a replacement. */
   meta: SnapshotMeta | null;
-  /** Counts the snapshots of other members that replaced the data, or are about to. */
+  /** Incremented whenever a received snapshot starts to replace the data. */
   generation = 0;
   /** Another member's data is replacing this member's. */
   adopting = false;
-  /** The files belong to the node's next life: nothing may be begun. */
+  /** True after shutdown. No work may start, because a restarted node may own the files. */
   closed = false;
   #changes: Promise<unknown> = Promise.resolve();
 
-  /** `meta`: of the snapshot found on disk. */
+  /** `meta` describes the snapshot found on disk. */
   constructor(meta: SnapshotMeta | null) {
     this.meta = meta;
   }
@@ -38,7 +35,7 @@ export class SnapshotBase {
     return done;
   }
 
-  /** As change(), for another member's data. Snapshots of the old data may not become the base. */
+  /** Like change(), for a received snapshot. It invalidates local snapshots in progress. */
   async adopt(work: () => Promise<void>): Promise<void> {
     this.generation++;
     this.adopting = true;

@@ -1,13 +1,13 @@
 // Receives a snapshot from another member into a temporary file, and hands it over when it is
 // complete and synced.
 //
-// One snapshot is received at a time. A new stream of the same sender replaces the old one. That of
-// another sender replaces it only if its term is newer or the old one has stopped: otherwise two
-// senders would displace each other for ever.
+// One snapshot is received at a time. A new stream from the same sender replaces the current
+// stream. Another sender needs a newer term or a stalled stream, or two senders would keep
+// displacing each other.
 //
-// The part that a broken stream leaves is kept for a while, and the same sender can continue it.
-// Each chunk is answered with the number of bytes in the file, which limits how much the sender has
-// in flight. While the snapshot is loaded the answer is repeated, then the sender gets the outcome.
+// A partial file is kept for a while so that its sender can resume. Each chunk is acknowledged with
+// the file size, for flow control. The acknowledgement is repeated as a keep-alive while the
+// snapshot loads, and then the sender gets the result.
 
 import type { Clock, Timer } from '../../../platform/clock.js';
 import type { AcceptedLink } from '../../peer/acceptor.js';
@@ -51,10 +51,7 @@ export interface ReceiverPort {
   /** This node's term. Streams of an older term are refused. */
   term(): number;
   createSink(): Promise<SnapshotSink>;
-  /**
-   * Takes over a complete, durable snapshot with its sink. Resolves with what is wrong with it, or
-   * empty; never rejects.
-   */
+  /** Takes ownership of a complete, durable snapshot. Resolves with an error message or ''. */
   onReceived(snapshot: ReceivedSnapshot): Promise<string>;
   /** The stream broke. */
   onFailed(from: string, reason: string): void;
@@ -69,11 +66,11 @@ interface Loading {
   readonly links: Set<AcceptedLink>;
 }
 
-/** While a snapshot is loaded its sender gets an answer this often, ms. */
+/** Keep-alive interval while a snapshot is loading. */
 const ALIVE_MS = 1000;
 /** A stream without frames for this long may be replaced by another sender's, ms. */
 const STANDSTILL_MS = 10_000;
-/** The part that a broken stream left is removed after this time, ms. */
+/** How long a partial file is kept for resuming. */
 const KEPT_MS_MAX = 120_000;
 
 export class SnapshotReceiver {
@@ -81,7 +78,7 @@ export class SnapshotReceiver {
   #incoming: Incoming | null = null;
   #opening: AcceptedLink | null = null;
   #loading: Loading | null = null;
-  /** Left by a broken stream. */
+  /** The partial file from an interrupted stream. */
   #left: Part | null = null;
   #leftLimit: Timer | null = null;
 
@@ -161,7 +158,7 @@ export class SnapshotReceiver {
     return begin.term < term ? `snapshot of term ${begin.term}, this node is in ${term}` : null;
   }
 
-  /** The other member whose stream may not be replaced by the one that begins; null for none. */
+  /** Returns the sender of an active stream that takes precedence over the new stream, or null. */
   #rivalOf({ hello }: AcceptedLink, { term }: SnapshotBegin): string | null {
     const present = this.#incoming;
     if (present === null) return null;
@@ -171,7 +168,7 @@ export class SnapshotReceiver {
     return silentMs < STANDSTILL_MS ? from : null;
   }
 
-  /** The part that the sender can continue, or a new one. */
+  /** Returns the sender's resumable partial file, or creates a new file. */
   async #partFor(from: string, begin: SnapshotBegin): Promise<Part> {
     const left = this.#takeLeft();
     if (left !== null && left.from === from && isSameSnapshot(left.begin, begin)) {
@@ -253,7 +250,7 @@ export class SnapshotReceiver {
     return left;
   }
 
-  /** The sender or the disk made an error: removes what was received. */
+  /** Discards the partial file after a protocol or disk error. */
   #fail(incoming: Incoming, reason: string): void {
     if (this.#incoming !== incoming) return;
     this.#incoming = null;
@@ -263,8 +260,7 @@ export class SnapshotReceiver {
   }
 
   /**
-   * After the links are closed: removes what was received. Later the file's name may be in use
-   * again, by the node's next life.
+   * Removes partial files, whose names a restarted node may reuse. Call after closing the links.
    */
   async close(): Promise<void> {
     await this.#incoming?.work;

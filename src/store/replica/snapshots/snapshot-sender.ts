@@ -19,12 +19,12 @@ import {
   type SnapshotBegin,
 } from '../../peer/snapshot-codec.js';
 
-/** Chunks sent that the member has not written yet, at most. */
+/** Maximum number of unacknowledged chunks. */
 const WINDOW_CHUNKS = 8;
 /** The attempt fails after this time without progress, ms. */
 const STALL_MS_MAX = 10_000;
 const CHECKSUM_BYTES = 8;
-/** On a new connection, until the member says how much it has: nothing may be sent. */
+/** Blocks sending on a new connection until the receiver reports its resume offset. */
 const UNKNOWN = Number.POSITIVE_INFINITY;
 
 export interface SendOptions {
@@ -36,14 +36,14 @@ export interface SendOptions {
   readonly chunkBytes: number;
   readonly disk: Disk;
   readonly net: PeerNet;
-  /** Null if the node that answers is this member. */
+  /** Returns a refusal, or null if the expected member answered. */
   readonly check: (member: GreetedMember) => HandshakeRefusal | null;
   readonly clock: Clock;
-  /** Asked about once a second: false ends the attempt. */
+  /** Polled about once per second. Returning false cancels the transfer. */
   readonly wanted: () => boolean;
 }
 
-/** Resolves with what went wrong, or empty if the member has the snapshot. Never rejects. */
+/** Resolves with an error message, or '' on success. Never rejects. */
 export async function sendSnapshot(options: SendOptions): Promise<string> {
   let file: DiskFile;
   try {
@@ -78,7 +78,7 @@ class Sender {
   #connection = 0;
   #connections = 0;
   #refused = 'no connection';
-  /** Bytes that the member has, and that were sent to it. */
+  /** Bytes acknowledged and bytes sent. */
   #acknowledged = 0;
   #sent = 0;
   #reading = false;
@@ -121,7 +121,7 @@ class Sender {
   #greeted(): void {
     this.#connection = ++this.#connections;
     this.#ended = false;
-    this.#refused = 'the member does not read';
+    this.#refused = 'the receiver is not responding';
     this.#sent = UNKNOWN;
     this.#dialer.send([encodeBegin(this.#begin)]);
   }
@@ -178,7 +178,7 @@ class Sender {
   }
 
   #checkProgress(): void {
-    if (!this.#wanted()) this.#end('it is not needed any more');
+    if (!this.#wanted()) this.#end('the snapshot is no longer needed');
     if (this.#clock.monotonic() - this.#movedAt >= STALL_MS_MAX) this.#end(this.#refused);
   }
 

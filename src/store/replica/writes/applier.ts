@@ -43,12 +43,12 @@ export class Applier {
     return this.#entries.lastSkipped;
   }
 
-  /** The machine has an older state: entries up to `index` are applied again. */
+  /** Call after a rollback. Entries up to `index` are replayed without reporting results. */
   repeatTo(index: number): void {
     this.#repeatedTo = index;
   }
 
-  /** Returns false if the time is over and there are more entries. */
+  /** Returns false if the time slice ended with entries remaining. */
   run(): boolean {
     const machine = this.#machine;
     if (machine.appliedIndex >= this.#core.commitIndex) return true;

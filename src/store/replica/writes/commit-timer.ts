@@ -1,5 +1,4 @@
-// Measures on the leader how long writes are at each stage of their way. One entry is timed at a
-// time.
+// Measures write latency by stage on the leader. It samples one entry at a time.
 
 import type { Clock } from '../../../platform/clock.js';
 import { LatencyWindow } from '../../storage/latency-window.js';
@@ -10,7 +9,7 @@ export class CommitTimer {
   readonly #queue = new LatencyWindow();
   readonly #commit = new LatencyWindow();
   readonly #apply = new LatencyWindow();
-  /** Monotonic ms since when writes wait for an entry; 0 while none do. */
+  /** When the oldest waiting write arrived, in monotonic ms; 0 if there is none. */
   #queuedAt = 0;
   /** The entry being timed (0 for none), and monotonic ms of when its present stage began. */
   #index = 0;

@@ -1,4 +1,4 @@
-// Log records as entries of the Raft core: from the log on disk and from other members.
+// Converts log records, from disk or from peers, into Raft entries.
 
 import type { LoggedRecord, LogRecord } from '../../../base/log-entry.js';
 import { membershipFrom } from '../../raft/membership-json.js';
@@ -17,7 +17,7 @@ export function entryOf(logged: LoggedRecord): Entry<LoggedRecord> {
   };
 }
 
-/** The entry in `bytes`, which another member sent, or what is wrong with them. */
+/** Decodes an entry from a peer, or returns an error message. */
 export function decodeEntry(bytes: Buffer): Entry<LoggedRecord> | string {
   const found = decodeRecord(bytes, 0);
   if (found === 'incomplete') return 'the record is cut short';

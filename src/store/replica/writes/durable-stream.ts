@@ -16,7 +16,7 @@ export interface DurableSinks {
 export interface RecordBytes {
   readonly index: number;
   readonly bytes: Buffer;
-  /** The next record begins a new segment: a snapshot at this record replaces this one. */
+  /** Rotate the log after this record, so that a snapshot here can replace the whole segment. */
   readonly endsSegment?: boolean;
 }
 

@@ -1,5 +1,5 @@
-// Applies one entry after another to the machine, except those that the operator has named with
-// -skip-entry because every member fails at them. If applying fails, the error names the entry.
+// Applies entries to the state machine, except those excluded with -skip-entry because they crash
+// every member. If applying fails, the error identifies the entry.
 
 import { OperationalError } from '../../../base/errors.js';
 import type { LoggedRecord, LogRecord } from '../../../base/log-entry.js';
@@ -18,7 +18,7 @@ export class EntryApplier {
   /** CRCs of the entries to skip, by index. */
   readonly #skips = new Map<number, string>();
 
-  /** The machine has the state of the snapshot on disk, or none. */
+  /** Construct this after loading the snapshot and before applying any entry. */
   constructor(
     machine: Machine,
     skips: readonly EntryMark[],

@@ -1,5 +1,5 @@
-// What the leader decides for an entry, so that it is the same on every member: the time, the seed,
-// and the memory limits. The entry's bytes are made once.
+// Encodes a new entry on the leader, with the values that must be identical on all members: the
+// time, the random seed and the memory limits.
 
 import type { LoggedRecord, LogRecord } from '../../../base/log-entry.js';
 import type { Entropy } from '../../../platform/entropy.js';

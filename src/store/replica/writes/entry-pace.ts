@@ -1,45 +1,45 @@
-// Decides when the leader makes an entry of the writes that wait. Every entry costs each member a
-// sync, so while one is being committed the next one usually waits and grows.
-// long-link-pace.ts allows more entries when the quorum is far away.
+// Decides when the leader turns pending writes into an entry (group commit). Every entry costs each
+// member an fsync, so writes usually accumulate while the previous entry commits. long-link-pace.ts
+// allows more entries when the quorum is far away.
 
-/** Once this many bytes wait, more entries are sent. */
+/** A batch of this size is appended without waiting for the previous commit. */
 const WORTH_AN_ENTRY_BYTES = 256 * 1024;
 const IN_FLIGHT_MAX = 4;
 /**
- * With fewer writes in an entry, on average, there is little to share, and a write would take up to
- * twice as long if it waited: two entries are under way at a time.
+ * Below this average number of writes per entry, batching saves little and could double the
+ * latency, so two entries may be in flight.
  */
 const WORTH_SHARING = 4;
-/** Entries in that average. */
+/** Window of the moving average, in entries. */
 const RECENT = 16;
-/** An entry waits so long at most for writes that go on arriving, ms. */
+/** Maximum time to delay an entry while writes keep arriving. */
 const GATHER_MS = 2;
-/** Quick writes of so many bytes are applied in about the time of a sync. */
+/** Applying this many bytes of cheap writes takes about as long as an fsync. */
 const BRIEF_BYTES = 16 * 1024;
 
 export class EntryPace {
   /** A moving average. */
   #writesPerEntry = 0;
-  /** What waited for the next entry in the last turn, and since when, in monotonic ms. */
+  /** The batch size in the previous turn, and when the batch began, in monotonic ms. */
   #gatheredBytes = 0;
   #gathersSince = 0;
-  /** Entries in a row that were short, with only quick writes of the leader's own clients. */
+  /** Number of consecutive small entries with only cheap writes from the leader's clients. */
   #brief = 0;
 
-  /** A write has come that may take long, or for which a client of another member waits. */
+  /** Call for a slow or forwarded write, whose commit followers must learn without delay. */
   urge(): void {
     this.#brief = 0;
   }
 
   /**
-   * Whether followers may learn of a commit with the next entry. That saves a message to each, and
-   * they apply the entries while they sync the next one.
+   * True if the commit index may be piggybacked on the next entry. This saves a message per
+   * follower, and lets followers apply entries while they sync the next.
    */
   get commitsMayWait(): boolean {
     return this.#brief > IN_FLIGHT_MAX + 1 && this.#writesPerEntry >= WORTH_SHARING;
   }
 
-  /** An entry with so many writes was made. */
+  /** Records the size of a new entry. */
   made(writes: number, bytes: number): void {
     this.#brief = bytes <= BRIEF_BYTES ? this.#brief + 1 : 0;
     this.#writesPerEntry += (writes - this.#writesPerEntry) / RECENT;
@@ -47,8 +47,8 @@ export class EntryPace {
   }
 
   /**
-   * Whether the next entry waits for one more turn. Clients that were answered together send their
-   * next writes together, so it does as long as each turn brings more.
+   * True to delay the entry by another turn. Clients that were answered together send their next
+   * writes together, so the entry waits while each turn adds writes.
    */
   awaitsMore(waitingBytes: number, now: number): boolean {
     if (this.#writesPerEntry < WORTH_SHARING || waitingBytes >= WORTH_AN_ENTRY_BYTES) return false;
@@ -58,7 +58,7 @@ export class EntryPace {
     return hasGrown && now - this.#gathersSince < GATHER_MS;
   }
 
-  /** Whether there may be one more entry, with so many not committed yet. */
+  /** True if another entry may be appended while `inFlight` entries are uncommitted. */
   allows(inFlight: number, waitingBytes: number): boolean {
     if (inFlight === 0) return true;
     if (inFlight === 1 && this.#writesPerEntry < WORTH_SHARING) return true;

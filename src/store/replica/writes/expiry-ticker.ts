@@ -4,9 +4,9 @@
 import type { Clock, Timer } from '../../../platform/clock.js';
 import type { ClusterTime } from '../cluster-time.js';
 
-/** Least time between two ticks, ms: keys that expire shortly after each other share one. */
+/** Minimum interval between ticks, so that keys with close deadlines share a tick. */
 const TICK_MS_MIN = 5;
-/** The longest wait of one timer, ms: the time of the log may change its speed meanwhile. */
+/** Maximum timer duration, because cluster time may slew meanwhile. */
 const WAIT_MS_MAX = 1000;
 
 export class ExpiryTicker {

@@ -1,5 +1,5 @@
-// How many writes of this node's clients other members got, by leader. Writes are numbered when
-// they are sent, so the numbers at each change of the leader are enough.
+// Counts the writes forwarded to each leader. Writes get sequence numbers when they are sent, so
+// sampling the sequence at each leader change is enough.
 
 export class Forwarded {
   readonly #nodeId: string;
@@ -11,7 +11,7 @@ export class Forwarded {
     this.#nodeId = nodeId;
   }
 
-  /** `leader` leads, or none if it is empty; `numbered` writes have been sent until now. */
+  /** `leader` is empty if unknown. `numbered` is the total number of writes sent so far. */
   follow(leader: string, numbered: number): void {
     const count = numbered - this.#numbered;
     if (count > 0 && this.#leader !== '' && this.#leader !== this.#nodeId) {

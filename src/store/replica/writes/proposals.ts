@@ -16,11 +16,11 @@ export interface ProposalBatch extends GatheredPayload {
   readonly firstSeq: number;
   /** Entries become null when their client was answered before they were applied. */
   readonly writes: (PendingWrite | null)[];
-  /** When the oldest write arrived, in the time of `expire`. */
+  /** When the oldest write arrived, on the clock passed to `expire`. */
   readonly arrivedAt: number;
 }
 
-/** Bytes of one batch beyond which the rest waits for the next one. */
+/** Soft limit on the size of a batch. */
 const BATCH_BYTES_MAX = 4 * 2 ** 20;
 
 export class Proposals implements ResultSink {
@@ -65,7 +65,7 @@ export class Proposals implements ResultSink {
     this.#queuedBytes += write.end - write.start;
   }
 
-  /** Gives sequence numbers to what waits, up to a batch's size; null when nothing waits. */
+  /** Assigns sequence numbers to the next batch of queued writes. Null if the queue is empty. */
   nextBatch(): ProposalBatch | null {
     const arrivedAt = this.#arrivals.peek();
     if (arrivedAt === undefined) return null;
@@ -109,7 +109,9 @@ export class Proposals implements ResultSink {
     this.#retire(seq);
   }
 
-  /** The state jumped (snapshot): writes up to `lastSeq` are in it, their replies are not known. */
+  /**
+   * Call after installing a snapshot that contains writes up to `lastSeq`. Their replies are lost.
+   */
   skipTo(lastSeq: number): void {
     for (const batch of this.unapplied(0)) {
       for (let i = 0; i < batch.writes.length; i++) {
@@ -123,9 +125,9 @@ export class Proposals implements ResultSink {
   }
 
   /**
-   * Answers writes that arrived before `before`: definitely not executed while they have no
-   * sequence number, unknown after. Batches stay, since a gap in the sequence would hold up all
-   * that follows. `leaderless`: patient writes too.
+   * Times out writes that arrived before `before`. A write without a sequence number was definitely
+   * not executed; otherwise its outcome is unknown. Batches are kept, because a sequence gap would
+   * block later writes. `patient` writes time out only if `leaderless`.
    */
   expire(before: number, leaderless: boolean): void {
     while (this.#queue.length > 0 && this.#arrivals.peek()! < before) {
@@ -146,12 +148,12 @@ export class Proposals implements ResultSink {
     while (this.#queue.length > 0) this.#failFirstQueued(error);
   }
 
-  /** The next sequence number to be applied here, of those given out or to be given. */
+  /** The sequence number of the next local write to be applied. */
   get firstUnapplied(): number {
     return this.#batches.peek()?.firstSeq ?? this.#nextSeq;
   }
 
-  /** Answers everything: the node stops, or its data is not to be trusted. */
+  /** Fails all pending writes, for example at shutdown or on quarantine. */
   failAll(): void {
     this.expire(Number.POSITIVE_INFINITY, true);
   }

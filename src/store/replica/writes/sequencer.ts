@@ -22,12 +22,9 @@ export interface EntryContent {
 /** `expectedSeq` tells the origin where to begin again. */
 export type OfferResult = { taken: true } | { taken: false; expectedSeq: number };
 
-/**
- * Payload bytes of one entry beyond which the rest goes into the next; one contribution always
- * fits.
- */
+/** Maximum payload of an entry. A single larger batch is still accepted. */
 const ENTRY_BYTES_MAX = 8 * 2 ** 20;
-/** Runs of one entry: keeps its header within a few lines. */
+/** Maximum number of runs per entry, which keeps the header small. */
 const ENTRY_RUNS_MAX = 512;
 
 const TAKEN: OfferResult = { taken: true };
@@ -38,13 +35,13 @@ export class Sequencer {
   #peeked = 0;
   /** Bytes of payload waiting. */
   bytes = 0;
-  /** Highest sequence number in the log or waiting, by origin and life. */
+  /** Highest logged or waiting sequence number, by node and incarnation. */
   readonly #lastSeq = new Map<string, number>();
   #appliedSeq: (node: string, incarnation: number) => number = () => 0;
 
   /**
-   * A leadership begins: `appliedSeq` answers from the machine, `tail` are the entries of the log
-   * that it has not applied yet.
+   * Call on becoming the leader. `appliedSeq` queries the state machine; `tail` is the unapplied
+   * log.
    */
   begin(
     appliedSeq: (node: string, incarnation: number) => number,
@@ -64,7 +61,7 @@ export class Sequencer {
     return this.#waiting.length === 0;
   }
 
-  /** Takes writes unless some before them are missing; repeats are taken and forgotten. */
+  /** Accepts writes unless there is a sequence gap. Duplicates are accepted and dropped. */
   offer(contribution: Contribution): OfferResult {
     const { node, incarnation, runs } = contribution;
     const key = keyOf(node, incarnation);
@@ -100,7 +97,7 @@ export class Sequencer {
     return { runs, chunks, bytes };
   }
 
-  /** Forgets what peek() showed: it is in the log. */
+  /** Removes the writes that peek() returned, once they are in the log. */
   drop(): void {
     assert(this.#peeked > 0, 'only writes that went into an entry are dropped');
     const gone = this.#waiting.splice(0, this.#peeked);
@@ -120,7 +117,7 @@ function keyOf(node: string, incarnation: number): string {
   return `${incarnation}/${node}`;
 }
 
-/** Adds a run, joined with the one before it when it continues that one. */
+/** Appends a run, merging it with the previous run if they are contiguous. */
 function append(runs: OriginRun[], run: WriteRun, node: string, incarnation: number): void {
   const { firstSeq, count, watchIndex, user } = run;
   const last = runs[runs.length - 1];

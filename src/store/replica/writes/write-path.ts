@@ -1,6 +1,6 @@
-// The way of writes into the log. This node's own writes are numbered and go in batches to the
-// leader, again if need be, until this node has applied them; here on the leader, the batches of
-// all members become entries. A write without a known leader waits.
+// The path of writes into the log. Local writes get sequence numbers and are sent to the leader in
+// batches, with retries until this node has applied them. The leader combines all members' batches
+// into entries. Writes wait while no leader is known.
 
 import { MEMORY_LIMITS_LEVEL } from '../../../base/feature-levels.js';
 import type { LoggedRecord, MemoryLimits } from '../../../base/log-entry.js';
@@ -38,11 +38,11 @@ const RESEND_MS = 1000;
 export class WritePath {
   readonly proposals = new Proposals();
   readonly timer: CommitTimer;
-  /** Entries made here say that memory is exhausted. */
+  /** The out-of-memory flag for new entries. */
   outOfMemory = false;
-  /** The limits for entries made here. */
+  /** The memory limits for new entries. */
   memoryLimits: MemoryLimits | undefined;
-  /** In this turn followers need not be told of a commit: the next entry is about to follow. */
+  /** True if this turn's commit notifications can wait for the next entry. */
   holdsNotices = false;
   readonly #parts: WritePathParts;
   readonly #core: RaftCore<LoggedRecord>;
@@ -53,7 +53,7 @@ export class WritePath {
   readonly #pace = new EntryPace();
   readonly #longLink: LongLinkPace;
   #expiresInTime = true;
-  /** The last tick of `expireNow`. */
+  /** Index of the last tick entry that `expireNow` appended. */
   #tickIndex = 0;
   /** The time of the last poll: precise enough for time limits. */
   #now = 0;
@@ -71,7 +71,7 @@ export class WritePath {
     this.#ticker = new ExpiryTicker(parts.clock, parts.time, () => this.proposeEmpty('tick'));
   }
 
-  /** A client's write. The caller schedules a turn. */
+  /** Queues a client's write. The caller schedules a turn. */
   add(write: PendingWrite): void {
     this.timer.queued();
     if (write.isQuick !== true) this.#pace.urge();
@@ -93,7 +93,7 @@ export class WritePath {
     }
   }
 
-  /** How many writes each leader has got from here. */
+  /** Number of writes forwarded to each leader. */
   get forwarded(): ReadonlyMap<string, number> {
     this.#forwarded.follow(this.#core.leader, this.proposals.numbered);
     return this.#forwarded.counts;
@@ -141,7 +141,7 @@ export class WritePath {
     return entry?.index ?? 0;
   }
 
-  /** Another member's writes. */
+  /** Handles writes forwarded by another member. */
   onProposal(from: string, proposal: ForwardedBatch): void {
     const { links } = this.#parts;
     const fault = checkPayload(proposal.payload, proposal.runs);
@@ -234,7 +234,7 @@ export class WritePath {
     if (now - sentAt > RESEND_MS && !this.#parts.links.isSending(this.#core.leader)) this.resend(0);
   }
 
-  /** The machine has another member's data: this node's writes in it are answered. */
+  /** Call after installing a snapshot. Completes the local writes that it contains. */
   stateReplaced(): void {
     this.proposals.skipTo(this.#lastApplied());
   }
@@ -285,8 +285,8 @@ export class WritePath {
   }
 
   /**
-   * Whether to wait for more writes: the clients that are answered in this turn are about to send
-   * them, and a shared entry saves each member a sync. A group of one has no other member to save.
+   * True to wait for more writes. Clients answered in this turn are about to send some, and a
+   * shared entry saves each member an fsync. A sole voter never waits.
    */
   #gathers(now: number): boolean {
     const { membership, commitIndex, lastIndex } = this.#core;

@@ -27,12 +27,12 @@ type Fingerprints = ReadonlyMap<string, string>;
 interface UsersOptions {
   readonly disk: Disk;
   readonly clock: Clock;
-  /** Where the record is kept. */
+  /** Directory for the record of applied definitions. */
   readonly directory: string;
   readonly logger: Logger;
 }
 
-/** How long after the start connections wait for new users. Without a quorum they never arrive. */
+/** Maximum time to hold connections at start-up. Without a quorum, the users are never created. */
 const HOLD_MS_MAX = 10_000;
 
 /** Throws a ConfigError that lists every invalid definition. */

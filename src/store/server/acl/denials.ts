@@ -1,4 +1,4 @@
-// What users are refused because of their rules: counted for INFO, and kept for ACL LOG.
+// Records ACL denials for INFO and ACL LOG.
 
 import type { Command, Denial, Permissions } from '../../commands/spec.js';
 import type { Client } from '../client.js';

@@ -1,7 +1,6 @@
-// The users as this node last knew them, in a file. After a restart a node applies the end of its
-// log only when there is a leader. Until then its state may have users who were deleted since, or
-// older passwords and rules, and whoever has these could read the data. The file has the SHA-256 of
-// a JSON text, a space and that text.
+// Caches the latest ACL users on disk. After a restart, a node cannot apply the tail of its log
+// until there is a leader. Without this cache, deleted users and old passwords would work
+// meanwhile. The file holds a SHA-256 checksum, a space and the JSON text.
 
 import type { Logger } from '../../../observe/logger.js';
 import { sha256 } from '../../../platform/checksum.js';
@@ -40,7 +39,7 @@ export class KnownUsers {
     }
   }
 
-  /** The state of this node is current: from now on it counts, and its changes are kept. */
+  /** Call once the replicated state is current. Stops using the cache, and keeps it up to date. */
   follow(): void {
     const { access, group } = this.#server;
     access.lastKnown = null;
@@ -60,7 +59,9 @@ export class KnownUsers {
       const dump = JSON.stringify(this.#server.group.machine.users.dump());
       await this.#disk
         .replaceFile(this.#path, Buffer.from(sealed(dump)), 0o600)
-        .catch((error: unknown) => this.#logger.warn('Users not saved', { error }));
+        .catch((error: unknown) =>
+          this.#logger.warn('Failed to save the ACL user cache', { error }),
+        );
     }
     this.#saving = false;
   }

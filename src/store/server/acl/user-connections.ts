@@ -1,6 +1,5 @@
-// Closes connections after a change of their user, as Redis does: all of a user who was deleted,
-// and those that subscribe to a channel which the user has lost. A user who was only switched off
-// keeps them, and gets no new ones.
+// Like Redis, disconnects clients whose user was deleted or lost access to a subscribed channel.
+// Disabling a user keeps its existing connections.
 
 import type { Client } from '../client.js';
 import { PubSub } from '../pubsub/pubsub.js';
@@ -16,7 +15,7 @@ export function followUsers(server: Server): void {
       else client.close('soon');
     }
   };
-  // Not while the entry is applied: the reply to ACL DELUSER comes first.
+  // Defer the check, so that the reply to ACL DELUSER is sent first.
   group.machine.users.onChange(() => clock.endOfTurn(check));
 }
 

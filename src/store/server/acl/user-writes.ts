@@ -1,9 +1,9 @@
-// Commands that change users, as they are in the log: passwords are hashes there, and redis-server
-// can load them too. It ignores empty rules and names.
+// Builds the logged form of ACL commands. Passwords are hashed, and redis-server can still load the
+// log because it ignores empty rules and names.
 
 export { withHash } from '../../settings/redis-users.js';
 
-/** More than most changes have. */
+/** Commands are padded to this many arguments, which few changes exceed. */
 const WORDS = 31;
 
 /** Version 7.0 of redis-server fails when ACL commands in a log have different lengths. */
@@ -20,17 +20,17 @@ export function deleteUsersCommand(names: readonly string[]): readonly string[] 
   return padded(['ACL', 'DELUSER', ...names]);
 }
 
-/** Ends a login of a user for good. `expires`: ms since 1970, when it would end by itself. */
+/** Revokes a login session. `expires` is the session's own expiry, as Unix time in ms. */
 export function endLoginCommand(user: number, id: string, expires: number): readonly string[] {
   return deleteUsersCommand([`login ${user} ${id} ${expires}`]);
 }
 
-/** Sets a password that the user has. Refused if it was removed in the meantime. */
+/** Re-adds an existing password. The command fails if the password was removed meanwhile. */
 export function setAgainCommand(name: string, hash: string): readonly string[] {
   return setUserCommand(name, [`!${hash}`, `#${hash}`]);
 }
 
-/** `hash`: of the only password; empty for none. */
+/** Rules that make `hash` the only password, or set `nopass` if it is empty. */
 export function passwordRules(hash: string): readonly string[] {
   return ['resetpass', hash === '' ? 'nopass' : `#${hash}`];
 }

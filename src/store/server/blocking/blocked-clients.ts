@@ -1,12 +1,12 @@
-// Clients that wait until a key has something for them (BLPOP, XREAD with BLOCK). They wait at the
-// node they are connected to, and nothing of it is in the log. When a key changes, as many of them
-// as it can serve try again. Those that find nothing keep their places.
+// Blocking commands, such as BLPOP and XREAD BLOCK. Clients wait on their own node, and waiting is
+// not replicated. When a key changes, as many clients as it can serve retry. A client that finds
+// nothing keeps its place in the queue.
 //
-// A client that pushes gets its reply before the attempts that follow. Its next reads wait for
-// them, so that it finds what it would find in Redis, where they are part of the push.
+// A pushing client gets its reply before the resulting pops. Its next reads wait for those pops, to
+// match Redis, where they are part of the push.
 //
-// An attempt to pop is a write. It has no time limit: it would pop later, and the element would be
-// lost. So a timeout or CLIENT UNBLOCK waits for its result.
+// A pop attempt is a write without a timeout, because a late pop would lose the element. A blocking
+// timeout or CLIENT UNBLOCK therefore waits for the attempt's result.
 
 import type { Rng } from '../../../base/rng.js';
 import type { KeyWait } from '../../commands/key-wait.js';
@@ -27,7 +27,7 @@ import {
   WaitQueues,
 } from './wait-queues.js';
 
-/** Keys that have changed: so many are looked at in a turn. */
+/** Maximum number of changed keys handled per turn. */
 const SERVED_EACH_TURN = 1000;
 
 const UNBLOCKED = new ErrorReply('UNBLOCKED client unblocked via CLIENT UNBLOCK');
@@ -49,7 +49,7 @@ export class BlockedClients {
     server.waits = this.#queues;
     server.onWait = (client, command, args) => this.#begin(client, command, args);
     server.group.machine.onRival = () => this.#turns.met();
-    // Not while an entry is applied.
+    // Defer this until the current entry has been applied.
     server.group.machine.slots.onChange(() => server.clock.endOfTurn(() => this.#slotsChanged()));
     server.onClientClosed((client) => {
       const waiter = this.#waiters.get(client);
@@ -57,7 +57,7 @@ export class BlockedClients {
     });
   }
 
-  /** Whose write is applied, or which hold an attempt belongs to. */
+  /** The client whose write is being applied, or the read hold of the current pop attempt. */
   get #cause(): WaitQueue['cause'] {
     const { writer } = this.#server;
     const waiter = writer && this.#waiters.get(writer);
@@ -76,8 +76,8 @@ export class BlockedClients {
   }
 
   /**
-   * Slots that have gone to another shard take their clients along. While it was undecided nobody
-   * could pop, so the others try again.
+   * Redirects clients whose slot has migrated. The others retry, because pops were blocked during
+   * the handover.
    */
   #slotsChanged(): void {
     const { slots } = this.#server.group.machine;
@@ -99,7 +99,7 @@ export class BlockedClients {
     });
   }
 
-  /** To be called about twice a second: sends clients away if this node cannot serve them. */
+  /** Unblocks clients with an error if this node cannot serve them. Call about twice per second. */
   tick(): void {
     const { group } = this.#server;
     const refusal = this.#waiters.size === 0 ? null : group.refusal();
@@ -111,14 +111,14 @@ export class BlockedClients {
     }
   }
 
-  /** Not while this node stops or has no leader, or in CLIENT PAUSE. */
+  /** False while writes are refused or paused. */
   get #mayTry(): boolean {
     const { group, gate, clock } = this.#server;
     if (group.refusal() !== null) return false;
     return gate === null || clock.monotonic() >= gate.until || !gate.holds('', true);
   }
 
-  /** Lets as many try as the key can serve, the first ones first. */
+  /** Starts attempts for as many waiters as the key can serve, in FIFO order. */
   #serve(queue: WaitQueue): void {
     const { first } = queue;
     if (first === null || queue.turn === 'later') return;
@@ -142,7 +142,7 @@ export class BlockedClients {
     }
   }
 
-  /** Whether other nodes may go first. */
+  /** May delay the queue so that other nodes get a chance. Returns true if it did. */
   #yields(queue: WaitQueue): boolean {
     const ms = this.#turns.delay();
     if (ms === 0) return false;
@@ -191,7 +191,7 @@ export class BlockedClients {
     else this.#tryFirst(waiter, lookAgain);
   }
 
-  /** The first attempt, if a key has something or the wrong type; `otherwise` if none has. */
+  /** Makes the first attempt if any key has data or the wrong type; else calls `otherwise`. */
   #tryFirst(waiter: BlockedClient, otherwise: () => void): void {
     this.#work.do(this.#findSupply(waiter), (queue) => {
       if (waiter.ended) return;
@@ -205,7 +205,7 @@ export class BlockedClients {
       if (waiter.ended) return null;
       const supply = this.#supply(queue, waiter);
       if (typeof supply !== 'number' || supply >= queue.size) return queue;
-      // Those who came before it are served first.
+      // Earlier waiters are served first.
       if (supply > 0) waiter.missed.add(queue);
       yield;
     }
@@ -225,7 +225,7 @@ export class BlockedClients {
     queue.attempts++;
     const onEnd = (reply: Reply, applied: boolean): void => {
       queue.attempts--;
-      // What it leaves may be for the next one.
+      // Remaining elements may serve the next waiter.
       this.#queues.touch(queue);
       this.#endHold(waiter);
       if (waiter.ended) return;
@@ -239,14 +239,14 @@ export class BlockedClients {
     group.write(new Attempt(this.#server, waiter, args, onEnd));
   }
 
-  /** When those have begun that this attempt leads to. */
+  /** Releases the read hold, after any follow-up attempts have started. */
   #endHold(waiter: BlockedClient): void {
     const { hold } = waiter;
     waiter.hold = null;
     if (hold !== null) this.#server.clock.soon(() => hold.end());
   }
 
-  /** Whether the result of a write leaves its waiter waiting. */
+  /** True if the client stays blocked after this attempt. */
   #goesOn(waiter: BlockedClient, queue: WaitQueue, reply: Reply, applied: boolean): boolean {
     if (isNothing(reply) || reply instanceof Undecided) return true;
     if (!waiter.begun || !(reply instanceof ErrorReply)) return false;
@@ -285,7 +285,7 @@ export class BlockedClients {
     waiter.client.resolve(reply);
   }
 
-  /** The machine does not know for which connection an attempt was made. */
+  /** Logs the ACL denial here, because the state machine does not know the attempt's connection. */
   #noteDenial({ client, command, args }: BlockedClient): void {
     const { permissions } = client.user;
     const denial = permissions?.denial(command, args, client.db) ?? null;
@@ -301,7 +301,7 @@ export class BlockedClients {
   }
 }
 
-/** An attempt to pop. Its client is told after the reply of what it has changed. */
+/** A pop attempt. Its client gets notifications about the change after the reply. */
 class Attempt extends InternalWrite {
   readonly #server: Server;
   readonly #waiter: BlockedClient;
@@ -327,7 +327,7 @@ class Attempt extends InternalWrite {
   }
 }
 
-/** For the attempts of a queue that has changed; null if nobody needs it. */
+/** Returns the read hold for the client that changed the key, or null if none is needed. */
 function holdFor(queue: WaitQueue): ReadHold | null {
   const { cause } = queue;
   queue.cause = null;

@@ -12,7 +12,7 @@ const ANSWER_MS_MAX = 40_000;
 const CHANGE_MS_MAX = 180_000;
 /** Errors after which the request is repeated. */
 const TEMPORARY_ERRORS =
-  /in progress|ask again|CLUSTERDOWN|LOADING|does not answer|did not answer|no leader|nothing answers|already|not a member|caught up|cannot be reached/i;
+  /in progress|ask again|retry|CLUSTERDOWN|LOADING|does not answer|did not answer|no leader|nothing answers|already|not a member|caught up|cannot be reached/i;
 
 export interface Change {
   readonly command: readonly string[];

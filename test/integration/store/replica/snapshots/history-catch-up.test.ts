@@ -152,7 +152,7 @@ describe('a member that is behind', () => {
     const leader = others.find(({ parts }) => parts.core.role === 'leader')!;
     leader.parts.served.sendForRebuild(late.id, 0);
     await eventually('the first one ends', () => logged(leader, 'Snapshot not sent') > 0);
-    expect(logged(leader, 'it is not needed any more')).toBeGreaterThan(0);
+    expect(logged(leader, 'the snapshot is no longer needed')).toBeGreaterThan(0);
     store.createSnapshot = create;
     for (const go of held) go();
     await equal(nodes);
