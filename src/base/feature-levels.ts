@@ -115,3 +115,6 @@ export const SEALED_SECRETS_LEVEL = 4;
 export const STEP_GUARDS_LEVEL = 4;
 
 // Level 5: version 0.5.0.
+
+/** Adds RAFT.UNFENCE. Older members would refuse an ACL rule that names it. */
+export const UNFENCE_LEVEL = 5;

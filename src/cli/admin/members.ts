@@ -53,6 +53,7 @@ export const MEMBER_SUBCOMMANDS: readonly Subcommand[] = [
     run: async (session, args, { force }) =>
       shown(await session.ask(['RAFT.RECOVER', ...args, ...(force === true ? ['FORCE'] : [])])),
   },
+  raft('unfence', '<id>', 'let a fenced node that started a second cluster serve it again'),
   raft('rotatekey', '<id>', 'give the node at --host and --port a new key'),
   {
     name: 'snapshot',

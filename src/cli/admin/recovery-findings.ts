@@ -1,19 +1,40 @@
-// What `doctor` reports after a disaster recovery: split brain, and members of the lost site.
+// What `doctor` reports about split brain and fenced nodes.
 
-import type { StoreView } from './cluster-view.js';
+import type { Info, StoreView } from './cluster-view.js';
 import type { Finding } from './findings.js';
 
 export function recoveryFindings({ members }: StoreView): Finding[] {
   return members.flatMap(({ id, info }): Finding[] => {
-    if (info?.get('raft_fenced') === '1') {
-      const what = 'has data from before a disaster recovery, and refuses clients';
-      const advice = `Copy its data directory if you need the lost writes. Then connect to it and run: helios-cli reset ${id}`;
-      return [{ level: 'problem', member: id, what, advice }];
-    }
-    const rivals = info?.get('raft_split_from') ?? '';
-    if (rivals === '') return [];
-    const what = `split brain: it was recovered separately from ${rivals}, and both sides accept writes`;
-    const advice = 'Stop one side, and restart its members with empty data directories.';
-    return [{ level: 'problem', member: id, what, advice }];
+    const found = info && (fence(id, info) ?? splitBrain(info));
+    return found === null ? [] : [{ level: 'problem', member: id, ...found }];
   });
+}
+
+type Diagnosis = Pick<Finding, 'what' | 'advice'> | null;
+
+function fence(id: string, info: Info): Diagnosis {
+  if (info.get('raft_fenced') !== '1') return null;
+  const advice = `Copy its data directory if you need the lost writes. Then connect to it and run: helios-cli reset ${id}`;
+  if (info.get('raft_fence_cause') !== 'duplicate') {
+    return { what: 'has data from before a disaster recovery, and refuses clients', advice };
+  }
+  return {
+    what: 'started a second cluster from an empty directory, and refuses clients',
+    advice: `${advice}. To keep its cluster instead: helios-cli unfence ${id}`,
+  };
+}
+
+function splitBrain(info: Info): Diagnosis {
+  const advice = 'Stop one side, and restart its members with empty data directories.';
+  const rivals = info.get('raft_split_from') ?? '';
+  if (rivals !== '') {
+    const what = `split brain: it was recovered separately from ${rivals}, and both sides accept writes`;
+    return { what, advice };
+  }
+  const claimant = info.get('raft_claimed_by') ?? '';
+  if (claimant === '') return null;
+  return {
+    what: `split brain: it serves its own cluster, but the cluster of ${claimant} lists it as a member`,
+    advice: `${advice} If you want both clusters, remove the member on ${claimant}: helios-cli removepeer`,
+  };
 }

@@ -411,6 +411,7 @@ raft.replication voters
 raft.reset own-id
 raft.rotatekey own-id
 raft.transfer [id]
+raft.unfence own-id
 removepeer id
 `;
 

@@ -22,6 +22,7 @@ import type { GroupContext } from './group-context.js';
 import { LagMonitor } from './lag-monitor.js';
 import { Administration } from './membership/administration.js';
 import { Applicants } from './membership/applicants.js';
+import type { Fence } from './membership/fence.js';
 import { Formation } from './membership/formation.js';
 import { LeaderChanges } from './membership/leader-changes.js';
 import { formatAddress } from './membership/member-addresses.js';
@@ -62,6 +63,7 @@ export interface AssemblyOptions {
   readonly net: PeerNet;
   readonly peerCheck: PeerCheck;
   readonly timelines: TimelineGuard;
+  readonly fence: Fence;
   /** Called when a roster is committed. */
   readonly onCommitted: (roster: Roster) => void;
   /** RAFT.RESET: restarts this node without a cluster. */

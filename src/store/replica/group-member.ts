@@ -20,10 +20,11 @@ import { assemble, type GroupParts } from './assemble.js';
 import { Contact } from './boot/contact.js';
 import { forgetKey, type MemberSecurity, readSecurity, replaceKey } from './boot/member-key.js';
 import { newestMembership, type OpenedMember, openMember } from './boot/open-member.js';
-import { SeedNodes, seeksCluster } from './boot/seed-nodes.js';
+import { asksSeeds, SeedNodes, seeksCluster } from './boot/seed-nodes.js';
 import { configuredMembers, type SettledMembers, settleMembers } from './boot/settle-members.js';
 import { type ReplicationLimits, tickMsOf } from './boot/start-core.js';
 import type { Group } from './group.js';
+import { Fence } from './membership/fence.js';
 import { formatAddress, formatMembers, formatRoster } from './membership/member-addresses.js';
 import { PeerCheck } from './membership/peer-check.js';
 import { type GuardedLog, TimelineGuard } from './membership/timeline-guard.js';
@@ -80,11 +81,20 @@ function isOutside({ admission, members, entries, snapshot }: OpenedMember): boo
   return isEmpty && (members.length === 0 || admission === 'joining');
 }
 
+function bootstrapsAlone(
+  { entries, snapshot }: OpenedMember,
+  settled: SettledMembers | null,
+): boolean {
+  const isEmpty = entries.length === 0 && snapshot === null;
+  return isEmpty && settled?.members.length === 1 && !settled.joining;
+}
+
 export class GroupMember {
   readonly #options: GroupMemberOptions;
   readonly #peers: PeerPort;
   readonly #peerCheck: PeerCheck;
   readonly #timelines: TimelineGuard;
+  readonly #fence: Fence;
   #opened: OpenedMember | null = null;
   #security: MemberSecurity | null = null;
   #net: PeerNet | null = null;
@@ -106,11 +116,19 @@ export class GroupMember {
     this.#outOfRoom = new Promise((resolve) => {
       this.#giveUpLog = () => resolve(false);
     });
+    this.#fence = new Fence({
+      nodeId,
+      save: (change) => this.#opened!.stable.saveFence(this.#opened!.uuid, change),
+      now: () => clock.monotonic(),
+      logger: logger.child('raft'),
+      fatal: (error) => this.#failed(error),
+    });
     this.#timelines = new TimelineGuard({
       nodeId,
       uuid: () => this.#opened!.uuid,
       log: () => this.#guardedLog(),
       closeLinks: () => this.#links?.recheck(() => false),
+      fence: (reason) => this.#fence.raise('recovery', reason),
       resync: (reason) => {
         // A node that is still starting resynchronizes when the peer dials again.
         if (this.parts !== null) restart({ reason, kind: 'rejoin' });
@@ -131,6 +149,7 @@ export class GroupMember {
       isReplica: config.raftRole === 'replica',
       peerCheck: this.#peerCheck,
       timelines: this.#timelines,
+      fence: this.#fence,
       demandsTrust,
       logger: logger.child('peer'),
       leaveCluster: () => {
@@ -161,15 +180,17 @@ export class GroupMember {
       },
     });
     this.#opened = opened;
+    this.#fence.load(await opened.stable.load());
     await opened.space.start();
     await this.#options.checkPorts();
     const links = await this.#openLinks(opened);
     if (config.raftEnabled) {
       await listenOrExplain(config.raftAddr, '-raft-addr', (at) => links.listen(at));
     }
-    if (seeksCluster(config) && isOutside(opened)) this.#seeds = this.#askSeeds();
+    if (asksSeeds(config) && isOutside(opened)) this.#seeds = this.#askSeeds();
     const settled = await settleMembers(opened, config, logger, () => this.#awaitContact());
     if (!settled?.joining) this.#seeds?.stop();
+    if (config.raftEnabled && bootstrapsAlone(opened, settled)) await this.#fence.noteBootstrap();
     if (settled === null || this.#stopping) return null;
     const parts = this.#assemble(opened, settled);
     opened.entries = [];
@@ -285,7 +306,8 @@ export class GroupMember {
   async #awaitContact(): Contact['result'] {
     const { config, platform } = this.#options;
     const graceMs = seeksCluster(config) || config.discoveryMdns ? null : config.raftBootstrapGrace;
-    const contact = new Contact(config.raftNodeId, graceMs, platform.clock);
+    const found = async (): Promise<boolean> => (await this.#seeds?.foundCluster()) ?? false;
+    const contact = new Contact(config.raftNodeId, graceMs, platform.clock, found);
     this.#peers.contact = contact;
     const result = await contact.result;
     this.#peers.contact = null;
@@ -372,6 +394,7 @@ export class GroupMember {
       net: this.#net!,
       peerCheck: this.#peerCheck,
       timelines: this.#timelines,
+      fence: this.#fence,
       logger: logger.child('raft'),
       onCommitted: (roster) => {
         const { clusterId } = roster;

@@ -12,6 +12,7 @@ import type { CountedSubscription } from '../peer/subscribers-codec.js';
 import type { LeaseStatus } from '../raft/types.js';
 import type { ErrorReply, Reply } from '../resp/reply.js';
 import type { LatencySummary } from '../storage/latency-window.js';
+import type { FenceCause } from '../storage/stable-state.js';
 
 /** A client's write. */
 export interface PendingWrite extends WriteBytes {
@@ -160,9 +161,15 @@ export interface MembershipStatus {
   /** See timeline-guard.ts. The id is empty unless the cluster has been recovered. */
   readonly timeline?: {
     readonly id: string;
-    readonly fenced: boolean;
+    readonly ancestors: readonly string[];
+    /** The last entry that this timeline shares with its parent. */
+    readonly forkIndex: number;
     readonly rivals: readonly string[];
   };
+  /** Why this node is fenced, if it is. */
+  readonly fence?: FenceCause | undefined;
+  /** See Fence.claimedBy. */
+  readonly claimedBy?: string;
   /** Of this node's data directory. */
   readonly uuid: string;
   /** Whether this node is a full member; see Admission of the core. */

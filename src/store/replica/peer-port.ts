@@ -21,9 +21,11 @@ import type { SubscriberNote } from '../peer/subscribers-codec.js';
 import { allMembers } from '../raft/membership.js';
 import type { GroupParts } from './assemble.js';
 import type { Contact } from './boot/contact.js';
+import type { Fence } from './membership/fence.js';
 import {
   answerCounted,
   answerJoin,
+  isClaim,
   type JoinAnswer,
   type OwnStanding,
 } from './membership/join-answer.js';
@@ -38,6 +40,7 @@ export interface PeerPortParts {
   /** This node is configured to join as a read replica. */
   readonly isReplica: boolean;
   readonly timelines: TimelineGuard;
+  readonly fence: Fence;
   /** See PeerNet. */
   readonly demandsTrust: () => boolean;
   readonly logger: Logger;
@@ -59,9 +62,9 @@ export class PeerPort implements LinkEvents {
   onMessage(message: PeerMessage): void {
     const { running } = this;
     if (running === null || running.capacities.outgrown) return;
-    const { timelines } = this.#parts;
+    const { timelines, fence } = this.#parts;
     // A fenced node must not help the rest of the lost site to a quorum.
-    if (timelines.fenced) return;
+    if (fence.isUp) return;
     // Until the recovery is in its log, this node would count votes by the old membership.
     const isVote = message.type === 'preVoteResponse' || message.type === 'voteResponse';
     if (isVote && timelines.isPending) return;
@@ -75,6 +78,8 @@ export class PeerPort implements LinkEvents {
   }
 
   onProposal(from: string, proposal: ForwardedBatch): void {
+    // A fenced sole voter could still commit the writes of its read replicas.
+    if (this.#parts.fence.isUp) return;
     this.running?.writes.onProposal(from, proposal);
     this.running?.replica.schedule();
   }
@@ -168,7 +173,7 @@ export class PeerPort implements LinkEvents {
     // Anyone can answer at the address of a member that is down.
     if (!this.#parts.peerCheck.hasKey(nodeId, key)) return;
     if (code === 'removed') this.running?.members.noteRemoved();
-    else if (code === 'superseded') this.#parts.timelines.fence(reason);
+    else if (code === 'superseded') this.#parts.fence.raise('recovery', reason);
   }
 
   onNotice(text: string): void {
@@ -198,15 +203,18 @@ export class PeerPort implements LinkEvents {
       return rival === '' ? null : refusalOf(`cluster ${rival} is taking this node in`, 'again');
     }
     const refusal = this.#parts.peerCheck.checkHello(hello);
-    if (refusal === null) {
-      this.contact?.offer(hello);
-    } else if (running !== null && mayLeave) {
-      const answer = answerCounted(hello, this.#standing(running));
-      if (answer?.refusal?.code === 'again') return this.#carryOut(answer);
-      const applied = running.applicants.refused(hello);
-      return answer?.refusal ?? applied ?? refusal;
+    if (refusal === null) this.contact?.offer(hello);
+    if (refusal === null || running === null) return refusal;
+    const standing = this.#standing(running);
+    const answer = mayLeave ? answerCounted(hello, standing) : null;
+    if (!answer?.leave && isClaim(hello, standing)) {
+      // An operator who recovered this node has chosen its data.
+      const isRecovered = this.#parts.timelines.current !== undefined;
+      this.#parts.fence.noteClaim(hello, standing.alone && !isRecovered);
     }
-    return refusal;
+    if (answer?.refusal?.code === 'again') return this.#carryOut(answer);
+    const applied = mayLeave ? running.applicants.refused(hello) : null;
+    return answer?.refusal ?? applied ?? refusal;
   }
 
   #carryOut({ refusal, leave }: JoinAnswer): HandshakeRefusal | null {

@@ -299,8 +299,9 @@ export class Replica {
   #tick(ticks: number): void {
     if (this.#core.leader !== '') this.#leaderSeenAt = this.#clock.monotonic();
     this.tellTime();
-    // A removed leader keeps ticking, so that it notices the loss of its quorum.
-    const rests = this.#members.gone && this.#core.role !== 'leader';
+    // A removed leader keeps ticking, so that it notices the loss of its quorum. A fenced sole
+    // member must elect itself to replay its log, which has the users who may lift the fence.
+    const rests = this.#members.gone && this.#core.role !== 'leader' && !this.#core.isAlone;
     this.#parts.formation.poll();
     for (let tick = 0; tick < ticks && !rests; tick++) this.#core.tick();
     this.#parts.diskMonitor.tick(ticks);

@@ -122,7 +122,7 @@ export class ScheduledBackups {
     const { members, group } = this.#options.server;
     if (group.appliedIndex === 0 || group.quarantine !== null) return;
     // A backup from the lost site would pass for the newest one.
-    if (group.membership().timeline?.fenced) return;
+    if (group.membership().fence !== undefined) return;
     const { nodeId } = group.status();
     const list = await members.list();
     const problems = await this.#problems(nodeId);

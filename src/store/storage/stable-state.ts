@@ -24,6 +24,12 @@ export interface NodeIdentity {
   readonly uuid: string;
 }
 
+/**
+ * `recovery`: the cluster was recovered without this node. `duplicate`: this node bootstrapped a
+ * cluster although it is a member of another one.
+ */
+export type FenceCause = 'recovery' | 'duplicate';
+
 export interface StableState {
   readonly hardState: StoredHardState;
   /** Null until the first start has completed. */
@@ -39,7 +45,13 @@ export interface StableState {
    * until a leader has added it again.
    */
   readonly rejoining: boolean;
+  /** Why this node must not serve its data. Versions before 0.5.0 ignore this field and the next. */
+  readonly fence?: FenceCause | undefined;
+  /** This node started its cluster alone, from an empty directory, and was never unfenced. */
+  readonly bootstrapped?: boolean | undefined;
 }
+
+export type FenceState = Pick<StableState, 'fence' | 'bootstrapped'>;
 
 /** A state with the number of its save. */
 export interface SealedState {
@@ -109,7 +121,11 @@ function fromJson(json: string): SealedState | null {
     return null;
   }
   const identity = { clusterId, nodeId, uuid };
-  return { counter, state: { hardState, identity, incarnation, membership, admitted, rejoining } };
+  const { fence, bootstrapped } = fields;
+  if (fence !== undefined && fence !== 'recovery' && fence !== 'duplicate') return null;
+  if (bootstrapped !== undefined && typeof bootstrapped !== 'boolean') return null;
+  const state = { hardState, identity, incarnation, membership, admitted, rejoining };
+  return { counter, state: { ...state, fence, bootstrapped } };
 }
 
 function crcOf(text: string): string {

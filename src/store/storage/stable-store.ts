@@ -22,6 +22,7 @@ import { type CopyFlaw, SealFile, type SealScan } from './stable-seal.js';
 import {
   decodeSealed,
   encodeSealed,
+  type FenceState,
   NO_STATE,
   type NodeIdentity,
   type SealedState,
@@ -45,6 +46,8 @@ export interface StableStore {
   bumpIncarnation(): Promise<number>;
   /** A committed membership includes this node's UUID, so it may vote from now on. */
   saveAdmitted(): Promise<void>;
+  /** Has no effect if the data with this UUID has been set aside in the meantime. */
+  saveFence(uuid: string, change: FenceState): Promise<void>;
   /**
    * Data was set aside: saves a new UUID, without the right to vote until admitted. Term and vote
    * are kept.
@@ -73,6 +76,8 @@ export interface StableOptions {
 }
 
 const KEY = 'state';
+/** A fence applies to the data of one UUID. */
+const UNFENCED: FenceState = { fence: undefined, bootstrapped: undefined };
 /** In place of a seal that is missing. */
 const MISSING = Buffer.from('missing\n');
 /**
@@ -290,10 +295,15 @@ class SealedStore implements StableStore {
     return this.#save(() => ({ admitted: true, rejoining: false }));
   }
 
+  saveFence(uuid: string, change: FenceState): Promise<void> {
+    return this.#save(({ identity }) => (identity?.uuid === uuid ? change : {}));
+  }
+
   beginRejoin(nodeId: string, uuid: string): Promise<void> {
     return this.#save(({ identity }) => {
       const clusterId = identity?.clusterId ?? '';
-      return { identity: { clusterId, nodeId, uuid }, admitted: false, rejoining: true };
+      const fence = identity?.uuid === uuid ? {} : UNFENCED;
+      return { ...fence, identity: { clusterId, nodeId, uuid }, admitted: false, rejoining: true };
     });
   }
 
@@ -302,6 +312,7 @@ class SealedStore implements StableStore {
       const nodeId = identity?.nodeId ?? '';
       return {
         ...NO_STATE,
+        ...UNFENCED,
         identity: { clusterId: '', nodeId, uuid },
         incarnation,
         rejoining: true,

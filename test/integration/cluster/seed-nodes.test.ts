@@ -43,7 +43,12 @@ storage:
   data_dir: "${dataDir}"
 `,
   );
-  const flags = [`-config=${file}`, `-listen=127.0.0.1:${port}`, `-requirepass=${password}`];
+  const flags = [
+    `-config=${file}`,
+    `-listen=127.0.0.1:${port}`,
+    `-requirepass=${password}`,
+    '-raft-bootstrap-grace=1ms',
+  ];
   const daemon = new Daemon({ id, port, raftPort, dataDir }, flags);
   daemons.push(daemon);
   return daemon;
@@ -69,7 +74,12 @@ it('a node with seed_nodes joins the cluster that proves the password, and no ot
   await other.start();
   await joining.prints('is not the password of the cluster');
   expect(await addPeer(other, joining)).toContain('node3 is not a member of the cluster that');
-  const founder = await prepare('node1', first, 'bootstrap: true', PASSWORD);
+  const founder = await prepare(
+    'node1',
+    first,
+    `bootstrap: true\n  seed_nodes: ["127.0.0.1:${second}"]`,
+    PASSWORD,
+  );
   await founder.start();
   await joining.prints('Ready to accept connections');
   const joined = async (): Promise<boolean> => (await votersAt(second)) === 'node1,node2';
@@ -78,4 +88,13 @@ it('a node with seed_nodes joins the cluster that proves the password, and no ot
   await joining.start();
   await eventually('both are voters after a restart', joined);
   expect(unexpectedErrors(daemons)).toEqual([]);
+});
+
+it('a bootstrap node joins the cluster of a seed node instead of starting another', async () => {
+  const [first = 0, second = 0] = await freePorts(2);
+  const seed = await prepare('seed', first, 'bootstrap: true', PASSWORD);
+  await seed.start();
+  const more = `bootstrap: true\n  seed_nodes: ["127.0.0.1:${first}"]`;
+  await (await prepare('wiped', second, more, PASSWORD)).start();
+  await eventually('both are voters', async () => (await votersAt(first)) === 'seed,wiped');
 });

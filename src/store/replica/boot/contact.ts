@@ -17,21 +17,30 @@ export class Contact {
   readonly result: Promise<Invitation | 'none' | 'stopped'>;
   readonly #nodeId: string;
   readonly #timer: Timer | null;
+  readonly #seedsFoundCluster: () => Promise<boolean>;
   #settle: (result: Invitation | 'none' | 'stopped') => void = () => {};
 
-  /** `graceMs` null: it waits as long as it takes. */
-  constructor(nodeId: string, graceMs: number | null, clock: Clock) {
+  /** The node waits indefinitely if `graceMs` is null, or if a seed node is in a cluster. */
+  constructor(
+    nodeId: string,
+    graceMs: number | null,
+    clock: Clock,
+    seedsFoundCluster = async () => false,
+  ) {
+    this.#seedsFoundCluster = seedsFoundCluster;
     this.#nodeId = nodeId;
     this.result = new Promise((resolve) => {
       this.#settle = resolve;
     });
-    this.#timer = graceMs === null ? null : clock.after(graceMs, () => this.#settle('none'));
+    this.#timer = graceMs === null ? null : clock.after(graceMs, () => this.giveUp());
   }
 
   /** Ends the wait as the grace period would: the node forms a cluster of one. */
   giveUp(): void {
     this.#timer?.cancel();
-    this.#settle('none');
+    void this.#seedsFoundCluster().then((found) => {
+      if (!found) this.#settle('none');
+    });
   }
 
   stopWaiting(): void {

@@ -16,6 +16,8 @@ import type { Config } from '../../settings/load.js';
 
 /** The cluster answers once it has changed its membership. */
 const ANSWER_MS_MAX = 20_000;
+/** A bootstrap node waits this long for each unreachable seed node. */
+const READ_MS_MAX = 5000;
 const CA_BYTES_MAX = 1024 * 1024;
 
 type Request = readonly [method: 'GET' | 'POST', path: string, body: string];
@@ -57,7 +59,7 @@ export class SeedNode {
       method,
       path,
       body,
-      timeoutMs: ANSWER_MS_MAX,
+      timeoutMs: method === 'GET' ? READ_MS_MAX : ANSWER_MS_MAX,
       headers: authorization === '' ? {} : { authorization },
       tls: tlsCertFile === '' ? null : { ca },
     });

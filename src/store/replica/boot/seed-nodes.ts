@@ -33,9 +33,14 @@ interface MemberKey {
   readonly key: string;
 }
 
-/** Whether a node that belongs to no cluster looks for one. */
-export function seeksCluster({ raftSeedNodes, raftBootstrap, raftMembers }: Config): boolean {
-  return raftSeedNodes.length > 0 && !raftBootstrap && raftMembers.length === 0;
+/** A bootstrap node asks too, because it may be a member that has lost its disk. */
+export function asksSeeds({ raftSeedNodes, raftMembers }: Config): boolean {
+  return raftSeedNodes.length > 0 && raftMembers.length === 0;
+}
+
+/** True if a new node must join through a seed node, and never starts a cluster. */
+export function seeksCluster(config: Config): boolean {
+  return asksSeeds(config) && !config.raftBootstrap;
 }
 
 export class SeedNodes {
@@ -43,12 +48,20 @@ export class SeedNodes {
   readonly #keys = new PasswordKeys();
   #timer: Timer | null = null;
   #stopped = false;
+  #hasFoundCluster = false;
+  readonly #firstRound: Promise<void>;
   /** Not to repeat a line in the log. */
   #told = '';
 
   constructor(parts: SeedNodesParts) {
     this.#parts = parts;
-    void this.#ask();
+    this.#firstRound = this.#ask();
+  }
+
+  /** Waits until every seed node has been tried. True if one of them is in a cluster. */
+  async foundCluster(): Promise<boolean> {
+    await this.#firstRound;
+    return this.#hasFoundCluster;
   }
 
   stop(): void {
@@ -81,10 +94,11 @@ export class SeedNodes {
   async #askAt(place: HttpTarget): Promise<void> {
     const { config, profile, entropy, key, invited } = this.#parts;
     const seed = new SeedNode(place, config, entropy, this.#keys);
-    if (config.requirepass !== '') {
-      const members = JSON.parse(await seed.ask('GET', '/v1/cluster/members', '')) as MemberKey[];
-      invited(members.map((member) => member.key));
-    }
+    const members = JSON.parse(await seed.ask('GET', '/v1/cluster/members', '')) as MemberKey[];
+    const keys = members.map((member) => member.key);
+    if (this.#stopped) return;
+    this.#hasFoundCluster = true;
+    if (config.requirepass !== '') invited(keys);
     const self = {
       node_id: config.raftNodeId,
       addr: profile.httpUrl.replace(/^https?:\/\//, ''),

@@ -288,6 +288,7 @@ export class Administration {
     const [word = '', ...args] = words;
     const operation = OPERATIONS.get(word);
     if (operation === undefined) return refused(`unknown request ${word.slice(0, 64)}`);
+    if (this.#parts.fence.isUp && word !== 'listpeers') return refused('the leader is fenced');
     const [least, most] = operation.args;
     if (args.length < least || args.length > most) return refused(`wrong arguments for ${word}`);
     const before =

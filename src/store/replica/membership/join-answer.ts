@@ -49,9 +49,14 @@ export function answerJoin(hello: Hello, self: OwnStanding): JoinAnswer {
 export function answerCounted(hello: Hello, self: OwnStanding): JoinAnswer | null {
   const { nodeId, clusterId } = self;
   if (hello.to !== nodeId || hello.clusterId === clusterId) return null;
-  const listed = parseMembers(hello.members)?.some(({ id }) => id === nodeId) ?? false;
-  if (!listed || !self.alone) return null;
+  if (!lists(hello, nodeId) || !self.alone) return null;
   if (!self.hasData) return leave(nodeId);
+  if (isClaim(hello, self)) {
+    return refuse(
+      `${nodeId} has started a second cluster, which has data. To delete that data and rejoin: ` +
+        `RAFT.RESET ${nodeId} at ${nodeId}`,
+    );
+  }
   if (self.awaits(hello.nodeId)) {
     const when = 'as soon as all the peers it was started with have said that they have none';
     const reason = `${nodeId} has data and takes ${hello.nodeId} in ${when}`;
@@ -63,6 +68,16 @@ export function answerCounted(hello: Hello, self: OwnStanding): JoinAnswer | nul
       `RAFT.ADDPEER ${hello.nodeId} ${hello.raftAddress} at ${nodeId}. ` +
       `To delete it: RAFT.RESET ${nodeId} at ${nodeId}`,
   );
+}
+
+/** True if the greeting comes from a member of another cluster whose roster has this node's ID. */
+export function isClaim(hello: Hello, { nodeId, clusterId }: OwnStanding): boolean {
+  const isForeign = clusterId !== '' && hello.clusterId !== '' && hello.clusterId !== clusterId;
+  return isForeign && hello.standing === 'admitted' && hello.to === nodeId && lists(hello, nodeId);
+}
+
+function lists({ members }: Hello, nodeId: string): boolean {
+  return parseMembers(members)?.some(({ id }) => id === nodeId) ?? false;
 }
 
 function leave(nodeId: string): JoinAnswer {

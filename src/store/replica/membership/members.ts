@@ -9,6 +9,7 @@ import { rosterMember } from '../../raft/roster.js';
 import type { Membership, Roster } from '../../raft/types.js';
 import type { MemberInfo, MembershipStatus } from '../group.js';
 import type { GroupContext } from '../group-context.js';
+import type { Fence } from './fence.js';
 import { formatAddress, formatMembers, parseAddress } from './member-addresses.js';
 import type { MemberHealth } from './member-health.js';
 import { listMembers, pendingChange } from './member-list.js';
@@ -29,6 +30,7 @@ export interface MembersParts extends GroupContext {
   readonly peerCheck: PeerCheck;
   readonly health: MemberHealth;
   readonly timelines: TimelineGuard;
+  readonly fence: Fence;
   /** This roster is committed. */
   readonly onCommitted: (roster: Roster) => void;
 }
@@ -39,8 +41,6 @@ const KEY_SHOWN_MS = 2000;
 const OLD_LINK_MS = 1000;
 
 export class Members {
-  /** poll() found this node removed: it does not campaign, and refuses clients. */
-  gone = false;
   /** Members that announced a graceful shutdown and have not reconnected. */
   readonly stopping = new Set<string>();
   readonly #parts: MembersParts;
@@ -55,6 +55,8 @@ export class Members {
   #closeOldAt = 0;
   /** Another member said that this node was removed. */
   #toldRemoved = false;
+  /** The value of `removed` at the last poll. */
+  #wasRemoved = false;
   #saved: Membership | null = null;
   /** Monotonic ms. */
   #shownAt = Number.NEGATIVE_INFINITY;
@@ -111,10 +113,15 @@ export class Members {
     return this.#parts.peerCheck.refusals;
   }
 
+  /** This node is removed or fenced: it does not campaign, and refuses clients. */
+  get gone(): boolean {
+    return this.#wasRemoved || this.#parts.fence.isUp;
+  }
+
   /** Whether this node knows that it has been removed. */
   get removed(): boolean {
-    const { core, nodeId, timelines } = this.#parts;
-    if (timelines.fenced) return true;
+    const { core, nodeId, fence } = this.#parts;
+    if (fence.isUp) return true;
     const { committedMembership, admission } = core;
     if (admission !== 'admitted' || committedMembership.roster.clusterId === '') return false;
     // After a start it may not know yet that the entry that added it is committed.
@@ -135,16 +142,19 @@ export class Members {
   }
 
   status(): MembershipStatus {
-    const { core, uuid, peerCheck, timelines } = this.#parts;
+    const { core, uuid, peerCheck, timelines, fence } = this.#parts;
     const { roster } = core.membership;
     return {
       clusterId: peerCheck.clusterId || roster.clusterId,
       uuid,
       timeline: {
         id: timelines.current?.id ?? '',
-        fenced: timelines.fenced,
+        ancestors: timelines.current?.ancestors ?? [],
+        forkIndex: timelines.current?.fork.lastIndex ?? 0,
         rivals: timelines.rivals,
       },
+      fence: fence.cause,
+      claimedBy: fence.claimedBy,
       standing: this.removed ? 'removed' : core.admission,
       pending: pendingChange(core.membership, core.committedMembership),
       transferee: core.status().transferee,
@@ -194,8 +204,8 @@ export class Members {
       onCommitted(committed.roster);
     }
     const { removed } = this;
-    if (removed === this.gone) return false;
-    this.gone = removed;
+    if (removed === this.#wasRemoved) return false;
+    this.#wasRemoved = removed;
     if (removed) {
       const next = `stop it, or RAFT.RESET ${nodeId} and add it again`;
       logger.error('This node was removed from the cluster and refuses clients', { nodeId, next });

@@ -1,15 +1,17 @@
-// Administrative operations on this node: reset and key rotation. Each command must name the node,
-// which guards against running it on the wrong one.
+// Administrative operations on this node: reset, unfence and key rotation. Each command must name
+// the node, which guards against running it on the wrong one.
 
 import type { AdminOutcome } from '../../peer/admin-codec.js';
 import { allMembers } from '../../raft/membership.js';
 import { rosterMember } from '../../raft/roster.js';
 import type { GroupContext } from '../group-context.js';
+import type { Fence } from './fence.js';
 import { done, refused } from './leader-requests.js';
 import type { Members } from './members.js';
 
 export interface OwnOperationsParts extends GroupContext {
   readonly members: Members;
+  readonly fence: Fence;
   /** This node deletes its data and starts again. */
   readonly reset: (reason: string) => void;
   /**
@@ -31,6 +33,7 @@ export class OwnOperations {
   /** Null if the word is none of these operations. */
   run(word: string, id: string): Promise<AdminOutcome> | null {
     if (word === 'reset') return this.#reset(id);
+    if (word === 'unfence') return this.#unfence(id);
     return word === 'rotatekey' ? this.#rotateKey(id) : null;
   }
 
@@ -49,6 +52,20 @@ export class OwnOperations {
       else logger.warn('Reset cancelled: this node has become a member', { node: nodeId });
     });
     return done(`${nodeId} deletes its data and waits to be added to a cluster`);
+  }
+
+  async #unfence(id: string): Promise<AdminOutcome> {
+    const { nodeId, fence } = this.#parts;
+    if (id !== nodeId) return refused(`this node is ${nodeId}: RAFT.UNFENCE ${nodeId}`);
+    if (!fence.isUp) return refused(`${nodeId} is not fenced`);
+    if (fence.cause === 'recovery') {
+      return refused(
+        `the cluster was recovered without ${nodeId}, so this fence is permanent. To use the data, ` +
+          'stop the node and run helios-cli restore on its data directory',
+      );
+    }
+    await fence.lift();
+    return done(`${nodeId} serves its own cluster again`);
   }
 
   async #rotateKey(id: string): Promise<AdminOutcome> {

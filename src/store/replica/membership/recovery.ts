@@ -11,6 +11,7 @@ import { ancestorsAfter, type Timeline } from '../../raft/timeline.js';
 import type { Capacities } from '../capacity.js';
 import type { ClusterTime } from '../cluster-time.js';
 import type { GroupContext } from '../group-context.js';
+import type { Fence } from './fence.js';
 import { done, refused, unknown } from './leader-requests.js';
 import type { MemberReports } from './member-reports.js';
 import type { Members } from './members.js';
@@ -26,6 +27,7 @@ export interface RecoveryParts extends GroupContext {
   readonly members: Members;
   readonly capacities: Capacities;
   readonly timelines: TimelineGuard;
+  readonly fence: Fence;
   readonly time: ClusterTime;
   readonly newUuid: () => string;
 }
@@ -96,8 +98,8 @@ export class Recovery {
   }
 
   #ownRefusal(): string | null {
-    const { nodeId, core, capacities, timelines, machine } = this.#parts;
-    if (timelines.fenced) return `the cluster was already recovered without ${nodeId}`;
+    const { nodeId, core, capacities, fence, machine } = this.#parts;
+    if (fence.cause === 'recovery') return `the cluster was already recovered without ${nodeId}`;
     if (core.leader !== '') return `the leader ${core.leader} answers, so the quorum is not lost`;
     if (capacities.outgrown) return 'the data has outgrown this replica: give it more memory first';
     if (this.#hasTimelines) return null;

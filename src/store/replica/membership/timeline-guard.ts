@@ -21,6 +21,8 @@ export interface TimelineGuardParts {
   readonly uuid: () => string;
   readonly log: () => GuardedLog;
   readonly closeLinks: () => void;
+  /** Called when the cluster was recovered without this node. */
+  readonly fence: (reason: string) => void;
   /** Sets the data aside and rejoins as a learner. */
   readonly resync: (reason: string) => void;
   /** Monotonic ms. */
@@ -34,8 +36,6 @@ type Peer = Pick<GreetedMember, 'nodeId' | 'clusterId' | 'timeline'>;
 const RIVAL_MS = 5000;
 
 export class TimelineGuard {
-  /** The cluster was recovered without this node. */
-  fenced = false;
   readonly #parts: TimelineGuardParts;
   /**
    * The peer whose timeline this node has adopted. Adoption need not be durable: after a restart,
@@ -87,12 +87,6 @@ export class TimelineGuard {
     return this.#yieldTo(peer, timeline!, log);
   }
 
-  fence(reason: string): void {
-    if (this.fenced) return;
-    this.fenced = true;
-    this.#parts.logger.warn('The cluster was recovered without this node', { reason });
-  }
-
   #yieldTo(peer: Peer, timeline: Timeline, log: GuardedLog): HandshakeRefusal | null {
     const { nodeId, uuid, logger, resync } = this.#parts;
     // The promoted node may not know the newest members, and an emptied node may rejoin.
@@ -101,7 +95,7 @@ export class TimelineGuard {
       : timeline.lost.includes(uuid());
     if (isLost) {
       const { reason } = superseded(nodeId, timeline);
-      this.fence(reason);
+      this.#parts.fence(reason);
       return refusalOf(reason, '', 'cluster');
     }
     if (log.leads || !precedesFork(log, log.roster.timeline?.id ?? '', timeline.fork)) {

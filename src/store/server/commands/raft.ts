@@ -1,7 +1,7 @@
 // RAFT.*: the members of the group as an operator sees and changes them, at any node. The leader
 // makes the changes; they are committed before the reply. A refusal means that nothing has changed.
 
-import { ZONES_LEVEL } from '../../../base/feature-levels.js';
+import { UNFENCE_LEVEL, ZONES_LEVEL } from '../../../base/feature-levels.js';
 import { formatEndpoint, parseEndpoint } from '../../../config/endpoint.js';
 import { InvalidValue } from '../../../config/problem.js';
 import { NOT_IN_MULTI } from '../../commands/errors.js';
@@ -134,6 +134,11 @@ export const raftCommands: readonly ServerCommand[] = [
     level: ZONES_LEVEL,
     audited: true,
     docs: ['7.2.0', 'O(N) for N members', 'Sets the wanted number of voters; 0 unsets it.'],
+  }),
+  row('raft.unfence', 2, ADMIN, administer, {
+    level: UNFENCE_LEVEL,
+    audited: true,
+    docs: ['7.2.0', 'O(1)', 'Lets a node that started a second cluster serve it again.'],
   }),
   row('raft.status', 1, ALWAYS, status, {
     docs: ['7.2.0', 'O(1)', 'Returns the state of the Raft group as this node sees it.'],

@@ -97,6 +97,11 @@ export class NodeGroup {
     return group;
   }
 
+  /** Changes what a node is started with from now on. */
+  reconfigure(id: string, change: Partial<Config>): void {
+    this.#configs.set(id, { ...this.#configs.get(id)!, ...change });
+  }
+
   /** Starts a node, as a program that supports the feature levels up to `level`. */
   async run(id: string, level = FEATURE_LEVEL): Promise<TestNode> {
     const config = this.#configs.get(id)!;

@@ -96,6 +96,24 @@ it('needs a lost leader and the newest log, and resynchronizes a survivor that i
   await nodes.answers(1, 'GET key', 'removed from the cluster');
 });
 
+it('keeps a lost voter fenced after a restart, also for the writes of its replica', async () => {
+  const nodes = await start(1, 2, ['-write-timeout=1s']);
+  nodes.partition([1, 3]);
+  await nodes.answers(2, 'RAFT.RECOVER node-2', 'goes on alone');
+  nodes.partition([1, 3], [1, 2]);
+  await nodes.answers(1, 'GET key', 'removed from the cluster');
+  await nodes.answers(1, 'RAFT.UNFENCE node-1', 'this fence is permanent');
+  expect(await nodes.ask(3, 'SET lock old NX')).toMatch(/^(UNKNOWN|CLUSTERDOWN)/);
+
+  nodes.partition();
+  await nodes.group.end('node-1');
+  await nodes.group.run('node-1');
+  expect(await nodes.ask(1, 'SET lock old NX')).toContain('removed from the cluster');
+  nodes.heal();
+  expect(await nodes.ask(1, 'RAFT.RESET node-1')).toContain('deletes its data');
+  await nodes.answers(1, 'SET key new', 'OK');
+});
+
 it('keeps two separately promoted replicas apart, also after a restart', async () => {
   const nodes = await start(1, 2);
   await nodes.group.end('node-1');

@@ -55,6 +55,7 @@ async function recover(situation: Situation): Promise<{ text: string; rosters: R
     members: { stopping: new Set(isStopping ? ['voter'] : []) },
     links: { isUp: () => now < linkedMs, recheck: () => {} },
     capacities: {},
+    fence: {},
     timelines: {},
     newUuid: () => 'timeline',
     logger: silentLogger,

@@ -42,6 +42,7 @@ function node(log: Partial<GuardedLog>) {
       ...log,
     }),
     closeLinks: () => void actions.push('follows'),
+    fence: () => void actions.push('is fenced'),
     resync: () => void actions.push('resynchronizes'),
     now: () => 0,
     logger: silentLogger,
@@ -71,7 +72,6 @@ it.each<[string, string, Partial<GuardedLog>, Timeline]>([
 ])('a node that %s %s', (_, action, log, timeline) => {
   const { guard, actions } = node(log);
   const refusal = guard.meet({ nodeId: 'promoted', clusterId: 'cluster', timeline });
-  if (guard.fenced) actions.push('is fenced');
   if (guard.rivals.length > 0) actions.push('reports a rival');
   expect(actions).toEqual([action]);
   expect(refusal === null).toBe(action === 'follows');
