@@ -1,5 +1,5 @@
-// Commands of Redis 7.2 and Valkey 9 that Helios does not have, with the reason. Rules of users may
-// name them, so that the rules of other programs can be taken as they are.
+// Commands of Redis 7.2 and Valkey 9 that Helios does not implement, with the reason. ACL rules may
+// name them, so that existing ACL files load unchanged.
 
 const NO_MODULES = 'There are no modules.';
 const GROUPS = '[`GROUPS MOVE`](../operate/sharding.md) moves slots.';
@@ -28,7 +28,7 @@ const REASONS: Readonly<Record<string, readonly string[]>> = {
   'Scripts cannot be stopped for a debugger: every member runs them.': ['script|debug'],
 };
 
-/** By name, a subcommand as `parent|child`. */
+/** Maps a command name to the reason. Subcommands are named `parent|child`. */
 export const absentCommands: ReadonlyMap<string, string> = new Map(
   Object.entries(REASONS).flatMap(([reason, names]) =>
     names.map((name) => [name, reason] as const),

@@ -1,4 +1,4 @@
-// Parsing of arguments, shared by the families. Most functions throw the error that Redis replies.
+// Shared argument parsers. Most throw the same error reply as Redis.
 
 import { parseDouble, parseInt64, parseSafeInteger } from '../../base/numbers.js';
 import type { Database } from '../keyspace/database.js';
@@ -7,17 +7,13 @@ import { ErrorReply } from '../resp/reply.js';
 import { DATABASE_OUT_OF_RANGE, NOT_FLOAT, NOT_INTEGER, SYNTAX, TAKES_IMPORT } from './errors.js';
 import type { CommandContext } from './spec.js';
 
-/** An int64 argument. */
 export function int64(text: string, error: ErrorReply = NOT_INTEGER): number | bigint {
   const value = parseInt64(text);
   if (value === null) throw error;
   return value;
 }
 
-/**
- * An int64 argument that is an index, a count or an offset. Values beyond +-(2^53 - 1) become that,
- * since no value is as long.
- */
+/** Parses an int64 index, count or offset, clamped to +-(2^53 - 1). No value is that long. */
 export function integer(text: string, error: ErrorReply = NOT_INTEGER): number {
   const small = parseSafeInteger(text);
   if (small !== null) return small;
@@ -26,10 +22,7 @@ export function integer(text: string, error: ErrorReply = NOT_INTEGER): number {
   return value > 0 ? Number.MAX_SAFE_INTEGER : -Number.MAX_SAFE_INTEGER;
 }
 
-/**
- * An int64 argument that sets a counter. DIVERGES: one that is larger becomes 2^52, from where no
- * counter gets to a number that is not exact.
- */
+/** Parses a counter's value. DIVERGES: it is capped at 2^52, so that increments stay exact. */
 export function counter(text: string, error?: ErrorReply): number {
   return Math.min(integer(text, error), 2 ** 52);
 }
@@ -41,7 +34,7 @@ export function double(text: string, error: ErrorReply = NOT_FLOAT): number {
   return value;
 }
 
-/** The argument of an option. */
+/** Returns args[at], or throws a syntax error if it is missing. */
 export function argument(args: readonly string[], at: number): string {
   const value = args[at];
   if (value === undefined) throw SYNTAX;
@@ -68,7 +61,7 @@ const TIMEOUT_TOO_LONG = new ErrorReply('ERR timeout is out of range');
 const TIMEOUT_NOT_INTEGER = new ErrorReply('ERR timeout is not an integer or out of range');
 const TIMEOUT_NEGATIVE = new ErrorReply('ERR timeout is negative');
 
-/** A timeout in seconds, maybe with a fraction, as ms. */
+/** Parses a timeout in fractional seconds, and returns milliseconds. */
 export function seconds(text: string): number {
   const timeout = Math.ceil(double(text, TIMEOUT_NOT_FLOAT) * 1000);
   if (timeout < 0) throw TIMEOUT_NEGATIVE;
@@ -76,14 +69,14 @@ export function seconds(text: string): number {
   return timeout;
 }
 
-/** A timeout in ms. */
+/** Parses a timeout in milliseconds. */
 export function milliseconds(text: string): number {
   const timeout = integer(text, TIMEOUT_NOT_INTEGER);
   if (timeout < 0) throw TIMEOUT_NEGATIVE;
   return timeout;
 }
 
-/** The number of a database, or what SELECT replies to anything else. */
+/** Parses a database index. Returns the error reply of SELECT if it is invalid. */
 export function databaseIndex(text: string): number | ErrorReply {
   const value = parseInt64(text);
   if (value === null) return NOT_INTEGER;

@@ -6,7 +6,7 @@ import { SortedSetValue } from '../keyspace/sorted-set.js';
 import { type ErrorReply, NULL_ARRAY, type Reply } from '../resp/reply.js';
 import { seconds } from './arguments.js';
 import { parsePop } from './collection-arguments.js';
-import { asOther, asPop, asPopFrom, LIST_POPS, SCORE_POPS } from './effects.js';
+import { asCommand, asPop, asPopFrom, LIST_POPS, SCORE_POPS } from './effects.js';
 import { WRONG_TYPE } from './errors.js';
 import { countedKeys, key, keysFrom } from './key-specifications.js';
 import type { KeyWait, Waits } from './key-wait.js';
@@ -25,7 +25,7 @@ import { editList, editSortedSet } from './typed-lookup.js';
 
 type Args = readonly string[];
 
-// What they wait for. All commands for one type share a queue.
+// Wait conditions. All commands that block on the same value type share a wait queue.
 
 type Supplier = Pick<KeyWait, 'queue' | 'supply'>;
 
@@ -81,7 +81,7 @@ const waitsForSource: Waits = (args) => {
   return { ...LISTS, keys: [args[1]!], timeout: seconds(args.at(-1)!), retry: () => args };
 };
 
-// One attempt each.
+// Each function below makes one non-blocking attempt.
 
 function popList(end: ListEnd): Run {
   return (context, args) => {
@@ -158,13 +158,13 @@ export const blockingPopCommands: readonly Command[] = [
   listRow('blmove', 6, ['write', 'denyoom', 'blocking'], blmove, {
     keys: MOVE_KEYS,
     waits: waitsForSource,
-    effects: asOther('LMOVE', 1, -1),
+    effects: asCommand('LMOVE', 1, -1),
     docs: ['6.2.0', 'O(1)', 'LMOVE, or waits for an element.'],
   }),
   listRow('brpoplpush', 4, ['write', 'denyoom', 'blocking'], brpoplpush, {
     keys: MOVE_KEYS,
     waits: waitsForSource,
-    effects: asOther('RPOPLPUSH', 1, -1),
+    effects: asCommand('RPOPLPUSH', 1, -1),
     docs: ['2.2.0', 'O(1)', 'RPOPLPUSH, or waits for an element.'],
   }),
   sortedSetRow('bzpopmin', -3, ['write', 'fast', 'blocking'], popSortedSet('min'), {

@@ -1,5 +1,5 @@
-// Commands by name: the one lookup for dispatch, the machine, scripts, COMMAND and ACL, and what
-// follows from a row: whether a number of arguments is right, and the ACL categories.
+// The command table, used by dispatch, the state machine, scripts, COMMAND and ACL. This file also
+// checks arity and derives ACL categories.
 
 import { assert } from '../../base/assert.js';
 import { NOT_FROM_SCRIPTS } from './errors.js';
@@ -21,7 +21,7 @@ export class Catalogue implements CommandLookup {
   readonly #children = new Map<Command, readonly Command[]>();
   readonly #categories = new Map<Category, readonly Command[]>();
   readonly #spellings = new Map<string, Command>();
-  /** The last word looked up and its command: a pipeline repeats itself. */
+  /** Caches the last lookup, because pipelines often repeat one command. */
   #lastWord = '';
   #lastCommand: Command | null = null;
 
@@ -73,7 +73,7 @@ export class Catalogue implements CommandLookup {
     return found;
   }
 
-  /** By name in any case; a subcommand is `parent|child`. */
+  /** Case-insensitive lookup. Subcommands are named `parent|child`. */
   get(name: string): Command | undefined {
     return this.#rows.get(name.toLowerCase());
   }
@@ -98,7 +98,7 @@ export class Catalogue implements CommandLookup {
   }
 }
 
-/** The row of a word like CONFIG that is no command without a subcommand. */
+/** Creates the row of a container command, such as CONFIG, that requires a subcommand. */
 function parentOf(word: string, children: readonly Command[]): Command {
   const [oldest] = children.toSorted((a, b) => versionNumber(a.since) - versionNumber(b.since));
   const { group, since } = oldest!;
@@ -108,7 +108,7 @@ function parentOf(word: string, children: readonly Command[]): Command {
   });
 }
 
-/** A number by which versions like `2.8.13` compare. */
+/** Converts a version such as `2.8.13` to a sortable number. */
 export function versionNumber(version: string): number {
   return version.split('.').reduce((sum, part) => 100 * sum + Number(part), 0);
 }
@@ -118,7 +118,7 @@ export function arityMatches({ arity }: { readonly arity: number }, count: numbe
   return arity >= 0 ? count === arity : count >= -arity;
 }
 
-/** The other groups have the name of their category, or no category. */
+/** Command groups whose ACL category has a different name. */
 const CATEGORY_OF_GROUP: Readonly<Partial<Record<CommandGroup, Category>>> = {
   generic: 'keyspace',
   'sorted-set': 'sortedset',

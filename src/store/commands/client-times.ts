@@ -1,43 +1,42 @@
-// Unix times in commands, such as the time of EXPIREAT. Clients compute them by their own clocks,
-// and keys expire by the time of the log. While these differ (replica/cluster-time.ts), the node
-// that receives a command moves its times by the difference. A script asks for TIME, so its times
-// are those of the log already.
+// Adjusts absolute timestamps in commands such as EXPIREAT. Clients use their wall clocks, but keys
+// expire by log time. While the two differ (replica/cluster-time.ts), the receiving node shifts the
+// timestamps by the difference. Scripts need no adjustment, because TIME gives them log time.
 
 type Args = readonly string[];
-/** `unit`: in ms. */
-type Place = readonly [at: number, unit: 1 | 1000];
+/** The index of a timestamp argument, and its unit in milliseconds. */
+type TimestampArgument = readonly [at: number, unit: 1 | 1000];
 
-/** Says which arguments are Unix times. */
-export type ClientTimes = (args: Args) => readonly Place[];
+/** Returns the positions of the arguments that are Unix timestamps. */
+export type ClientTimes = (args: Args) => readonly TimestampArgument[];
 
 export function timeAt(at: number, unit: 1 | 1000): ClientTimes {
-  const places: readonly Place[] = [[at, unit]];
-  return () => places;
+  const timestamps: readonly TimestampArgument[] = [[at, unit]];
+  return () => timestamps;
 }
 
-/** EXAT and PXAT among the options from args[from] on. */
+/** Finds the timestamps of EXAT and PXAT options, starting at args[from]. */
 export function timesInOptions(from: number): ClientTimes {
   return (args) => {
-    const places: Place[] = [];
+    const timestamps: TimestampArgument[] = [];
     for (let i = from; i < args.length; i++) {
       const word = args[i]!.toLowerCase();
-      if (word === 'exat' || word === 'pxat') places.push([i + 1, word === 'exat' ? 1000 : 1]);
+      if (word === 'exat' || word === 'pxat') timestamps.push([i + 1, word === 'exat' ? 1000 : 1]);
     }
-    return places;
+    return timestamps;
   };
 }
 
 /**
- * `args` with these times earlier by `ms`; null if there are none. What is no time is left for the
- * command to refuse.
+ * Returns a copy of `args` with each timestamp moved back by `ms`, or null if there are none.
+ * Invalid timestamps are left for the command to reject.
  */
 export function withEarlierTimes(args: Args, times: ClientTimes, ms: number): string[] | null {
-  const places = times(args);
-  if (places.length === 0) return null;
+  const timestamps = times(args);
+  if (timestamps.length === 0) return null;
   const moved = [...args];
-  for (const [at, unit] of places) {
+  for (const [at, unit] of timestamps) {
     const text = args[at] ?? '';
-    // 0 is no time for RESTORE, and an error for SET.
+    // 0 means "no expiry" for RESTORE, and is an error for SET.
     if (!/^[1-9][0-9]{0,14}$/.test(text)) continue;
     moved[at] = String(Math.max(1, Math.round(Number(text) - ms / unit)));
   }

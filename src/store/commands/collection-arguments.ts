@@ -1,5 +1,5 @@
-// Arguments and endings that the commands of hashes, lists, sets and sorted sets share. Error texts
-// are those of Redis 7.2.
+// Argument parsing and result storage shared by the hash, list, set and sorted set commands. Error
+// texts match Redis 7.2.
 
 import { assertNever } from '../../base/assert.js';
 import type { Rng } from '../../base/rng.js';
@@ -38,22 +38,22 @@ export function atLeastOne(text: string, error: ErrorReply): number {
 }
 
 /** An int64 that Redis may negate (LPOS RANK, HRANDFIELD count): the minimum is refused. */
-export function symmetricInteger(text: string): number {
+export function negatableInteger(text: string): number {
   if (int64(text) < -INT64_LIMIT) throw OUT_OF_COUNT_RANGE;
   return integer(text);
 }
 
 /** The count of HRANDFIELD, SRANDMEMBER and ZRANDMEMBER; `pairs`: with values or scores. */
 export function randomCount(text: string, pairs: boolean): number {
-  const count = symmetricInteger(text);
+  const count = negatableInteger(text);
   if (count < -REPEATS_MAX) throw OUT_OF_RANGE;
   if (pairs && int64(text) > INT64_LIMIT / 2n) throw OUT_OF_RANGE;
   return count;
 }
 
 /**
- * Random positions below `size`. A positive count asks for different ones, which are all of them in
- * order if it is not less than `size`; a negative count for that many, maybe with repeats.
+ * Picks random positions below `size`. A positive count picks distinct positions, or all of them in
+ * order if count >= size. A negative count allows repeats.
  */
 export function randomPositions(rng: Rng, size: number, count: number): number[] {
   const positions: number[] = [];
@@ -108,7 +108,7 @@ export function parsePop<End extends string>(
   return { keys, end, count };
 }
 
-/** The positions from `start` to before `end` that two indexes of LRANGE or ZRANGE mean. */
+/** Converts the inclusive indexes of LRANGE or ZRANGE to the half-open range [start, end). */
 export function indexRange(
   first: number,
   last: number,
@@ -136,7 +136,7 @@ function sizeOf(value: ValueWithSize): number {
   }
 }
 
-/** Ends a command that removed elements from a collection, which goes with the last of them. */
+/** Saves a collection after a removal, or deletes its key if the collection is now empty. */
 export function settle(
   { db }: CommandContext,
   key: string,
@@ -151,7 +151,7 @@ export function settle(
   }
 }
 
-/** Ends a STORE command: an empty result deletes the destination. Returns the size. */
+/** Stores a STORE command's result and returns its size. An empty result deletes the key. */
 export function store(
   { db, now }: CommandContext,
   destination: string,

@@ -1,6 +1,6 @@
-// Expiry arguments of SET, GETEX, EXPIRE and similar commands as a Unix time in ms, with the
-// overflow rules of Redis (int64 arithmetic, before anything is changed).
-// DIVERGES: times beyond 2^53 - 1 ms (the year 287396) are stored as that.
+// Converts the expiry arguments of SET, GETEX, EXPIRE and similar commands to Unix time in ms. As
+// in Redis, an int64 overflow is rejected before anything changes.
+// DIVERGES: times are capped at 2^53 - 1 ms (the year 287396).
 
 import type { ErrorReply } from '../resp/reply.js';
 import { int64 } from './arguments.js';
@@ -22,7 +22,7 @@ export function deadline(command: string, text: string, unit: TimeUnit, base: nu
   return exactDeadline(BigInt(value), unit, base, invalidExpire(command));
 }
 
-/** The same for SET and GETEX, which take positive arguments only. */
+/** Like `deadline`, but rejects arguments that are not positive, as SET and GETEX do. */
 export function futureDeadline(
   command: string,
   text: string,
@@ -38,8 +38,8 @@ export function futureDeadline(
 function exactDeadline(value: bigint, unit: TimeUnit, base: number, error: ErrorReply): number {
   const scaled = value * BigInt(unit);
   if (scaled > INT64_MAX || scaled < INT64_MIN) throw error;
-  const moment = scaled + BigInt(base);
-  if (moment > INT64_MAX) throw error;
+  const expiryTimestamp = scaled + BigInt(base);
+  if (expiryTimestamp > INT64_MAX) throw error;
   const limit = Number.MAX_SAFE_INTEGER;
-  return Math.max(-limit, Math.min(limit, Number(moment)));
+  return Math.max(-limit, Math.min(limit, Number(expiryTimestamp)));
 }

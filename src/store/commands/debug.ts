@@ -1,5 +1,5 @@
-// The subcommands of DEBUG that read data, and those that tune what Helios does not have: they do
-// nothing, so that test suites written for Redis run. The others are in server/commands/debug.ts.
+// DEBUG subcommands that read data, and no-op versions of the tuning subcommands that Redis test
+// suites call. The other subcommands are in server/commands/debug.ts.
 
 import { hexadecimal } from '../../base/sha1.js';
 import { ErrorReply, OK, type Reply, SimpleString } from '../resp/reply.js';
@@ -21,7 +21,7 @@ function digestValue(context: CommandContext, args: Args): Reply {
   return args.slice(2).map((key) => new SimpleString(hexadecimal(valueDigest(context.db, key))));
 }
 
-/** `serializedlength` is the estimate of memory.ts: nothing here serialises a single value. */
+/** Reports the memory estimate as `serializedlength`, instead of serializing the value. */
 function object(context: CommandContext, args: Args): Reply {
   const { table } = context.db;
   const slot = table.find(args[2]!);

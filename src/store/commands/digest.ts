@@ -1,6 +1,6 @@
-// The digest of DEBUG DIGEST, the same as that of a Redis 7.2 with equal data. `xor` joins parts
-// without an order, `mix` parts with one. As in Redis, expired keys count until they are reclaimed.
-// Snapshots have a faster digest of their own (keyspace/digest.ts).
+// DEBUG DIGEST, compatible with Redis 7.2. `xor` combines unordered parts, and `mix` ordered parts.
+// As in Redis, expired keys count until they are reclaimed. Snapshots use a faster digest
+// (keyspace/digest.ts).
 
 import { assertNever } from '../../base/assert.js';
 import { formatShortest } from '../../base/numbers.js';
@@ -14,7 +14,7 @@ import { textOf } from './typed-lookup.js';
 
 const DIGEST_BYTES = 20;
 
-/** The numbers that Redis gives to types. */
+/** Redis's numeric object types. */
 const TYPE_NUMBERS: Readonly<Record<TypeName, number>> = {
   string: 0,
   list: 1,

@@ -24,13 +24,13 @@ export interface ElementScan {
   readonly namesOnly: boolean;
 }
 
-/** The command that has each of these options. */
+/** Maps each names-only option to the command that accepts it. */
 const NAMES_ONLY = new Map([
   ['novalues', 'HSCAN'],
   ['noscores', 'ZSCAN'],
 ]);
 
-/** The options from args[3]. `level`: of the cluster. */
+/** Parses the options from args[3] on. `level` is the cluster's feature level. */
 export function scanOptions(args: readonly string[], level: number): ElementScan {
   let pattern: string | null = null;
   let count = DEFAULT_COUNT;
@@ -68,7 +68,7 @@ export function matches(pattern: string, text: string): boolean {
   return globMatches(pattern, text);
 }
 
-/** The positions of this call; `from` is the next cursor. */
+/** Returns the range of positions that this call scans. `from` is the next cursor. */
 export function scanWindow(
   cursor: number,
   size: number,

@@ -41,7 +41,7 @@ export function execAbort(error: ErrorReply): ErrorReply {
   return new ErrorReply(`EXECABORT Transaction discarded because of: ${text}`);
 }
 
-/** Client text in an error: C ends it at a NUL, and an error reply is one line. */
+/** Makes client text safe for an error reply: cuts it at a NUL, and replaces line breaks. */
 export function printable(text: string): string {
   const end = text.indexOf('\0');
   return (end < 0 ? text : text.slice(0, end)).replace(/[\r\n]/g, ' ');

@@ -5,7 +5,7 @@ import type { CommandContext } from './spec.js';
 
 export const EVICT = 'EVICT';
 
-/** `args`: the name and the keys. Returns how many keys were there. */
+/** Runs `EVICT key [key ...]`, and returns the number of keys deleted. */
 export function evict({ db, keyspace }: CommandContext, args: readonly string[]): number {
   if (db.takesImport) return 0;
   let evicted = 0;

@@ -12,17 +12,17 @@ import {
   type Command,
   type CommandContext,
   type CommandLookup,
-  type ForeignCommand,
+  type ImportedCommand,
   type ImportHost,
   type Permissions,
   rowsOf,
 } from './spec.js';
 
-const SHARED = new ErrorReply(
+const SHARDED_CLUSTER = new ErrorReply(
   'ERR several groups share the keys, and an import needs a single one: move all slots to one ' +
     'group, remove the others, and add them again afterwards',
 );
-const NOT_HERE = new ErrorReply('ERR IMPORT is not available here');
+const IMPORT_UNAVAILABLE = new ErrorReply('ERR IMPORT is not available here');
 const NEEDS_ALL_KEYS = new ErrorReply(
   'NOPERM IMPORT requires permission to read and RESTORE every key in every database',
 );
@@ -46,7 +46,7 @@ export function importRefusal(
   }
   if (name !== 'import|apply') return null;
   try {
-    for (const carried of commandsIn(args.slice(COMMANDS_AT))) {
+    for (const carried of parseCommands(args.slice(COMMANDS_AT))) {
       const command = catalogue.find(carried.args);
       if (command === null || !arityMatches(command, carried.args.length)) continue;
       const denial = user.denial(command, carried.args, carried.db);
@@ -60,13 +60,13 @@ export function importRefusal(
 }
 
 function hostOf({ imports }: CommandContext): ImportHost {
-  if (imports === undefined) throw NOT_HERE;
+  if (imports === undefined) throw IMPORT_UNAVAILABLE;
   return imports;
 }
 
 /** Each command is preceded by its database and its argument count. */
-function commandsIn(words: readonly string[]): readonly ForeignCommand[] {
-  const commands: ForeignCommand[] = [];
+function parseCommands(words: readonly string[]): readonly ImportedCommand[] {
+  const commands: ImportedCommand[] = [];
   for (let at = 0; at < words.length; ) {
     const db = integer(words[at]!);
     const count = integer(words[at + 1] ?? '');
@@ -87,7 +87,7 @@ export const importCommands: readonly Command[] = [
     -4,
     FLAGS,
     (context, [, , id, source, ...needed]) => {
-      if (context.keyspace.isShared) throw SHARED;
+      if (context.keyspace.isShared) throw SHARDED_CLUSTER;
       return hostOf(context).begin(
         id!,
         source!,
@@ -104,7 +104,7 @@ export const importCommands: readonly Command[] = [
     -6,
     [...FLAGS, 'denyoom'],
     (context, [, , id, from, to, db, ...commands]) => {
-      const read = commandsIn(commands);
+      const read = parseCommands(commands);
       return hostOf(context).apply(
         id!,
         integer(from!),
@@ -129,7 +129,7 @@ export const importCommands: readonly Command[] = [
       docs: ['7.2.0', 'O(1)', 'Marks the initial copy as complete.'],
     },
   ),
-  row('import|end', 4, FLAGS, (context, [, , id, offset]) => endOf(context, id!, offset!), {
+  row('import|end', 4, FLAGS, (context, [, , id, offset]) => endImport(context, id!, offset!), {
     level: IMPORT_LEVEL,
     docs: ['7.2.0', 'O(1)', 'Completes the import and allows client writes.'],
   }),
@@ -143,7 +143,7 @@ export const importCommands: readonly Command[] = [
   }),
 ];
 
-function endOf(context: CommandContext, id: string, offset: string): Reply {
+function endImport(context: CommandContext, id: string, offset: string): Reply {
   return hostOf(context).end(id, integer(offset));
 }
 

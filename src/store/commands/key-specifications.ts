@@ -1,11 +1,11 @@
-// Where a command's keys are and what it does to them. Rows use the functions below; COMMAND INFO,
-// COMMAND GETKEYS and the cost of a command in a script follow from what they return.
+// Key specifications: which arguments of a command are keys, and how the command uses them. COMMAND
+// INFO, COMMAND GETKEYS and a command's cost in scripts are derived from them.
 
 import { parseSafeInteger } from '../../base/numbers.js';
 
 type Args = readonly string[];
 
-/** What is done to a key, in the words of COMMAND INFO. */
+/** The key flags that COMMAND INFO reports. */
 export type KeyUse =
   | 'RO'
   | 'RO access'
@@ -24,26 +24,22 @@ export type KeyUse =
   | 'RM delete'
   | 'not_key';
 
-/**
- * The place of keys as COMMAND INFO describes it. Arguments are counted from the name, which is 0.
- */
-export type KeyPlace =
+/** Key positions as COMMAND INFO describes them. Argument 0 is the command name. */
+export type KeyLocation =
   /** `lastKey` is a distance from the first key, or if negative from the end of the arguments. */
   | Readonly<{ type: 'range'; begin: number; lastKey: number; step: number }>
   /** Argument `begin` is the number of the keys that follow it. */
   | Readonly<{ type: 'keynum'; begin: number; step: number }>
-  /**
-   * Arguments behind `word`, which is argument `begin` or a later one; negative: from the end back.
-   */
+  /** Keys follow `word`. The search starts at `begin`, and runs backwards if that is negative. */
   | Readonly<{ type: 'keyword'; begin: number; word: string; which: 'next' | 'half' | 'all' }>
   | Readonly<{ type: 'unknown' }>;
 
 export interface KeySpecification {
-  readonly place: KeyPlace;
+  readonly place: KeyLocation;
   /** What is done to the keys; `variable_flags` means that it depends on the arguments. */
   readonly use: KeyUse;
   readonly useIn: (args: Args) => KeyUse;
-  /** The arguments that are keys, in order; null when the command would refuse its arguments. */
+  /** Returns the indexes of the key arguments, or null if the arguments are invalid. */
   readonly find: (args: Args) => readonly number[] | null;
 }
 
@@ -53,18 +49,18 @@ export function key(
   use: KeyUse,
   useIn: KeySpecification['useIn'] = () => use,
 ): KeySpecification {
-  const place: KeyPlace = { type: 'range', begin: at, lastKey: 0, step: 1 };
+  const place: KeyLocation = { type: 'range', begin: at, lastKey: 0, step: 1 };
   const found = [at];
   return { place, use, useIn, find: () => found };
 }
 
-/** Keys from argument `begin` to the last one. `lastKey` and `step` are those of KeyPlace. */
+/** Keys from argument `begin` onwards. See KeyLocation for `lastKey` and `step`. */
 export function keysFrom(
   begin: number,
   use: KeyUse,
   { lastKey = -1, step = 1 } = {},
 ): KeySpecification {
-  const place: KeyPlace = { type: 'range', begin, lastKey, step };
+  const place: KeyLocation = { type: 'range', begin, lastKey, step };
   const find = (args: Args): readonly number[] => {
     const last = lastKey < 0 ? args.length + lastKey : begin + lastKey;
     return positions(begin, last, step);
@@ -72,9 +68,9 @@ export function keysFrom(
   return { place, use, useIn: () => use, find };
 }
 
-/** Shard channels, which a cluster places like keys; the parameters are those of KeyPlace. */
+/** Shard channels, which map to slots as keys do. See KeyLocation for the parameters. */
 export function shardChannels(begin: number, lastKey: number): KeySpecification {
-  const place: KeyPlace = { type: 'range', begin, lastKey, step: 1 };
+  const place: KeyLocation = { type: 'range', begin, lastKey, step: 1 };
   return { place, use: 'not_key', useIn: () => 'not_key', find: () => [] };
 }
 
@@ -82,7 +78,7 @@ export function shardChannels(begin: number, lastKey: number): KeySpecification 
 export function countedKeys(begin: number, use: KeyUse, step = 1): KeySpecification {
   const find = (args: Args): readonly number[] | null => {
     const word = args[begin] ?? '';
-    // parseInt is a call into C++.
+    // Try the fast parser first, because parseInt calls into C++.
     const count = parseSafeInteger(word) ?? Number.parseInt(word, 10);
     return count >= 1 && begin + count * step < args.length
       ? positions(begin + 1, begin + count * step, step)
@@ -112,7 +108,7 @@ export function streamKeys(
   };
 }
 
-/** A key behind an option from argument `begin` on. `find` returns its position, if it counts. */
+/** A key that follows the option `word`. `find` returns its index if the option takes effect. */
 export function optionKey(
   begin: number,
   use: KeyUse,
@@ -122,9 +118,7 @@ export function optionKey(
   return { place: { type: 'keyword', begin, word, which: 'next' }, use, useIn: () => use, find };
 }
 
-/**
- * Keys that options name; `find` returns their positions, none for keys that depend on the data.
- */
+/** Keys named by options. `find` returns their indexes, except for data-dependent keys. */
 export function optionKeys(
   use: KeyUse,
   find: KeySpecification['find'] = () => [],
@@ -132,14 +126,16 @@ export function optionKeys(
   return { place: { type: 'unknown' }, use, useIn: () => use, find };
 }
 
-/** Short lists are kept, since with sharding each call of a script needs one. */
-const KEPT = 32;
-const kept = new Array<readonly number[] | undefined>(KEPT * KEPT);
+/** Short index lists are cached, because every script call in a sharded cluster needs one. */
+const CACHED_INDEX_MAX = 32;
+const cachedPositions = new Array<readonly number[] | undefined>(
+  CACHED_INDEX_MAX * CACHED_INDEX_MAX,
+);
 
 function positions(first: number, last: number, step: number): readonly number[] {
-  if (step !== 1 || last < first || last >= KEPT) return listOf(first, last, step);
-  kept[first * KEPT + last] ??= listOf(first, last, step);
-  return kept[first * KEPT + last]!;
+  if (step !== 1 || last < first || last >= CACHED_INDEX_MAX) return listOf(first, last, step);
+  cachedPositions[first * CACHED_INDEX_MAX + last] ??= listOf(first, last, step);
+  return cachedPositions[first * CACHED_INDEX_MAX + last]!;
 }
 
 function listOf(first: number, last: number, step: number): readonly number[] {
@@ -149,7 +145,7 @@ function listOf(first: number, last: number, step: number): readonly number[] {
 }
 
 export interface UsedKey {
-  /** The argument that is the key. */
+  /** Index of the key argument. */
   readonly at: number;
   readonly use: KeyUse;
 }
@@ -165,7 +161,7 @@ export function keysOf(keys: readonly KeySpecification[], args: Args): readonly 
   return found;
 }
 
-/** The three numbers by which clients older than key specifications find keys. */
+/** The legacy first key, last key and step that older clients read from COMMAND. */
 export interface KeyRange {
   readonly first: number;
   /** Negative: counted from the end of the arguments. */
@@ -173,7 +169,7 @@ export interface KeyRange {
   readonly step: number;
 }
 
-/** The range that the specifications at fixed places cover together; zeros when there is none. */
+/** Combines the fixed-position specifications into one range; all zeros if there are none. */
 export function keyRange(keys: readonly KeySpecification[]): KeyRange {
   const ranges = keys.map(({ place }) => place).filter((place) => place.type === 'range');
   const first = ranges[0];
@@ -190,7 +186,7 @@ export function onlyKeyOf(keys: readonly KeySpecification[]): number {
   return place.type === 'range' && place.lastKey === 0 && use !== 'not_key' ? place.begin : 0;
 }
 
-/** Where these keys are. It allocates little: with sharding every command needs it. */
+/** Returns the key indexes. It avoids allocations, since sharding calls it for every command. */
 export function keyPositions(keys: readonly KeySpecification[], args: Args): readonly number[] {
   if (keys.length === 1) return keys[0]!.find(args) ?? [];
   const found: number[] = [];

@@ -1,34 +1,29 @@
-// What a command waits for that waits until a key has something for it (BLPOP, XREAD with BLOCK).
-// `run` of such a command is one attempt, and all that MULTI and scripts get. It replies null or
-// NULL_ARRAY if there is nothing; then server/blocking/blocked-clients.ts tries again when a key
-// changes.
+// The wait condition of a blocking command, such as BLPOP or XREAD BLOCK. The command's `run` makes
+// one attempt, and replies null or NULL_ARRAY if it finds no data. Outside MULTI and scripts,
+// server/blocking/blocked-clients.ts then retries it when a key changes.
 
 import type { Database } from '../keyspace/database.js';
 import type { ErrorReply } from '../resp/reply.js';
 
 export interface KeyWait {
-  /** A change of one of these may end the wait. */
+  /** A change to any of these keys may unblock the client. */
   readonly keys: readonly string[];
-  /** Counted from the attempt that found nothing, ms; 0: for ever. */
+  /** Milliseconds since the first failed attempt; 0 waits forever. */
   readonly timeout: number;
-  /**
-   * Those who wait for a key under the same name take from each other. They are served in the order
-   * in which they came, and no more of them try than `supply` says.
-   */
+  /** Clients with the same key and queue name compete for data, and are served in FIFO order. */
   readonly queue: string;
   /**
-   * How many of the queue `key` could answer now; Infinity if all of them, be it with an error. An
-   * error that is returned instead ends only a wait that has not begun: of a key that has another
-   * type for now. Null is 0 for a command whose first attempt does more than look, and is made
-   * anyway.
+   * Returns how many queued clients `key` can serve now, or Infinity if all would get a reply.
+   * - An error, such as WRONGTYPE, fails only a client that has not blocked yet.
+   * - Null means 0, but the first attempt must still run because it has side effects.
    */
   supply(key: string, db: Database, now: number): number | ErrorReply | null;
-  /** The arguments of an attempt that is made because `key` has something. */
+  /** Returns the command to run once `key` has data. */
   retry(key: string): readonly string[];
 }
 
 /**
- * Returns null if these arguments do not wait, and throws if they are wrong: the command then runs
- * once. `db` and `now` are those of the first attempt.
+ * Returns the wait condition at the first attempt. If this returns null (not blocking) or throws
+ * (invalid arguments), the command runs only once.
  */
 export type Waits = (args: readonly string[], db: Database, now: number) => KeyWait | null;

@@ -1,4 +1,4 @@
-// What a user is told who may not run a command, letter for letter as Redis 7.2 does.
+// ACL denial messages, with the exact texts of Redis 7.2.
 
 import { SCRIPT_DATABASE_LEVEL } from '../../base/feature-levels.js';
 import { ErrorReply } from '../resp/reply.js';
@@ -20,7 +20,7 @@ export function denialInScript(
   return context.permissions.denial(command, args, context.db.index);
 }
 
-/** Without the names of keys and channels, which would let a client probe for them. */
+/** Omits key and channel names, so that a client cannot probe for them. */
 function textOf({ userName }: Permissions, command: Command, { reason }: Denial): string {
   if (reason === 'command') {
     return `User ${userName} has no permissions to run the '${command.name}' command`;
@@ -47,7 +47,7 @@ const REASONS_IN_EXEC: Readonly<Record<Denial['reason'], string>> = {
   database: 'no permission to access the database',
 };
 
-/** For a command that was queued while the user was allowed to run it. */
+/** The error for a command whose permission was revoked between queueing and EXEC. */
 export function noPermissionInExec({ reason }: Denial): ErrorReply {
   return new ErrorReply(
     'NOPERM ACLs rules changed between the moment the transaction was accumulated and the EXEC ' +
@@ -55,7 +55,7 @@ export function noPermissionInExec({ reason }: Denial): ErrorReply {
   );
 }
 
-/** What ACL DRYRUN says; it names the key or channel. */
+/** The reply of ACL DRYRUN, which names the key or channel. */
 export function describeDenial(
   user: Permissions,
   command: Command,

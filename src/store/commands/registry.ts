@@ -1,4 +1,4 @@
-// The data commands: those that work on the keyspace only. The families' rows are joined here.
+// Collects the rows of all data commands, which need only the keyspace.
 
 import { bitmapCommands } from './bitmaps/bitmaps.js';
 import { blockingPopCommands } from './blocking-pops.js';

@@ -1,7 +1,6 @@
-// What a command is: one row with everything that is known about it but its syntax (syntaxes.ts).
-// COMMAND, ACL, dispatch, the machine, scripts and the slow log read the rows; no other table is
-// keyed by names of commands. A family file has the rows of its commands and the functions that run
-// them.
+// The definition of a command. One row holds all of its metadata except the syntax (syntaxes.ts).
+// COMMAND, ACL, dispatch, the state machine, scripts and the slow log all read the rows, and no
+// other table is keyed by command name.
 
 import { BASE_LEVEL } from '../../base/feature-levels.js';
 import type { Rng } from '../../base/rng.js';
@@ -84,43 +83,35 @@ export const CATEGORIES = [
 
 export type Category = (typeof CATEGORIES)[number];
 
-/**
- * Works on the keyspace only: parses its arguments, checks, changes, replies. args[0] is the name.
- */
+/** Executes a command against the keyspace. args[0] is the command name. */
 export type Run = (context: CommandContext, args: readonly string[]) => Reply;
 
 /** The arguments of a command that are channels. */
 export interface ChannelArguments {
-  /** All arguments from the first one on, or only that one. */
+  /** Whether only the first argument is a channel, or all are. */
   readonly which: 'first' | 'all';
   readonly arePatterns: boolean;
 }
 
-/** Facts for which most commands have the default. */
+/** Metadata that most commands leave at the default. */
 interface OptionalFacts {
   /** Where the keys are and what is done to them. */
   readonly keys: readonly KeySpecification[];
   /** Channels that it publishes to or subscribes to; null if there are none. */
   readonly channels: ChannelArguments | null;
-  /** Categories besides (+) and instead of (-) those that follow from flags and group. */
+  /** ACL categories added to (+) or removed from (-) those derived from the flags and group. */
   readonly categories: readonly `${'+' | '-'}${Category}`[];
   /** Hints of COMMAND INFO for proxies. */
   readonly tips: readonly string[];
   /** Goes through the log although it is not flagged `write`. */
   readonly logged: boolean;
-  /**
-   * It changes the state that all shards have in common
-   * (machine/sharding/common-state.ts).
-   */
+  /** The command changes state that all shards share (machine/sharding/common-state.ts). */
   readonly changesCommon: boolean;
   /** An administrative command, which the audit log records through `Server.onAction`. */
   readonly audited: boolean;
-  /** What it waits for when it finds nothing; null if it never waits. */
+  /** The wait condition of a blocking command; otherwise null. */
   readonly waits: Waits | null;
-  /**
-   * Whether argument `at` is a secret, which SLOWLOG and MONITOR do not show; `isSecret` tells it
-   * of a parameter of CONFIG SET.
-   */
+  /** Whether SLOWLOG and MONITOR redact argument `at`. `isSecret` tests a CONFIG parameter. */
   readonly hides: (
     at: number,
     args: readonly string[],
@@ -130,16 +121,14 @@ interface OptionalFacts {
   readonly times: ClientTimes | null;
   /** The feature level that all members need before the command may be used. */
   readonly level: number;
-  /**
-   * The databases that it uses while `selected` is the selected one; null: that one if it has keys.
-   */
+  /** The databases that a call uses. Null means the selected database, if the call has keys. */
   readonly databases: ((args: readonly string[], selected: number) => readonly number[]) | null;
   /** What is different from Redis 7.2, and why, for the manual; empty if nothing is. */
   readonly differs: string;
   /**
-   * What other servers are told to do the same to the same data (effects.ts). Null: the command
-   * itself, or the new values if Redis 7.0 does not have it. A command without keys that gives it
-   * is told even if no key has changed.
+   * How the write is propagated to Redis replicas (effects.ts). Null sends the request itself, or
+   * the new values if Redis 7.0 lacks the command. A keyless command that sets this is always
+   * propagated.
    */
   readonly effects: Effects | null;
 }
@@ -149,9 +138,9 @@ export interface Change {
   readonly context: CommandContext;
   readonly args: readonly string[];
   readonly reply: Reply;
-  /** What has changed, in order; a key may come several times. */
+  /** The changed keys in order, possibly with repeats. */
   readonly keys: readonly ChangedKey[];
-  /** The command that deletes a key which no client has asked to delete. */
+  /** The command that propagates an implicit deletion. */
   readonly deletion: Deletion;
 }
 
@@ -162,11 +151,11 @@ export interface ChangedKey {
   readonly key: string;
 }
 
-/** Passes on a command; `db` is that of the context if it is not given. */
-export type Tell = (args: readonly string[], db?: Database) => void;
+/** Sends a command to Redis replicas. `db` defaults to the context's database. */
+export type Propagate = (args: readonly string[], db?: Database) => void;
 
-/** Tells commands whose result depends on the data alone, not on time or chance. */
-export type Effects = (change: Change, tell: Tell) => void;
+/** Propagates a change as commands that depend on neither time nor randomness. */
+export type Effects = (change: Change, propagate: Propagate) => void;
 
 /** The highest feature level that this build supports. base/feature-levels.ts lists the gates. */
 export const FEATURE_LEVEL = 5;
@@ -174,7 +163,7 @@ export const FEATURE_LEVEL = 5;
 export interface Command extends OptionalFacts {
   /** Lower case; `parent|child` for a subcommand. */
   readonly name: string;
-  /** Number of arguments with the name (and the parent's); negative: at least that many. */
+  /** Argument count, including the command name. A negative arity -n means at least n. */
   readonly arity: number;
   readonly flags: readonly CommandFlag[];
   /** Whether `flags` has `write`, `denyoom` and `noscript`, precomputed for the hot path. */
@@ -182,9 +171,9 @@ export interface Command extends OptionalFacts {
   readonly isDenyOom: boolean;
   readonly isNoScript: boolean;
   readonly group: CommandGroup;
-  /** The argument that is its only key; 0 if it has none, or may have several. */
+  /** Index of the key if the command always has exactly one; otherwise 0. */
   readonly onlyKeyAt: number;
-  /** What the machine runs: for clients, unless the server answers them itself, and for scripts. */
+  /** Executes the command for scripts, and for clients unless the server handles it itself. */
   readonly run: Run;
   /** The Redis version that introduced the command. */
   readonly since: string;
@@ -245,8 +234,8 @@ export function rowsOf(group: CommandGroup): MakeRow {
 }
 
 /**
- * What a command may see. For a write all of it is a function of the log, so that each member
- * computes the same result; a read gets this node's clock and random numbers where a field says so.
+ * A command's environment. For a write it is derived only from the log, so every member computes
+ * the same result. A read gets this node's clock and randomness where noted.
  */
 export interface CommandContext {
   readonly keyspace: Keyspace;
@@ -254,9 +243,9 @@ export interface CommandContext {
   db: Database;
   /** Replicated time in ms: the only time that decides whether a key has expired. */
   readonly now: number;
-  /** Time in ms to show in replies (TTL, TIME): `now` in a write, in a read that of this moment. */
+  /** The time in ms for TTL and TIME replies: `now` in a write, the current time in a read. */
   readonly clock: number;
-  /** Ms by which the clocks of clients are ahead of it, to show Unix times in a read; else 0. */
+  /** How far client clocks are ahead of log time, in ms. It is 0 in a write. */
   readonly clocksAhead: number;
   /** Seeded from the entry for a write, from this node's entropy for a read. */
   readonly rng: Rng;
@@ -268,17 +257,17 @@ export interface CommandContext {
   /** The feature level of the cluster: commands above it do not exist for scripts. */
   readonly level: number;
   readonly publish: Publish;
-  /** DEBUG SLEEP in a script: stops the node whose client sent it, without effect on the data. */
+  /** DEBUG SLEEP in a script: pauses only the node that received the command. */
   readonly stop: (ms: number) => void;
   /** Null without an interpreter. */
   readonly scripting: ScriptHost | null;
-  /** Null where no CONFIG SET is run: in reads. */
+  /** Null in reads. */
   readonly settings: SettingsHost | null;
-  /** Null where no ACL SETUSER is run: in reads. */
+  /** Null in reads. */
   readonly users: UsersHost | null;
-  /** Missing where no IMPORT is run. */
+  /** Absent in contexts that cannot run IMPORT. */
   readonly imports?: ImportHost;
-  /** Of the user for whom the command runs; null for one who may do everything. */
+  /** The calling user's permissions; null if the user is unrestricted. */
   readonly permissions: Permissions | null;
 }
 
@@ -287,7 +276,7 @@ export type Publish = (channel: string, message: string, toShard: boolean) => nu
 
 /** The settings that all members share. */
 export interface SettingsHost {
-  /** CONFIG SET; `pairs` alternates name and text. */
+  /** Runs CONFIG SET. `pairs` alternates names and values. */
   set(pairs: readonly string[]): Reply;
 }
 
@@ -299,25 +288,25 @@ export interface UsersHost {
   delete(names: readonly string[], now: number): Reply;
 }
 
-/** How far the data of another server is taken over. */
+/** The progress of an import from another server. */
 export interface ImportStatus {
-  /** Chosen by who sends the data; another one takes its place. */
+  /** Chosen by the importer. An import with a new id replaces the current one. */
   readonly id: string;
   /** The address of the other server. */
   readonly source: string;
   /** The replication id of the source, or `copy`. */
   readonly stream: string;
-  /** The databases have everything up to this place in the stream. */
+  /** The source's replication offset that has been applied. */
   readonly offset: number;
-  /** The database that is selected there. */
+  /** The database selected in the replication stream at that offset. */
   readonly db: number;
   readonly databases: readonly number[];
-  /** Why it cannot go on; empty if it can. */
+  /** Why the import has failed; empty if it has not. */
   readonly fault: string;
 }
 
-/** A command of the other server, in its database. */
-export interface ForeignCommand {
+/** A command from the import source, with its database. */
+export interface ImportedCommand {
   readonly db: number;
   readonly args: readonly string[];
 }
@@ -330,7 +319,7 @@ export interface ImportHost {
     id: string,
     from: number,
     to: Pick<ImportStatus, 'offset' | 'db'>,
-    commands: readonly ForeignCommand[],
+    commands: readonly ImportedCommand[],
   ): Reply;
   follow(id: string, stream: string, offset: number): Reply;
   end(id: string, offset: number): Reply;
@@ -351,7 +340,7 @@ export type DeniedCall = [
   denial: Denial,
 ];
 
-/** What a user may do who may not do everything. */
+/** The permissions of a restricted user. */
 export interface Permissions {
   readonly userName: string;
   /** `db`: the selected database. */
@@ -361,7 +350,7 @@ export interface Permissions {
   allowsChannel(name: string, isPattern: boolean): boolean;
   /** Whether the user may run `args` and read any key with it. */
   readsAllKeys(args: readonly string[], db: number): boolean;
-  /** Whether a key does not exist for a command that finds it by other data (reserved-keys.ts). */
+  /** Whether a key is hidden from indirect lookups such as SORT GET (reserved-keys.ts). */
   hides(key: string): boolean;
 }
 
@@ -373,13 +362,13 @@ export interface CommandLookup {
   childrenOf(command: Command): readonly Command[];
   get(name: string): Command | undefined;
   find(args: readonly string[]): Command | null;
-  /** Those that exist at a feature level. */
+  /** Returns the commands that exist at a feature level. */
   upTo(level: number): CommandLookup;
 }
 
 /** The script cache and the interpreter, as EVAL and SCRIPT use them. */
 export interface ScriptHost {
-  /** Those that scripts know, whether they may call them or not. */
+  /** All commands visible to scripts, including those that they may not call. */
   readonly commands: CommandLookup;
   readonly functions: FunctionHost;
   find(sha: string): CachedScript | undefined;
@@ -402,7 +391,7 @@ export interface FunctionLibrary {
   readonly functions: readonly RegisteredFunction[];
 }
 
-/** The libraries of functions, as FUNCTION and FCALL use them. What fails changes nothing. */
+/** The function libraries, as FUNCTION and FCALL use them. A failed change has no effect. */
 export interface FunctionHost {
   readonly libraries: readonly FunctionLibrary[];
   readonly functionCount: number;

@@ -2,9 +2,7 @@
 
 import { assert } from '../../base/assert.js';
 
-/**
- * `oneof`: one of `parts`; `block`: all of them; else a word, typed as it stands or for a value.
- */
+/** `oneof` is a choice between `parts`, and `block` a sequence. The rest are single arguments. */
 export type SyntaxType =
   | 'oneof'
   | 'block'
@@ -20,7 +18,7 @@ export interface SyntaxNode {
   readonly name: string;
   readonly type: SyntaxType;
   readonly parts: readonly SyntaxNode[];
-  /** The word to type for it or in front of it; empty if there is none. */
+  /** The literal keyword that forms or precedes the argument; empty if there is none. */
   readonly token: string;
   readonly optional: boolean;
   readonly multiple: boolean;
@@ -31,7 +29,7 @@ export interface SyntaxNode {
 const LEXEME = /\[|\]|<|>|\||\.\.\.|[^\s[\]<>|]+/g;
 const CLOSING: Readonly<Record<string, string>> = { '[': ']', '<': '>' };
 
-/** The types of values that are not plain strings, by what they are called. */
+/** Infers an argument's type from its name. The default is `string`. */
 const TYPES: ReadonlyArray<readonly [type: SyntaxType, name: RegExp]> = [
   ['key', /^(?:(?:dest|source|new)?key[12]?|source|destination|src|dst)$/],
   ['pattern', /pattern$/],
@@ -50,7 +48,7 @@ function wordNode(word: string): SyntaxNode {
   return { ...PLAIN, name: word, type };
 }
 
-/** Several nodes as one; a single one stays itself. */
+/** Wraps several nodes in a group. A single node is returned unwrapped. */
 function group(type: 'oneof' | 'block', parts: readonly SyntaxNode[]): SyntaxNode {
   if (parts.length === 1) return parts[0]!;
   return { ...PLAIN, name: parts.map(({ name }) => name).join('-'), type, parts };
@@ -68,7 +66,7 @@ class SyntaxReader {
     return this.#at === this.#words.length;
   }
 
-  /** `a b | c d`: the nodes of one alternative, or one node for several. */
+  /** Parses `a b | c d`. Returns a plain sequence if there is no `|`, or else one `oneof` node. */
   alternatives(): readonly SyntaxNode[] {
     const first = this.#sequence();
     if (this.#words[this.#at] !== '|') return first;
@@ -86,7 +84,7 @@ class SyntaxReader {
       }
       nodes.push(node);
     }
-    assert(nodes.length > 0, 'there is something between the signs of a syntax');
+    assert(nodes.length > 0, 'a syntax group is not empty');
     return nodes;
   }
 
@@ -102,7 +100,7 @@ class SyntaxReader {
     return node.type === 'pure-token' && this.#hasValue() ? { ...this.#node(), token: word } : node;
   }
 
-  /** Whether a value, or a choice of them, follows, which then belongs to the word before it. */
+  /** Whether the next token is a value or group, which belongs to the preceding keyword. */
   #hasValue(): boolean {
     const next = this.#words[this.#at] ?? '|';
     return next === '<' || /[a-z]/.test(next);
@@ -115,11 +113,11 @@ class SyntaxReader {
   }
 }
 
-/** Throws if the text is no syntax. */
+/** Throws if the syntax is malformed. */
 export function syntaxTree(text: string): readonly SyntaxNode[] {
   if (text === '') return [];
   const reader = new SyntaxReader(text);
   const nodes = reader.alternatives();
-  assert(reader.atEnd, 'a syntax closes only what it opens');
+  assert(reader.atEnd, 'the brackets of a syntax are balanced');
   return nodes;
 }

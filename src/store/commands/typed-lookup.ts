@@ -22,7 +22,6 @@ function expectKind<T extends CollectionValue>(
   throw WRONG_TYPE;
 }
 
-/** The text of a string value. */
 export function textOf(value: StringValue): string {
   return typeof value === 'string' ? value : String(value);
 }
@@ -46,7 +45,7 @@ export function editString(context: CommandContext, key: string): StringValue | 
   return expectString(context.db.lookupWrite(key, context.now));
 }
 
-/** As it is stored: it may have fields that have expired. */
+/** Returns the hash including any expired fields. */
 export function readStoredHash(context: CommandContext, key: string): HashValue | undefined {
   return expectKind(context.db.lookup(key, context.now), HashValue);
 }
@@ -101,13 +100,13 @@ export function lengthOf(value: StringValue): number {
   return value instanceof RawString ? value.length : textOf(value).length;
 }
 
-/** The string as one whose parts can be changed. Store it with Database.update after the change. */
+/** Returns a mutable string. Store it with Database.update after the change. */
 export function editRaw(value: StringValue | undefined): RawString {
   if (value instanceof RawString) return value;
   return new RawString(value === undefined ? '' : textOf(value));
 }
 
-/** The bytes. They must not be changed, and are valid until the next edit. */
+/** Returns a read-only view of the bytes, valid until the next edit. */
 export function bytesOf(value: StringValue): Buffer {
   countCopy(lengthOf(value));
   return value instanceof RawString ? value.view() : Buffer.from(textOf(value), 'latin1');

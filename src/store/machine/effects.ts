@@ -1,9 +1,9 @@
 // Follows what is applied and tells what came of it, for servers that are no members but hold the
 // same data: replicas that speak Redis' protocol. Without them there is no recorder.
 
-import { tellValues, usualEffects } from '../commands/effects.js';
+import { defaultEffects, propagateValues } from '../commands/effects.js';
 import { keysOf } from '../commands/key-specifications.js';
-import type { ChangedKey, Command, CommandContext, Deletion, Tell } from '../commands/spec.js';
+import type { ChangedKey, Command, CommandContext, Deletion, Propagate } from '../commands/spec.js';
 import type { Database } from '../keyspace/database.js';
 import type { EventName, KeyspaceListener } from '../keyspace/events.js';
 import type { Keyspace } from '../keyspace/keyspace.js';
@@ -104,10 +104,10 @@ export class EffectRecorder implements KeyspaceListener {
     this.#keys = [];
     this.#dirty = this.#keyspace.dirty;
     if (!tells) return;
-    const tell: Tell = (told, db = context.db) => this.#tell(told, db);
+    const tell: Propagate = (told, db = context.db) => this.#tell(told, db);
     this.#guard(command.name, () => {
       const deletion = this.#listener.deletionFor('server-del');
-      (effects ?? usualEffects(command))({ context, args, reply, keys: changed, deletion }, tell);
+      (effects ?? defaultEffects(command))({ context, args, reply, keys: changed, deletion }, tell);
     });
   }
 
@@ -122,7 +122,7 @@ export class EffectRecorder implements KeyspaceListener {
     if (this.#keys.length > 0) {
       const changed = this.#keys;
       this.#keys = [];
-      this.#guard('', () => tellValues(changed, now, (args, db) => this.#tell(args, db!)));
+      this.#guard('', () => propagateValues(changed, now, (args, db) => this.#tell(args, db!)));
     }
     if (this.#told.length === 0) return;
     this.#listener.changed(this.#told);

@@ -4,7 +4,7 @@
 
 import { BASE_LEVEL, CHECKED_IMPORT_LEVEL, IMPORT_LEVEL } from '../../base/feature-levels.js';
 import type { Catalogue } from '../commands/catalogue.js';
-import type { ForeignCommand, ImportHost, ImportStatus } from '../commands/spec.js';
+import type { ImportedCommand, ImportHost, ImportStatus } from '../commands/spec.js';
 import type { Database } from '../keyspace/database.js';
 import type { Keyspace } from '../keyspace/keyspace.js';
 import { ErrorReply, OK, type Reply } from '../resp/reply.js';
@@ -58,7 +58,7 @@ export class Import implements ImportHost, Part {
     id: string,
     from: number,
     to: Pick<ImportStatus, 'offset' | 'db'>,
-    commands: readonly ForeignCommand[],
+    commands: readonly ImportedCommand[],
   ): Reply {
     const { status } = this;
     if (status?.id !== id) return NONE;
@@ -79,7 +79,7 @@ export class Import implements ImportHost, Part {
   }
 
   /** Why the command cannot run here; null if it can. */
-  #refusal({ args, db }: ForeignCommand, { databases }: ImportStatus): string | null {
+  #refusal({ args, db }: ImportedCommand, { databases }: ImportStatus): string | null {
     const name = `'${args[0]!.slice(0, 128)}'`;
     const command = this.#commands.find(args);
     if (command === null || command.level > this.level) {
@@ -94,7 +94,7 @@ export class Import implements ImportHost, Part {
   }
 
   /** Stops at the first command that fails, and says how; null if none does. */
-  #carryOut(commands: readonly ForeignCommand[], status: ImportStatus): string | null {
+  #carryOut(commands: readonly ImportedCommand[], status: ImportStatus): string | null {
     for (const command of commands) {
       const refusal = this.#refusal(command, status);
       if (refusal !== null) return refusal;

@@ -30,7 +30,7 @@ interface Step {
   readonly overflow: Overflow;
 }
 
-/** The number of arguments of each action, with its name. */
+/** Argument count of each action, including its name. */
 const ACTION_LENGTH = { get: 3, set: 4, incrby: 4 } as const;
 
 function parseSteps(args: Args): Step[] {
@@ -80,7 +80,7 @@ function readField(bytes: Uint8Array, step: Step): bigint {
   return step.signed ? BigInt.asIntN(step.bits, value) : BigInt.asUintN(step.bits, value);
 }
 
-/** Writes a field inside the bytes. */
+/** Writes a field, which must fit within `bytes`. */
 function writeField(bytes: Uint8Array, step: Step, value: bigint): void {
   const from = Math.floor(step.offset / 8);
   const to = Math.floor((step.offset + step.bits - 1) / 8);
@@ -95,10 +95,10 @@ function writeField(bytes: Uint8Array, step: Step, value: bigint): void {
 }
 
 /**
- * Applies OVERFLOW to a value that does not fit; null means that the field keeps its value. SET
- * takes a negative value for an unsigned field as a large one, as Redis does.
+ * Applies the OVERFLOW mode. Returns null if the field must keep its value. As in Redis, SET on an
+ * unsigned field reads a negative value as a uint64.
  */
-function fitted(step: Step, value: bigint): bigint | null {
+function applyOverflow(step: Step, value: bigint): bigint | null {
   const bits = BigInt(step.bits);
   const max = step.signed ? 2n ** (bits - 1n) - 1n : 2n ** bits - 1n;
   const min = step.signed ? -(2n ** (bits - 1n)) : 0n;
@@ -142,7 +142,7 @@ function runWrite(context: CommandContext, key: string, steps: readonly Step[]):
       replies.push(narrow(old));
       continue;
     }
-    const next = fitted(step, step.action === 'set' ? step.amount : old + step.amount);
+    const next = applyOverflow(step, step.action === 'set' ? step.amount : old + step.amount);
     if (next !== null && next !== old) {
       writeField(bytes, step, next);
       changed = true;

@@ -68,7 +68,7 @@ function isBitRange(word: string | undefined): boolean {
   return unit === 'bit';
 }
 
-/** A position; a negative one counts from the end. */
+/** Resolves a negative position, which counts from the end. */
 function fromStart(position: number, length: number): number {
   return position < 0 ? Math.max(0, length + position) : position;
 }
@@ -106,7 +106,7 @@ function bitpos(context: CommandContext, args: Args): Reply {
   if (first > last) return -1;
   const found = findBit(bytes, bit, scale * first, scale * last + scale - 1);
   countBytes((found < 0 ? scale * (last - first) : found - scale * first) / 8);
-  // Without an end the string continues with zeros.
+  // If no end was given, the string counts as padded with zeros.
   if (found < 0 && bit === 0 && args.length < 5) return 8 * bytes.length;
   return found;
 }
@@ -133,7 +133,7 @@ function bitop(context: CommandContext, args: Args): Reply {
   return store(context, args[2]!, RawString.ofBytes(result), 'set');
 }
 
-/** Byte by byte; shorter sources continue with zeros. */
+/** Applies the operation byte by byte, padding shorter sources with zeros. */
 function combine(sources: readonly Uint8Array[], operation: Operation): Buffer {
   const length = sources.reduce((longest, source) => Math.max(longest, source.length), 0);
   const result = Buffer.alloc(length);

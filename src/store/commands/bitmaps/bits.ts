@@ -1,5 +1,4 @@
-// Bits of a string: the offset in the arguments, and counting and finding bits in a range, a whole
-// byte at a time where possible.
+// Parses bit offsets, and counts and finds bits in a range, a byte at a time where possible.
 
 import { STRING_BYTES_MAX } from '../../../base/latin1.js';
 import { parseSafeInteger } from '../../../base/numbers.js';
@@ -43,11 +42,11 @@ export function countBits(bytes: Uint8Array, first: number, last: number): numbe
 
 /** The first position from `first` to `last` whose bit is `bit`, or -1. */
 export function findBit(bytes: Uint8Array, bit: number, first: number, last: number): number {
-  const dull = bit === 1 ? 0x00 : 0xff;
+  const skippableByte = bit === 1 ? 0x00 : 0xff;
   let at = first;
   while (at <= last) {
     const byte = bytes[Math.floor(at / 8)]!;
-    if (at % 8 === 0 && byte === dull) {
+    if (at % 8 === 0 && byte === skippableByte) {
       at += 8;
     } else {
       if (((byte >> (7 - (at % 8))) & 1) === bit) return at;

@@ -1,5 +1,4 @@
-// Places, distances and units in the arguments and replies of geo commands. Error texts are those
-// of Redis 7.2.
+// Parses and formats coordinates, distances and units. Error texts match Redis 7.2.
 
 import { DoubleReply, ErrorReply, type Reply } from '../../resp/reply.js';
 import { double } from '../arguments.js';
@@ -21,22 +20,22 @@ const METRES = new Map([
   ['mi', 1609.34],
 ]);
 
-/** A unit in metres. */
+/** Returns the length of a distance unit in metres. */
 export function unitOf(text: string): number {
   const metres = METRES.get(text.toLowerCase());
   if (metres === undefined) throw NO_UNIT;
   return metres;
 }
 
-/** Longitude and latitude from args[at] on. */
-export function placeAt(args: Args, at: number): GeoPoint {
-  const place = { longitude: double(args[at]!), latitude: double(args[at + 1]!) };
-  if (isOnMap(place)) return place;
-  const pair = `${sixDigits(place.longitude)},${sixDigits(place.latitude)}`;
+/** Parses the longitude and latitude that start at args[at]. */
+export function parsePoint(args: Args, at: number): GeoPoint {
+  const point = { longitude: double(args[at]!), latitude: double(args[at + 1]!) };
+  if (isOnMap(point)) return point;
+  const pair = `${sixDigits(point.longitude)},${sixDigits(point.latitude)}`;
   throw new ErrorReply(`ERR invalid longitude,latitude pair ${pair}`);
 }
 
-/** As %f in C. */
+/** Formats a number like printf's %f. */
 function sixDigits(value: number): string {
   if (!Number.isFinite(value)) return value > 0 ? 'inf' : '-inf';
   const sign = Object.is(value, -0) ? '-' : '';
@@ -47,26 +46,26 @@ export interface Size {
   readonly width: number;
   /** Null for a circle, whose radius is `width`. */
   readonly height: number | null;
-  /** The unit of both, in metres. */
+  /** Metres per unit of `width` and `height`. */
   readonly unit: number;
 }
 
-/** A radius and its unit. */
-export function radiusAt(args: Args, at: number): Size {
+/** Parses `radius unit`. */
+export function parseRadius(args: Args, at: number): Size {
   const width = double(args[at]!, NO_RADIUS);
   if (width < 0) throw NEGATIVE_RADIUS;
   return { width, height: null, unit: unitOf(args[at + 1]!) };
 }
 
-/** Width, height and their unit. */
-export function boxAt(args: Args, at: number): Size {
+/** Parses `width height unit`. */
+export function parseBox(args: Args, at: number): Size {
   const width = double(args[at]!, NO_WIDTH);
   const height = double(args[at + 1]!, NO_HEIGHT);
   if (width < 0 || height < 0) throw NEGATIVE_SIDE;
   return { width, height, unit: unitOf(args[at + 2]!) };
 }
 
-/** With up to 17 decimals, as Redis 7.2 and Valkey write them. */
+/** Formats coordinates with up to 17 decimals, as Redis 7.2 and Valkey do. */
 export function coordinates({ longitude, latitude }: GeoPoint): Reply {
   return [longitude, latitude].map(
     (value) => new DoubleReply(value, value.toFixed(17).replace(/\.?0+$/, '')),

@@ -1,4 +1,4 @@
-// Geo commands. The members are those of a sorted set, whose scores are places (geohash.ts).
+// Geo commands. A geospatial index is a sorted set whose scores encode locations (geohash.ts).
 
 import { GEO_LEVEL } from '../../../base/feature-levels.js';
 import type { SortedSetValue } from '../../keyspace/sorted-set.js';
@@ -8,8 +8,8 @@ import { key } from '../key-specifications.js';
 import { zaddWith } from '../sorted-sets/sorted-sets.js';
 import { type Command, type CommandContext, rowsOf } from '../spec.js';
 import { readSortedSet } from '../typed-lookup.js';
-import { coordinates, placeAt, unitOf } from './arguments.js';
-import { distance, type GeoPoint, geohashText, placeOf, scoreOf } from './geohash.js';
+import { coordinates, parsePoint, unitOf } from './arguments.js';
+import { decodeScore, distance, type GeoPoint, geohashText, scoreOf } from './geohash.js';
 import { geoSearchCommands } from './search.js';
 
 type Args = readonly string[];
@@ -27,34 +27,38 @@ function geoadd(context: CommandContext, args: Args): Reply {
   if ((args.length - at) % 3 !== 0 || (options.has('nx') && options.has('xx'))) throw SYNTAX;
   const members: string[] = [];
   for (; at < args.length; at += 3) {
-    members.push(String(scoreOf(placeAt(args, at))), args[at + 2]!);
+    members.push(String(scoreOf(parsePoint(args, at))), args[at + 2]!);
   }
   return zadd(context, ['zadd', args[1]!, ...options, ...members]);
 }
 
-/** The place of each member in args[from] and behind it; null for one that does not exist. */
-function places(set: SortedSetValue | undefined, args: Args, from: number): (GeoPoint | null)[] {
+/** Returns the location of each member from args[from] on, or null for a missing member. */
+function memberPoints(
+  set: SortedSetValue | undefined,
+  args: Args,
+  from: number,
+): (GeoPoint | null)[] {
   return args.slice(from).map((member) => {
     const score = set?.score(member);
-    return score === undefined ? null : placeOf(score);
+    return score === undefined ? null : decodeScore(score);
   });
 }
 
 function geohash(context: CommandContext, args: Args): Reply {
-  const found = places(readSortedSet(context, args[1]!), args, 2);
-  return found.map((place) => (place === null ? null : geohashText(place)));
+  const found = memberPoints(readSortedSet(context, args[1]!), args, 2);
+  return found.map((point) => (point === null ? null : geohashText(point)));
 }
 
 function geopos(context: CommandContext, args: Args): Reply {
-  const found = places(readSortedSet(context, args[1]!), args, 2);
-  return found.map((place) => (place === null ? NULL_ARRAY : coordinates(place)));
+  const found = memberPoints(readSortedSet(context, args[1]!), args, 2);
+  return found.map((point) => (point === null ? NULL_ARRAY : coordinates(point)));
 }
 
 function geodist(context: CommandContext, args: Args): Reply {
   if (args.length > 5) throw SYNTAX;
   const unit = args.length > 4 ? unitOf(args[4]!) : 1;
   const set = readSortedSet(context, args[1]!);
-  const [from, to] = places(set, args.slice(0, 4), 2);
+  const [from, to] = memberPoints(set, args.slice(0, 4), 2);
   return from && to ? (distance(from, to) / unit).toFixed(4) : null;
 }
 

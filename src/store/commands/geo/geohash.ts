@@ -1,6 +1,6 @@
-// Places on the earth as scores of a sorted set. A score has 52 bits, those of latitude and
-// longitude in turn, so that places in one cell of a grid follow each other. The numbers and the
-// order of computing are those of Redis: distances agree with it in all digits that it shows.
+// Encodes locations as sorted set scores. A score interleaves 26 bits each of latitude and
+// longitude, so the points in one grid cell are adjacent. Constants and the order of operations
+// match Redis, so distances agree in every printed digit.
 
 import { arcSine, cosine, sine } from '../../../base/trigonometry.js';
 
@@ -10,7 +10,7 @@ export interface GeoPoint {
 }
 
 const LONGITUDE_MAX = 180;
-/** The limit of web maps; a geohash as text uses 90. */
+/** The latitude limit of Web Mercator. Geohash strings use 90 instead. */
 const LATITUDE_MAX = 85.05112878;
 /** Bits of each coordinate. */
 const BITS = 26;
@@ -24,7 +24,7 @@ export function isOnMap({ longitude, latitude }: GeoPoint): boolean {
   return Math.abs(longitude) <= LONGITUDE_MAX && Math.abs(latitude) <= LATITUDE_MAX;
 }
 
-/** Puts 16 bits at the even places of 32. */
+/** Spreads 16 bits over the even bit positions of a 32-bit word. */
 function spread(bits: number): number {
   let x = bits;
   x = (x | (x << 8)) & 0x00ff00ff;
@@ -33,7 +33,7 @@ function spread(bits: number): number {
   return (x | (x << 1)) & 0x55555555;
 }
 
-/** The opposite. */
+/** The inverse of `spread`. */
 function gather(bits: number): number {
   let x = bits & 0x55555555;
   x = (x | (x >> 1)) & 0x33333333;
@@ -42,14 +42,14 @@ function gather(bits: number): number {
   return (x | (x >> 8)) & 0x0000ffff;
 }
 
-/** The score of two coordinates of 26 bits, or 2^26 at the edge of the map. */
+/** Interleaves two 26-bit coordinates. At the edge of the map, a coordinate can be 2^26. */
 function join(row: number, column: number): number {
   const high = spread(row >> 13) + 2 * spread(column >> 13);
   const low = spread(row & 8191) + 2 * spread(column & 8191);
   return high * 2 ** BITS + low;
 }
 
-/** The number of a coordinate's interval, if the range up to `max` has 2^bits of them. */
+/** Divides [-max, max] into 2^bits intervals, and returns the index of the one with `value`. */
 function interval(value: number, max: number, bits: number): number {
   return Math.trunc(((value + max) / (max + max)) * 2 ** bits);
 }
@@ -65,8 +65,8 @@ function middle(at: number, max: number): number {
   return Math.max(-max, Math.min(max, (from + to) / 2));
 }
 
-/** The middle of the smallest cell that a score stands for; any score stands for one, as in C. */
-export function placeOf(score: number): GeoPoint {
+/** Decodes a score to the centre of its cell. Out-of-range scores convert as a C cast would. */
+export function decodeScore(score: number): GeoPoint {
   const isPlain = score >= 0 && score < 2 ** 53;
   const bits = isPlain ? Math.trunc(score) : Number(BigInt.asUintN(53, uint64(score)));
   const high = isPlain ? Math.floor(bits / 2 ** 32) : Number(uint64(score) >> 32n);
@@ -80,7 +80,7 @@ function uint64(score: number): bigint {
   return score > -(2 ** 63) ? BigInt.asUintN(64, BigInt(Math.trunc(score))) : 2n ** 63n;
 }
 
-/** Eleven characters, as geohash.org has them; the last one is always 0. */
+/** Returns the standard 11-character geohash, whose last character is always 0. */
 export function geohashText({ longitude, latitude }: GeoPoint): string {
   const row = interval(latitude, 90, BITS);
   const column = interval(longitude, LONGITUDE_MAX, BITS);
@@ -90,14 +90,14 @@ export function geohashText({ longitude, latitude }: GeoPoint): string {
   return text;
 }
 
-function northward(latitude: number, other: number): number {
+function latitudeDistance(latitude: number, other: number): number {
   return EARTH_RADIUS * Math.abs(other * RADIANS - latitude * RADIANS);
 }
 
-/** In metres, along the surface of a sphere. */
+/** Great-circle distance in metres. */
 export function distance(a: GeoPoint, b: GeoPoint): number {
   const v = sine((b.longitude * RADIANS - a.longitude * RADIANS) / 2);
-  if (v === 0) return northward(a.latitude, b.latitude);
+  if (v === 0) return latitudeDistance(a.latitude, b.latitude);
   const from = a.latitude * RADIANS;
   const to = b.latitude * RADIANS;
   const u = sine((to - from) / 2);
@@ -112,14 +112,14 @@ export interface Area {
 }
 
 /** The distance of a place from the centre of an area; null if it is outside. */
-export function distanceWithin({ centre, width, height }: Area, place: GeoPoint): number | null {
+export function distanceWithin({ centre, width, height }: Area, point: GeoPoint): number | null {
   if (height === null) {
-    const found = distance(centre, place);
+    const found = distance(centre, point);
     return found > width ? null : found;
   }
-  if (northward(place.latitude, centre.latitude) > height / 2) return null;
-  const across = distance(place, { longitude: centre.longitude, latitude: place.latitude });
-  return across > width / 2 ? null : distance(centre, place);
+  if (latitudeDistance(point.latitude, centre.latitude) > height / 2) return null;
+  const across = distance(point, { longitude: centre.longitude, latitude: point.latitude });
+  return across > width / 2 ? null : distance(centre, point);
 }
 
 /** A cell of the grid with 2^step rows and columns. */
@@ -129,7 +129,7 @@ interface Cell {
   readonly column: number;
 }
 
-/** The range of scores in a cell: from the first to before the second. */
+/** The half-open range of the scores in a cell. */
 export type ScoreRange = readonly [from: number, to: number];
 
 function scoresIn({ step, row, column }: Cell): ScoreRange {
@@ -138,7 +138,7 @@ function scoresIn({ step, row, column }: Cell): ScoreRange {
   return [from, from + unit * unit];
 }
 
-/** The step whose cells are about as large as a radius in metres. */
+/** Picks the grid precision whose cells are about as large as `radius`, in metres. */
 function stepFor(radius: number, latitude: number): number {
   if (radius === 0) return BITS;
   let step = -1;
@@ -175,9 +175,7 @@ function edges(at: number, max: number, step: number): readonly [from: number, t
   return [-max + (at / size) * 2 * max, -max + ((at + 1) / size) * 2 * max];
 }
 
-/**
- * North, south, east, west and the four between them, in the order in which Redis looks at them.
- */
+/** Offsets of a cell and its eight neighbours, in the order that Redis searches them. */
 const DIRECTIONS = [
   [0, 0] as const,
   [1, 0] as const,
@@ -190,13 +188,13 @@ const DIRECTIONS = [
   [-1, -1] as const,
 ];
 
-/** Cells that cover an area: that of its centre and those around it that the area reaches. */
+/** Returns the score ranges of the centre cell and of the neighbours that overlap the area. */
 export function rangesFor(area: Area): ScoreRange[] {
   const { centre, width, height } = area;
   const radius = height === null ? width : Math.sqrt((width / 2) ** 2 + (height / 2) ** 2);
   const bounds = boundsOf(area);
   let step = stepFor(radius, centre.latitude);
-  if (step > 1 && !reaches(centre, bounds, step)) step--;
+  if (step > 1 && !coversBounds(centre, bounds, step)) step--;
   const home = cellAt(centre, step);
   const [south, north] = edges(home.row, LATITUDE_MAX, step);
   const [west, east] = edges(home.column, LONGITUDE_MAX, step);
@@ -210,7 +208,7 @@ export function rangesFor(area: Area): ScoreRange[] {
         (right > 0 && east > bounds.east));
     if (isOutside) continue;
     const range = scoresIn(neighbour(home, up, right));
-    // Of a large area, neighbours can be the same cell.
+    // In a very large area, two neighbours can be the same cell.
     if (ranges.length < 2 || ranges.at(-1)![0] !== range[0]) ranges.push(range);
   }
   return ranges;
@@ -222,15 +220,19 @@ function cellAt({ longitude, latitude }: GeoPoint, step: number): Cell {
   return { step, row, column: Math.min(last, interval(longitude, LONGITUDE_MAX, step)) };
 }
 
-/** Beyond the edge of the map is the other side. */
+/** Wraps around at the edges of the map. */
 function neighbour({ step, row, column }: Cell, up: number, right: number): Cell {
   const size = 2 ** step;
   return { step, row: (row + up + size) % size, column: (column + right + size) % size };
 }
 
-/** Whether the cells around that of a place reach as far as the bounds. */
-function reaches(place: GeoPoint, { west, east, south, north }: Bounds, step: number): boolean {
-  const home = cellAt(place, step);
+/** Whether the point's cell and its neighbours cover the bounding box. */
+function coversBounds(
+  point: GeoPoint,
+  { west, east, south, north }: Bounds,
+  step: number,
+): boolean {
+  const home = cellAt(point, step);
   const above = neighbour(home, 1, 0);
   const below = neighbour(home, -1, 0);
   const right = neighbour(home, 0, 1);

@@ -1,4 +1,4 @@
-// GEOSEARCH, GEORADIUS and their relatives: the members in an area around a place.
+// GEOSEARCH, GEORADIUS and their variants, which find the members within a circle or box.
 
 import { GEO_LEVEL } from '../../../base/feature-levels.js';
 import { SortedSetValue } from '../../keyspace/sorted-set.js';
@@ -10,8 +10,8 @@ import { SYNTAX } from '../errors.js';
 import { type KeySpecification, key, optionKey } from '../key-specifications.js';
 import { type Command, type CommandContext, type Run, rowsOf } from '../spec.js';
 import { readSortedSet } from '../typed-lookup.js';
-import { boxAt, coordinates, placeAt, radiusAt, type Size } from './arguments.js';
-import { type Area, distanceWithin, type GeoPoint, placeOf, rangesFor } from './geohash.js';
+import { coordinates, parseBox, parsePoint, parseRadius, type Size } from './arguments.js';
+import { type Area, decodeScore, distanceWithin, type GeoPoint, rangesFor } from './geohash.js';
 
 type Args = readonly string[];
 
@@ -19,14 +19,14 @@ const NO_MEMBER = new ErrorReply('ERR could not decode requested zset member');
 const NO_COUNT = new ErrorReply('ERR COUNT must be > 0');
 const ANY_NEEDS_COUNT = new ErrorReply('ERR the ANY argument requires COUNT argument');
 
-/** What the command determines. */
-interface Form {
-  /** The argument that is the key. */
+/** How the syntax differs between the search commands. */
+interface SearchVariant {
+  /** Index of the key argument. */
   readonly keyAt: number;
-  /** What stands before the options: longitude and latitude, a member, or nothing (GEOSEARCH). */
+  /** How the centre is given: as coordinates, as a member, or in an option (GEOSEARCH). */
   readonly centre: 'place' | 'member' | 'option';
   /** STORE or STOREDIST may be given. */
-  readonly maySave: boolean;
+  readonly allowsStore: boolean;
 }
 
 interface Search {
@@ -37,26 +37,26 @@ interface Search {
   readonly with: Set<string>;
   any: boolean;
   order: '' | 'asc' | 'desc';
-  /** 0 for all. */
+  /** The COUNT option; 0 means unlimited. */
   count: number;
   destination: string | null;
   savesDistance: boolean;
 }
 
-interface Found {
+interface Match {
   readonly member: string;
   readonly score: number;
-  readonly place: GeoPoint;
+  readonly point: GeoPoint;
   readonly distance: number;
 }
 
-function memberPlace(set: SortedSetValue, member: string): GeoPoint {
+function memberPoint(set: SortedSetValue, member: string): GeoPoint {
   const score = set.score(member);
   if (score === undefined) throw NO_MEMBER;
-  return placeOf(score);
+  return decodeScore(score);
 }
 
-/** Options with arguments. They return how many these are; 0 if the option has no place here. */
+/** Option parsers. Each returns the number of arguments consumed, or 0 on a conflict. */
 const OPTIONS: Readonly<
   Record<string, (search: Search, args: Args, at: number, set?: SortedSetValue) => number>
 > = {
@@ -67,22 +67,22 @@ const OPTIONS: Readonly<
   },
   frommember: (search, args, at, set) => {
     if (search.given.has('fromlonlat')) return 0;
-    if (set !== undefined) search.centre = memberPlace(set, args[at + 1]!);
+    if (set !== undefined) search.centre = memberPoint(set, args[at + 1]!);
     return 1;
   },
   fromlonlat: (search, args, at) => {
     if (search.given.has('frommember')) return 0;
-    search.centre = placeAt(args, at + 1);
+    search.centre = parsePoint(args, at + 1);
     return 2;
   },
   byradius: (search, args, at) => {
     if (search.given.has('bybox')) return 0;
-    search.size = radiusAt(args, at + 1);
+    search.size = parseRadius(args, at + 1);
     return 2;
   },
   bybox: (search, args, at) => {
     if (search.given.has('byradius')) return 0;
-    search.size = boxAt(args, at + 1);
+    search.size = parseBox(args, at + 1);
     return 3;
   },
   store: (search, args, at) => {
@@ -112,18 +112,18 @@ function readOption(
   search: Search,
   args: Args,
   at: number,
-  { centre, maySave }: Form,
+  { centre, allowsStore }: SearchVariant,
   set: SortedSetValue | undefined,
 ): number {
   const word = args[at]!.toLowerCase();
   if (FLAGS.has(word)) search.with.add(word);
   else if (word === 'any') search.any = true;
   else if (word === 'asc' || word === 'desc') search.order = word;
-  else if (word === 'storedist' && centre === 'option' && maySave) search.savesDistance = true;
+  else if (word === 'storedist' && centre === 'option' && allowsStore) search.savesDistance = true;
   else {
     const isStore = word === 'store' || word === 'storedist';
     const isSearch = /^(?:from|by)/.test(word);
-    const isKnown = isStore ? maySave && centre !== 'option' : !isSearch || centre === 'option';
+    const isKnown = isStore ? allowsStore && centre !== 'option' : !isSearch || centre === 'option';
     if (!isKnown || !Object.hasOwn(OPTIONS, word)) throw SYNTAX;
     if (at + ARGUMENTS[word]! >= args.length) throw SYNTAX;
     const taken = OPTIONS[word]!(search, args, at, set);
@@ -134,7 +134,7 @@ function readOption(
   return 0;
 }
 
-function parse(args: Args, form: Form, set: SortedSetValue | undefined): Search {
+function parse(args: Args, form: SearchVariant, set: SortedSetValue | undefined): Search {
   const search: Search = {
     centre: null,
     size: null,
@@ -148,16 +148,16 @@ function parse(args: Args, form: Form, set: SortedSetValue | undefined): Search 
   };
   let at = form.keyAt + 1;
   if (form.centre === 'place') {
-    search.centre = placeAt(args, at);
-    search.size = radiusAt(args, at + 2);
+    search.centre = parsePoint(args, at);
+    search.size = parseRadius(args, at + 2);
     at += 4;
   } else if (form.centre === 'member') {
     if (set !== undefined) {
-      search.centre = memberPlace(set, args[at]!);
-      search.size = radiusAt(args, at + 1);
+      search.centre = memberPoint(set, args[at]!);
+      search.size = parseRadius(args, at + 1);
     }
     at += 3;
-  } else if (form.maySave) {
+  } else if (form.allowsStore) {
     search.destination = args[1]!;
   }
   for (; at < args.length; at++) at += readOption(search, args, at, form, set);
@@ -166,7 +166,11 @@ function parse(args: Args, form: Form, set: SortedSetValue | undefined): Search 
   return search;
 }
 
-function check({ destination, given, with: shown, any, count }: Search, form: Form, name: string) {
+function check(
+  { destination, given, with: shown, any, count }: Search,
+  form: SearchVariant,
+  name: string,
+) {
   const isSearch = form.centre === 'option';
   if (destination !== null && shown.size > 0) {
     const what = isSearch ? 'GEOSEARCHSTORE' : 'STORE option in GEORADIUS';
@@ -185,9 +189,9 @@ function check({ destination, given, with: shown, any, count }: Search, form: Fo
   if (any && count === 0) throw ANY_NEEDS_COUNT;
 }
 
-/** The members in an area; with `limit` > 0 the first that are found. */
-function membersIn(set: SortedSetValue, area: Area, limit: number): Found[] {
-  const found: Found[] = [];
+/** Returns the members in an area. A positive `limit` stops the search after that many. */
+function membersIn(set: SortedSetValue, area: Area, limit: number): Match[] {
+  const found: Match[] = [];
   for (const [from, to] of rangesFor(area)) {
     const members: string[] = [];
     const scores: number[] = [];
@@ -195,16 +199,16 @@ function membersIn(set: SortedSetValue, area: Area, limit: number): Found[] {
     countLookups(members.length);
     for (let i = 0; i < members.length; i++) {
       if (limit > 0 && found.length >= limit) return found;
-      const place = placeOf(scores[i]!);
-      const distance = distanceWithin(area, place);
+      const point = decodeScore(scores[i]!);
+      const distance = distanceWithin(area, point);
       if (distance === null) continue;
-      found.push({ member: members[i]!, score: scores[i]!, place, distance });
+      found.push({ member: members[i]!, score: scores[i]!, point, distance });
     }
   }
   return found;
 }
 
-function searchWith(form: Form): Run {
+function searchWith(form: SearchVariant): Run {
   return (context, args) => {
     const set = readSortedSet(context, args[form.keyAt]!);
     const search = parse(args, form, set);
@@ -220,28 +224,28 @@ function searchWith(form: Form): Run {
   };
 }
 
-function run(set: SortedSetValue, { centre, size, any, count }: Search): Found[] {
+function run(set: SortedSetValue, { centre, size, any, count }: Search): Match[] {
   const { width, height, unit } = size!;
   const area = { centre: centre!, width: width * unit, height: height && height * unit };
   return membersIn(set, area, any ? count : 0);
 }
 
-function shown({ member, score, place, distance }: Found, { with: facts, size }: Search): Reply {
+function shown({ member, score, point, distance }: Match, { with: facts, size }: Search): Reply {
   if (facts.size === 0) return member;
   const items: Reply[] = [member];
   if (facts.has('withdist')) items.push((distance / size!.unit).toFixed(4));
   // The score of a member that GEOADD did not add can have a fraction.
   if (facts.has('withhash')) items.push(Math.trunc(score));
-  if (facts.has('withcoord')) items.push(coordinates(place));
+  if (facts.has('withcoord')) items.push(coordinates(point));
   return items;
 }
 
 function save(
   context: CommandContext,
   destination: string,
-  found: readonly Found[],
+  found: readonly Match[],
   { savesDistance, size }: Search,
-  { centre }: Form,
+  { centre }: SearchVariant,
 ): Reply {
   const result = new SortedSetValue(context.keyspace.limits);
   for (const { member, score, distance } of found) {
@@ -251,13 +255,13 @@ function save(
   return store(context, destination, result, event);
 }
 
-/** The last key behind STORE or STOREDIST among the options from args[from] on. */
-function savedKeys(from: number): readonly KeySpecification[] {
-  const last = savedKey(from);
+/** Key specs for STORE and STOREDIST, searched from args[from] on. The last option wins. */
+function storeKeySpecs(from: number): readonly KeySpecification[] {
+  const last = findStoreKey(from);
   return [optionKey(from, 'OW update', 'STORE', last), optionKey(from, 'OW update', 'STOREDIST')];
 }
 
-function savedKey(from: number): (args: Args) => readonly number[] {
+function findStoreKey(from: number): (args: Args) => readonly number[] {
   return (args) => {
     let found = 0;
     for (let at = from; at < args.length - 1; at++) {
@@ -268,9 +272,9 @@ function savedKey(from: number): (args: Args) => readonly number[] {
 }
 
 const row = rowsOf('geo');
-const PLACE = { keyAt: 1, centre: 'place', maySave: true } as const;
-const MEMBER = { keyAt: 1, centre: 'member', maySave: true } as const;
-const SEARCH = { keyAt: 1, centre: 'option', maySave: false } as const;
+const PLACE = { keyAt: 1, centre: 'place', allowsStore: true } as const;
+const MEMBER = { keyAt: 1, centre: 'member', allowsStore: true } as const;
+const SEARCH = { keyAt: 1, centre: 'option', allowsStore: false } as const;
 const COST = 'O(N+log(M)), N members in the area';
 
 export const geoSearchCommands: readonly Command[] = [
@@ -284,7 +288,7 @@ export const geoSearchCommands: readonly Command[] = [
     'geosearchstore',
     -8,
     ['write', 'denyoom'],
-    searchWith({ ...SEARCH, keyAt: 2, maySave: true }),
+    searchWith({ ...SEARCH, keyAt: 2, allowsStore: true }),
     {
       keys: [key(1, 'OW update'), key(2, 'RO access')],
       level: GEO_LEVEL,
@@ -292,21 +296,21 @@ export const geoSearchCommands: readonly Command[] = [
     },
   ),
   row('georadius', -6, ['write', 'denyoom'], searchWith(PLACE), {
-    keys: [key(1, 'RO access'), ...savedKeys(6)],
+    keys: [key(1, 'RO access'), ...storeKeySpecs(6)],
     level: GEO_LEVEL,
     docs: ['3.2.0', COST, 'Returns or stores the members near a location.'],
   }),
-  row('georadius_ro', -6, ['readonly'], searchWith({ ...PLACE, maySave: false }), {
+  row('georadius_ro', -6, ['readonly'], searchWith({ ...PLACE, allowsStore: false }), {
     keys: [key(1, 'RO access')],
     level: GEO_LEVEL,
     docs: ['3.2.10', COST, 'Returns the members near a location.'],
   }),
   row('georadiusbymember', -5, ['write', 'denyoom'], searchWith(MEMBER), {
-    keys: [key(1, 'RO access'), ...savedKeys(5)],
+    keys: [key(1, 'RO access'), ...storeKeySpecs(5)],
     level: GEO_LEVEL,
     docs: ['3.2.0', COST, 'Returns or stores the members near a given member.'],
   }),
-  row('georadiusbymember_ro', -5, ['readonly'], searchWith({ ...MEMBER, maySave: false }), {
+  row('georadiusbymember_ro', -5, ['readonly'], searchWith({ ...MEMBER, allowsStore: false }), {
     keys: [key(1, 'RO access')],
     level: GEO_LEVEL,
     docs: ['3.2.10', COST, 'Returns the members near a given member.'],

@@ -1,5 +1,5 @@
-// `FIELDS numfields field [field ...]` in the commands of hash fields that expire, and the options
-// around it. Error texts are those of Redis 8, which takes FIELDS before and after options.
+// Parses `FIELDS numfields field [field ...]` and the other options of the hash field expiry
+// commands. As in Redis 8, FIELDS may come before or after the options.
 
 import { ErrorReply } from '../../resp/reply.js';
 import { integer } from '../arguments.js';
@@ -12,7 +12,7 @@ const NO_FIELDS = new ErrorReply(
   'ERR Mandatory argument FIELDS is missing or not at the right position',
 );
 const NOT_POSITIVE_COUNT = new ErrorReply('ERR Number of fields must be a positive integer');
-const OTHER_COUNT = new ErrorReply(
+const COUNT_MISMATCH = new ErrorReply(
   'ERR The `numfields` parameter must match the number of arguments',
 );
 const REPEATED = new ErrorReply('ERR FIELDS keyword specified multiple times');
@@ -23,23 +23,20 @@ export function onlyFields(args: Args): readonly string[] {
   if (args[2]!.toUpperCase() !== 'FIELDS') throw NO_FIELDS;
   const count = integer(args[3]!, NOT_POSITIVE_COUNT);
   if (count < 1) throw NOT_POSITIVE_COUNT;
-  if (count !== args.length - 4) throw OTHER_COUNT;
+  if (count !== args.length - 4) throw COUNT_MISMATCH;
   return args.slice(4);
 }
 
 export interface FieldSyntax {
   /** Arguments for each field: 2 if its value follows. */
   readonly step: 1 | 2;
-  /** What is thrown if the number of fields is none. */
+  /** The error for an invalid numfields. */
   readonly badCount: ErrorReply;
-  /**
-   * Takes an option, whose argument is args[at + 1]; returns how many arguments it has, -1 if
-   * unknown.
-   */
+  /** Parses the option at args[at]. Returns its argument count, or -1 if it is unknown. */
   readonly option: (word: string, at: number) => number;
 }
 
-/** The fields, with their values if these follow, among options from args[from] on. */
+/** Parses the options from args[from] on, and returns the FIELDS list, including any values. */
 export function fieldsAmongOptions(
   args: Args,
   from: number,
@@ -67,7 +64,7 @@ export function fieldsAmongOptions(
   return fields;
 }
 
-/** The Unix times among these options; a field may be called `exat` too. */
+/** Finds EXAT and PXAT timestamps. Skips the field list, since a field may be named `exat`. */
 export function timesAmongOptions(from: number, step: 1 | 2): ClientTimes {
   return (args) => {
     const places: [number, 1 | 1000][] = [];

@@ -1,57 +1,57 @@
-// What followers are told of hashes with fields that expire. Redis and Valkey dump them in
-// different ways, so they get commands that both have.
+// Propagates hashes with expiring fields to Redis replicas. Redis and Valkey use different DUMP
+// formats for them, so replicas get commands that both support.
 
 import { HashValue } from '../../keyspace/hash.js';
-import type { CommandContext, Effects, Tell } from '../spec.js';
+import type { CommandContext, Effects, Propagate } from '../spec.js';
 
-/** The fields behind FIELDS as they are now. `step`: 2 if their values are among the arguments. */
+/** Propagates the current state of the FIELDS list. `step` is 2 if the list includes values. */
 export function asFields(step: 1 | 2): Effects {
-  return ({ context, args }, tell) => {
+  return ({ context, args }, propagate) => {
     const at = args.findIndex((word, place) => place > 1 && word.toUpperCase() === 'FIELDS');
     const all = args.slice(at + 2, at + 2 + step * Number(args[at + 1]));
-    tellFields(
+    propagateFields(
       context,
       args[1]!,
       all.filter((_, place) => place % step === 0),
       step === 2,
-      tell,
+      propagate,
     );
   };
 }
 
-/** The field that a command has calculated. */
-export const asField: Effects = ({ context, args }, tell) => {
-  tellFields(context, args[1]!, [args[2]!], true, tell);
+/** Propagates the current state of the field args[2]. */
+export const asField: Effects = ({ context, args }, propagate) => {
+  propagateFields(context, args[1]!, [args[2]!], true, propagate);
 };
 
-function tellFields(
+function propagateFields(
   { db, now }: CommandContext,
   key: string,
   fields: readonly string[],
   areSet: boolean,
-  tell: Tell,
+  propagate: Propagate,
 ): void {
   const value = db.peek(key, now);
   const hash = value instanceof HashValue ? value : null;
   const gone = fields.filter((field) => hash === null || !hash.has(field));
-  if (gone.length > 0) tell(['HDEL', key, ...gone]);
+  if (gone.length > 0) propagate(['HDEL', key, ...gone]);
   for (const field of fields) {
     if (gone.includes(field)) continue;
-    if (areSet) tell(['HSET', key, field, hash!.get(field)!]);
+    if (areSet) propagate(['HSET', key, field, hash!.get(field)!]);
     const at = hash!.expireAt(field);
-    if (at > 0) tell(['HPEXPIREAT', key, String(at), 'FIELDS', '1', field]);
-    else if (!areSet) tell(['HPERSIST', key, 'FIELDS', '1', field]);
+    if (at > 0) propagate(['HPEXPIREAT', key, String(at), 'FIELDS', '1', field]);
+    else if (!areSet) propagate(['HPERSIST', key, 'FIELDS', '1', field]);
   }
 }
 
-/** A whole hash, whose key does not exist any more. */
-export function tellHash(key: string, hash: HashValue, tell: Tell): void {
+/** Propagates a whole hash. The caller must have propagated a DEL of the key. */
+export function propagateHash(key: string, hash: HashValue, propagate: Propagate): void {
   const items = hash.toArray();
   for (let at = 0; at < items.length; at += 2) {
     const field = items[at]!;
     const value = items[at + 1]!;
-    tell(['HSET', key, field, value]);
+    propagate(['HSET', key, field, value]);
     const expireAt = hash.expireAt(field);
-    if (expireAt > 0) tell(['HPEXPIREAT', key, String(expireAt), 'FIELDS', '1', field]);
+    if (expireAt > 0) propagate(['HPEXPIREAT', key, String(expireAt), 'FIELDS', '1', field]);
   }
 }

@@ -24,10 +24,10 @@ const BAD_COUNT = new ErrorReply('ERR invalid number of fields');
 const MANY_CONDITIONS = new ErrorReply('ERR Multiple condition flags specified');
 const FNX_AND_FXX = new ErrorReply('ERR Only one of FXX or FNX arguments can be specified');
 
-/** Later times have no place in the files of Redis. */
+/** The latest field expiry that Redis's RDB format can store. */
 const TIME_MAX = 2 ** 46 - 1;
 
-/** When fields expire, in ms since 1970. */
+/** Parses a field expiry argument as Unix time in ms. */
 function fieldDeadline(name: string, text: string, unit: TimeUnit, base: number): number {
   if (int64(text) < 0) throw NEGATIVE_TIME;
   const at = deadline(name, text, unit, base);
@@ -63,26 +63,26 @@ function expire(name: string, unit: TimeUnit, relative: boolean) {
   };
 }
 
-/** A field whose time is past goes at once. */
+/** Deletes the field if the expiry is in the past. */
 function setExpiry(hash: HashValue, field: string, at: number, now: number): void {
   if (at <= now) hash.delete(field);
   else hash.setExpireAt(field, at);
 }
 
 /** Replies with a number for each field: -2 if it does not exist, -1 if it does not expire. */
-function show(unit: TimeUnit, shown: (at: number, context: CommandContext) => number) {
+function ttlCommand(unit: TimeUnit, reportedTime: (at: number, context: CommandContext) => number) {
   return (context: CommandContext, args: Args): Reply => {
     const hash = readHash(context, args[1]!);
     return onlyFields(args).map((field) => {
       const at = hash?.expireAt(field) ?? -1;
       if (at <= 0) return at - 1;
-      return Math.ceil(Math.max(0, shown(at, context)) / unit);
+      return Math.ceil(Math.max(0, reportedTime(at, context)) / unit);
     });
   };
 }
 
 const remaining = (at: number, context: CommandContext): number => at - context.clock;
-const moment = (at: number, context: CommandContext): number => at + context.clocksAhead;
+const expiryTimestamp = (at: number, context: CommandContext): number => at + context.clocksAhead;
 
 function hpersist(context: CommandContext, args: Args): Reply {
   const hash = editHash(context, args[1]!);
@@ -104,7 +104,7 @@ const EXPIRY_WORDS = new Map<string, { unit: TimeUnit; relative: boolean }>([
 
 /** The options of HSETEX and HGETEX. */
 class FieldOptions {
-  /** '', one of EXPIRY_WORDS, or `other`. */
+  /** The expiry option that was given: EX, PX, EXAT, PXAT, KEEPTTL, PERSIST, or '' for none. */
   expiry = '';
   at = 0;
   condition = '';
@@ -112,22 +112,22 @@ class FieldOptions {
   readonly #name: string;
   readonly #args: Args;
   /** KEEPTTL or PERSIST. */
-  readonly #other: string;
+  readonly #untimedOption: string;
   readonly #now: number;
 
-  constructor(name: string, args: Args, other: string, now: number) {
+  constructor(name: string, args: Args, untimedOption: string, now: number) {
     this.#name = name;
     this.#args = args;
-    this.#other = other;
+    this.#untimedOption = untimedOption;
     this.#now = now;
   }
 
   take(word: string, at: number): number {
     const time = EXPIRY_WORDS.get(word);
-    if (time !== undefined || word === this.#other) {
+    if (time !== undefined || word === this.#untimedOption) {
       if (this.expiry !== '') {
         throw new ErrorReply(
-          `ERR Only one of EX, PX, EXAT, PXAT or ${this.#other} arguments can be specified`,
+          `ERR Only one of EX, PX, EXAT, PXAT or ${this.#untimedOption} arguments can be specified`,
         );
       }
       this.expiry = word;
@@ -137,7 +137,7 @@ class FieldOptions {
       this.at = fieldDeadline(this.#name, text, time.unit, time.relative ? this.#now : 0);
       return 1;
     }
-    if (this.#other !== 'KEEPTTL') return -1;
+    if (this.#untimedOption !== 'KEEPTTL') return -1;
     if (word === 'FNX' || word === 'FXX') {
       if (this.condition !== '') throw FNX_AND_FXX;
       this.condition = word;
@@ -148,7 +148,7 @@ class FieldOptions {
     return 0;
   }
 
-  /** Whether a field, or the key, is as its condition wants it. */
+  /** Evaluates an NX, XX, FNX or FXX condition. */
   static allows(condition: string, exists: boolean): boolean {
     return condition === '' || condition.endsWith('XX') === exists;
   }
@@ -238,7 +238,7 @@ function expireRow(
   });
 }
 
-function showRow(name: string, run: Command['run'], tips: string[], summary: string): Command {
+function ttlRow(name: string, run: Command['run'], tips: string[], summary: string): Command {
   return row(name, -5, ['readonly', 'fast'], run, {
     keys: [key(1, 'RO access')],
     level: FIELD_EXPIRY_LEVEL,
@@ -247,17 +247,37 @@ function showRow(name: string, run: Command['run'], tips: string[], summary: str
   });
 }
 
-const VARIES = ['nondeterministic_output'];
+const NONDETERMINISTIC = ['nondeterministic_output'];
 
 export const fieldExpiryCommands: readonly Command[] = [
   expireRow('hexpire', 1000, null, 'Makes fields expire after some seconds.'),
   expireRow('hpexpire', 1, null, 'Makes fields expire after some milliseconds.'),
   expireRow('hexpireat', 1000, timeAt(2, 1000), 'Makes fields expire at a Unix time in seconds.'),
   expireRow('hpexpireat', 1, timeAt(2, 1), 'Makes fields expire at a Unix time in milliseconds.'),
-  showRow('httl', show(1000, remaining), VARIES, 'Returns the seconds until fields expire.'),
-  showRow('hpttl', show(1, remaining), VARIES, 'Returns the milliseconds until fields expire.'),
-  showRow('hexpiretime', show(1000, moment), [], 'Returns when fields expire, in seconds.'),
-  showRow('hpexpiretime', show(1, moment), [], 'Returns when fields expire, in milliseconds.'),
+  ttlRow(
+    'httl',
+    ttlCommand(1000, remaining),
+    NONDETERMINISTIC,
+    'Returns the seconds until fields expire.',
+  ),
+  ttlRow(
+    'hpttl',
+    ttlCommand(1, remaining),
+    NONDETERMINISTIC,
+    'Returns the milliseconds until fields expire.',
+  ),
+  ttlRow(
+    'hexpiretime',
+    ttlCommand(1000, expiryTimestamp),
+    [],
+    'Returns when fields expire, in seconds.',
+  ),
+  ttlRow(
+    'hpexpiretime',
+    ttlCommand(1, expiryTimestamp),
+    [],
+    'Returns when fields expire, in milliseconds.',
+  ),
   row('hpersist', -5, ['write', 'fast'], hpersist, {
     keys: [key(1, 'RW update')],
     level: FIELD_EXPIRY_LEVEL,

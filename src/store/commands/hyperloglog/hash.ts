@@ -1,4 +1,4 @@
-// MurmurHash64A of an element, in two halves: bigint would be ten times as slow.
+// MurmurHash64A, computed in two 32-bit halves because bigint would be ten times slower.
 
 /** The multiplier, 0xc6a4a7935bd1e995. */
 const M_HIGH = 0xc6a4a793;
@@ -26,7 +26,7 @@ function multiply(h: number, l: number): void {
   high = ((carried % 2 ** 32) + Math.imul(l, M_HIGH) + Math.imul(h, M_LOW)) | 0;
 }
 
-/** Four characters of a text, the first one lowest; characters past its end are 0. */
+/** Reads four bytes as a little-endian word, padding with zeros past the end. */
 function word(text: string, at: number): number {
   const { length } = text;
   let result = 0;

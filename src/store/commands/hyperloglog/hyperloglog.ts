@@ -1,7 +1,5 @@
-// HyperLogLog commands: about how many different elements there were. A value is a string with the
-// bytes that Redis would have.
-// DIVERGES: a damaged value stays as it is. PFCOUNT does not store the count in the string, since a
-// read changes nothing.
+// HyperLogLog commands. A sketch is a string with the same bytes as in Redis.
+// DIVERGES: a corrupt value is never modified, and PFCOUNT, as a read, does not cache its count.
 
 import { HYPERLOGLOG_LEVEL } from '../../../base/feature-levels.js';
 import { narrow } from '../../../base/numbers.js';
@@ -25,7 +23,7 @@ function read(context: CommandContext, key: string): Registers | null {
   return value === undefined ? null : new Registers(bytesOf(value));
 }
 
-/** To be stored with `keep`. */
+/** Returns a mutable copy of the sketch. `save` stores it. */
 function edit(context: CommandContext, key: string): Registers | null {
   const value = editString(context, key);
   return value === undefined
@@ -33,7 +31,7 @@ function edit(context: CommandContext, key: string): Registers | null {
     : new Registers(value instanceof RawString ? Buffer.from(value.view()) : bytesOf(value));
 }
 
-function keep(context: CommandContext, key: string, registers: Registers): void {
+function save(context: CommandContext, key: string, registers: Registers): void {
   context.db.update(key, registers.bytes.latin1Slice(), 'pfadd');
 }
 
@@ -47,7 +45,7 @@ function pfadd(context: CommandContext, args: Args): Reply {
   }
   if (!changed) return 0;
   registers.dropCachedCount();
-  keep(context, args[1]!, registers);
+  save(context, args[1]!, registers);
   return 1;
 }
 
@@ -85,11 +83,11 @@ function pfmerge(context: CommandContext, args: Args): Reply {
     if (merged[i] !== 0) registers.raise(i, merged[i]!, sparseSketchBytes);
   }
   registers.dropCachedCount();
-  keep(context, args[1]!, registers);
+  save(context, args[1]!, registers);
   return OK;
 }
 
-/** Shows and changes the form of a value, for tests. */
+/** Inspects or converts a sketch's encoding, for tests. */
 function pfdebug(context: CommandContext, args: Args): Reply {
   const registers = edit(context, args[2]!);
   if (registers === null) return NO_KEY;
@@ -117,7 +115,7 @@ function decoded(registers: Registers): string {
   return runs.join(' ');
 }
 
-/** Compares the two forms after the same elements. */
+/** Checks that the sparse and dense encodings give the same estimate. */
 function pfselftest(): Reply {
   const sparse = new Registers();
   const dense = new Registers();

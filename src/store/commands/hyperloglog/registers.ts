@@ -1,6 +1,6 @@
-// HyperLogLog as Redis stores it in a string: 16,384 registers of 6 bits behind a header. Few
-// different elements take the sparse form, runs of equal registers; it must be built step by step
-// as Redis builds it, so that the bytes are the same.
+// Redis's HyperLogLog format: a header and 16,384 registers of 6 bits. Small sketches use the
+// sparse, run-length encoding. Updates must follow the same steps as in Redis to produce the same
+// bytes.
 //
 //   HYLL, u8 form, 3 bytes 0, u64 cached count (the highest bit set: none), registers
 //
@@ -12,7 +12,7 @@ import { elementHash, hashHigh, hashLow } from './hash.js';
 
 export const REGISTERS = 16_384;
 const INDEX_BITS = 14;
-/** The most zeros in a row that a hash can have behind the index. */
+/** The longest possible run of zero bits in a hash, after the register index is removed. */
 const RUN_MAX = 64 - INDEX_BITS;
 const HEADER_BYTES = 16;
 const FORM_AT = 4;
@@ -29,9 +29,8 @@ const SHORT_ZEROS_MAX = 64;
 const NOT_SKETCH = new ErrorReply('WRONGTYPE Key is not a valid HyperLogLog string value.');
 const CORRUPT = new ErrorReply('INVALIDOBJ Corrupted HLL object detected');
 
-/** What is at a place of the sparse form. */
+/** One run of equal registers in the sparse encoding. */
 interface Run {
-  /** 0 for zeros. */
   readonly value: number;
   readonly length: number;
   readonly bytes: 1 | 2;
@@ -39,7 +38,7 @@ interface Run {
 
 export class Registers {
   #bytes: Buffer;
-  /** Where the search for a higher register of the sparse form may begin. */
+  /** Byte offset at which the search resumes if sparse registers are set in ascending order. */
   #start = HEADER_BYTES;
   #startIndex = 0;
   #lastIndex = -1;
@@ -61,7 +60,7 @@ export class Registers {
     return this.#bytes[FORM_AT] === SPARSE;
   }
 
-  /** Takes an element into account; true when a register has changed. `sparseMax`: in bytes. */
+  /** Adds an element, and returns true if a register changed. `sparseMax` is in bytes. */
   add(element: string, sparseMax: number): boolean {
     elementHash(element);
     const rest = hashLow >>> INDEX_BITS;
@@ -71,7 +70,7 @@ export class Registers {
     return this.raise(hashLow & (REGISTERS - 1), zeros + 1, sparseMax);
   }
 
-  /** Sets a register to a value if that is higher; returns whether it was. */
+  /** Raises a register to at least `value`. Returns true if it changed. */
   raise(index: number, value: number, sparseMax: number): boolean {
     if (this.isSparse) return this.#raiseSparse(index, value, sparseMax);
     if (registerAt(this.#bytes, index) >= value) return false;
@@ -113,7 +112,7 @@ export class Registers {
     return values;
   }
 
-  /** Of the sparse form. */
+  /** Iterates over the runs of a sparse sketch. */
   *runs(): IterableIterator<Run> {
     for (let at = HEADER_BYTES; at < this.#bytes.length; ) {
       const run = this.#runAt(at);
@@ -143,7 +142,7 @@ export class Registers {
     if (value > SPARSE_VALUE_MAX) return this.#raiseDense(index, value);
     let first = this.#startIndex;
     let at = this.#start;
-    // The run before the one that is found must be known, too.
+    // Restart from the beginning if necessary, because merging needs the preceding run.
     if (index <= this.#lastIndex || index < first + this.#runAt(at).length) {
       first = 0;
       at = HEADER_BYTES;
@@ -151,7 +150,7 @@ export class Registers {
     let before = at;
     let beforeIndex = first;
     const bytes = this.#bytes;
-    // Most of the time is spent here, so it makes no objects.
+    // This is the hot loop, so it allocates no objects.
     for (;;) {
       if (at >= bytes.length) throw CORRUPT;
       const byte = bytes[at]!;
@@ -199,7 +198,7 @@ export class Registers {
     this.#bytes = changed;
   }
 
-  /** Joins neighbours of the same value, among the next five runs as Redis does. */
+  /** Merges adjacent runs of equal value. Like Redis, it checks only the next five runs. */
   #joinFrom(start: number): void {
     let at = start;
     for (let left = 5; left > 0 && at < this.#bytes.length; left--) {
@@ -223,7 +222,7 @@ function emptySketch(): Buffer {
   return Buffer.concat([header, Buffer.from(zeros)]);
 }
 
-/** The sparse form of equal registers; nothing for none. */
+/** Encodes a run of equal registers in the sparse format. */
 function runBytes(value: number, length: number): number[] {
   if (length === 0) return [];
   if (value > 0) return [0x80 | ((value - 1) << 2) | (length - 1)];

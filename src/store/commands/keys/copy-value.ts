@@ -7,10 +7,10 @@ import type { StringValue, Value } from '../../keyspace/value.js';
 import { countBytes, countCopy } from '../../keyspace/work.js';
 import { lengthOf } from '../typed-lookup.js';
 
-/** `level`: the feature level, by which the work of a copy is counted. */
+/** The feature level determines how much work the copy is charged. */
 export function copyOf(value: Value, level = BASE_LEVEL): Value {
   if (typeof value !== 'object' || value instanceof RawString) return copyOfString(value);
-  // The entries are copied as bytes, and the pending ones one by one.
+  // Copying a stream takes time in proportion to its size.
   if (value instanceof StreamValue && level >= BULK_WORK_LEVEL) countBytes(value.bytes);
   return value.copy();
 }

@@ -39,7 +39,7 @@ const times: ClientTimes = (args) => {
 interface RestoreOptions {
   readonly replace: boolean;
   readonly absolute: boolean;
-  /** Seconds, and a use count; -1 if not given. They are access marks, which are not replicated. */
+  /** IDLETIME in seconds and FREQ, or -1 if absent. Access statistics are not replicated. */
   readonly idle: number;
   readonly frequency: number;
 }
@@ -68,7 +68,7 @@ function bounded(text: string, max: number, error: ErrorReply): number {
   return value;
 }
 
-/** Undefined if all its fields have expired. */
+/** Decodes a DUMP payload. Returns undefined for a hash whose fields have all expired. */
 function decoded({ keyspace, now, level }: CommandContext, payload: string): Value | undefined {
   const isOldCluster = level < RESTORE_FORMATS_LEVEL;
   try {
@@ -103,22 +103,22 @@ function restore(context: CommandContext, args: readonly string[]): Reply {
   return OK;
 }
 
-/** The request with an absolute time, and with the value in a form that every follower knows. */
-const restoreEffects: Effects = (change, tell) => {
+/** Propagates RESTORE with an absolute TTL and a payload that every Redis replica can read. */
+const restoreEffects: Effects = (change, propagate) => {
   const { args, context, deletion } = change;
   const [name, key] = args as [string, string];
   const value = context.db.peek(key, context.now);
   if (value === undefined) {
-    tell([deletion, key]);
+    propagate([deletion, key]);
     return;
   }
   const payload = value instanceof HashValue && value.volatileSize > 0 ? null : dumpValue(value);
   if (payload === null) {
-    asValues(change, tell);
+    asValues(change, propagate);
     return;
   }
   const absolute = restoreOptions(args).absolute ? [] : ['ABSTTL'];
-  tell([name, key, String(context.db.expireAt(key)), payload, ...args.slice(4), ...absolute]);
+  propagate([name, key, String(context.db.expireAt(key)), payload, ...args.slice(4), ...absolute]);
 };
 
 const row = rowsOf('generic');

@@ -1,5 +1,5 @@
-// EXPIRE, TTL and the like. Replicated time alone decides whether a key has expired; between two
-// entries, this node's idea of it makes the replies of TTL count down.
+// EXPIRE, TTL and related commands. Only log time decides whether a key has expired. Between log
+// entries, TTL replies count down by this node's estimate of that time.
 
 import type { Reply } from '../../resp/reply.js';
 import { ErrorReply } from '../../resp/reply.js';
@@ -73,13 +73,13 @@ function remaining(context: CommandContext, key: string): number {
   return at === 0 ? -1 : Math.max(0, at - context.clock);
 }
 
-function moment(context: CommandContext, key: string): number {
+function expiryTimestamp(context: CommandContext, key: string): number {
   if (!context.db.exists(key, context.now)) return -2;
   const at = context.db.expireAt(key);
   return at === 0 ? -1 : at + context.clocksAhead;
 }
 
-/** Rounds to seconds; -1 and -2 stay. */
+/** Rounds to seconds, preserving the special values -1 and -2. */
 function inSeconds(milliseconds: number): number {
   return milliseconds < 0 ? milliseconds : Math.floor((milliseconds + 500) / 1000);
 }
@@ -147,16 +147,22 @@ export const expiryCommands: readonly Command[] = [
     'expiretime',
     2,
     ['readonly', 'fast'],
-    (context, args) => inSeconds(moment(context, args[1]!)),
+    (context, args) => inSeconds(expiryTimestamp(context, args[1]!)),
     {
       keys: [key(1, 'RO access')],
       docs: ['7.0.0', 'O(1)', 'Returns the Unix time in seconds at which a key expires.'],
     },
   ),
-  row('pexpiretime', 2, ['readonly', 'fast'], (context, args) => moment(context, args[1]!), {
-    keys: [key(1, 'RO access')],
-    docs: ['7.0.0', 'O(1)', 'Returns the Unix time in milliseconds at which a key expires.'],
-  }),
+  row(
+    'pexpiretime',
+    2,
+    ['readonly', 'fast'],
+    (context, args) => expiryTimestamp(context, args[1]!),
+    {
+      keys: [key(1, 'RO access')],
+      docs: ['7.0.0', 'O(1)', 'Returns the Unix time in milliseconds at which a key expires.'],
+    },
+  ),
   row('persist', 2, ['write', 'fast'], persist, {
     keys: [key(1, 'RW update')],
     docs: ['2.2.0', 'O(1)', 'Removes the expiry of a key.'],

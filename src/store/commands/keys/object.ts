@@ -62,8 +62,8 @@ function refcount(context: CommandContext, args: Args): Reply {
   return number >= 0 && number < SHARED_INTEGERS ? SHARED_REFERENCES : 1;
 }
 
-/** Not in a script, whose writes may depend on it: each member has its own access stamps. */
-function reading(context: CommandContext, key: string): AccessReading | null {
+/** Refused in scripts, because access statistics differ between members. */
+function accessStatistics(context: CommandContext, key: string): AccessReading | null {
   if (context.inScript) throw NOT_FROM_SCRIPTS;
   if (!context.db.has(key, context.now)) return null;
   const { table } = context.db;
@@ -71,14 +71,14 @@ function reading(context: CommandContext, key: string): AccessReading | null {
 }
 
 function idletime(context: CommandContext, args: Args): Reply {
-  const access = reading(context, args[2]!);
+  const access = accessStatistics(context, args[2]!);
   if (access === null) return null;
   if (access.kind === 'frequency') throw LFU_SELECTED;
   return access.seconds;
 }
 
 function freq(context: CommandContext, args: Args): Reply {
-  const access = reading(context, args[2]!);
+  const access = accessStatistics(context, args[2]!);
   if (access === null) return null;
   if (access.kind !== 'frequency') throw LFU_NOT_SELECTED;
   return access.count;
@@ -90,11 +90,11 @@ function usage(context: CommandContext, args: Args): Reply {
     if (integer(argument(args, ++i)) < 0) throw SYNTAX;
   }
   const value = context.db.peek(args[2]!, context.now);
-  return value === undefined ? null : keyBytes(args[2]!) + usedBy(value, context.inScript);
+  return value === undefined ? null : keyBytes(args[2]!) + memoryUsage(value, context.inScript);
 }
 
 /** As with the encoding, in a script the memory of a string follows from its content alone. */
-function usedBy(value: Value, inScript: boolean): number {
+function memoryUsage(value: Value, inScript: boolean): number {
   const isString = typeof value !== 'object' || value instanceof RawString;
   if (!(inScript && isString)) return valueBytes(value);
   countCopy(lengthOf(value));

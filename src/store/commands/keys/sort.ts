@@ -36,8 +36,13 @@ interface Options {
   get: string[];
 }
 
-/** What BY and GET read depends on the data, so it cannot be compared with the keys of the user. */
-function mayFollow(context: CommandContext, args: Args, option: 'BY' | 'GET', at: number): void {
+/** BY and GET read data-dependent keys, so they need access to all keys and a single slot. */
+function checkPatternAccess(
+  context: CommandContext,
+  args: Args,
+  option: 'BY' | 'GET',
+  at: number,
+): void {
   const { permissions, db, keyspace } = context;
   if (permissions !== null && !permissions.readsAllKeys(args, db.index)) {
     throw denied(option, 'due to insufficient ACL permissions.');
@@ -53,7 +58,7 @@ function denied(option: string, why: string): ErrorReply {
   return new ErrorReply(`ERR ${option} option of SORT denied ${why}`);
 }
 
-/** Of all keys that a pattern may name; -1 if they can be in several. */
+/** Returns the slot of all keys that a pattern can produce, or -1 if the slot can vary. */
 function slotOf(pattern: string): number {
   const fixed = pattern.slice(0, pattern.search(/[*?[\\]|$/));
   const begin = fixed.indexOf('{');
@@ -78,10 +83,10 @@ function parseOptions(context: CommandContext, args: Args, readOnly: boolean): O
     else if (word === 'alpha') options.alpha = true;
     else if (word === 'by') {
       setBy(options, argument(args, ++i));
-      if (!options.keepOrder) mayFollow(context, args, 'BY', i);
+      if (!options.keepOrder) checkPatternAccess(context, args, 'BY', i);
     } else if (word === 'get') {
       options.get.push(argument(args, ++i));
-      mayFollow(context, args, 'GET', i);
+      checkPatternAccess(context, args, 'GET', i);
     } else if (word === 'store' && !readOnly) options.store = argument(args, ++i);
     else if (word === 'limit' && i + 2 < args.length) {
       options.offset = integer(args[++i]!);
@@ -104,7 +109,7 @@ function starIn(pattern: string): number {
 }
 
 /** The value that a BY or GET pattern refers to for an element; null if there is none. */
-function follow(context: CommandContext, pattern: string, element: string): string | null {
+function lookUpPattern(context: CommandContext, pattern: string, element: string): string | null {
   if (pattern === '#') return element;
   const star = starIn(pattern);
   if (star < 0) return null;
@@ -156,7 +161,7 @@ interface Weighted {
 }
 
 function weigh(context: CommandContext, element: string, options: Options): Weighted {
-  const text = options.by === null ? element : follow(context, options.by, element);
+  const text = options.by === null ? element : lookUpPattern(context, options.by, element);
   if (options.alpha || text === null) return { element, score: 0, text };
   const score = text === '' ? 0 : parseDouble(text.replace(/^[ \t-\r]+/, ''));
   if (score === null) throw NOT_DOUBLES;
@@ -206,7 +211,7 @@ function run(context: CommandContext, args: Args, readOnly: boolean): Reply {
   let output: readonly (string | null)[] = elements;
   if (options.get.length > 0) {
     output = elements.flatMap((element) =>
-      options.get.map((pattern) => follow(context, pattern, element)),
+      options.get.map((pattern) => lookUpPattern(context, pattern, element)),
     );
   }
   return options.store === null ? output : storeList(context, options.store, output);

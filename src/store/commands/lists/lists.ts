@@ -5,7 +5,7 @@ import { ListValue } from '../../keyspace/list.js';
 import { countReads } from '../../keyspace/work.js';
 import { ErrorReply, NULL_ARRAY, OK, type Reply } from '../../resp/reply.js';
 import { argument, integer } from '../arguments.js';
-import { indexRange, nonNegative, settle, symmetricInteger } from '../collection-arguments.js';
+import { indexRange, negatableInteger, nonNegative, settle } from '../collection-arguments.js';
 import { INDEX_OUT_OF_RANGE, NO_SUCH_KEY, SYNTAX, wrongArity } from '../errors.js';
 import { key } from '../key-specifications.js';
 import { type Command, type CommandContext, type Run, rowsOf } from '../spec.js';
@@ -136,7 +136,7 @@ function parsePosition(args: Args): Position {
     const word = args[i]!.toLowerCase();
     const text = argument(args, i + 1);
     if (word === 'rank') {
-      position.rank = symmetricInteger(text);
+      position.rank = negatableInteger(text);
       if (position.rank === 0) throw ZERO_RANK;
     } else if (word === 'count') {
       position.count = nonNegative(text, NEGATIVE_COUNT);

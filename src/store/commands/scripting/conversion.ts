@@ -29,7 +29,7 @@ const DEPTH_MAX = 1000;
 const STACK_LIMIT = new ErrorReply('ERR reached lua stack limit');
 const LONG_MIN = -(2n ** 63n);
 
-// ---- a reply into a Lua value
+// Reply to Lua value.
 
 /** Pushes the Lua value of a reply. */
 export function pushReply(vm: LuaVm, state: number, reply: Reply, resp: RespVersion): void {
@@ -153,7 +153,7 @@ function pushVerbatim(vm: LuaVm, state: number, reply: VerbatimReply): void {
   vm.setField(state, -2, 'verbatim_string');
 }
 
-/** Pushes {err = text}. `counted`: the error has been counted as that of a command. */
+/** Pushes {err = text}. `counted` means that the error statistics already include it. */
 export function pushError(vm: LuaVm, state: number, text: string, counted: boolean): void {
   pushTagged(vm, state, 'err', text);
   if (!counted) return;
@@ -161,21 +161,18 @@ export function pushError(vm: LuaVm, state: number, text: string, counted: boole
   vm.setField(state, -2, 'ignore_error_stats_update');
 }
 
-// ---- a Lua value into a reply
+// Lua value to reply.
 
-/** The conversion of one value with all that it contains. */
+/** The state of one recursive conversion. */
 interface Walk {
   readonly resp: RespVersion;
   readonly level: number;
   depth: number;
-  /**
-   * The reply is too deep. Then nothing else is converted: a table that contains itself twice has
-   * no end.
-   */
+  /** Set at the depth limit. It stops all conversion, which a cyclic table would make endless. */
   cut: boolean;
 }
 
-/** The reply for the value on top of the stack, which stays there. */
+/** Converts the value on top of the stack without popping it. */
 export function replyOf(vm: LuaVm, state: number, resp: RespVersion, level: number): Reply {
   return replyOfValue(vm, state, { resp, level, depth: 0, cut: false });
 }
@@ -219,10 +216,7 @@ export function truncated(value: number): number | bigint {
   return BigInt(whole);
 }
 
-/**
- * The reply for a table that has a certain field, whose value is on top of the stack; undefined if
- * the value has the wrong type.
- */
+/** Converts a tag's value, which is on top of the stack. Undefined if it has the wrong type. */
 type FieldReply = (vm: LuaVm, state: number, walk: Walk) => Reply | undefined;
 
 const FIELDS: readonly (readonly [field: string, reply: FieldReply])[] = [
@@ -308,8 +302,6 @@ function replyOfSet(vm: LuaVm, state: number, walk: Walk): Reply | undefined {
   return new SetReply(items);
 }
 
-// ---- text that must fit on one line
-
 /** Up to the first NUL, as C reads it. */
 export function cText(text: string): string {
   const end = text.indexOf('\0');
@@ -320,7 +312,7 @@ export function oneLine(text: string): string {
   return text.replace(/[\r\n]/g, ' ');
 }
 
-/** One line: line ends become spaces, those at the end are dropped. */
+/** Strips trailing line breaks and replaces the others with spaces. */
 export function errorText(text: string): string {
   return oneLine(cText(text).replace(/[\r\n]+$/, ''));
 }

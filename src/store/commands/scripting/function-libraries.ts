@@ -1,5 +1,5 @@
-// Libraries of functions. They are the same on every member and part of snapshots, as code: what a
-// library registers follows from it. A change is made completely or not at all.
+// The replicated function libraries. Snapshots store only their source code, from which the
+// functions are registered again. Every change is atomic.
 
 import { assert } from '../../../base/assert.js';
 import { FUNCTION_INDEX_LEVEL, FUNCTIONS_LEVEL } from '../../../base/feature-levels.js';
@@ -28,7 +28,7 @@ interface Callable {
 }
 
 export class FunctionLibraries implements FunctionHost {
-  /** As a part of the machine's state. */
+  /** The name of this part of the replicated state. */
   readonly name = 'functions';
   readonly since = FUNCTIONS_LEVEL;
   /** In the order in which they were loaded. */
@@ -59,17 +59,17 @@ export class FunctionLibraries implements FunctionHost {
     return this.#engine;
   }
 
-  /** What Lua uses; 0 before it runs. */
+  /** Memory used by the Lua heap; 0 until the engine starts. */
   get engineBytes(): number {
     return this.#engine?.vm.usedBytes ?? 0;
   }
 
-  /** Of the code, as text and compiled. */
+  /** Memory used by source code and compiled images. */
   get codeBytes(): number {
     return this.bytes + (this.#engine?.imageBytes ?? 0);
   }
 
-  /** The size of the code. */
+  /** Size of the source code. */
   get bytes(): number {
     return this.libraries.reduce((sum, { code }) => sum + code.length, 0);
   }
@@ -78,7 +78,7 @@ export class FunctionLibraries implements FunctionHost {
     return [...this.#libraries.values()];
   }
 
-  /** Equal for equal lists of libraries. */
+  /** A checksum of the libraries and their order. */
   get digest(): string {
     return sha1Hex([...this.#libraries.values()].map(({ program }) => program.name).join());
   }
@@ -103,9 +103,7 @@ export class FunctionLibraries implements FunctionHost {
     return this.#functions.get(functionName.toLowerCase())?.rights ?? null;
   }
 
-  /**
-   * Throws if the library is invalid, exists and may not be replaced, or has a function of another.
-   */
+  /** Throws if the library is invalid, exists without `replace`, or reuses a function name. */
   add(code: string, replace: boolean): string {
     const { name, body } = headerOf(code);
     if (!replace && this.#libraries.has(name)) throw failure(`Library '${name}' already exists`);
@@ -160,7 +158,7 @@ export class FunctionLibraries implements FunctionHost {
     this.#engine?.forgetImages();
   }
 
-  /** The code of each; latin1. */
+  /** Returns each library's source code, as latin1. */
   dump(): readonly string[] {
     return this.libraries.map(({ code }) => code);
   }
@@ -274,7 +272,7 @@ function failure(text: string): ErrorReply {
   return new ErrorReply(errorText(`ERR ${text}`));
 }
 
-/** The first line of a library: `#!lua name=counters`. `body`: the rest, with the line end. */
+/** Parses the shebang line, `#!lua name=counters`. `body` starts at its newline. */
 function headerOf(code: string): { name: string; body: string } {
   if (!code.startsWith('#!')) throw failure('Missing library metadata');
   const end = code.indexOf('\n');

@@ -95,10 +95,10 @@ function list(context: CommandContext, args: readonly string[]): Reply {
   }
   return scriptingOf(context)
     .functions.libraries.filter(({ name }) => pattern === null || globMatches(pattern, name, true))
-    .map((library) => shown(library, withCode));
+    .map((library) => libraryReply(library, withCode));
 }
 
-function shown({ name, functions, code }: FunctionLibrary, withCode: boolean): Reply {
+function libraryReply({ name, functions, code }: FunctionLibrary, withCode: boolean): Reply {
   const rows = functions.map((each) => {
     const flags = new SetReply(each.flags.map((flag) => new SimpleString(flag)));
     return new MapReply(['name', each.name, 'description', each.description, 'flags', flags]);

@@ -39,7 +39,7 @@ export interface ScriptCalls {
   mayCall(args: readonly string[]): boolean | null;
 }
 
-/** `more`: functions that not all scripts have. */
+/** `more` adds functions that are specific to EVAL or to libraries. */
 export function redisLibrary(
   vm: LuaVm,
   scripting: ScriptCalls,
@@ -84,7 +84,7 @@ function argumentsOf(vm: LuaVm, state: number): string[] | string {
 
 const digits = Buffer.allocUnsafeSlow(20);
 
-/** All digits; the conversion of Lua keeps 14. */
+/** Formats a number at full precision; Lua's own conversion keeps only 14 digits. */
 function numberText(value: number): string {
   if (!Number.isSafeInteger(value)) return formatDouble(value);
   // V8's own conversion is slow for negative and large integers, such as timestamps.
@@ -197,7 +197,7 @@ function inertFunctions(vm: LuaVm): Record<string, HostFunction> {
   };
 }
 
-/** What only the scripts of EVAL have besides. */
+/** Functions that exist only in EVAL scripts, not in libraries. */
 export function evalFunctions(vm: LuaVm): Library['functions'] {
   return {
     replicate_commands: (state) => {

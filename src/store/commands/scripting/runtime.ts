@@ -18,13 +18,13 @@ import { type CachedScript, parseHeader, type ScriptRights } from './shebang.js'
 const COMPILE_FAILED = 'ERR Error compiling script (new function): ';
 
 export class Scripting implements ScriptHost {
-  /** As a part of the machine's state. */
+  /** The name of this part of the replicated state. */
   readonly name = 'scripts';
   readonly #scripts = new Map<string, CachedScript>();
   readonly #byBody = new Map<string, CachedScript>();
   readonly #interpreter: LuaInterpreter;
   readonly commands: Catalogue;
-  /** The run of a script or function; there is one at a time. */
+  /** The state of the current script or function call. Only one runs at a time. */
   readonly running: ScriptRun;
   readonly functions: FunctionLibraries;
   #engine: ScriptEngine | null = null;
@@ -44,7 +44,7 @@ export class Scripting implements ScriptHost {
     this.functions = new FunctionLibraries(interpreter, this.running);
   }
 
-  /** Not before there is a script: it takes a fifth of the processor time of a start. */
+  /** Starts the engine on first use, which saves a fifth of the node's start-up CPU time. */
   #start(): ScriptEngine {
     this.#engine ??= new ScriptEngine(
       this.#interpreter,
@@ -61,12 +61,12 @@ export class Scripting implements ScriptHost {
     this.functions.level = level;
   }
 
-  /** What Lua uses; 0 before it runs. */
+  /** Memory used by the Lua heap; 0 until the engine starts. */
   get engineBytes(): number {
     return this.#engine?.vm.usedBytes ?? 0;
   }
 
-  /** Of the code, as text and compiled. */
+  /** Memory used by source code and compiled images. */
   get codeBytes(): number {
     return this.bytes + (this.#engine?.imageBytes ?? 0);
   }
@@ -123,7 +123,7 @@ export class Scripting implements ScriptHost {
       assert(typeof header !== 'string', 'a kept script has a valid header');
       this.keep({ sha: sha1Hex(body), body, header });
     }
-    // Now, since no client waits yet.
+    // Start the engine now, while no client is waiting.
     if (bodies.length > 0) this.#start();
   }
 
@@ -138,7 +138,7 @@ export class Scripting implements ScriptHost {
     return this.rightsOf(args)?.noWrites === true;
   }
 
-  /** Of the script or function that `args` runs; null if it runs none, or one that is not known. */
+  /** The flags of the script or function that `args` calls; null if there is no such script. */
   rightsOf([name, script = '']: readonly string[]): ScriptRights | null {
     const word = name!.toLowerCase();
     if (word === 'fcall') return this.functions.rightsOf(script);

@@ -6,9 +6,9 @@ import { WORK_PER_MS, work } from '../../keyspace/work.js';
 import { ErrorReply } from '../../resp/reply.js';
 
 export interface ScriptLimits {
-  /** `busy-reply-threshold`: how much a script may do without writing, as the ms it takes. */
+  /** `busy-reply-threshold`: the work allowed without a write, in equivalent milliseconds. */
   readonly luaTimeLimit: number;
-  /** A lower threshold stops no script earlier. */
+  /** The lower bound that applies to `luaTimeLimit`. */
   readonly luaTimeLimitMin: number;
 }
 

@@ -1,5 +1,5 @@
-// One run of a script or function: what it may call, and what it costs. What it wrote before it
-// failed or was stopped stays, as in Redis; every member stops it at the same step.
+// Runs one script or function, checking and metering the commands that it calls. As in Redis,
+// earlier writes remain if it fails or is stopped. Every member stops it at the same step.
 
 import { assert } from '../../../base/assert.js';
 import { ACL_LOOKUP_LEVEL } from '../../../base/feature-levels.js';
@@ -19,7 +19,7 @@ import type { ScriptRights } from './shebang.js';
 /** Runs a command; errors are replies. */
 export type Execute = (command: Command, context: CommandContext, args: readonly string[]) => Reply;
 
-/** A script that takes longer than this is a long one, ms. */
+/** A script counts as long-running after this many milliseconds' worth of fuel. */
 const LONG_MS = 50;
 
 const UNKNOWN = new ErrorReply('ERR Unknown Redis command called from script');
@@ -29,7 +29,7 @@ const WRITES_FLAG = new ErrorReply(
   'ERR Can not execute a script with write flag using *_ro command.',
 );
 
-/** Whether a script that ran as a read has failed since it would write. */
+/** Whether a script that ran as a read failed because it tried to write. */
 export function wouldWrite(reply: Reply): boolean {
   if (!(reply instanceof ErrorReply)) return false;
   return reply.text.startsWith(READ_ONLY.text) || reply.text === WRITES_FLAG.text;
@@ -43,7 +43,7 @@ const STOPPED: Readonly<Record<StopReason, string>> = {
   fault: 'ERR script was stopped by a fault of the interpreter; what it wrote before stays',
 };
 
-/** What runs, for error messages and the engine. */
+/** A script or function call. */
 export interface Runnable {
   /** The SHA1 of a script, or the name of a function. */
   readonly name: string;
@@ -60,7 +60,7 @@ export class ScriptRun implements ScriptCalls {
   onLong: () => void = () => {};
   /** Called when the user of a script may not run one of its commands. */
   onDenied: (...denied: DeniedCall) => void = () => {};
-  /** Called with each command that a script runs, if somebody wants to know. */
+  /** Optional observer, called before each command that a script runs. */
   onCall: ((command: Command, args: readonly string[], db: number) => void) | null = null;
   /** Called with the reply of each command that a script has run. */
   onReply: (command: Command, reply: Reply, args: readonly string[], db: number) => void = () => {};
@@ -73,10 +73,10 @@ export class ScriptRun implements ScriptCalls {
   /** Commands that need memory are refused until the script has written something. */
   #outOfMemory = false;
   #deniesAllWrites = false;
-  /** With less fuel than this the script is a long one, and may get more. */
+  /** Below this much remaining fuel, the script is long-running and may draw on the reserve. */
   #longBelow = 0;
   #isLong = false;
-  /** It has written since it got fuel. */
+  /** Whether the script has written since its last refuelling. */
   #hasWritten = false;
 
   constructor(commands: Catalogue, execute: Execute, limits: ScriptLimits) {
@@ -85,7 +85,7 @@ export class ScriptRun implements ScriptCalls {
     this.budget = new ScriptBudget(limits);
   }
 
-  /** `start` runs the code on `engine`, with so much fuel. */
+  /** `start` runs the code on `engine` with the given fuel. */
   run(
     context: CommandContext,
     engine: LuaEngine,
@@ -155,11 +155,11 @@ export class ScriptRun implements ScriptCalls {
     this.onReply(command, reply, args, context.db.index);
     const vm = this.#vm!;
     vm.charge(work.units - before);
-    if (vm.fuel < this.#longBelow) this.#goOn(vm);
+    if (vm.fuel < this.#longBelow) this.#refuel(vm);
     return reply;
   }
 
-  #goOn(vm: LuaVm): void {
+  #refuel(vm: LuaVm): void {
     if (!this.#isLong) this.onLong();
     this.#isLong = true;
     if (!this.#hasWritten) return;
@@ -179,7 +179,7 @@ export class ScriptRun implements ScriptCalls {
   }
 }
 
-/** Throws if a script with these rights may not begin. */
+/** Throws if the script's flags forbid a read-only call, or a call while memory is full. */
 export function checkRights(
   context: CommandContext,
   rights: ScriptRights,

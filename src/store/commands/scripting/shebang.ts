@@ -16,7 +16,7 @@ export interface ScriptRights {
 }
 
 export interface ScriptHeader extends ScriptRights {
-  /** Not compiled; the line end stays, so that line numbers are right. */
+  /** Length of the shebang, which is not compiled. Its newline stays, to keep line numbers. */
   readonly length: number;
 }
 
@@ -48,7 +48,7 @@ export function parseHeader(body: string): ScriptHeader | string {
   return { ...rightsOf(flags), length };
 }
 
-/** Of a script with a header, or of a function. */
+/** Converts the flags of a shebang or a function. */
 export function rightsOf(flags: readonly string[]): ScriptRights {
   const noWrites = flags.includes('no-writes');
   return { compatible: false, noWrites, allowOom: noWrites || flags.includes('allow-oom') };

@@ -17,7 +17,7 @@ type Args = readonly string[];
 type Sets = readonly (SetValue | undefined)[];
 type Limits = Readonly<PackingLimits>;
 
-/** The sets at args[from] to before args[to]. */
+/** Looks up the sets named by args.slice(from, to). */
 function readSets(context: CommandContext, args: Args, from: number, to = args.length): Sets {
   const sets: (SetValue | undefined)[] = [];
   for (let i = from; i < to; i++) sets.push(readSet(context, args[i]!));
@@ -63,7 +63,7 @@ function union(sets: Sets, limits: Limits): SetValue {
   return result;
 }
 
-/** Its members, added one by one; a large set whose order stays the same is copied at once. */
+/** Copies a set by adding each member, or in bulk if it is large and its order is unaffected. */
 function copyOfFirst(first: SetValue, limits: Limits): SetValue {
   const isLarge = first.size > Math.max(limits.setIntegers, limits.setEntries);
   if (isLarge && parseInt64(first.at(0)) === null) {

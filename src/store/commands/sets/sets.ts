@@ -26,7 +26,7 @@ function newSet(limits: Readonly<PackingLimits>, first: string, count: number): 
   return set;
 }
 
-/** Like Redis, converts the set before it grows by more members than its encoding may have. */
+/** Like Redis, converts the set up front if `count` new members exceed its encoding's limit. */
 function prepareFor(limits: Readonly<PackingLimits>, set: SetValue, count: number): void {
   const limit = set.encoding === 'intset' ? limits.setIntegers : limits.setEntries;
   if (count > limit) set.convertTo('hashtable');
@@ -118,21 +118,21 @@ function spopMany(context: CommandContext, key: string, count: number): Reply {
     context.db.update(key, set, 'spop');
     return new SetReply(popped);
   }
-  // As in Redis, the few that stay move to a new set, which may get a smaller encoding.
-  const stays = new SetValue(context.keyspace.limits);
-  if (set.encoding !== 'intset') stays.convertTo('listpack');
-  for (let i = 0; i < left; i++) stays.add(takeRandom(set, context.rng));
+  // As in Redis, the few remaining members move to a new set, which may get a smaller encoding.
+  const remaining = new SetValue(context.keyspace.limits);
+  if (set.encoding !== 'intset') remaining.convertTo('listpack');
+  for (let i = 0; i < left; i++) remaining.add(takeRandom(set, context.rng));
   const popped = new SetReply(set.toArray());
-  context.db.update(key, stays, 'spop');
+  context.db.update(key, remaining, 'spop');
   return popped;
 }
 
 /** Popping every member deletes the key. */
-const spopEffects: Effects = (change, tell) => {
+const spopEffects: Effects = (change, propagate) => {
   const { args, context, deletion } = change;
   const isGone = args.length > 2 && !context.db.has(args[1]!, context.now);
-  if (isGone) tell([deletion, args[1]!]);
-  else withReply('SREM', 1)(change, tell);
+  if (isGone) propagate([deletion, args[1]!]);
+  else withReply('SREM', 1)(change, propagate);
 };
 
 function srandmember(context: CommandContext, args: Args): Reply {

@@ -38,7 +38,7 @@ function sum(a: number, b: number): number {
   return Number.isNaN(total) ? 0 : total;
 }
 
-/** As in Redis, the first of -0 and 0 is returned, unlike with Math.min. */
+/** Unlike Math.min, returns the first argument when comparing -0 with 0, as Redis does. */
 function lower(a: number, b: number): number {
   if (b < a) return b;
   return a;

@@ -21,11 +21,11 @@ const NO_LEX_SCORES = new ErrorReply(
 type Args = readonly string[];
 type RangeKind = 'rank' | 'score' | 'member';
 
-/** What the command determines; options decide about the rest. */
+/** The parts of a range query that the command name fixes. Options supply the rest. */
 interface RangeForm {
   readonly kind?: RangeKind;
   readonly reverse?: boolean;
-  /** The argument that is the source key. */
+  /** Index of the source key argument. */
   readonly keyAt: number;
   readonly isStore: boolean;
 }
@@ -97,7 +97,7 @@ function rankFinder(first: number, last: number, reverse: boolean): RangeFinder 
   };
 }
 
-/** LIMIT counts from where reading starts; with a negative offset nothing is left. */
+/** Applies LIMIT in the direction of the scan. A negative offset gives an empty range. */
 function limited(range: RankRange, options: RangeOptions, reverse: boolean): RankRange {
   const { offset, limit } = options;
   if (offset < 0) return { start: 0, end: 0 };

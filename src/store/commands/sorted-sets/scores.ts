@@ -11,11 +11,11 @@ const NOT_LEX_RANGE = new ErrorReply('ERR min or max not valid string range item
 const DECIMAL = /^[+-]?(?:[0-9]+\.?[0-9]*|\.[0-9]+)(?:[eE][+-]?[0-9]+)?$/;
 
 /** Like strtod without a check of ERANGE: 1e400 is infinite, 1e-400 is 0. */
-function loosely(text: string): number | null {
+function parseUncheckedDouble(text: string): number | null {
   return parseDouble(text) ?? (DECIMAL.test(text) ? Number(text) : null);
 }
 
-/** The ranks from `start` to before `end`; none if end <= start. */
+/** The half-open rank range [start, end), which is empty if end <= start. */
 export interface RankRange {
   readonly start: number;
   readonly end: number;
@@ -36,7 +36,7 @@ function scoreBound(text: string): ScoreBound {
   const end = text.indexOf('\0');
   const body = text.slice(isOpen ? 1 : 0, end < 0 ? text.length : end);
   const digits = body.replace(/^[ \t\n\v\f\r]+/, '');
-  const score = body === '' ? 0 : loosely(digits);
+  const score = body === '' ? 0 : parseUncheckedDouble(digits);
   if (score === null) throw NOT_FLOAT_RANGE;
   return { score, isOpen };
 }
@@ -70,13 +70,13 @@ export function memberRange(min: string, max: string): RangeFinder {
   const low = memberBound(min);
   const high = memberBound(max);
   return (sortedSet) => ({
-    start: placeOf(sortedSet, low, 'open'),
-    end: placeOf(sortedSet, high, 'closed'),
+    start: rankOfBound(sortedSet, low, 'open'),
+    end: rankOfBound(sortedSet, high, 'closed'),
   });
 }
 
 /** The rank of the first member after a bound, or at it if the bound includes it. */
-function placeOf(
+function rankOfBound(
   sortedSet: SortedSetValue,
   bound: MemberBound,
   beyondWhen: 'open' | 'closed',
@@ -90,10 +90,7 @@ function placeOf(
 
 const DIGITS = 17;
 
-/**
- * A double with 17 significant digits, like %.17g in C. Redis prints so in ZSCAN of a large sorted
- * set, and the shortest form (formatDouble) everywhere else.
- */
+/** Formats a double like printf's %.17g. Redis does this only in ZSCAN of a large sorted set. */
 export function formatPrecise(value: number): string {
   if (value === 0) return Object.is(value, -0) ? '-0' : '0';
   if (Number.isSafeInteger(value)) return String(value);

@@ -22,7 +22,7 @@ const ID_LENGTH_MAX = 127;
 /** What strtoull accepts besides the canonical form. */
 const LOOSE_INTEGER = /^[\t-\r ]*([+-]?)([0-9]+)$/;
 
-/** Null for text that is no unsigned 64-bit integer. */
+/** Returns null if the text is not an unsigned 64-bit integer. */
 export function parseUint64(text: string): Uint64 | null {
   const canonical = parseInt64(text);
   if (canonical !== null) return canonical < 0 ? null : canonical;
@@ -33,7 +33,7 @@ export function parseUint64(text: string): Uint64 | null {
   return narrow(BigInt.asUintN(64, parts[1] === '-' ? -value : value));
 }
 
-/** `ms-seq` or `ms`, which gets the sequence number `seq`. Null for anything else. */
+/** Parses `ms-seq`, or `ms` with the default sequence number `seq`. Null if it is invalid. */
 export function parseId(text: string, seq: Uint64 = 0): StreamId | null {
   if (text.length > ID_LENGTH_MAX) return null;
   const dash = text.indexOf('-');
@@ -48,7 +48,6 @@ export function streamId(text: string, seq?: Uint64): StreamId {
   return id;
 }
 
-/** The ids in args[from] and later. */
 export function streamIds(args: readonly string[], from: number): StreamId[] {
   const ids: StreamId[] = [];
   for (let i = from; i < args.length; i++) ids.push(streamId(args[i]!));

@@ -1,5 +1,4 @@
-// XPENDING, XCLAIM and XAUTOCLAIM: entries that a consumer has got and not acknowledged, and giving
-// them to another one.
+// XPENDING, XCLAIM and XAUTOCLAIM: inspecting pending entries and reassigning them.
 
 import type { Consumer, ConsumerGroup } from '../../keyspace/consumer-group.js';
 import type { StreamEntry } from '../../keyspace/stream.js';
@@ -20,7 +19,7 @@ import { entryRow } from './streams.js';
 
 const BAD_COUNT = new ErrorReply('ERR COUNT must be > 0');
 
-/** Entries that XAUTOCLAIM looks at for each that it may return. */
+/** XAUTOCLAIM scans at most COUNT times this many entries. */
 const ATTEMPTS = 10;
 const COUNT = 100;
 const COUNT_MAX = 2n ** 59n - 1n;
@@ -37,7 +36,7 @@ interface PendingRange {
   readonly start: StreamId;
   readonly end: StreamId;
   readonly count: number;
-  /** Only entries that were delivered at least this long ago, ms. */
+  /** Minimum idle time in ms. */
   readonly idle: number;
   readonly consumer: string | undefined;
 }
@@ -91,36 +90,36 @@ function pendingIn(
     const id = ids.idAt(at);
     if (isBefore(range.end, id)) break;
     read++;
-    const place = owner === null ? at : group.pending.find(id);
-    const idle = clock - group.deliveredAt(place);
+    const position = owner === null ? at : group.pending.find(id);
+    const idle = clock - group.deliveredAt(position);
     if (range.idle !== 0 && idle < range.idle) continue;
-    const { name } = group.ownerAt(place);
-    found.push([formatId(id), name, Math.max(0, idle), group.deliveriesAt(place)]);
+    const { name } = group.ownerAt(position);
+    found.push([formatId(id), name, Math.max(0, idle), group.deliveriesAt(position)]);
   }
   countLookups(read);
   return found;
 }
 
 interface ClaimOptions {
-  /** When the entries count as delivered. */
+  /** The delivery time to record. */
   deliveredAt: number;
   /** The new number of deliveries; null to add one. */
   deliveries: number | null;
-  /** Returns only ids, and adds no delivery. */
+  /** JUSTID: return only ids, and do not increment the delivery count. */
   justId: boolean;
 }
 
-/** Gives the pending entry at a place to a consumer, and returns what the reply shows of it. */
+/** Assigns a pending entry to a consumer, and returns its row of the reply. */
 function claim(
   group: ConsumerGroup,
-  place: number,
+  position: number,
   consumer: Consumer,
   { id, items }: StreamEntry,
   { deliveredAt, deliveries, justId }: ClaimOptions,
 ): Row {
-  group.reassign(place, id, consumer);
+  group.reassign(position, id, consumer);
   const more = justId ? 0 : 1;
-  group.setDelivery(place, deliveredAt, deliveries ?? group.deliveriesAt(place) + more);
+  group.setDelivery(position, deliveredAt, deliveries ?? group.deliveriesAt(position) + more);
   consumer.activeAt = consumer.seenAt;
   return justId ? formatId(id) : entryRow({ id, items });
 }
@@ -129,7 +128,7 @@ interface XclaimOptions extends ClaimOptions {
   readonly ids: readonly StreamId[];
   /** Also claims entries that are not pending. */
   force: boolean;
-  /** Becomes the last id of the group if that is lower. */
+  /** LASTID: advances the group's last-delivered id to at least this value. */
   lastId: StreamId;
 }
 
@@ -188,16 +187,16 @@ function xclaim(context: CommandContext, args: Args): Reply {
   const claimed: Reply[] = [];
   for (const id of options.ids) {
     const items = stream.get(id);
-    let place = group.pending.find(id);
+    let position = group.pending.find(id);
     if (items === undefined) {
       group.release(id);
-    } else if (place < 0) {
+    } else if (position < 0) {
       if (!options.force) continue;
-      place = group.assign(id, consumer);
-      group.setDelivery(place, now, 1);
-      claimed.push(claim(group, place, consumer, { id, items }, options));
-    } else if (idle === 0 || now - group.deliveredAt(place) >= idle) {
-      claimed.push(claim(group, place, consumer, { id, items }, options));
+      position = group.assign(id, consumer);
+      group.setDelivery(position, now, 1);
+      claimed.push(claim(group, position, consumer, { id, items }, options));
+    } else if (idle === 0 || now - group.deliveredAt(position) >= idle) {
+      claimed.push(claim(group, position, consumer, { id, items }, options));
     }
   }
   countEdits(options.ids.length);

@@ -94,7 +94,7 @@ function groupFor(stream: StreamValue, args: Args): ConsumerGroup {
   return group;
 }
 
-/** For `name subcommand key group`. */
+/** Expects `args` in the form `command subcommand key group`. */
 export function noSuchGroup(args: Args): ErrorReply {
   const key = printable(args[2]!);
   const group = printable(args[3]!);

@@ -11,7 +11,7 @@ import { key } from '../key-specifications.js';
 import { type Command, type CommandContext, type Effects, rowsOf } from '../spec.js';
 import { editStream } from '../typed-lookup.js';
 import { streamIds } from './arguments.js';
-import { streamAt, tellForIds } from './effects.js';
+import { propagateForIds, streamAt } from './effects.js';
 import {
   dropReferences,
   isReferenced,
@@ -95,19 +95,19 @@ function xackdel(context: CommandContext, args: Args): Reply {
 
 /** Replicas may predate both commands, so they receive XACK and XDEL. */
 function asAckAndDelete(hasGroup: boolean): Effects {
-  return ({ context, args, reply }, tell) => {
+  return ({ context, args, reply }, propagate) => {
     const { key, policy, ids } = parseRequest(args, hasGroup ? 3 : 2);
     const statuses = reply as readonly number[];
     const released = hasGroup ? ids.filter((_, at) => statuses[at] !== NOT_FOUND) : ids;
     if (policy === 'delref') {
       for (const { name } of streamAt(context, key)?.groups ?? []) {
-        tellForIds(['XACK', key, name], released, tell);
+        propagateForIds(['XACK', key, name], released, propagate);
       }
     } else if (hasGroup) {
-      tellForIds(['XACK', key, args[2]!], released, tell);
+      propagateForIds(['XACK', key, args[2]!], released, propagate);
     }
     const deleted = ids.filter((_, at) => statuses[at] === DELETED);
-    tellForIds(['XDEL', key], deleted, tell);
+    propagateForIds(['XDEL', key], deleted, propagate);
   };
 }
 

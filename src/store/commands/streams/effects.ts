@@ -1,11 +1,11 @@
-// What followers are told of changes to streams whose result depends on time: ids that were chosen,
-// entries that were removed by `~`, and who has which pending entry since when.
+// Propagates nondeterministic stream changes to Redis replicas: generated ids, approximate
+// trimming, and the owners and delivery times of pending entries.
 
 import type { ConsumerGroup } from '../../keyspace/consumer-group.js';
 import { StreamValue } from '../../keyspace/stream.js';
 import { formatId, ID_MIN, isBefore, isSameId, type StreamId } from '../../keyspace/stream-id.js';
 import { ItemsReply, type Reply } from '../../resp/reply.js';
-import type { Change, CommandContext, Effects, Tell } from '../spec.js';
+import type { Change, CommandContext, Effects, Propagate } from '../spec.js';
 import { intervalStart, parseId } from './arguments.js';
 import { parseRead } from './read-options.js';
 import type { ReferencePolicy } from './references.js';
@@ -19,50 +19,58 @@ const IDS_PER_COMMAND = 1000;
  */
 export const trimmedIds = new WeakMap<readonly string[], readonly StreamId[]>();
 
-/** As it is now, without counting as read. */
+/** Looks up a stream without updating access statistics. */
 export function streamAt({ db, now }: CommandContext, key: string): StreamValue | undefined {
   const value = db.peek(key, now);
   return value instanceof StreamValue ? value : undefined;
 }
 
-export const xaddEffects: Effects = (change, tell) => {
+export const xaddEffects: Effects = (change, propagate) => {
   const { context, args, reply } = change;
   const { strategy, policy, end } = trimOptions(args, true, context.level);
   const length = String(streamAt(context, args[1]!)?.size ?? 0);
   const trimming = strategy === null || policy !== null ? [] : ['MAXLEN', '=', length];
-  tell(['XADD', args[1]!, ...trimming, String(reply), ...args.slice(end + 1)]);
-  if (strategy !== null && policy !== null) tellTrimming(change, policy, tell);
+  propagate(['XADD', args[1]!, ...trimming, String(reply), ...args.slice(end + 1)]);
+  if (strategy !== null && policy !== null) propagateTrimming(change, policy, propagate);
 };
 
-export const xtrimEffects: Effects = (change, tell) => {
+export const xtrimEffects: Effects = (change, propagate) => {
   const { policy } = trimOptions(change.args, false, change.context.level);
-  tellTrimming(change, policy, tell);
+  propagateTrimming(change, policy, propagate);
 };
 
-function tellTrimming({ context, args }: Change, policy: ReferencePolicy | null, tell: Tell): void {
+function propagateTrimming(
+  { context, args }: Change,
+  policy: ReferencePolicy | null,
+  propagate: Propagate,
+): void {
   const key = args[1]!;
   const stream = streamAt(context, key);
   if (stream === undefined) return;
   const removed = policy === 'delref' || policy === 'acked' ? trimmedIds.get(args)! : [];
   if (policy === 'delref') {
     const ids = removed.map(formatId);
-    for (const { name } of stream.groups) tellForIds(['XACK', key, name], ids, tell);
+    for (const { name } of stream.groups) propagateForIds(['XACK', key, name], ids, propagate);
   }
   // ACKED skips pending entries. The gaps after them need XDEL, which also raises the replica's
   // max-deleted-entry-id.
   const gaps = stream.size === 0 ? [] : removed.filter((id) => isBefore(stream.firstId, id));
-  tellForIds(['XDEL', key], gaps.map(formatId), tell);
-  tell(['XTRIM', key, 'MAXLEN', '=', String(stream.size)]);
+  propagateForIds(['XDEL', key], gaps.map(formatId), propagate);
+  propagate(['XTRIM', key, 'MAXLEN', '=', String(stream.size)]);
 }
 
 /** Sends `command` followed by the ids, in batches. Sends nothing if there are no ids. */
-export function tellForIds(command: readonly string[], ids: readonly string[], tell: Tell): void {
+export function propagateForIds(
+  command: readonly string[],
+  ids: readonly string[],
+  propagate: Propagate,
+): void {
   for (let at = 0; at < ids.length; at += IDS_PER_COMMAND) {
-    tell([...command, ...ids.slice(at, at + IDS_PER_COMMAND)]);
+    propagate([...command, ...ids.slice(at, at + IDS_PER_COMMAND)]);
   }
 }
 
-export const xreadgroupEffects: Effects = (change, tell) => {
+export const xreadgroupEffects: Effects = (change, propagate) => {
   const { args, context, reply } = change;
   const { keys, group: name, consumer, noAck } = parseRead(args, true, false);
   const found = new Map<Reply, Reply>(
@@ -73,22 +81,22 @@ export const xreadgroupEffects: Effects = (change, tell) => {
     if (group === undefined) continue;
     const entries = (found.get(key) ?? []) as readonly (readonly [string, Reply])[];
     const ids = noAck ? [] : entries.map(([id]) => parseId(id)!);
-    tellPending(key, group, consumer, ids, tell);
-    if (entries.length > 0) tellProgress(key, group, tell);
+    propagatePending(key, group, consumer, ids, propagate);
+    if (entries.length > 0) propagateProgress(key, group, propagate);
   }
 };
 
-export const xclaimEffects: Effects = ({ context, args }, tell) => {
+export const xclaimEffects: Effects = ({ context, args }, propagate) => {
   const group = streamAt(context, args[1]!)?.group(args[2]!);
   if (group === undefined) return;
   const ids: StreamId[] = [];
   for (let id = parseId(args[5]!); id !== null; id = parseId(args[5 + ids.length] ?? '')) {
     ids.push(id);
   }
-  tellPending(args[1]!, group, args[3]!, ids, tell);
+  propagatePending(args[1]!, group, args[3]!, ids, propagate);
 };
 
-export const xautoclaimEffects: Effects = ({ context, args, reply }, tell) => {
+export const xautoclaimEffects: Effects = ({ context, args, reply }, propagate) => {
   const group = streamAt(context, args[1]!)?.group(args[2]!);
   if (group === undefined) return;
   const [next, , deleted] = reply as readonly [string, Reply, readonly string[]];
@@ -101,36 +109,40 @@ export const xautoclaimEffects: Effects = ({ context, args, reply }, tell) => {
     const isClaimed = group.deliveredAt(at) === context.now;
     if (isClaimed && group.ownerAt(at).name === args[3]) ids.push(id);
   }
-  tellPending(args[1]!, group, args[3]!, ids, tell);
+  propagatePending(args[1]!, group, args[3]!, ids, propagate);
 };
 
-/** Tells of each entry whose it is now, and at least that the consumer exists. */
-function tellPending(
+/** Propagates each entry's current owner, and ensures that the consumer exists. */
+function propagatePending(
   key: string,
   group: ConsumerGroup,
   consumer: string,
   ids: readonly StreamId[],
-  tell: Tell,
+  propagate: Propagate,
 ): void {
   const last = formatId(group.lastId);
   let isKnown = false;
   for (const id of ids) {
-    const place = group.pending.find(id);
-    if (place < 0) {
-      tell(['XACK', key, group.name, formatId(id)]);
+    const position = group.pending.find(id);
+    if (position < 0) {
+      propagate(['XACK', key, group.name, formatId(id)]);
       continue;
     }
-    const owner = group.ownerAt(place).name;
+    const owner = group.ownerAt(position).name;
     isKnown ||= owner === consumer;
-    const time = String(group.deliveredAt(place));
-    const count = String(group.deliveriesAt(place));
+    const time = String(group.deliveredAt(position));
+    const count = String(group.deliveriesAt(position));
     const how = ['TIME', time, 'RETRYCOUNT', count, 'FORCE', 'JUSTID', 'LASTID', last];
-    tell(['XCLAIM', key, group.name, owner, '0', formatId(id), ...how]);
+    propagate(['XCLAIM', key, group.name, owner, '0', formatId(id), ...how]);
   }
-  if (!isKnown) tell(['XGROUP', 'CREATECONSUMER', key, group.name, consumer]);
+  if (!isKnown) propagate(['XGROUP', 'CREATECONSUMER', key, group.name, consumer]);
 }
 
-function tellProgress(key: string, { name, lastId, entriesRead }: ConsumerGroup, tell: Tell): void {
+function propagateProgress(
+  key: string,
+  { name, lastId, entriesRead }: ConsumerGroup,
+  propagate: Propagate,
+): void {
   const read = entriesRead === null ? [] : ['ENTRIESREAD', String(entriesRead)];
-  tell(['XGROUP', 'SETID', key, name, formatId(lastId), ...read]);
+  propagate(['XGROUP', 'SETID', key, name, formatId(lastId), ...read]);
 }

@@ -1,4 +1,4 @@
-// XINFO: what there is to know about a stream, its groups and their consumers.
+// XINFO: describes a stream, its groups and their consumers.
 
 import { TRIMMED_LAG_LEVEL } from '../../../base/feature-levels.js';
 import type { Consumer, ConsumerGroup } from '../../keyspace/consumer-group.js';
@@ -17,8 +17,8 @@ import { readStream } from '../typed-lookup.js';
 import { noSuchGroup, wrongSubcommand } from './consumer-groups.js';
 import { entryRow } from './streams.js';
 
-/** Entries that FULL shows of each list without COUNT. */
-const SHOWN = 10;
+/** The default COUNT of XINFO STREAM FULL. */
+const DEFAULT_COUNT = 10;
 
 type Args = readonly string[];
 
@@ -75,14 +75,14 @@ function consumers(context: CommandContext, args: Args): Reply {
 
 function stream(context: CommandContext, args: Args): Reply {
   const found = streamFor(context, args);
-  const count = args.length === 3 ? null : countShown(args);
+  const count = args.length === 3 ? null : parseFullCount(args);
   const { inScript, level } = context;
   return new MapReply([
     'length',
     found.size,
     'radix-tree-keys',
     found.nodes.length,
-    // DIVERGES: nodes are in an array.
+    // DIVERGES: Helios keeps the nodes in an array, not in a radix tree.
     'radix-tree-nodes',
     found.nodes.length + 1,
     'last-generated-id',
@@ -93,19 +93,19 @@ function stream(context: CommandContext, args: Args): Reply {
     found.added,
     'recorded-first-entry-id',
     formatId(found.firstId),
-    ...(count === null ? summaryOf(found) : fullOf(found, { count, inScript, level })),
+    ...(count === null ? summaryOf(found) : fullDetails(found, { count, inScript, level })),
   ]);
 }
 
 /** `FULL [COUNT n]` */
-function countShown(args: Args): number {
+function parseFullCount(args: Args): number {
   const hasCount = args.length === 6 && args[4]!.toLowerCase() === 'count';
   if (args[3]!.toLowerCase() !== 'full' || (args.length !== 4 && !hasCount)) {
     throw wrongSubcommand(args);
   }
-  const count = hasCount ? integer(args[5]!) : SHOWN;
+  const count = hasCount ? integer(args[5]!) : DEFAULT_COUNT;
   if (count === 0) return Number.POSITIVE_INFINITY;
-  return count < 0 ? SHOWN : count;
+  return count < 0 ? DEFAULT_COUNT : count;
 }
 
 function summaryOf(found: StreamValue): Reply[] {
@@ -116,28 +116,27 @@ function summaryOf(found: StreamValue): Reply[] {
   return ['groups', found.groups.length, 'first-entry', first!, 'last-entry', last!];
 }
 
-/** How many entries FULL shows of each list, and to whom. */
-interface Shown {
+interface FullOptions {
   readonly count: number;
   readonly inScript: boolean;
   readonly level: number;
 }
 
-function fullOf(found: StreamValue, shown: Shown): Reply[] {
-  const entries = newRows(shown.inScript);
-  const range = { start: ID_MIN, end: ID_MAX, limit: shown.count, isReverse: false };
+function fullDetails(found: StreamValue, options: FullOptions): Reply[] {
+  const entries = newRows(options.inScript);
+  const range = { start: ID_MIN, end: ID_MAX, limit: options.count, isReverse: false };
   found.visit(range, (entry) => entries.push(entryRow(entry)));
   return [
     'entries',
     entries,
     'groups',
-    found.groups.map((group) => fullGroup(found, group, shown)),
+    found.groups.map((group) => fullGroup(found, group, options)),
   ];
 }
 
-function fullGroup(found: StreamValue, group: ConsumerGroup, shown: Shown): Reply {
+function fullGroup(found: StreamValue, group: ConsumerGroup, options: FullOptions): Reply {
   const { name, lastId, entriesRead, pending } = group;
-  const owned = (place: number): Row[] => [group.ownerAt(place).name];
+  const owned = (position: number): Row[] => [group.ownerAt(position).name];
   return new MapReply([
     'name',
     name,
@@ -146,20 +145,20 @@ function fullGroup(found: StreamValue, group: ConsumerGroup, shown: Shown): Repl
     'entries-read',
     entriesRead,
     'lag',
-    reportedLag(group, found, shown.level),
+    reportedLag(group, found, options.level),
     'pel-count',
     pending.size,
     'pending',
-    pendingOf(group, pending, shown, owned),
+    pendingOf(group, pending, options, owned),
     'consumers',
-    group.consumers.map((consumer) => fullConsumer(group, consumer, shown)),
+    group.consumers.map((consumer) => fullConsumer(group, consumer, options)),
   ]);
 }
 
 function fullConsumer(
   group: ConsumerGroup,
   { name, seenAt, activeAt, pending }: Consumer,
-  shown: Shown,
+  options: FullOptions,
 ): Reply {
   return new MapReply([
     'name',
@@ -171,23 +170,23 @@ function fullConsumer(
     'pel-count',
     pending.size,
     'pending',
-    pendingOf(group, pending, shown, () => []),
+    pendingOf(group, pending, options, () => []),
   ]);
 }
 
-/** The first ids of a group or a consumer, each with what `more` returns, time and deliveries. */
+/** Lists pending entries: the id, the columns from `more`, the delivery time and the count. */
 function pendingOf(
   group: ConsumerGroup,
   ids: IdTable,
-  shown: Shown,
-  more: (place: number) => Row[],
+  options: FullOptions,
+  more: (position: number) => Row[],
 ): Reply {
-  const rows = newRows(shown.inScript);
-  for (let at = 0; at < ids.end && rows.length < shown.count; at = ids.next(at)) {
+  const rows = newRows(options.inScript);
+  for (let at = 0; at < ids.end && rows.length < options.count; at = ids.next(at)) {
     const id = ids.idAt(at);
-    const place = ids === group.pending ? at : group.pending.find(id);
-    const delivery = [group.deliveredAt(place), group.deliveriesAt(place)];
-    rows.push([formatId(id), ...more(place), ...delivery]);
+    const position = ids === group.pending ? at : group.pending.find(id);
+    const delivery = [group.deliveredAt(position), group.deliveriesAt(position)];
+    rows.push([formatId(id), ...more(position), ...delivery]);
   }
   countLookups(rows.length);
   return rows;

@@ -15,7 +15,7 @@ const NO_GROUP_OPTION = new ErrorReply('ERR Missing GROUP option for XREADGROUP'
 type Args = readonly string[];
 
 interface ReadOptions {
-  /** The most entries of each stream. */
+  /** Maximum number of entries per stream. */
   count: number;
   /** How long to wait, ms; null to reply at once. */
   block: number | null;
@@ -88,7 +88,7 @@ function unbalanced(isGroup: boolean): ErrorReply {
   );
 }
 
-/** The position of the first key for COMMAND GETKEYS and ACLs, which check no values; or -1. */
+/** Returns the first key's index, or -1. COMMAND GETKEYS and ACLs need no option validation. */
 export function findKeys(args: Args): number {
   const words: Readonly<Record<string, number>> = { block: 1, count: 1, group: 2, noack: 0 };
   for (let at = 1; at < args.length; at++) {

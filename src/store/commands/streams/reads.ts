@@ -58,7 +58,7 @@ function xread(context: CommandContext, args: Args): Reply {
 
 function idForRead(text: string, stream: StreamValue | undefined, level: number): StreamId {
   if (text === '$') return stream?.lastId ?? ID_MIN;
-  // The last entry, or whatever comes next.
+  // `+` reads the last entry, or the first future entry of an empty stream.
   if (text === '+' && level >= XREAD_LAST_ENTRY_LEVEL) {
     return stream === undefined || stream.size === 0 ? ID_MIN : idBefore(stream.lastEntryId)!;
   }
@@ -71,7 +71,7 @@ interface GroupRead {
   readonly key: string;
   readonly stream: StreamValue;
   readonly group: ConsumerGroup;
-  /** The highest id for entries that no consumer has got yet. */
+  /** ID_MAX stands for `>`, which reads entries that were never delivered. */
   readonly after: StreamId;
 }
 
@@ -125,7 +125,7 @@ function deliverNew(
   return entries.map(entryRow);
 }
 
-/** What the consumer has got and not acknowledged. */
+/** Redelivers the consumer's pending entries. */
 function deliverAgain(
   { stream, group, after }: GroupRead,
   { pending }: Consumer,

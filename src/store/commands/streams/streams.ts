@@ -54,17 +54,16 @@ const BELOW_LENGTH = new ErrorReply(
   'ERR The entries_added specified in XSETID is smaller than the target stream length',
 );
 
-/** Bytes of the fields and values of an entry. */
+/** Maximum total size of an entry's fields and values. */
 const ENTRY_BYTES_MAX = 2 ** 30;
 
 type Args = readonly string[];
 
-/** An entry as replies show it. */
 export function entryRow({ id, items }: StreamEntry): Row {
   return [formatId(id), items];
 }
 
-/** The id that XADD was given. Null parts are chosen: all of `*`, the sequence number of `ms-*`. */
+/** XADD's id argument. Null parts are generated, as requested by `*` or `ms-*`. */
 interface GivenId {
   readonly ms: Uint64 | null;
   readonly seq: Uint64 | null;
@@ -78,7 +77,7 @@ function givenId(text: string | undefined): GivenId {
   return { ms, seq: null };
 }
 
-/** The id of the new entry, which is wrong if it is not after the last one. */
+/** Returns the new entry's id. The caller must check that it is greater than `last`. */
 function newId({ ms, seq }: GivenId, last: StreamId, now: number): StreamId {
   if (ms === null) return now > last.ms ? { ms: now, seq: 0 } : idAfter(last)!;
   if (seq !== null) return { ms, seq };

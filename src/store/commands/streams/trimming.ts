@@ -19,17 +19,17 @@ const NO_STRATEGY = new ErrorReply(
 const LIMIT_ALONE = new ErrorReply(
   'ERR syntax error, LIMIT cannot be used without specifying a trimming strategy',
 );
-const LIMIT_OF_EXACT = new ErrorReply(
+const LIMIT_WITHOUT_TILDE = new ErrorReply(
   'ERR syntax error, LIMIT cannot be used without the special ~ option',
 );
 const NEGATIVE_LENGTH = new ErrorReply('ERR The MAXLEN argument must be >= 0.');
 const NEGATIVE_LIMIT = new ErrorReply('ERR The LIMIT argument must be >= 0.');
 
-/** Nodes that approximate trimming removes without a LIMIT, and the most entries of them. */
+/** Without LIMIT, approximate trimming removes at most this many nodes and entries. */
 const NODES_REMOVED = 100;
 const ENTRIES_REMOVED = 1_000_000;
-/** If the entries of a node have no limit. */
-const ENTRIES_REMOVED_OF_LARGE = 10_000;
+/** The default LIMIT if stream-node-max-entries is unlimited. */
+const DEFAULT_LIMIT_FOR_UNLIMITED_NODES = 10_000;
 
 export interface TrimOptions {
   /** Null without MAXLEN and MINID. */
@@ -42,7 +42,7 @@ export interface TrimOptions {
   policy: ReferencePolicy | null;
   /** NOMKSTREAM. */
   onlyExisting: boolean;
-  /** Where the first argument is that is no option. */
+  /** Index of the first argument after the options. */
   end: number;
 }
 
@@ -105,7 +105,7 @@ function nonNegativeOr(text: string, error: ErrorReply): number {
   return value;
 }
 
-/** What the options ask to remove; null for nothing. */
+/** Validates the options and returns the requested trimming, or null if there is none. */
 export function trimmingOf(
   { strategy, length, first, approximate, limit }: TrimOptions,
   isAdd: boolean,
@@ -113,17 +113,17 @@ export function trimmingOf(
 ): Trimming | null {
   if (strategy === null && limit) throw LIMIT_ALONE;
   if (strategy === null && !isAdd) throw NO_STRATEGY;
-  if (limit !== null && !approximate) throw LIMIT_OF_EXACT;
+  if (limit !== null && !approximate) throw LIMIT_WITHOUT_TILDE;
   if (strategy === null) return null;
-  const usual = Number.isFinite(streamNodeEntries)
+  const defaultLimit = Number.isFinite(streamNodeEntries)
     ? Math.min(NODES_REMOVED * streamNodeEntries, ENTRIES_REMOVED)
-    : ENTRIES_REMOVED_OF_LARGE;
-  const most = limit ?? (approximate ? usual : 0);
+    : DEFAULT_LIMIT_FOR_UNLIMITED_NODES;
+  const maxEntries = limit ?? (approximate ? defaultLimit : 0);
   return {
     length: strategy === 'maxlen' ? length : null,
     first,
     approximate,
-    limit: most === 0 ? Number.POSITIVE_INFINITY : most,
+    limit: maxEntries === 0 ? Number.POSITIVE_INFINITY : maxEntries,
   };
 }
 

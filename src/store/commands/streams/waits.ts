@@ -8,12 +8,12 @@ import { WRONG_TYPE } from '../errors.js';
 import type { Waits } from '../key-wait.js';
 import { parseRead } from './read-options.js';
 
-/** All who wait get the entry. Some may wait for later ids: they look at it in vain. */
+/** A new entry wakes every XREAD client. Those that wait for a later id block again. */
 export const waitsForEntries: Waits = (args, db, now) => {
   const { block, keys } = parseRead(args, false, false);
   if (block === null) return null;
   const idsAt = args.length - keys.length;
-  // From now on `$` would mean another id.
+  // Resolve `$` now, because the stream's last id changes while the client waits.
   const resolved = args.map((text, i) => {
     return i >= idsAt && text === '$' ? lastIdOf(keys[i - idsAt]!, db, now) : text;
   });
@@ -37,8 +37,8 @@ function lastIdOf(key: string, db: Database, now: number): string {
 }
 
 /**
- * The consumers of a group take entries from each other. If the group is gone, all of them get the
- * error. What a consumer has got before is never waited for.
+ * The consumers of a group compete for new entries. If the group is deleted, they all wake with an
+ * error. Reading pending entries never blocks.
  */
 export const waitsForNew: Waits = (args) => {
   const { block, keys, ids, group, count } = parseRead(args, true, false);

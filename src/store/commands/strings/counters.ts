@@ -16,7 +16,7 @@ type Args = readonly string[];
 const DECREMENT_OVERFLOW = new ErrorReply('ERR decrement would overflow');
 const INT64_MIN = -(2n ** 63n);
 
-/** An edited string is copied, however long it is. */
+/** Returns the text, and charges the script for copying all of it. */
 function copiedText(value: StringValue): string {
   const text = textOf(value);
   countCopy(text.length);
@@ -84,7 +84,7 @@ export const counterCommands: readonly Command[] = [
   }),
   row('incrbyfloat', 3, ['write', 'denyoom', 'fast'], incrbyfloat, {
     keys: [key(1, 'RW access update')],
-    effects: ({ args, reply }, tell) => tell(['SET', args[1]!, String(reply), 'KEEPTTL']),
+    effects: ({ args, reply }, propagate) => propagate(['SET', args[1]!, String(reply), 'KEEPTTL']),
     docs: ['2.6.0', 'O(1)', 'Adds to a decimal number; a missing key counts as 0.'],
   }),
 ];

@@ -13,7 +13,7 @@ interface Options {
   /** The string or digest that a ValueCondition compares with. */
   expected: string;
   get: boolean;
-  /** At most one kind; if it is repeated, the last one counts. */
+  /** Only one kind of expiry is allowed. If it is repeated, the last value wins. */
   expiry: '' | 'keepttl' | 'persist' | ExpiryWord;
   amount: string;
 }

@@ -8,7 +8,7 @@ import { ErrorReply, OK, type Reply } from '../../resp/reply.js';
 import { int64, integer } from '../arguments.js';
 import { type ClientTimes, timesInOptions } from '../client-times.js';
 import { futureDeadline } from '../deadlines.js';
-import { asExpiry, asOther, asValues } from '../effects.js';
+import { asCommand, asExpiry, asValues } from '../effects.js';
 import { STRING_TOO_LONG, SYNTAX, wrongArity } from '../errors.js';
 import { countedKeys, type KeyUse, key, keysFrom } from '../key-specifications.js';
 import { noPermission } from '../permissions.js';
@@ -206,7 +206,7 @@ function msetex(context: CommandContext, args: Args): Reply {
   return 1;
 }
 
-/** The options of MSETEX begin behind the values. */
+/** The options of MSETEX follow the key-value pairs. */
 const timesInMsetex: ClientTimes = (args) =>
   timesInOptions(2 + 2 * (Number.parseInt(args[1] ?? '', 10) || 0))(args);
 
@@ -270,17 +270,17 @@ function useInDelex(args: Args): KeyUse {
   return args.length > 2 ? 'RW access delete' : 'RM delete';
 }
 
-/** With KEEPTTL followers keep what they have too. */
-const setEffects: Effects = (change, tell) => {
+/** KEEPTTL is propagated, so that replicas keep their TTL too. */
+const setEffects: Effects = (change, propagate) => {
   const { args, context } = change;
   const keeps = args.slice(3).some((arg) => arg.toLowerCase() === 'keepttl');
   const isAbsolute = args.length === 5 && args[3]!.toLowerCase() === 'pxat';
   if (isAbsolute && context.db.has(args[1]!, context.now)) {
-    tell(args);
+    propagate(args);
     return;
   }
-  if (keeps) tell(['SET', args[1]!, args[2]!, 'KEEPTTL']);
-  else asValues(change, tell);
+  if (keeps) propagate(['SET', args[1]!, args[2]!, 'KEEPTTL']);
+  else asValues(change, propagate);
 };
 
 const row = rowsOf('string');
@@ -316,7 +316,7 @@ const plainCommands: readonly Command[] = [
   }),
   row('getdel', 2, ['write', 'fast'], getdel, {
     keys: [key(1, 'RW access delete')],
-    effects: asOther('DEL', 1),
+    effects: asCommand('DEL', 1),
     docs: ['6.2.0', 'O(1)', 'Returns a string and deletes its key.'],
   }),
   row('delifeq', 3, ['write', 'fast'], delifeq, {

@@ -9,7 +9,7 @@ export type ValueCondition = (typeof VALUE_CONDITIONS)[number];
 
 const DIGEST_LENGTH = 16;
 const BAD_DIGEST = new ErrorReply(`ERR must be exactly ${DIGEST_LENGTH} hexadecimal characters`);
-/** Hashing a byte takes about as long as examining this many. */
+/** The cost of hashing a byte, relative to reading it. */
 const HASH_COST = 3;
 
 export function isValueCondition(word: string): word is ValueCondition {

@@ -6,7 +6,7 @@ import { globMatches } from '../../../base/glob.js';
 import { absentCommands } from '../../commands/absent-commands.js';
 import type { Catalogue } from '../../commands/catalogue.js';
 import { type KeyUse, keysOf } from '../../commands/key-specifications.js';
-import { isOwnKey } from '../../commands/reserved-keys.js';
+import { isReservedKey } from '../../commands/reserved-keys.js';
 import { CATEGORIES, type Command, type Denial } from '../../commands/spec.js';
 
 type Args = readonly string[];
@@ -113,10 +113,10 @@ export class Selector {
     if (this.#databases !== null && !databasesOf(command, args, db).every(this.allowsDatabase)) {
       return { reason: 'database', at: 0 };
     }
-    const guards = guardsOwnKeys && args.some(isOwnKey) && !this.#changesUsers;
+    const guards = guardsOwnKeys && args.some(isReservedKey) && !this.#changesUsers;
     if ((this.#keys !== null || guards) && command.keys.length > 0) {
       for (const { at, use } of keysOf(command.keys, args)) {
-        const mustBeNamed = guards && isOwnKey(args[at]!);
+        const mustBeNamed = guards && isReservedKey(args[at]!);
         if (!this.#allowsKey(args[at]!, rightsFor(use), mustBeNamed)) return { reason: 'key', at };
       }
     }

@@ -3,7 +3,7 @@
 // nothing.
 
 import type { Catalogue } from '../../commands/catalogue.js';
-import { isOwnKey } from '../../commands/reserved-keys.js';
+import { isReservedKey } from '../../commands/reserved-keys.js';
 import type { Command, Denial, Permissions } from '../../commands/spec.js';
 import { Selector, type SelectorDump, SYNTAX_ERROR } from './selector.js';
 
@@ -198,7 +198,7 @@ class SomePermissions implements Permissions {
   }
 
   hides(key: string): boolean {
-    return this.#guardsOwnKeys && isOwnKey(key);
+    return this.#guardsOwnKeys && isReservedKey(key);
   }
 }
 

@@ -4,7 +4,7 @@
 // intact in a slot migration. A name alone is not enough: a cache may well have a key
 // `{ann}:state`.
 
-import { isOwnKey } from '../../commands/reserved-keys.js';
+import { isReservedKey } from '../../commands/reserved-keys.js';
 import { HashValue } from '../../keyspace/hash.js';
 import type { KeyTable } from '../../keyspace/key-table.js';
 import { SetValue } from '../../keyspace/set.js';
@@ -45,7 +45,7 @@ export class ProtectedKeys {
       // The parts of a queue's first job are stored before the queue exists.
       if (JOB_PART.test(key.slice(end))) return true;
     }
-    return isOwnKey(key) || this.#isQueueList(key);
+    return isReservedKey(key) || this.#isQueueList(key);
   }
 
   #isQueue(start: string): boolean {
