@@ -1,4 +1,4 @@
-// What the programs in this folder load from dist/.
+// Loads the built programs from dist/ for the launchers in this folder.
 
 import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
@@ -13,29 +13,28 @@ dropPrivileges();
 /** Where scripts/bundle.mjs puts the programs. */
 const PROGRAMS = fileURLToPath(new URL('../dist/platform/', import.meta.url));
 
-// V8 refuses code that it compiled with other flags. These have had their effect.
+// V8 rejects a code cache built with different flags, so reset the flags that only affect start-up.
 setFlagsFromString('--no-expose-gc');
 for (const size of ['max-old-space', 'initial-old-space', 'max-semi-space']) {
   setFlagsFromString(`--${size}-size=0`);
 }
-// This one is still needed; see node-with-heap.
+// This flag must stay set at run time; see node-with-heap.
 setFlagsFromString('--no-memory-reducer-for-small-heaps');
 
-// The way of a command leads through many small functions. With more of them in one piece of
-// machine code a read takes a tenth less time.
+// A command passes through many small functions. More inlining makes reads about 10% faster.
 setFlagsFromString('--max-inlined-bytecode-size=1000');
 setFlagsFromString('--max-inlined-bytecode-size-cumulative=3000');
 
 /** The modules loaded by `load`, by name. */
 const loaded = new Map();
 
-/** A module of the build. Without one the process ends with the reason. */
+/** Imports a module from dist/. Exits with an explanation if Helios is not built. */
 export function built(path) {
   requireBuild();
   return import(new URL(`../dist/${path}`, import.meta.url));
 }
 
-/** What one of the programs exports. */
+/** Loads a bundled program and returns its exports. */
 export function program(name) {
   requireBuild();
   const file = `program-${name}.cjs`;
@@ -43,32 +42,30 @@ export function program(name) {
   return process.sourceMapsEnabled ? createRequire(PROGRAMS)(`./${file}`) : load(file);
 }
 
-/** The last step of the build: stores what V8 compiles, so that starts need not compile it again. */
+/** Writes V8's code cache for faster start-up. This is the last step of the build. */
 export function storeCode() {
   for (const name of readdirSync(PROGRAMS)) if (/^program-.*\.cjs$/.test(name)) load(name);
   for (const [name, { script }] of loaded) writeFileSync(codeOf(name), script.createCachedData());
 }
 
-/** V8 refuses code of another version of V8, but not code for another kind of processor. */
+/** V8 checks a cache's version but not its CPU architecture, so the file name includes that. */
 function codeOf(name) {
   return join(PROGRAMS, `${name}.${process.arch}`);
 }
 
 function requireBuild() {
   if (existsSync(PROGRAMS)) return;
-  process.stderr.write(
-    'helios: not built. "npm ci" builds, unless it leaves out the compiler (--omit=dev)\n',
-  );
+  process.stderr.write('helios: not built. Run "npm ci" without --omit=dev\n');
   process.exit(1);
 }
 
-/** Like `require`, with the stored code. */
+/** Like `require`, but uses the code cache. */
 function load(name) {
   const known = loaded.get(name);
   if (known !== undefined) return known.exports;
   const path = join(PROGRAMS, name);
   const source = readFileSync(path, 'utf8');
-  // As globals these two are getters, which V8 calls at each use.
+  // Pass these two as parameters: as globals they are getters, which V8 calls on every use.
   const head = '(Buffer, performance) => function (exports, require, module, __filename)';
   const script = new Script(`(${head} {${source}\n})`, {
     filename: path,

@@ -1,5 +1,5 @@
-// A campaign: one mail for each recipient, at most ten a second for each domain, and a report every
-// night at 3. Several processes can run it at once: they share the work.
+// A mail campaign: one job per recipient, limited to 10 per second per domain, and a nightly report
+// at 03:00. Several processes can run this at once and share the work.
 // node examples/campaign.mjs [host:port of an SMTP server]
 
 import { JobQueue, JobSchedule, JobWorker, RedisJobStore } from 'helios-atlas/jobs';
@@ -26,7 +26,7 @@ const worker = new JobWorker(
   },
   { concurrency: 50 },
 );
-// Whoever has had it in the last day gets it no second time.
+// The idempotency key prevents a second message to the same recipient within a day.
 await queue.enqueueAll(
   recipients.map((to) => ({ payload: to, group: to.split('@')[1], idempotencyKey: `news/${to}` })),
 );

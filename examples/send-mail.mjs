@@ -1,10 +1,10 @@
-// Sends one mail through an SMTP node.
+// Sends one message through an SMTP node.
 // node examples/send-mail.mjs [host:port]
 
 import { createTransport } from 'nodemailer';
 
 const address = process.argv[2] ?? '127.0.0.1:2525';
-// Nodes that are tried out have certificates that nobody has signed.
+// The demo nodes use self-signed certificates.
 const transport = createTransport(`smtp://${address}/?tls.rejectUnauthorized=false`);
 
 try {

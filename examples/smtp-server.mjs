@@ -1,5 +1,5 @@
-// An SMTP server of your own with a limit and a rule, which is an SMTP node like any other. Mail for
-// example.org goes to the next hop: after `npm start` that is the mailbox.
+// Turns a custom SMTP server into a Helios mail node, with a rate limit and a recipient check. Mail
+// for example.org goes to the next hop, by default the mailbox of `npm start`.
 // node examples/smtp-server.mjs [port [port of the next hop]]
 
 import { SharedMail, SmtpReply } from 'helios-atlas/smtp';

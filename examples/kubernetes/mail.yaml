@@ -25,7 +25,7 @@ metadata:
   labels: {app: helios-smtp}
 spec:
   type: LoadBalancer
-  # Nodes see the addresses of clients, which limits and relay rules are about.
+  # Preserves client addresses, which rate limits and relay rules depend on.
   externalTrafficPolicy: Local
   selector: {app: helios-smtp}
   ports:
@@ -57,7 +57,7 @@ spec:
     spec:
       enableServiceLinks: false
       automountServiceAccountToken: false
-      # preStop, smtp.drain_timeout and next_hop.drain_timeout together, and some more.
+      # The sum of preStop, smtp.drain_timeout and next_hop.drain_timeout, plus a margin.
       terminationGracePeriodSeconds: 75
       securityContext:
         runAsNonRoot: true
@@ -79,13 +79,13 @@ spec:
             - name: NAMESPACE
               valueFrom:
                 fieldRef: {fieldPath: metadata.namespace}
-            # The nodes of the store that are ready.
+            # The SRV records list the ready store nodes.
             - name: VALKEY_URL
               value: valkey+srv://:$(PASSWORD)@_redis._tcp.helios.$(NAMESPACE).svc.cluster.local
           ports:
             - {name: smtp, containerPort: 2525}
             - {name: metrics, containerPort: 8080}
-          # It does not fail with the store: a restart would not help.
+          # Liveness ignores store outages, because a restart would not help.
           livenessProbe:
             httpGet: {path: /healthz, port: metrics}
             periodSeconds: 10

@@ -6,7 +6,7 @@ metadata:
   name: helios-members
   labels: {app: helios}
 spec:
-  # Members find each other by name before any of them is ready: none is until a majority runs.
+  # Members must resolve each other before they are ready, because readiness needs a quorum.
   clusterIP: None
   publishNotReadyAddresses: true
   selector: {app: helios}
@@ -19,7 +19,7 @@ metadata:
   name: helios
   labels: {app: helios}
 spec:
-  # For programs that take several addresses: the names of all nodes that are ready.
+  # For clients that accept several addresses: resolves to all ready nodes.
   clusterIP: None
   selector: {app: helios}
   ports:
@@ -53,7 +53,7 @@ metadata:
 spec:
   serviceName: helios-members
   replicas: 3
-  # All start at once, since the first one becomes ready only with the second. Updates still go one by one.
+  # Pods start in parallel, because readiness needs a quorum. Updates still roll one pod at a time.
   podManagementPolicy: Parallel
   selector:
     matchLabels: {app: helios}
@@ -118,7 +118,7 @@ spec:
             timeoutSeconds: 2
             failureThreshold: 3
           lifecycle:
-            # Until clients no longer come to this pod. Then it hands over leadership and ends.
+            # Wait until the Service stops routing to this pod. The node then transfers leadership and exits.
             preStop:
               exec: {command: [sleep, "5"]}
           resources:

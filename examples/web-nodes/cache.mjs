@@ -1,11 +1,11 @@
 // A cache that all nodes share. When a value has expired, one node computes it and the others wait,
-// so that the source never gets the same question three times at once.
+// which prevents a cache stampede.
 
 import { randomUUID } from 'node:crypto';
 import { setTimeout as pause } from 'node:timers/promises';
 
 const LOCK_MS = 5000;
-/** Deletes the lock unless it has ended and another node holds it. */
+/** Deletes the lock only if this caller still holds it. */
 const RELEASE = `if redis.call('get', KEYS[1]) == ARGV[1] then return redis.call('del', KEYS[1]) end`;
 
 export class Cache {

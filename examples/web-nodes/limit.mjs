@@ -1,5 +1,4 @@
-// A limit for each client over all nodes. The count is in the store, so it does not matter which
-// node a request reaches.
+// A per-client rate limit. The counter is in the store, so the limit applies across all nodes.
 
 import { Refusal } from './refusal.mjs';
 
@@ -10,7 +9,7 @@ export class Limit {
     this.windowSeconds = windowSeconds;
   }
 
-  /** Counts a request of `client`. Throws 429 if it is one too many. */
+  /** Counts a request from `client`. Throws a 429 error if it exceeds the limit. */
   async take(client, response) {
     const key = `web:limit:${client}`;
     const results = await this.redis

@@ -27,7 +27,7 @@ import { dashboardAddress } from './dashboard-address.js';
 import { logTail, prepareDataDirectory, resetDataDirectory } from './data-directory.js';
 import { joinPlannedShards } from './join-shards.js';
 import { type Mailbox, openMailbox } from './mailbox.js';
-import { askSmtp, leaderOf, problemOfAtlas } from './probe.js';
+import { leaderOf, probeSmtp, probeStore } from './probe.js';
 import { readyScreen } from './screen.js';
 
 const READY_MS = 60_000;
@@ -115,7 +115,7 @@ export class LocalCluster {
   /** The ids of the leaders, one for each shard, if all nodes are ready. */
   async #leaders(): Promise<readonly string[] | null> {
     const { host, atlas } = this.plan;
-    const problems = await Promise.all(atlas.map(({ port }) => problemOfAtlas({ host, port })));
+    const problems = await Promise.all(atlas.map(({ port }) => probeStore({ host, port })));
     if (problems.some((problem) => problem !== null)) return null;
     const leaders = await Promise.all(shardsOf(this.plan).map((nodes) => leaderOf(nodes, host)));
     return leaders.every((leader) => leader !== null) ? leaders : null;
@@ -123,7 +123,7 @@ export class LocalCluster {
 
   async #smtpUp(): Promise<true | null> {
     const { host, smtp } = this.plan;
-    const up = await Promise.all(smtp.map((node) => askSmtp(host, node.port)));
+    const up = await Promise.all(smtp.map((node) => probeSmtp(host, node.port)));
     return up.every((each) => each) ? true : null;
   }
 

@@ -9,7 +9,7 @@ import { isWildcard, parseEndpoint } from '../config/endpoint.js';
 import { InvalidValue } from '../config/problem.js';
 import { isOfService } from '../config/service-variables.js';
 import { PROBE_FILE, type ProbeFile } from '../store/settings/probe-file.js';
-import { type ProbeTarget, problemOfAtlas } from './probe.js';
+import { type ProbeTarget, probeStore } from './probe.js';
 
 const { HELIOS_LISTEN = ':6379', HELIOS_TLS_PORT: tls = '' } = process.env;
 const tlsPort = isOfService('HELIOS_TLS_PORT', tls) ? '' : tls;
@@ -47,7 +47,7 @@ if (target instanceof InvalidValue) {
   process.stderr.write(`health: ${target.what}; expected host:port\n`);
   process.exitCode = 2;
 } else {
-  const problem = await problemOfAtlas(target);
+  const problem = await probeStore(target);
   if (problem !== null) process.stderr.write(`health: ${problem}\n`);
   process.exitCode = problem === null ? 0 : 1;
 }

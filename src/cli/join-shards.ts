@@ -4,7 +4,7 @@ import { CliSession } from './admin/session.js';
 import { joinShards } from './admin/shards/shards.js';
 import { addressOf, type ClusterPlan, hostOf, shardsOf } from './cluster-plan.js';
 
-/** Nobody reads what it prints. */
+/** A terminal that discards all output. */
 const SILENT = { out: () => {}, error: () => {}, write: () => {}, clear: () => {} };
 
 /** Does nothing if the shards are already joined. */

@@ -1,5 +1,5 @@
-// The mailbox as a process of its own, for docker-compose.yml. Usage: `node
-// dist/cli/mailbox-daemon.js [host:port] [dir]`.
+// Runs the mailbox as a standalone process, for docker-compose.yml.
+// Usage: node dist/cli/mailbox-daemon.js [host:port] [dir]
 
 import { parseEndpoint } from '../config/endpoint.js';
 import { InvalidValue } from '../config/problem.js';

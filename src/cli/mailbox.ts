@@ -40,7 +40,7 @@ export async function openMailbox(
       resolve();
     });
   });
-  // Errors of single connections.
+  // An error on one connection must not crash the process.
   server.on('error', () => {});
   const address = server.server.address();
   return {
@@ -55,18 +55,18 @@ async function store(
   session: SMTPServerSession,
 ): Promise<string> {
   const name = `${new Date().toISOString().replaceAll(/[-:]/g, '')}-${randomUUID().slice(0, 8)}`;
-  const aside = join(directory, `.${name}.part`);
+  const tempFile = join(directory, `.${name}.part`);
   const file = join(directory, `${name}.eml`);
   const { mailFrom, rcptTo } = session.envelope;
   const sender = mailFrom === false ? '' : mailFrom.address;
   const recipients = rcptTo.map((each) => `X-Envelope-To: <${each.address}>\r\n`).join('');
-  const out = createWriteStream(aside);
+  const out = createWriteStream(tempFile);
   try {
     out.write(`X-Envelope-From: <${sender}>\r\n${recipients}`);
     await pipeline(stream, out);
-    await rename(aside, file);
+    await rename(tempFile, file);
   } catch (error) {
-    await rm(aside, { force: true });
+    await rm(tempFile, { force: true });
     throw error;
   }
   return file;

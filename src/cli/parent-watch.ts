@@ -1,6 +1,6 @@
-// Ends a child process when its launcher has ended. helios-cluster loads this with `node --import`
-// into each process that it starts. Standard input is a pipe from the launcher, which closes even
-// after SIGKILL. The process then gets SIGTERM, and is ended after GRACE_MS.
+// Stops a child process when its launcher exits. helios-cluster preloads this into each child with
+// `node --import`. Standard input is a pipe from the launcher, so it closes even after SIGKILL. The
+// child then sends itself SIGTERM, and exits after GRACE_MS at the latest.
 
 const GRACE_MS = 30_000;
 

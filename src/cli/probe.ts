@@ -1,9 +1,9 @@
-// Asks a node whether it is ready, over its own protocol. Needs no password. Never rejects.
+// Readiness probes over each node's own protocol. They need no password and never reject.
 
 import { connect, type Socket } from 'node:net';
 import { type ConnectionOptions, connect as connectTls } from 'node:tls';
 
-/** Longer than an atlasd waits for its own answer (store/server/instruments/readiness.ts). */
+/** Exceeds the timeout of the node's own check (store/server/instruments/readiness.ts). */
 const TIMEOUT_MS = 2_000;
 
 export interface ProbeTarget {
@@ -15,19 +15,19 @@ export interface ProbeTarget {
   readonly tls?: ConnectionOptions | null;
 }
 
-/** Why an atlasd does not serve clients; null if it does. */
-export async function problemOfAtlas(target: ProbeTarget): Promise<string | null> {
+/** Returns the reason why a store node is not ready, or null if it is ready. */
+export async function probeStore(target: ProbeTarget): Promise<string | null> {
   const line = await firstLine(target, 'RAFT.READY\r\n');
   if (line === '+OK') return null;
   return line === '' ? 'no answer' : line.replace(/^-/, '');
 }
 
 /** Whether an SMTP server sends its greeting. */
-export async function askSmtp(host: string, port: number): Promise<boolean> {
+export async function probeSmtp(host: string, port: number): Promise<boolean> {
   return (await firstLine({ host, port }, '')).startsWith('220');
 }
 
-/** The id of the node whose metrics say that it leads; null if there is not exactly one. */
+/** Finds the leader's id from the nodes' metrics. Null unless exactly one node is leader. */
 export async function leaderOf(
   nodes: readonly { readonly id: string; readonly metricsPort: number }[],
   host: string,
@@ -35,7 +35,7 @@ export async function leaderOf(
   const leads = await Promise.all(
     nodes.map(async ({ metricsPort }) => {
       const target = { host, port: metricsPort };
-      const text = await converse(target, `GET /metrics HTTP/1.0\r\nHost: ${host}\r\n\r\n`);
+      const text = await sendAndRead(target, `GET /metrics HTTP/1.0\r\nHost: ${host}\r\n\r\n`);
       return text.includes('\nhelios_raft_is_leader 1\n');
     }),
   );
@@ -44,12 +44,12 @@ export async function leaderOf(
 }
 
 async function firstLine(target: ProbeTarget, request: string): Promise<string> {
-  const text = await converse(target, request, (received) => received.includes('\n'));
+  const text = await sendAndRead(target, request, (received) => received.includes('\n'));
   return /^(.*?)\r?\n/.exec(text)?.[1] ?? '';
 }
 
-/** What was received when `done` returns true, the connection closes, or time is up. */
-function converse(
+/** Sends `request`, and reads until `done` returns true or the connection closes or times out. */
+function sendAndRead(
   { host, port, path, tls = null }: ProbeTarget,
   request: string,
   done: (received: string) => boolean = () => false,

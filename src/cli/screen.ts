@@ -14,15 +14,15 @@ import {
 
 export interface ScreenFacts {
   readonly plan: ClusterPlan;
-  /** Of each shard. */
+  /** The leader id of each shard. */
   readonly leaders: readonly string[];
-  /** Its address. */
+  /** The dashboard's URL. */
   readonly dashboard: string;
   /** Process id by node name. */
   readonly pids: ReadonlyMap<string, number>;
 }
 
-/** The commands are for a shell in the directory in which helios-cluster was started. */
+/** Paths in the suggested commands are relative to the working directory. */
 export function readyScreen(facts: ScreenFacts): string {
   const { plan, dashboard } = facts;
   const parts = [['Helios is up.'], table(facts), redisHints(facts)];
@@ -88,19 +88,19 @@ function redisHints({ plan }: ScreenFacts): string[] {
     `  ${redisCli(plan, second!.port)} GET mykey`,
     ...(hasShards(plan)
       ? ['List the shards:', `  ${heliosCli(plan, first!.port)} shards`]
-      : ['Without redis-cli:', `  ${example('set-get.mjs')} ${word(urls)}`]),
+      : ['Without redis-cli:', `  ${example('set-get.mjs')} ${shellQuote(urls)}`]),
   ];
 }
 
 function mailHints({ plan }: ScreenFacts): string[] {
   const address = addressOf(plan.host, plan.smtp[0]!.port);
-  const url = word(`smtp://${address}`);
+  const url = shellQuote(`smtp://${address}`);
   const lines = [
     'Send a message through an SMTP node:',
-    `  ${example('send-mail.mjs')} ${word(address)}`,
+    `  ${example('send-mail.mjs')} ${shellQuote(address)}`,
     `  printf 'Subject: Hello\\n\\nHello\\n' | curl ${url} --crlf -T - --mail-from a@example.org --mail-rcpt b@example.org`,
   ];
-  if (plan.mailbox !== null) lines.push(`  ls ${word(plan.mailbox.directory)}`);
+  if (plan.mailbox !== null) lines.push(`  ls ${shellQuote(plan.mailbox.directory)}`);
   return lines;
 }
 
@@ -126,19 +126,19 @@ function redisCli(plan: ClusterPlan, port: number): string {
 
 function heliosCli(plan: ClusterPlan, port: number): string {
   const login = plan.password === '' ? '' : ' --password PASSWORD';
-  return `${pathFromHere(HELIOS_CLI)} --host ${addressOf(plan.host, port)}${login}`;
+  return `${relativePath(HELIOS_CLI)} --host ${addressOf(plan.host, port)}${login}`;
 }
 
 function example(name: string): string {
-  return `node ${pathFromHere(join(EXAMPLES, name))}`;
+  return `node ${relativePath(join(EXAMPLES, name))}`;
 }
 
-function pathFromHere(path: string): string {
+function relativePath(path: string): string {
   const fromHere = relative('', path);
-  return word(fromHere.startsWith('..') ? path : fromHere);
+  return shellQuote(fromHere.startsWith('..') ? path : fromHere);
 }
 
-/** A text as one word of a shell. */
-function word(text: string): string {
+/** Quotes a shell argument if necessary. */
+function shellQuote(text: string): string {
   return /^[\w@%+=:,./-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`;
 }

@@ -1,21 +1,19 @@
-// Reads command lines in the three forms people are used to: Go (-name=value, -name value,
-// -flag=true), GNU (--name, --no-flag) and redis-server (--save 900 1). All mistakes are collected;
-// none throws.
+// Parses command lines in three styles: Go (-name=value, -name value), GNU (--name, --no-flag) and
+// redis-server (--save 900 1). Errors are collected instead of thrown.
 
 import { didYouMean } from '../base/suggest.js';
 import { parseBoolean } from './kinds.js';
 import type { Problems } from './problem.js';
 
 /**
- * What follows an option: one word, a boolean or nothing, or all words up to the next option. A
- * `secret` is a word that may begin like an option, and `secrets` are several; they are never
- * shown.
+ * The arguments of an option: one value, an optional boolean, or all words up to the next option.
+ * Secrets may start with a dash, and never appear in error messages.
  */
 export type Takes = 'value' | 'boolean' | 'words' | 'secret' | 'secrets';
 
 /**
- * The text of each option in `argv` (without node and script), by its name without dashes; of a
- * repeated option the last. What cannot be understood is reported and left out.
+ * Maps option names, without dashes, to their values. The last occurrence wins. Invalid arguments
+ * are added to `problems` and skipped.
  */
 export function readArguments(
   argv: readonly string[],
@@ -92,7 +90,7 @@ function takeValues(
   return takes === 'words' ? words : words.slice(0, 1);
 }
 
-/** All words up to the next option that there is: others may be parts of the secret. */
+/** Reads up to the next known option. Unknown options may be part of the secret. */
 function secretWords(
   argv: readonly string[],
   at: number,

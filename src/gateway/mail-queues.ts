@@ -1,7 +1,7 @@
 // Serves the mail queue to the HTTP API. Commands run as the caller, so they need the same
 // permissions as in helios-cli. Message listings are expensive, so they are cached.
 
-import { evaluate, type JobStore, repeated } from '../client/jobs/store.js';
+import { evaluate, type JobStore, retryTemporary } from '../client/jobs/store.js';
 import type { MailList, MailPage, MailState } from '../mail/queue/mail-entry.js';
 import { type MailFilter, QueueControl } from '../mail/queue/queue-control.js';
 import type { Server } from '../store/server/server.js';
@@ -66,7 +66,7 @@ export class MailQueues {
       command: (name, ...args) => data.call(name, ...args),
       bytes: (key) => data.bytes('get', key),
       script: (script, keys, args, withinMs) =>
-        repeated(() => evaluate(data, script, keys, args), withinMs, clock),
+        retryTemporary(() => evaluate(data, script, keys, args), withinMs, clock),
       openWaiter: () => {
         throw new Error('the gateway does not support blocking on the mail queue');
       },

@@ -1,8 +1,8 @@
 // Subcommands about repeated jobs, and about results.
 
 import { JobQueue } from '../../client/jobs/queue.js';
-import { NoResult } from '../../client/jobs/results.js';
-import { keptPlan, nextOf } from '../../client/jobs/schedule.js';
+import { NoResultError } from '../../client/jobs/results.js';
+import { nextRunAt, serverSidePlan } from '../../client/jobs/schedule.js';
 import { isoOf } from '../../platform/calendar.js';
 import { CliError } from './errors.js';
 import { PREFIX, prefixIn, queueNamed } from './jobs.js';
@@ -68,7 +68,7 @@ async function list(
   const queue = await queueNamed(session, name, given);
   const all = await queue.slots.all();
   const now = await queue.admin.now();
-  const found = all.map((each) => ({ ...each, next: nextOf(each, now) }));
+  const found = all.map((each) => ({ ...each, next: nextRunAt(each, now) }));
   if (found.length === 0) return { lines: [`${name} has no schedules.`], data: [] };
   const timeText = (ms: number | null): string => (ms === null ? 'never' : isoOf(ms));
   const rows = found.map(({ name: schedule, plan, last, next }) => {
@@ -88,10 +88,10 @@ async function schedule(
   const usual = { headers: {}, priority: 5, group: '', keepResult: false };
   const job = { payloadText, ...usual, attempts: Number(attempts) };
   const everyMs = every === undefined ? undefined : Number(every);
-  const plan = keptPlan(name, { cron, timeZone, everyMs }, job);
+  const plan = serverSidePlan(name, { cron, timeZone, everyMs }, job);
   const { slots, admin } = new JobQueue(await session.store(), queue, { prefix: prefixIn(given) });
   await slots.keep(name, plan);
-  const next = nextOf({ name, plan, last: null }, await admin.now());
+  const next = nextRunAt({ name, plan, last: null }, await admin.now());
   const when = next === null ? 'never' : isoOf(next);
   return {
     lines: [`The next job is due ${when}. Nodes that serve the HTTP API enqueue it.`],
@@ -121,7 +121,7 @@ async function result(
     const found = (await queue.result(id, { waitMs: Number(given.wait ?? 0), onProgress })) ?? null;
     return { lines: [JSON.stringify(found)], data: { done: true, result: found } };
   } catch (error) {
-    if (!(error instanceof NoResult)) throw error;
+    if (!(error instanceof NoResultError)) throw error;
     if (error.code !== 'E_JOB_LATE') throw new CliError(error.message);
     const how = progress === undefined ? '' : ` Its progress is ${JSON.stringify(progress)}.`;
     return {

@@ -8,7 +8,7 @@ import type { ConnectionOptions } from 'node:tls';
 import { Command, CommanderError, InvalidArgumentError, Option } from 'commander';
 import { OperationalError, reasonOf } from '../../base/errors.js';
 import { asciiText } from '../../base/text-encoding.js';
-import { hostsOf } from '../../client/connection/store-hosts.js';
+import { resolveSrvHosts } from '../../client/connection/store-hosts.js';
 import { parseStoreUrl, type StoreAddress } from '../../client/connection/store-url.js';
 import { jsonOf } from '../../client/jobs/json-text.js';
 import { REDACTED } from '../../config/kinds.js';
@@ -236,7 +236,7 @@ async function addressOf(
   if (typeof found !== 'string') {
     const { service } = found;
     if (service === undefined) return found;
-    const named = await hostsOf(service, []).catch((error: unknown) => {
+    const named = await resolveSrvHosts(service, []).catch((error: unknown) => {
       throw new CliError(`no nodes found for ${service}: ${reasonOf(error)}`);
     });
     return { ...found, hosts: named };

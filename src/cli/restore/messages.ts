@@ -1,10 +1,10 @@
-// What the subcommands that read data without a node print on the way, and when they fail.
+// Warnings and error messages of the subcommands that read data files offline.
 
 import { OperationalError } from '../../base/errors.js';
 import { formatText, type LogFields, type Logger } from '../../observe/logger.js';
 import { DamageError } from '../../store/storage/storage-errors.js';
 
-/** Prints a line at once. */
+/** Prints a warning immediately. */
 export type Warn = (line: string) => void;
 
 export function loggerTo(warn: Warn): Pick<Logger, 'warn' | 'error'> {
@@ -15,7 +15,7 @@ export function loggerTo(warn: Warn): Pick<Logger, 'warn' | 'error'> {
   return { warn: as('WARN'), error: as('ERROR') };
 }
 
-/** The advice of a damaged file is for a node that starts. */
+/** Replaces the advice in a DamageError, which is written for a starting node. */
 export function withAdvice(error: unknown, advice: string): unknown {
   if (!(error instanceof DamageError)) return error;
   return new OperationalError(error.code, `${error.damage}. ${advice}`);

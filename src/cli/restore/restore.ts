@@ -1,4 +1,4 @@
-// helios-cli restore: makes the data directory of a new cluster's first node from a backup.
+// helios-cli restore: creates the data directory of a new cluster's first node from a backup.
 
 import { isoTime } from '../../platform/iso-time.js';
 import { systemPlatform } from '../../platform/platform.js';
@@ -10,14 +10,11 @@ import type { EntryMark } from '../../store/settings/entry-mark.js';
 import { loggerTo, type Warn, withAdvice } from './messages.js';
 
 export interface RestoreRequest {
-  /**
-   * A place with backups, one of them, a data directory, an appendonlydir, an RDB file or a
-   * redis.conf.
-   */
+  /** A backup target, single backup, data directory, appendonlydir, RDB file or redis.conf. */
   readonly from: string;
   /** Environment variables, for a bucket. */
   readonly env: Variables;
-  /** What came later is left out. */
+  /** The recovery point. Later writes are not restored. */
   readonly moment: Moment | null;
   /** Must be empty or not exist. */
   readonly dataDir: string;
@@ -26,10 +23,7 @@ export interface RestoreRequest {
   readonly skipEntry: readonly EntryMark[];
 }
 
-/**
- * Resolves with what to tell the operator. Rejects with an OperationalError. `warn` prints a line
- * at once.
- */
+/** Returns the lines of a report for the operator. Rejects with an OperationalError. */
 export async function restore(request: RestoreRequest, warn: Warn): Promise<readonly string[]> {
   const { dataDir, nodeId } = request;
   const logger = loggerTo(warn);

@@ -1,5 +1,4 @@
-// helios-cli backup verify: loads backups as restore does, and compares their digests with those
-// that the members had.
+// helios-cli backup verify: loads each backup, and compares its digest with the recorded digest.
 
 import { OperationalError, reasonOf } from '../../base/errors.js';
 import { isoTime } from '../../platform/iso-time.js';
@@ -12,17 +11,17 @@ import { allCommands } from '../../store/server/commands/registry.js';
 import { loggerTo, type Warn, withAdvice } from './messages.js';
 
 export interface Verified {
-  /** What restore takes. */
+  /** The backup's location, in the form that `restore` accepts. */
   readonly backup: string;
-  /** Empty if it is whole. */
+  /** Empty if the backup is intact. */
   readonly problem: string;
   readonly keys: number;
-  /** The last entry. */
+  /** Index of the last log entry. */
   readonly index: number;
   readonly time: string;
 }
 
-/** `from`: a place with backups, or one of them. */
+/** `from` is a backup target or a single backup. */
 export async function verify(
   from: string,
   env: Variables,
@@ -45,7 +44,7 @@ async function verifyOne(
   all: readonly StoredBackup[],
   warn: Warn,
 ): Promise<Verified> {
-  // The log of a backup leads to the next ones, so it must give the same state.
+  // Replaying a backup's log must also reproduce the digests of the cluster's later backups.
   const known = all.filter(({ about }) => about.cluster === backup.about.cluster);
   const options = { platform: systemPlatform, commands: allCommands, skipEntry: [] };
   try {

@@ -22,7 +22,7 @@ export interface ConnectOptions {
   };
   /** How long to wait for the first connection. Default: 10,000 */
   readonly connectTimeoutMs?: number | undefined;
-  /** Default: 5,000 */
+  /** How long to wait for each reply. Default: 5,000 */
   readonly commandTimeoutMs?: number | undefined;
   /** Called when the store is unreachable, or the zone has no healthy node. */
   readonly onWarning?: ((message: string) => void) | undefined;
@@ -35,8 +35,14 @@ export interface StoreConnection extends JobStore {
 }
 
 /**
- * `url` has the form of `store.url`. Rejects with a TypeError for invalid arguments, and with
- * E_STORE_DOWN if the store cannot be reached in time. Afterwards it reconnects until close().
+ * Connects to a store, and reconnects automatically until close() is called. `url` has the same
+ * syntax as the `store.url` setting.
+ *
+ * @throws TypeError if the URL or an option is invalid.
+ * @throws `E_STORE_DOWN` if the store is not reachable within `connectTimeoutMs`.
+ * @example
+ * const store = await connectStore('valkey://node1:6379,node2:6379,node3:6379');
+ * const queue = new JobQueue(store, 'emails');
  */
 export async function connectStore(
   url: string,

@@ -7,7 +7,7 @@ import type { Clock } from '../../platform/clock.js';
 import { pause } from '../../platform/deadline.js';
 import { challengingConnector } from './challenge.js';
 import { discoverNodes, usableHosts } from './discovery.js';
-import { hostsOf, StoreHosts } from './store-hosts.js';
+import { resolveSrvHosts, StoreHosts } from './store-hosts.js';
 import type { StoreAddress, StoreHost } from './store-url.js';
 
 export type StoreClient = Redis | Cluster;
@@ -32,13 +32,13 @@ export interface StoreClientOptions {
   readonly log: Logger;
 }
 
-/** By `host:port` of a member: the member of the same shard that gets its commands instead. */
+/** Maps a member's `host:port` to the member of the same shard that receives its commands. */
 export type ShardRoutes = Map<string, StoreHost>;
 
 /** With exactOptionalPropertyTypes the types of ioredis require `replyMapping`. */
 type ClientOptions = RedisOptions & { replyMapping: 'legacy' };
 
-/** Error replies that another host of the URL might not give. */
+/** Error replies that make the client fail over to another host. */
 const WRONG_HOST = /^(READONLY|CLUSTERDOWN|MASTERDOWN) /;
 const LOOKUP_PAUSE_MS = 500;
 
@@ -59,7 +59,7 @@ export class StoreClients {
   #lookup(): (() => Promise<StoreHost[]>) | null {
     const { address, dns = [], discoverySecrets: secrets = [] } = this.#options;
     const { service, discoveryNames: names } = address;
-    if (service !== undefined) return () => hostsOf(service, dns);
+    if (service !== undefined) return () => resolveSrvHosts(service, dns);
     if (names === undefined) return null;
     return async () => {
       const tls = address.tls ? this.#tlsFor(undefined) : null;
@@ -75,7 +75,7 @@ export class StoreClients {
     let turn = first === undefined ? 0 : hosts.indexOf(first) + 1;
     const next = (): StoreHost | undefined => hosts.all[turn++ % hosts.all.length];
     // ioredis reads the host from its options for each connection.
-    const aim = (at: StoreHost | undefined): void => {
+    const setTarget = (at: StoreHost | undefined): void => {
       if (at === undefined) return;
       current = at;
       client.options.host = at.host;
@@ -83,12 +83,12 @@ export class StoreClients {
       if (address.tls) client.options.tls = this.#tlsFor(at);
     };
     const client: Redis = new Redis({
-      ...this.#common(timeoutMs, () => current?.clusterId),
+      ...this.#commonOptions(timeoutMs, () => current?.clusterId),
       lazyConnect: true,
       reconnectOnError: (error) => hosts.mayHaveOthers && WRONG_HOST.test(error.message),
       retryStrategy: (times) => {
         void hosts.refresh();
-        aim(next());
+        setTarget(next());
         return Math.min(50 * Math.ceil(times / hosts.all.length), 1_000);
       },
     });
@@ -97,7 +97,7 @@ export class StoreClients {
         await hosts.refresh();
         if (hosts.all.length === 0) await pause(clock, LOOKUP_PAUSE_MS);
       }
-      aim(first ?? next());
+      setTarget(first ?? next());
       // The client reports failures as events, and retries by itself.
       if (client.status === 'wait') await client.connect().catch(() => {});
     };
@@ -107,7 +107,7 @@ export class StoreClients {
 
   cluster(routes: ShardRoutes, timeoutMs = this.#options.commandTimeoutMs): Cluster {
     const { address } = this.#options;
-    const redisOptions = this.#common(timeoutMs);
+    const redisOptions = this.#commonOptions(timeoutMs);
     if (address.tls) redisOptions.tls = this.#tlsFor(this.hosts.all[0]);
     const known = (): StoreHost[] =>
       [...this.hosts.all, ...this.members].map(({ host, port }) => ({ host, port }));
@@ -133,7 +133,7 @@ export class StoreClients {
     return this.hosts.all[this.hosts.indexOf({ host, port })] ?? { host, port };
   }
 
-  #common(timeoutMs: number, expectedCluster?: () => string | undefined): ClientOptions {
+  #commonOptions(timeoutMs: number, expectedCluster?: () => string | undefined): ClientOptions {
     const { address, clientName, discoverySecrets = [] } = this.#options;
     const common: ClientOptions = {
       replyMapping: 'legacy',
@@ -171,7 +171,7 @@ export class StoreClients {
 }
 
 /** True if the client's current connection attempt succeeds within `ms`. */
-export function connects(client: StoreClient, clock: Clock, ms: number): Promise<boolean> {
+export function waitForReady(client: StoreClient, clock: Clock, ms: number): Promise<boolean> {
   if (client.status === 'ready') return Promise.resolve(true);
   return new Promise((resolve) => {
     const finish = (): void => {

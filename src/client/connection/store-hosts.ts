@@ -9,11 +9,13 @@ import { describeStore, type StoreAddress, type StoreHost } from './store-url.js
 const LOOKUP = { timeout: 1_000, tries: 2 };
 
 /**
- * Asks `dns`, or the servers of the system if it is empty. Rejects with the error of DNS. The
- * system may not know the names that `dns` tells, as those of Consul, so `dns` is asked for their
- * addresses.
+ * Resolves SRV records through the `dns` servers, or the system resolvers if `dns` is empty. Custom
+ * servers also resolve the targets, because the system may not know names such as Consul's.
  */
-export async function hostsOf(service: string, dns: readonly string[]): Promise<StoreHost[]> {
+export async function resolveSrvHosts(
+  service: string,
+  dns: readonly string[],
+): Promise<StoreHost[]> {
   const resolver = new Resolver(LOOKUP);
   if (dns.length > 0) resolver.setServers([...dns]);
   const found = await resolver.resolveSrv(service);
@@ -23,7 +25,7 @@ export async function hostsOf(service: string, dns: readonly string[]): Promise<
   return (await Promise.all(hosts.map((host) => addressesOf(host, resolver)))).flat();
 }
 
-/** The host itself if the server does not know it: the system may. */
+/** Falls back to the unresolved name, which the system resolver may know. */
 async function addressesOf({ host: name, port }: StoreHost, dns: Resolver): Promise<StoreHost[]> {
   const found = await Promise.allSettled([dns.resolve4(name), dns.resolve6(name)]);
   const addresses = found.flatMap((each) => (each.status === 'fulfilled' ? each.value : []));
@@ -48,7 +50,7 @@ export class StoreHosts {
     this.#log = log;
   }
 
-  /** Whether leaving a host can help. Multicast may find nodes that have joined since. */
+  /** True if there may be another host to fail over to. Multicast can always find new nodes. */
   get mayHaveOthers(): boolean {
     return this.all.length > 1 || this.#address.discoveryNames !== undefined;
   }

@@ -1,7 +1,7 @@
-// Why a store may lose queued mail by itself. A Redis or Valkey that was a cache before often
-// deletes keys when its memory is full, or forgets them when it ends.
+// Detects store settings that can lose queued mail. A Redis or Valkey server that is configured as
+// a cache evicts keys when memory is full, or loses them on restart.
 
-/** `info` is its reply to INFO. */
+/** `info` is the store's reply to INFO. */
 export function storeRisks(info: string): string[] {
   const risks: string[] = [];
   const evicts = !/^maxmemory:0\r?$/m.test(info) && /^maxmemory_policy:allkeys/m.test(info);

@@ -3,12 +3,11 @@
 //   valkey|valkeys|redis|rediss :// [user[:password]@ | :password@] host[:port][,host[:port]...]
 //   [/db]
 //
-// With `+srv` behind the scheme there is one name without a port, whose SRV records name the hosts.
+// A `+srv` scheme takes one name without a port, whose SRV records list the hosts.
 // With `+mdns` there are discovery names instead, one for each shard.
 //
 // Schemes that end in s use TLS. User and password are percent-decoded. IPv6 addresses are written
-// in brackets. Errors never contain a part of the password, also where it was not encoded or the
-// host is missing: they quote nothing but the scheme.
+// in brackets. Errors quote only the scheme, so even a malformed URL cannot leak the password.
 
 import { splitHostPort } from '../../base/host-port.js';
 import { DISCOVERY_NAME, DISCOVERY_SECRET_LENGTH_MIN } from '../../platform/discovery-proof.js';
@@ -16,7 +15,7 @@ import { DISCOVERY_NAME, DISCOVERY_SECRET_LENGTH_MIN } from '../../platform/disc
 export interface StoreHost {
   /** A name or an address. */
   readonly host: string;
-  /** The name of an address, which its certificate has. */
+  /** The host name to verify the certificate against, if `host` is a resolved address. */
   readonly name?: string;
   readonly port: number;
   /** The cluster in which multicast discovery found the node. */
@@ -25,7 +24,7 @@ export interface StoreHost {
 
 export interface StoreAddress {
   readonly hosts: readonly StoreHost[];
-  /** A name with SRV records. There are no hosts then. */
+  /** The name for an SRV lookup. If set, `hosts` is empty. */
   readonly service?: string;
   /** The names to find by multicast. Every connection then begins with a challenge. */
   readonly discoveryNames?: readonly string[];
@@ -38,7 +37,7 @@ export interface StoreAddress {
 const DEFAULT_PORT = 6379;
 const EXAMPLE = 'such as valkey://:password@host1:6379,host2:6379/0';
 /** Scheme, user and password, hosts, database, the rest. The last @ ends the password. */
-const SHAPE = /^([a-z][a-z0-9+.-]*):\/\/(?:(.*)@)?([^/?#]*)(\/[^?#]*)?(.*)$/is;
+const URL_PATTERN = /^([a-z][a-z0-9+.-]*):\/\/(?:(.*)@)?([^/?#]*)(\/[^?#]*)?(.*)$/is;
 const ENCODING = 'write / as %2F, # as %23, ? as %3F, @ as %40 and % as %25';
 const TLS_BY_SCHEME: Readonly<Record<string, boolean>> = {
   valkey: false,
@@ -49,35 +48,35 @@ const TLS_BY_SCHEME: Readonly<Record<string, boolean>> = {
 
 /** Returns an error text if the URL is invalid. */
 export function parseStoreUrl(text: string): StoreAddress | string {
-  const shape = SHAPE.exec(text.trim());
+  const shape = URL_PATTERN.exec(text.trim());
   if (shape === null) return `not a store URL: expected scheme://host:port, ${EXAMPLE}`;
-  const [scheme = '', way] = (shape[1] ?? '').toLowerCase().split('+', 2);
+  const [scheme = '', lookup] = (shape[1] ?? '').toLowerCase().split('+', 2);
   const tls = TLS_BY_SCHEME[scheme];
-  if (tls === undefined || (way !== undefined && way !== 'srv' && way !== 'mdns')) {
-    const known = 'valkey, valkeys, redis or rediss, also with +srv or +mdns';
+  if (tls === undefined || (lookup !== undefined && lookup !== 'srv' && lookup !== 'mdns')) {
+    const known = 'valkey, valkeys, redis or rediss, optionally with +srv or +mdns';
     return `unknown scheme "${shape[1]}": expected ${known}, ${EXAMPLE}`;
   }
-  const [, , login, places = '', path = '', more] = shape;
+  const [, , login, hostList = '', path = '', more] = shape;
   const user = parseUser(login ?? '');
   if (typeof user === 'string') return user;
   if (more !== '') {
-    const right = `TLS files are set under store.tls, and in a password ${ENCODING}`;
-    return `parameters after ? or # are not supported: ${right}`;
+    const advice = `TLS files are set under store.tls, and in a password ${ENCODING}`;
+    return `parameters after ? or # are not supported: ${advice}`;
   }
   const db = parseDb(path);
   if (typeof db === 'string') return db;
   const rest = { tls, username: user.username, password: user.password, db };
-  if (way === 'srv') {
-    if (/^[\w.-]+$/.test(places)) return { hosts: [], service: places, ...rest };
+  if (lookup === 'srv') {
+    if (/^[\w.-]+$/.test(hostList)) return { hosts: [], service: hostList, ...rest };
     return 'bad name: expected one name with SRV records, without a port';
   }
-  if (way === 'mdns') {
-    const discoveryNames = places.split(',').map((name) => name.trim());
+  if (lookup === 'mdns') {
+    const discoveryNames = hostList.split(',').map((name) => name.trim());
     const isValid = discoveryNames.every((name) => DISCOVERY_NAME.test(name));
     if (isValid) return { hosts: [], discoveryNames, ...rest };
     return "bad name: expected the store's discovery.name without a port, as in valkey+mdns://helios";
   }
-  const hosts = parseHosts(places);
+  const hosts = parseHosts(hostList);
   return typeof hosts === 'string' ? hosts : { hosts, ...rest };
 }
 
@@ -89,7 +88,9 @@ export function secretsIn(text = ''): string[] {
     .filter(Boolean);
 }
 
-/** Why the secrets do not suffice for this address, or null. The setting is the implied subject. */
+/**
+ * Validates the secrets for this address. Returns a message to follow the setting's name, or null.
+ */
 export function discoverySecretProblem(
   { discoveryNames }: StoreAddress,
   secrets: readonly string[],
@@ -117,7 +118,7 @@ export function describeHost(at: StoreHost): string {
 
 function parseUser(text: string): { username: string; password: string } | string {
   if (text === '') return { username: '', password: '' };
-  if (/[/?#]/.test(text)) return `the password has a character that ends it: ${ENCODING}`;
+  if (/[/?#]/.test(text)) return `the password contains a reserved character: ${ENCODING}`;
   const colon = text.indexOf(':');
   if (colon === -1) {
     return 'a user without a password: write user:password@ or :password@ before the host';
@@ -152,7 +153,7 @@ function parseHost(text: string): StoreHost | string {
   const port = portText === null ? DEFAULT_PORT : Number(portText);
   const hasExtraColon = !isBracketed && host.includes(':');
   if (hasExtraColon || !Number.isInteger(port) || port < 1 || port > 65_535) {
-    return 'bad port: expected 1 to 65535 behind the host, and a password before an @';
+    return 'bad port: expected 1 to 65535 after the host, and a password before an @';
   }
   return { host, port };
 }

@@ -1,8 +1,7 @@
 // The connection to the store: Helios, Valkey or Redis, single or Cluster. Commands fail after
 // `commandTimeoutMs`, and at once while the store is down. If the connection is lost, the outcome
 // of pending commands is unknown. Only script() repeats commands, because only scripts may run
-// twice; ioredis must not resend anything. A store that answers MOVED has its keys at several
-// places, even if nobody said so: from then on it is asked as a Cluster.
+// twice; ioredis must not resend anything. The first MOVED reply switches to cluster mode.
 
 import { Cluster, type Redis } from 'ioredis';
 import { OperationalError, reasonOf } from '../../base/errors.js';
@@ -14,18 +13,18 @@ import {
   isTemporary,
   type JobStore,
   type RedisClient,
-  repeated,
+  retryTemporary,
   type StoreValue,
   type Waiter,
   waiterOn,
 } from '../jobs/store.js';
 import { CommandGate } from './command-gate.js';
 import {
-  connects,
   type StoreClient,
   type StoreClientOptions,
   StoreClients,
   type StoreTls,
+  waitForReady,
 } from './store-clients.js';
 import { describeHost, describeStore } from './store-url.js';
 import { ZonePreference } from './zone-preference.js';
@@ -45,10 +44,10 @@ export interface StoreOptions extends StoreClientOptions {
 /** The command was not executed, or its outcome is unknown. */
 export class StoreUnavailableError extends OperationalError {}
 
-/** Nothing was done, since the keys are at several places. */
-const ELSEWHERE = /^(MOVED|CROSSSLOT) /;
+/** Errors that reveal a sharded store. The command was not executed. */
+const SHARDED_ERROR = /^(MOVED|CROSSSLOT) /;
 
-/** Limit for a command that waits. */
+/** Timeout for blocking commands. */
 const WAIT_MS = 10_000;
 
 interface WaiterConnection {
@@ -66,17 +65,17 @@ export class Store implements JobStore {
   #client: StoreClient;
   /** The cluster client, while it connects. */
   #nextClient: StoreClient | null = null;
-  /** Settled when the store is asked as a Cluster, if it was not from the start. */
-  #spread: Promise<void> | null = null;
-  /** Since when that is so, monotonic ms. */
+  /** Resolves when an automatic switch to cluster mode has completed. */
+  #clusterSwitch: Promise<void> | null = null;
+  /** When the connection switched to cluster mode, in monotonic ms. */
   spreadAt: number | null = null;
   readonly #clock: Clock;
   #up = false;
   #downSince: number;
   #closed = false;
-  /** Why it could not be reached since it was up. */
-  readonly #reasons = new Set<string>();
-  /** Those who wait until it is up. */
+  /** Connection errors already logged during the current outage. */
+  readonly #loggedErrors = new Set<string>();
+  /** Pending waitUntilUp() calls. */
   readonly #waiting = new Set<() => void>();
 
   constructor(options: StoreOptions) {
@@ -121,7 +120,7 @@ export class Store implements JobStore {
     };
     on('ready', () => this.#wentUp());
     on('close', () => this.#wentDown('connection closed'));
-    on('error', (error) => this.#report(whyOf(error)));
+    on('error', (error) => this.#report(describeFailure(error)));
     return client;
   }
 
@@ -129,7 +128,7 @@ export class Store implements JobStore {
     return this.#up;
   }
 
-  /** Its keys are at several places, so those of a step must have a common hash tag. */
+  /** True if the store is sharded, so the keys of a script must share a hash tag. */
   get isCluster(): boolean {
     return this.#client.isCluster;
   }
@@ -139,7 +138,7 @@ export class Store implements JobStore {
     return this.#up ? 0 : this.#clock.monotonic() - this.#downSince;
   }
 
-  /** For connections from now on, but not those to the members of a Redis Cluster. */
+  /** Applies to new connections, except those of an open cluster client. */
   useTls(tls: StoreTls): void {
     this.#clients.tls = tls;
   }
@@ -164,19 +163,19 @@ export class Store implements JobStore {
     let failed = true;
     try {
       if (!this.#up) throw new StoreUnavailableError('E_STORE_DOWN', 'the store is not connected');
-      const attempt = (): Promise<T> => this.#following(() => send(this.#corked()));
+      const attempt = (): Promise<T> => this.#withClusterFallback(() => send(this.#corked()));
       const reply = await (this.#zone === null ? attempt() : this.#gate.run(attempt));
       failed = false;
       return reply;
     } catch (error) {
       if (isTemporary(error)) this.#zone?.fallBack();
-      throw explain(name, error);
+      throw classifyError(name, error);
     } finally {
       this.#options.observe(name, this.#clock.monotonic() - started, failed);
     }
   }
 
-  /** The commands of one turn leave in one write, so that the store puts them in one log entry. */
+  /** Batches one turn's commands into one socket write, so that they share a log entry. */
   #corked(): StoreClient {
     const client = this.#client;
     if (client instanceof Cluster || client.stream.writableCorked > 0) return client;
@@ -195,7 +194,7 @@ export class Store implements JobStore {
   ): Promise<unknown> {
     const step = (client: StoreClient): Promise<unknown> =>
       evaluate(client as RedisClient, script, keys, args);
-    return repeated(
+    return retryTemporary(
       () => this.run(script.name, step),
       withinMs,
       this.#clock,
@@ -223,13 +222,13 @@ export class Store implements JobStore {
       if (open === null || this.#isOutdated(open)) {
         open?.waiter.close();
         open = this.#connectWaiter();
-        await connects(open.client, this.#clock, this.#options.commandTimeoutMs);
+        await waitForReady(open.client, this.#clock, this.#options.commandTimeoutMs);
       }
       return open.waiter;
     };
     return {
-      ask: (...words) => this.#following(async () => (await opened()).ask!(...words)),
-      pop: (...words) => this.#following(async () => (await opened()).pop(...words)),
+      ask: (...words) => this.#withClusterFallback(async () => (await opened()).ask!(...words)),
+      pop: (...words) => this.#withClusterFallback(async () => (await opened()).pop(...words)),
       close: () => {
         isClosed = true;
         open?.waiter.close();
@@ -255,22 +254,21 @@ export class Store implements JobStore {
     return hostOf(client) !== hostOf(main);
   }
 
-  /** Sends again what was refused because a key is elsewhere. */
-  async #following<T>(send: () => Promise<T>): Promise<T> {
+  /** If the reply shows that the store is sharded, switches to cluster mode and resends. */
+  async #withClusterFallback<T>(send: () => Promise<T>): Promise<T> {
     const cluster = this.isCluster;
     const { commandTimeoutMs } = this.#options;
     try {
       return await send();
     } catch (error) {
-      if (cluster || !(error instanceof Error && ELSEWHERE.test(error.message))) throw error;
-      this.#spread ??= this.#becomeCluster();
-      if (await settledWithin(this.#clock, this.#spread, commandTimeoutMs)) return send();
-      throw new StoreUnavailableError('E_STORE_DOWN', `the store says ${error.message}`);
+      if (cluster || !(error instanceof Error && SHARDED_ERROR.test(error.message))) throw error;
+      this.#clusterSwitch ??= this.#switchToClusterMode();
+      if (await settledWithin(this.#clock, this.#clusterSwitch, commandTimeoutMs)) return send();
+      throw new StoreUnavailableError('E_STORE_DOWN', `the store replied ${error.message}`);
     }
   }
 
-  /** Resolves when it is asked as a Cluster. */
-  #becomeCluster(): Promise<void> {
+  #switchToClusterMode(): Promise<void> {
     const { address, log } = this.#options;
     log.info('The store is sharded; switching to cluster mode', { store: describeStore(address) });
     const client = this.#watch(this.#clients.cluster(new Map()));
@@ -291,7 +289,7 @@ export class Store implements JobStore {
     this.#zone?.close();
     this.#nextClient?.disconnect();
     this.#client.disconnect();
-    // Their timers would keep the process from ending.
+    // Pending waits have timers that would keep the process alive.
     for (const finish of this.#waiting) finish();
   }
 
@@ -299,14 +297,14 @@ export class Store implements JobStore {
   #report(reason: string): void {
     const { log, address } = this.#options;
     const store = describeStore(address);
-    if (this.#reasons.has(reason)) log.debug('Store still unreachable', { store, reason });
+    if (this.#loggedErrors.has(reason)) log.debug('Store still unreachable', { store, reason });
     else log.warn('Store unreachable', { store, reason });
-    this.#reasons.add(reason);
+    this.#loggedErrors.add(reason);
   }
 
   #wentUp(): void {
     this.#up = true;
-    this.#reasons.clear();
+    this.#loggedErrors.clear();
     this.#zone?.connected();
     this.#options.log.info('Store connected', { store: describeStore(this.#options.address) });
     for (const finish of this.#waiting) finish();
@@ -326,15 +324,17 @@ export class Store implements JobStore {
   }
 }
 
-/** What ioredis says of its options and timers, in the words of an operator. */
-function whyOf(error: unknown): string {
+/** Translates ioredis errors into messages for operators. */
+function describeFailure(error: unknown): string {
   const reason = reasonOf(error);
   if (/^(?:Socket timeout|Command timed out)/.test(reason)) return 'no answer in time';
   return reason.includes('maxRetriesPerRequest') ? 'the connection broke' : reason;
 }
 
 /** Distinguishes error replies from failures of the connection. */
-function explain(name: string, error: unknown): unknown {
+function classifyError(name: string, error: unknown): unknown {
   if (error instanceof StoreUnavailableError || !isTemporary(error)) return error;
-  return new StoreUnavailableError('E_STORE_UNKNOWN', `${name}: ${whyOf(error)}`, { cause: error });
+  return new StoreUnavailableError('E_STORE_UNKNOWN', `${name}: ${describeFailure(error)}`, {
+    cause: error,
+  });
 }

@@ -7,10 +7,10 @@ import { reasonOf } from '../../base/errors.js';
 import type { Logger } from '../../observe/logger.js';
 import type { Clock, Timer } from '../../platform/clock.js';
 import {
-  connects,
   type ShardRoutes,
   type StoreClient,
   type StoreClients,
+  waitForReady,
 } from './store-clients.js';
 import { describeHost, type StoreHost } from './store-url.js';
 
@@ -28,7 +28,7 @@ export interface ZonePreferenceParts {
 type SlotRange = [first: number, last: number, ...members: [host: string, port: number][]];
 
 export const ZONE_CHECK_MS = 5_000;
-/** How long a node in another zone is not asked for its zone again. */
+/** How long to cache that a node is in another zone. */
 const REMOTE_MS = 60_000;
 const CONNECT_MS = 3_000;
 
@@ -90,7 +90,7 @@ export class ZonePreference {
       return;
     }
     await clients.hosts.refresh();
-    const target = anyOf(await this.#stableAmong(clients.hosts.all, false));
+    const target = pickRandom(await this.#stableAmong(clients.hosts.all, false));
     if (target !== undefined) await this.#move(client, clients.single(target), [target]);
   }
 
@@ -103,10 +103,10 @@ export class ZonePreference {
     const used = new Set([...this.routes.values()].map(keyOf));
     for (const members of shards) {
       const local = members.filter((member) => stable.includes(member));
-      const target = local.find((member) => used.has(keyOf(member))) ?? anyOf(local);
+      const target = local.find((member) => used.has(keyOf(member))) ?? pickRandom(local);
       if (target !== undefined) for (const member of members) routes.set(keyOf(member), target);
     }
-    if (textOf(routes) === textOf(this.routes) || this.#isClosed) return;
+    if (serializeRoutes(routes) === serializeRoutes(this.routes) || this.#isClosed) return;
     const targets = [...new Set(routes.values())];
     const next = clients.cluster(routes);
     if (!(await this.#move(client, next, targets))) return;
@@ -120,12 +120,12 @@ export class ZonePreference {
   async #move(from: StoreClient, to: StoreClient, targets: readonly StoreHost[]): Promise<boolean> {
     const { clock, move, log, zone } = this.#parts;
     to.on('error', () => {});
-    if (!((await connects(to, clock, CONNECT_MS)) && (await move(from, to)))) {
+    if (!((await waitForReady(to, clock, CONNECT_MS)) && (await move(from, to)))) {
       to.disconnect();
       return false;
     }
     const nodes = targets.map(describeHost).join(',');
-    if (nodes !== '') log.info('Using store nodes in the own zone', { zone, nodes });
+    if (nodes !== '') log.info('Using store nodes in the local zone', { zone, nodes });
     return true;
   }
 
@@ -139,7 +139,7 @@ export class ZonePreference {
     if (this.#isClosed) return [];
     const healthy = hosts.filter((_, at) => results[at]);
     if (healthy.length === 0 && !this.#hasWarned) {
-      log.warn('No healthy store node in the own zone; using other zones', { zone });
+      log.warn('No healthy store node in the local zone; using other zones', { zone });
     }
     this.#hasWarned = healthy.length === 0;
     const before = this.#healthy;
@@ -147,14 +147,14 @@ export class ZonePreference {
     return healthy.filter((host) => before?.has(keyOf(host)) ?? true);
   }
 
-  /** True if the node is in the own zone and accepts writes. */
+  /** True if the node is in the client's zone and accepts writes. */
   async #isUsable(host: StoreHost, isSharded: boolean): Promise<boolean> {
     const { clients, clock, zone } = this.#parts;
     if (this.#isClosed || this.#remoteUntil.has(keyOf(host))) return false;
     const probe = clients.single(host).on('error', () => {});
     probe.options.retryStrategy = () => null;
     try {
-      if (!(await connects(probe, clock, CONNECT_MS))) return false;
+      if (!(await waitForReady(probe, clock, CONNECT_MS))) return false;
       const info = await probe.info();
       if (zoneIn(info) !== zone) {
         this.#remoteUntil.set(keyOf(host), clock.monotonic() + REMOTE_MS);
@@ -181,7 +181,7 @@ function keyOf({ host, port }: StoreHost): string {
 }
 
 /** A random choice spreads the clients of a zone over its nodes. */
-function anyOf(hosts: readonly StoreHost[]): StoreHost | undefined {
+function pickRandom(hosts: readonly StoreHost[]): StoreHost | undefined {
   return hosts[Math.floor(Math.random() * hosts.length)];
 }
 
@@ -191,7 +191,7 @@ function shardsOf(ranges: readonly SlotRange[]): StoreHost[][] {
   return [...new Map(lists.map((members) => [members.map(keyOf).join(), members])).values()];
 }
 
-function textOf(routes: ShardRoutes): string {
+function serializeRoutes(routes: ShardRoutes): string {
   return [...routes]
     .map(([from, to]) => `${from}>${keyOf(to)}`)
     .sort()

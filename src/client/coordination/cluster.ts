@@ -1,6 +1,6 @@
-// A member of a cluster of processes that share a store. Each member renews its lease in the store
-// at regular intervals, and learns in the same step who else is there, who leads, and whether the
-// configuration has changed. A member whose lease ends has failed.
+// Membership and leader election for processes that share a store. Each heartbeat renews the
+// member's lease and fetches the member list, the leader and the configuration. A member whose
+// lease expires is considered failed.
 
 import { EventEmitter } from 'node:events';
 import { OperationalError } from '../../base/errors.js';
@@ -16,39 +16,44 @@ import {
 } from '../../base/options.js';
 import { type Clock, systemClock, type Timer } from '../../platform/clock.js';
 import { systemEntropy } from '../../platform/entropy.js';
-import { answeredWithin, type JobStore, storeTime } from '../jobs/store.js';
-import { Duties, type LeaderWork } from './duties.js';
+import { type JobStore, storeTime, withStoreTimeout } from '../jobs/store.js';
+import { LeaderTasks, type LeaderWork } from './leader-tasks.js';
 import { Locks } from './locks.js';
 import { beat, configure, forget, keyOf, leave, want } from './scripts.js';
 import { SharedState } from './shared-state.js';
 import {
   type ClusterEvent,
   type ClusterView,
-  changes,
+  diffViews,
+  EMPTY_VIEW,
   type Facts,
   type Leader,
   type Listing,
-  NOBODY,
   type NodeState,
   readView,
 } from './view.js';
 
 export interface ClusterOptions<Config = unknown, About = Facts> {
-  /** Start of all keys. */
+  /** Prefix of all keys. Default: `helios:` */
+  /** Interval between heartbeats. Default: 1,000 */
   readonly prefix: string;
   readonly heartbeatMs: number;
-  /** A member that was silent for so long has failed, and leads no more. */
+  /** A member fails, and loses leadership, after this long without a heartbeat. Default: 5,000 */
   readonly failureMs: number;
-  /** How long failed members stay listed. Those in maintenance stay until they are removed. */
+  /** How long failed members stay listed. Members in maintenance never expire. Default: 1 hour */
   readonly forgetMs: number;
-  /** There is no leader while fewer are active. */
+  /** Number of active members required to elect a leader. Default: 1 */
   readonly minNodes: number;
-  /** How many copies of its data the store has, for the consistency of shared values. */
+  /**
+   * Number of store nodes, including the primary, for consistency levels above `one`. Redis and
+   * Valkey require it. Default: null, which asks Helios.
+   */
   readonly copies: number | null;
-  /** What the others are told about this member; read at each heartbeat. */
+  /** Returns metadata to publish to the other members. Called on each heartbeat. */
   readonly facts: () => NoInfer<About>;
+  /** Called for every event, before the listeners. */
   readonly onEvent: (event: ClusterEvent<Config, About>) => void;
-  /** Told at each heartbeat what wantState() was last called with for this member. */
+  /** Called on each heartbeat with the state that wantState() last requested for this member. */
   readonly onWanted: (state: WantedState) => void;
   /**
    * Called when the store is unreachable, another process has the same id, or the work of lead()
@@ -88,7 +93,7 @@ const KINDS: OptionKinds<ClusterOptions> = {
   clock: anObject,
 };
 
-/** Checked too: a state that nobody knows would be told to all others. */
+/** Validated at run time, because the state is published to all members. */
 const STATE: OptionKinds<{ readonly state: NodeState }> = {
   state: oneOf('initializing', 'joining', 'active', 'draining', 'maintenance'),
 };
@@ -96,16 +101,18 @@ const WANTED: OptionKinds<{ readonly state: WantedState }> = {
   state: oneOf('active', 'maintenance'),
 };
 
-const WANT_MS = 5_000;
+const ADMIN_TIMEOUT_MS = 5_000;
 
-/** The name of each event, with what its listeners get. */
+/** Maps each event name to its listener arguments. */
 export type ClusterEvents<Config = unknown, About = Facts> = {
   [E in ClusterEvent<Config, About> as E['event']]: [E];
 };
 
-type Answer = readonly [config: string, wanted: WantedState, listing: Listing] | readonly [];
+type HeartbeatReply =
+  | readonly [config: string, wanted: WantedState, listing: Listing]
+  | readonly [];
 
-/** For those who only want to look. `now` is the time of the store, which is asked by default. */
+/** Reads the cluster view without joining. `now` defaults to the store's clock. */
 export async function lookAtCluster(
   store: Pick<JobStore, 'command'>,
   prefix: string,
@@ -116,12 +123,12 @@ export async function lookAtCluster(
     store.command('get', keyOf(prefix, 'leader')),
     store.command('hgetall', keyOf(prefix, 'nodes')),
   ]);
-  // ioredis makes an object of this reply.
+  // ioredis converts HGETALL replies to objects.
   const flat = Array.isArray(records) ? records : Object.entries(records as object).flat();
   return readView([time, String(leader ?? ''), flat as string[]]);
 }
 
-/** Asks a node to leave for maintenance, or to come back. It does so at its next heartbeat. */
+/** Asks a node to enter or leave maintenance mode. Its next heartbeat calls `onWanted`. */
 export async function wantState(
   store: Pick<JobStore, 'script'>,
   prefix: string,
@@ -129,26 +136,30 @@ export async function wantState(
   state: WantedState,
 ): Promise<void> {
   checkOptions('E_CLUSTER', { state }, WANTED);
-  await store.script(want, [keyOf(prefix, 'wanted')], [nodeId, state], WANT_MS);
+  await store.script(want, [keyOf(prefix, 'wanted')], [nodeId, state], ADMIN_TIMEOUT_MS);
 }
 
-/**
- * Removes a node that does not run from the list. `unknown`: it is not there, or somebody else has
- * removed it.
- */
+/** Removes a stopped node. Returns `runs` if it is still running, `unknown` if it is not listed. */
 export async function forgetNode(
   store: Pick<JobStore, 'script'>,
   prefix: string,
   nodeId: string,
 ): Promise<'removed' | 'runs' | 'unknown'> {
   const keys = [keyOf(prefix, 'nodes'), keyOf(prefix, 'wanted')];
-  const reply = Number(await store.script(forget, keys, [nodeId], WANT_MS));
+  const reply = Number(await store.script(forget, keys, [nodeId], ADMIN_TIMEOUT_MS));
   return reply === 1 ? 'removed' : reply === 0 ? 'runs' : 'unknown';
 }
 
 /**
- * Emits its events (ClusterEvent) by their names. `Config`, what configure() gives to all, and
- * `About`, the facts of each member, are only for the compiler.
+ * A member of a cluster of processes, with leader election, locks and shared state. Emits each
+ * ClusterEvent under its name. `Config` types the shared configuration and `About` the members'
+ * `facts`; neither is validated at run time.
+ *
+ * @throws `E_CLUSTER` if the node id or an option is invalid.
+ * @example
+ * const cluster = new Cluster(store, 'node-1');
+ * cluster.lead((term, signal) => runScheduler(signal));
+ * await cluster.join();
  */
 export class Cluster<Config = unknown, About = Facts> extends EventEmitter<
   ClusterEvents<Config, About>
@@ -158,22 +169,22 @@ export class Cluster<Config = unknown, About = Facts> extends EventEmitter<
   readonly shared: SharedState;
   readonly #store: JobStore;
   readonly #options: ClusterOptions<Config, About>;
-  readonly #start = systemEntropy.uuid();
+  readonly #instanceId = systemEntropy.uuid();
   #state: NodeState = 'initializing';
-  #view = NOBODY;
+  #view = EMPTY_VIEW;
   #version = '';
   #configuration: Config | null = null;
-  /** When this member knows nothing any more; monotonic. */
-  #knownUntil = Number.NEGATIVE_INFINITY;
-  #isKnown = false;
+  /** When the cached cluster view expires, in monotonic ms. */
+  #viewExpiresAt = Number.NEGATIVE_INFINITY;
+  #isRegistered = false;
   /** The last leader that this member has heard of. */
   #lastLeader: Leader | null = null;
-  readonly #duties: Duties;
-  /** Null while this process is no member. */
+  readonly #leaderTasks: LeaderTasks;
+  /** The heartbeat timer. Null before join() and after leave(). */
   #timer: Timer | null = null;
-  /** Fires when this member knows nothing any more. */
+  /** Fires when the cached cluster view expires. */
   #expiry: Timer | null = null;
-  #beating: Promise<void> | null = null;
+  #pendingHeartbeat: Promise<void> | null = null;
 
   constructor(
     store: JobStore,
@@ -194,13 +205,13 @@ export class Cluster<Config = unknown, About = Facts> extends EventEmitter<
       const text = `failureMs is ${failureMs}; expected more than heartbeatMs (${heartbeatMs})`;
       throw new OperationalError('E_CLUSTER', text);
     }
-    this.#duties = new Duties((error) => this.#options.onError(error));
+    this.#leaderTasks = new LeaderTasks((error) => this.#options.onError(error));
     this.locks = new Locks(store, this.#options.prefix, clock);
     const { prefix, copies, onError } = this.#options;
     this.shared = new SharedState(store, prefix, copies, clock, onError);
   }
 
-  /** As of the last heartbeat. */
+  /** The members and leader as of the last heartbeat. */
   get view(): ClusterView<About> {
     return this.#view as ClusterView<About>;
   }
@@ -209,11 +220,11 @@ export class Cluster<Config = unknown, About = Facts> extends EventEmitter<
     return this.#state;
   }
 
-  /** Give the term to whoever does the leader's work: it is a fencing token. Null: do none. */
+  /** The leadership term, usable as a fencing token. Null unless this member is the leader. */
   get term(): number | null {
     const { leader } = this.#view;
-    const isOurs = leader?.start === this.#start;
-    return isOurs && this.#options.clock.monotonic() < this.#knownUntil ? leader.term : null;
+    const isOurs = leader?.start === this.#instanceId;
+    return isOurs && this.#options.clock.monotonic() < this.#viewExpiresAt ? leader.term : null;
   }
 
   get isLeader(): boolean {
@@ -221,58 +232,59 @@ export class Cluster<Config = unknown, About = Facts> extends EventEmitter<
   }
 
   /**
-   * Runs `work` each time this member begins to lead; its signal is aborted when that ends. If
-   * `work` fails while the member leads, it begins again. Returns what ends it.
+   * Runs `work` each time this member becomes leader, and aborts its signal when leadership is
+   * lost. If `work` throws, it is restarted on the next heartbeat. Returns a function that cancels
+   * the work.
    */
   lead(work: LeaderWork): () => void {
-    return this.#duties.add(work);
+    return this.#leaderTasks.add(work);
   }
 
-  /** What configure() was last called with, at any member; null if it never was. */
+  /** The latest value that any member passed to configure(), or null if there is none. */
   get configuration(): Config | null {
     return this.#configuration;
   }
 
-  /** Resolves after the first heartbeat, also if the store cannot be reached now. */
+  /** Starts sending heartbeats. Resolves after the first attempt, even if the store is down. */
   async join(state: NodeState = 'active'): Promise<void> {
     const { clock, heartbeatMs } = this.#options;
     checkOptions('E_CLUSTER', { state }, STATE);
     this.#state = state;
     this.#timer?.cancel();
-    this.#timer = clock.every(heartbeatMs, () => void this.#beat());
-    await this.#beat();
+    this.#timer = clock.every(heartbeatMs, () => void this.#heartbeat());
+    await this.#heartbeat();
   }
 
-  /** Tells the others without waiting for the next heartbeat. Before join() it does nothing. */
+  /** Changes this member's state and publishes it immediately. Does nothing before join(). */
   async announce(state: NodeState): Promise<void> {
     checkOptions('E_CLUSTER', { state }, STATE);
     if (this.#timer === null) return;
     this.#state = state;
-    await this.#beating;
-    await this.#beat();
+    await this.#pendingHeartbeat;
+    await this.#heartbeat();
   }
 
   /**
-   * Work for the leader ends at once. A member in maintenance stays listed. Rejects if the others
-   * are not told, and the lease ends.
+   * Aborts leader work and leaves the cluster. A member in maintenance stays listed. Rejects if the
+   * store is unreachable; the lease then expires after `failureMs`.
    */
   async leave(): Promise<void> {
     this.#timer?.cancel();
     this.#timer = null;
     this.#expiry?.cancel();
-    this.#duties.follow(null);
-    await this.#beating;
-    this.#knownUntil = Number.NEGATIVE_INFINITY;
+    this.#leaderTasks.follow(null);
+    await this.#pendingHeartbeat;
+    this.#viewExpiresAt = Number.NEGATIVE_INFINITY;
     // The next leader must see this member's asynchronous writes.
     await this.shared.flush();
     const keys = this.#keys('nodes', 'leader');
     const { clock, failureMs } = this.#options;
     const stays = this.#state === 'maintenance' ? 1 : 0;
-    const asked = this.#store.script(leave, keys, [this.nodeId, this.#start, stays], 0);
-    await answeredWithin(clock, failureMs, asked);
+    const asked = this.#store.script(leave, keys, [this.nodeId, this.#instanceId, stays], 0);
+    await withStoreTimeout(clock, failureMs, asked);
   }
 
-  /** Gives all members a new configuration, which can be anything that JSON has. */
+  /** Publishes a configuration to all members. Rejects with `E_CLUSTER` if it has no JSON form. */
   async configure(configuration: Config): Promise<void> {
     const text = JSON.stringify(configuration) as string | undefined;
     if (text === undefined) {
@@ -287,23 +299,23 @@ export class Cluster<Config = unknown, About = Facts> extends EventEmitter<
     return names.map((name) => keyOf(this.#options.prefix, name));
   }
 
-  #beat(): Promise<void> {
-    this.#beating ??= this.#send().finally(() => {
-      this.#beating = null;
+  #heartbeat(): Promise<void> {
+    this.#pendingHeartbeat ??= this.#send().finally(() => {
+      this.#pendingHeartbeat = null;
     });
-    return this.#beating;
+    return this.#pendingHeartbeat;
   }
 
   async #send(): Promise<void> {
     const { facts, failureMs, forgetMs, minNodes, clock, onError, onWanted } = this.#options;
     const sentAt = clock.monotonic();
-    const about = [this.nodeId, this.#start, this.#state, JSON.stringify(facts())];
-    const limits = [failureMs, forgetMs, minNodes, this.#version, this.#isKnown ? 0 : 1];
+    const about = [this.nodeId, this.#instanceId, this.#state, JSON.stringify(facts())];
+    const limits = [failureMs, forgetMs, minNodes, this.#version, this.#isRegistered ? 0 : 1];
     const last = [this.#lastLeader?.term ?? 0, this.#lastLeader?.start ?? ''];
     try {
       const keys = this.#keys('nodes', 'leader', 'config', 'wanted', 'clock');
       const asked = this.#store.script(beat, keys, [...about, ...limits, ...last], 0);
-      const reply = (await answeredWithin(clock, failureMs, asked)) as Answer;
+      const reply = (await withStoreTimeout(clock, failureMs, asked)) as HeartbeatReply;
       if (reply.length === 0) {
         throw new OperationalError(
           'E_CLUSTER_ID',
@@ -311,15 +323,15 @@ export class Cluster<Config = unknown, About = Facts> extends EventEmitter<
         );
       }
       const [config, wanted, listing] = reply;
-      this.#isKnown = true;
-      this.#knownUntil = sentAt + failureMs;
-      this.#expireAt(this.#knownUntil);
+      this.#isRegistered = true;
+      this.#viewExpiresAt = sentAt + failureMs;
+      this.#expireAt(this.#viewExpiresAt);
       this.#update(readView(listing, minNodes));
-      if (config !== '') this.#take(config);
+      if (config !== '') this.#applyConfiguration(config);
       onWanted(wanted);
     } catch (error) {
       onError(error);
-      if (clock.monotonic() >= this.#knownUntil) this.#isAlone();
+      if (clock.monotonic() >= this.#viewExpiresAt) this.#markDisconnected();
     }
   }
 
@@ -327,31 +339,33 @@ export class Cluster<Config = unknown, About = Facts> extends EventEmitter<
     const { clock } = this.#options;
     this.#expiry?.cancel();
     if (this.#timer === null) return;
-    this.#expiry = clock.after(Math.max(0, time - clock.monotonic()), () => this.#isAlone());
+    this.#expiry = clock.after(Math.max(0, time - clock.monotonic()), () =>
+      this.#markDisconnected(),
+    );
   }
 
-  #isAlone(): void {
+  #markDisconnected(): void {
     this.#update({ ...this.#view, state: 'split-brain', leader: null });
   }
 
   #update(view: ClusterView): void {
-    const events = changes(this.#view, view);
+    const events = diffViews(this.#view, view);
     this.#view = view;
     this.#lastLeader = view.leader ?? this.#lastLeader;
-    this.#duties.follow(this.#timer === null ? null : this.term);
-    for (const event of events) this.#tell(event as ClusterEvent<Config, About>);
+    this.#leaderTasks.follow(this.#timer === null ? null : this.term);
+    for (const event of events) this.#emitEvent(event as ClusterEvent<Config, About>);
   }
 
-  #tell(event: ClusterEvent<Config, About>): void {
+  #emitEvent(event: ClusterEvent<Config, About>): void {
     this.#options.onEvent(event);
     this.emit(event.event, ...([event] as never));
   }
 
-  #take(config: string): void {
+  #applyConfiguration(config: string): void {
     const at = config.indexOf(' ');
     this.#version = config.slice(0, at);
     const configuration = JSON.parse(config.slice(at + 1)) as Config;
     this.#configuration = configuration;
-    this.#tell({ event: 'configurationUpdated', configuration });
+    this.#emitEvent({ event: 'configurationUpdated', configuration });
   }
 }

@@ -1,5 +1,5 @@
-// What `import ... from 'helios-atlas/cluster'` gives: members of a cluster that know each other,
-// with a leader, locks and shared values, over Helios, Valkey or Redis.
+// The export `helios-atlas/cluster`: membership, leader election, locks and shared state on Helios,
+// Valkey or Redis.
 
 export { type JobStore, RedisJobStore } from '../jobs/store.js';
 export {
@@ -10,14 +10,14 @@ export {
   type WantedState,
   wantState,
 } from './cluster.js';
-export type { LeaderWork } from './duties.js';
+export type { LeaderWork } from './leader-tasks.js';
 export type { HoldOptions, Lock, Locks, WaitOptions } from './locks.js';
 export {
   type ChangeOptions,
   type Consistency,
   type SharedSetOptions,
   type SharedState,
-  TooFewCopies,
+  TooFewCopiesError, TooFewCopiesError as TooFewCopies,
   type WatchOptions,
   type WriteFailedEvent,
 } from './shared-state.js';

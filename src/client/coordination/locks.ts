@@ -1,4 +1,4 @@
-// Locks that one process of a cluster has at a time.
+// Distributed locks with fencing tokens.
 
 import { setMaxListeners } from 'node:events';
 import { OperationalError } from '../../base/errors.js';
@@ -10,41 +10,41 @@ import type { JobStore } from '../jobs/store.js';
 import { keyOf, lock, prolong } from './scripts.js';
 
 /**
- * A process that was away for longer than its lock may not know that it has lost it. So the token,
- * which is higher than that of every lock before, should be checked by what the lock protects.
+ * An acquired lock. A paused process may not notice that its lock has expired, so the protected
+ * resource should check `token`, a fencing token that increases with every acquisition.
  */
 export interface Lock {
   readonly token: number;
-  /** Lets it last `ms` from now on. False if it is lost. */
+  /** Resets the TTL to `ms`. Returns false if the lock is lost. */
   extend(ms: number): Promise<boolean>;
-  /** Does nothing if it is lost. */
+  /** Releases the lock. Does nothing if the lock is already lost. */
   release(): Promise<void>;
 }
 
 export interface WaitOptions {
-  /** How long to wait until the lock is free. */
+  /** How long to wait for the lock. Default: 0 for acquire(), unlimited for hold() */
   readonly waitMs: number;
-  /** Ends the wait. */
+  /** Cancels the wait. */
   readonly signal: AbortSignal;
 }
 
 export interface HoldOptions extends WaitOptions {
-  /** How soon others get the lock after this process has died; 30 s by default. */
+  /** How long the lock outlives a crash of this process. Default: 30,000 */
   readonly ttlMs: number;
 }
 
-interface Taken {
+interface AcquiredLock {
   readonly lock: Lock;
-  /** When it ends unless it is extended; monotonic. */
+  /** When the lock expires unless it is extended, in monotonic ms. */
   readonly until: number;
 }
 
 const WAIT: OptionKinds<WaitOptions> = { waitMs: numberFrom(0), signal: aSignal };
 const HOLD: OptionKinds<HoldOptions> = { ...WAIT, ttlMs: numberFrom(100) };
-const LASTS: OptionKinds<{ readonly ms: number }> = { ms: numberFrom(1) };
+const DURATION: OptionKinds<{ readonly ms: number }> = { ms: numberFrom(1) };
 const TIMEOUT_MS = 5_000;
 const TTL_MS = 30_000;
-/** Between two tries, which get rarer. */
+/** Bounds of the backoff between attempts. */
 const PAUSE_MS_MIN = 20;
 const PAUSE_MS_MAX = 500;
 
@@ -60,41 +60,46 @@ export class Locks {
   }
 
   /**
-   * Null if somebody else has the lock, by default without waiting for it. It ends by itself after
-   * `ms`.
+   * Acquires a lock that expires after `ms`. Returns null if the lock is still taken after
+   * `waitMs`, or if `signal` is aborted.
+   *
+   * @throws `E_LOCK` if `ms` or an option is invalid.
    */
   async acquire(
     resource: string,
     ms: number,
     options: Partial<WaitOptions> = {},
   ): Promise<Lock | null> {
-    checkOptions('E_LOCK', { ms }, LASTS);
-    return (await this.#take(resource, ms, checkOptions('E_LOCK', options, WAIT)))?.lock ?? null;
+    checkOptions('E_LOCK', { ms }, DURATION);
+    return (await this.#acquire(resource, ms, checkOptions('E_LOCK', options, WAIT)))?.lock ?? null;
   }
 
-  async #take(
+  async #acquire(
     resource: string,
     ms: number,
     { waitMs = 0, signal }: Partial<WaitOptions>,
-  ): Promise<Taken | null> {
+  ): Promise<AcquiredLock | null> {
     const deadline = this.#clock.monotonic() + waitMs;
     for (let pauseMs = PAUSE_MS_MIN; ; pauseMs = Math.min(2 * pauseMs, PAUSE_MS_MAX)) {
       if (signal?.aborted) return null;
       const until = this.#clock.monotonic() + ms;
-      const taken = await this.#try(resource, ms);
+      const taken = await this.#tryAcquire(resource, ms);
       const left = deadline - this.#clock.monotonic();
       if (taken !== null) return { lock: taken, until };
       if (left <= 0) return null;
-      // Those who wait for one lock should not ask at the same moments.
-      const share = 0.5 + systemEntropy.seed48() / 2 ** 49;
-      await pause(this.#clock, Math.min(left, pauseMs * share));
+      // Jitter keeps competing processes from retrying in lockstep.
+      const jitter = 0.5 + systemEntropy.seed48() / 2 ** 49;
+      await pause(this.#clock, Math.min(left, pauseMs * jitter));
     }
   }
 
   /**
-   * Runs `work` with the lock, which lasts until that has ended. The signal is aborted if the lock
-   * is lost, because the store was away for too long. Rejects with E_LOCK if somebody else still
-   * has it after `waitMs`; without that it waits for as long as it takes.
+   * Runs `work` under a lock, which is renewed until `work` finishes. The signal passed to `work`
+   * is aborted if the lock is lost, for example during a long store outage.
+   *
+   * @throws `E_LOCK` if the lock is not acquired within `waitMs`.
+   * @example
+   * await cluster.locks.hold('report', (lock, signal) => writeReport(lock.token, signal));
    */
   async hold<T>(
     resource: string,
@@ -105,7 +110,7 @@ export class Locks {
     const { ttlMs = TTL_MS, waitMs = Number.MAX_SAFE_INTEGER, signal } = given;
     const wait = signal === undefined ? { waitMs } : { waitMs, signal };
     const startedAt = this.#clock.monotonic();
-    const taken = await this.#take(resource, ttlMs, wait);
+    const taken = await this.#acquire(resource, ttlMs, wait);
     if (taken === null) {
       signal?.throwIfAborted();
       const ms = Math.round(this.#clock.monotonic() - startedAt);
@@ -118,13 +123,13 @@ export class Locks {
       return await work(taken.lock, lost.signal);
     } finally {
       endRenewal();
-      // It ends by itself if the store is away.
+      // If the release fails, the lock expires by itself.
       await taken.lock.release().catch(() => {});
     }
   }
 
-  /** Returns what ends it. */
-  #renew(resource: string, taken: Taken, ttlMs: number, lost: AbortController): () => void {
+  /** Renews the lock periodically. Returns a function that stops the renewal. */
+  #renew(resource: string, taken: AcquiredLock, ttlMs: number, lost: AbortController): () => void {
     const clock = this.#clock;
     let { until } = taken;
     const check = (): void => {
@@ -139,7 +144,7 @@ export class Locks {
           if (isOurs) until = next;
           else lose();
         },
-        // There may be a better answer before it expires.
+        // The next renewal may still succeed before the lock expires.
         () => {},
       );
     });
@@ -154,21 +159,21 @@ export class Locks {
     return end;
   }
 
-  async #try(resource: string, ms: number): Promise<Lock | null> {
+  async #tryAcquire(resource: string, ms: number): Promise<Lock | null> {
     const key = keyOf(this.#prefix, `lock:${resource}`);
     const owner = systemEntropy.uuid();
     const keys = [key, keyOf(this.#prefix, 'tokens')];
     const token = String(await this.#store.script(lock, keys, [owner, ms], TIMEOUT_MS));
     if (token === '0') return null;
-    const last = (left: number): Promise<unknown> =>
+    const setTtl = (left: number): Promise<unknown> =>
       this.#store.script(prolong, [key], [`${token} ${owner}`, left], TIMEOUT_MS);
     return {
       token: Number(token),
       extend: async (left) => {
-        checkOptions('E_LOCK', { ms: left }, LASTS);
-        return (await last(left)) === 1;
+        checkOptions('E_LOCK', { ms: left }, DURATION);
+        return (await setTtl(left)) === 1;
       },
-      release: async () => void (await last(0)),
+      release: async () => void (await setTtl(0)),
     };
   }
 }

@@ -1,16 +1,16 @@
-// What the limits of mail nodes and of policy servers for Postfix have refused. Each tells its
-// cluster; policy servers have one of their own, since they take no mail.
+// Rate limit rejections, which mail nodes and policy servers publish with their heartbeats. Policy
+// servers form a separate cluster because they accept no mail.
 
 import type { ClusterNode } from './view.js';
 
-/** `namespace`: what the keys of mail nodes begin with. */
+/** `namespace` is the key prefix of the mail nodes. */
 export function policyPrefix(namespace: string): string {
   return `${namespace}policy:`;
 }
 
 /**
- * By limit, in the last minutes. What a node has counted before it ended is old. `would_refuse` is
- * what a dry run has let pass.
+ * Sums recent rejections per limit, skipping the stale counts of stopped nodes. `would_refuse`
+ * counts the requests that passed only because of dry-run mode.
  */
 export function refusalsOf(
   nodes: readonly ClusterNode[],

@@ -1,15 +1,15 @@
-// The steps of a cluster; their KEYS and ARGV are in lua/. All keys begin with
+// The coordination scripts; lua/ documents their KEYS and ARGV. All keys begin with
 // `<prefix>{cluster}:`:
 //
 //   nodes       hash id -> `<end of the lease> <state> <start> <facts as JSON>`
 //   leader      string, `<term> <end of the lease> <start> <id>`
 //   config      string, `<version> <JSON>`
-//   wanted      hash id -> `maintenance`; the others are to be active
-//   clock       string, the last time of the store
+//   wanted      hash id -> `maintenance`; unlisted nodes should be active
+//   clock       string, the store's time at the last heartbeat
 //   tokens      counter for the fencing tokens of locks
 //   lock:<r>    string, `<token> <owner>`
 //   value:<k>   string, a value of the shared state
-//   done:<id>   string, the reply to a change of the shared state, in case it was lost
+//   done:<id>   string, the reply to a shared state write, which makes retries idempotent
 
 import { script } from '../jobs/lua.js';
 import * as lua from './lua/texts.js';

@@ -1,5 +1,4 @@
-// Values that all members of a cluster see. A change is done once, also if its reply is lost and it
-// is sent again.
+// Key-value state shared by all members. Each write is applied once, even if it is retried.
 
 import { EventEmitter } from 'node:events';
 import { OperationalError } from '../../base/errors.js';
@@ -13,20 +12,20 @@ import {
 } from '../../base/options.js';
 import { type Clock, systemClock } from '../../platform/clock.js';
 import { systemEntropy } from '../../platform/entropy.js';
-import { answeredWithin, type JobStore } from '../jobs/store.js';
+import { type JobStore, withStoreTimeout } from '../jobs/store.js';
 import { BackgroundWrites } from './background-writes.js';
 import { change, keyOf } from './scripts.js';
 
 /**
- * How many copies of the store must have a change before it counts as done. Helios has it on the
- * disks of a majority in any case; Redis and Valkey only at the master with `one`.
+ * How many store nodes must have a write before it succeeds. Helios always persists writes on a
+ * quorum. On Redis and Valkey, `one` means only the primary.
  */
 export type Consistency = 'one' | 'two' | 'three' | 'quorum' | 'all';
 
 export interface ChangeOptions {
-  /** `one` by default. */
+  /** If too few nodes confirm, the write rejects with TooFewCopiesError. Default: `one` */
   readonly consistency?: Consistency;
-  /** When the value expires; not at all by default. */
+  /** Time to live of the value. Default: no expiry */
   readonly ttlMs?: number;
 }
 
@@ -38,8 +37,8 @@ export interface SharedSetOptions extends ChangeOptions {
   readonly mode?: 'sync' | 'async';
 }
 
-/** The change was made, and may still reach the missing copies. */
-export class TooFewCopies extends OperationalError {
+/** `E_COPIES`: the write was applied, but too few replicas confirmed it in time. */
+export class TooFewCopiesError extends OperationalError {
   constructor(have: number, need: number, total: number) {
     const text = `${have} of ${total} copies of the store have the change; expected ${need}`;
     super('E_COPIES', text);
@@ -47,11 +46,11 @@ export class TooFewCopies extends OperationalError {
 }
 
 export interface WatchOptions {
-  /** How often the store is asked; every second by default. */
+  /** Polling interval. Default: 1,000 */
   readonly everyMs: number;
-  /** Told when the store cannot be reached. */
+  /** Called when a poll fails. Polling continues. */
   readonly onError: (error: unknown) => void;
-  /** Ends it. */
+  /** Stops the watch. */
   readonly signal: AbortSignal;
 }
 
@@ -70,7 +69,7 @@ const COPIES_MS = 1_000;
 /** For an asynchronous write, including the commands that count its copies. */
 const BACKGROUND_MS = 10_000;
 
-/** How many of all copies. */
+/** Required number of copies for each consistency level. */
 const COPIES = {
   two: () => 2,
   three: () => 3,
@@ -78,8 +77,8 @@ const COPIES = {
   all: (total: number) => total,
 };
 
-/** Other kinds of values would become texts such as `[object Object]`. */
-function textOf(value: unknown): string | Buffer {
+/** Rejects values that would be stored as strings such as `[object Object]`. */
+function encodeValue(value: unknown): string | Buffer {
   if (typeof value === 'string' || Buffer.isBuffer(value)) return value;
   if (typeof value === 'number' || typeof value === 'bigint' || typeof value === 'boolean') {
     return String(value);
@@ -98,7 +97,7 @@ export interface WriteFailedEvent {
 export class SharedState extends EventEmitter<{ writeFailed: [WriteFailedEvent] }> {
   readonly #store: JobStore;
   readonly #prefix: string;
-  readonly #known: number | null;
+  readonly #configuredCopies: number | null;
   readonly #clock: Clock;
   readonly #background: BackgroundWrites;
 
@@ -112,14 +111,14 @@ export class SharedState extends EventEmitter<{ writeFailed: [WriteFailedEvent] 
     super();
     this.#store = store;
     this.#prefix = prefix;
-    this.#known = copies;
+    this.#configuredCopies = copies;
     this.#clock = clock;
     this.#background = new BackgroundWrites((key, error) => {
       if (!this.emit('writeFailed', { key, error })) onError(error);
     });
   }
 
-  /** Null if there is none. */
+  /** Returns the value, or null if the key does not exist. */
   async get(key: string): Promise<string | null> {
     const pending = this.#background.pending(key);
     if (pending !== undefined) await pending;
@@ -127,7 +126,8 @@ export class SharedState extends EventEmitter<{ writeFailed: [WriteFailedEvent] 
   }
 
   /**
-   * Calls `onChange` with the value, and each time that it is another one. Returns what ends it.
+   * Polls a key, and calls `onChange` with the initial value and each changed value. Returns a
+   * function that stops the watch.
    */
   watch(
     key: string,
@@ -137,39 +137,39 @@ export class SharedState extends EventEmitter<{ writeFailed: [WriteFailedEvent] 
     const given = checkOptions('E_SHARED', options, WATCH);
     const { everyMs = 1_000, onError = () => {}, signal } = given;
     let last: string | null | undefined;
-    let isAsking = false;
-    let isOver = false;
-    const look = async (): Promise<void> => {
-      if (isAsking) return;
-      isAsking = true;
+    let isPolling = false;
+    let isStopped = false;
+    const poll = async (): Promise<void> => {
+      if (isPolling) return;
+      isPolling = true;
       try {
         const value = await this.get(key);
-        if (isOver || value === last) return;
+        if (isStopped || value === last) return;
         last = value;
         onChange(value);
       } catch (error) {
-        if (!isOver) onError(error);
+        if (!isStopped) onError(error);
       } finally {
-        isAsking = false;
+        isPolling = false;
       }
     };
-    const timer = this.#clock.every(everyMs, () => void look());
+    const timer = this.#clock.every(everyMs, () => void poll());
     const end = (): void => {
-      isOver = true;
+      isStopped = true;
       timer.cancel();
     };
     signal?.addEventListener('abort', end);
     if (signal?.aborted) end();
-    else void look();
+    else void poll();
     return end;
   }
 
   async set(key: string, value: string, options: SharedSetOptions = {}): Promise<void> {
     const { mode, ...rest } = checkOptions('E_SHARED', options, SET);
-    const what = ['set', textOf(value)] as const;
+    const what = ['set', encodeValue(value)] as const;
     if (mode === 'async') {
       await this.#background.add(key, () =>
-        answeredWithin(this.#clock, BACKGROUND_MS, this.#send(key, what, rest)),
+        withStoreTimeout(this.#clock, BACKGROUND_MS, this.#send(key, what, rest)),
       );
     } else {
       await this.#change(key, what, rest);
@@ -181,23 +181,23 @@ export class SharedState extends EventEmitter<{ writeFailed: [WriteFailedEvent] 
     return this.#background.flush();
   }
 
-  /** False if there was none. */
+  /** Deletes a key. Returns false if it did not exist. */
   async delete(key: string, options: ChangeOptions = {}): Promise<boolean> {
     return (await this.#change(key, ['delete', ''], options)) === '1';
   }
 
-  /** Sets the value if it is `expected`, or if there is none and `expected` is null. */
+  /** Sets the key if its value is `expected` (null means absent). Returns whether it was set. */
   async compareAndSwap(
     key: string,
     expected: string | null,
     value: string,
     options: ChangeOptions = {},
   ): Promise<boolean> {
-    const last = expected === null ? [] : [textOf(expected)];
-    return (await this.#change(key, ['swap', textOf(value)], options, last)) === '1';
+    const last = expected === null ? [] : [encodeValue(expected)];
+    return (await this.#change(key, ['swap', encodeValue(value)], options, last)) === '1';
   }
 
-  /** Resolves with the sum. A value that does not exist is 0. */
+  /** Adds the integer `by` and returns the new value. A missing key counts as 0. */
   async increment(key: string, by = 1, options: ChangeOptions = {}): Promise<number> {
     if (!Number.isSafeInteger(by)) {
       throw new OperationalError('E_SHARED', `the increment is ${String(by)}; expected an integer`);
@@ -232,7 +232,7 @@ export class SharedState extends EventEmitter<{ writeFailed: [WriteFailedEvent] 
     return consistency === 'one' ? run() : this.#confirmed(run, consistency);
   }
 
-  /** WAIT is about the writes of its connection, so all must go through the same one. */
+  /** WAIT covers only its own connection's writes, so a reconnect invalidates its result. */
   async #confirmed(run: () => Promise<string>, level: keyof typeof COPIES): Promise<string> {
     const [total, before] = await Promise.all([this.#copies(), this.#connection()]);
     const reply = await run();
@@ -242,7 +242,7 @@ export class SharedState extends EventEmitter<{ writeFailed: [WriteFailedEvent] 
       this.#connection(),
     ]);
     const have = before === after ? Number(others) + 1 : 1;
-    if (have < need) throw new TooFewCopies(have, need, total);
+    if (have < need) throw new TooFewCopiesError(have, need, total);
     return reply;
   }
 
@@ -250,9 +250,11 @@ export class SharedState extends EventEmitter<{ writeFailed: [WriteFailedEvent] 
     return this.#store.command('client', 'id');
   }
 
-  /** Helios tells how many members it has. Redis only knows the replicas that are connected. */
+  /**
+   * Helios reports its voter count. Redis reports only connected replicas, so it needs `copies`.
+   */
   async #copies(): Promise<number> {
-    if (this.#known !== null) return this.#known;
+    if (this.#configuredCopies !== null) return this.#configuredCopies;
     const info = String(await this.#store.command('info', 'raft'));
     const [, voters] = /^raft_voters:(\d+)/m.exec(info) ?? [];
     if (voters !== undefined) return Number(voters);

@@ -1,12 +1,14 @@
-// What the members of a cluster know about it, and what has changed between two looks.
+// The cluster view, and the events that follow from comparing two views.
 
 export type NodeState = 'initializing' | 'joining' | 'active' | 'draining' | 'maintenance';
 
 /**
- * forming: there have never been enough nodes for a leader. healthy: all nodes are active.
- * rebalancing: a node is joining or leaving, so work moves. degraded: a node has failed or is in
- * maintenance, or there are too few for a leader. failed: no majority of the known nodes is left.
- * split-brain: this node does not reach the store, and so does not know what the others do.
+ * - `forming`: no leader has been elected yet.
+ * - `healthy`: all nodes are active.
+ * - `rebalancing`: a node is joining or draining.
+ * - `degraded`: a node has failed or is in maintenance, or fewer than `minNodes` are active.
+ * - `failed`: at least half of the known nodes have failed.
+ * - `split-brain`: this node cannot reach the store, so its view is stale.
  */
 export type ClusterState =
   | 'forming'
@@ -18,24 +20,24 @@ export type ClusterState =
 
 export type Facts = Readonly<Record<string, unknown>>;
 
-/** `About`: what nodes tell about themselves, if all run the same program. */
+/** A member of the cluster. `About` is the type of its `facts`. */
 export interface ClusterNode<About = Facts> {
   readonly id: string;
-  /** Failed is one that was silent for too long, unless it was out of service already. */
+  /** `failed` if the node's lease has expired, unless the node is in maintenance. */
   readonly state: NodeState | 'failed';
   readonly isRunning: boolean;
-  /** When its lease ends or has ended, by the clock of the store, ms. */
+  /** Expiry of the node's lease, in ms on the store's clock. */
   readonly until: number;
-  /** Differs after each start of the node. */
+  /** A random id that changes on every restart of the node. */
   readonly start: string;
-  /** What the node tells the others about itself. */
+  /** Metadata that the node publishes. */
   readonly facts: About;
 }
 
 export interface Leader {
   readonly id: string;
   readonly start: string;
-  /** A fencing token: it is higher than that of every leader before. */
+  /** A fencing token that increases with every election. */
   readonly term: number;
 }
 
@@ -46,24 +48,21 @@ export interface ClusterView<About = Facts> {
   readonly leader: Leader | null;
 }
 
-/** `Config`: what configure() gives to all. */
+/** `Config` is the type of the value passed to configure(). */
 export type ClusterEvent<Config = unknown, About = Facts> =
   | { readonly event: 'nodeJoined' | 'nodeLeft' | 'nodeFailed'; readonly node: ClusterNode<About> }
   | { readonly event: 'leaderChanged'; readonly leader: Leader | null }
   | { readonly event: 'stateChanged'; readonly from: ClusterState; readonly to: ClusterState }
   | { readonly event: 'configurationUpdated'; readonly configuration: Config };
 
-export const NOBODY: ClusterView = { state: 'forming', nodes: [], leader: null };
+export const EMPTY_VIEW: ClusterView = { state: 'forming', nodes: [], leader: null };
 
-/** What the store says about all nodes: the time, the leader, then names and records. */
+/** Raw cluster state from the store. `records` alternates node ids and node records. */
 export type Listing = readonly [now: number, leader: string, records: readonly string[]];
 
 const LEADER = /^(\d+) (\d+) (\S+) (.*)$/;
 
-/**
- * A record that another program has written is left out; its node writes it again. `minNodes`: see
- * ClusterOptions.
- */
+/** Skips malformed records, which their nodes overwrite on the next heartbeat. */
 export function readView([now, leading, records]: Listing, minNodes = 1): ClusterView {
   const nodes: ClusterNode[] = [];
   for (let at = 0; at < records.length; at += 2) {
@@ -100,7 +99,7 @@ function stateOf(nodes: readonly ClusterNode[], term: number, minNodes: number):
   return active === nodes.length && active >= minNodes ? 'healthy' : 'degraded';
 }
 
-export function changes(before: ClusterView, after: ClusterView): ClusterEvent<never>[] {
+export function diffViews(before: ClusterView, after: ClusterView): ClusterEvent<never>[] {
   const events: ClusterEvent<never>[] = [];
   const known = new Map(before.nodes.map((node) => [node.id, node]));
   for (const node of after.nodes) {

@@ -8,15 +8,15 @@ import type { Job } from './job.js';
 import type { JobQueue } from './queue.js';
 
 /**
- * The job is done when this returns or resolves, and has failed if it throws or rejects. It may
- * have called ack(), nack() or release() itself. It should throw soon after `signal` is aborted.
+ * Processes a job. Returning completes the job, and throwing fails the attempt. A handler may also
+ * call ack(), nack() or release() itself. It should throw soon after `signal` is aborted.
  */
 export type Handler<Payload = unknown, Result = unknown> = (
   job: Job<Payload>,
   signal: AbortSignal,
 ) => Result | typeof LEFT | Promise<Result | typeof LEFT>;
 
-/** A handler that resolves with this leaves the job to its lease. */
+/** Return this from a handler to skip the ack. The job is retried when its lease expires. */
 export const LEFT = Symbol('left to its lease');
 
 /** How long a handler has to react to its signal. */

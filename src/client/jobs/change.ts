@@ -1,11 +1,18 @@
-// Changes jobs that wait for a worker.
+// Updates waiting jobs.
 
-import { DATA_BYTES_MAX, DELAY_MS_MAX, integer, type NewJob, payloadTextOf, word } from './job.js';
+import {
+  checkIdentifier,
+  DATA_BYTES_MAX,
+  DELAY_MS_MAX,
+  integer,
+  type NewJob,
+  payloadTextOf,
+} from './job.js';
 import * as lua from './lua/texts.js';
 import { NEW_WORK, queueScript } from './lua.js';
 import type { StoreValue } from './store.js';
 
-/** What is left out stays as it is. */
+/** Omitted fields keep their values. */
 export type JobChanges<Payload = unknown> = Partial<
   Pick<NewJob<Payload>, 'payload' | 'priority' | 'delayMs' | 'group' | 'attempts'>
 >;
@@ -17,7 +24,7 @@ export function argsOf({ payload, priority, delayMs, group, attempts }: JobChang
     payload === undefined ? '' : payloadTextOf(payload),
     priority === undefined ? '' : 9 - integer('priority', priority, 0, 9),
     delayMs === undefined ? '' : integer('delayMs', delayMs, 0, DELAY_MS_MAX),
-    group === undefined ? '' : `=${group === '' ? '' : word('group', group)}`,
+    group === undefined ? '' : `=${group === '' ? '' : checkIdentifier('group', group)}`,
     attempts === undefined ? '' : integer('attempts', attempts, 1, 1_000),
   ];
 }

@@ -1,17 +1,16 @@
-// Reads the stream of events of a queue (lua/following.lua) from now on, on a connection of its
-// own.
+// Tails a queue's event stream (lua/following.lua) on a dedicated connection.
 
 import type { Clock } from '../../platform/clock.js';
 import { pause } from '../../platform/deadline.js';
 import type { QueueKeys } from './keys.js';
-import { type JobStore, lookMsOf, type Waiter } from './store.js';
+import { type JobStore, pollIntervalMs, type Waiter } from './store.js';
 
 export interface StoredEvent {
   readonly event: string;
   readonly id: string;
-  /** Null if it is too large for an event. */
+  /** The result, progress or failure reason. Null if it was too large for the stream. */
   readonly text: string | null;
-  /** By the clock of the store, ms. */
+  /** Event time in ms, on the store's clock. */
   readonly at: number;
 }
 
@@ -19,7 +18,7 @@ type Entry = readonly [id: string, fields: readonly string[]];
 
 const COUNT = 1_000;
 const PAUSE_MS = 200;
-const NOTHING = '0-0';
+const STREAM_START = '0-0';
 
 export class EventFeed {
   readonly #store: JobStore;
@@ -36,21 +35,21 @@ export class EventFeed {
     this.#clock = clock;
   }
 
-  /** From here on no event is missed. */
+  /** Records the current end of the stream. next() returns the events after it. */
   async start(): Promise<void> {
     this.#last ??= await this.#newest();
   }
 
   /**
-   * The next events, in order; none if there are none for a while, or if the store cannot be
-   * reached. Then some may be missing: the stream has a limited length, and a store can lose it.
+   * Returns the next events in order, or an empty list after a timeout or store error. An outage
+   * can lose events, because the stream is capped.
    */
   async next(): Promise<readonly StoredEvent[]> {
     try {
       await this.start();
-      const entries = await this.#read(lookMsOf(this.#store));
+      const entries = await this.#read(pollIntervalMs(this.#store));
       this.#last = entries.at(-1)?.[0] ?? this.#last;
-      if (entries.length === 0) await this.#goBack();
+      if (entries.length === 0) await this.#rewindIfRecreated();
       return entries.map(eventOf);
     } catch {
       if (!this.#closed) await pause(this.#clock, PAUSE_MS);
@@ -58,7 +57,7 @@ export class EventFeed {
     }
   }
 
-  /** Ends next(). */
+  /** Closes the connection, which unblocks next(). */
   close(): void {
     this.#closed = true;
     this.#waiter?.close();
@@ -67,7 +66,7 @@ export class EventFeed {
   async #read(ms: number): Promise<readonly Entry[]> {
     if (this.#closed) return [];
     this.#waiter ??= this.#store.openWaiter();
-    const last = this.#last ?? NOTHING;
+    const last = this.#last ?? STREAM_START;
     if (this.#waiter.ask === undefined) {
       await pause(this.#clock, Math.min(ms, PAUSE_MS));
       const range = ['xrange', this.#key, `(${last}`, '+', 'COUNT', COUNT] as const;
@@ -78,16 +77,16 @@ export class EventFeed {
     return reply?.[0][1] ?? [];
   }
 
-  /** A stream that was deleted begins again, perhaps with lower ids. */
-  async #goBack(): Promise<void> {
+  /** Rewinds if the stream was deleted and recreated with lower ids. */
+  async #rewindIfRecreated(): Promise<void> {
     const newest = await this.#newest();
-    if (isBefore(newest, this.#last ?? NOTHING)) this.#last = newest;
+    if (isBefore(newest, this.#last ?? STREAM_START)) this.#last = newest;
   }
 
   async #newest(): Promise<string> {
     const range = ['xrevrange', this.#key, '+', '-', 'COUNT', 1] as const;
     const entries = (await this.#store.command(...range)) as readonly Entry[];
-    return entries[0]?.[0] ?? NOTHING;
+    return entries[0]?.[0] ?? STREAM_START;
   }
 }
 

@@ -1,12 +1,12 @@
-// Tells what happens to the jobs of a queue, whoever adds and does them. Steps record events only
-// while somebody listens, so each listener says so every ten seconds.
+// Job events from all producers and workers of a queue. Scripts record events only while the queue
+// has a subscriber, so each subscriber renews its subscription every ten seconds.
 
 import { EventEmitter } from 'node:events';
 import type { Clock } from '../../platform/clock.js';
 import { EventFeed, type StoredEvent } from './event-feed.js';
 import { writeEvenIfFull } from './full-store.js';
 import type { QueueKeys } from './keys.js';
-import { resultOf } from './results.js';
+import { decodeResult } from './results.js';
 import type { JobStore } from './store.js';
 
 const EVENTS = [
@@ -25,35 +25,41 @@ export type JobEventName =
 
 export interface JobEvent<Result = unknown> {
   readonly event: JobEventName;
-  /** That of the job. */
+  /** The job id. */
   readonly id: string;
-  /** By the clock of the store, ms. */
+  /** Event time in ms, on the store's clock. */
   readonly at: number;
-  /** With `completed`, if the job keeps its result. */
+  /** Set on `completed` events of jobs that keep their result. */
   readonly result?: Result;
-  /** With `progressed`. */
+  /** Set on `progressed` events. */
   readonly progress?: unknown;
-  /** With `failed` and `died`. */
+  /** Set on `failed` and `died` events. */
   readonly reason?: string;
 }
 
 type EventMap<Result> = { [Name in JobEventName]: [JobEvent<Result>] };
 
-const SAY_MS = 10_000;
-const SILENT_MS = 3 * SAY_MS;
+const RENEW_INTERVAL_MS = 10_000;
+const SUBSCRIPTION_TTL_MS = 3 * RENEW_INTERVAL_MS;
 
 export interface ReadOptions {
-  /** Ends the events. */
+  /** Stops the iteration. */
   readonly signal?: AbortSignal;
 }
 
-/** Emits each event by its name. Is also an async iterable of all events from now on. */
+/**
+ * Emits each job event under its name, and is an async iterable of all future events.
+ *
+ * @example
+ * queue.events.on('failed', ({ id, reason }) => console.warn(id, reason));
+ * await queue.events.ready();
+ */
 export class JobEvents<Result = unknown> extends EventEmitter<EventMap<Result>> {
   readonly #store: JobStore;
   readonly #keys: QueueKeys;
   readonly #clock: Clock;
   readonly #closing = new AbortController();
-  /** Ends the reading for on(); null while nobody uses it. */
+  /** Stops the reader that feeds on(). Null while there are no listeners. */
   #emitting: AbortController | null = null;
   #starts: Promise<unknown> = Promise.resolve();
 
@@ -62,17 +68,17 @@ export class JobEvents<Result = unknown> extends EventEmitter<EventMap<Result>> 
     this.#store = store;
     this.#keys = keys;
     this.#clock = clock;
-    this.#notice();
+    this.#trackListeners();
   }
 
   override removeAllListeners(name?: JobEventName): this {
     if (name !== undefined) return super.removeAllListeners(name);
     super.removeAllListeners();
-    this.#notice();
+    this.#trackListeners();
     return this;
   }
 
-  /** Resolves when no event will be missed by those who listen or read now. */
+  /** Resolves once all current listeners and iterators are subscribed. */
   async ready(): Promise<void> {
     await this.#starts;
   }
@@ -82,7 +88,7 @@ export class JobEvents<Result = unknown> extends EventEmitter<EventMap<Result>> 
     const feed = new EventFeed(this.#store, this.#keys, this.#clock);
     const signals = [this.#closing.signal, ...(signal === undefined ? [] : [signal])];
     const stop = AbortSignal.any(signals);
-    const started = this.#say()
+    const started = this.#renewSubscription()
       .then(() => feed.start())
       .catch(() => {});
     this.#starts = Promise.all([this.#starts, started]);
@@ -93,7 +99,7 @@ export class JobEvents<Result = unknown> extends EventEmitter<EventMap<Result>> 
     return this.read();
   }
 
-  /** Ends all events. */
+  /** Stops all listeners and iterators. */
   close(): void {
     this.#closing.abort();
   }
@@ -105,7 +111,10 @@ export class JobEvents<Result = unknown> extends EventEmitter<EventMap<Result>> 
   ): AsyncGenerator<JobEvent<Result>, void, void> {
     const close = (): void => feed.close();
     stop.addEventListener('abort', close);
-    const timer = this.#clock.every(SAY_MS, () => void this.#say().catch(() => {}));
+    const timer = this.#clock.every(
+      RENEW_INTERVAL_MS,
+      () => void this.#renewSubscription().catch(() => {}),
+    );
     try {
       await started;
       while (!stop.aborted) {
@@ -121,10 +130,10 @@ export class JobEvents<Result = unknown> extends EventEmitter<EventMap<Result>> 
     }
   }
 
-  /** Steps record events until then. */
-  async #say(): Promise<void> {
+  /** Extends the deadline until which scripts record events. */
+  async #renewSubscription(): Promise<void> {
     const [seconds] = (await this.#store.command('time')) as [string, string];
-    const until = Number(seconds) * 1_000 + SILENT_MS;
+    const until = Number(seconds) * 1_000 + SUBSCRIPTION_TTL_MS;
     await writeEvenIfFull(this.#store, 'hset', this.#keys.named('settings'), 'listened', until);
   }
 
@@ -136,13 +145,13 @@ export class JobEvents<Result = unknown> extends EventEmitter<EventMap<Result>> 
     const value = text ?? ((await this.#store.command('get', key).catch(() => '')) as string);
     if (!value) return start;
     if (event === 'progressed') return { ...start, progress: JSON.parse(value.slice(1)) };
-    return value.startsWith('!') ? start : { ...start, result: resultOf(id, value) as Result };
+    return value.startsWith('!') ? start : { ...start, result: decodeResult(id, value) as Result };
   }
 
   /** Reads events while there are listeners. */
-  #notice(): void {
+  #trackListeners(): void {
     (this as EventEmitter).on('newListener', (name: string) => this.#listen(name));
-    (this as EventEmitter).on('removeListener', () => this.#leave());
+    (this as EventEmitter).on('removeListener', () => this.#stopIfUnused());
   }
 
   #listen(name: string): void {
@@ -151,7 +160,7 @@ export class JobEvents<Result = unknown> extends EventEmitter<EventMap<Result>> 
     void this.#emitAll(this.read({ signal: this.#emitting.signal }));
   }
 
-  #leave(): void {
+  #stopIfUnused(): void {
     if (EVENTS.some((name) => this.listenerCount(name) > 0)) return;
     this.#emitting?.abort();
     this.#emitting = null;

@@ -10,7 +10,7 @@ export const GROUP_WAIT_MS = 20;
 /** Decides when a batch is sent. */
 export interface BatchTiming {
   schedule(send: () => void): void;
-  /** Told of each batch that is sent. */
+  /** Called for each batch that is sent. */
   track(reply: Promise<unknown>): void;
 }
 

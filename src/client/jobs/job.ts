@@ -1,4 +1,4 @@
-// A job as callers see it, and the checks of a new one.
+// The public job types, and the validation and encoding of new jobs.
 
 import { OperationalError } from '../../base/errors.js';
 import { systemEntropy } from '../../platform/entropy.js';
@@ -7,139 +7,140 @@ import type { KeysOfJob } from './keys.js';
 import { HELD_UNTIL, INLINE_BYTES_MAX } from './lua.js';
 
 export interface NewJob<Payload = unknown> {
-  /** Anything that JSON can express; a JsonText is stored as it is. */
+  /** Any JSON value, up to 256 KiB including the headers. A JsonText is stored verbatim. */
   readonly payload: Payload | JsonText;
   readonly headers?: Readonly<Record<string, string>>;
-  /** 0 to 9, the highest first; 5 by default. */
+  /** 0 to 9; higher priorities run first. Default: 5 */
   readonly priority?: number;
+  /** Delay before the job becomes ready. Default: 0 */
   readonly delayMs?: number;
   /** No worker gets the job until `admin.release()` is called for it. Overrides `delayMs`. */
   readonly held?: boolean;
   /**
-   * How often it may fail before it is dead. With the delays of the queue the default, 20, is
-   * enough for an outage of an hour.
+   * Attempts before the job moves to the dead-letter queue, 1 to 1,000. Default: 20, which outlasts
+   * an hour-long outage with the default backoff.
    */
   readonly attempts?: number;
-  /** Such as a recipient's domain. Groups take turns, and may have limits of their own. */
+  /** A fairness key, such as a tenant. Groups are served round-robin and can have limits. */
   readonly group?: string;
-  /** A second job with the same key is not added while the key is remembered. */
+  /** Deduplicates jobs with the same key for the queue's `idempotencyMs`. */
   readonly idempotencyKey?: string;
-  /** A random UUID by default. A job whose id is in the queue already is not added again. */
+  /** Enqueueing does nothing if this id is already in the queue. Default: a random UUID */
   readonly id?: string;
-  /** Number of large values that belong to the job, stored before (parts.ts). */
+  /** Number of large values stored for this job with `queue.parts.put()`. Default: 0 */
   readonly parts?: number;
-  /** Somebody may wait for what the handler returns, with JobQueue.result(). */
+  /** Stores the handler's return value for JobQueue.result(). Default: false */
   readonly keepResult?: boolean;
-  /** Jobs that are done before this one begins. It gets their results with childResults(). */
+  /** Jobs that must complete before this job starts. See JobQueue.childResults(). */
   readonly children?: readonly Omit<NewJob<Payload>, 'idempotencyKey'>[];
-  /** The job begins also if children have died. By default it dies with the first one. */
+  /** Runs the job even if a child is dead-lettered. By default the job is dead-lettered too. */
   readonly evenIfChildrenDie?: boolean;
 }
 
-/** What its holder proves a lease with. */
+/** Identifies a worker's lease on a job. */
 export interface Lease extends KeysOfJob {
-  /** A number that is higher for each later lease of the job: a fencing token. */
+  /** A fencing token: a number that increases with each lease of the job. */
   readonly token: string;
 }
 
 export interface JobData<Payload = unknown> {
   readonly payload: Payload;
   readonly headers: Readonly<Record<string, string>>;
-  /** By the clock of the process that added the job, ms. */
+  /** Enqueue time in ms, on the producer's clock. */
   readonly enqueuedAt: number;
 }
 
-/** As it is in the store. */
+/** Job data as read from the store. */
 export interface StoredData<Payload = unknown> extends JobData<Payload> {
-  /** The payload as its sender wrote it. Numbers in `payload` are those of JavaScript. */
+  /** The payload's original JSON, which preserves numbers that JavaScript would round. */
   readonly payloadText: string;
-  /** Whether somebody wants to know what its handler returns. */
+  /** True if a caller or a parent job needs the handler's return value. */
   readonly keepsResult: boolean;
-  /** Number of jobs that were done before it; their results are the last ones of its parts. */
+  /** Number of child jobs. Their results are stored as this job's last parts. */
   readonly children: number;
 }
 
 export interface Job<Payload = unknown> extends Required<Lease>, StoredData<Payload> {
   readonly priority: number;
   readonly group: string;
-  /** Failed attempts until now. */
+  /** Number of failed attempts so far. */
   readonly tries: number;
   readonly attempts: number;
   /** Why the last attempt failed. */
   readonly reason: string;
 }
 
-/** Most jobs, and about the most bytes, that one step adds. */
+/** Limits per enqueue step. A single flow may exceed the byte limit. */
 const STEP_JOBS = 1_000;
 const STEP_BYTES = 1024 * 1024;
 
-/** Splits jobs with their children into steps. Those who wait for each other stay together. */
-export function stepsOf(families: readonly PreparedJob[][]): PreparedJob[][][] {
+/** Splits flows into enqueue steps, keeping each parent with its children. */
+export function splitIntoSteps(flows: readonly PreparedJob[][]): PreparedJob[][][] {
   const steps: PreparedJob[][][] = [];
   let jobs = STEP_JOBS;
   let bytes = 0;
-  for (const family of families) {
-    const size = family.reduce((sum, job) => sum + job.size, 0);
-    if (jobs + family.length > STEP_JOBS || bytes + size > STEP_BYTES) {
+  for (const flow of flows) {
+    const size = flow.reduce((sum, job) => sum + job.size, 0);
+    if (jobs + flow.length > STEP_JOBS || bytes + size > STEP_BYTES) {
       steps.push([]);
       [jobs, bytes] = [0, 0];
     }
-    steps.at(-1)!.push(family);
-    jobs += family.length;
+    steps.at(-1)!.push(flow);
+    jobs += flow.length;
     bytes += size;
   }
   return steps;
 }
 
-/** A job in the form of its texts. */
+/** A validated job, encoded for the enqueue script. */
 export interface PreparedJob extends KeysOfJob {
   readonly idempotencyKey: string | undefined;
-  /** Not delayed. */
+  /** True if the job has no delay. */
   readonly isReady: boolean;
-  /** As lua/adding.lua expects them. */
+  /** Script arguments; see lua/adding.lua. */
   readonly args: readonly (string | number)[];
   readonly size: number;
 }
 
-/** Larger values belong into parts. */
+/** Size limit of payload and headers. Store larger values as parts. */
 export const DATA_BYTES_MAX = 256 * 1024;
 export const DELAY_MS_MAX = 10 * 365 * 86_400_000;
 export const PARTS_MAX = 4_000;
 const REASON_LENGTH = 500;
 const WORD = /^[!-~]{1,200}$/;
 
-export function invalid(message: string): OperationalError {
+export function invalidJobError(message: string): OperationalError {
   return new OperationalError('E_JOB', message);
 }
 
 /** Throws E_JOB unless `value` is an integer in the range. */
 export function integer(what: string, value: number, min: number, max: number): number {
   if (Number.isInteger(value) && value >= min && value <= max) return value;
-  throw invalid(`${what} must be an integer from ${min} to ${max}, not ${String(value)}`);
+  throw invalidJobError(`${what} must be an integer from ${min} to ${max}, not ${String(value)}`);
 }
 
-/** Throws E_JOB unless `value` can be a word in the store. */
-export function word(what: string, value: string): string {
+/** Throws E_JOB unless `value` is safe in the store's space-separated records. */
+export function checkIdentifier(what: string, value: string): string {
   if (typeof value === 'string' && WORD.test(value)) return value;
-  throw invalid(`${what} must be 1 to 200 printable ASCII characters without spaces`);
+  throw invalidJobError(`${what} must be 1 to 200 printable ASCII characters without spaces`);
 }
 
-/** What happened to a job before it is added. */
-export interface Past {
+/** The failure history of a job that is migrated into the queue. */
+export interface FailureHistory {
   /** Failed attempts. */
   readonly tries: number;
-  /** Why the last one failed. */
+  /** Why the last attempt failed. */
   readonly reason: string;
 }
 
-/** The job that waits for a job, and the part of it that the result becomes. */
+/** A child's parent job, and the parent's part that receives the child's result. */
 interface Parent {
   readonly id: string;
   readonly part: number;
   readonly isTolerant: boolean;
 }
 
-/** A job and its children, which come after it. `resultMs`: how long its result is kept. */
+/** Prepares a job, followed by its descendants. `resultMs` is the TTL of kept results. */
 export function prepareAll(
   job: NewJob,
   now: number,
@@ -151,45 +152,46 @@ export function prepareAll(
     return [prepare(job, now)];
   }
   if (children.length > 0 && (job.delayMs ?? 0) > 0) {
-    throw invalid('a job with children begins when they are done; delayMs must be 0');
+    throw invalidJobError('a job with children starts when they complete; delayMs must be 0');
   }
-  if (children.length > 0 && job.held === true) throw invalid('a job with children cannot be held');
+  if (children.length > 0 && job.held === true)
+    throw invalidJobError('a job with children cannot be held');
   const ms = job.keepResult === true ? resultMs : 0;
   const part = parent === undefined ? '0' : `${parent.part}${parent.isTolerant ? '?' : ''}`;
   const link = `${children.length > 0 ? 1 : 0} ${ms} ${part} ${parent?.id ?? ''}`;
-  const own = prepare(job, now, NO_PAST, link);
+  const own = prepare(job, now, NO_FAILURES, link);
   const others = children.map((child, at) => {
     if ((child as NewJob).idempotencyKey !== undefined) {
-      throw invalid('a child job cannot have an idempotencyKey');
+      throw invalidJobError('a child job cannot have an idempotencyKey');
     }
     return prepareAll(child, now, resultMs, { id: own.id, part: parts + at, isTolerant });
   });
-  const family = [own, ...others.flat()];
-  if (family.length <= STEP_JOBS) return family;
-  throw invalid(`the flow has ${family.length} jobs; the limit is ${STEP_JOBS}`);
+  const flow = [own, ...others.flat()];
+  if (flow.length <= STEP_JOBS) return flow;
+  throw invalidJobError(`the flow has ${flow.length} jobs; the limit is ${STEP_JOBS}`);
 }
 
-const NO_PAST: Past = { tries: 0, reason: '' };
+const NO_FAILURES: FailureHistory = { tries: 0, reason: '' };
 
-/** `link`: who else waits, as lua/adding.lua expects it. */
+/** `link` encodes the job's parent, children and result TTL; see lua/adding.lua. */
 export function prepare(
   job: NewJob,
   now: number,
-  { tries, reason }: Past = NO_PAST,
+  { tries, reason }: FailureHistory = NO_FAILURES,
   link = '',
 ): PreparedJob {
   const { payload, headers = {}, priority = 5, attempts = 20, idempotencyKey } = job;
   const children = job.children?.length ?? 0;
-  // One with children is never ready at once.
+  // A parent job must wait for its children, so it is never ready immediately.
   const delayMs = children > 0 ? 1 : delayOf(job);
   for (const [name, value] of Object.entries(headers)) {
-    if (typeof value !== 'string') throw invalid(`header ${name} must be a string`);
+    if (typeof value !== 'string') throw invalidJobError(`header ${name} must be a string`);
   }
   const marks = link === '' ? undefined : { keepsResult: !/^\d 0 \S+ $/.test(link), children };
-  const data = dataOf({ payload, headers, enqueuedAt: now }, marks);
-  const id = job.id === undefined ? systemEntropy.uuid() : word('id', job.id);
+  const data = serializeJobData({ payload, headers, enqueuedAt: now }, marks);
+  const id = job.id === undefined ? systemEntropy.uuid() : checkIdentifier('id', job.id);
   const parts = integer('parts', job.parts ?? 0, 0, PARTS_MAX);
-  if (idempotencyKey !== undefined) word('idempotencyKey', idempotencyKey);
+  if (idempotencyKey !== undefined) checkIdentifier('idempotencyKey', idempotencyKey);
   const size = Buffer.byteLength(data);
   const isInline = size <= INLINE_BYTES_MAX;
   const hasKeys = !isInline || parts > 0 || idempotencyKey !== undefined || link !== '';
@@ -197,10 +199,10 @@ export function prepare(
   const args = [
     id,
     9 - integer('priority', priority, 0, 9),
-    job.group === undefined || job.group === '' ? '' : word('group', job.group),
+    job.group === undefined || job.group === '' ? '' : checkIdentifier('group', job.group),
     delayMs,
     hasKeys ? (link === '' ? keys : `${keys} ${link}`) : '',
-    `${tries} ${integer('attempts', attempts, 1, 1_000)} ${size} ${parts + children} ${lineOf(reason)}\n${data}`,
+    `${tries} ${integer('attempts', attempts, 1, 1_000)} ${size} ${parts + children} ${truncateReason(reason)}\n${data}`,
   ];
   return { id, parts, isInline, idempotencyKey, args, size, isReady: delayMs === 0 };
 }
@@ -209,29 +211,31 @@ function delayOf({ held, delayMs }: NewJob): number {
   return held === true ? HELD_UNTIL : integer('delayMs', delayMs ?? 0, 0, DELAY_MS_MAX);
 }
 
-/** A reason as a part of the state. */
-export function lineOf(reason: string): string {
+/** Shortens a failure reason to one line for the job's state record. */
+export function truncateReason(reason: string): string {
   return reason.replace(/\s+/g, ' ').slice(0, REASON_LENGTH);
 }
 
-/** Undefined for what JSON has no value for. */
+/** Returns undefined for values without a JSON form, such as functions. */
 function jsonOf(data: unknown): string | undefined {
   try {
     return JSON.stringify(data);
   } catch (error) {
     const isDeep = error instanceof RangeError;
-    throw invalid(`payload is not JSON: ${isDeep ? 'too many levels' : (error as Error).message}`);
+    throw invalidJobError(
+      `payload is not JSON: ${isDeep ? 'too many levels' : (error as Error).message}`,
+    );
   }
 }
 
 export function payloadTextOf(payload: unknown): string {
   const text = payload instanceof JsonText ? payload.text : jsonOf(payload);
-  if (text === undefined) throw invalid('payload is missing');
+  if (text === undefined) throw invalidJobError('payload is missing');
   return text;
 }
 
-/** The text of payload and headers in the store. `marks` are those of StoredData. */
-export function dataOf(
+/** Serializes payload and headers for the store. Throws E_JOB if they are too large. */
+export function serializeJobData(
   { payload, headers, enqueuedAt: at }: JobData,
   marks: { keepsResult?: boolean | undefined; children?: number | undefined } = {},
 ): string {
@@ -251,5 +255,5 @@ export function dataOf(
 }
 
 export function tooLarge(size: number): OperationalError {
-  return invalid(`payload and headers have ${size} bytes; the limit is ${DATA_BYTES_MAX}`);
+  return invalidJobError(`payload and headers have ${size} bytes; the limit is ${DATA_BYTES_MAX}`);
 }

@@ -1,13 +1,13 @@
-// What `import ... from 'helios-atlas/jobs'` gives: queues of jobs in Helios, Valkey or Redis.
+// The export `helios-atlas/jobs`: job queues on Helios, Valkey or Redis.
 
 export type { JobChanges } from './change.js';
 export type { JobEvent, JobEventName, JobEvents } from './events.js';
 export type { Job, Lease, NewJob } from './job.js';
 export { JsonText } from './json-text.js';
-export { EnqueueLimited, type Failure, JobQueue, type QueueOptions } from './queue.js';
+export { EnqueueLimitedError, EnqueueLimitedError as EnqueueLimited, type Failure, JobQueue, type QueueOptions } from './queue.js';
 export type { Limits } from './queue-admin.js';
 export type { JobInfo, QueueStats } from './queue-view.js';
-export { NoResult, type ResultOptions } from './results.js';
+export { NoResultError, NoResultError as NoResult, type ResultOptions } from './results.js';
 export { JobSchedule, type RepeatedJob, type ScheduleOptions } from './schedule.js';
 export { type JobStore, RedisJobStore } from './store.js';
 export { type Handler, JobWorker, LEFT, type WorkerOptions } from './worker.js';

@@ -1,5 +1,5 @@
-// JSON that is kept as its sender wrote it. A number such as 12345678901234567890 or 1e400 would
-// change if JavaScript read and wrote it.
+// JSON that is stored verbatim. Parsing and serializing it in JavaScript would change numbers such
+// as 12345678901234567890 or 1e400.
 
 import { OperationalError } from '../../base/errors.js';
 
@@ -16,7 +16,7 @@ export class JsonText {
     this.text = text;
   }
 
-  /** The same values in fewer bytes: without spaces, and without escapes that are not needed. */
+  /** The minified JSON, without whitespace or unnecessary escapes. */
   get compact(): string {
     return this.text.replace(/"[^"\\]*(?:\\.[^"\\]*)*"|\s+/g, (token) => {
       if (!token.startsWith('"')) return '';
@@ -25,7 +25,7 @@ export class JsonText {
   }
 }
 
-/** As JSON.stringify, with each JsonText as it is. */
+/** Like JSON.stringify, but embeds each JsonText verbatim. */
 export function jsonOf(value: unknown): string {
   if (value instanceof JsonText) return value.text;
   if (Array.isArray(value)) return `[${value.map(jsonOf).join(',')}]`;

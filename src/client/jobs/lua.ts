@@ -1,6 +1,6 @@
-// The steps of a queue are Lua scripts, lua/*.lua, which the build makes into strings
-// (scripts/embed-lua.mjs). A script reads `state` before it writes, and writes what leads to a job
-// before the job itself. So a key with foreign data, which ends a script, loses no job.
+// Builds queue scripts from lua/*.lua, which scripts/embed-lua.mjs embeds as strings. A script
+// reads `state` first, and updates the indexes before the job record. A WRONGTYPE error halfway
+// through a script therefore loses no job.
 
 import { createHash } from 'node:crypto';
 import { KEY_NAMES } from './keys.js';
@@ -17,7 +17,7 @@ export const LOOK_MS = 5_000;
 /** For how long refused jobs count as recent. */
 export const RECENT_MINUTES = 10;
 
-/** Payload and headers up to this size are in the state of their job. */
+/** Payload and headers up to this size are stored inline in the job's state record. */
 export const INLINE_BYTES_MAX = 1_000;
 
 export interface Script {
@@ -35,7 +35,7 @@ export function script(name: string, text: string, values: Values = {}): Script 
   return { name, lua, sha: createHash('sha1').update(lua).digest('hex') };
 }
 
-/** The step's own key. Those after it belong to single jobs. */
+/** KEYS index of the key that records the step's reply. Per-job keys follow it. */
 const STEP_KEY = KEY_NAMES.length + 1;
 export const FIRST_KEY = STEP_KEY + 1;
 
@@ -54,7 +54,7 @@ const QUEUE_VALUES = {
   INLINE_BYTES_MAX,
   /** Approximate length limit of the event stream. */
   EVENTS_MAX: 10_000,
-  /** While `events` exists, all steps look whether somebody listens. */
+  /** TTL of the event stream. While the stream exists, every step checks for subscribers. */
   EVENTS_MS: 600_000,
   /** A larger result is left out of its event and must be read separately. */
   EVENT_BYTES_MAX: 1_000,

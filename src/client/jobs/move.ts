@@ -1,20 +1,20 @@
-// Moves jobs to another queue. That may be in another slot of a Redis Cluster, so it takes several
-// steps: a job is held, added to the other queue under its id, and then removed. If that ends in
-// between, the job is still held, and moving it again completes it.
+// Moves jobs to another queue. The queues may be in different slots, so a move is not atomic: the
+// job is held, added to the target under the same id, and then removed. An interrupted move leaves
+// the job held, and can be repeated safely.
 
 import { OperationalError, reasonOf } from '../../base/errors.js';
 import { JsonText } from './json-text.js';
 import type { JobQueue } from './queue.js';
 import type { JobInfo } from './queue-view.js';
 
-/** Their payloads are in memory at the same time. */
-const AT_ONCE = 50;
-/** For parts of a job that is not added after all. */
-const PART_MS = 600_000;
+/** Jobs per batch, which bounds the payloads in memory. */
+const BATCH_SIZE = 50;
+/** TTL of copied parts, in case the job is never added. */
+const PART_TTL_MS = 600_000;
 
 /**
- * Resolves with whether each job was moved: it is there and not leased, and nobody waits for it.
- * It is ready in the other queue with all its attempts, or when its delay ends.
+ * Returns whether each job was moved. Missing, leased and awaited jobs are skipped. A moved job
+ * keeps its remaining delay, and its attempts are reset.
  */
 export async function moveJobs(
   from: JobQueue,
@@ -22,27 +22,27 @@ export async function moveJobs(
   ids: readonly string[],
 ): Promise<boolean[]> {
   const moved = new Set<string>();
-  for (let at = 0; at < ids.length; at += AT_ONCE) {
-    const some = await Promise.all(ids.slice(at, at + AT_ONCE).map((id) => from.admin.get(id)));
-    for (const id of await moveSome(from, to, some.filter(canMove))) moved.add(id);
+  for (let at = 0; at < ids.length; at += BATCH_SIZE) {
+    const some = await Promise.all(ids.slice(at, at + BATCH_SIZE).map((id) => from.admin.get(id)));
+    for (const id of await moveBatch(from, to, some.filter(canMove))) moved.add(id);
   }
   return ids.map((id) => moved.has(id));
 }
 
-/** Without the time its data is damaged. Who waits for a job does so in this queue. */
+/** Corrupt jobs (enqueuedAt 0) cannot move. Nor can awaited jobs: callers watch this queue. */
 function canMove(job: JobInfo | null): job is JobInfo {
   if (job === null || job.place === 'leased' || job.enqueuedAt === 0) return false;
   return !job.keepsResult && job.children === 0;
 }
 
-async function moveSome(
+async function moveBatch(
   from: JobQueue,
   to: JobQueue,
   jobs: readonly JobInfo[],
 ): Promise<readonly string[]> {
   const waiting = jobs.filter(({ place }) => place === 'ready' || place === 'delayed');
   const held = await from.admin.hold(waiting.map(({ id }) => id));
-  // A worker was faster.
+  // A worker leased these jobs before they could be held.
   const lost = new Set(waiting.filter((_, at) => held[at] !== true));
   const ours = jobs.filter((job) => !lost.has(job));
   const now = await from.admin.now();
@@ -52,7 +52,7 @@ async function moveSome(
   const failure = added.find((each) => each.status === 'rejected');
   if (failure === undefined) return done;
   const left = ours.filter(({ id }) => !done.includes(id));
-  // A delayed one would run too early.
+  // Delayed jobs stay held, because releasing them would run them too early.
   const early = left.filter(({ place }) => place === 'ready').map(({ id }) => id);
   await from.admin.release(early);
   const many = left.length === 1 ? '1 job stays' : `${left.length} jobs stay`;
@@ -64,7 +64,7 @@ async function addTo(to: JobQueue, from: JobQueue, job: JobInfo, now: number): P
   const { id, payloadText, headers, priority, group, attempts, parts, place, at } = job;
   for (let part = 0; part < parts; part += 1) {
     const bytes = await from.parts.get(id, part);
-    if (bytes !== null) await to.parts.put(id, part, bytes, PART_MS);
+    if (bytes !== null) await to.parts.put(id, part, bytes, PART_TTL_MS);
   }
   const delayMs = place === 'delayed' ? Math.max(0, (at ?? 0) - now) : 0;
   const payload = new JsonText(payloadText);

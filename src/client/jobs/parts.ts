@@ -13,7 +13,7 @@ export class JobParts {
     this.#keys = keys;
   }
 
-  /** May be repeated, also after the job was added. */
+  /** Stores a part. Safe to retry, even after the job was added. */
   async put(id: string, part: number, bytes: Buffer, expireMs: number): Promise<void> {
     await this.#store.command('set', this.#keys.part(id, part), bytes, 'PX', expireMs, 'NX');
   }

@@ -1,5 +1,5 @@
-// Who works on a queue. A worker says so every ten seconds while it has jobs, and at once when it
-// gets the first one, so this costs nothing for each job.
+// Tracks the active workers of a queue. A worker registers with its first job and then every ten
+// seconds while busy, so there is no per-job cost.
 
 import type { Clock, Timer } from '../../platform/clock.js';
 import { systemEntropy } from '../../platform/entropy.js';
@@ -9,17 +9,17 @@ import { type JobStore, storeTime } from './store.js';
 
 export interface WorkerInfo {
   readonly name: string;
-  /** ids of its jobs, not all if they are many. */
+  /** Ids of the worker's current jobs, at most 100. */
   readonly jobs: readonly string[];
 }
 
 type Commands = Pick<JobStore, 'command'>;
 
-const SAY_MS = 10_000;
-/** Without a word for so long a worker has died. */
-const SILENT_MS = 3 * SAY_MS;
+const HEARTBEAT_MS = 10_000;
+/** A worker is considered dead after this long without a heartbeat. */
+const WORKER_TIMEOUT_MS = 3 * HEARTBEAT_MS;
 const JOBS_MAX = 100;
-const KEPT_MS = 86_400_000;
+const KEY_TTL_MS = 86_400_000;
 
 export class Presence {
   readonly #store: JobStore;
@@ -40,7 +40,7 @@ export class Presence {
     this.#name = name;
   }
 
-  /** Nobody needs to know it any more. */
+  /** True if the worker is no longer sending heartbeats. */
   get isIdle(): boolean {
     return this.#timer === null;
   }
@@ -49,9 +49,9 @@ export class Presence {
     this.#jobs.set(id, this.#clock.monotonic() + leaseMs);
     this.#isBusy = true;
     if (this.#timer !== null) return;
-    this.#timer = this.#clock.every(SAY_MS, () => this.#tick());
-    // With all jobs of this turn.
-    this.#clock.endOfTurn(() => void this.#say());
+    this.#timer = this.#clock.every(HEARTBEAT_MS, () => this.#tick());
+    // Wait until the end of the turn, so that the heartbeat lists the whole batch.
+    this.#clock.endOfTurn(() => void this.#heartbeat());
   }
 
   ended(id: string): void {
@@ -73,19 +73,19 @@ export class Presence {
       return;
     }
     this.#isBusy = false;
-    void this.#say();
+    void this.#heartbeat();
   }
 
-  async #say(): Promise<void> {
+  async #heartbeat(): Promise<void> {
     const now = await timeOf(this.#store).catch(() => null);
     if (now === null || this.#timer === null) return;
     const jobs = [...this.#jobs.keys()].slice(0, JOBS_MAX);
     await this.#send('hset', this.#field, JSON.stringify({ name: this.#name, at: now, jobs }));
-    // Workers that died cannot take back what they said. It ends with the last one that lives.
-    await this.#store.command('pexpire', this.#key, KEPT_MS).catch(() => {});
+    // Crashed workers leave their entries behind, so the key expires after the last heartbeat.
+    await this.#store.command('pexpire', this.#key, KEY_TTL_MS).catch(() => {});
   }
 
-  /** Whoever works goes on without it. */
+  /** Ignores errors: workers do not depend on their registration. */
   async #send(command: string, ...args: readonly string[]): Promise<void> {
     await writeEvenIfFull(this.#store, command, this.#key, ...args).catch(() => {});
   }
@@ -93,7 +93,7 @@ export class Presence {
 
 export async function workersOf(store: Commands, keys: QueueKeys): Promise<WorkerInfo[]> {
   const [now, reply] = await Promise.all([timeOf(store), store.command('hgetall', keys.workers)]);
-  // ioredis makes an object of this reply.
+  // ioredis converts HGETALL replies to objects.
   const texts = Array.isArray(reply)
     ? (reply as string[]).filter((_, at) => at % 2 === 1)
     : Object.values(reply as Record<string, string>);
@@ -103,7 +103,7 @@ export async function workersOf(store: Commands, keys: QueueKeys): Promise<Worke
 function read(text: string, now: number): WorkerInfo[] {
   try {
     const { name, at, jobs } = JSON.parse(text) as Record<string, unknown>;
-    const isFresh = Number(at) > now - SILENT_MS;
+    const isFresh = Number(at) > now - WORKER_TIMEOUT_MS;
     return isFresh && Array.isArray(jobs) ? [{ name: String(name), jobs: jobs.map(String) }] : [];
   } catch {
     return [];

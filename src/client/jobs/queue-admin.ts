@@ -1,6 +1,6 @@
-// What operators change of a queue: its jobs, dead letters, limits, pause.
+// Queue administration: bulk job changes, the dead-letter queue, limits and pausing.
 
-import { integer, invalid, word } from './job.js';
+import { checkIdentifier, integer, invalidJobError } from './job.js';
 import type { QueueKeys } from './keys.js';
 import { type JobState, QueueView } from './queue-view.js';
 import { loadStates } from './records.js';
@@ -10,20 +10,20 @@ import type { QueueSteps } from './steps.js';
 import type { JobStore } from './store.js';
 
 export interface Limits {
-  /** Most jobs that are leased at the same time. */
+  /** Maximum number of leased jobs across all workers. Default: unlimited */
   readonly concurrency?: number;
-  /** A full bucket has `capacity` jobs, and `perSecond` are added. */
+  /** A token bucket that holds `capacity` jobs and refills at `perSecond`. Default: unlimited */
   readonly rate?: { readonly capacity: number; readonly perSecond: number };
 }
 
 /**
- * What a limit is about: leases of the whole queue, of each group without limits of its own, of one
- * group; or the jobs that are added.
+ * A limit applies to leases in the whole `queue`, in each of the `groups` without its own limits,
+ * or in one named group; or to the `enqueue` rate.
  */
 export type Scope = 'queue' | 'groups' | 'enqueue' | { readonly group: string };
 
 const STEP_JOBS = 500;
-/** Dead jobs that are changed at the same time, in several steps. */
+/** Page size for bulk changes to dead jobs. */
 const PAGE_JOBS = 4 * STEP_JOBS;
 
 export class QueueAdmin<Payload = unknown> extends QueueView<Payload> {
@@ -34,19 +34,19 @@ export class QueueAdmin<Payload = unknown> extends QueueView<Payload> {
     this.#steps = steps;
   }
 
-  /** Removes jobs, also leased ones. Resolves with whether each was there. */
+  /** Removes jobs in any state, including leased. Returns whether each job existed. */
   remove(ids: readonly string[]): Promise<boolean[]> {
-    return this.#each(ids, (some) => this.#remove(some, 'wld'));
+    return this.#inBatches(ids, (batch) => this.#remove(batch, 'wld'));
   }
 
   /** Removes jobs that wait for a worker: ready, delayed and held ones. */
   cancel(ids: readonly string[]): Promise<boolean[]> {
-    return this.#each(ids, (some) => this.#remove(some, 'w'));
+    return this.#inBatches(ids, (batch) => this.#remove(batch, 'w'));
   }
 
   /**
-   * Changes all jobs that are in a place now, some at a time. `change` tells for each whether it
-   * has left the place. Resolves with their number.
+   * Calls `change` on batches of all jobs in a state. `change` returns whether each job left that
+   * state. Returns the number of changed jobs.
    */
   async eachIn(
     place: JobState,
@@ -66,52 +66,52 @@ export class QueueAdmin<Payload = unknown> extends QueueView<Payload> {
     return count;
   }
 
-  /** Removes the jobs that are there now. */
+  /** Removes all current jobs. */
   removeAll(): Promise<void> {
     return eachJob(this.store, this.keys, (ids) => this.remove(ids));
   }
 
-  /** Makes dead and delayed jobs ready now. Dead ones get all their attempts again. */
+  /** Makes dead and delayed jobs ready, and resets the attempts of dead jobs. */
   retry(ids: readonly string[]): Promise<boolean[]> {
-    return this.#each(ids, (some) => this.#steps.each(retry, ['dw', ...some]));
+    return this.#inBatches(ids, (batch) => this.#steps.each(retry, ['dw', ...batch]));
   }
 
-  /** Makes only delayed jobs ready now. */
+  /** Makes delayed jobs ready immediately. */
   hurry(ids: readonly string[]): Promise<boolean[]> {
-    return this.#each(ids, (some) => this.#steps.each(retry, ['w', ...some]));
+    return this.#inBatches(ids, (batch) => this.#steps.each(retry, ['w', ...batch]));
   }
 
-  /** Makes dead, delayed and held jobs ready now. Dead ones get all their attempts again. */
+  /** Like retry(), but also releases held jobs. */
   runNow(ids: readonly string[]): Promise<boolean[]> {
-    return this.#each(ids, (some) => this.#steps.each(retry, ['dwh', ...some]));
+    return this.#inBatches(ids, (batch) => this.#steps.each(retry, ['dwh', ...batch]));
   }
 
   /** Keeps ready and delayed jobs from workers until they are released. */
   hold(ids: readonly string[]): Promise<boolean[]> {
-    return this.#each(ids, (some) => this.#steps.each(hold, some));
+    return this.#inBatches(ids, (batch) => this.#steps.each(hold, batch));
   }
 
   /** Makes held jobs ready. */
   release(ids: readonly string[]): Promise<boolean[]> {
-    return this.#each(ids, (some) => this.#steps.each(retry, ['h', ...some]));
+    return this.#inBatches(ids, (batch) => this.#steps.each(retry, ['h', ...batch]));
   }
 
-  /** Makes all jobs ready that are dead now. Resolves with their number. */
+  /** Retries every job in the dead-letter queue. Returns the number of jobs. */
   retryDead(): Promise<number> {
     return this.#allDead(0, (ids) => this.retry(ids));
   }
 
   /** Removes jobs that are dead. */
   purge(ids: readonly string[]): Promise<boolean[]> {
-    return this.#each(ids, (some) => this.#remove(some, 'd'));
+    return this.#inBatches(ids, (batch) => this.#remove(batch, 'd'));
   }
 
-  /** Deletes the jobs that have been dead for longer. Resolves with their number. */
+  /** Deletes jobs that have been dead for at least `olderThanMs`. Returns the number of jobs. */
   purgeDead({ olderThanMs = 0 } = {}): Promise<number> {
     return this.#allDead(olderThanMs, (ids) => this.purge(ids));
   }
 
-  /** Jobs are still accepted, but not leased. */
+  /** Stops leasing jobs to workers until resume(). Enqueueing still works. */
   async pause(): Promise<void> {
     await this.#steps.run(configure, ['paused', '1', '']);
   }
@@ -120,12 +120,18 @@ export class QueueAdmin<Payload = unknown> extends QueueView<Payload> {
     await this.#steps.run(configure, ['paused', '0', '']);
   }
 
-  /** Null removes the limits. Those of leases hold back no job of another group. */
+  /**
+   * Sets the limits of a scope, or removes them if null. A throttled group never blocks other
+   * groups.
+   *
+   * @example
+   * await queue.admin.limit('groups', { rate: { capacity: 10, perSecond: 10 } });
+   */
   async limit(scope: Scope, limits: Limits | null): Promise<void> {
-    const group = typeof scope === 'object' ? word('group', scope.group) : '';
+    const group = typeof scope === 'object' ? checkIdentifier('group', scope.group) : '';
     await this.#steps.run(configure, [
       fieldOf(scope),
-      limits === null ? '' : textOf(limits),
+      limits === null ? '' : encodeLimits(limits),
       group,
     ]);
   }
@@ -143,7 +149,7 @@ export class QueueAdmin<Payload = unknown> extends QueueView<Payload> {
     };
   }
 
-  /** `places`: those of the scripts; l for leased. */
+  /** `places` selects job states by letter: w waiting, l leased, d dead. */
   async #remove(ids: readonly string[], places: string): Promise<boolean[]> {
     const states = await loadStates(this.store, this.keys, ids);
     const keys = ids.map((id, at) => this.keys.of({ id, parts: states[at]?.job.parts ?? 0 }));
@@ -151,11 +157,11 @@ export class QueueAdmin<Payload = unknown> extends QueueView<Payload> {
     return this.#steps.each(remove, [places, ...digits], keys.flat());
   }
 
-  async #each(
+  async #inBatches(
     ids: readonly string[],
-    run: (some: readonly string[]) => Promise<boolean[]>,
+    run: (batch: readonly string[]) => Promise<boolean[]>,
   ): Promise<boolean[]> {
-    for (const id of ids) word('id', id);
+    for (const id of ids) checkIdentifier('id', id);
     const steps: Promise<boolean[]>[] = [];
     for (let at = 0; at < ids.length; at += STEP_JOBS) {
       steps.push(run(ids.slice(at, at + STEP_JOBS)));
@@ -163,7 +169,7 @@ export class QueueAdmin<Payload = unknown> extends QueueView<Payload> {
     return (await Promise.all(steps)).flat();
   }
 
-  /** In steps, so that the store is never busy for long. Jobs that die meanwhile stay. */
+  /** Works in pages so that the store is never blocked for long. Skips newly dead jobs. */
   async #allDead(
     olderThanMs: number,
     run: (ids: readonly string[]) => Promise<boolean[]>,
@@ -188,12 +194,14 @@ function fieldOf(scope: Scope): string {
   return { queue: 'limit:', groups: 'limit: group', enqueue: 'limit: enqueue' }[scope];
 }
 
-function textOf({ concurrency, rate }: Limits): string {
+function encodeLimits({ concurrency, rate }: Limits): string {
   if (concurrency !== undefined) integer('concurrency', concurrency, 0, 1e9);
   if (rate === undefined) return `${concurrency ?? '-'} - -`;
   integer('capacity', rate.capacity, 1, 1e9);
   if (!(rate.perSecond > 0 && rate.perSecond <= 1e9)) {
-    throw invalid(`perSecond must be above 0 and at most 1000000000, not ${rate.perSecond}`);
+    throw invalidJobError(
+      `perSecond must be above 0 and at most 1000000000, not ${rate.perSecond}`,
+    );
   }
   return `${concurrency ?? '-'} ${rate.capacity} ${rate.perSecond}`;
 }

@@ -1,25 +1,25 @@
-// Names of queues. Any program can write to the list of queues, and to their keys: what is odd
-// there must not hide the others.
+// Validates queue names. Any client can write to the queue list and to queue keys, so one invalid
+// queue must not break the listing of the others.
 
 import { OperationalError } from '../../base/errors.js';
-import { invalid } from './job.js';
+import { invalidJobError } from './job.js';
 import { NO_STATS, type QueueStats } from './queue-view.js';
-import { isForeignType } from './repair.js';
+import { isWrongTypeError } from './repair.js';
 
 export function isQueueName(name: string): boolean {
   return /^[\w.:-]{1,100}$/.test(name);
 }
 
-/** The name, or throws E_JOB. */
+/** Returns the name if it is valid, and otherwise throws E_JOB. */
 export function queueName(name: string): string {
   if (isQueueName(name)) return name;
   const expected = '1 to 100 letters, digits or . : _ -';
-  throw invalid(`name of a queue must be ${expected}, not ${shownName(name)}`);
+  throw invalidJobError(`name of a queue must be ${expected}, not ${shownName(name)}`);
 }
 
 const SHOWN_MAX = 40;
 
-/** Any other name in quotes, in printable ASCII. */
+/** Formats a name for display. Invalid names are quoted, escaped and truncated. */
 export function shownName(name: string): string {
   if (isQueueName(name)) return name;
   const start = name.length > SHOWN_MAX ? `${name.slice(0, SHOWN_MAX)}...` : name;
@@ -30,18 +30,18 @@ export function shownName(name: string): string {
 }
 
 export interface StatsOrProblem extends QueueStats {
-  /** Why they are all 0. */
+  /** Why the statistics could not be read. If set, all counts are 0. */
   readonly problem?: string;
 }
 
-/** `read`: opens the queue and reads its statistics. Rejects if the store cannot answer now. */
+/** Reports an invalid name or overwritten key as `problem`. Other errors are rethrown. */
 export async function statsOrProblem(read: () => Promise<QueueStats>): Promise<StatsOrProblem> {
   try {
     return await read();
   } catch (error) {
     const isName = error instanceof OperationalError && error.code === 'E_JOB';
     if (isName) return { ...NO_STATS, problem: 'this is not the name of a queue' };
-    if (!isForeignType(error)) throw error;
+    if (!isWrongTypeError(error)) throw error;
     return { ...NO_STATS, problem: 'another program has overwritten one of its keys' };
   }
 }

@@ -1,7 +1,7 @@
-// What operators see of a queue: statistics and its jobs. All that only reads uses plain commands,
-// so that a cluster does not have to log it.
+// Read-only access to a queue's statistics and jobs. It uses plain commands instead of scripts,
+// which would go through the Raft log.
 
-import { integer, type Job, type StoredData, word } from './job.js';
+import { checkIdentifier, integer, type Job, type StoredData } from './job.js';
 import type { KeyName, QueueKeys } from './keys.js';
 import { HELD_UNTIL, RECENT_MINUTES } from './lua.js';
 import { type WorkerInfo, workersOf } from './presence.js';
@@ -11,17 +11,17 @@ import { type JobStore, storeTime } from './store.js';
 type Commands = Pick<JobStore, 'command'>;
 
 export interface QueueStats {
-  /** Can be leased now, if no limit is in the way. */
+  /** Jobs that can be leased now, subject to limits. */
   readonly ready: number;
   readonly delayed: number;
-  /** Until somebody releases them. */
+  /** Jobs on hold until they are released or their children complete. */
   readonly held: number;
   readonly leased: number;
   readonly dead: number;
   readonly paused: boolean;
-  /** By the limit of what is added, in the last ten minutes. */
+  /** Jobs rejected by the enqueue rate limit in the last ten minutes. */
   readonly refused: number;
-  /** What has happened since the queue exists. */
+  /** Counters since the queue was created. */
   readonly totals: Readonly<Record<Total, number>>;
 }
 
@@ -54,27 +54,27 @@ export type JobState = 'ready' | 'delayed' | 'held' | 'leased' | 'dead';
 
 export interface JobInfo<Payload = unknown> extends Omit<Job<Payload>, 'token'> {
   readonly place: JobState;
-  /** When it is due, its lease ends, or it died, in ms; null for a ready or held job. */
+  /** The due time, lease expiry or dead-letter time in ms. Null for a ready or held job. */
   readonly at: number | null;
 }
 
 export interface Range {
   readonly offset?: number;
-  /** 100 by default. */
+  /** Maximum number of jobs, up to 1,000. Default: 100 */
   readonly limit?: number;
   readonly newestFirst?: boolean;
 }
 
 /** A job without its payload and headers. */
 export type JobOutline = Omit<JobInfo, keyof StoredData> & {
-  /** Bytes of both. */
+  /** Size of payload and headers in bytes. */
   readonly size: number;
 };
 
 export interface JobBrief extends JobOutline {
-  /** By the clock of the process that added the job, ms; 0 if its data is damaged. */
+  /** Enqueue time in ms, on the producer's clock. 0 if the job's data is corrupt. */
   readonly enqueuedAt: number;
-  /** How the text of the payload begins. */
+  /** The first characters of the payload's JSON. */
   readonly start: string;
 }
 
@@ -88,19 +88,19 @@ const NO_DATA: StoredData = {
 };
 const PAGE_JOBS = 500;
 const START_LENGTH = 200;
-/** The end of the data, which has the time. */
+/** Length of the data suffix that contains the enqueue time. */
 const END_LENGTH = 30;
-/** Groups and priorities in which the oldest job is looked for. */
+/** Bounds the search for the oldest job. */
 const GROUPS_MAX = 50;
 const PRIORITIES = 10;
 
 export interface JobPage {
   readonly jobs: readonly JobOutline[];
-  /** Where the next page begins; '0' after the last one. */
+  /** Cursor of the next page, or '0' after the last page. */
   readonly next: string;
 }
 
-/** The sorted set that has the jobs of a place, and their scores there. */
+/** The sorted set and score range that hold the jobs of each state. */
 const RANGES = {
   ready: ['ready', '-inf', '+inf'],
   delayed: ['delayed', '-inf', `(${HELD_UNTIL}`],
@@ -124,24 +124,25 @@ export class QueueView<Payload = unknown> {
       this.store.command(name, ...args);
     const now = await this.now();
     // A job whose delay or lease has ended is ready, although it moves only with the next lease.
-    const [waiting, later, due, held, leased, expired, given, paused, counts] = await Promise.all([
-      read('zcard', key('ready')),
-      read('zcount', key('delayed'), `(${now}`, `(${HELD_UNTIL}`),
-      read('zcount', key('delayed'), '-inf', now),
-      read('zcount', key('delayed'), HELD_UNTIL, '+inf'),
-      read('zcard', key('tokens')),
-      this.#expired(now),
-      read('zcard', key('dead')),
-      read('hget', key('settings'), 'paused'),
-      read('hmget', key('counts'), ...TOTALS, ...REFUSED) as Promise<(string | null)[]>,
-    ]);
+    const [waiting, later, due, held, leased, expired, deadCount, paused, counts] =
+      await Promise.all([
+        read('zcard', key('ready')),
+        read('zcount', key('delayed'), `(${now}`, `(${HELD_UNTIL}`),
+        read('zcount', key('delayed'), '-inf', now),
+        read('zcount', key('delayed'), HELD_UNTIL, '+inf'),
+        read('zcard', key('tokens')),
+        this.#expired(now),
+        read('zcard', key('dead')),
+        read('hget', key('settings'), 'paused'),
+        read('hmget', key('counts'), ...TOTALS, ...REFUSED) as Promise<(string | null)[]>,
+      ]);
     return {
       ready: Number(waiting) + Number(due) + expired,
       delayed: Number(later),
       held: Number(held),
-      // Leases of a former version are only counted when they have ended.
+      // Leases from older versions are not in `tokens`, so the difference can be negative.
       leased: Math.max(0, Number(leased) - expired),
-      dead: Number(given),
+      dead: Number(deadCount),
       paused: Number(paused) === 1,
       refused: refusedSince(now - RECENT_MINUTES * 60_000, counts.slice(TOTALS.length)),
       totals: Object.fromEntries(
@@ -150,52 +151,53 @@ export class QueueView<Payload = unknown> {
     };
   }
 
-  /** Null if there is no such job; it may be done. */
+  /** Returns a job, or null if it does not exist. Completed jobs are deleted. */
   async get(id: string): Promise<JobInfo<Payload> | null> {
-    return (await this.#describe([word('id', id)]))[0] ?? null;
+    return (await this.#describe([checkIdentifier('id', id)]))[0] ?? null;
   }
 
-  /**
-   * Jobs in one place: dead ones by their death, delayed ones by their time, ready ones by group.
-   */
+  /** Lists the jobs in a state. Dead and delayed jobs are sorted by time, ready jobs by group. */
   async list(place: JobState, range: Range = {}): Promise<JobInfo<Payload>[]> {
     const jobs = await this.#describe(await this.ids(place, range));
     return jobs.filter((job) => job.place === place);
   }
 
-  /** The same without reading large payloads. */
+  /** Like list(), but reads only the start of each payload. */
   async briefs(place: JobState, range: Range = {}): Promise<JobBrief[]> {
     const found = (await this.#find(await this.ids(place, range))).filter(
       ([job]) => job.place === place,
     );
     return Promise.all(
-      found.map(async ([job, { data }]) => ({ ...job, ...(await this.#ends(job.id, data)) })),
+      found.map(async ([job, { data }]) => ({
+        ...job,
+        ...(await this.#readPreview(job.id, data)),
+      })),
     );
   }
 
-  /** Those that have jobs now, or had some in the last seconds. */
+  /** Lists the workers that are busy, or were within the last few seconds. */
   workers(): Promise<WorkerInfo[]> {
     return workersOf(this.store, this.keys);
   }
 
-  /** When the job was added that waits for longest, ms; null if none is ready. */
+  /** Returns the enqueue time of the oldest ready job in ms, or null if no job is ready. */
   async oldest(): Promise<number | null> {
     const groups = await Promise.all(
       ['turns', 'held'].map((name) =>
         this.store.command('zrange', this.keys.named(name as KeyName), 0, GROUPS_MAX - 1),
       ),
     );
-    const firsts = (groups as string[][]).flat().map((group) => this.#firstsOf(group));
+    const firsts = (groups as string[][]).flat().map((group) => this.#firstIdPerPriority(group));
     const ids = [...(await Promise.all(firsts)).flat(), ...(await this.#due(0, 1))];
     const states = await loadStates(this.store, this.keys, ids);
-    const ends = ids.map((id, at) => this.#ends(id, states[at]?.data ?? null));
+    const ends = ids.map((id, at) => this.#readPreview(id, states[at]?.data ?? null));
     const times = (await Promise.all(ends)).map(({ enqueuedAt }) => enqueuedAt);
     const known = times.filter((time) => time > 0);
     return known.length === 0 ? null : Math.min(...known);
   }
 
   /** The first job of each priority. */
-  async #firstsOf(group: string): Promise<string[]> {
+  async #firstIdPerPriority(group: string): Promise<string[]> {
     const ids: string[] = [];
     for (let digit = 0; digit < PRIORITIES; digit += 1) {
       const range = [`[${group} ${digit}`, `(${group}!`, 'LIMIT', 0, 1];
@@ -210,7 +212,7 @@ export class QueueView<Payload = unknown> {
     return ids;
   }
 
-  /** Those in one place, as for list(). */
+  /** Like list(), but returns only the job ids. */
   async ids(place: JobState, range: Range): Promise<string[]> {
     const { newestFirst = false } = range;
     const offset = integer('offset', range.offset ?? 0, 0, 2 ** 40);
@@ -248,8 +250,11 @@ export class QueueView<Payload = unknown> {
     return [...delayed, ...(await Promise.all(expired)).flat()].slice(0, limit);
   }
 
-  /** What is known of a job's data without reading all of it. `data` is null if it has a key. */
-  async #ends(id: string, data: string | null): Promise<Pick<JobBrief, 'enqueuedAt' | 'start'>> {
+  /** Reads only the start and end of a job's data. `data` is null unless it is stored inline. */
+  async #readPreview(
+    id: string,
+    data: string | null,
+  ): Promise<Pick<JobBrief, 'enqueuedAt' | 'start'>> {
     const read = (from: number, to: number): Promise<unknown> =>
       this.store.command('getrange', this.keys.job(id), from, to);
     const length = PAYLOAD_AT + START_LENGTH;
@@ -263,10 +268,7 @@ export class QueueView<Payload = unknown> {
     return { enqueuedAt: Number(time), start: payload.slice(0, START_LENGTH) };
   }
 
-  /**
-   * Some of all jobs, in no order. Begin with `from` '0'. A job that is there all the time is in
-   * one of the pages, or in two.
-   */
+  /** Iterates over all jobs like HSCAN: start with cursor '0', and expect duplicates. */
   async scan(from: string): Promise<JobPage> {
     const page = ['hscan', this.keys.named('state'), from, 'COUNT', PAGE_JOBS] as const;
     const [next, pairs] = (await this.store.command(...page)) as [string, string[]];
@@ -274,7 +276,7 @@ export class QueueView<Payload = unknown> {
     return { jobs: await this.outlines(ids), next: String(next) };
   }
 
-  /** The beginnings of the payloads, which may be large: JSON that is cut off. */
+  /** Returns the first `bytes` of each payload's JSON. */
   async beginnings(ids: readonly string[], bytes: number): Promise<string[]> {
     const start = PAYLOAD_AT;
     const states = await loadStates(this.store, this.keys, ids);
@@ -284,7 +286,7 @@ export class QueueView<Payload = unknown> {
     return (await Promise.all(ids.map(read))) as string[];
   }
 
-  /** The number of jobs whose lease has ended, and that have not moved yet. */
+  /** Counts jobs whose lease has expired but that have not been requeued yet. */
   async #expired(now: number): Promise<number> {
     const read = (name: string, key: KeyName, ...args: (string | number)[]): Promise<unknown> =>
       this.store.command(name, this.keys.named(key), ...args);
@@ -300,7 +302,7 @@ export class QueueView<Payload = unknown> {
     return storeTime(this.store);
   }
 
-  /** Those that exist. */
+  /** Returns jobs without their payloads and headers, skipping unknown ids. */
   async outlines(ids: readonly string[]): Promise<JobOutline[]> {
     return (await this.#find(ids)).map(([outline]) => outline);
   }

@@ -1,8 +1,5 @@
-// A queue of jobs in the store: producers add jobs, workers lease them. Each call is one atomic
-// step (scripts.ts). Calls of the same turn of the event loop travel together.
-//
-// Every job is done at least once. It is done twice only if a lease ends before its holder has
-// acknowledged: because the holder died, or because it took longer than the lease.
+// A job queue in the store. Each call is one atomic step (scripts.ts), and calls in the same turn
+// of the event loop are batched.
 
 import { setMaxListeners } from 'node:events';
 import { OperationalError } from '../../base/errors.js';
@@ -23,22 +20,22 @@ import { JobEvents } from './events.js';
 import { writeEvenIfFull } from './full-store.js';
 import { eachTurn, type QueueTiming } from './group-commit.js';
 import {
+  checkIdentifier,
   DELAY_MS_MAX,
-  dataOf,
   integer,
-  invalid,
+  invalidJobError,
   type Job,
   type JobData,
   type Lease,
-  lineOf,
   type NewJob,
   type PreparedJob,
   prepare,
   prepareAll,
   type StoredData,
-  stepsOf,
+  serializeJobData,
+  splitIntoSteps,
   tooLarge,
-  word,
+  truncateReason,
 } from './job.js';
 import { JobFeed } from './job-feed.js';
 import { QueueKeys } from './keys.js';
@@ -48,60 +45,61 @@ import { Presence } from './presence.js';
 import { QueueAdmin } from './queue-admin.js';
 import { queueName } from './queue-names.js';
 import { type JobRecord, loadData, loadStates, readStates } from './records.js';
-import { JobResults, type ResultOptions, resultOf, textOf } from './results.js';
+import { decodeResult, encodeResult, JobResults, type ResultOptions } from './results.js';
 import { drop, enqueue, enqueueEvenIfFull, extend, nack, progress } from './scripts.js';
 import { SharedLeases } from './shared-leases.js';
 import { JobSlots } from './slots.js';
 import { Batch, QueueSteps, type StepOptions } from './steps.js';
-import { answering, type JobStore } from './store.js';
+import { type JobStore, withCommandTimeouts } from './store.js';
 import { WakeUps } from './wake-ups.js';
 
 export interface QueueOptions extends StepOptions {
-  /** Start of all keys. */
+  /** Prefix of all keys. Default: `helios:jobs:` */
   readonly prefix: string;
-  /** How long idempotency keys are remembered. */
+  /** How long idempotency keys are remembered. Default: 1 day */
   readonly idempotencyMs: number;
-  /** Delay after the first failure. It doubles with each further one, up to `backoffMaxMs`. */
+  /** Retry delay after the first failure. It doubles with each failure. Default: 1,000 */
   readonly backoffMs: number;
+  /** Upper bound of the retry delay, before 10% jitter. Default: 10 minutes */
   readonly backoffMaxMs: number;
-  /** How long the results of jobs are kept that ask for it; an hour by default. */
+  /** How long the results of `keepResult` jobs are kept. Default: 1 hour */
   readonly resultMs?: number;
   readonly clock: Clock;
   readonly random: () => number;
 }
 
 export interface AddOptions {
-  /** Ends the wait for the store. */
+  /** Stops waiting for the store. A job that was already sent may still be added. */
   readonly signal?: AbortSignal;
   /** Adds the job even if the store is out of memory. For a job that replaces a finished one. */
   readonly evenIfFull?: boolean;
 }
 
 export interface LeaseOptions {
-  /** Most jobs; 1 by default. */
+  /** Maximum number of jobs, up to 1,000. Default: 1 */
   readonly max?: number;
-  /** Time after which the jobs are given to somebody else; 30 s by default. */
+  /** Lease duration, after which another worker can take the jobs. Default: 30,000 */
   readonly leaseMs?: number;
-  /** How long to wait for the first job; not at all by default. */
+  /** How long to wait if no job is ready. Default: 0 */
   readonly waitMs?: number;
-  /** Ends the wait. */
+  /** Cancels the wait. */
   readonly signal?: AbortSignal;
 }
 
 export interface Failure<Payload = unknown> {
   readonly reason: string;
-  /** Instead of the backoff of the queue. */
+  /** Retry delay. Default: the queue's exponential backoff */
   readonly delayMs?: number;
-  /** No further attempt. */
+  /** Moves the job to the dead-letter queue without further attempts. Default: false */
   readonly dead?: boolean;
-  /** What the job has from now on. */
+  /** Replaces the job's payload and headers. */
   readonly data?: JobData<Payload>;
-  /** Added in the same step, so that it is neither lost nor added twice. */
+  /** A follow-up job, enqueued atomically with the failure. */
   readonly follower?: Omit<NewJob<Payload>, 'idempotencyKey'>;
 }
 
-/** The queue accepts no more jobs for a moment, since its limit says so. */
-export class EnqueueLimited extends OperationalError {
+/** `E_JOB_LIMIT`: the enqueue rate limit is exceeded. Retry after `retryAfterMs`. */
+export class EnqueueLimitedError extends OperationalError {
   readonly retryAfterMs: number;
 
   constructor(queue: string, retryAfterMs: number) {
@@ -152,8 +150,8 @@ function leasedJob(id: string, token: string, { job }: JobRecord, data: StoredDa
   };
 }
 
-/** A job that is done, and the text of its result. */
-interface Ended {
+/** A completed job and its encoded result. */
+interface CompletedJob {
   readonly lease: Lease;
   readonly text: string | null;
 }
@@ -171,24 +169,29 @@ const KINDS: OptionKinds<QueueOptions> = {
 };
 
 export const LEASE_MS_MAX = 86_400_000;
-/** The first byte of a text that says why there is no result. */
-const REFUSED = '!'.charCodeAt(0);
-/** While others add jobs, a queue cannot be deleted. */
-const DELETIONS_MAX = 10;
+/** Marks a stored result that holds a failure reason instead of JSON. */
+const NO_RESULT_MARK = '!'.charCodeAt(0);
+/** Attempts to delete a queue to which producers keep adding jobs. */
+const DELETE_ATTEMPTS_MAX = 10;
 
 /**
- * `Payload`: what its jobs have. `Result`: what the handlers of its workers return. Both are only
- * for the compiler.
+ * A job queue with at-least-once delivery: a job runs again if its lease expires before it is
+ * acknowledged. The `Payload` and `Result` types are not validated at run time.
+ *
+ * @throws `E_JOB` if the name or an option is invalid.
+ * @example
+ * const queue = new JobQueue<{ to: string }>(store, 'emails');
+ * await queue.enqueue({ payload: { to: 'ann@example.org' }, delayMs: 60_000 });
  */
 export class JobQueue<Payload = unknown, Result = unknown> {
   readonly name: string;
   readonly admin: QueueAdmin<Payload>;
   readonly parts: JobParts;
-  /** What happens to the jobs, whoever adds and does them. */
+  /** Job events from all producers and workers of this queue. */
   readonly events: JobEvents<Result>;
-  /** The times of repeated jobs, for JobSchedule. */
+  /** The stored state of schedules. Used by JobSchedule. */
   readonly slots: JobSlots;
-  /** For JobWorker. */
+  /** Leases held by this process. Used by JobWorker. */
   readonly openLeases = new OpenLeases();
   readonly #options: Required<QueueOptions>;
   readonly #store: JobStore;
@@ -198,9 +201,9 @@ export class JobQueue<Payload = unknown, Result = unknown> {
   readonly #wakeUps: WakeUps;
   readonly #results: JobResults;
   readonly #added: Batch<PreparedJob, string>;
-  readonly #acked: Batch<Ended, boolean>;
+  readonly #acked: Batch<CompletedJob, boolean>;
   readonly #extended: Batch<readonly [Lease, number], boolean>;
-  #listed: Promise<unknown> | null = null;
+  #registration: Promise<unknown> | null = null;
   readonly #closing = new AbortController();
 
   constructor(
@@ -216,7 +219,7 @@ export class JobQueue<Payload = unknown, Result = unknown> {
     this.#options = { ...DEFAULTS, ...own, ...checkOptions('E_JOB', options, KINDS) };
     const { prefix, clock, timeoutMs } = this.#options;
     const { writes, leases, blockDelayMs } = timing ?? eachTurn(clock);
-    this.#store = answering(store, timeoutMs, clock);
+    this.#store = withCommandTimeouts(store, timeoutMs, clock);
     this.#keys = new QueueKeys(prefix, name);
     this.#steps = new QueueSteps(this.#store, this.#keys, clock, this.#options);
     this.#leases = new SharedLeases(this.#steps, leases, (...found) => this.#load(...found));
@@ -236,7 +239,7 @@ export class JobQueue<Payload = unknown, Result = unknown> {
     const feed = new EventFeed(this.#store, this.#keys, clock);
     this.#results = new JobResults(this.#store, this.#keys, clock, feed);
     this.events = new JobEvents(this.#store, this.#keys, clock);
-    const list = (): Promise<unknown> => (this.#listed ??= this.#list());
+    const list = (): Promise<unknown> => (this.#registration ??= this.#register());
     const enlist = (): Promise<unknown> => this.#store.command('sadd', `${prefix}schedules`, name);
     this.slots = new JobSlots(this.#store, this.#steps, this.#keys, list, enlist);
     this.parts = new JobParts(this.#store, this.#keys);
@@ -244,9 +247,10 @@ export class JobQueue<Payload = unknown, Result = unknown> {
   }
 
   /**
-   * Resolves with the id of the job, or of the one that has its idempotency key. Rejects with E_JOB
-   * if the job is not valid, and with EnqueueLimited. An aborted `signal` ends the wait; the job
-   * may be there all the same, unless it was aborted before.
+   * Adds a job and returns its id. For a duplicate `idempotencyKey`, returns the original job's id.
+   *
+   * @throws `E_JOB` if the job is invalid.
+   * @throws EnqueueLimitedError if the enqueue rate limit is exceeded.
    */
   async enqueue(job: NewJob<Payload>, { signal, evenIfFull }: AddOptions = {}): Promise<string> {
     signal?.throwIfAborted();
@@ -256,13 +260,13 @@ export class JobQueue<Payload = unknown, Result = unknown> {
     const adding =
       jobs.length === 1 && !evenIfFull
         ? this.#added.add(own)
-        : this.#enqueue(jobs, { isWhole: true, evenIfFull }).then(([first]) => first!);
+        : this.#enqueue(jobs, { isAtomic: true, evenIfFull }).then(([first]) => first!);
     return this.#idOf(own, await unlessAborted(adding, signal));
   }
 
   /**
-   * Adds jobs in steps of up to 1,000, each of which adds all of its jobs or none. Resolves with
-   * their ids, as enqueue() does. Give them ids if you may have to repeat this.
+   * Adds jobs in atomic batches of up to 1,000, and returns their ids. Throws like enqueue().
+   * Earlier batches stay in the queue if one fails, so set job ids to make a retry safe.
    */
   async enqueueAll(
     jobs: readonly NewJob<Payload>[],
@@ -271,10 +275,10 @@ export class JobQueue<Payload = unknown, Result = unknown> {
     const { clock, resultMs } = this.#options;
     const families = jobs.map((job) => prepareAll(job, clock.now(), resultMs));
     const ids: string[] = [];
-    for (const step of stepsOf(families)) {
+    for (const step of splitIntoSteps(families)) {
       signal?.throwIfAborted();
       const words = await unlessAborted(
-        this.#enqueue(step.flat(), { isWhole: true, evenIfFull }),
+        this.#enqueue(step.flat(), { isAtomic: true, evenIfFull }),
         signal,
       );
       let at = 0;
@@ -287,44 +291,51 @@ export class JobQueue<Payload = unknown, Result = unknown> {
   }
 
   /**
-   * What the handler of a job returned that was added with `keepResult`. Rejects with NoResult if
-   * the job dies or is deleted, or has not ended in time.
+   * Waits for the return value of a job that was added with `keepResult`.
+   *
+   * @throws NoResultError if the job is dead-lettered, deleted, or unfinished after `waitMs`.
+   * @example
+   * const id = await queue.enqueue({ payload, keepResult: true });
+   * const result = await queue.result(id, { waitMs: 5_000 });
    */
   async result(id: string, options: ResultOptions = {}): Promise<Result> {
     return (await this.#results.wait(id, options)) as Result;
   }
 
-  /** Changes a job that waits for a worker. False if it does not: it runs, has ended or died. */
+  /** Updates a waiting job. Returns false if the job is running, completed or dead. */
   async change(id: string, changes: JobChanges<Payload>): Promise<boolean> {
-    const key = this.#keys.job(word('id', id));
+    const key = this.#keys.job(checkIdentifier('id', id));
     const reply = Number(await this.#steps.run(change, argsOf(changes), [key]));
     if (reply > 1) throw tooLarge(reply);
     return reply === 1;
   }
 
-  /** Deletes a job that waits for a worker. False if it does not. */
+  /** Deletes a waiting job. Returns false if the job is running, completed or dead. */
   async cancel(id: string): Promise<boolean> {
     return (await this.admin.cancel([id]))[0]!;
   }
 
-  /** Tells who waits for the result how far the job is. False if the lease is lost. */
+  /** Reports progress to callers awaiting the result. Returns false if the lease is lost. */
   async progress(lease: Lease, value: unknown): Promise<boolean> {
     const text = JSON.stringify(value) as string | undefined;
-    if (text === undefined) throw invalid('progress must be a JSON value');
+    if (text === undefined) throw invalidJobError('progress must be a JSON value');
     return (await this.#steps.run(progress, [lease.id, lease.token, `~${text}`])) === '1';
   }
 
-  /** What the children of a job returned, in their order; undefined for one that died. */
+  /** Returns the results of a job's children in order, with undefined for a dead child. */
   async childResults<Child = Result>(job: Job<Payload>): Promise<(Child | undefined)[]> {
     const first = job.parts - job.children;
     const parts = Array.from({ length: job.children }, (_, at) =>
       this.parts.get(job.id, first + at),
     );
     return (await Promise.all(parts)).map((text) =>
-      text === null || text[0] === REFUSED ? undefined : (resultOf(job.id, String(text)) as Child),
+      text === null || text[0] === NO_RESULT_MARK
+        ? undefined
+        : (decodeResult(job.id, String(text)) as Child),
     );
   }
 
+  /** Leases ready jobs. Call ack(), nack() or release() for each, or use a JobWorker instead. */
   async lease(options: LeaseOptions = {}): Promise<Job<Payload>[]> {
     const { clock } = this.#options;
     const max = integer('max', options.max ?? 1, 1, 1_000);
@@ -333,7 +344,7 @@ export class JobQueue<Payload = unknown, Result = unknown> {
     for (;;) {
       const { jobs, dueMs } = await this.#leases.ask({ max, leaseMs, keepsWatching: false });
       if (jobs.length > 0) return jobs as Job<Payload>[];
-      // The step was used up by groups at their limits, or by jobs that had to be moved.
+      // The script spent its work budget on throttled groups or due jobs, so call it again.
       if (dueMs === 0) continue;
       const left = deadline - clock.monotonic();
       if (left <= 0 || options.signal?.aborted || this.#closing.signal.aborted) return [];
@@ -341,23 +352,22 @@ export class JobQueue<Payload = unknown, Result = unknown> {
     }
   }
 
-  /** False if the lease is lost: it has ended, and the job may have been given to somebody else. */
+  /** Extends a lease to `leaseMs` from now. Returns false if the lease is lost. */
   extend(lease: Lease, leaseMs: number): Promise<boolean> {
     return this.#extended.add([lease, integer('leaseMs', leaseMs, 1, LEASE_MS_MAX)]);
   }
 
   /**
-   * The job is done. `result` is for those who wait for it, if the job keeps its result. False if
-   * the lease is lost.
+   * Completes a job, and stores `result` if the job keeps it. Returns false if the lease is lost.
    */
   ack(lease: Lease, result?: Result): Promise<boolean> {
     this.openLeases.delete(lease);
-    return this.#acked.add({ lease, text: result === undefined ? null : textOf(result) });
+    return this.#acked.add({ lease, text: result === undefined ? null : encodeResult(result) });
   }
 
   /**
-   * The attempt has failed. Resolves with what follows: another attempt, or none because this was
-   * the last one.
+   * Fails an attempt. Returns `retry` if the job will run again, `dead` if it was dead-lettered, or
+   * `lost` if the lease is lost.
    */
   async nack(lease: Lease, failure: Failure<Payload>): Promise<'retry' | 'dead' | 'lost'> {
     const { backoffMs, backoffMaxMs, random } = this.#options;
@@ -366,12 +376,12 @@ export class JobQueue<Payload = unknown, Result = unknown> {
       delayMs === undefined
         ? [backoffMs, backoffMaxMs, 0.9 + 0.2 * random()]
         : [integer('delayMs', delayMs, 0, DELAY_MS_MAX), delayMs, 1];
-    return this.#giveBack(lease, dead ? 'dead' : 'retry', delay, failure);
+    return this.#endLease(lease, dead ? 'dead' : 'retry', delay, failure);
   }
 
-  /** Gives the job back. The attempt does not count. False if the lease is lost. */
+  /** Requeues a job without using up an attempt. Returns false if the lease is lost. */
   async release(lease: Lease): Promise<boolean> {
-    return (await this.#giveBack(lease, 'release', [0, 0, 1], { reason: '' })) !== 'lost';
+    return (await this.#endLease(lease, 'release', [0, 0, 1], { reason: '' })) !== 'lost';
   }
 
   /** Makes a waiting worker of this process look for jobs now, along with this turn's acks. */
@@ -387,7 +397,7 @@ export class JobQueue<Payload = unknown, Result = unknown> {
     return this.#options.resultMs;
   }
 
-  /** For JobWorker. */
+  /** Creates the job source of a JobWorker. */
   feed(): JobFeed<Payload> {
     return new JobFeed({
       leases: this.#leases,
@@ -398,28 +408,28 @@ export class JobQueue<Payload = unknown, Result = unknown> {
     });
   }
 
-  /** For a worker that tells operators who it is. */
+  /** Creates the heartbeat that lists a worker in `admin.workers()`. */
   presence(name: string): Presence {
     return new Presence(this.#store, this.#keys, this.#options.clock, name);
   }
 
   /**
-   * Deletes the queue with its jobs and settings. Resolves with false if it has jobs and only an
-   * empty one is to be deleted. It is there again with the next job that somebody adds.
+   * Deletes the queue with its jobs and settings. With `onlyEmpty`, returns false instead if the
+   * queue has jobs. The next enqueue recreates the queue.
    */
   async delete({ onlyEmpty = false } = {}): Promise<boolean> {
-    for (let attempt = 0; attempt < DELETIONS_MAX; attempt += 1) {
+    for (let attempt = 0; attempt < DELETE_ATTEMPTS_MAX; attempt += 1) {
       if (!onlyEmpty) await this.admin.removeAll();
-      // A job that is added from here on puts the queue into the list again.
+      // Unregister first, so that a concurrent enqueue registers the queue again.
       await this.#store.command('srem', `${this.#options.prefix}queues`, this.name);
       if ((await this.#steps.run(drop, [])) === '1') {
         await this.#store.command('del', this.#keys.workers);
         return true;
       }
-      await this.#list(true);
+      await this.#register(true);
       if (onlyEmpty) return false;
     }
-    throw invalid(`queue ${this.name} keeps receiving jobs; stop its producers first`);
+    throw invalidJobError(`queue ${this.name} keeps receiving jobs; stop its producers first`);
   }
 
   /** Aborted when the queue is closed. */
@@ -427,7 +437,7 @@ export class JobQueue<Payload = unknown, Result = unknown> {
     return this.#closing.signal;
   }
 
-  /** Ends all waits and schedules, and closes the connections that wait. */
+  /** Cancels waits and schedules, and closes blocking connections. The store stays open. */
   close(): void {
     this.#closing.abort();
     this.#wakeUps.close();
@@ -435,44 +445,45 @@ export class JobQueue<Payload = unknown, Result = unknown> {
     this.events.close();
   }
 
-  #idOf({ id }: PreparedJob, word: string): string {
-    if (word === '+') return id;
-    if (word === '?') throw partMissing(id);
-    if (word.startsWith('!')) throw new EnqueueLimited(this.name, Number(word.slice(1)));
-    return word;
+  #idOf({ id }: PreparedJob, checkIdentifier: string): string {
+    if (checkIdentifier === '+') return id;
+    if (checkIdentifier === '?') throw partMissing(id);
+    if (checkIdentifier.startsWith('!'))
+      throw new EnqueueLimitedError(this.name, Number(checkIdentifier.slice(1)));
+    return checkIdentifier;
   }
 
-  /** `isWhole`: all or none. */
+  /** With `isAtomic`, either all jobs are added or none. */
   async #enqueue(
     jobs: readonly PreparedJob[],
     {
-      isWhole = false,
+      isAtomic = false,
       evenIfFull = false,
-    }: { isWhole?: boolean; evenIfFull?: boolean | undefined } = {},
+    }: { isAtomic?: boolean; evenIfFull?: boolean | undefined } = {},
   ): Promise<string[]> {
-    // Before the first job, so that no queue with jobs is missing in the list.
-    await (evenIfFull ? this.#list(true) : (this.#listed ??= this.#list()));
+    // Register the queue first, so that every queue with jobs is listed.
+    await (evenIfFull ? this.#register(true) : (this.#registration ??= this.#register()));
     const args = [this.#options.idempotencyMs, ...jobs.flatMap((job) => job.args)];
-    if (isWhole) args.push('all');
+    if (isAtomic) args.push('all');
     const keys = jobs.flatMap((job) => this.#keysOf(job));
-    // A worker of this process that waits gets its job in the same step.
+    // An idle worker in this process leases the job in the same step.
     const isTaken = !evenIfFull && jobs.some(({ isReady }) => isReady) && this.#wakeUps.call();
     const adding = isTaken
       ? this.#steps.handOver(args, keys)
       : this.#steps.run(evenIfFull ? enqueueEvenIfFull : enqueue, args, keys);
     const words = (await adding).split(' ');
-    // Somebody may have deleted it since it was listed.
-    if (words.length > jobs.length) await this.#list(true);
+    // The script created the queue, so it may have been deleted since it was registered.
+    if (words.length > jobs.length) await this.#register(true);
     return words;
   }
 
-  async #list(evenIfFull = false): Promise<void> {
+  async #register(evenIfFull = false): Promise<void> {
     const key = `${this.#options.prefix}queues`;
     try {
       if (evenIfFull) await writeEvenIfFull(this.#store, 'sadd', key, this.name);
       else await this.#store.command('sadd', key, this.name);
     } catch (error) {
-      this.#listed = null;
+      this.#registration = null;
       throw error;
     }
   }
@@ -482,7 +493,7 @@ export class JobQueue<Payload = unknown, Result = unknown> {
     return key === undefined ? keys : [...keys, this.#keys.idempotency(key)];
   }
 
-  async #ack(jobs: readonly Ended[]): Promise<boolean[]> {
+  async #ack(jobs: readonly CompletedJob[]): Promise<boolean[]> {
     if (jobs.length > 1 && new Set(jobs.map(({ lease }) => lease.id)).size < jobs.length) {
       return (await Promise.all(jobs.map((job) => this.#ack([job])))).flat();
     }
@@ -502,14 +513,14 @@ export class JobQueue<Payload = unknown, Result = unknown> {
     return this.#steps.ack(args, keys);
   }
 
-  async #giveBack(
+  async #endLease(
     { id, token, keepsResult, children }: Lease & Partial<Job>,
     what: 'retry' | 'dead' | 'release',
     delay: readonly number[],
     { reason, data, follower }: Failure,
   ): Promise<'retry' | 'dead' | 'lost'> {
-    const args = [token, what, ...delay, lineOf(reason)];
-    args.push(data === undefined ? '' : dataOf(data, { keepsResult, children }));
+    const args = [token, what, ...delay, truncateReason(reason)];
+    args.push(data === undefined ? '' : serializeJobData(data, { keepsResult, children }));
     const next = follower && prepare(follower, this.#options.clock.now());
     this.openLeases.delete({ id, token });
     const reply = await this.#steps.run(
@@ -521,7 +532,7 @@ export class JobQueue<Payload = unknown, Result = unknown> {
     return reply === 'w' ? 'retry' : reply === 'd' ? 'dead' : 'lost';
   }
 
-  /** The leased jobs with their data. Those without are set aside. */
+  /** Loads the data of leased jobs. Jobs with missing or corrupt data are dead-lettered. */
   async #load(
     token: string,
     ids: readonly string[],
@@ -533,7 +544,7 @@ export class JobQueue<Payload = unknown, Result = unknown> {
       states = texts ? readStates(texts) : await loadStates(this.#store, this.#keys, ids);
       data = await loadData(this.#store, this.#keys, ids, states);
     } catch (error) {
-      // Nobody holds them, and others must not wait until the leases end.
+      // Release the jobs, so that other workers need not wait for the leases to expire.
       await Promise.allSettled(ids.map((id) => this.release({ id, token })));
       throw error;
     }
@@ -542,15 +553,15 @@ export class JobQueue<Payload = unknown, Result = unknown> {
       const state = states[at];
       const found = data[at];
       if (state && found) jobs.push(leasedJob(id, token, state, found));
-      else await this.#setAside({ id, token });
+      else await this.#deadLetterCorrupt({ id, token });
     }
     return jobs;
   }
 
-  async #setAside(lease: Lease): Promise<void> {
+  async #deadLetterCorrupt(lease: Lease): Promise<void> {
     const reason = 'damaged: its data is missing or not what was stored';
     const next = await this.nack(lease, { reason, dead: true });
-    // Otherwise somebody has removed the job.
+    // A lost lease means that the job was deleted, not corrupted.
     if (next === 'dead') this.#options.onDamage(lease.id, reason);
   }
 }

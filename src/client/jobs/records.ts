@@ -15,12 +15,12 @@ export interface JobRecord {
   readonly job: Omit<Job, 'id' | keyof StoredData>;
 }
 
-/** Most bytes that are asked for at once. */
+/** Approximate size limit of one MGET reply. */
 const BYTES_MAX = 1024 * 1024;
 
 const STATE = /^([wld])(\d+) (\S*) (\d)\d{14} (\d+) (\d+) (\d+) (\d+) ([^\n]*)(?:\n(.*))?$/s;
 
-/** Reads the text that lua/state.lua describes. Null if it is none. */
+/** Parses a state record (lua/state.lua). Returns null if it is malformed. */
 export function readState(text: string): JobRecord | null {
   const found = STATE.exec(text);
   if (found === null) return null;
@@ -43,11 +43,11 @@ export function readState(text: string): JobRecord | null {
   };
 }
 
-/** How the text begins that dataOf() makes, and what is behind the payload. */
-const BEFORE = '{"payload":';
-export const PAYLOAD_AT = BEFORE.length;
-/** No header can have it, since their values are strings. */
-const BEHIND = ',"headers":{';
+/** The text that precedes the payload in serialized job data. */
+const PAYLOAD_PREFIX = '{"payload":';
+export const PAYLOAD_AT = PAYLOAD_PREFIX.length;
+/** Follows the payload. It cannot occur within the headers, whose values are strings. */
+const HEADERS_PREFIX = ',"headers":{';
 
 interface Stored {
   readonly payload?: unknown;
@@ -57,17 +57,17 @@ interface Stored {
   readonly at?: unknown;
 }
 
-/** Null if the text is not what dataOf() made. */
+/** Parses serialized job data. Returns null if it is missing or malformed. */
 function readData(text: string | null): StoredData | null {
   if (text === null) return null;
   try {
     const { payload, headers, keepsResult, children, at } = JSON.parse(text) as Stored;
     if (payload === undefined || typeof headers !== 'object' || headers === null) return null;
-    const isOurs = text.startsWith(BEFORE) && text.includes(BEHIND);
+    const isOurs = text.startsWith(PAYLOAD_PREFIX) && text.includes(HEADERS_PREFIX);
     return {
       payload,
       payloadText: isOurs
-        ? text.slice(BEFORE.length, text.lastIndexOf(BEHIND))
+        ? text.slice(PAYLOAD_PREFIX.length, text.lastIndexOf(HEADERS_PREFIX))
         : JSON.stringify(payload),
       headers: headers as Job['headers'],
       enqueuedAt: Number(at),
@@ -79,7 +79,7 @@ function readData(text: string | null): StoredData | null {
   }
 }
 
-/** The states of jobs in their order; null where there is none, or another text. */
+/** Loads state records in the order of `ids`, with null for missing or malformed records. */
 export async function loadStates(
   store: Commands,
   keys: QueueKeys,

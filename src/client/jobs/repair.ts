@@ -1,15 +1,15 @@
-// What to do about keys of a queue that other programs have overwritten.
+// Recovers from queue keys that another program has overwritten.
 
 import type { QueueKeys } from './keys.js';
 import type { JobStore } from './store.js';
 
-/** Whether a script ended because a key has another type than ours. */
-export function isForeignType(error: unknown): boolean {
+/** True if a script failed because a key has an unexpected type. */
+export function isWrongTypeError(error: unknown): boolean {
   return error instanceof Error && error.message.includes('WRONGTYPE');
 }
 
-/** Renames the keys that have another type than ours. Resolves with their names. */
-export async function setForeignAside(
+/** Renames keys that have an unexpected type. Returns their original names. */
+export async function renameWrongTypeKeys(
   store: JobStore,
   keys: ReturnType<QueueKeys['typesOf']>,
 ): Promise<string[]> {
@@ -24,7 +24,7 @@ export async function setForeignAside(
   return foreign;
 }
 
-/** Calls `run` with the ids of all jobs, some at a time. */
+/** Calls `run` with the ids of all jobs, in batches. */
 export async function eachJob(
   store: Pick<JobStore, 'command'>,
   keys: QueueKeys,

@@ -1,31 +1,34 @@
-// Waits for results and progress of jobs. One connection listens for all waits of this process. It
-// also looks from time to time, so that a wait ends even if an event is lost.
+// Waits for job results and progress. All waits on a queue share one event feed, with periodic
+// polling as a fallback for lost events.
 
 import { OperationalError } from '../../base/errors.js';
 import type { Clock } from '../../platform/clock.js';
 import type { EventFeed, StoredEvent } from './event-feed.js';
-import { DATA_BYTES_MAX, integer, word } from './job.js';
+import { checkIdentifier, DATA_BYTES_MAX, integer } from './job.js';
 import type { QueueKeys } from './keys.js';
 import { readState } from './records.js';
-import { isTemporary, type JobStore, lookMsOf } from './store.js';
+import { isTemporary, type JobStore, pollIntervalMs } from './store.js';
 
 export interface ResultOptions {
   /** How long to wait; 30 s by default. */
   readonly waitMs?: number;
-  /** Ends the wait. */
+  /** Cancels the wait, but not the job. */
   readonly signal?: AbortSignal;
   readonly onProgress?: (progress: unknown) => void;
 }
 
-/** Why there is no result: the job has died, it is not there, or it has not ended yet. */
-export class NoResult extends OperationalError {
+/**
+ * A job has no result: it was dead-lettered (`E_JOB_DEAD`), it was deleted or its result was not
+ * kept (`E_JOB_GONE`), or the wait timed out (`E_JOB_LATE`).
+ */
+export class NoResultError extends OperationalError {
   declare readonly code: 'E_JOB_DEAD' | 'E_JOB_GONE' | 'E_JOB_LATE';
 }
 
 interface Wait {
   readonly id: string;
   readonly onProgress: ((progress: unknown) => void) | undefined;
-  /** The last progress that it was told of. */
+  /** The last progress value passed to `onProgress`. */
   progress: string;
   readonly resolve: (result: unknown) => void;
   readonly reject: (error: unknown) => void;
@@ -33,8 +36,8 @@ interface Wait {
 
 export const WAIT_MS_MAX = 86_400_000;
 
-/** The text of a result in the store (lua/following.lua). */
-export function textOf(result: unknown): string {
+/** Encodes a result for the store (lua/following.lua). */
+export function encodeResult(result: unknown): string {
   if (result === undefined) return '+';
   try {
     const text = JSON.stringify(result) ?? '';
@@ -46,9 +49,9 @@ export function textOf(result: unknown): string {
   }
 }
 
-/** What the handler returned. Throws if it cannot be kept. */
-export function resultOf(id: string, text: string): unknown {
-  if (text.startsWith('!')) throw new NoResult('E_JOB_GONE', `job ${id}: ${text.slice(1)}`);
+/** Decodes a stored result. Throws if the handler's return value could not be stored. */
+export function decodeResult(id: string, text: string): unknown {
+  if (text.startsWith('!')) throw new NoResultError('E_JOB_GONE', `job ${id}: ${text.slice(1)}`);
   return text === '+' ? undefined : JSON.parse(text.slice(1));
 }
 
@@ -59,7 +62,7 @@ export class JobResults {
   readonly #feed: EventFeed;
   readonly #waits = new Map<string, Set<Wait>>();
   #isWatching = false;
-  #lookAt = 0;
+  #nextPollAt = 0;
 
   constructor(store: JobStore, keys: QueueKeys, clock: Clock, feed: EventFeed) {
     this.#store = store;
@@ -69,16 +72,16 @@ export class JobResults {
   }
 
   wait(id: string, { waitMs = 30_000, signal, onProgress }: ResultOptions): Promise<unknown> {
-    word('id', id);
+    checkIdentifier('id', id);
     integer('waitMs', waitMs, 0, WAIT_MS_MAX);
     return new Promise((resolve, reject) => {
       if (signal?.aborted) return reject(signal.reason);
       const stop = (): void => end(() => reject(signal?.reason));
       const late = (): void => {
         const text = `job ${id} did not finish within ${waitMs} ms; it was not cancelled`;
-        end(() => reject(new NoResult('E_JOB_LATE', text)));
+        end(() => reject(new NoResultError('E_JOB_LATE', text)));
       };
-      // Who does not want to wait gets what is known now.
+      // With waitMs 0, poll once instead of starting a timer.
       const timer = waitMs === 0 ? null : this.#clock.after(waitMs, late);
       const end = (settle: () => void): void => {
         timer?.cancel();
@@ -104,40 +107,42 @@ export class JobResults {
 
   close(): void {
     for (const id of this.#waits.keys()) {
-      this.#each(id, (wait) => wait.reject(new NoResult('E_JOB_LATE', 'the queue was closed')));
+      this.#each(id, (wait) =>
+        wait.reject(new NoResultError('E_JOB_LATE', 'the queue was closed')),
+      );
     }
     this.#feed.close();
   }
 
   async #begin(id: string): Promise<void> {
-    // An event that comes before this is seen by looking.
+    // Subscribe before polling, so that no result is missed in between.
     await this.#feed.start();
     if (!this.#isWatching) void this.#watch();
-    await this.#look([id]);
+    await this.#poll([id]);
   }
 
   async #watch(): Promise<void> {
     this.#isWatching = true;
     while (this.#waits.size > 0) {
       const events = await this.#feed.next();
-      for (const event of events) await this.#hear(event);
-      if (events.length > 0 && this.#clock.monotonic() < this.#lookAt) continue;
-      this.#lookAt = this.#clock.monotonic() + lookMsOf(this.#store);
-      await this.#look([...this.#waits.keys()]).catch(() => {});
+      for (const event of events) await this.#onEvent(event);
+      if (events.length > 0 && this.#clock.monotonic() < this.#nextPollAt) continue;
+      this.#nextPollAt = this.#clock.monotonic() + pollIntervalMs(this.#store);
+      await this.#poll([...this.#waits.keys()]).catch(() => {});
     }
     this.#isWatching = false;
   }
 
-  async #hear({ event, id, text }: StoredEvent): Promise<void> {
+  async #onEvent({ event, id, text }: StoredEvent): Promise<void> {
     if (!this.#waits.has(id)) return;
-    if (event === 'died') this.#died(id, text ?? '');
-    else if (event === 'removed') this.#gone(id);
-    else if (text === null) await this.#look([id]).catch(() => {});
-    else if (event === 'completed' || event === 'progressed') this.#tell(id, text);
+    if (event === 'died') this.#rejectDead(id, text ?? '');
+    else if (event === 'removed') this.#rejectMissing(id);
+    else if (text === null) await this.#poll([id]).catch(() => {});
+    else if (event === 'completed' || event === 'progressed') this.#notify(id, text);
   }
 
-  /** Reads the states first: a result is written when its job goes. */
-  async #look(ids: readonly string[]): Promise<void> {
+  /** Reads states before results, because an ack deletes the state and writes the result. */
+  async #poll(ids: readonly string[]): Promise<void> {
     if (ids.length === 0) return;
     const read = (name: string, ...args: string[]): Promise<(string | null)[]> =>
       this.#store.command(name, ...args) as Promise<(string | null)[]>;
@@ -149,19 +154,19 @@ export class JobResults {
     for (const [at, id] of ids.entries()) {
       const state = readState(states[at] ?? '');
       const text = texts[at] ?? '';
-      if (text !== '') this.#tell(id, text);
+      if (text !== '') this.#notify(id, text);
       if (text !== '' && !text.startsWith('~')) continue;
-      if (state === null) this.#gone(id);
-      else if (state.isDead) this.#died(id, state.job.reason);
-      else if (!/^[1-9]/.test(links[at] ?? '')) this.#unkept(id);
+      if (state === null) this.#rejectMissing(id);
+      else if (state.isDead) this.#rejectDead(id, state.job.reason);
+      else if (!/^[1-9]/.test(links[at] ?? '')) this.#rejectNotKept(id);
     }
   }
 
-  /** `text`: the result, or progress. */
-  #tell(id: string, text: string): void {
+  /** Passes an encoded result or progress value to the job's waiters. */
+  #notify(id: string, text: string): void {
     this.#each(id, (wait) => {
       try {
-        if (!text.startsWith('~')) wait.resolve(resultOf(id, text));
+        if (!text.startsWith('~')) wait.resolve(decodeResult(id, text));
         else if (wait.progress !== text) {
           wait.progress = text;
           wait.onProgress?.(JSON.parse(text.slice(1)));
@@ -172,18 +177,18 @@ export class JobResults {
     });
   }
 
-  #died(id: string, reason: string): void {
-    this.#each(id, (wait) => wait.reject(new NoResult('E_JOB_DEAD', `job ${id}: ${reason}`)));
+  #rejectDead(id: string, reason: string): void {
+    this.#each(id, (wait) => wait.reject(new NoResultError('E_JOB_DEAD', `job ${id}: ${reason}`)));
   }
 
-  #gone(id: string): void {
+  #rejectMissing(id: string): void {
     const text = `job ${id} was not found: it was deleted, or it finished and its result is not kept`;
-    this.#each(id, (wait) => wait.reject(new NoResult('E_JOB_GONE', text)));
+    this.#each(id, (wait) => wait.reject(new NoResultError('E_JOB_GONE', text)));
   }
 
-  #unkept(id: string): void {
+  #rejectNotKept(id: string): void {
     const text = `the result of job ${id} will not be kept: add such jobs with keepResult`;
-    this.#each(id, (wait) => wait.reject(new NoResult('E_JOB_GONE', text)));
+    this.#each(id, (wait) => wait.reject(new NoResultError('E_JOB_GONE', text)));
   }
 
   #each(id: string, run: (wait: Wait) => void): void {

@@ -1,5 +1,4 @@
-// Adds a job again and again: at the times of a cron expression, or at intervals. Every process may
-// have the same schedule, and each of its times has one job.
+// Enqueues recurring jobs by cron expression or interval.
 
 import { OperationalError, reasonOf } from '../../base/errors.js';
 import {
@@ -14,7 +13,13 @@ import {
 } from '../../base/options.js';
 import { cronTimes, intervalTimes, isoOf, type Times } from '../../platform/calendar.js';
 import type { Clock, Timer } from '../../platform/clock.js';
-import { invalid, type NewJob, type PreparedJob, prepareAll, word } from './job.js';
+import {
+  checkIdentifier,
+  invalidJobError,
+  type NewJob,
+  type PreparedJob,
+  prepareAll,
+} from './job.js';
 import { JsonText } from './json-text.js';
 import type { JobQueue } from './queue.js';
 import type { KeptJob, ListedSlot, SchedulePlan, ScheduleSlot } from './slots.js';
@@ -22,23 +27,20 @@ import type { KeptJob, ListedSlot, SchedulePlan, ScheduleSlot } from './slots.js
 export interface ScheduleOptions {
   /** `minute hour day month weekday`, with seconds before them if there are six fields. */
   readonly cron: string;
-  /** That of `cron`, such as Europe/Berlin; UTC by default. */
+  /** Time zone of `cron`, such as Europe/Berlin. Default: UTC */
   readonly timeZone: string;
-  /** Instead of `cron`: an interval. Its times are multiples of it since 1970. */
+  /** A fixed interval, aligned to the Unix epoch. Set either this or `cron`. */
   readonly everyMs: number;
-  /**
-   * What happens to times that no process has seen within a minute: only the latest one has a job
-   * (by default), all have one, or none.
-   */
+  /** Which runs to catch up on if they are more than a minute overdue. Default: `latest` */
   readonly missed: 'latest' | 'all' | 'skip';
-  /** Ends the schedule. */
+  /** Stops the schedule, like stop(). */
   readonly signal: AbortSignal;
-  /** Told of errors of the store. The schedule goes on. By default Node.js prints a warning. */
+  /** Called on store errors; the schedule keeps running. Default: emit a process warning */
   readonly onError: (error: unknown) => void;
   readonly clock: Clock;
 }
 
-/** What each job has; the id comes from the name of the schedule and the time. */
+/** The template for a schedule's jobs. Job ids derive from the schedule name and run time. */
 export type RepeatedJob<Payload = unknown> = Omit<
   NewJob<Payload>,
   'id' | 'idempotencyKey' | 'delayMs' | 'children' | 'evenIfChildrenDie' | 'parts'
@@ -55,7 +57,7 @@ const KINDS: OptionKinds<ScheduleOptions> = {
 };
 
 const LATE_MS = 60_000;
-/** The clock of the store may have been wrong for a while. */
+/** A last run this far in the future was recorded under a wrong clock, and is reset. */
 const AHEAD_MS = 86_400_000;
 const PAUSE_MS = 1_000;
 const WAIT_MS_MAX = 3_600_000;
@@ -75,8 +77,14 @@ export class JobSchedule<Payload = unknown, Result = unknown> {
   readonly #onAbort = (): void => this.stop();
 
   /**
-   * Begins at once. `job` may be a function, which gets the time of the job in ms. `kept`: the plan
-   * in the store that this follows; it ends with it.
+   * Starts the schedule. Any number of processes can run the same schedule; each run enqueues
+   * exactly one job.
+   *
+   * @param job A job template, or a function that builds one from the run time in ms.
+   * @param kept The stored plan of a server-side schedule. The schedule stops if it changes.
+   * @throws `E_JOB` if the name, options or template are invalid.
+   * @example
+   * new JobSchedule(queue, 'report', { cron: '0 3 * * *' }, { payload: 'daily' });
    */
   constructor(
     queue: JobQueue<Payload, Result>,
@@ -85,7 +93,7 @@ export class JobSchedule<Payload = unknown, Result = unknown> {
     job: RepeatedJob<Payload> | ((at: number) => RepeatedJob<Payload>),
     kept?: SchedulePlan,
   ) {
-    this.name = word('name', name);
+    this.name = checkIdentifier('name', name);
     this.#queue = queue;
     this.#job = typeof job === 'function' ? job : () => job;
     const given = checkOptions<ScheduleOptions>('E_JOB', options, KINDS);
@@ -97,7 +105,7 @@ export class JobSchedule<Payload = unknown, Result = unknown> {
     this.#onError =
       onError ??
       ((error) => process.emitWarning(`schedule ${name}: ${reasonOf(error)}`, 'HeliosWarning'));
-    // Throws for a job that cannot be.
+    // Validate the template now instead of at the first run.
     if (typeof job !== 'function') this.#prepare(0);
     this.#signals = [queue.closing, signal];
     for (const end of this.#signals) {
@@ -107,7 +115,7 @@ export class JobSchedule<Payload = unknown, Result = unknown> {
     void this.#run();
   }
 
-  /** This process adds no more jobs. Others go on. */
+  /** Stops the schedule in this process only. */
   stop(): void {
     this.#stopped = true;
     this.#timer?.cancel();
@@ -157,7 +165,7 @@ export class JobSchedule<Payload = unknown, Result = unknown> {
 }
 
 /** When the next job is due; null if never, or if the expression was damaged. */
-export function nextOf({ plan, last }: ListedSlot, now: number): number | null {
+export function nextRunAt({ plan, last }: ListedSlot, now: number): number | null {
   try {
     return timesOf(plan).next(last ?? now);
   } catch {
@@ -165,16 +173,16 @@ export function nextOf({ plan, last }: ListedSlot, now: number): number | null {
   }
 }
 
-/** When a schedule has jobs. */
+/** The timing fields of a schedule. */
 export type PlanTimes = {
   readonly [K in 'cron' | 'timeZone' | 'everyMs' | 'missed']?: SchedulePlan[K] | undefined;
 };
 
-/** A schedule that the nodes run. Throws E_JOB for one that cannot be. */
-export function keptPlan(name: string, times: PlanTimes, job: KeptJob): SchedulePlan {
+/** Builds the plan of a server-side schedule. Throws E_JOB if it is invalid. */
+export function serverSidePlan(name: string, times: PlanTimes, job: KeptJob): SchedulePlan {
   const plan = checkOptions('E_JOB', times as Partial<ScheduleOptions>, KINDS);
   timesOf(plan);
-  prepareAll({ ...repeatedJob(job), id: idAt(word('name', name), 0) }, 0, 1);
+  prepareAll({ ...repeatedJob(job), id: idAt(checkIdentifier('name', name), 0) }, 0, 1);
   return { ...plan, job };
 }
 
@@ -188,7 +196,7 @@ export function repeatedJob({ payloadText, ...job }: KeptJob): RepeatedJob {
 
 function timesOf({ cron, timeZone = 'UTC', everyMs }: SchedulePlan): Times {
   if ((cron === undefined) === (everyMs === undefined)) {
-    throw invalid('a schedule has either cron or everyMs');
+    throw invalidJobError('a schedule needs either cron or everyMs');
   }
   if (cron === undefined) return intervalTimes(everyMs!);
   try {

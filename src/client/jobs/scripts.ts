@@ -1,8 +1,7 @@
-// The steps of a queue. A step is atomic, and it may be repeated after a lost reply: KEYS are
-// those of QueueKeys.all, then the caller's step; ARGV[1] is the number of the step. Its work is
-// bounded by its arguments, however many jobs and groups there are. Scripts use the clock of the
-// store, and only commands of Redis 6.2. Each .lua file in lua/ begins with its further KEYS and
-// ARGV.
+// The queue's scripts. A step is one script call: atomic, safe to retry after a lost reply, and
+// with work bounded by its arguments. KEYS are QueueKeys.all and the caller's step key, and ARGV[1]
+// is the step number. Each file in lua/ documents its other KEYS and ARGV. Scripts use the store's
+// clock, and only commands that Redis 6.2 supports.
 
 import * as lua from './lua/texts.js';
 import { NEW_WORK, queueScript } from './lua.js';

@@ -5,7 +5,7 @@ import type { BatchTiming } from './group-commit.js';
 import type { Job } from './job.js';
 import { Batch, type QueueSteps } from './steps.js';
 
-interface Asked {
+interface LeaseRequest {
   readonly max: number;
   readonly leaseMs: number;
   /** The caller waits for more jobs if it gets fewer than `max`. */
@@ -18,7 +18,7 @@ export interface LeaseReply {
   readonly dueMs: number;
 }
 
-/** Reads the jobs that were leased. `states`: their texts, if they are known. */
+/** Loads leased jobs. `states` holds their state records if the lease reply included them. */
 type Load = (
   token: string,
   ids: readonly string[],
@@ -30,7 +30,7 @@ const JOBS_MAX = 1_000;
 export class SharedLeases {
   readonly #steps: QueueSteps;
   readonly #load: Load;
-  readonly #calls: Batch<Asked, LeaseReply>;
+  readonly #calls: Batch<LeaseRequest, LeaseReply>;
 
   constructor(steps: QueueSteps, timing: BatchTiming, load: Load) {
     this.#steps = steps;
@@ -38,13 +38,13 @@ export class SharedLeases {
     this.#calls = new Batch(timing, (asked) => this.#share(asked));
   }
 
-  ask(asked: Asked): Promise<LeaseReply> {
+  ask(asked: LeaseRequest): Promise<LeaseReply> {
     return this.#calls.add(asked);
   }
 
-  async #share(asked: readonly Asked[]): Promise<readonly LeaseReply[]> {
+  async #share(asked: readonly LeaseRequest[]): Promise<readonly LeaseReply[]> {
     if (asked.length === 1) return [await this.#take(asked[0]!)];
-    const replies = new Map<Asked, LeaseReply>();
+    const replies = new Map<LeaseRequest, LeaseReply>();
     const durations = new Set(asked.map(({ leaseMs }) => leaseMs));
     const step = async (leaseMs: number): Promise<void> => {
       const same = asked.filter((each) => each.leaseMs === leaseMs);
@@ -60,7 +60,7 @@ export class SharedLeases {
     return asked.map((each) => replies.get(each)!);
   }
 
-  async #take({ max, leaseMs, keepsWatching }: Asked): Promise<LeaseReply> {
+  async #take({ max, leaseMs, keepsWatching }: LeaseRequest): Promise<LeaseReply> {
     const reply = await this.#steps.lease([max, leaseMs, keepsWatching ? 1 : 0]);
     const [text, ...states] = (Array.isArray(reply) ? reply : [reply]) as [string];
     const [firstLine = '', ...ids] = text.split('\n');

@@ -1,6 +1,5 @@
-// The schedules of a queue, and the times at which their jobs are added. The queue remembers the
-// last time of each name, and a step adds a job only if that is still what its caller knows. So
-// each time has one job, however many processes try.
+// Stores a queue's schedules and the time of each schedule's last run. Processes claim a run by
+// compare-and-set on that time, so each run enqueues exactly one job.
 
 import type { PreparedJob } from './job.js';
 import type { QueueKeys } from './keys.js';
@@ -12,15 +11,15 @@ import type { JobStore } from './store.js';
 const take = queueScript('jobs_slot', lua.takeSlot, NEW_WORK);
 
 export interface ScheduleSlot {
-  /** By the clock of the store, ms. */
+  /** The store's current time in ms. */
   readonly now: number;
-  /** The last time that has a job, or the first time that somebody asked; null before that. */
+  /** Time of the last run, or of the schedule's first start. Null for a new schedule. */
   readonly last: number | null;
-  /** Somebody has deleted or changed the schedule that nodes run. */
+  /** True if this server-side schedule has been deleted or replaced. */
   readonly isOver: boolean;
 }
 
-/** The job of a schedule that programs need not run, since the nodes of Helios do. */
+/** The job template of a server-side schedule, which the Helios nodes run. */
 export interface KeptJob {
   readonly payloadText: string;
   readonly headers: Readonly<Record<string, string>>;
@@ -35,7 +34,7 @@ export interface SchedulePlan {
   readonly timeZone?: string;
   readonly everyMs?: number;
   readonly missed?: 'latest' | 'all' | 'skip';
-  /** Missing if programs add the jobs. */
+  /** Present only in server-side schedules. */
   readonly job?: KeptJob;
 }
 
@@ -48,7 +47,7 @@ export interface ListedSlot {
 const PLAN = 'schedule:';
 
 function fieldsIn(settings: unknown): Map<string, string> {
-  // ioredis makes an object of the reply.
+  // ioredis converts HGETALL replies to objects.
   return Array.isArray(settings)
     ? new Map(
         (settings as string[]).flatMap((name, at) => (at % 2 ? [] : [[name, settings[at + 1]]])),
@@ -96,10 +95,7 @@ export class JobSlots {
   readonly #list: () => Promise<unknown>;
   readonly #enlist: () => Promise<unknown>;
 
-  /**
-   * `list` puts the queue into the list of queues, `enlist` into that of queues whose schedules the
-   * nodes run.
-   */
+  /** `list` adds the queue to the `queues` set, and `enlist` adds it to the `schedules` set. */
   constructor(
     store: Pick<JobStore, 'command'>,
     steps: QueueSteps,
@@ -115,7 +111,7 @@ export class JobSlots {
     this.#enlist = enlist;
   }
 
-  /** `plan`: what operators see of the schedule, or its whole plan if that is kept. */
+  /** Reads a schedule's state, and publishes a client-side `plan` so that operators can see it. */
   async look(name: string, plan: SchedulePlan): Promise<ScheduleSlot> {
     const fields = [`slot:${name}`, PLAN + name];
     const [time, [last, known]] = await Promise.all([
@@ -130,7 +126,7 @@ export class JobSlots {
     return { now, last: last == null ? null : Number(last), isOver };
   }
 
-  /** False if somebody else has gone on from `last`. */
+  /** Claims the run at time `at`. Returns false if another process has advanced past `last`. */
   async take(name: string, last: number | null, at: number, job?: PreparedJob): Promise<boolean> {
     if (job !== undefined) await this.#list();
     const args = [name, last ?? '', at, ...(job?.args ?? [])];
@@ -141,14 +137,14 @@ export class JobSlots {
     return plansIn(await this.#store.command('hgetall', this.#settings));
   }
 
-  /** From now on the nodes of Helios run this schedule, in place of the former one. */
+  /** Creates or replaces a server-side schedule. */
   async keep(name: string, plan: SchedulePlan): Promise<void> {
     await this.#list();
     await this.#store.command('hset', this.#settings, PLAN + name, JSON.stringify(plan));
     await this.#enlist();
   }
 
-  /** False if there is none. One that programs run is there again with its next job. */
+  /** Deletes a schedule; false if it is unknown. A running JobSchedule registers itself again. */
   async forget(name: string): Promise<boolean> {
     const fields = [PLAN + name, `slot:${name}`];
     return Number(await this.#store.command('hdel', this.#settings, ...fields)) > 0;

@@ -7,17 +7,14 @@ import { isOutOfMemory } from './full-store.js';
 import type { BatchTiming } from './group-commit.js';
 import type { QueueKeys } from './keys.js';
 import type { Script } from './lua.js';
-import { eachJob, isForeignType, setForeignAside } from './repair.js';
+import { eachJob, isWrongTypeError, renameWrongTypeKeys } from './repair.js';
 import { ack, enqueue, handOver, lease, next, repair } from './scripts.js';
 import type { JobStore, StoreValue } from './store.js';
 
 export interface StepOptions {
-  /** How long a step is repeated while the store does not answer. */
+  /** How long a call is retried while the store is unavailable. Default: 10,000 */
   readonly timeoutMs: number;
-  /**
-   * Told of jobs that were set aside because their data in the store is damaged, and of keys that
-   * were.
-   */
+  /** Called when a corrupt job is dead-lettered, or an overwritten queue key is renamed. */
   readonly onDamage: (idOrKey: string, reason: string) => void;
 }
 
@@ -25,7 +22,7 @@ function digitsOf(reply: unknown): boolean[] {
   return [...String(reply)].map((digit) => digit === '1');
 }
 
-/** A step that may take a lease along. */
+/** A step that can be combined with a lease request. */
 interface Joinable {
   readonly alone: Script;
   readonly withLease: Script;
@@ -48,12 +45,12 @@ export class QueueSteps {
   readonly #timeoutMs: number;
   readonly #onDamage: StepOptions['onDamage'];
   readonly #process = systemEntropy.bytes(9).toString('base64url');
-  /** Callers without a step under way. Each has one at a time. */
-  readonly #idle: number[] = [];
+  /** Free caller ids. Each id has at most one step in flight. */
+  readonly #freeCallerIds: number[] = [];
   #callers = 0;
   #number = 0;
   readonly #clock: Clock;
-  /** To be sent at the end of this turn, or with a lease. */
+  /** The step to send with the next lease request, or else at the end of this turn. */
   #pending: Pending | null = null;
 
   constructor(store: JobStore, keys: QueueKeys, clock: Clock, options: StepOptions) {
@@ -72,7 +69,7 @@ export class QueueSteps {
     return String(await this.ask(script, args, moreKeys));
   }
 
-  /** For a script that may return more than what is recorded. */
+  /** Like run(), but returns the raw reply, which may be an array. */
   async ask(
     script: Script,
     args: readonly StoreValue[],
@@ -84,22 +81,22 @@ export class QueueSteps {
     try {
       return await this.#store.script(script, keys, numbered, this.#timeoutMs);
     } catch (error) {
-      await this.#mend(error, keys);
+      await this.#repairKeys(error, keys);
       return await this.#store.script(script, keys, numbered, this.#timeoutMs);
     } finally {
-      this.#idle.push(caller);
+      this.#freeCallerIds.push(caller);
     }
   }
 
-  /** Acknowledges jobs, in one step with the lease that is asked for soon. */
+  /** Acknowledges jobs. A lease request in the same turn joins this step. */
   async ack(args: readonly StoreValue[], moreKeys: readonly string[]): Promise<boolean[]> {
     const atEnd = (send: () => void): void => this.#clock.endOfTurn(send);
     return digitsOf(await this.#join(ACK, args, moreKeys, atEnd));
   }
 
-  /** Adds jobs, in one step with the lease of a worker that was just told to ask. */
+  /** Adds jobs, in one step with the lease request of a worker that was just woken. */
   async handOver(args: readonly StoreValue[], moreKeys: readonly string[]): Promise<string> {
-    // The worker asks at the end of this turn.
+    // The worker requests its lease at the end of this turn, so wait one turn longer.
     const later = (send: () => void): void =>
       this.#clock.endOfTurn(() => this.#clock.endOfTurn(send));
     return String(await this.#join(ENQUEUE, args, moreKeys, later));
@@ -135,7 +132,7 @@ export class QueueSteps {
       return [lines.slice(end + 1), ...states];
     } catch (error) {
       reject(error);
-      // Only the new jobs were refused.
+      // A full store rejects only the new jobs, so retry the lease alone.
       if (isOutOfMemory(error)) return this.ask(lease, args);
       throw error;
     }
@@ -150,17 +147,17 @@ export class QueueSteps {
   }
 
   #next(): number {
-    return this.#idle.pop() ?? (this.#callers += 1);
+    return this.#freeCallerIds.pop() ?? (this.#callers += 1);
   }
 
   #stepOf(caller: number): string {
     return this.#keys.step(`${this.#process}.${caller}`);
   }
 
-  /** Sets foreign keys aside, and finds the jobs again that ours led to. */
-  async #mend(error: unknown, keys: readonly string[]): Promise<void> {
-    if (!isForeignType(error)) throw error;
-    const foreign = await setForeignAside(this.#store, this.#keys.typesOf(keys));
+  /** After a WRONGTYPE error, renames the overwritten keys and rebuilds the job indexes. */
+  async #repairKeys(error: unknown, keys: readonly string[]): Promise<void> {
+    if (!isWrongTypeError(error)) throw error;
+    const foreign = await renameWrongTypeKeys(this.#store, this.#keys.typesOf(keys));
     if (foreign.length === 0) throw error;
     for (const key of foreign) this.#onDamage(key, 'another program has replaced this key');
     await eachJob(this.#store, this.#keys, (ids) => this.run(repair, ids));

@@ -1,4 +1,4 @@
-// What a queue needs of its store, and that for a client of ioredis.
+// The store interface that queues use, and its implementation for ioredis.
 
 import { OperationalError } from '../../base/errors.js';
 import { type Clock, systemClock } from '../../platform/clock.js';
@@ -16,18 +16,18 @@ export interface JobStore {
     withinMs: number,
   ): Promise<unknown>;
   command(name: string, ...args: readonly StoreValue[]): Promise<unknown>;
-  /** The value of a string; null if there is none. */
+  /** Reads a string key as bytes. Null if the key does not exist. */
   bytes(key: string): Promise<Buffer | null>;
-  /** Opens a connection of its own for a command that blocks. */
+  /** Opens a dedicated connection for blocking commands. */
   openWaiter(): Waiter;
-  /** That of the queues on this store, and of their workers, unless they have one of their own. */
+  /** The default clock for this store's queues and workers. */
   readonly clock?: Clock;
-  /** No other process uses the store: none can die with what waiting workers should know. */
+  /** True if no other process uses the store, so wake-ups cannot get lost. */
   readonly isAlone?: boolean;
 }
 
-/** How often to look for what a wake-up or an event should have told. */
-export function lookMsOf({ isAlone = false }: JobStore): number {
+/** The polling interval that makes up for lost wake-ups and events. */
+export function pollIntervalMs({ isAlone = false }: JobStore): number {
   return isAlone ? 3_600_000 : LOOK_MS;
 }
 
@@ -52,14 +52,14 @@ export function nullIfDenied(error: unknown): null {
 }
 
 export interface Waiter {
-  /** Runs a command that answers within `ms`. Without this, events are looked for all the time. */
+  /** Runs a command that blocks for up to `ms`. If omitted, events are polled instead. */
   ask?(ms: number, name: string, ...args: readonly StoreValue[]): Promise<unknown>;
-  /** Takes an element of a sorted set. False if there is none for `ms`. */
+  /** Pops a member of a sorted set, blocking for up to `ms`. Returns false on timeout. */
   pop(key: string, ms: number): Promise<boolean>;
   close(): void;
 }
 
-/** The part of Redis and Cluster of ioredis that is used. */
+/** The subset of the ioredis `Redis` and `Cluster` classes that the libraries use. */
 export interface RedisClient {
   call(command: string, ...args: StoreValue[]): Promise<unknown>;
   getBuffer(key: string): Promise<Buffer | null>;
@@ -72,10 +72,10 @@ export interface RedisClient {
 const TEMPORARY =
   /^(LOADING|CLUSTERDOWN|READONLY|MASTERDOWN|TRYAGAIN|UNKNOWN|CLOSED|BUSY|NOREPLICAS) /;
 const PAUSES_MS = [20, 50, 100, 200] as const;
-/** How much later than asked a blocking command may answer. */
+/** Extra time for a blocking command's reply before the connection is considered dead. */
 const GRACE_MS = 2_000;
 
-/** Whether the store could not be reached, as opposed to an error that would come again. */
+/** True for connection failures and other errors that a retry may resolve. */
 export function isTemporary(error: unknown): boolean {
   if (!(error instanceof Error) || error instanceof TypeError || error instanceof RangeError) {
     return false;
@@ -83,37 +83,34 @@ export function isTemporary(error: unknown): boolean {
   return error.name !== 'ReplyError' || TEMPORARY.test(error.message);
 }
 
-/**
- * Rejects if there is no answer within `ms`: while a store is away, clients may keep commands and
- * send them later.
- */
-export function answeredWithin<T>(clock: Clock, ms: number, asked: Promise<T>): Promise<T> {
+/** Adds a timeout, because clients may queue commands indefinitely while the store is down. */
+export function withStoreTimeout<T>(clock: Clock, ms: number, asked: Promise<T>): Promise<T> {
   return within(clock, asked, ms, () => {
     const text = `no answer from the store within ${Math.ceil(ms)} ms`;
     return new OperationalError('E_STORE_TIMEOUT', text);
   });
 }
 
-/** The same store, whose other commands do not wait for ever either. */
-export function answering(store: JobStore, ms: number, clock: Clock): JobStore {
+/** Wraps a store so that plain commands time out after `ms`. Scripts have their own timeout. */
+export function withCommandTimeouts(store: JobStore, ms: number, clock: Clock): JobStore {
   return {
     script: (...step) => store.script(...step),
-    command: (...command) => answeredWithin(clock, ms, store.command(...command)),
-    bytes: (key) => answeredWithin(clock, ms, store.bytes(key)),
+    command: (...command) => withStoreTimeout(clock, ms, store.command(...command)),
+    bytes: (key) => withStoreTimeout(clock, ms, store.bytes(key)),
     openWaiter: () => store.openWaiter(),
     isAlone: store.isAlone ?? false,
   };
 }
 
 /**
- * Repeats a step until it has a result, fails for good, or `withinMs` have passed. `mayGoOn` is
- * asked before each further attempt, and may wait for a better moment.
+ * Retries a step after temporary errors for up to `withinMs`. `mayRetry` is called before each
+ * retry, and can delay or prevent it.
  */
-export async function repeated<T>(
+export async function retryTemporary<T>(
   step: () => Promise<T>,
   withinMs: number,
   clock: Clock,
-  mayGoOn: (leftMs: number) => Promise<boolean> = () => Promise.resolve(true),
+  mayRetry: (leftMs: number) => Promise<boolean> = () => Promise.resolve(true),
 ): Promise<T> {
   const deadline = clock.monotonic() + withinMs;
   for (let attempt = 0; ; attempt += 1) {
@@ -124,7 +121,7 @@ export async function repeated<T>(
       const left = deadline - clock.monotonic() - wait;
       if (!isTemporary(error) || left <= 0) throw error;
       await pause(clock, wait);
-      if (!(await mayGoOn(left))) throw error;
+      if (!(await mayRetry(left))) throw error;
     }
   }
 }
@@ -143,6 +140,12 @@ export async function evaluate(
   }
 }
 
+/**
+ * Adapts an ioredis `Redis` or `Cluster` client. The caller is responsible for closing the client.
+ *
+ * @example
+ * const store = new RedisJobStore(new Redis('redis://127.0.0.1:6379'));
+ */
 export class RedisJobStore implements JobStore {
   readonly clock: Clock;
   readonly #client: RedisClient;
@@ -160,7 +163,7 @@ export class RedisJobStore implements JobStore {
   ): Promise<unknown> {
     const run = (): Promise<unknown> => evaluate(this.#client, script, keys, args);
     if (withinMs === 0) return run();
-    return answeredWithin(this.clock, withinMs, repeated(run, withinMs, this.clock));
+    return withStoreTimeout(this.clock, withinMs, retryTemporary(run, withinMs, this.clock));
   }
 
   command(name: string, ...args: readonly StoreValue[]): Promise<unknown> {
@@ -176,12 +179,12 @@ export class RedisJobStore implements JobStore {
   }
 }
 
-/** Uses a connection for nothing but waiting. */
+/** Dedicates a connection to blocking commands. */
 export function waiterOn(client: RedisClient, clock: Clock): Waiter {
-  // Its commands report the same.
+  // Connection errors also surface as rejected commands.
   client.on('error', () => {});
   const ask = async (ms: number, name: string, ...args: StoreValue[]): Promise<unknown> => {
-    // The connection may be dead without a sign.
+    // Reconnect if no reply arrives, because the connection may have died silently.
     const timer = clock.after(ms + GRACE_MS, () => client.disconnect(true));
     try {
       return await client.call(name, ...args);

@@ -1,10 +1,10 @@
-// Waits for jobs in one blocking command for all callers of this process. An element in `wake`
-// means that a worker should look. Whoever takes it looks, and the step that leases jobs puts it
-// back for the next one. If a worker dies in between, the others look after a while.
+// Waits for jobs with one blocking command, shared by all callers in this process. The worker that
+// pops the member of `wake` tries to lease jobs, and the lease script adds the member again for the
+// next worker. If a worker crashes in between, the other workers fall back to polling.
 
 import type { Clock } from '../../platform/clock.js';
 import { writeEvenIfFull } from './full-store.js';
-import { type JobStore, lookMsOf, type Waiter } from './store.js';
+import { type JobStore, pollIntervalMs, type Waiter } from './store.js';
 
 const PAUSE_MS = 200;
 const BLOCK_MS_MIN = 10;
@@ -41,31 +41,31 @@ export class WakeUps {
     const limitMs = isBlockedTooLong ? Math.min(ms, Math.max(dueMs, BLOCK_MS_MIN)) : ms;
     const delayMs = dueMs > 2 * this.#blockDelayMs ? this.#blockDelayMs : 0;
     return new Promise((resolve) => {
-      const go = (): void => {
+      const wake = (): void => {
         timer.cancel();
         delay?.cancel();
-        signal?.removeEventListener('abort', go);
-        this.#callers.delete(go);
+        signal?.removeEventListener('abort', wake);
+        this.#callers.delete(wake);
         resolve();
       };
-      const timer = this.#clock.after(limitMs, go);
+      const timer = this.#clock.after(limitMs, wake);
       const delay = delayMs > 0 ? this.#clock.after(delayMs, () => void this.#watch()) : null;
-      signal?.addEventListener('abort', go);
-      this.#callers.add(go);
+      signal?.addEventListener('abort', wake);
+      this.#callers.add(wake);
       if (delay === null) void this.#watch();
     });
   }
 
-  /** Lets one caller look for jobs now. False if none waits. */
+  /** Wakes one caller in this process. Returns false if no caller is waiting. */
   call(): boolean {
-    const [go] = this.#callers;
-    go?.();
-    return go !== undefined;
+    const [wake] = this.#callers;
+    wake?.();
+    return wake !== undefined;
   }
 
-  /** Ends all waits. */
+  /** Wakes all callers and closes the connection. */
   close(): void {
-    for (const go of this.#callers) go();
+    for (const wake of this.#callers) wake();
     this.#waiter?.close();
     this.#waiter = null;
   }
@@ -84,13 +84,13 @@ export class WakeUps {
 
   async #pop(): Promise<boolean> {
     const dueMs = Math.max(this.#dueAt - this.#clock.monotonic(), BLOCK_MS_MIN);
-    const ms = Math.min(dueMs, lookMsOf(this.#store));
+    const ms = Math.min(dueMs, pollIntervalMs(this.#store));
     this.#blockedUntil = this.#clock.monotonic() + ms;
     try {
       this.#waiter ??= this.#store.openWaiter();
       return await this.#waiter.pop(this.#key, ms);
     } catch {
-      // The caller looks, and gets the error.
+      // The caller's next lease request reports the error.
       await new Promise<void>((resolve) => this.#clock.after(PAUSE_MS, resolve));
       return false;
     }

@@ -1,5 +1,4 @@
-// Takes jobs from a queue and gives them to a function, several at a time. Leases are extended
-// while the function runs, so they only end early if this process dies or loses the store.
+// Leases jobs from a queue and runs a handler on them concurrently.
 
 import { reasonOf } from '../../base/errors.js';
 import {
@@ -23,11 +22,11 @@ import { type JobQueue, LEASE_MS_MAX } from './queue.js';
 export { type Handler, LEFT } from './attempt.js';
 
 export interface WorkerOptions<Payload = unknown> {
-  /** Most jobs at the same time; 1 by default. */
+  /** Maximum number of jobs that this worker runs at once. Default: 1 */
   readonly concurrency: number;
-  /** How soon others take over the jobs of a worker that died; 30 s by default. */
+  /** Lease duration: how soon other workers take over after a crash. Default: 30,000 */
   readonly leaseMs: number;
-  /** The same for a job that runs, when its lease is extended; `leaseMs` by default. */
+  /** Returns the lease duration for each renewal of a running job. Default: `leaseMs` */
   readonly leaseMsOf: (job: Job<Payload>) => number;
   /** An attempt that takes longer is aborted and counts as failed. No limit by default. */
   readonly timeLimitMs?: number;
@@ -36,7 +35,7 @@ export interface WorkerOptions<Payload = unknown> {
    * stop() does not release a job while its handler runs.
    */
   readonly managesLeases?: boolean;
-  /** What operators see of it; by default its machine and process. */
+  /** The worker's name in the dashboard and CLI. Default: `<hostname>:<pid>` */
   readonly name: string;
   /**
    * Called for store errors, failed attempts and lost leases, with the job if there is one. The
@@ -80,13 +79,21 @@ export class JobWorker<Payload = unknown, Result = unknown> {
   readonly #stopping = new AbortController();
   /** Settles when the jobs that outlasted a stop have been aborted and released. */
   #aborted: Promise<void> | null = null;
-  readonly #taking: Promise<void>;
+  readonly #leaseLoop: Promise<void>;
   readonly #presence: Presence;
-  /** Jobs whose handler has not ended. */
+  /** Number of running handlers. */
   #busy = 0;
   #onFree: () => void = () => {};
 
-  /** Begins at once. */
+  /**
+   * Starts processing jobs immediately. The worker renews each lease while the handler runs, and
+   * retries failed jobs with the queue's backoff.
+   *
+   * @throws `E_JOB` if an option is invalid.
+   * @example
+   * const worker = new JobWorker(queue, ({ payload }) => send(payload), { concurrency: 10 });
+   * process.once('SIGTERM', () => worker.stop());
+   */
   constructor(
     queue: JobQueue<Payload, Result>,
     handler: Handler<Payload, Result>,
@@ -101,10 +108,10 @@ export class JobWorker<Payload = unknown, Result = unknown> {
     this.#presence = queue.presence(this.#options.name);
     given.signal?.addEventListener('abort', () => void this.stop());
     if (given.signal?.aborted) this.#stopping.abort();
-    this.#taking = this.#take();
+    this.#leaseLoop = this.#runLeaseLoop();
   }
 
-  /** Jobs that run now, or whose end is being recorded. */
+  /** Number of jobs that are running or being acknowledged. */
   get active(): number {
     return this.#running.size;
   }
@@ -117,8 +124,8 @@ export class JobWorker<Payload = unknown, Result = unknown> {
     this.#stopping.abort();
     this.#onFree();
     const { clock } = this.#options;
-    // While the store is down, the step that leases jobs goes on.
-    await settledWithin(clock, this.#taking, ABORT_MS);
+    // The wait is bounded because a lease request keeps retrying while the store is down.
+    await settledWithin(clock, this.#leaseLoop, ABORT_MS);
     const ended = Promise.all(this.#running.values()).finally(() => this.#presence.close());
     if (await settledWithin(clock, ended, drainMs)) return;
     this.#aborted ??= this.#abort(ended);
@@ -134,7 +141,7 @@ export class JobWorker<Payload = unknown, Result = unknown> {
     await settledWithin(clock, Promise.all(released), ABORT_MS);
   }
 
-  async #take(): Promise<void> {
+  async #runLeaseLoop(): Promise<void> {
     const { concurrency, leaseMs, onError } = this.#options;
     const { signal } = this.#stopping;
     const feed = this.#queue.feed();
@@ -147,7 +154,7 @@ export class JobWorker<Payload = unknown, Result = unknown> {
       try {
         const jobs = await feed.next(max, integer('leaseMs', leaseMs, 1, LEASE_MS_MAX), signal);
         if (signal.aborted) await Promise.all(jobs.map((job) => this.#queue.release(job)));
-        else for (const job of jobs) this.#begin(job);
+        else for (const job of jobs) this.#startAttempt(job);
       } catch (error) {
         onError(error, null);
         if (!signal.aborted) await pause(this.#options.clock, PAUSE_MS);
@@ -156,7 +163,7 @@ export class JobWorker<Payload = unknown, Result = unknown> {
     feed.close();
   }
 
-  #begin(job: Job<Payload>): void {
+  #startAttempt(job: Job<Payload>): void {
     this.#busy += 1;
     this.#presence.took(job.id, Number.POSITIVE_INFINITY);
     const attempt = new Attempt(this.#queue, job, this.#options);

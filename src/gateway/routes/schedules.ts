@@ -1,7 +1,7 @@
 // Routes for cron and interval schedules. The nodes run them, so no client has to stay connected.
 
 import { z } from 'zod';
-import { keptPlan, nextOf } from '../../client/jobs/schedule.js';
+import { nextRunAt, serverSidePlan } from '../../client/jobs/schedule.js';
 import type { ListedSlot } from '../../client/jobs/slots.js';
 import { HttpError } from '../../platform/http.js';
 import { jsonText } from '../../service/response.js';
@@ -30,7 +30,7 @@ const schedule = newJob.omit({ delay_ms: true, idempotency_key: true }).extend({
 function scheduleText(slot: ListedSlot, now: number): string {
   const { name, plan, last } = slot;
   const { cron, timeZone: time_zone, everyMs: every_ms, missed, job } = plan;
-  const times = { cron, time_zone, every_ms, missed, last_at: last, next_at: nextOf(slot, now) };
+  const times = { cron, time_zone, every_ms, missed, last_at: last, next_at: nextRunAt(slot, now) };
   if (job === undefined) return JSON.stringify({ name, ...times } satisfies Schedule);
   const { payloadText, attempts: max_retries, keepResult: keep_result, ...more } = job;
   const fields = JSON.stringify({ name, ...times, ...more, max_retries, keep_result });
@@ -71,7 +71,10 @@ export const scheduleRoutes: readonly Route[] = [
       const payloadText = fieldOf(text, 'payload')!;
       const job = { payloadText, headers: headers ?? {}, priority, group, keepResult };
       const times = { cron, timeZone, everyMs, missed };
-      await to.slots.keep(name, keptPlan(name, times, { ...job, attempts: Math.max(1, tries) }));
+      await to.slots.keep(
+        name,
+        serverSidePlan(name, times, { ...job, attempts: Math.max(1, tries) }),
+      );
       return { success: true };
     },
   ),

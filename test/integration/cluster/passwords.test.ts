@@ -5,7 +5,7 @@ import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'nod
 import { join } from 'node:path';
 import { Redis } from 'ioredis';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { problemOfAtlas } from '../../../src/cli/probe.js';
+import { probeStore } from '../../../src/cli/probe.js';
 import { Cluster } from '../../harness/cluster.js';
 import { type Daemon, startAlone } from '../../harness/daemon.js';
 import { ask } from '../../harness/resp-client.js';
@@ -55,7 +55,7 @@ function filesWith(where: string, ...texts: string[]): string[] {
 
 /** What the health check of the container says; null if nothing is wrong. */
 function health({ port }: Daemon): Promise<string | null> {
-  return problemOfAtlas({ host: '127.0.0.1', port, tls: null });
+  return probeStore({ host: '127.0.0.1', port, tls: null });
 }
 
 describe('three members', () => {

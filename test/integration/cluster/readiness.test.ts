@@ -2,7 +2,7 @@
 // serves clients, which takes a majority.
 
 import { afterEach, it } from 'vitest';
-import { problemOfAtlas } from '../../../src/cli/probe.js';
+import { probeStore } from '../../../src/cli/probe.js';
 import { Cluster, freePlaces, peerList } from '../../harness/cluster.js';
 import { Daemon, memberFlags } from '../../harness/daemon.js';
 import { freePorts } from '../../harness/ports.js';
@@ -18,7 +18,7 @@ async function answers({ port }: Daemon, metricsPort: number): Promise<string[]>
   const page = await fetch(`http://127.0.0.1:${metricsPort}/readyz`);
   return [
     await ask(port, 'RAFT.READY'),
-    (await problemOfAtlas({ host: '127.0.0.1', port, tls: null })) ?? 'OK',
+    (await probeStore({ host: '127.0.0.1', port, tls: null })) ?? 'OK',
     page.status === 200 ? 'OK' : await page.text(),
   ];
 }

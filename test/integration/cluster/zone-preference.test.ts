@@ -98,7 +98,7 @@ it('warns about a zone without nodes, and uses another', async () => {
     onWarning: (text) => warnings.push(text),
   });
   await until(() => warnings.length > 0);
-  expect(warnings).toEqual(['No healthy store node in the own zone; using other zones']);
+  expect(warnings).toEqual(['No healthy store node in the local zone; using other zones']);
   expect(await store.command('set', 'b', 0)).toBe('OK');
   store.close();
 });

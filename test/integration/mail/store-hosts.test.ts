@@ -1,7 +1,7 @@
 // Hosts of the store that DNS names. The server is one of the test.
 
 import { afterEach, expect, it } from 'vitest';
-import { hostsOf } from '../../../src/client/connection/store-hosts.js';
+import { resolveSrvHosts } from '../../../src/client/connection/store-hosts.js';
 import { DnsServer } from '../../harness/dns-server.js';
 
 let dns: DnsServer | null = null;
@@ -22,7 +22,7 @@ it('the server that names the hosts also tells their addresses', async () => {
     'one.node.consul': { addresses: ['10.0.0.1'] },
     'two.node.consul': { addresses: ['10.0.0.2', 'fd00::2'] },
   });
-  expect(await hostsOf('valkey.service.consul', [dns.address])).toEqual([
+  expect(await resolveSrvHosts('valkey.service.consul', [dns.address])).toEqual([
     { host: '10.0.0.1', port: 6379, name: 'one.node.consul' },
     { host: '10.0.0.2', port: 6380, name: 'two.node.consul' },
     { host: 'fd00::2', port: 6380, name: 'two.node.consul' },

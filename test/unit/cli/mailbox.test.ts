@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { createTransport } from 'nodemailer';
 import { afterAll, expect, it } from 'vitest';
 import { openMailbox } from '../../../src/cli/mailbox.js';
-import { askSmtp } from '../../../src/cli/probe.js';
+import { probeSmtp } from '../../../src/cli/probe.js';
 
 const directory = mkdtempSync(join(tmpdir(), 'helios-mailbox-'));
 afterAll(() => rmSync(directory, { recursive: true }));
@@ -16,7 +16,7 @@ it('stores each message with its envelope in one file', async () => {
   const mailbox = await openMailbox({ host: '127.0.0.1', port: 0, directory }, (file) => {
     files.push(file);
   });
-  expect(await askSmtp('127.0.0.1', mailbox.port)).toBe(true);
+  expect(await probeSmtp('127.0.0.1', mailbox.port)).toBe(true);
   const client = createTransport({ host: '127.0.0.1', port: mailbox.port, ignoreTLS: true });
   await client.sendMail({ from: 'a@x.org', to: ['b@x.org', 'c@x.org'], subject: 's', text: 'hi' });
   client.close();
@@ -26,5 +26,5 @@ it('stores each message with its envelope in one file', async () => {
   expect(text).toMatch(/^X-Envelope-From: <a@x.org>\r\nX-Envelope-To: <b@x.org>\r\n/);
   expect(text).toContain('Subject: s\r\n');
   expect(text).toContain('hi');
-  expect(await askSmtp('127.0.0.1', mailbox.port)).toBe(false);
+  expect(await probeSmtp('127.0.0.1', mailbox.port)).toBe(false);
 });

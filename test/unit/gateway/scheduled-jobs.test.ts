@@ -4,7 +4,7 @@ import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { beforeEach, expect, test } from 'vitest';
 import { JobQueue } from '../../../src/client/jobs/queue.js';
-import { keptPlan } from '../../../src/client/jobs/schedule.js';
+import { serverSidePlan } from '../../../src/client/jobs/schedule.js';
 import { ScheduledJobs } from '../../../src/gateway/scheduled-jobs.js';
 import { silentLogger } from '../../../src/observe/logger.js';
 import { MemoryJobStore } from '../../../src/testing/memory-store.js';
@@ -31,7 +31,7 @@ beforeEach(() => {
 
 function keep(name: string, cron: string, payload = name): Promise<void> {
   const job = { ...JOB, payloadText: JSON.stringify(payload) };
-  return queue.slots.keep(name, keptPlan(name, { cron, timeZone: 'Europe/Berlin' }, job));
+  return queue.slots.keep(name, serverSidePlan(name, { cron, timeZone: 'Europe/Berlin' }, job));
 }
 
 function liveBytes(): number {

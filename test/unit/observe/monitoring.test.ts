@@ -3,7 +3,7 @@
 
 import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
-import { NOBODY } from '../../../src/client/coordination/view.js';
+import { EMPTY_VIEW } from '../../../src/client/coordination/view.js';
 import { PolicyMetrics } from '../../../src/mail/policy/metrics.js';
 import { ProxyMetrics } from '../../../src/mail/proxy/metrics.js';
 import { addCapacityMetrics } from '../../../src/mail/status/capacity-metrics.js';
@@ -24,7 +24,7 @@ function mail(): Promise<string> {
     depth: () => Promise.reject(new Error('not connected')),
   });
   addCapacityMetrics(metrics.registry, () => ({ bytes: 0, maxBytes: 0, refusal: '' }));
-  addClusterMetrics(metrics.registry, () => NOBODY);
+  addClusterMetrics(metrics.registry, () => EMPTY_VIEW);
   return metricsText(metrics.registry);
 }
 

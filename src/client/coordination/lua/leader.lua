@@ -1,4 +1,4 @@
---- Names of the keys, and who leads.
+--- Names the keys and reads the leader record.
 local NODES, LEADER, CONFIG, WANTED, CLOCK = unpack(KEYS)
 own(NODES, 'hash')
 own(LEADER, 'string')

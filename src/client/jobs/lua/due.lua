@@ -1,5 +1,5 @@
---- The part of lease.lua for what has waited for its time: leases that have expired, delayed jobs,
---- and groups that were held.
+--- The timers of lease.lua: expires leases, promotes delayed jobs that are due,
+--- and rechecks throttled groups.
 --- include ready leaving giving-back
 local function expire(id)
   local text = call('HGET', STATE, id)

@@ -1,16 +1,15 @@
---- Tells others about a job: those who listen to events or wait for its result, and the job that
---- waits for it. `links` has
+--- Notifies event subscribers, callers awaiting a result, and parent jobs.
+--- The `links` hash contains:
 ---
----   <id>     -> `<ms> <part> <parent>`: for how long its result is kept, 0 for not at all; and the
----               job that waits for it, '' for none, which gets the result as its part. With a `?`
----               after the part, the parent goes on if this job dies
----   ` <id>`  -> the number of jobs that this one still waits for. It is held until then
+---   <id>     -> `<ms> <part> <parent>`: the result's TTL (0 if not kept), and the parent job
+---               ('' for none) with the part that receives the result. A `?` after the part
+---               means that the parent runs even if this job is dead-lettered
+---   ` <id>`  -> the number of unfinished children. The job is held until this reaches 0
 ---
---- Other jobs have nothing there, and cost nothing here while nobody listens. Results are JSON
---- after a `+`, or after a `!` why there is none. Progress is JSON after a `~`.
+--- Other jobs have no entry, and cost nothing without subscribers. A result is `+<JSON>`,
+--- a missing result is `!<reason>`, and progress is `~<JSON>`.
 ---
---- Call tell() after something has happened to a job. `text`: its result, its progress, or why it
---- has failed or died.
+--- Call tell() after each job event. `text` is the result, progress or failure reason.
 local listened, isTold
 local function tell(kind, id, text, isAwaited)
   local LINKS, EVENTS = keyOf('links'), keyOf('events')

@@ -1,4 +1,4 @@
---- Where a job goes whose lease has ended without success. Without a delay it is dead.
+--- Requeues a job after an unsuccessful lease. A nil delay dead-letters the job.
 local function giveBack(id, job, delay, hasFailed)
   job.place = (not delay or job.tries >= job.attempts) and 'd' or 'w'
   if job.place == 'd' then

@@ -1,4 +1,4 @@
---- Taking jobs from where they are: leave() for each, then settle().
+--- Removes jobs from their indexes: call leave() for each job, then settle().
 local ended, shortened = { [''] = 0 }, {}
 -- The first of a group's jobs decides about its turn.
 local function lineUp(group)

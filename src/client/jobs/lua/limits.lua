@@ -1,5 +1,5 @@
 --- Limits: `<concurrency> <capacity> <refill per second>`, each a number or `-`. The scope '' is
---- the queue, ' enqueue' what is added to it, ' group' each group without limits of its own.
+--- the queue, ' enqueue' its enqueue rate, and ' group' the default for each group.
 local spending = {}
 -- How many of count more jobs the limits allow, and when to look again if that is not enough.
 local function room(scope, limit, active, count)

@@ -1,4 +1,4 @@
---- Puts jobs back to where `state` and `tokens` say that they are. ARGV ids.
+--- Rebuilds the index entries of jobs from `state` and `tokens`. ARGV: job ids.
 --- include step clock state ready
 if call('EXISTS', TOKENS) == 0 then call('DEL', ACTIVE) end
 for at = 2, #ARGV do

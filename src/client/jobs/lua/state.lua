@@ -1,11 +1,11 @@
---- A job in `state`, all in one line:
---- `<place><token> <group> <position> <tries> <attempts> <size> <parts> <reason>`. Its data are in
---- the next line, unless they have a key of their own.
+--- A job's record in `state` is one line:
+--- `<place><token> <group> <position> <tries> <attempts> <size> <parts> <reason>`. Its data is on
+--- the next line, unless the data has its own key.
 ---
 --- Places are w (waiting: ready or delayed) and d (dead). A job that is in `tokens` is leased; its
---- state stays as it was, so that a lease writes little. Former versions wrote l. The token is that
---- of the last lease that has expired, so that a late acknowledgement counts if nobody else has
---- leased the job; 0 if its holder gave it back. A position is 9 minus the priority, and a sequence
+--- record is left unchanged to save writes. Older versions wrote l. The token belongs to the
+--- last expired lease, so that a late ack succeeds if no other worker has leased the job since.
+--- It is 0 after a nack or release. A position is 9 minus the priority, followed by a sequence
 --- number of 14 digits. It is also the rank of the job's group.
 local function parse(text)
   local place, token, group, position, tries, attempts, sizes, reason, data =

@@ -2,7 +2,7 @@
 
 import { afterAll, beforeAll, beforeEach, describe, expect, it, vi } from 'vitest';
 import type { Job, NewJob } from '../../../../src/client/jobs/job.js';
-import { EnqueueLimited, JobQueue, type LeaseOptions } from '../../../../src/client/jobs/queue.js';
+import { EnqueueLimitedError, JobQueue, type LeaseOptions } from '../../../../src/client/jobs/queue.js';
 import { SERVERS, type TestServer, type TestStore } from './test-store.js';
 
 const START = 1_800_000_000_000;
@@ -357,7 +357,7 @@ describe.each(SERVERS)('a queue on %s', (_, start) => {
     const results = await Promise.allSettled([1, 2, 3, 4, 5, 6].map((n) => add(n)));
     expect(results.filter(({ status }) => status === 'fulfilled')).toHaveLength(4);
     const refused = results[5] as PromiseRejectedResult;
-    expect(refused.reason).toBeInstanceOf(EnqueueLimited);
+    expect(refused.reason).toBeInstanceOf(EnqueueLimitedError);
     expect(refused.reason).toMatchObject({ code: 'E_JOB_LIMIT', retryAfterMs: 100 });
     expect(await queue.admin.stats()).toMatchObject({ refused: 2, totals: { refused: 2 } });
     await pass(600_000);

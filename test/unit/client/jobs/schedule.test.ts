@@ -85,7 +85,7 @@ describe('schedules', () => {
   });
 
   it.each([
-    [{}, 'a schedule has either cron or everyMs'],
+    [{}, 'a schedule needs either cron or everyMs'],
     [{ cron: '61 * * * *' }, 'cron "61 * * * *": '],
     [{ cron: '* * * * *', timeZone: 'Europe/Berln' }, '"Europe/Berln" is not a time zone'],
     [{ everyMs: 5 }, 'everyMs is 5; expected a number from 100 on'],
