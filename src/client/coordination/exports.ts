@@ -17,7 +17,8 @@ export {
   type Consistency,
   type SharedSetOptions,
   type SharedState,
-  TooFewCopiesError, TooFewCopiesError as TooFewCopies,
+  TooFewCopiesError,
+  TooFewCopiesError as TooFewCopies,
   type WatchOptions,
   type WriteFailedEvent,
 } from './shared-state.js';

@@ -34,27 +34,6 @@ interface AttemptOptions<Payload> {
 
 type Outcome<Result> = { readonly result: Result | typeof LEFT } | { readonly error: unknown };
 
-/** Calls a handler. Reading `aborting.signal` is what creates the signal. */
-export type HandlerCall<Payload, Result> = (
-  job: Job<Payload>,
-  aborting: AbortController,
-) => ReturnType<Handler<Payload, Result>>;
-
-/** `length` would not do: it ignores default values, rest parameters and `arguments`. */
-const ARROW_WITHOUT_SIGNAL = /^(?:async\s*)?(?:\w+|\(\w*\)|\(\{[\w\s,:]*\}\))\s*=>/;
-
-/**
- * Creating an AbortSignal adds half to the CPU time of a short job, so none is created per job for
- * an arrow function that has no way to receive it.
- */
-export function callOf<Payload, Result>(
-  handler: Handler<Payload, Result>,
-): HandlerCall<Payload, Result> {
-  if (!ARROW_WITHOUT_SIGNAL.test(String(handler))) return (job, { signal }) => handler(job, signal);
-  const unused = new AbortController().signal;
-  return (job) => handler(job, unused);
-}
-
 export class Attempt<Payload, Result> {
   readonly #queue: JobQueue<Payload, Result>;
   readonly #job: Job<Payload>;
@@ -82,7 +61,7 @@ export class Attempt<Payload, Result> {
   }
 
   /** Calls `onFree` as soon as the worker can take another job. */
-  async run(handler: HandlerCall<Payload, Result>, onFree: () => void): Promise<void> {
+  async run(handler: Handler<Payload, Result>, onFree: () => void): Promise<void> {
     const { clock, leaseMs, timeLimitMs, onError } = this.#options;
     this.#queue.openLeases.add(this.#job);
     this.#timers.push(clock.every(leaseMs / 3, () => void this.#extend()));
@@ -125,9 +104,9 @@ export class Attempt<Payload, Result> {
     for (const timer of this.#timers) timer.cancel();
   }
 
-  async #handle(handler: HandlerCall<Payload, Result>): Promise<Outcome<Result>> {
+  async #handle(handler: Handler<Payload, Result>): Promise<Outcome<Result>> {
     try {
-      return { result: await handler(this.#job, this.#aborting) };
+      return { result: await handler(this.#job, this.#aborting.signal) };
     } catch (error) {
       return { error };
     }

@@ -4,7 +4,13 @@ export type { JobChanges } from './change.js';
 export type { JobEvent, JobEventName, JobEvents } from './events.js';
 export type { Job, Lease, NewJob } from './job.js';
 export { JsonText } from './json-text.js';
-export { EnqueueLimitedError, EnqueueLimitedError as EnqueueLimited, type Failure, JobQueue, type QueueOptions } from './queue.js';
+export {
+  EnqueueLimitedError,
+  EnqueueLimitedError as EnqueueLimited,
+  type Failure,
+  JobQueue,
+  type QueueOptions,
+} from './queue.js';
 export type { Limits } from './queue-admin.js';
 export type { JobInfo, QueueStats } from './queue-view.js';
 export { NoResultError, NoResultError as NoResult, type ResultOptions } from './results.js';

@@ -14,7 +14,7 @@ import {
 import type { Clock } from '../../platform/clock.js';
 import { pause, settledWithin } from '../../platform/deadline.js';
 import { systemProcess } from '../../platform/process.js';
-import { ABORT_MS, Attempt, callOf, type Handler, type HandlerCall } from './attempt.js';
+import { ABORT_MS, Attempt, type Handler } from './attempt.js';
 import { integer, type Job } from './job.js';
 import type { Presence } from './presence.js';
 import { type JobQueue, LEASE_MS_MAX } from './queue.js';
@@ -73,7 +73,7 @@ const PAUSE_MS = 500;
 
 export class JobWorker<Payload = unknown, Result = unknown> {
   readonly #queue: JobQueue<Payload, Result>;
-  readonly #handler: HandlerCall<Payload, Result>;
+  readonly #handler: Handler<Payload, Result>;
   readonly #options: WorkerOptions<Payload>;
   readonly #running = new Map<Attempt<Payload, Result>, Promise<void>>();
   readonly #stopping = new AbortController();
@@ -100,7 +100,7 @@ export class JobWorker<Payload = unknown, Result = unknown> {
     options: Partial<WorkerOptions<Payload>> = {},
   ) {
     this.#queue = queue;
-    this.#handler = callOf(handler);
+    this.#handler = handler;
     const given = checkOptions<WorkerOptions<Payload>>('E_JOB', options, KINDS);
     const { leaseMs } = { ...DEFAULTS, ...given };
     const { clock } = queue;

@@ -2,7 +2,11 @@
 
 import { afterAll, beforeAll, beforeEach, describe, expect, it, vi } from 'vitest';
 import type { Job, NewJob } from '../../../../src/client/jobs/job.js';
-import { EnqueueLimitedError, JobQueue, type LeaseOptions } from '../../../../src/client/jobs/queue.js';
+import {
+  EnqueueLimitedError,
+  JobQueue,
+  type LeaseOptions,
+} from '../../../../src/client/jobs/queue.js';
 import { SERVERS, type TestServer, type TestStore } from './test-store.js';
 
 const START = 1_800_000_000_000;
