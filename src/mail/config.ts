@@ -1,5 +1,5 @@
-// The configuration of one SMTP node, from its command line, variables and YAML file, and what must
-// hold between its settings.
+// Loads an SMTP node's configuration from flags, environment variables and YAML, and validates
+// combinations of settings.
 
 import { discoverySecretProblem } from '../client/connection/store-url.js';
 import { InvalidValue } from '../config/problem.js';
@@ -44,7 +44,7 @@ function finish(sources: Sources<MailSettings>, machineName: string): Mail {
   return sources.finish(RULES, derivedFor(machineName));
 }
 
-/** The same for settings that a program gives, in the form of the YAML file. */
+/** Loads the configuration from an object with the structure of the YAML file. */
 export function mailConfigFrom(settings: object, machineName: string): Mail {
   const sources = new Sources(MAIL);
   sources.readText(
@@ -54,12 +54,12 @@ export function mailConfigFrom(settings: object, machineName: string): Mail {
   return finish(sources, machineName);
 }
 
-/** JSON would leave these out, or refuse them without a name. */
+/** Stringifies values that JSON would drop or throw on, so that the error names the setting. */
 function textIfOdd(value: unknown): unknown {
   return ['bigint', 'function', 'symbol'].includes(typeof value) ? String(value) : value;
 }
 
-/** `[smtp.isp.example]:587`, as relayhost of Postfix has it, sets next_hop.port too. */
+/** A Postfix-style relayhost such as `[smtp.isp.example]:587` also sets next_hop.port. */
 function takeNextHopPort(sources: Sources<MailSettings>): void {
   const { nextHopHost, nextHopPort } = mailSettings;
   const given = sources.givenTo(nextHopHost);
@@ -79,7 +79,7 @@ function derivedFor(machineName: string): Derived<MailSettings> {
   };
 }
 
-/** Of the settings that all programs for mail have. */
+/** Validation rules common to all mail programs. */
 export const STORE_RULES = [
   ...together('storeCert', 'storeKey'),
   rule(['storeUrl', 'storeCluster', 'storeCa'], storeFits),
@@ -89,7 +89,7 @@ export const STORE_RULES = [
   }),
 ];
 
-/** Of the settings that helios-proxy has too. */
+/** Validation rules shared with helios-proxy. */
 export const SHARED_RULES = [
   ...together('tlsCert', 'tlsKey'),
   ...STORE_RULES,
@@ -97,7 +97,7 @@ export const SHARED_RULES = [
   rule(['smtpPorts', 'tlsCert'], portsHaveTls),
 ];
 
-/** Of those that helios-policy has too. */
+/** The validation rule shared with helios-policy. */
 export const LIMIT_RULE = rule(['limits'], limitsDiffer);
 
 const RULES: readonly Rule<MailSettings>[] = [

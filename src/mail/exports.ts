@@ -1,5 +1,5 @@
-// What `import ... from 'helios-atlas/smtp'` gives: it makes an SMTP server of your own one of the
-// SMTP nodes, which share limits, relay rules, sessions and a queue over Helios, Valkey or Redis.
+// The `helios-atlas/smtp` entry point. It lets a custom SMTP server share limits, relay rules,
+// sessions and the queue with other mail nodes, over Helios, Valkey or Redis.
 
 export type { Counted, LimitRow } from './limits/limit.js';
 export type { Taken } from './limits/limits.js';

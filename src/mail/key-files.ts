@@ -1,4 +1,4 @@
-// The files that the settings name: certificates and keys in PEM, recipients, and whitelists.
+// Reads the files that settings refer to: certificates, keys, recipients and allowlists.
 
 import { createPrivateKey, type KeyObject } from 'node:crypto';
 import { readFileSync } from 'node:fs';
@@ -15,7 +15,7 @@ import { type MailConfig, mailSettings } from './settings.js';
 type StoreFile = 'storeCa' | 'storeCert' | 'storeKey';
 type FileName = 'tlsCert' | 'tlsKey' | StoreFile;
 
-/** All of them. Throws ConfigError. */
+/** Reads every configured file. Like the functions below, it throws ConfigError. */
 export function readFiles(config: MailConfig) {
   return {
     ...readKeyFiles(config),
@@ -26,7 +26,6 @@ export function readFiles(config: MailConfig) {
   };
 }
 
-/** Throws ConfigError. */
 function readRecipients({ recipientFile: path }: MailConfig): FileContents | null {
   try {
     return path === null ? null : readRecipientFile(path);
@@ -36,7 +35,6 @@ function readRecipients({ recipientFile: path }: MailConfig): FileContents | nul
   }
 }
 
-/** Throws ConfigError. */
 export function readKeyFiles(config: Pick<MailConfig, FileName | 'storeVerify'>): {
   tls: { cert: string; key: string } | null;
   storeTls: StoreTls;
@@ -48,7 +46,6 @@ export function readKeyFiles(config: Pick<MailConfig, FileName | 'storeVerify'>)
   return { tls, storeTls: readStoreFiles(config) };
 }
 
-/** Throws ConfigError. */
 export function readStoreFiles(config: Pick<MailConfig, StoreFile | 'storeVerify'>): StoreTls {
   const ca = read(config.storeCa, 'storeCa');
   const cert = read(config.storeCert, 'storeCert');
@@ -61,7 +58,6 @@ function read(path: string | null, name: FileName): string | undefined {
   return path === null ? undefined : readText(path, mailSettings[name].path);
 }
 
-/** The authorities that may certify next hops. Throws ConfigError. */
 function readNextHopCa({ nextHopCa: path }: MailConfig): string | undefined {
   if (path === null) return undefined;
   const setting = mailSettings.nextHopCa.path;
@@ -70,7 +66,6 @@ function readNextHopCa({ nextHopCa: path }: MailConfig): string | undefined {
   return ca;
 }
 
-/** Throws ConfigError. */
 export function readDkimKeys({ dkimKeys }: MailConfig): DkimKey[] {
   const { path } = mailSettings.dkimKeys;
   return dkimKeys.map(({ domain, selector, file }) => {

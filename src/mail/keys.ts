@@ -3,9 +3,9 @@
 //
 //   <ns>session:<id>       hash
 //   <ns>sessions           zset id -> expiry in ms
-//   <ns>{cluster}:...      cluster/scripts.ts
+// <ns>{cluster}:...      cluster membership (client/coordination)
 //   <ns>policy:{cluster}:...  the same for policy servers of Postfix
-//   <ns>mta-sts:<domain>   string, the policy of a domain (deliver/mta-sts.ts)
+// <ns>mta-sts:<domain>   string, a domain's cached MTA-STS policy
 //   <ns>recipient:<address>  string, a cached result of recipient verification
 //   <ns>proxy-key          string, the key of the connections between proxies and nodes
 //   <ns>removed            list, ids of deleted messages for the mail log
@@ -14,8 +14,8 @@
 import type { Store } from '../client/connection/store.js';
 
 /**
- * What the keys of limits begin with. All limits of an event are one step, so a store with several
- * groups of nodes needs them in one slot.
+ * The key prefix of limits. One script checks all limits of an event, so on a sharded store their
+ * keys need a common hash tag.
  */
 export function limitPrefix(ratePrefix: string, { isCluster }: Pick<Store, 'isCluster'>): string {
   return isCluster ? `${ratePrefix}{l}:` : ratePrefix;

@@ -1,10 +1,10 @@
-// What the line-based files of operators have in common: comments, any line ending, and warnings
-// that give the line number.
+// Reads line-based configuration files: strips comments, accepts any line ending, and formats
+// warnings with line numbers.
 
 import { linesOf } from '../base/text-encoding.js';
 
 export interface ListLine {
-  /** From 1. */
+  /** The 1-based line number. */
   readonly number: number;
   /** Trimmed, without its comment, and never empty. */
   readonly text: string;

@@ -1,18 +1,18 @@
-// The settings of SharedMail for editors and compilers. The members of the interface follow from
-// settings.ts: `npx vitest run test/unit/config -u` writes them.
+// The type of SharedMail's settings. `npx vitest run test/unit/config -u` generates the members of
+// the interface from settings.ts.
 
 import type { DeliveryRows } from './deliver/setting-rows.js';
 import type { LimitRow, Word } from './limits/limit.js';
 
-/** With a unit, as in `1h30m`. */
+/** A duration with units, such as `1h30m`. */
 type Duration = string | 0;
-/** One, or several. */
+/** A single value or a list. */
 type Texts = string | readonly (string | number)[];
-/** Each is an object, or one text with its values. */
+/** Each item is an object, or a string in command-line syntax. */
 type Items<K extends string> = string | readonly (string | number | Item<K>)[];
 type Item<K extends string> = { readonly [N in K]: string | number };
 
-/** As in the YAML file of helios-smtp. */
+/** The settings of helios-smtp, structured like its YAML file. */
 export interface SharedMailSettings {
   /** Name of this node. Default: <host name> */
   readonly node_id?: string | undefined;

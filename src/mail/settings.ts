@@ -1,5 +1,5 @@
-// Every setting of the SMTP node. A new one is one row here; config/setting.ts says what follows
-// from it.
+// The settings of the SMTP node, one row each. config/setting.ts derives flags, environment
+// variables and YAML keys from the rows.
 
 import { isIP } from 'node:net';
 import { parseStoreUrl, type StoreAddress } from '../client/connection/store-url.js';
@@ -46,7 +46,7 @@ const storeUrl: Kind<StoreAddress> = kind('url', '', (value) => {
 
 const port = integer(0, 65_535);
 const file = optional(text('path', 'the path of a PEM file'));
-/** The types that Postfix has for tables whose source is a text. */
+/** Postfix table types that are built from a text file. */
 const TEXT_TABLE = /^(?:hash|btree|lmdb|cdb|dbm|texthash):/;
 const tableFile = kind('path', 'the path of a text file', (value) => {
   const path = value.replace(TEXT_TABLE, '');

@@ -1,6 +1,4 @@
-// An SMTP server of your own, made with smtp-server, that is one of the SMTP nodes: it shares
-// limits, sessions and the queue with them through a store, has the relay rules of helios-smtp, and
-// gets clients from helios-proxy.
+// The library that embeds a mail node in a program with its own smtp-server instance.
 
 import { isIP } from 'node:net';
 import type { SMTPServer } from 'smtp-server';
@@ -28,11 +26,10 @@ export class SharedMail {
   readonly #hasHttp: boolean;
 
   /**
-   * `settings` are those of helios-smtp, in the form of its YAML file:
+   * Connects to the store in the background.
    *
-   *     { store: { url: 'valkey://10.0.0.1:6379' }, smtp: { relay_domains: ['example.org'] } }
-   *
-   * Throws an error with the code E_CONFIG that names all wrong settings.
+   * @param settings The settings of helios-smtp, structured like its YAML file.
+   * @throws An error with the code `E_CONFIG` that lists every invalid setting.
    */
   constructor(settings: SharedMailSettings = {}) {
     const { values: config, origins, notes } = mailConfigFrom(settings, systemProcess.hostname);
@@ -52,70 +49,71 @@ export class SharedMail {
   }
 
   /**
-   * For `new SMTPServer()`. A callback of your own can do more and then call the one that is here;
-   * `onClose` must always be called.
+   * Options for `new SMTPServer()`. To add your own checks, wrap a callback and delegate to the
+   * original. Always call the original `onClose`.
    */
   get serverOptions(): ServerOptions {
     return {
       ...this.#node.service.callbacks.optionsFor('relay'),
-      // MailServer does this by itself. The library would put a second code before ours.
+      // Unlike MailServer, a plain SMTPServer would prepend a second enhanced status code.
       lenientAddressParsing: true,
       hideENHANCEDSTATUSCODES: true,
     };
   }
 
   /**
-   * Makes the server an SMTP node like any other. It listens at `smtp.host` and `smtp.port`, unless
-   * it listens already, and closes for maintenance. If `metrics.port` is set, the HTTP listener is
-   * there. Mail in the queue is delivered, at most `queue.concurrency` messages at once. If the
-   * store cannot be reached within `store.command_timeout`, it resolves too: clients get 451 until
-   * the store is there. Rejects with E_LISTEN if a port cannot be used.
+   * Joins the cluster and starts delivering queued mail. The server listens on `smtp.host` and
+   * `smtp.port` unless it is already listening. The HTTP listener opens only if `metrics.port` is
+   * set. If the store is unavailable, the node starts anyway and replies 451 until it is back.
    *
-   * Without `server` it only delivers mail, and the other nodes do not hear of this one. Then call
-   * it before the server listens.
+   * @param server Omit it to deliver mail without joining the node registry. In that case, call
+   * start() before your server listens.
+   * @throws An error with the code `E_LISTEN` if a port cannot be bound.
    */
   start(server?: SMTPServer): Promise<void> {
     return server === undefined ? this.#node.deliver() : this.#node.serve(server, this.#hasHttp);
   }
 
   /**
-   * Lets clients finish their messages, or go on at another node if they came through helios-proxy.
-   * Gives messages that are not delivered within `smtp.drain_timeout` back to the queue, waits up
-   * to `next_hop.drain_timeout` for servers that have one and have not answered, and leaves the
-   * store.
+   * Shuts down gracefully and disconnects from the store. Transactions and deliveries get
+   * `smtp.drain_timeout` to finish, and proxied sessions fail over. Deliveries that only await
+   * their final reply get `next_hop.drain_timeout` in addition. Undelivered mail stays queued.
    */
   stop(): Promise<void> {
     return this.#node.stop();
   }
 
-  /** All SMTP nodes: who is there and who leads, with locks and shared values. */
+  /** The cluster of SMTP nodes: membership, leader election, locks and shared values. */
   get cluster(): Omit<Cluster, 'join' | 'announce' | 'leave'> {
     return this.#node.cluster;
   }
 
-  /** For queues of jobs of your own. */
+  /** The store connection, which your own job queues can reuse. */
   get store(): JobStore {
     return this.#node.service.store;
   }
 
-  /** `maintenance` when the server takes no mail and has given its work to the other nodes. */
+  /** The node's state: `active` in service, then `draining` and `maintenance` after want(). */
   get state(): NodeState {
     return this.#node.state;
   }
 
   /**
-   * Takes the server out of service, or puts it back. It stays so, also after a restart. Resolves
-   * when the state is reached. Rejects if the store cannot be reached.
+   * Enters or leaves maintenance. The state persists across restarts. Resolves when the transition
+   * is complete, and rejects if the store is unavailable.
    */
   want(state: WantedState): Promise<void> {
     return this.#node.want(state);
   }
 
   /**
-   * Counts `amount` (from 1; bytes for `bytes`) towards all limits for `of`, for events that the
-   * callbacks do not know. Nothing is counted if a limit refuses it. Rejects only for wrong
-   * arguments, with a TypeError: without the store each limit does what its `when_store_is_away`
-   * says.
+   * Charges an event that did not pass through the SMTP callbacks to all matching limits, or to
+   * none if one is exceeded. During a store outage, each limit follows `when_store_is_away`.
+   *
+   * @param amount A positive integer; the size for `bytes`. Default: 1
+   * @throws TypeError if an argument is invalid.
+   * @example
+   * const { refusal } = await mail.take('messages', { client: '192.0.2.1', user: 'ann' });
    */
   async take(of: Counted, caller: Caller, amount = 1): Promise<Taken> {
     if (!COUNTED.includes(of)) {
@@ -133,8 +131,10 @@ export class SharedMail {
   }
 
   /**
-   * Why the relay rules refuse a recipient, or null. `client` is an IP address; `user` is empty
-   * without a login.
+   * Checks the relay rules. Returns the rejection, or null if the recipient is allowed.
+   *
+   * @param client The client's IP address.
+   * @param user The authenticated user, or an empty string.
    */
   relayRefusal(client: string, user: string, recipient: string): SmtpReply | null {
     return this.#node.service.relay.refusal(client, user, recipient);
@@ -145,7 +145,7 @@ export class SharedMail {
     return this.#node.service.sessions.list();
   }
 
-  /** How many messages wait, are being delivered, and have failed. Rejects like `sessions`. */
+  /** Counts the messages in the shared queue. Rejects if the store cannot be reached. */
   queueDepth(): Promise<QueueDepth> {
     return this.#node.service.queue.depth();
   }

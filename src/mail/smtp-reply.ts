@@ -1,8 +1,11 @@
 // SMTP replies and their enhanced status codes (RFC 3463).
 
 /**
- * A refusal that is sent to the client. The text starts with the enhanced code, which smtp-server
- * would otherwise derive from the reply code.
+ * An SMTP rejection, to pass to an smtp-server callback. Start the text with an enhanced status
+ * code; otherwise smtp-server derives one from the reply code.
+ *
+ * @example
+ * callback(new SmtpReply(550, '5.7.1 Sender blocked'));
  */
 export class SmtpReply extends Error {
   override readonly name = 'SmtpReply';
@@ -15,8 +18,8 @@ export class SmtpReply extends Error {
 }
 
 /**
- * The enhanced code at the beginning of a reason, which may be a reply, or the most general one for
- * `code`, also if the reply contradicts itself; 0: no reply.
+ * Extracts the enhanced status code from `text`. Falls back to a generic one if it is missing or
+ * contradicts `code`. A `code` of 0 means that there was no reply.
  */
 export function enhancedCode(code: number, text: string): string {
   const [, enhanced] = /^(?:\d{3}[ -])?([245]\.\d{1,3}\.\d{1,3})(?: |$)/.exec(text) ?? [];

@@ -5,7 +5,7 @@ import { InvalidValue, shown } from '../../config/problem.js';
 import { parseDomainEntry } from './domains.js';
 import { isInNetworks, type Network, parseNetwork } from './networks.js';
 
-/** A network, or a domain in lower case and ASCII with all below it. */
+/** A network, or a lower-case ASCII domain that also matches its subdomains. */
 export type Listed = Network | string;
 
 const DOMAIN = /^(?=.*[a-z])[a-z0-9-]+(?:\.[a-z0-9-]+)*$/i;

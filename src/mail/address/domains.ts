@@ -1,4 +1,4 @@
-// Domains of addresses, and tables that are searched by them.
+// Extracts the domain of an address, and looks domains up in tables.
 
 import { domainToASCII } from 'node:url';
 
@@ -6,8 +6,8 @@ import { domainToASCII } from 'node:url';
 const PLAIN_NAME = /^(?!.*xn--)[a-z0-9.-]+\.[a-z]+$/;
 
 /**
- * The domain of an address in lower case and ASCII, as DNS has it, or an address literal such as
- * `[192.0.2.1]`. Empty if there is none, or if DNS could not have it.
+ * The lower-case ASCII domain of an address, or an address literal such as `[192.0.2.1]`. Empty if
+ * the domain is missing or invalid.
  */
 export function domainOf(address: string): string {
   const at = address.lastIndexOf('@');
@@ -15,7 +15,7 @@ export function domainOf(address: string): string {
   return domain.startsWith('[') || PLAIN_NAME.test(domain) ? domain : domainToASCII(domain);
 }
 
-/** Only an address whose local part is not ASCII needs a server with SMTPUTF8. */
+/** Converts the domain to Punycode if that lets the address be sent without SMTPUTF8. */
 export function asciiDomain(address: string): string {
   const at = address.lastIndexOf('@');
   const domain = address.slice(at + 1);
@@ -27,10 +27,7 @@ export function isAscii(text: string): boolean {
   return /^[ -~]*$/.test(text);
 }
 
-/**
- * The entry for a domain: its own (`example.org`), or that of the nearest domain above it for all
- * that is below (`.example.org`).
- */
+/** Finds the exact entry (`example.org`), or else the nearest parent's (`.example.org`). */
 export function findDomain<T>(table: ReadonlyMap<string, T>, domain: string): T | undefined {
   const own = table.get(domain);
   if (own !== undefined) return own;
@@ -41,10 +38,10 @@ export function findDomain<T>(table: ReadonlyMap<string, T>, domain: string): T 
   return undefined;
 }
 
-/** In URLs these end the domain, or stand for something else, so that the rest would be ignored. */
+/** URL delimiters, at which domainToASCII() would silently truncate or decode the name. */
 const NEVER = /[/\\?#@:%]/;
 
-/** Reads the name of an entry. Null if it is none. */
+/** Normalizes a table key such as `example.org` or `.example.org`. Null if it is invalid. */
 export function parseDomainEntry(text: string): string | null {
   if (NEVER.test(text)) return null;
   const below = text.startsWith('.') ? '.' : '';

@@ -1,17 +1,16 @@
-// Networks in CIDR notation, as mynetworks of Postfix has them: 10.0.0.0/8, 2001:db8::/32 or
-// [2001:db8::]/32. An address without a prefix length is a network of one.
+// Networks in CIDR notation, as in Postfix's mynetworks: 10.0.0.0/8, 2001:db8::/32 or
+// [2001:db8::]/32. An address without a prefix length matches only itself.
 
 import { isIP } from 'node:net';
 import { InvalidValue, shown } from '../../config/problem.js';
 import { canonicalIp } from './ip-address.js';
 
 export interface Network {
-  /** As it was written. */
+  /** The original notation. */
   readonly text: string;
   readonly family: number;
-  /** How many bits of an address differ within the network. */
   readonly hostBits: bigint;
-  /** What remains of each of its addresses without these bits. */
+  /** The network address, shifted right by `hostBits`. */
   readonly prefix: bigint;
 }
 
@@ -30,7 +29,7 @@ function readNetwork(text: string, allowsHostBits: boolean): Network | InvalidVa
   const family = isIP(address);
   if (family === 0) return new InvalidValue(`${shown(text)} is not a network`);
   const bits = family === 4 ? 32 : 128;
-  // IPv4 in the form of IPv6: ::ffff:127.0.0.0/104 is 127.0.0.0/8.
+  // An IPv4-mapped network: ::ffff:127.0.0.0/104 is 127.0.0.0/8.
   const mappedBits = family === 4 && (ipv6 ?? plain ?? '').includes(':') ? 96 : 0;
   const prefixLength = length === undefined ? bits : Number(length) - mappedBits;
   if (prefixLength < 0) return new InvalidValue(`${shown(text)} has a prefix of under 96 bits`);
@@ -66,13 +65,13 @@ function numberOf(ip: string): bigint {
   );
 }
 
-/** Its bytes, or the digits of an IPv6 address, from the last one to the first, as in DNS. */
+/** The octets (IPv4) or nibbles (IPv6) in reverse order, as in reverse DNS names. */
 export function reversedName(ip: string): string {
   if (!ip.includes(':')) return ip.split('.').reverse().join('.');
   return [...numberOf(ip).toString(16).padStart(32, '0')].reverse().join('.');
 }
 
-/** Where each subscriber has a network, so that its addresses are one client. */
+/** Global unicast. Each subscriber owns a whole prefix here, which counts as one client. */
 const GLOBAL_IPV6 = parseNetwork('2000::/3') as Network;
 
 /**

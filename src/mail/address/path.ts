@@ -1,5 +1,5 @@
-// The address in a MAIL or RCPT command, in all forms that Postfix takes from devices and scripts:
-// without brackets or domain, with dots anywhere, or with a dot after the domain.
+// Parses the address of a MAIL or RCPT command. Like Postfix, it accepts sloppy forms: no angle
+// brackets, no domain, misplaced dots in the local part, or a trailing dot.
 
 import { isIP } from 'node:net';
 import { domainToUnicode } from 'node:url';
@@ -7,23 +7,23 @@ import { domainToUnicode } from 'node:url';
 export interface Path {
   /** Empty for `<>`. Without a domain if the client gave none. */
   readonly address: string;
-  /** The parameters behind it. */
+  /** The ESMTP parameters after the address. */
   readonly rest: string;
 }
 
 /** RFC 5321 section 4.5.3.1.3, without the brackets. */
 const ADDRESS_LENGTH_MAX = 254;
 
-/** What is in brackets or a single word; quotes may hold anything. */
+/** An address in angle brackets, or a single word. Quoted strings may contain any character. */
 const PATH = /^\s*(?:<((?:"(?:[^"\\]|\\.)*"|[^">])*)>+|((?:"(?:[^"\\]|\\.)*"|[^\s"<>])+))(?=\s|$)/;
-/** Servers that the message should pass, which are ignored (RFC 5321 appendix C). */
+/** Source routes are accepted and ignored (RFC 5321 appendix C). */
 const SOURCE_ROUTE = /^@[^\s,:@]+(?:,@[^\s,:@]+)*:/;
 const LOCAL_PART = /^(?:"(?:[^"\\]|\\.)*"|[^\s<>@]+)$/;
 const DOMAIN = /^[\w\u0080-\uffff-]+(?:\.[\w\u0080-\uffff-]+)*$/;
-/** They could break a line of the log or make an address look like another one. */
+/** Control and zero-width characters, which could break a log line or disguise an address. */
 const UNSAFE = /[\p{Cc}\u200b\u2060\ufeff]/u;
 
-/** Reads what follows the colon of the command. Null if that is no address. */
+/** Parses the text after `FROM:` or `TO:`. Null if the address is invalid. */
 export function readPath(text: string): Path | null {
   const [found, inBrackets, word = ''] = PATH.exec(text) ?? [];
   if (found === undefined || UNSAFE.test(found)) return null;

@@ -27,7 +27,7 @@ export function isSrs(local: string): boolean {
   return SRS.test(local);
 }
 
-/** The local part with one `+tag` after the other removed: `a+b+c`, `a+b`, `a`. */
+/** The local part with successive `+tag` suffixes removed: `a+b+c`, `a+b`, `a`. */
 export function tagPrefixes(local: string): string[] {
   const prefixes = [local];
   // A From field may hold a text of any length, or a second address after the plus sign.

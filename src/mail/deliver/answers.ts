@@ -1,19 +1,19 @@
-// What the servers of a destination have said about a message, one after the other. One that
-// refuses recipients for now only speaks for itself, so another may be asked to take them.
+// Collects the replies of a destination's servers during one delivery attempt. Recipients that one
+// server defers stay open, so that the next server can be tried.
 
 import { SendError } from './send-error.js';
 import { allRefused, type SendResult } from './sending.js';
 
 export interface SentTo extends SendResult {
-  /** `host:port` or `name[address]:port`, and several with commas. */
+  /** `host:port` or `name[address]:port`; comma-separated if several servers replied. */
   readonly server: string;
 }
 
 export class Answers {
-  /** About recipients that need no other server. */
+  /** Results for accepted and permanently rejected recipients. */
   readonly #final: SentTo[] = [];
   #waiting: readonly string[];
-  /** Why they wait; null before the first answer. */
+  /** The latest result for the deferred recipients; null before the first reply. */
   #last: SentTo | SendError | null = null;
   #isOver = false;
 
@@ -21,7 +21,7 @@ export class Answers {
     this.#waiting = to;
   }
 
-  /** Recipients that another server may take. */
+  /** Recipients to offer to the next server. */
   get open(): readonly string[] {
     return this.#isOver ? [] : this.#waiting;
   }
@@ -30,9 +30,7 @@ export class Answers {
     return this.#last === null;
   }
 
-  /**
-   * An answer about each open recipient. Refusals of `unconfirmed` recipients are not permanent.
-   */
+  /** Records a reply for each open recipient. A 5xx for an `unconfirmed` recipient only defers. */
   add(answer: SentTo, unconfirmed: readonly string[] = []): void {
     const all = answer.refused.map((refusal) => ({
       ...refusal,
@@ -51,14 +49,14 @@ export class Answers {
     this.#isOver = true;
   }
 
-  /** The same for all open recipients. `mayHaveIt`: nobody knows whether the server took them. */
+  /** Fails all open recipients. `mayHaveIt`: the server may have accepted the message. */
   fail(error: SendError, mayHaveIt: boolean): void {
     this.#isOver = mayHaveIt || error.code >= 500;
-    // An earlier reply tells more than that this server has given none.
+    // Keep an earlier SMTP reply, which is more informative than a connection error.
     if (error.code !== 0 || mayHaveIt || this.isEmpty) this.#last = error;
   }
 
-  /** Throws the SendError if it is about all recipients. */
+  /** Throws SendError if a single error applies to all recipients. */
   result(): SentTo {
     const last = this.#last;
     if (last === null || this.#waiting.length === 0) return joined(this.#final);

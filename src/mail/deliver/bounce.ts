@@ -1,8 +1,5 @@
-// Composes the message that tells a sender what became of recipients: a delivery status
-// notification (RFC 3464) with an explanation, a report for programs, and the original message or
-// its header.
-//
-// It has no sender, so that nobody answers it, and no notification is sent about it.
+// Composes a delivery status notification (RFC 3464): an explanation, a machine-readable report,
+// and the original message or its header. Its null sender prevents bounce loops.
 
 import MimeNode from 'nodemailer/lib/mime-node';
 import { isAscii } from '../address/domains.js';
@@ -14,7 +11,7 @@ import { isSocketPath } from './next-hop-name.js';
 import type { RecipientRefusal } from './sending.js';
 
 export interface Notice extends RecipientRefusal {
-  /** Relayed: accepted by a server that does not tell the sender more. */
+  /** `relayed`: accepted by a server that does not support DSN. */
   readonly action: 'failed' | 'delayed' | 'relayed';
 }
 
@@ -27,11 +24,11 @@ export interface BounceInput {
   readonly original: QueuedMessage;
   /** The original message, or its first part; empty if it is missing. */
   readonly firstPart: Buffer;
-  /** Whether that is all of it. */
+  /** True if `firstPart` is the entire message. */
   readonly isWhole: boolean;
-  /** When the last attempt for delayed recipients is made at the latest. */
+  /** The deadline for retrying delayed recipients. */
   readonly retryUntil: number;
-  /** At least one. */
+  /** Never empty. */
   readonly notices: readonly Notice[];
 }
 
@@ -77,12 +74,12 @@ export async function composeBounce(input: BounceInput): Promise<NewMessage> {
     const encoding = 'Content-Transfer-Encoding: 8bit\r\n';
     const head = Buffer.from(`Content-Type: message/rfc822\r\n${encoding}\r\n`);
     report.createChild().setRaw(Buffer.concat([head, input.firstPart]));
-    // What is around a part must not promise less (RFC 2045, 6.4).
+    // A multipart that contains an 8bit part must be declared 8bit too (RFC 2045, 6.4).
     report.setHeader('Content-Transfer-Encoding', '8bit');
   } else {
     const header = Buffer.concat([headerOf(input.firstPart), Buffer.from('\r\n')]);
     const type = 'text/rfc822-headers';
-    // Programs look for lines in this part, which an encoding would break.
+    // Avoid a transfer encoding if possible: bounce processors search this part for header lines.
     if (PLAIN_LINES.test(header.toString('latin1'))) {
       const head = Buffer.from(`Content-Type: ${type}\r\n\r\n`);
       report.createChild().setRaw(Buffer.concat([head, header]));
@@ -90,7 +87,7 @@ export async function composeBounce(input: BounceInput): Promise<NewMessage> {
       report.createChild(type).setContent(header);
     }
   }
-  // Before the others, since MimeNode would change the case of its name.
+  // Prepended directly, because MimeNode would change the case of the field name.
   const trace = Buffer.from(`${QUEUE_ID_HEADER}: ${id}\r\n`);
   const body = Buffer.concat([trace, await report.build()]);
   const eightBit = body.some((byte) => byte > 127);
@@ -149,7 +146,7 @@ function remoteMta({ server = '' }: Notice): string[] {
   return [`Remote-MTA: dns; ${name}`];
 }
 
-/** An address that is not ASCII has a type and an escape of its own (RFC 6533 section 3). */
+/** Non-ASCII addresses use the `utf-8` address type and its escapes (RFC 6533 section 3). */
 function typedAddress(address: string): string {
   if (isAscii(address)) return `rfc822; ${address}`;
   const escaped = [...address].map((letter) =>

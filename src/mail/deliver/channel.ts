@@ -17,7 +17,7 @@ export interface OpenConnection {
 
 export class Channel {
   connection: OpenConnection | null = null;
-  /** Of the last delivery. */
+  /** Scheduler feedback from the last delivery. */
   feedback: Feedback = NO_FEEDBACK;
   /** The last delivery ended without a reply to its data, so the server may have the message. */
   isInDoubt = false;

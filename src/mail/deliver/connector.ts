@@ -20,7 +20,7 @@ import { SmtpClient } from './smtp-client.js';
 export interface NextHopSettings {
   /** Whether certificates are checked if TLS is required or implicit. */
   readonly verify: boolean;
-  /** More CAs than those of Node.js, in PEM. */
+  /** Additional trusted CAs, in PEM. */
   readonly ca: string | undefined;
   readonly limits: PhaseLimits;
   /** The name used in EHLO, unless the route sets one. */
@@ -35,9 +35,7 @@ export interface ConnectorParts {
 
 const PLAIN_HINT = ' (TLS failed; a rule in next_hop.tls_rules can allow plaintext)';
 
-/**
- * Where plain text would be acceptable, an obsolete TLS version is the better choice (RFC 7435).
- */
+/** Where plaintext is acceptable, an obsolete TLS version is still better (RFC 7435). */
 const LEGACY_TLS: ConnectionOptions = {
   minVersion: 'TLSv1',
   ciphers: `${DEFAULT_CIPHERS}:@SECLEVEL=0`,
@@ -135,7 +133,7 @@ export class DeliveryConnector {
     }
   }
 
-  /** Another address may lead back to us, as behind a load balancer. */
+  /** Detects a mail loop by the EHLO name, since an MX address may be our own load balancer. */
   #checkGreeting({ host, domain }: Destination, smtp: SmtpClient, server: string): void {
     const [, name = ''] = /^250[ -](\S+)/.exec(String(smtp.lastServerResponse)) ?? [];
     if (host !== null || !this.#parts.servers.isOurName(name)) return;

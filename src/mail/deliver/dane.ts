@@ -1,5 +1,5 @@
-// DANE (RFC 7672): TLSA records in a signed zone say which certificate a mail server has. They
-// count if DNSSEC also vouches for the mail exchangers of the domain and the address of the server.
+// DANE (RFC 7672): TLSA records pin a mail server's certificate. They apply only if DNSSEC also
+// validates the domain's MX records and the server's address.
 
 import { createHash, type X509Certificate } from 'node:crypto';
 import type { RecordType, TlsaData } from 'dns-packet';
@@ -8,9 +8,9 @@ import type { MxHost } from './mx-lookup.js';
 import type { SecureAnswer, SecureDns } from './secure-dns.js';
 import { SendError } from './send-error.js';
 
-/** The certificate of an authority that has issued the server's. */
+/** Certificate usage 2: the record matches a CA in the server's chain. */
 const AUTHORITY = 2;
-/** The certificate of the server, whatever its name and dates. */
+/** Certificate usage 3: the record matches the leaf, whose name and dates are ignored. */
 const OWN = 3;
 const DIGESTS = ['', 'sha256', 'sha512'] as const;
 
@@ -31,8 +31,8 @@ export class Dane {
   }
 
   /**
-   * The records for a mail exchanger of `domain`; null if it has none, or none that count. Rejects
-   * with SendError if that is not known: somebody may want to hide them.
+   * The validated TLSA records of an MX host, or null if there are none. Rejects with SendError if
+   * the lookup fails, since that could be a downgrade attack.
    */
   async recordsOf(domain: string, server: MxHost): Promise<TlsaRecords | null> {
     if (!this.#dns.isUsable) return null;
@@ -42,7 +42,7 @@ export class Dane {
       one.type === 'MX' ? [one.data.exchange] : [],
     );
     if (!(names.length > 0 ? names : [domain]).some((name) => isSame(name, server.name))) {
-      const text = `4.7.0 ${server.name} is no mail exchanger of ${domain} in signed records`;
+      const text = `4.7.0 ${server.name} is not in the signed MX records of ${domain}`;
       throw new SendError(0, text, server.name);
     }
     for (const baseDomain of await this.#baseDomainsOf(server)) {
@@ -79,8 +79,8 @@ function isSame(one: string, other: string): boolean {
 }
 
 /**
- * Whether the certificate is one that the records describe. If they are all of other kinds, every
- * certificate is. `names`: those that it must have, unless the records describe itself.
+ * True if the certificate matches a TLSA record, or if no record is usable. For a DANE-TA match,
+ * the certificate must also be valid for one of `names`.
  */
 export function isDescribed(
   own: X509Certificate,

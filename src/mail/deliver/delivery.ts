@@ -1,10 +1,8 @@
-// One attempt to deliver a leased message: sends it to the next hop and records what became of each
-// recipient. The lease ends with ack, retry, release or fail, or expires.
+// One attempt to deliver a leased message: sends it to the next hop and records each recipient's
+// outcome.
 //
-// A bounce tells the sender about recipients that failed for good, or wait for long. It is queued
-// in the step of the store that records that, so it is neither lost nor sent twice if this process
-// ends. A bounce has no sender: if it fails, no other one follows. The failed set and the log say
-// so.
+// A bounce is enqueued atomically with the outcome, so a crash can neither lose nor duplicate it. A
+// bounce that fails is logged and kept as a failed message, but is never bounced itself.
 
 import { reasonOf } from '../../base/errors.js';
 import { StoreUnavailableError } from '../../client/connection/store.js';
@@ -62,14 +60,14 @@ interface Attempted {
   readonly startedAt: number;
 }
 
-/** Workers that may die in succession while they deliver a message. */
+/** A message fails after this many consecutive worker crashes during its delivery. */
 const DEATHS_MAX = 8;
 
 export class Delivery {
   readonly #options: DeliveryOptions;
   readonly #scheduler: Scheduler;
   readonly #dispatcher: Dispatcher;
-  /** Jobs by id whose message a server has, without an answer yet. */
+  /** Jobs whose data has been sent but not yet acknowledged by the server, by id. */
   readonly #unanswered = new Map<string, Job>();
   #isStopping = false;
   #aborted = false;
@@ -81,15 +79,15 @@ export class Delivery {
   }
 
   /**
-   * To be called before a stop. If this process ends before an answer has come, nobody else sends
-   * the message as long as it could still come.
+   * Call before shutdown. Extends the leases of messages that await their final reply, so that no
+   * other node resends them while the server may still be processing them.
    */
   async holdLeases(): Promise<void> {
     this.#isStopping = true;
     await Promise.all([...this.#unanswered.values()].map((job) => this.#holdLease(job)));
   }
 
-  /** For how long the lease of a job is to be extended. */
+  /** The duration of the job's next lease renewal. */
   leaseMsOf({ id }: Job): number {
     const isHeld = this.#isStopping && this.#unanswered.has(id);
     return isHeld ? Math.max(ANSWER_MS, this.#options.leaseMs) : this.#options.leaseMs;
@@ -99,13 +97,13 @@ export class Delivery {
     await this.#options.queue.jobs.extend(job, this.leaseMsOf(job)).catch(() => {});
   }
 
-  /** Ends current attempts, but for those that only wait for an answer. They are not counted. */
+  /** Aborts running attempts without counting them, except those awaiting their final reply. */
   abort(): void {
     this.#aborted = true;
     this.#options.nextHops.close();
   }
 
-  /** Rejects if the result could not be recorded; the lease expires then. */
+  /** Rejects if the result cannot be recorded. The lease is then left to expire. */
   async run(job: Job): Promise<DeliveryResult> {
     const startedAt = this.#options.clock.monotonic();
     const message = this.#options.queue.message(job);
@@ -152,7 +150,7 @@ export class Delivery {
     return 'waiting';
   }
 
-  /** Others try it again when the lease ends. */
+  /** Abandons a delivery that is in doubt. Another node retries it when the lease expires. */
   async #leave(job: Job): Promise<DeliveryResult> {
     await this.#holdLease(job);
     const retry = new Date(this.#options.clock.now() + this.leaseMsOf(job)).toISOString();
@@ -295,7 +293,7 @@ export class Delivery {
     return recipients.length > 0 ? 'failed' : 'delivered';
   }
 
-  /** One atomic step. False if another worker has the lease. */
+  /** Records the outcome atomically. False if the lease was lost. */
   #record(
     job: Job,
     { facts }: QueuedMessage,
@@ -312,7 +310,7 @@ export class Delivery {
     return queue.ack(job, failures.bounce);
   }
 
-  /** Null if there is nothing that the sender wants to know, or no sender. */
+  /** Composes the notification. Null if none was requested, or the sender is `<>`. */
   async #bounce(
     job: Job,
     original: QueuedMessage,

@@ -1,5 +1,5 @@
-// Which deliveries share their limits, and what those limits are. The unit is what the receiver
-// counts: a smarthost, or the provider behind the MX records of any number of domains.
+// Resolves the concurrency and rate limits of a delivery. Limits apply per smarthost, or per
+// provider across all domains whose MX records point to it.
 
 import { createHash } from 'node:crypto';
 import { isIP } from 'node:net';
@@ -29,7 +29,7 @@ export interface DestinationLimits {
 
 export interface DestinationRule {
   readonly by: 'domain' | 'mx';
-  /** A name, or with a leading dot all names below it. */
+  /** A name. A leading dot matches its subdomains. */
   readonly pattern: string;
   readonly concurrency: number | undefined;
   readonly rate: number | undefined;
@@ -49,7 +49,7 @@ function provider(name: string, concurrency: number, messages: number, rate = 0)
 const GOOGLE = provider('google.com', 10, 50);
 const MICROSOFT_365 = provider('mail.protection.outlook.com', 10, 50);
 
-/** By MX host or smarthost. docs/mail/delivery.md lists these. */
+/** Built-in limits by MX host or smarthost, as listed in docs/mail/delivery.md. */
 const PROVIDERS: ReadonlyMap<string, DestinationLimits> = new Map([
   ['.google.com', GOOGLE],
   ['.googlemail.com', GOOGLE],

@@ -6,10 +6,10 @@ import type { DestinationStatus } from '../queue/mail-entry.js';
 
 type Commands = Pick<JobStore, 'command'>;
 
-/** Starts the job groups whose limits the scheduler sets. Nodes of 0.3.0 create no such groups. */
+/** Prefix of the job groups that the scheduler manages. 0.3.0 nodes create no such groups. */
 export const GROUP_PREFIX = '>';
 
-/** Most entries of each state. This bounds the number of time series in metrics. */
+/** Maximum entries per state. This bounds the number of time series in metrics. */
 const LISTED_MAX = 100;
 
 interface DestinationRecord {

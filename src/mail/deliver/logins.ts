@@ -19,7 +19,7 @@ interface Credentials {
 }
 
 export interface SmarthostLogin extends Credentials {
-  /** The least that the connection must have: a valid certificate, any TLS, or nothing. */
+  /** Minimum security for sending the login: a verified certificate, any TLS, or none. */
   readonly tls: 'required' | 'opportunistic' | 'none';
 }
 

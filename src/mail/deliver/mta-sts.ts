@@ -1,5 +1,5 @@
-// MTA-STS (RFC 8461): a policy on the web server of a domain says which names its mail servers
-// have, and that their certificates are valid. All nodes share the policies that they have found.
+// MTA-STS (RFC 8461): a domain publishes over HTTPS which MX hosts it uses, and that they have
+// valid certificates. Nodes share fetched policies through the store.
 
 import { Resolver } from 'node:dns/promises';
 import { rootCertificates } from 'node:tls';
@@ -17,9 +17,9 @@ export interface StsPolicy {
 }
 
 interface StoredPolicy extends StsPolicy {
-  /** Of the TXT record when it was fetched. */
+  /** The policy id in the TXT record at the time of the fetch. */
   readonly id: string;
-  /** ms. */
+  /** Unix time in ms. */
   readonly fetchedAt: number;
 }
 
@@ -27,19 +27,19 @@ export interface MtaStsOptions {
   readonly store: Pick<JobStore, 'command'>;
   /** The key in the store for the policy of a domain. */
   readonly keyOf: (domain: string) => string;
-  /** `address` or `address:port`; those of the system if there are none. */
+  /** DNS servers as `address` or `address:port`; empty for the system's resolvers. */
   readonly dns: readonly string[];
-  /** More CAs than those of Node.js, in PEM. */
+  /** Additional trusted CAs, in PEM. */
   readonly ca: string | undefined;
-  /** Of the web servers. */
+  /** HTTPS port of policy hosts. */
   readonly port: number;
   readonly clock: Clock;
   readonly log: Logger;
 }
 
-/** What a node knows is used for so long without another question. */
+/** TTL of the node's in-memory cache. */
 const FRESH_MS = 300_000;
-/** A policy is fetched again after so long, so that it does not end. */
+/** A stored policy is refreshed at this age, so that it does not expire. */
 const RENEW_MS = 86_400_000;
 const AGE_MAX_S = 31_557_600;
 const KNOWN_MAX = 10_000;
@@ -59,7 +59,7 @@ export class MtaSts {
     if (options.dns.length > 0) this.#resolver.setServers(options.dns);
   }
 
-  /** Null if the domain has none. Rejects if the store does not answer. */
+  /** Null if the domain has no policy. Rejects if the store is unavailable. */
   policyOf(domain: string): Promise<StsPolicy | null> {
     const { clock } = this.#options;
     const known = this.#known.get(domain);
@@ -75,7 +75,7 @@ export class MtaSts {
     const { store, keyOf, clock, log } = this.#options;
     const [text, id] = await Promise.all([store.command('get', keyOf(domain)), this.#idOf(domain)]);
     const stored = text === null ? null : (JSON.parse(String(text)) as StoredPolicy);
-    // Whoever can hide the record must not end the policy.
+    // Keep the cached policy: an attacker could be suppressing the TXT record.
     if (id === null) return stored;
     const now = clock.now();
     if (stored?.id === id && now < stored.fetchedAt + RENEW_MS) return stored;
@@ -95,7 +95,7 @@ export class MtaSts {
     }
   }
 
-  /** Changes with the policy. Null if there is none, or if DNS does not say. */
+  /** The policy id from the TXT record. Null if the record is missing or the lookup fails. */
   async #idOf(domain: string): Promise<string | null> {
     const found = await this.#resolver.resolveTxt(`_mta-sts.${domain}`).catch(() => []);
     const records = found
@@ -137,7 +137,7 @@ export class MtaSts {
   }
 }
 
-/** Null if it is not valid. */
+/** Null if the policy is invalid. */
 export function parsePolicy(text: string): StsPolicy | null {
   const fields = text.split(/\r?\n/).map((line) => {
     const colon = line.indexOf(':');

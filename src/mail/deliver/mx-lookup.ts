@@ -1,9 +1,8 @@
-// Finds the servers of a destination (RFC 5321 section 5.1): mail exchangers by preference, equal
-// ones in random order, or the domain's own address if it has none.
+// Resolves the servers of a destination (RFC 5321 section 5.1): MX hosts by preference, with ties
+// shuffled, or the domain's own address if it has no MX records.
 //
-// If this node is one of them, or another one with the same queue, only those that are preferred to
-// it remain. Otherwise a message would go round in circles. If DNS does not say now where those
-// are, mail waits.
+// To prevent mail loops, a backup MX relays only to hosts with a lower preference value. If their
+// lookup fails temporarily, the mail is deferred.
 
 import { lookup, Resolver } from 'node:dns/promises';
 import { isIP } from 'node:net';
@@ -16,20 +15,20 @@ import type { Destination } from './routing.js';
 import { SendError } from './send-error.js';
 
 export interface MxHost {
-  /** The name for which its certificate is valid. */
+  /** The host name to verify the certificate against. */
   readonly name: string;
   readonly address: string;
   readonly port: number;
 }
 
 export interface MxLookupOptions {
-  /** `address` or `address:port`; those of the system if there are none. */
+  /** DNS servers as `address` or `address:port`; empty for the system's resolvers. */
   readonly dns: readonly string[];
   readonly timeoutMs: number;
   /** Port of mail exchangers. */
   readonly port: number;
   readonly random: () => number;
-  /** Of this node, and of those that share its queue. */
+  /** Host names of all nodes that share this queue. */
   readonly ownNames: () => readonly string[];
   readonly ownPort: () => number;
 }
@@ -39,12 +38,12 @@ interface Exchanger {
   readonly priority: number;
 }
 
-/** Most addresses that are tried in one attempt. */
+/** Maximum addresses tried in one attempt. */
 const ADDRESSES_MAX = 5;
-/** Most of one mail exchanger, so that there is another one to try. */
+/** Maximum addresses per MX host, which leaves room for a second host. */
 const ADDRESSES_EACH = 4;
 const DNS_TRIES = 2;
-/** No data: the name exists, but has no record of this type. */
+/** DNS errors that mean that the name, or a record of this type, does not exist. */
 const ABSENT = ['ENOTFOUND', 'ENODATA'];
 
 const NAMES_CACHE_MS = 60_000;
@@ -71,7 +70,7 @@ export class MxLookup {
     if (options.dns.length > 0) this.#resolver.setServers(options.dns);
   }
 
-  /** In the order in which they are to be tried; at least one. Rejects with SendError. */
+  /** Returns at least one server, in the order to try them. Rejects with SendError. */
   async find({ host, domain, sourceAddress = '' }: Destination): Promise<readonly MxHost[]> {
     const family = isIP(sourceAddress);
     if (host !== null) return this.#named(host.host, host.port, family);
@@ -103,7 +102,7 @@ export class MxLookup {
     return this.#options.ownNames().some((own) => own.toLowerCase() === name.toLowerCase());
   }
 
-  /** As any program finds it, also in /etc/hosts. */
+  /** Resolves a smarthost with the system resolver, which also reads /etc/hosts. */
   async #named(name: string, port: number, family: number): Promise<MxHost[]> {
     if (family !== 0 && isIP(name) !== 0 && isIP(name) !== family) throw lacksFamily(name, family);
     if (isIP(name) !== 0 || isSocketPath(name)) return [{ name, address: name, port }];
@@ -126,7 +125,7 @@ export class MxLookup {
   async #exchangersOf(domain: string, family: number): Promise<MxHost[]> {
     const { port, random } = this.#options;
     const exchangers = (await this.#lookUp(domain))
-      // We come before our equals, who are then left out.
+      // Our own name sorts first among hosts of equal preference, so that those are skipped.
       .map((one) => ({ ...one, chance: this.isOurName(one.exchange) ? -1 : random() }))
       .sort((a, b) => a.priority - b.priority || a.chance - b.chance);
     const servers: (MxHost & { readonly priority: number })[] = [];
@@ -170,7 +169,7 @@ export class MxLookup {
     throw new SendError(556, `5.1.10 ${domain} accepts no mail (null MX)`);
   }
 
-  /** IPv4 first: more servers trust it. */
+  /** IPv4 addresses come first, because receivers filter IPv6 senders more strictly. */
   async #addressesOf(name: string): Promise<string[]> {
     if (isIP(name) !== 0) return [name];
     const [four, six] = await Promise.allSettled([

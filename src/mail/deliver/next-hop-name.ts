@@ -1,12 +1,12 @@
-// How configurations name a next hop: `relay`, `relay:587`, and as Postfix has it,
-// `[relay]:submission`, `smtp:[relay]`, `lmtp:inet:imap:24` or `lmtp:unix:/run/dovecot/lmtp`.
+// Parses next hops: `relay`, `relay:587`, and the Postfix forms `[relay]:submission`,
+// `smtp:[relay]`, `lmtp:inet:imap:24` and `lmtp:unix:/run/dovecot/lmtp`.
 
 import { domainToASCII } from 'node:url';
 import { type Endpoint, formatEndpoint, parseEndpoint } from '../../config/endpoint.js';
 import { type Kind, kind } from '../../config/kinds.js';
 import { InvalidValue, shown } from '../../config/problem.js';
 
-/** A host without a port has the one that the place of the setting implies. */
+/** A null port stands for the default port of the setting. */
 export interface NextHopName {
   readonly host: string;
   readonly port: number | null;
@@ -19,7 +19,7 @@ export interface NextHop extends Endpoint {
 }
 
 export const SMTP_PORT = 25;
-/** Encrypted from the start (RFC 8314). */
+/** The port for implicit TLS (RFC 8314). */
 export const SUBMISSIONS_PORT = 465;
 
 const LMTP_PORT = 24;
@@ -74,7 +74,6 @@ export function formatNextHop(hop: NextHop): string {
   return `${hop.isLmtp ? 'lmtp:' : ''}${formatEndpoint(hop)}`;
 }
 
-/** `next_hop.host`. */
 export const nextHopName: Kind<NextHopName> = kind(
   'name',
   'a host name or address, with or without a port, as smtp.isp.example:587',

@@ -24,7 +24,7 @@ import {
 } from './sending.js';
 import type { SmtpClient } from './smtp-client.js';
 
-/** Most servers that are offered the message in one attempt, not counting unreachable servers. */
+/** Maximum servers offered the message in one attempt, not counting unreachable servers. */
 const ASKED_MAX = 2;
 /** If the servers fail in different ways, the first of these describes the destination. */
 const SIGNAL_ORDER: readonly Signal[] = ['login', 'failed', 'none', 'refused', 'unreachable'];
@@ -137,7 +137,7 @@ export class NextHops {
     for (const connection of this.#busy) connection.close();
   }
 
-  /** Runs one transaction. False if recipients are left that a fresh connection has to decide. */
+  /** Runs one transaction. False if some recipients must be retried on a fresh connection. */
   async #transact(open: OpenConnection, { message, channel, answers }: Attempt): Promise<boolean> {
     const { smtp } = open;
     const server = nameOf(open.at);
@@ -187,7 +187,7 @@ export class NextHops {
         return { smtp, at, key: connectionKey(to), transactions: 0, needsReset: false };
       } catch (error) {
         if (!(error instanceof SendError)) throw error;
-        // This node itself: less preferred servers would send the message back, too.
+        // A loop back to this node. Less preferred servers would also relay the message back.
         if (error.code !== 0 && failures.length === 0) throw error;
         if (error.code !== 0) break;
         failures.push(error);
@@ -207,7 +207,7 @@ function feedbackOf({ accepted, refused }: SendResult): Feedback {
   return { signal: 'throttled', reason: throttling.reason };
 }
 
-/** Another host if there is one, otherwise another address of the same host. */
+/** Removes and returns the next server to try, preferring a host that has not been tried. */
 function takeNext(left: MxHost[], asked: readonly MxHost[]): MxHost | null {
   const isNew = (one: MxHost): boolean => asked.every(({ name }) => name !== one.name);
   const place = ({ address, port }: MxHost): string => formatEndpoint({ host: address, port });

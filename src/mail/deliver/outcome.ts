@@ -1,4 +1,4 @@
-// What the result of an attempt means for each recipient: delivered, deferred or failed for good.
+// Classifies each recipient of an attempt as delivered, deferred or permanently failed.
 
 import { ATTEMPTS_MAX, type QueuedMessage } from '../queue/queue.js';
 import { afterFailure, type RetryProgress, type RetrySettings, roundOf } from '../queue/retry.js';
@@ -6,12 +6,12 @@ import type { RecipientRefusal, SendResult } from './sending.js';
 
 export interface Outcome {
   readonly delivered: readonly string[];
-  /** The reply to the message; empty if it was not delivered to anybody. */
+  /** The server's reply to the data; empty if no recipient was delivered. */
   readonly reply: string;
-  /** Whether the sender learns more from the server that has accepted the message. */
+  /** True if the accepting server supports DSN and takes over notifying the sender. */
   readonly notifies: boolean;
   readonly deferred: readonly RecipientRefusal[];
-  /** Whether the sender is to be told about the deferred ones, for the first time. */
+  /** True if a delay warning is due and has not been sent yet. */
   readonly isLate: boolean;
   readonly failed: readonly RecipientRefusal[];
   /** Time until the next attempt for the deferred recipients. */

@@ -1,22 +1,22 @@
-// How long a server may be silent in each phase of a delivery (RFC 5321, 4.5.3.2). Whoever gives up
-// after the end of the text, when the server may have the message already, sends it twice.
+// Inactivity timeouts for each phase of a delivery (RFC 5321, 4.5.3.2). The last is the longest,
+// because timing out after the end of the data can cause a duplicate.
 
 export interface PhaseLimits {
   readonly connectMs: number;
-  /** Also for TLS. */
+  /** Also covers the TLS handshake. */
   readonly greetingMs: number;
-  /** Also for commands that are not named here. */
+  /** Also the default for other commands. */
   readonly mailMs: number;
   readonly rcptMs: number;
   readonly dataMs: number;
-  /** For a part of the text. */
+  /** Timeout for writing one block of data. */
   readonly blockMs: number;
-  /** For the reply to the text. */
+  /** Timeout for the reply to the end of the data. */
   readonly endMs: number;
 }
 
 const MINUTE_MS = 60_000;
-/** After so long a server that has a message has answered, or will not. */
+/** How long a server may take to acknowledge a complete message. */
 export const ANSWER_MS = 10 * MINUTE_MS;
 
 const STANDARD: PhaseLimits = {
@@ -29,7 +29,7 @@ const STANDARD: PhaseLimits = {
   endMs: ANSWER_MS,
 };
 
-/** `timeoutMs` replaces the limits of all phases but the last; 0: those of the standard. */
+/** `timeoutMs` overrides every timeout except the last; 0 selects the RFC's values. */
 export function phaseLimits(timeoutMs: number): PhaseLimits {
   if (timeoutMs === 0) return STANDARD;
   const { connectMs, endMs } = STANDARD;

@@ -1,5 +1,5 @@
-// What the domain of a recipient demands of connections to its mail servers, by DANE and MTA-STS.
-// Where it has both, both count.
+// The TLS requirements that a recipient domain publishes through DANE and MTA-STS. If a domain
+// publishes both, both are enforced.
 
 import type { TLSSocket } from 'node:tls';
 import type { Logger } from '../../observe/logger.js';
@@ -10,15 +10,15 @@ import type { MxHost } from './mx-lookup.js';
 import { SendError } from './send-error.js';
 
 export interface TlsDemand {
-  /** Without TLS nothing is sent. */
+  /** Plaintext delivery is forbidden. */
   readonly isRequired: boolean;
-  /** The certificate is for the name of the server, and of a known authority. */
+  /** The certificate must match the server's name and chain to a trusted CA. */
   readonly isValid: boolean;
-  /** DNS describes the certificate, whatever authority it is of. */
+  /** TLSA records authenticate the certificate, regardless of its CA. */
   readonly isDescribed: boolean;
-  /** Why a connection does not fit; null if it does, or if the domain only tries its policy. */
+  /** Describes a policy violation. Null if there is none, or the policy is in testing mode. */
   readonly problemOf: (tls: TLSSocket | null) => string | null;
-  /** Behind the reason of a failure. */
+  /** Appended to error messages. */
   readonly hint: string;
   /** The name for SNI under DANE, which may be the target of a CNAME. */
   readonly serverName?: string | undefined;

@@ -1,4 +1,4 @@
-// How the configuration writes routes and TLS rules.
+// Parses routes and TLS rules in the configuration.
 
 import { isIP } from 'node:net';
 import { host, type Kind, kind } from '../../config/kinds.js';

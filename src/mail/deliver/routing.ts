@@ -21,7 +21,7 @@ export interface RoutingSettings extends LimitSettings {
   /** Null: mail goes to the mail exchangers. */
   readonly nextHopHost: NextHopName | null;
   readonly nextHopPort: number;
-  /** For nextHopHost. */
+  /** The login at nextHopHost. */
   readonly nextHopUser: string | null;
   readonly nextHopPassword: string | null;
   readonly nextHopLogins: readonly NextHopLogin[];

@@ -1,5 +1,4 @@
-// Questions to a DNS server that checks signatures (DNSSEC), and whether it vouches for its answer:
-// the AD bit, which the resolver of Node.js does not tell.
+// Queries a DNSSEC-validating resolver and exposes the AD bit, which Node's resolver hides.
 
 import { randomInt } from 'node:crypto';
 import { createSocket } from 'node:dgram';
@@ -19,16 +18,16 @@ import { type Endpoint, formatEndpoint, isLoopback, parseEndpoint } from '../../
 import { InvalidValue } from '../../config/problem.js';
 
 export interface SecureAnswer {
-  /** Of the type that was asked for; none if there are none. */
+  /** The records of the requested type. */
   readonly records: readonly Answer[];
-  /** Whether the signatures say so, also that there are none. */
+  /** True if DNSSEC validated the records, or their absence. */
   readonly isSecure: boolean;
   /** The end of the CNAME chain, if the name is an alias. */
   readonly target?: string | undefined;
 }
 
 const TRIES = 2;
-/** What crosses every network in one piece. */
+/** An EDNS payload size that avoids IP fragmentation. */
 const UDP_BYTES = 1_232;
 const FINAL = ['NOERROR', 'NXDOMAIN'];
 
@@ -37,8 +36,8 @@ export class SecureDns {
   readonly #timeoutMs: number;
 
   /**
-   * `dns`: servers to trust, as `address` or `address:port`. Without any, those of the system are
-   * trusted that are on this machine: others could be anybody on the way.
+   * `dns` lists trusted resolvers as `address` or `address:port`. The default is the system's
+   * loopback resolvers, because the AD bit of a remote resolver can be forged in transit.
    */
   constructor(dns: readonly string[], timeoutMs: number) {
     const own = dns.length > 0 ? dns.map(serverAt) : getServers().map(serverAt).filter(isHere);
@@ -46,7 +45,7 @@ export class SecureDns {
     this.#timeoutMs = timeoutMs;
   }
 
-  /** Whether there is a server to ask. */
+  /** True if a trusted resolver is available. */
   get isUsable(): boolean {
     return this.#servers.length > 0;
   }
@@ -95,7 +94,7 @@ function targetOf(answers: readonly Answer[]): string | undefined {
 
 type Check = (reply: DecodedPacket) => boolean;
 
-/** Waits for the answer, whatever else arrives. */
+/** Ignores datagrams that do not answer the query. */
 function overUdp(
   { host, port }: Endpoint,
   question: Buffer,
@@ -116,7 +115,7 @@ function overUdp(
       const reply = read(bytes);
       if (reply !== null && isAnswer(reply)) end(() => resolve(reply));
     });
-    // Only what comes from there is received then.
+    // A connected socket receives datagrams from this server only.
     socket.connect(port, host, () => socket.send(question));
   });
 }
@@ -151,7 +150,7 @@ function silence(host: string, port: number): Error {
   return new Error(`no answer from the DNS server ${formatEndpoint({ host, port })}`);
 }
 
-/** Null for what is no DNS message. */
+/** Null if the bytes are not a DNS message. */
 function read(bytes: Buffer): DecodedPacket | null {
   try {
     return decode(bytes);

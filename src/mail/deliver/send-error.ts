@@ -7,7 +7,7 @@ export class SendError extends Error {
   override readonly name = 'SendError';
   /** The reply code, or its equivalent; 0 if there was no reply. From 500 it is permanent. */
   readonly code: number;
-  /** Where that happened; empty if no server was reached. */
+  /** The server that failed; empty if none was reached. */
   readonly server: string;
   readonly signal: Signal;
 

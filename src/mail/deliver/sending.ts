@@ -1,5 +1,4 @@
-// One message on one connection, and what the server's replies mean. The client of nodemailer does
-// the protocol.
+// Runs one SMTP or LMTP transaction through nodemailer and interprets the replies.
 
 import type { SMTPConnectionSendInfo, SMTPEnvelope } from 'nodemailer/lib/smtp-connection';
 import { reasonOf } from '../../base/errors.js';
@@ -22,7 +21,7 @@ export interface Outgoing {
   readonly dsn: DsnRequest;
   /** Called for each transmission; yields the message from its start. */
   readonly body: () => AsyncIterable<Buffer>;
-  /** Called when the server gets the end of the text, and so may take the message. */
+  /** Called when the end of the data is sent. From then on the server may accept the message. */
   readonly onEnd: () => void;
 }
 
@@ -36,7 +35,7 @@ export interface SendResult {
   readonly refused: readonly RecipientRefusal[];
   /** The reply to the message; empty if every recipient was refused. */
   readonly reply: string;
-  /** Whether the server has DSN, and so tells the sender about the delivery. */
+  /** True if the server supports DSN and takes over notifying the sender. */
   readonly notifies: boolean;
 }
 
@@ -123,7 +122,7 @@ export class Sending {
     }
   }
 
-  /** `recipients`: as they are sent, and as they were given. */
+  /** `recipients` maps each address on the wire to its original form. */
   #envelope(recipients: ReadonlyMap<string, string>): SMTPEnvelope {
     const { from, eightBit, sizeBytes, dsn } = this.#message;
     this.connection.setUtf8Header(this.#message.hasUtf8Header);
@@ -142,8 +141,8 @@ export class Sending {
   }
 
   async *#bytes(): AsyncGenerator<Buffer> {
-    // nodemailer also takes 250. Then the server is a reply behind, or does not expect the message,
-    // and the next 250 would not be about it.
+    // nodemailer also accepts 250 here. But then the replies are out of step, and the next 250
+    // would not acknowledge this message.
     const reply = String(this.connection.lastServerResponse);
     if (!reply.startsWith('354')) throw new Error(`DATA was answered with ${oneLine(reply)}`);
     this.dataStarted = true;
@@ -157,12 +156,12 @@ export class Sending {
   }
 }
 
-const NO_UTF8_HEADER = '5.6.9 the server takes no header that is not ASCII (SMTPUTF8)';
-const NO_SMTPUTF8 = '5.6.7 the server takes no address that is not ASCII (SMTPUTF8)';
+const NO_UTF8_HEADER = '5.6.9 the server does not accept non-ASCII headers (SMTPUTF8)';
+const NO_SMTPUTF8 = '5.6.7 the server does not accept non-ASCII addresses (SMTPUTF8)';
 
 /**
- * Some servers say 552 when they take no more recipients of a message whose first ones they have
- * accepted (RFC 5321, 4.5.3.1.10). A full mailbox will say it again.
+ * Some servers reply 552 for "too many recipients", which is temporary (RFC 5321, 4.5.3.1.10). A
+ * full mailbox repeats its 552 on the retry.
  */
 function orLater(refusal: RecipientFailure): RecipientFailure {
   return refusal.code === 552 ? { ...refusal, code: 452 } : refusal;
@@ -177,14 +176,14 @@ interface SmtpFailure {
   readonly command?: string;
 }
 
-/** Refusals by nodemailer itself, which sends no command that the server would refuse. */
+/** Reply codes for messages that nodemailer rejects locally, before sending a command. */
 const OWN_REFUSALS: Readonly<Record<string, readonly [code: number, enhanced: string]>> = {
   /** Larger than the limit that the server announced. */
   EMESSAGE: [552, '5.3.4'],
   EENVELOPE: [553, '5.1.3'],
 };
 
-/** The code of the server's reply, or 0 if there was none that refuses something. */
+/** The 4xx or 5xx reply code of an error, or 0 if it has none. */
 export function codeOf(error: unknown): number {
   const { response, responseCode = 0, code = '' } = error as SmtpFailure;
   if (response === undefined) return OWN_REFUSALS[code]?.[0] ?? 0;
@@ -194,13 +193,13 @@ export function codeOf(error: unknown): number {
 /** The server's reply if there was one, otherwise what happened to the connection. */
 export function textOf(error: unknown): string {
   const { response, code = '' } = error as SmtpFailure;
-  // Something else may listen at the port.
+  // The peer may not be an SMTP server.
   const isReply = /^\d{3}/.test(response ?? '');
   if (response !== undefined) return oneLine(isReply ? response : `no SMTP reply: ${response}`);
   return oneLine(`${OWN_REFUSALS[code]?.[1] ?? ''} ${reasonOf(error)}`);
 }
 
-/** A reply may be long, and is kept with the message for each recipient. */
+/** Replies are truncated, because one is stored per recipient. */
 const TEXT_MAX = 500;
 
 export function oneLine(text: string): string {
@@ -211,9 +210,8 @@ export function oneLine(text: string): string {
 }
 
 /**
- * Runs a step that calls `done`. The connection ends without a call if it is closed from this side.
- * After an error it ends before the call, so the end counts only if nothing else is reported in the
- * same turn.
+ * Promisifies a nodemailer call. A local close never invokes the callback, so `end` rejects too. It
+ * does so one turn later, because `end` precedes the callback that carries the real error.
  */
 export function step<T = void>(
   connection: SmtpClient,

@@ -12,7 +12,7 @@ interface RouteRow {
   readonly fallback?: string;
 }
 
-/** By the name of the setting. */
+/** The item types, keyed by setting name. */
 export interface DeliveryRows {
   readonly routes: Rows<RouteRow & { readonly domain: Value }>;
   readonly sender_routes: Rows<RouteRow & { readonly sender: string }>;

@@ -32,7 +32,7 @@ export class SlotPool {
   readonly #options: SlotPoolOptions;
   readonly #owner = systemEntropy.bytes(9).toString('base64url');
   readonly #held = new Set<DeliverySlot>();
-  /** With the time at which each became idle, oldest first. */
+  /** Idle slots and the time when each became idle, oldest first. */
   readonly #idle = new Map<DeliverySlot, number>();
   readonly #releasing = new Set<Promise<void>>();
   /** Deliveries that are waiting for a slot, with their destination, oldest first. */

@@ -1,5 +1,5 @@
-// The SMTP client of nodemailer, which does the protocol, with what it has no options for: what the
-// server offers, the parameters of each RCPT command, and a time limit for each phase.
+// Extends nodemailer's SMTP client with access to the server's extensions, per-recipient RCPT
+// parameters, and a timeout for each phase.
 
 import type { Readable } from 'node:stream';
 import { TLSSocket } from 'node:tls';
@@ -11,17 +11,17 @@ import SMTPConnection, {
 import type { DataWriter } from './data-writer.js';
 import type { PhaseLimits } from './phase-limits.js';
 
-/** Parts of the pinned version. test/integration/mail/deliver/next-hop.test.ts fails if they change. */
+/** Private members of the pinned nodemailer version. next-hop.test.ts fails if they change. */
 interface Internals {
   readonly _supportedExtensions: readonly string[];
   readonly _responseActions: ((reply: string) => void)[];
-  /** Of the last message. */
+  /** The envelope of the last message. */
   readonly _envelope: {
     readonly accepted: readonly string[];
     readonly rejectedErrors: readonly unknown[];
   };
   readonly _pendingSend: false | { readonly onStreamError: (error: unknown) => void };
-  /** When connecting, the greeting and STARTTLS must be over; 0: no such time. */
+  /** Deadline for connecting, the greeting and STARTTLS; 0 disables it. */
   _connectionDeadline: number;
   _onConnect(): void;
   _actionLMTPStream(recipient: string, isLast: boolean, reply: string, done: unknown): void;
@@ -58,18 +58,18 @@ export class SmtpClient extends SMTPConnection {
     return this._socket instanceof TLSSocket ? this._socket : null;
   }
 
-  /** Such as PIPELINING, DSN and SMTPUTF8. */
+  /** True if the server advertised this extension in its EHLO reply. */
   offers(extension: string): boolean {
     return (this as unknown as Internals)._supportedExtensions.includes(extension);
   }
 
-  /** For the recipients of the next message in their order, each with a space in front. */
+  /** Sets the next message's RCPT parameters, in recipient order, each with a leading space. */
   setRcptParameters(parameters: readonly string[]): void {
     this.#rcptParameters = parameters;
     this.#recipients = 0;
   }
 
-  /** Of the next message. nodemailer only looks at its addresses. */
+  /** Requests SMTPUTF8 for the next message. nodemailer infers it only from addresses. */
   setUtf8Header(hasUtf8Header: boolean): void {
     this.#hasUtf8Header = hasUtf8Header;
   }
@@ -79,7 +79,7 @@ export class SmtpClient extends SMTPConnection {
     return this.upgrading === true || (error as { command?: string }).command === 'STARTTLS';
   }
 
-  /** The refusals of single recipients before `error`, with which send() has ended. */
+  /** The RCPT rejections that preceded the `error` of send(). */
   refusalsBefore(error: unknown): readonly unknown[] {
     const { command = '' } = error as { command?: string };
     return command === 'RCPT TO' || command === 'DATA' ? this.refusals : [];
@@ -104,12 +104,12 @@ export class SmtpClient extends SMTPConnection {
     });
   }
 
-  /** Whether the server has a whole message and may have taken it. */
+  /** True if all data has been sent and the final reply is outstanding. */
   get isUnanswered(): boolean {
     return this.#phase === 'endMs';
   }
 
-  /** From now on the connection fails after a silence of the phase's limit. */
+  /** Switches to the inactivity timeout of `phase`. */
   enter(phase: keyof PhaseLimits): void {
     this.#phase = phase;
     const socket = this._socket;
@@ -144,7 +144,7 @@ export class SmtpClient extends SMTPConnection {
     return this.#rcptParameters[this.#recipients - 1] ?? '';
   }
 
-  /** Called by nodemailer, whose limit for connecting would also end the next phases. */
+  /** Clears nodemailer's connect deadline, which would otherwise also limit the later phases. */
   _onConnect(): void {
     (this as unknown as Internals)._connectionDeadline = 0;
     inherited._onConnect.call(this);

@@ -1,4 +1,4 @@
-// Gives the messages of the queue to delivery.ts, and deletes old failed messages.
+// Leases queued messages for delivery, and purges old failed messages.
 //
 // Messages are delivered at least once. A duplicate only occurs if the worker dies, or loses the
 // store for longer than its lease, between the next hop's acceptance and the ack. Receivers can
@@ -23,13 +23,13 @@ export interface DeliveryWorkerOptions extends DeliveryOptions, LimitSettings {
   readonly namespace: string;
   readonly onResult: (result: DeliveryResult, ms: number, attempt: number) => void;
   readonly onRecovered: () => void;
-  /** Brings mail of nodes of a former version into the queue. */
+  /** Migrates the queue of 0.1.0 nodes. */
   readonly takeover: LegacyMigration;
 }
 
 const PURGE_EVERY_MS = 60_000;
 const CUT_OFF = 'Delivery interrupted; the message is retried when its lease expires';
-/** To note what is left. */
+/** Time that aborted deliveries get to record their outcome. */
 const ABORT_MS = 2_000;
 /** How long the scheduler's steps are resent while the store is unavailable. */
 const STEP_MS = 30_000;
@@ -104,8 +104,8 @@ export class DeliveryWorker {
   }
 
   /**
-   * Takes nothing new. Waits up to `drainMs` for current deliveries, then aborts them and releases
-   * their leases. Those of which a server has the whole message go on until it answers.
+   * Stops leasing, waits up to `drainMs` for running deliveries, then aborts and releases them.
+   * Deliveries that await their final reply continue.
    */
   async stop(drainMs: number): Promise<void> {
     this.#purgeTimer?.cancel();
@@ -115,9 +115,7 @@ export class DeliveryWorker {
     this.#options.nextHops.close();
   }
 
-  /**
-   * After stop(): waits up to `answerMs` for these answers, and leaves the others to their leases.
-   */
+  /** Call after stop(). Waits up to `answerMs` for final replies, then closes all connections. */
   async end(answerMs: number): Promise<void> {
     await this.#worker?.stop(answerMs);
     this.#options.nextHops.end();

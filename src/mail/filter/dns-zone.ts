@@ -1,5 +1,5 @@
-// A public list of clients, as postscreen_dnsbl_sites of Postfix has it: `zone`, `zone*weight`, or
-// `zone=127.0.0.[2..11;20]*weight` if only some of its answers count.
+// A DNSBL in the syntax of Postfix's postscreen_dnsbl_sites: `zone`, `zone*weight`, or
+// `zone=127.0.0.[2..11;20]*weight` to match only certain return codes.
 
 import { type Kind, kind } from '../../config/kinds.js';
 import { InvalidValue, shown } from '../../config/problem.js';
@@ -9,9 +9,9 @@ import { reversedName } from '../address/networks.js';
 
 export interface DnsZone {
   readonly zone: string;
-  /** Below 0 for a list of good clients. */
+  /** Negative for an allowlist. */
   readonly weight: number;
-  /** Its answers that count, as ranges for each of the four numbers; empty: all. */
+  /** Matching return codes, as ranges per octet. Empty matches all. */
   readonly answers: readonly (readonly Range[])[];
 }
 
@@ -37,7 +37,7 @@ export const dnsZone: Kind<DnsZone> = kind(
   { itemKeys: ['zone', 'weight'], joinItem: (values) => values.join('*') },
 );
 
-/** Empty if one of them is none. */
+/** Empty if any range is invalid. */
 function rangesOf(part: string): readonly Range[] {
   const ranges = part
     .replace(/[[\]]/g, '')
@@ -49,12 +49,12 @@ function rangesOf(part: string): readonly Range[] {
   return ranges.every(([least, most]) => least <= most && most <= 255) ? ranges : [];
 }
 
-/** Where the zone says whether it has the client. */
+/** The DNS name to query for this client. */
 export function nameIn({ zone }: DnsZone, client: string): string {
   return `${reversedName(canonicalIp(client))}.${zone}`;
 }
 
-/** Whether an answer says that the zone has the client. */
+/** True if the return code means that the client is listed. */
 export function counts({ answers }: DnsZone, answer: string): boolean {
   const numbers = answer.split('.').map(Number);
   // An answer outside 127.0.0.0/8 comes from a wildcard, as on a parked domain.
@@ -64,7 +64,7 @@ export function counts({ answers }: DnsZone, answer: string): boolean {
   );
 }
 
-/** Labels of this length are taken for account keys wherever they stand. */
+/** A label at least this long is treated as an account key, in any position. */
 const KEY_LENGTH_MIN = 12;
 
 /**

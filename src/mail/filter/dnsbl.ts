@@ -17,13 +17,13 @@ type Settings = 'dnsLists' | 'dnsListsThreshold' | 'nextHopDns';
 
 const TIMEOUT_MS = 2_000;
 const TRIES = 2;
-/** A client sends many recipients in one session, and comes back soon. */
+/** Results are cached, because clients send many recipients and reconnect often. */
 const REMEMBERED_MS = 60_000;
 const REMEMBERED_MAX = 10_000;
-/** No list has it, unless it has everybody. */
+/** A working DNSBL never lists this address (RFC 5782 section 5). */
 const NOBODY = '127.0.0.1';
 const REASON_MAX = 200;
-/** For each zone and kind of warning. */
+/** Rate limit for each zone and kind of warning. */
 const WARNINGS = { max: 1, windowMs: 60_000 };
 
 export class Dnsbls {
@@ -42,7 +42,7 @@ export class Dnsbls {
     if (config.nextHopDns.length > 0) this.#resolver.setServers(config.nextHopDns);
   }
 
-  /** Never rejects. */
+  /** The rejection for a listed client, or null. Never rejects. */
   refusal(address: string): Promise<SmtpReply | null> {
     if (this.#config.dnsLists.length === 0) return Promise.resolve(null);
     const client = canonicalIp(address);
@@ -91,7 +91,7 @@ export class Dnsbls {
     this.#log.warn(event, { zone: withoutKey(zone, zone.zone), ...fields });
   }
 
-  /** What the list says to the client; empty if nothing. */
+  /** The listing's TXT record; empty if there is none. */
   async #reasonOf(zone: DnsZone, client: string): Promise<string> {
     try {
       const [text = []] = await this.#resolver.resolveTxt(nameIn(zone, client));

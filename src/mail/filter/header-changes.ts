@@ -1,13 +1,13 @@
-// Changes of a message's header that a filter has asked for.
+// Applies the header changes that a content filter requests.
 
 import { headerOf } from '../message/message-head.js';
 
 export type HeaderChange =
   /** `positions` among the fields of this name: from 1, from the end if negative, 0 for all. */
   | { readonly do: 'remove'; readonly name: string; readonly positions: readonly number[] }
-  /** The first of this name; a new one if there is none. */
+  /** Replaces the first field with this name, or appends a field. */
   | { readonly do: 'replace'; readonly name: string; readonly value: string }
-  /** `at`: how many fields stand above it, or below it if it is negative. */
+  /** `at` is the field's index, counted from the end if negative. */
   | { readonly do: 'insert'; readonly name: string; readonly value: string; readonly at: number };
 
 const NAME = /^[!-9;-~]+$/;
@@ -17,7 +17,7 @@ export function changeHeader(first: Buffer, changes: readonly HeaderChange[]): B
   const header = headerOf(first);
   const isWhole = header.length < first.length;
   const fields = header.toString('latin1').split(/\r?\n(?![ \t])/);
-  // The last one may go on in the next part.
+  // The last field may continue in the next part.
   const rest = isWhole ? [] : fields.splice(-1);
   for (const change of changes) {
     if (NAME.test(change.name)) apply(fields, change);
@@ -47,7 +47,7 @@ function apply(fields: string[], change: HeaderChange): void {
   for (const at of removed.reverse()) fields.splice(at, 1);
 }
 
-/** One character for each byte. Further lines begin with white space, so they are no fields. */
+/** Formats a field as a latin1 string. Extra lines are folded, to prevent header injection. */
 function fieldOf({ name, value }: { readonly name: string; readonly value: string }): string {
   const lines = value.replaceAll('\0', '').split(/[\r\n]+/);
   const [first = '', ...more] = lines.filter((line) => line.trim() !== '');

@@ -1,5 +1,5 @@
-// Lets rspamd look at each message before it is accepted, over its HTTP interface. While there is
-// no answer a message waits at its sender, unless the settings say that it passes.
+// Scans each message with rspamd over HTTP before it is accepted. While rspamd is unavailable, mail
+// is deferred, unless the filter is configured to fail open.
 
 import { type ClientRequest, type IncomingMessage, request } from 'node:http';
 import { Readable } from 'node:stream';
@@ -16,7 +16,7 @@ type Settings = 'filterUrl' | 'filterAway' | 'filterTimeoutMs' | 'filterMaxBytes
 /** A message that is not accepted yet. */
 export interface ScanRequest {
   readonly id: string;
-  /** Empty if DNS has none. */
+  /** The client's reverse DNS name; empty if it has none. */
   readonly clientName: string;
   readonly facts: MessageFacts;
   readonly bytes: number;
@@ -42,7 +42,7 @@ export class Rspamd {
     this.#log = log;
   }
 
-  /** Never rejects. */
+  /** Never rejects: a failed scan also yields a verdict. */
   async check(message: ScanRequest): Promise<Verdict> {
     const { filterUrl: url, filterMaxBytes, filterAway } = this.#config;
     if (url === null || message.bytes > filterMaxBytes) return PASSED;
@@ -66,7 +66,7 @@ export class Rspamd {
     const sent = request(new URL('checkv2', url), { method: 'POST', agent: false, signal });
     this.#describe(sent, message);
     const answered = replyTo(sent);
-    // It may answer before it has read everything. The answer says why.
+    // rspamd may reply before reading the whole message. Its reply explains the write error.
     const written = pipeline(Readable.from(message.body(), { objectMode: false }), sent);
     written.catch(() => undefined);
     try {
@@ -98,7 +98,7 @@ export class Rspamd {
   }
 }
 
-/** One character for each byte of UTF-8, and none that ends a line. */
+/** Encodes text for an HTTP header: UTF-8 bytes as latin1, without control characters. */
 function asBytes(text: string): string {
   return Buffer.from(text.replace(/\p{Cc}/gu, '')).toString('latin1');
 }

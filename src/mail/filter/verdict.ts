@@ -10,7 +10,7 @@ export interface Verdict {
   readonly action: string;
   readonly score: number;
   readonly refusal: SmtpReply | null;
-  /** The sender is told that the message was accepted, and nobody gets it. */
+  /** The message is accepted and silently discarded. */
   readonly isDropped: boolean;
   /** The message is accepted and stays on hold until an operator releases it. */
   readonly isHeld: boolean;

@@ -1,4 +1,4 @@
-// Makes settings of today of those that a configuration for version 0.1.0 has.
+// Translates the settings of version 0.1.0 into current settings.
 
 import type { SettingSource, Sources } from '../../config/sources.js';
 import { type MailSettings, mailSettings } from '../settings.js';
@@ -6,7 +6,7 @@ import { legacySettings } from './settings.js';
 
 type MailSources = Sources<MailSettings>;
 
-/** What differs if a setting is not given. */
+/** Warnings about defaults that have changed since 0.1.0. */
 const CHANGED_DEFAULTS: Readonly<Partial<Record<keyof MailSettings, string>>> = {
   smtpHost: 'smtp.host: only this machine can connect; the default of 0.1.0 is 0.0.0.0',
   metricsHost: 'metrics.host: only this machine can connect; the default of 0.1.0 is 0.0.0.0',
@@ -28,7 +28,7 @@ function isGiven(sources: MailSources, key: keyof MailSettings): boolean {
   return sources.givenTo(mailSettings[key]) !== undefined;
 }
 
-/** They were for all clients, those of this machine included. */
+/** In 0.1.0 the allowed recipient domains applied to all clients, including local ones. */
 function takeRecipientDomains(sources: MailSources): void {
   const given = sources.givenTo(legacySettings.recipientDomains);
   if (given === undefined) return;
@@ -58,7 +58,7 @@ function takeRateLimit(sources: MailSources): void {
   if (exempt !== undefined) replace(sources, 'allow', exempt, exempt.text);
 }
 
-/** A flag or variable with the name of today wins over the file. */
+/** A flag or environment variable with the current name takes precedence over the file. */
 function replace(
   sources: MailSources,
   key: keyof MailSettings,

@@ -1,5 +1,5 @@
-// The mail queue of version 0.1.0, which had other keys than the job queue has now. Its nodes may
-// still run, and go on with it. <q> is `<ns>{q}:`, as for the job queue.
+// Reads and edits the mail queue of version 0.1.0, which running 0.1.0 nodes may still be using.
+// <q> is `<ns>{q}:`, as for the job queue.
 //
 //   <q>pending        zset id -> time of the next attempt
 //   <q>leased         zset id -> end of the lease. The job queue has its leases in the same key
@@ -13,7 +13,7 @@
 //   <q>body:<id>:<n>  string, part n of the message
 //   <ns>nodes         zset id of a node -> time of its last heartbeat
 //
-// An id that is only in `attempts` had a lease, which has ended.
+// An id that appears only in `attempts` has an expired lease.
 
 import { HELD_UNTIL } from '../../client/jobs/lua.js';
 import type { JobOutline, JobState } from '../../client/jobs/queue-view.js';
@@ -23,11 +23,11 @@ import { dropMessage } from './scripts.js';
 
 export interface LegacyMessage
   extends Pick<JobOutline, 'id' | 'place' | 'tries' | 'at' | 'reason'> {
-  /** In `pending` or `failed`, as the store writes it; empty if the message is in neither. */
+  /** The raw score in `pending` or `failed`; empty if the message is in neither. */
   readonly score: string;
-  /** Null if there is none, as for the ends of leases that nodes of 0.1.0 take for messages. */
+  /** Null if there is no record, as when a 0.1.0 node mistook a job's lease for a message. */
   readonly content: Content | null;
-  /** Of the body. */
+  /** Number of body parts. */
   readonly parts: number;
 }
 
@@ -37,7 +37,7 @@ type Texts = readonly (string | null)[];
 
 type Change = 'retry' | 'hold' | 'release' | 'delete';
 
-/** The places that a change is for, and the new time of the next attempt; null: now. */
+/** The states that each change applies to, and the new due time (null: now). */
 const CHANGES: Readonly<
   Record<Exclude<Change, 'delete'>, readonly [places: readonly JobState[], due: number | null]>
 > = {
@@ -48,7 +48,7 @@ const CHANGES: Readonly<
 
 const PAGE = 100;
 const TIMEOUT_MS = 10_000;
-/** A node of 0.1.0 that was silent for so long has ended. */
+/** A 0.1.0 node without a heartbeat for this long is considered stopped. */
 const SILENT_MS = 30_000;
 
 export class LegacyQueue {
@@ -56,7 +56,6 @@ export class LegacyQueue {
   readonly #start: string;
   readonly #nodes: string;
 
-  /** `namespace` is the start of all keys. */
   constructor(store: JobStore, namespace: string) {
     this.#store = store;
     this.#start = `${namespace}{q}:`;
@@ -84,19 +83,19 @@ export class LegacyQueue {
     return Number(await this.#store.command('zcount', this.key('pending'), ...range));
   }
 
-  /** How many nodes of 0.1.0 run. */
+  /** Counts the running 0.1.0 nodes. */
   async nodes(): Promise<number> {
     const silent = (await this.now()) - SILENT_MS;
     return Number(await this.#store.command('zcount', this.#nodes, silent, '+inf'));
   }
 
-  /** Nodes that were killed would stay listed. */
+  /** Removes the heartbeats that killed nodes left behind. */
   async forgetNodes(): Promise<void> {
     const silent = (await this.now()) - SILENT_MS;
     await this.#store.command('zremrangebyscore', this.#nodes, '-inf', silent);
   }
 
-  /** All messages, in no order. One that moves meanwhile may come twice. */
+  /** Scans all messages, unordered. A message that changes state may appear twice. */
   async *pages(): AsyncGenerator<LegacyMessage[]> {
     for (const name of ['pending', 'failed'] as const) {
       for await (const ids of this.#scan('zscan', this.key(name))) yield this.load(ids);
@@ -109,7 +108,7 @@ export class LegacyQueue {
   async load(ids: readonly string[]): Promise<LegacyMessage[]> {
     const read = (...words: [string, ...string[]]): Promise<unknown> =>
       this.#store.command(...words);
-    // Before the facts: a message that has the same score and attempts later has the same facts.
+    // Read the state first: if score and attempts are unchanged later, so is the record.
     const [now, due, died, ends, tries] = (await Promise.all([
       this.now(),
       read('zmscore', this.key('pending'), ...ids),
@@ -134,7 +133,6 @@ export class LegacyQueue {
     });
   }
 
-  /** Null if it is not there. */
   async find(id: string): Promise<LegacyMessage | null> {
     const [found] = await this.load([id]);
     return found?.content ? found : null;
@@ -145,7 +143,7 @@ export class LegacyQueue {
     return this.#store.bytes(`${this.#start}body:${id}:${part}`);
   }
 
-  /** Ends before a part that is missing. */
+  /** Yields the body, stopping at the first missing part. */
   async *body({ id, parts }: LegacyMessage): AsyncGenerator<Buffer> {
     for (let at = 0; at < parts; at += 1) {
       const bytes = await this.part(id, at);
@@ -172,7 +170,7 @@ export class LegacyQueue {
     );
   }
 
-  /** Nodes of 0.1.0 look at the time as well. */
+  /** Sets the due time, which 0.1.0 nodes also honour. */
   async #defer(id: string, until: number): Promise<boolean> {
     const change = ['zadd', this.key('pending'), 'XX', 'CH', until, id] as const;
     return Number(await this.#store.command(...change)) === 1;
@@ -184,7 +182,7 @@ export class LegacyQueue {
     return (await this.#store.script(dropMessage, keys, [message.id], TIMEOUT_MS)) === 1;
   }
 
-  /** The clock of the store, ms. */
+  /** The store's clock, in ms. */
   now(): Promise<number> {
     return storeTime(this.#store);
   }
@@ -196,7 +194,7 @@ export class LegacyQueue {
       const [next, pairs] = page as [string, string[]];
       cursor = String(next);
       const ids = pairs.filter((_, at) => at % 2 === 0);
-      // A small key comes as a whole, whatever COUNT is.
+      // A scan returns a small collection whole, regardless of COUNT.
       for (let at = 0; at < ids.length; at += PAGE) yield ids.slice(at, at + PAGE);
     } while (cursor !== '0');
   }

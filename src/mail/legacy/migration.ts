@@ -1,6 +1,5 @@
-// Takes over the mail that nodes of version 0.1.0 have accepted, whether they have ended or still
-// run. One node does it at a time; if it dies, another one goes on. A message moves in one step of
-// the store, so it is in one of the two queues at any moment.
+// Migrates mail from the 0.1.0 queue, even while 0.1.0 nodes are running. A lock lets one node
+// migrate at a time. Each message moves atomically, so it is always in exactly one queue.
 
 import { reasonOf } from '../../base/errors.js';
 import { StoreUnavailableError } from '../../client/connection/store.js';
@@ -26,7 +25,7 @@ import { takeOver } from './scripts.js';
 
 export interface LegacyMigrationOptions {
   readonly store: JobStore;
-  /** Start of all keys. */
+  /** Prefix of all keys. */
   readonly namespace: string;
   readonly destinationOf: (recipient: string) => string;
   /** `next_hop.host`. */
@@ -35,7 +34,7 @@ export interface LegacyMigrationOptions {
   readonly log: Logger;
 }
 
-/** What is ready to be moved in one step. */
+/** A legacy message converted to jobs, ready for the atomic move. */
 interface Prepared {
   readonly message: LegacyMessage;
   readonly jobs: readonly MailJob[];
@@ -47,9 +46,9 @@ const LOOK_MS = 5_000;
 const LOCK_MS = 30_000;
 const STEP_MS = 10_000;
 const STOP_MS = 2_000;
-/** Longer than it takes to move messages that are prepared. */
+/** Upper bound on the time between preparing a message and moving it. */
 const MOVE_MS = 300_000;
-/** For how long a large body waits for its jobs. */
+/** TTL of a copied body that no job refers to yet. */
 const BODY_MS = 3_600_000;
 const BATCH_BYTES = 1024 * 1024;
 const REASON_LENGTH = 300;
@@ -59,7 +58,7 @@ export class LegacyMigration {
   readonly #legacy: LegacyQueue;
   readonly #queue: MailQueue;
   readonly #keys: QueueKeys;
-  /** The value of the lock, and the name of this caller's steps. */
+  /** The lock's value, and the caller id that deduplicates script calls. */
   readonly #token = systemEntropy.uuid();
   #step = 0;
   #timer: Timer | null = null;
@@ -81,7 +80,7 @@ export class LegacyMigration {
     });
   }
 
-  /** Looks for mail now and from time to time, since a node of 0.1.0 can be started again. */
+  /** Polls for legacy mail, since a 0.1.0 node may be restarted at any time. */
   start(): void {
     this.#timer = this.#options.clock.every(LOOK_MS, () => void this.look());
     void this.look();
@@ -95,7 +94,7 @@ export class LegacyMigration {
     this.#queue.close();
   }
 
-  /** Takes over what is there. Never rejects. */
+  /** Runs one migration pass. Never rejects. */
   look(): Promise<void> {
     this.#looking ??= this.#takeAll()
       .catch((error: unknown) => {
@@ -156,7 +155,7 @@ export class LegacyMigration {
     }
   }
 
-  /** Null if it has to wait for the next look. */
+  /** Null if the message must be retried in the next pass. */
   async #prepare(message: LegacyMessage): Promise<Prepared | null> {
     const { id, content, place, tries, at } = message;
     if (content === null) return { message, jobs: [], isCopied: false };
@@ -176,7 +175,7 @@ export class LegacyMigration {
     }
   }
 
-  /** A body that another node has copied and left may be deleted soon, since it has no jobs. */
+  /** Checks that no body expires before the move, as one copied by an earlier pass might. */
   async #haveBodies(prepared: readonly Prepared[]): Promise<boolean[]> {
     const until = (await this.#legacy.now()) + MOVE_MS;
     return Promise.all(
@@ -186,9 +185,7 @@ export class LegacyMigration {
     );
   }
 
-  /**
-   * The body if it has one part, otherwise the number of parts that it has now; null if it is lost.
-   */
+  /** Returns a single-part body, or copies the parts and returns their count. Null if lost. */
   async #bodyOf(message: LegacyMessage): Promise<Buffer | number | null> {
     const { id, parts } = message;
     const joined = Math.ceil(parts / PARTS_MAX);
@@ -206,7 +203,7 @@ export class LegacyMigration {
     return count;
   }
 
-  /** Resolves with a letter for each message (scripts.ts). */
+  /** Returns one status character per message; see take-over.lua. */
   async #move(prepared: readonly Prepared[]): Promise<string> {
     const { store, clock } = this.#options;
     const now = clock.now();
@@ -242,7 +239,7 @@ function bytesOf({ content }: LegacyMessage): number {
   return Math.min(content?.facts.sizeBytes ?? 0, PART_BYTES) + 1_000;
 }
 
-/** Consecutive items whose sizes are at most `max` together, or a single one. */
+/** Splits items into batches of total size at most `max`. An oversized item gets its own batch. */
 function* portions<Item>(
   items: readonly Item[],
   sizeOf: (item: Item) => number,
@@ -261,7 +258,7 @@ function* portions<Item>(
   if (some.length > 0) yield some;
 }
 
-/** As many for each job as it can have recipients. */
+/** Distributes earlier failures over the jobs, at most RECIPIENTS_MAX per job. */
 function withFailures(jobs: readonly MailJob[], failures: readonly RecipientFailure[]): MailJob[] {
   return jobs.map((job, at) => {
     const own = failures

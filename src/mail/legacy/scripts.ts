@@ -1,4 +1,4 @@
-// The steps that change the mail queue of version 0.1.0. legacy-queue.ts describes its keys.
+// The scripts that change the mail queue of version 0.1.0. legacy-queue.ts describes its keys.
 
 import { FIRST_KEY, queueScript, script } from '../../client/jobs/lua.js';
 import * as lua from '../lua/texts.js';

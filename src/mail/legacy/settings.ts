@@ -1,5 +1,4 @@
-// Settings that files for version 0.1.0 have, and this one has under other names.
-// configuration.ts reads them.
+// Settings of version 0.1.0 that have been replaced. legacy-translation.ts converts them.
 
 import { choice, duration, integer, list, text } from '../../config/kinds.js';
 import { type Extra, setting } from '../../config/setting.js';

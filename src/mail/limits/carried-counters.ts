@@ -1,5 +1,5 @@
-// When a store gets its second group of nodes, the counters of limits need other names, with which
-// all of them are in one slot. Each counter goes on under its new name when it is first used.
+// When a store becomes sharded, limit counters need a common hash tag. Each counter is copied to
+// its new key on first use.
 
 import { reasonOf } from '../../base/errors.js';
 import type { Store } from '../../client/connection/store.js';
@@ -9,7 +9,7 @@ import type { Clock } from '../../platform/clock.js';
 export interface Renamed {
   readonly before: string;
   readonly key: string;
-  /** After which the old counter says nothing any more. */
+  /** How long the old counter stays relevant. */
   readonly ms: number;
 }
 
@@ -17,7 +17,7 @@ export class CarriedCounters {
   readonly #store: Store;
   readonly #clock: Clock;
   readonly #log: Logger;
-  /** By new name, for as long as there may be an old one. */
+  /** Migrations by new key, kept while old counters may still exist. */
   readonly #carried = new Map<string, Promise<void>>();
 
   constructor(store: Store, clock: Clock, log: Logger) {
@@ -26,7 +26,7 @@ export class CarriedCounters {
     this.#log = log;
   }
 
-  /** Resolves when these counters have what was counted before. Never rejects. */
+  /** Migrates these counters if necessary. Never rejects. */
   async carry(counters: readonly Renamed[]): Promise<void> {
     const { spreadAt } = this.#store;
     if (spreadAt === null) return;
@@ -47,7 +47,7 @@ export class CarriedCounters {
     return carried;
   }
 
-  /** The first node that does it decides: the others find the new counter, or no old one. */
+  /** Safe to race: a slower node finds that the new key exists or that the old key is gone. */
   async #carry({ before, key }: Renamed): Promise<void> {
     const store = this.#store;
     const [value, ms] = await Promise.all([

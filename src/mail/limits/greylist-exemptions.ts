@@ -19,7 +19,7 @@ type Settings = Pick<MailConfig, FileSetting | 'greylistClients'>;
 const BYTES_MAX = 4 * 1024 * 1024;
 
 export class GreylistExemptions {
-  /** About lines that were skipped, as `path:line: what`. */
+  /** Warnings about skipped lines, as `path:line: message`. */
   readonly warnings: string[] = [];
   readonly #clients: AccessList;
   readonly #clientPatterns: readonly RegExp[];

@@ -1,6 +1,5 @@
-// The units that open connections hold. They are renewed in the store as long as the connection is
-// open, so that those of a node that died leave their window. A unit taken while the store was away
-// gets there with the next renewal.
+// Renews the entries that open connections hold in concurrency limits, so that only a crashed
+// node's entries expire. A renewal also adds entries that were taken during a store outage.
 
 import { reasonOf } from '../../base/errors.js';
 import type { Store } from '../../client/connection/store.js';
@@ -13,7 +12,7 @@ export interface Unit {
   readonly member: string;
 }
 
-/** Units in one step. */
+/** Maximum units per script call. */
 const BATCH = 500;
 
 export class Leases {
@@ -50,7 +49,7 @@ export class Leases {
     if (members?.size === 0) this.#held.delete(key);
   }
 
-  /** The counters have other names now. */
+  /** Maps held units to new keys after the store has become sharded. */
   rename(nameOf: (key: string) => string): void {
     const held = [...this.#held];
     this.#held.clear();

@@ -1,5 +1,5 @@
-// A limit as a row of the setting `limits`: what is counted, for whom, and how many there may be.
-// The text of a row is `key=value key=value`; in YAML it is a map.
+// Parses a row of the `limits` setting: what is counted, per whom, and the maximum. A row is
+// `key=value key=value`, or a map in YAML.
 
 import { didYouMean } from '../../base/suggest.js';
 import {
@@ -13,7 +13,7 @@ import {
 } from '../../config/kinds.js';
 import { InvalidValue, shown } from '../../config/problem.js';
 
-/** What is counted, and by what it can be counted. */
+/** The valid `by` values for each `of` value. */
 const SUBJECTS = {
   connections: ['client', 'cluster'],
   'open-connections': ['client', 'cluster'],
@@ -30,46 +30,54 @@ export type Subject = (typeof SUBJECTS)[Counted][number];
 export type Algorithm = (typeof ALGORITHMS)[number];
 
 export interface Limit {
-  /** Unique; a part of the keys in the store. */
+  /** Unique. It becomes part of the counter keys. */
   readonly name: string;
   readonly of: Counted;
   readonly by: Subject;
   readonly max: number;
   readonly perMs: number;
   readonly algorithm: Algorithm;
-  /** The most at one moment: `max`, or what a token bucket holds. */
+  /** The largest amount allowed at once: `max`, or a token bucket's capacity. */
   readonly burst: number;
-  /** For how long everything is refused once the limit was exceeded; 0: until there is room. */
+  /** How long all requests are rejected once the limit is exceeded; 0: no lockout. */
   readonly lockoutMs: number;
-  /** IPv6 clients with so many equal first bits are one client. */
+  /** IPv6 addresses that share a prefix of this length count as one client. */
   readonly ipv6Prefix: number;
   /** `share`: this node applies the limit divided by the number of nodes. */
   readonly whenStoreIsAway: 'share' | 'open' | 'closed';
 }
 
-/** A limit as programs write it. Numbers of bytes may have a unit, as in `10mb`. */
+/**
+ * A rate or concurrency limit shared by all nodes. Byte counts may have a unit, as in `10mb`.
+ *
+ * @example
+ * { name: 'hourly', of: 'messages', by: 'user', max: 200, per: '1h' }
+ */
 export interface LimitRow {
   readonly name: string;
   readonly of: Word<Counted>;
   readonly by: Word<Subject>;
   readonly max: number | string;
-  /** The time for which `max` counts, as in `1h`; not for open connections. */
+  /** The period that `max` applies to, such as `1h`. Required except for `open-connections`. */
   readonly per?: string | undefined;
   readonly algorithm?: Word<Algorithm> | undefined;
-  /** What a token bucket holds. Default: `max` */
+  /** The capacity of a token bucket. Default: `max` */
   readonly burst?: number | string | undefined;
-  /** For how long everything is refused once the limit was exceeded. */
+  /** How long all requests are rejected once the limit is exceeded. Default: no lockout */
   readonly lockout?: string | undefined;
-  /** IPv6 clients with so many equal first bits are one client. Default: 64 */
+  /** IPv6 addresses that share a prefix of this length count as one client. Default: 64 */
   readonly ipv6_prefix?: number | undefined;
-  /** `share`: each server applies the limit divided by the number of servers. Default: share */
+  /**
+   * Behaviour during a store outage: fail `open`, fail `closed`, or let each node enforce an equal
+   * `share` of the limit. Default: share
+   */
   readonly when_store_is_away?: Word<Limit['whenStoreIsAway']> | undefined;
 }
 
-/** Editors offer the words of T. Any other text is refused when the program runs. */
+/** Accepts any string, but lets editors suggest the values of T. Validated at run time. */
 export type Word<T extends string> = T | (string & Record<never, never>);
 
-/** After which the open connections of a node that died no longer count. */
+/** The open connections of a crashed node stop counting after this time. */
 export const LEASE_MS = 60_000;
 const MAX = 1_000_000;
 
@@ -92,7 +100,7 @@ type Fields = { readonly [K in Key]?: (typeof kinds)[K] extends Kind<infer T> ? 
 
 const KEYS = Object.keys(kinds) as Key[];
 
-/** The problems say what would be right. */
+/** Has no general `expected` text, because each parse error includes its own. */
 export const limitKind: Kind<Limit> = kind('limit', '', parseLimit, { hasFields: true });
 
 function parseLimit(row: string): Limit | InvalidValue {
@@ -146,7 +154,7 @@ function fieldsOf(row: string): Fields | InvalidValue {
   return fields;
 }
 
-/** What does not go together in a row. */
+/** Describes an invalid combination of fields; null if there is none. */
 function conflictIn(fields: Fields, of: Counted, by: Subject): string | null {
   const subjects: readonly Subject[] = SUBJECTS[of];
   const { per, lockout, algorithm = usualAlgorithm(of) } = fields;

@@ -1,6 +1,6 @@
-// The limits that all nodes share. Each event, such as a connection or a recipient, is one atomic
-// step in the store for all limits that it counts for. Units of a refused event are not counted.
-// While the store does not answer, each limit does what its row says.
+// Cluster-wide rate limits. Each event, such as a connection or a recipient, is charged atomically
+// to all matching limits, or to none if one rejects it. During a store outage, each limit follows
+// its `when_store_is_away` policy.
 
 import { reasonOf } from '../../base/errors.js';
 import type { Store } from '../../client/connection/store.js';
@@ -19,11 +19,11 @@ import { LATE, type LimitDecision, Taker, type UsedUnit } from './taker.js';
 import { type Caller, type Use, usesOf } from './uses.js';
 
 export interface Taken {
-  /** Why the event is refused; then nothing was taken. */
+  /** The SMTP rejection if a limit is exceeded, in which case nothing was charged; else null. */
   readonly refusal: SmtpReply | null;
-  /** How long the client waits for its turn. */
+  /** How long to delay the reply to the client, as required by a leaky bucket. */
   readonly pauseMs: number;
-  /** For the end of a connection and a login that did not fail: they no longer count. */
+  /** Releases the charge. Call it when a connection closes or a login succeeds. */
   readonly giveBack: () => void;
 }
 
@@ -45,9 +45,9 @@ export interface LimitsOptions {
   readonly store: Store;
   readonly clock: Clock;
   readonly log: Logger;
-  /** What the keys begin with now. */
+  /** The current key prefix, which changes when the store becomes sharded. */
   readonly prefix: () => string;
-  /** What they begin with in a store of one group. */
+  /** The key prefix on an unsharded store. */
   readonly ratePrefix: string;
   /** Makes members unique across nodes and restarts. */
   readonly owner: string;
@@ -55,21 +55,18 @@ export interface LimitsOptions {
   /** Number of nodes that share the limits. */
   readonly nodeCount: () => number;
   readonly onReached: (limit: string) => void;
-  /** A decision without the store. */
+  /** Called for each decision made locally during a store outage. */
   readonly onAlone: () => void;
-  /** What clients read instead of the reply of an SMTP node. */
+  /** Overrides the rejection that clients receive. */
   readonly reached?: typeof reached;
   /** Default: refusals are logged, once a minute for each client, user or domain. */
   readonly logsRefusals?: boolean;
 }
 
 export interface TakeOptions {
-  /**
-   * Names what is counted. The same name counts once in a sliding window, whoever asks and however
-   * often.
-   */
+  /** Returns an idempotency key. A sliding window counts each key once, across all nodes. */
   readonly nameOf?: (of: Counted) => string;
-  /** After which the limits decide without the store; by default after the command has failed. */
+  /** Time limit before falling back to a local decision. Default: when the command fails. */
   readonly withinMs?: number;
 }
 
@@ -82,11 +79,11 @@ const FREE: Receipt = {
 };
 /** How long the store remembers a settled message. An SMTP transaction is far shorter. */
 const SETTLED_MS = 86_400_000;
-/** Between two lines about the same client, user or domain. */
+/** Minimum interval between log lines about the same client, user or domain. */
 const LOG_MS = 60_000;
-/** How long the store may be away before units are left to leave their windows by themselves. */
+/** How long a refund is retried. After that, the units are left to expire. */
 const RETURN_MS = 60_000;
-/** How much the clocks of the members of a store may differ. */
+/** Tolerated clock skew between store nodes. */
 const CLOCKS_MS = 500;
 
 export class RateLimits {
@@ -98,7 +95,7 @@ export class RateLimits {
   readonly #logged = new LocalLimiter();
   #sequence = 0;
   #isAlone = false;
-  /** Names of units that were refused without the store. Who asks again keeps them. */
+  /** Locally rejected units that await a refund. A repeated request cancels the refund. */
   readonly #returning = new Set<string>();
 
   constructor(options: LimitsOptions) {
@@ -108,7 +105,7 @@ export class RateLimits {
     this.#carried = new CarriedCounters(options.store, options.clock, options.log);
   }
 
-  /** From now on. What was taken stays taken. */
+  /** Replaces the limits. Existing counters are kept. */
   use(limits: readonly Limit[]): void {
     this.#options = { ...this.#options, limits };
   }
@@ -123,7 +120,7 @@ export class RateLimits {
     this.#leases.stop();
   }
 
-  /** Takes `amount` of all limits for one of `of`. Never rejects. */
+  /** Charges `amount` to every limit that counts one of the events in `of`. Never rejects. */
   async take(
     of: readonly Counted[],
     caller: Caller,
@@ -150,7 +147,7 @@ export class RateLimits {
     const isLate = isStrict && !(await settledWithin(clock, asked, withinMs));
     const answer = isLate ? LATE : await asked;
     if (typeof answer !== 'string') return this.#holdIfTaken(this.#read(answer, units), units);
-    // The store got its second group meanwhile, and has done nothing.
+    // The store became sharded and rejected the script, so retry with the new keys.
     if (this.#presentKey(units[0]!.key) !== units[0]!.key) {
       return this.take(of, caller, amount, options);
     }
@@ -193,8 +190,8 @@ export class RateLimits {
   }
 
   /**
-   * Counts towards a limit of one request in `perMs`, which applies to no client. True if it
-   * is allowed. Rejects if the store does not decide.
+   * Allows one request per `perMs` for `subject`, independently of the configured limits. Rejects
+   * if the store is unavailable.
    */
   async takeOnce(subject: string, perMs: number): Promise<boolean> {
     const { prefix, owner, commandTimeoutMs } = this.#options;
@@ -227,14 +224,14 @@ export class RateLimits {
     );
   }
 
-  /** The store may have got its second group since the unit was taken. */
+  /** Translates a key that may date from before the store became sharded. */
   readonly #presentKey = (key: string): string => {
     const { prefix, ratePrefix } = this.#options;
     const begin = prefix();
     return key.startsWith(begin) ? key : begin + key.slice(ratePrefix.length);
   };
 
-  /** Counts what another node has let in, and counted, as if it had been taken here. */
+  /** Adopts a connection that another node has admitted, without checking the limits again. */
   takeOver(of: readonly Counted[], caller: Caller): Taken {
     return this.#holdIfTaken(FREE, this.#unitsOf(of, caller));
   }
@@ -247,7 +244,7 @@ export class RateLimits {
       ...use,
       member: nameOf?.(use.limit.of) ?? own,
     }));
-    // They know what was taken, so the step looks at them first.
+    // Sliding windows detect duplicates, so the script must check them first.
     const isWindow = ({ limit }: Use): boolean => limit.algorithm === 'sliding-window';
     return [...units.filter(isWindow), ...units.filter((unit) => !isWindow(unit))];
   }
@@ -322,7 +319,7 @@ export class RateLimits {
       if (!store.up) continue;
       store
         .run('zrem', (client) => client.zrem(key, member))
-        // It leaves the window by itself.
+        // On failure the entry simply expires.
         .catch((error: unknown) =>
           log.debug('Failed to remove a rate limit entry', { reason: reasonOf(error) }),
         );
@@ -330,8 +327,8 @@ export class RateLimits {
   }
 
   /**
-   * What was refused must not count, and the store may have counted it without an answer in time. A
-   * member of the store may still pass it on, so this waits until that has no effect any more.
+   * Refunds a locally rejected event, which the store may have counted without replying in time.
+   * Waits for the request's deadline first, since the request may still be in flight.
    */
   async #takeBack(units: readonly UsedUnit[], deadline: number): Promise<void> {
     const { clock } = this.#options;

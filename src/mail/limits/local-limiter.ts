@@ -1,5 +1,5 @@
-// Sliding windows of this process, for use while the store is away. At most `maxKeys` keys are
-// remembered; those that were idle longest are forgotten.
+// In-process sliding-window rate limiter, used during store outages and to throttle log lines.
+// Beyond `maxKeys`, the least recently used key is evicted.
 
 const MAX_KEYS = 100_000;
 
@@ -11,7 +11,7 @@ interface Use {
 
 export class LocalLimiter {
   readonly #maxKeys: number;
-  /** What was taken within the window, oldest first. Keys are in order of their last use. */
+  /** The uses within each key's window, oldest first. Keys are in LRU order. */
   readonly #windows = new Map<string, Use[]>();
 
   constructor(maxKeys = MAX_KEYS) {
@@ -19,8 +19,8 @@ export class LocalLimiter {
   }
 
   /**
-   * Takes `amount` of the `max` that there may be in `windowMs`. Returns the ms until there is room
-   * if it is exceeded, otherwise 0. A use with a `name` counts once in a window.
+   * Charges `amount` and returns 0, or returns the retry delay in ms if that would exceed the
+   * limit. A use with a `name` counts once per window.
    */
   take(
     key: string,

@@ -1,4 +1,4 @@
-// A node's copy of the overrides of limits. It stays in use while the store is unavailable.
+// A node's cache of limit overrides. It stays in use while the store is unavailable.
 
 import { reasonOf } from '../../base/errors.js';
 import type { Logger } from '../../observe/logger.js';

@@ -1,5 +1,5 @@
-// Overrides give single users, domains or networks other numbers than the row of a limit has. The
-// most specific override wins. Each client, user or domain still has its own counter.
+// Overrides change a limit's values for individual users, domains or networks. The most specific
+// override wins. Each client, user or domain still has its own counter.
 
 import { isIP } from 'node:net';
 import { InvalidValue, shown } from '../../config/problem.js';
@@ -7,7 +7,7 @@ import { domainOf, findDomain, parseDomainEntry } from '../address/domains.js';
 import { networkName, parseNetwork } from '../address/networks.js';
 import { type Limit, limitKind, type Subject } from './limit.js';
 
-/** The numbers are texts, as in a row of the setting `limits`. */
+/** Values are strings in the syntax of the `limits` setting. */
 export interface Override {
   readonly limit: string;
   /** As returned by parseTarget(). */
@@ -18,7 +18,7 @@ export interface Override {
   readonly burst?: string | undefined;
 }
 
-/** The canonical name of whom an override is for. */
+/** Normalizes the user, domain or network that an override applies to. */
 export function parseTarget(by: Subject, text: string): string | InvalidValue {
   if (by === 'cluster') return text === 'all' ? text : new InvalidValue('expected "all"');
   if (by === 'client') {

@@ -1,4 +1,4 @@
-// The last names that were added. When there are too many, the older half is forgotten.
+// A bounded set of recently added strings. When it is full, the older half is evicted.
 
 const HALF = 50_000;
 

@@ -1,12 +1,11 @@
-// How often each limit has refused something at this node in the last minutes. The other nodes and
-// the dashboard are told.
+// Counts this node's recent rejections per limit, for its heartbeat and the dashboard.
 
 import { RECENT_MINUTES } from '../../client/jobs/lua.js';
 import type { Clock } from '../../platform/clock.js';
 
 export class RecentRefusals {
   readonly #clock: Clock;
-  /** By limit, for each minute in which there were some. */
+  /** Rejection counts by minute, then by limit name. */
   readonly #minutes = new Map<number, Map<string, number>>();
 
   constructor(clock: Clock) {

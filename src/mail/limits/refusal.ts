@@ -1,5 +1,5 @@
-// What a client reads when a limit refuses it. A refused connection or login ends the connection
-// (421). A refused message or recipient may be tried again later (450, 452), also on the same one.
+// SMTP replies for exceeded limits. Connection and login limits close the connection (421). Message
+// and recipient limits are temporary failures (450, 452) that leave it open.
 
 import { SmtpReply } from '../smtp-reply.js';
 import type { Counted, Limit } from './limit.js';
@@ -13,22 +13,22 @@ const CODES: Readonly<Record<Counted, readonly [code: number, enhanced: string]>
   bytes: [452, '4.7.1'],
 };
 
-/** `retryMs`: when there is room again. */
+/** `retryMs` is the time until the limit allows the request. */
 export function reached(limit: Limit, subject: string, retryMs: number): SmtpReply {
   const [code, enhanced] = CODES[limit.of];
-  // Nobody knows when a connection ends.
+  // A concurrency limit has no predictable retry time.
   const isUnknown = limit.of === 'open-connections';
   const again = isUnknown ? 'later' : `in ${Math.ceil(retryMs / 1_000)} s`;
   const text = `${enhanced} Limit for ${subject} reached (${rateOf(limit)}), try again ${again}`;
   return new SmtpReply(code, text);
 }
 
-/** No pause makes room for so much at once. */
+/** The request exceeds the whole limit, so a retry cannot succeed. */
 export function neverFits(limit: Limit, subject: string): SmtpReply {
   return new SmtpReply(552, `5.3.4 This is more than the limit for ${subject} (${rateOf(limit)})`);
 }
 
-/** The store is away, and the limit must not be exceeded then. */
+/** The reply of a limit that fails closed during a store outage. */
 export function notKnown(limit: Limit): SmtpReply {
   const [code] = CODES[limit.of];
   return new SmtpReply(code, '4.3.0 Limits cannot be checked now, try again later');

@@ -1,10 +1,10 @@
-// The steps of the limits in the store; their KEYS and ARGV are in ../lua/. Each is atomic and uses
-// the clock of the store. All keys of a step are in one slot.
+// The rate limit scripts; ../lua/ documents their KEYS and ARGV. They use the store's clock, and
+// all keys of a call are in one hash slot.
 
 import { script } from '../../client/jobs/lua.js';
 import * as lua from '../lua/texts.js';
 
-/** The longest time for which a leaky bucket lets a client wait for its reply. */
+/** The maximum time by which a leaky bucket delays a reply. */
 export const PAUSE_MAX_MS = 10_000;
 
 export const takeUnits = script('limits_take', lua.takeUnits, { PAUSE_MAX_MS });

@@ -1,5 +1,5 @@
-// Takes units in the store. Events that come while others are on their way share the next step: the
-// more there are, the less each costs the store.
+// Sends limit checks to the store. Events that arrive while calls are in flight are batched into
+// the next call, which lowers the cost per event under load.
 
 import { reasonOf } from '../../base/errors.js';
 import type { Store } from '../../client/connection/store.js';
@@ -9,38 +9,38 @@ import type { Unit } from './leases.js';
 import { takeUnits } from './steps.js';
 import type { Use } from './uses.js';
 
-/** A unit of a limit that an event counts for. */
+/** An event's charge to one limit. */
 export type UsedUnit = Use & Unit;
 
 export interface LimitDecision {
   /** The first unit whose limit is exceeded; undefined if all were taken. */
   readonly exceeded: UsedUnit | undefined;
-  /** Until the limit has room. */
+  /** Time until the exceeded limit allows the request. */
   readonly retryMs: number;
-  /** How long the client waits for its turn. */
+  /** The delay that a leaky bucket imposes on the client. */
   readonly pauseMs: number;
-  /** A key whose value was no counter and is deleted, or empty. */
+  /** A key that was deleted because it did not hold a counter; empty if none. */
   readonly foreign: string;
   /** A sliding window already contained one of the units. */
   readonly isRepeat: boolean;
-  /** By the clock of the store. */
+  /** The time of the decision, by the store's clock. */
   readonly time: number;
 }
 
 interface Event {
   readonly units: readonly UsedUnit[];
   readonly amount: number;
-  /** Monotonic ms after which the answer is of no use. */
+  /** The deadline, in monotonic ms. */
   readonly until: number;
-  /** Nothing is taken after that time either. */
+  /** The store must not charge the event after its deadline. */
   readonly isStrict: boolean;
   readonly resolve: (answer: LimitDecision | string) => void;
 }
 
 export const LATE = 'the deadline has passed';
-/** Steps at a time. With fewer, an event waits for others although the store could take it. */
+/** Maximum concurrent script calls. Fewer would add latency while the store has capacity. */
 const STEPS_MAX = 4;
-/** Events of one step, so that it takes the store a few ms at most. */
+/** Maximum events per call, which keeps each call within a few ms. */
 const EVENTS_MAX = 50;
 
 export class Taker {
@@ -50,7 +50,7 @@ export class Taker {
   #steps = 0;
   /** The clock of the store minus ours, as of its last answer. */
   #storeAhead = Number.POSITIVE_INFINITY;
-  /** Assumed until the store says otherwise. */
+  /** Whether the store supports CL.THROTTLE. Assumed until a reply says otherwise. */
   #hasThrottle = true;
 
   constructor(store: Store, clock: Clock) {
@@ -58,7 +58,7 @@ export class Taker {
     this.#clock = clock;
   }
 
-  /** Resolves with the answer, or why there is none. */
+  /** Resolves with the decision, or with an error message. */
   take(
     units: readonly UsedUnit[],
     amount: number,

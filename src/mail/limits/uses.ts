@@ -1,11 +1,14 @@
-// Which limits an event counts for, and the keys of their counters: `<prefix><name>:<subject>`, as
-// `elemta:ratelimit:ip:192.0.2.1`.
+// Finds the limits that apply to an event, and their counter keys: `<prefix><name>:<subject>`, such
+// as `elemta:ratelimit:ip:192.0.2.1`.
 
 import { clientNetwork } from '../address/networks.js';
 import type { Algorithm, Counted, Limit } from './limit.js';
 import type { OverrideCache } from './override-cache.js';
 
-/** Whose event it is. Absent or empty: nobody's, as a message without login has no user. */
+/**
+ * Identifies whom to charge. `client` is an IP address. A limit is skipped if the field that it
+ * counts by is missing or empty.
+ */
 export interface Caller {
   readonly client: string;
   readonly user?: string;
@@ -13,14 +16,14 @@ export interface Caller {
   readonly recipientDomain?: string;
 }
 
-/** A limit that an event counts for. */
+/** A limit that applies to an event. */
 export interface Use {
   readonly limit: Limit;
   readonly subject: string;
   readonly key: string;
 }
 
-/** A change of the algorithm must not find the value of the other. */
+/** Each algorithm has its own key, so a change of algorithm never reads incompatible state. */
 const SUFFIXES: Readonly<Record<Algorithm, string>> = {
   'sliding-window': '',
   'fixed-window': ':count',

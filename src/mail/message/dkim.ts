@@ -19,9 +19,9 @@ export interface DkimKey {
 }
 
 interface HeaderLine {
-  /** In lower case. */
+  /** The lower-case field name. */
   readonly key: string;
-  /** One character for each byte. */
+  /** The raw field, decoded as latin1. */
   readonly line: string;
 }
 

@@ -1,5 +1,5 @@
-// What a client has asked for with the DSN parameters of MAIL and RCPT (RFC 3461): whom to tell
-// what about the delivery. If the next server offers DSN, it gets the same parameters.
+// The delivery notifications that a client requests with MAIL and RCPT parameters (RFC 3461). They
+// are forwarded to a next hop that supports DSN.
 
 import type { SMTPServerEnvelope } from 'smtp-server';
 
@@ -11,11 +11,11 @@ export interface RecipientDsn {
 }
 
 export interface DsnRequest {
-  /** Whether the sender wants the whole message back, or its header; unset if that is open. */
+  /** RET: true returns the whole message, false only the header. Unset if not specified. */
   readonly full?: boolean;
-  /** The sender's own name for the message. */
+  /** ENVID: the sender's identifier for the message. */
   readonly envid?: string;
-  /** By address. */
+  /** RCPT parameters by recipient address. */
   readonly recipients?: Readonly<Record<string, RecipientDsn>>;
 }
 
@@ -35,14 +35,14 @@ export function dsnRequestOf({ dsn, rcptTo }: SMTPServerEnvelope): DsnRequest {
   };
 }
 
-/** The part of a request that is about some of the recipients. */
+/** Restricts a request to the given recipients. */
 export function dsnFor(request: DsnRequest, to: readonly string[]): DsnRequest {
   const { recipients: all = {}, ...rest } = request;
   const own = to.flatMap((one) => (Object.hasOwn(all, one) ? [[one, all[one]!] as const] : []));
   return own.length === 0 ? rest : { ...rest, recipients: Object.fromEntries(own) };
 }
 
-/** Whether the sender wants to know. Without a request these are failures and delays. */
+/** True if the sender requested this notification. The default is failures and delays. */
 export function wantsNotice(request: DsnRequest, to: string, occasion: Occasion): boolean {
   const notify = recipientDsn(request, to).notify ?? ['FAILURE', 'DELAY'];
   return notify.includes(occasion);

@@ -1,15 +1,14 @@
-// Finds where the header of a message ends, and edits it on its way into the queue, however long it
-// is and wherever its chunks end. Scripts and devices also send a text without a header, or the
-// separator of an mbox file before it; like Postfix, this keeps their text out of the header.
+// A streaming editor for the header of an incoming message. Like Postfix, it copes with messages
+// that have no header, or that start with an mbox separator line.
 
 import { withAuthorDomain } from './author-domain.js';
 
 const LF = 10;
 /** A longer From field is passed on unchanged. */
 const AUTHOR_BYTES_MAX = 1_000;
-/** A line that has no colon until here is no field. */
+/** A line without a colon in this many bytes is not a header field. */
 const NAME_BYTES_MAX = 1_000;
-/** Of the fields that somebody reads. */
+/** Maximum bytes of a From field that are kept for sender checks. */
 const READ_BYTES_MAX = 64 * 1_024;
 const FIELD = /^([!-9;-~]+)[ \t]*:/;
 const MBOX_LINE = /^>*From /;
@@ -20,7 +19,7 @@ export interface HeaderFacts {
   /** The names of all fields, in lower case. */
   readonly names: ReadonlySet<string>;
   readonly received: number;
-  /** What each From field says. */
+  /** The value of each From field. */
   readonly from: readonly string[];
 }
 
@@ -39,19 +38,19 @@ export interface Pieces {
   readonly text: Buffer;
 }
 
-/** For text whose lines all end with CR LF. */
+/** Expects CR LF line endings. */
 export class HeaderEditor {
   readonly #rules: HeaderRules;
   readonly #names = new Set<string>();
   readonly #from: string[] = [];
   #received = 0;
-  /** The beginning of a line. */
+  /** The incomplete line at the end of the previous chunk. */
   #rest = NOTHING;
-  /** The separator of an mbox file, until the next line tells whether it is one. */
+  /** A possible mbox separator, held until the next line confirms it. */
   #mboxLine = NOTHING;
-  /** The field that the present line belongs to. */
+  /** The name of the field that the current line belongs to. */
   #field = '';
-  /** The present line goes on. */
+  /** True if the previous chunk ended in the middle of a line. */
   #isInLine = false;
   /** The From field is held back until its last line, since it may need a domain. */
   #holdsAuthor = false;
@@ -91,7 +90,7 @@ export class HeaderEditor {
     return { header: Buffer.concat(kept), text: NOTHING };
   }
 
-  /** What is left of a message that ends here. */
+  /** Flushes buffered data at the end of the message. */
   end(): Pieces {
     const last = this.#rest.length > 0 ? this.add(EMPTY_LINE) : { header: NOTHING, text: NOTHING };
     if (this.#isOver) return last;
@@ -141,7 +140,7 @@ export class HeaderEditor {
     );
     const added = this.#rules.added({ names: this.#names, received: this.#received, from });
     const header = Buffer.concat([...kept, Buffer.from(added), EMPTY_LINE]);
-    // Without a field behind it, that was the first line of the text.
+    // No header field followed, so the supposed mbox separator was the first line of the body.
     if (this.#field === '' && this.#mboxLine.length > 0) {
       return { header, text: Buffer.concat([this.#mboxLine, rest]) };
     }

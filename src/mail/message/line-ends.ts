@@ -1,6 +1,5 @@
-// The ends of lines (RFC 5321, 2.3.8; RFC 5322, 2.3). Servers differ in what they take for one, so
-// that one message with a CR or LF by itself may be two messages for the next server. Scripts send
-// such lines, and theirs are mended as in Postfix; those of strangers are refused.
+// Handles bare CR and LF (RFC 5321, 2.3.8; RFC 5322, 2.3), which enable SMTP smuggling. As in
+// Postfix, they are normalized for trusted clients and rejected from all others.
 
 import { SmtpReply } from '../smtp-reply.js';
 
@@ -17,7 +16,7 @@ export class LineEnds {
     this.#isStrict = isStrict;
   }
 
-  /** Throws an SmtpReply for what no message may have. */
+  /** Throws SmtpReply for a NUL byte or, in strict mode, a bare CR or LF. */
   add(chunk: Buffer): Buffer {
     if (chunk.includes(0)) throw new SmtpReply(550, '5.6.0 The message has a NUL byte');
     const bytes = this.#rest.length === 0 ? chunk : Buffer.concat([this.#rest, chunk]);

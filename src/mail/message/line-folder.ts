@@ -1,6 +1,5 @@
-// Folds lines that are longer than a server must accept (RFC 5321, 4.5.3.1.6), as Postfix does: the
-// rest follows on a line with a space in front. In the header that is done at white space, where it
-// changes nothing.
+// Folds lines that exceed SMTP's length limit (RFC 5321, 4.5.3.1.6). Like Postfix, it inserts CR LF
+// and a space. Header lines are folded at existing white space, which keeps their meaning.
 
 const LINE_BYTES = 998;
 const TAB = 9;
@@ -10,9 +9,9 @@ const SPACE = 32;
 const BREAK = Buffer.from('\r\n');
 const FOLD = Buffer.from('\r\n ');
 
-/** For text whose lines all end with CR LF. */
+/** Expects CR LF line endings. */
 export class LineFolder {
-  /** Bytes of the line that goes on with the next chunk. */
+  /** Length of the current line so far. */
   #lineBytes = 0;
   #inHeader = true;
 
@@ -64,7 +63,7 @@ function lastGap(bytes: Buffer, from: number, limit: number): number {
   return -1;
 }
 
-/** `limit`, or where the UTF-8 character begins that `limit` is in. */
+/** Moves `limit` back to a UTF-8 character boundary. */
 function characterStart(bytes: Buffer, from: number, limit: number): number {
   for (let at = limit; at > from && at > limit - 4; at -= 1) {
     if ((bytes[at]! & 0xc0) !== 0x80) return at;

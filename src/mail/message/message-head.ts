@@ -7,7 +7,7 @@ import type { HeaderFacts } from './header-editor.js';
 
 export const QUEUE_ID_HEADER = 'X-Helios-Queue-Id';
 
-/** Of mail that a user or a device submits: others must not see them, or add them later. */
+/** Fields stripped from submitted mail: they are private, or are added at final delivery. */
 export const NOT_SUBMITTED: ReadonlySet<string> = new Set([
   'bcc',
   'resent-bcc',
@@ -21,7 +21,7 @@ export function headerOf(first: Buffer): Buffer {
   return end === null ? first : first.subarray(0, end.index);
 }
 
-/** The first lines of a message, each with CR LF. `clientName` is empty if DNS has none. */
+/** Builds the Received and queue id fields. `clientName` is empty without reverse DNS. */
 export function buildHead(
   id: string,
   facts: MessageFacts,
@@ -29,7 +29,7 @@ export function buildHead(
 ): Buffer {
   const helo = facts.helo.replace(/[^\x21-\x7e]/g, '?') || 'unknown';
   const literal = facts.clientIp.includes(':') ? `IPv6:${facts.clientIp}` : facts.clientIp;
-  // With SMTPUTF8 it has another name (RFC 6531).
+  // SMTPUTF8 has its own protocol names (RFC 6531).
   const protocol = facts.envelope.smtpUtf8
     ? options.protocol.replace(/^E?/, 'UTF8')
     : options.protocol;
@@ -42,7 +42,7 @@ export function buildHead(
   return Buffer.from(`${lines.join('\r\n')}\r\n`, 'latin1');
 }
 
-/** What a submitted message must have and lacks, each line with CR LF. */
+/** Builds any From, Date and Message-ID fields that a submitted message lacks. */
 export function missingFields(
   id: string,
   { envelope, receivedAt }: Pick<MessageFacts, 'envelope' | 'receivedAt'>,

@@ -8,7 +8,7 @@ const LINE_MAX = 76;
 const LINE = /[^\n]*\n|[^\n]+$/g;
 const ENCODING = /^content-transfer-encoding:\s*(?:8bit|binary)\b/i;
 
-/** Most multipart entities inside each other, as with mime_nesting_limit of Postfix. */
+/** Maximum multipart nesting, like Postfix's mime_nesting_limit. */
 export const NESTING_MAX = 100;
 
 export class NestedTooDeeply extends Error {
@@ -17,7 +17,7 @@ export class NestedTooDeeply extends Error {
   }
 }
 
-/** Reads the message to its first byte that needs 8BITMIME. */
+/** Stops reading at the first non-ASCII chunk. */
 export async function isSevenBit(message: AsyncIterable<Buffer>): Promise<boolean> {
   for await (const bytes of message) {
     if (!isAscii(bytes)) return false;
@@ -40,7 +40,7 @@ export async function* toSevenBit(message: AsyncIterable<Buffer>): AsyncGenerato
   if (text !== '') yield Buffer.from(text, 'latin1');
 }
 
-/** All text has one character for each byte. */
+/** Works on latin1 strings, so that each character is one byte. */
 class Converter {
   /** Boundaries of the enclosing multiparts, outermost first, with the leading dashes. */
   readonly #boundaries: string[] = [];
@@ -123,7 +123,7 @@ function quoted(line: string): string {
   let result = '';
   let length = 0;
   for (const unit of escaped.match(/=..|[^=]/g) ?? []) {
-    // A line that is cut ends with another character.
+    // Leave room for the `=` of a soft line break.
     if (length + unit.length > LINE_MAX - 1) {
       result += '=\r\n';
       length = 0;

@@ -1,5 +1,5 @@
-// What an SMTP server needs besides its port: limits, relay rules, sessions, the queue and
-// delivery. The store shares all of it with other servers.
+// Assembles the services behind an SMTP listener: limits, relay rules, sessions, the queue and
+// delivery. Their state is shared with other nodes through the store.
 
 import { reasonOf } from '../../base/errors.js';
 import { Store, type StoreTls } from '../../client/connection/store.js';
@@ -69,13 +69,13 @@ export interface MailParts extends MailFiles {
   readonly random: () => number;
 }
 
-/** What only the server knows. */
+/** Information that the enclosing node provides. */
 export interface Surroundings {
-  /** Servers that share the limits, with this one. */
+  /** The number of nodes that share the limits, including this one. */
   readonly nodeCount: () => number;
-  /** Names in SMTP of all that share the queue. */
+  /** The SMTP host names of all nodes that share the queue. */
   readonly hostnames: () => readonly string[];
-  /** 0 while there is none. */
+  /** 0 until the node is listening. */
   readonly smtpPort: () => number;
 }
 
@@ -152,7 +152,7 @@ export class MailService {
     this.#warnOfProblems();
   }
 
-  /** What can change does, also for sessions that are open. A worker that runs stays as it is. */
+  /** Applies a reloaded configuration, also to open sessions. Running workers keep the old one. */
   use(files: MailFiles): void {
     this.#parts = { ...this.#parts, ...files };
     const { config } = files;
@@ -170,7 +170,7 @@ export class MailService {
     this.#warnOfProblems();
   }
 
-  /** What its operator should mend, for the other nodes and `doctor`. */
+  /** Problems that need an operator, published in the heartbeat for `doctor`. */
   get problems(): readonly string[] {
     const { tls, clock } = this.#parts;
     const certificate = certificateProblem(tls?.cert, clock.now());
@@ -227,7 +227,7 @@ export class MailService {
     this.#removals = this.#parts.clock.every(REMOVALS_MS, () => void this.#logRemovals());
   }
 
-  /** The connection to the store stays, for what is left to be done. */
+  /** Leaves the store connection open for the rest of the shutdown. */
   async stop(): Promise<void> {
     this.#removals?.cancel();
     this.queue.close();
@@ -244,11 +244,11 @@ export class MailService {
       const ids = await new Removals(this.store, config.namespace).take();
       for (const id of ids) logRemoved(log, id);
     } catch (error) {
-      log.debug('Deleted messages are not in the log yet', { reason: reasonOf(error) });
+      log.debug('Failed to fetch deleted message ids for the mail log', { reason: reasonOf(error) });
     }
   }
 
-  /** Once, as soon as the store can be reached. */
+  /** Warns about unsafe store settings, once the store is reachable. */
   async #checkStore(): Promise<void> {
     const { log } = this.#parts;
     try {
@@ -256,7 +256,7 @@ export class MailService {
       const risks = storeRisks(String(await this.store.command('INFO')));
       for (const reason of risks) log.warn('The store may lose queued mail', { reason });
     } catch (error) {
-      log.debug('The store was not checked', { reason: reasonOf(error) });
+      log.debug('Failed to check the store\'s durability settings', { reason: reasonOf(error) });
     }
   }
 
@@ -265,7 +265,7 @@ export class MailService {
     const servers = new MxLookup({
       dns: config.nextHopDns,
       timeoutMs: limits.connectMs,
-      // With a host, it is the port of that host.
+      // With a smarthost, next_hop.port is the smarthost's port and does not apply to MX hosts.
       port: config.nextHopHost === null ? config.nextHopPort : SMTP_PORT,
       random,
       ownNames: () => [config.hostname, ...this.#surroundings.hostnames()],
@@ -344,7 +344,7 @@ export class MailService {
     });
   }
 
-  /** A limit that nobody has reached is listed too. */
+  /** Exports a zero for each limit, so that its time series exists before the first hit. */
   #countLimits(): void {
     const { limits } = this.#parts.config;
     for (const { name } of limits) this.metrics.rateLimitHits.inc({ limit: name }, 0);

@@ -1,5 +1,5 @@
-// Whether a node takes clients and messages. Before maintenance it hands over the sessions that
-// come through helios-proxy, lets the others finish their transactions, and gives back its leases.
+// Moves a node in and out of maintenance. Draining hands proxied sessions to other nodes, lets
+// direct clients finish their transactions, and releases the node's leases.
 
 import { reasonOf } from '../../base/errors.js';
 import type { WantedState } from '../../client/coordination/cluster.js';
@@ -12,9 +12,9 @@ export interface MaintenanceOptions {
   readonly listener: SmtpListener;
   readonly openWorker: () => DeliveryWorker;
   readonly drainTimeoutMs: number;
-  /** How long a stop then waits for servers that have a whole message and have not answered. */
+  /** Extra time that shutdown waits for replies to messages that were sent in full. */
   readonly answerTimeoutMs: () => number;
-  /** Tells the other nodes and the proxies. */
+  /** Publishes the state to other nodes and proxies. */
   readonly announce: (state: NodeState) => Promise<void>;
   readonly log: Logger;
 }
@@ -27,7 +27,7 @@ export class MaintenanceMode {
   #state: NodeState = 'initializing';
   #wanted: WantedState = 'active';
   #worker: DeliveryWorker | null = null;
-  /** Those that only finish what they have begun. */
+  /** Workers that a reload has replaced, and that are finishing their deliveries. */
   readonly #former = new Set<DeliveryWorker>();
   #changing: Promise<void> | null = null;
   #isOver = false;
@@ -40,7 +40,7 @@ export class MaintenanceMode {
     return this.#state;
   }
 
-  /** Deliveries that run now. */
+  /** The number of running deliveries. */
   get deliveries(): number {
     return [...this.#workers].reduce((sum, { active }) => sum + active, 0);
   }
@@ -56,12 +56,12 @@ export class MaintenanceMode {
     this.#state = 'active';
   }
 
-  /** Mail is delivered by a new worker from now on. */
+  /** Replaces the worker, so that new deliveries use the reloaded configuration. */
   renewWorker(): void {
     if (this.#state === 'active') this.#openWorker();
   }
 
-  /** What the one before has begun, it finishes. */
+  /** Starts a worker, and drains the previous worker in the background. */
   #openWorker(): void {
     const before = this.#worker;
     this.#worker = this.#options.openWorker();
@@ -71,7 +71,7 @@ export class MaintenanceMode {
     void before.stop(FINISH_MS).then(() => this.#former.delete(before));
   }
 
-  /** Resolves when the node has the state, or could not get there. */
+  /** Resolves when the transition has completed or failed. */
   want(state: WantedState): Promise<void> {
     this.#wanted = state;
     this.#changing ??= this.#change().finally(() => {
@@ -80,7 +80,7 @@ export class MaintenanceMode {
     return this.#changing;
   }
 
-  /** For good. */
+  /** Drains the node permanently, for shutdown. */
   async end(): Promise<void> {
     this.#isOver = true;
     if (this.#state !== 'maintenance') await this.#leave();

@@ -1,6 +1,5 @@
-// An SMTP node: creates its parts (store, limiter, queue, sessions, worker, listeners), and starts
-// and stops them in order. Its SMTP servers are our own, or the one of a program that uses our
-// library (shared-mail.ts).
+// An SMTP node: creates its parts, and starts and stops them in order. It runs either its own SMTP
+// servers or a library user's server (shared-mail.ts).
 
 import type { SMTPServer } from 'smtp-server';
 import { reasonOf } from '../../base/errors.js';
@@ -41,7 +40,7 @@ import { MaintenanceMode } from './maintenance-mode.js';
 
 const FAILURES_SHOWN = 50;
 const HEARTBEAT_MS = 2_000;
-/** A node that was silent for so long has failed. */
+/** A node without a heartbeat for this long is considered failed. */
 const FAILURE_MS = 8_000;
 /** A failed node stays listed over a long weekend, or until somebody removes it. */
 const FORGET_MS = 4 * 86_400_000;
@@ -119,7 +118,6 @@ export class SmtpNode {
     return this.service.store.up;
   }
 
-  /** Whether the node takes mail, and what it does before maintenance and after it. */
   get state(): NodeState {
     return this.#maintenance.state;
   }
@@ -133,13 +131,13 @@ export class SmtpNode {
     return this.#start(true);
   }
 
-  /** The same with a server that has our callbacks. `hasHttp`: whether the port for HTTP opens. */
+  /** Like start(), but with the caller's server. `hasHttp` enables the HTTP listener. */
   serve(server: SMTPServer, hasHttp: boolean): Promise<void> {
     this.#listener.takeServer(server);
     return this.#start(hasHttp);
   }
 
-  /** Delivers mail for a server that is not known here. The other nodes do not hear of this one. */
+  /** Starts delivery only, without listening or joining the node registry. */
   async deliver(): Promise<void> {
     await this.service.store.waitUntilUp(this.#config.commandTimeoutMs);
     await this.service.capacity.measure();
@@ -175,14 +173,14 @@ export class SmtpNode {
     logRules(this.#log, this.#config);
     this.#log.info('Ready', {
       node: this.#config.nodeId,
-      ...(this.storeUp ? {} : { store: 'away: mail gets 451 until it is there' }),
+      ...(this.storeUp ? {} : { store: 'unavailable; mail gets 451 until it is back' }),
       smtp: this.smtpPort,
       ...this.#listener.userPorts,
       http: this.httpPort,
     });
   }
 
-  /** Uses the files from now on, without a pause for anybody, and logs what takes a restart. */
+  /** Applies a new configuration without downtime, and logs changes that need a restart. */
   reload(files: MailFiles): void {
     const reload = configAfter(this.#config, files.config);
     const { config } = reload;
@@ -195,9 +193,8 @@ export class SmtpNode {
   }
 
   /**
-   * For maintenance the node takes no more clients and messages, hands over or finishes those that
-   * it has, and gives back its leases. It stays so, also after a restart, until it is to be active.
-   * Resolves when the state is reached. Rejects if the store cannot be reached.
+   * Enters or leaves maintenance. The state persists across restarts. Resolves when the transition
+   * is complete, and rejects if the store is unavailable.
    */
   async want(state: WantedState): Promise<void> {
     const { nodeId, namespace } = this.#config;
@@ -271,7 +268,7 @@ export class SmtpNode {
     });
   }
 
-  /** Including this one. */
+  /** The count includes this node. */
   #runningNodes(): number {
     return this.cluster.view.nodes.filter(({ isRunning }) => isRunning).length;
   }
@@ -280,7 +277,7 @@ export class SmtpNode {
     return lookAtCluster(this.service.store, this.#config.namespace);
   }
 
-  /** Why this node takes no sessions. With a full queue it still does, and replies with 452. */
+  /** Reasons to refuse sessions. A full queue is not one: clients connect and get 452. */
   #unready(): string[] {
     return [
       ...(this.service.store.up ? [] : ['the store is not connected']),

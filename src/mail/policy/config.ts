@@ -1,4 +1,4 @@
-// The configuration of helios-policy, from its command line, variables and YAML file.
+// Loads the configuration of helios-policy from flags, environment variables and YAML.
 
 import {
   type Invocation,
@@ -28,7 +28,7 @@ const RULES: readonly Rule<PolicySettings>[] = [
   { about: ['limits'], check: limitsWork },
 ];
 
-/** What Postfix does not tell, and what does it instead. */
+/** Events that Postfix does not report, and the Postfix setting that limits each of them. */
 const UNKNOWN_HERE: Readonly<Partial<Record<Counted, string>>> = {
   connections: 'smtpd_client_connection_rate_limit in main.cf',
   'open-connections': 'smtpd_client_connection_count_limit in main.cf',

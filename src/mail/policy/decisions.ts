@@ -1,5 +1,5 @@
-// What Postfix is told about a message: the greylist and the limits that all servers share. The
-// answer is never OK, which would end the checks of Postfix and could open a relay.
+// Answers policy requests from the shared greylist and rate limits. The action is never OK, which
+// would skip Postfix's remaining restrictions and could open a relay.
 
 import { reasonOf } from '../../base/errors.js';
 import type { Logger } from '../../observe/logger.js';
@@ -20,7 +20,7 @@ export interface DecisionsOptions {
   readonly config: Pick<PolicyConfig, 'trusted' | 'allow' | 'dryRun'>;
   readonly limits: RateLimits;
   readonly greylist: Greylist;
-  /** The store has been away for so long that it is not asked. */
+  /** True during a prolonged store outage, when greylisting is skipped. */
   readonly isStoreAway: () => boolean;
   readonly clock: Clock;
   readonly log: Logger;
@@ -28,7 +28,7 @@ export interface DecisionsOptions {
 
 export interface Decision {
   readonly result: 'passed' | 'greylisted' | 'limited';
-  /** As in access(5) of Postfix. */
+  /** A Postfix access(5) action. */
   readonly action: string;
 }
 
@@ -37,9 +37,9 @@ const REFUNDED: Decision = {
   result: 'limited',
   action: '450 4.7.1 The reservation for this message was cancelled, try again',
 };
-/** Postfix would wait longer, but its client waits too. */
+/** Time budget for a decision. It is short, because an SMTP client is waiting. */
 const ANSWER_MS = 1_900;
-/** The rest is for the limits. */
+/** The greylist's share of the budget. Rate limits get the rest. */
 const GREYLIST_MS = 900;
 /** How long a request waits for a refund, which then completes in the background. */
 const REFUND_MS = 400;
@@ -47,7 +47,7 @@ const REFUND_MS = 400;
 export class Decisions {
   #options: DecisionsOptions;
   #allow: AccessList;
-  /** Names of what was let through. */
+  /** Idempotency keys of the units that have already been charged. */
   readonly #counted = new RecentNames();
   #unnamed = 0;
 
@@ -56,7 +56,7 @@ export class Decisions {
     this.#allow = new AccessList(options.config.allow);
   }
 
-  /** From now on. */
+  /** Applies a reloaded configuration. */
   use(changed: Pick<DecisionsOptions, 'config' | 'greylist'>): void {
     this.#options = { ...this.#options, ...changed };
     this.#allow = new AccessList(changed.config.allow);
@@ -79,7 +79,7 @@ export class Decisions {
       user,
       from: mail.sender,
       to: mail.recipient,
-      // Postfix names a message when it has accepted a recipient.
+      // Postfix assigns a queue id only after it has accepted a recipient.
       ...(queueId === '' ? {} : { queueId }),
       answer: decision.action,
     });
@@ -121,7 +121,7 @@ export class Decisions {
     }
   }
 
-  /** What was counted for an earlier request about the same message is left out. */
+  /** Charges the limits, skipping units that an earlier request for this message has charged. */
   async #take(
     mail: Mail,
     [of, amount]: Mail['counts'][number],

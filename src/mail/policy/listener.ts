@@ -1,5 +1,5 @@
-// The connections of Postfix. They stay open, and requests are answered in their order. What is no
-// request ends the connection: Postfix then does what its default_action says.
+// Serves Postfix's persistent policy connections, answering requests in order. Malformed input
+// closes the connection, and Postfix then applies its default_action.
 
 import { createServer, type Server, type Socket } from 'node:net';
 import { reasonOf } from '../../base/errors.js';
@@ -24,7 +24,7 @@ export interface ConnectionHandler {
 
 export interface PolicyListenerOptions {
   readonly listen: PolicyAddress;
-  /** Who may connect, unless it is a Unix socket. */
+  /** Networks that may connect. Not checked on a Unix socket. */
   readonly trusted: () => readonly Network[];
   /** Called once for each connection. */
   readonly accept: () => ConnectionHandler;
@@ -32,26 +32,26 @@ export interface PolicyListenerOptions {
   readonly log: Logger;
 }
 
-/** From the beginning of a request to its end. */
+/** Timeout for receiving a request after its first byte. */
 const REQUEST_MS = 10_000;
-/** Longer than any answer takes. */
+/** Shutdown grace period, longer than the time budget of a decision. */
 const STOP_MS = 2_500;
-/** Of answers that the other side does not read. */
+/** A client with more unread reply data than this is disconnected. */
 const UNREAD_BYTES_MAX = 64 * 1024;
-/** For each address. */
+/** Rate limit of warnings per client address. */
 const LINES = { max: 20, windowMs: 60_000 };
 
 export class PolicyListener {
   readonly #options: PolicyListenerOptions;
   readonly #server: Server;
-  /** With whether a request is being answered. */
+  /** Open sockets, mapped to whether a request is in progress. */
   readonly #sockets = new Map<Socket, boolean>();
   readonly #logged = new LocalLimiter();
   #isStopping = false;
 
   constructor(options: PolicyListenerOptions) {
     this.#options = options;
-    // Some tools send a request and nothing more, and then wait.
+    // Some tools half-close the connection after their request and then wait for the reply.
     const settings = { noDelay: true, keepAlive: true, allowHalfOpen: true };
     this.#server = createServer(settings, (socket) => void this.#serve(socket));
   }
@@ -76,7 +76,7 @@ export class PolicyListener {
     });
   }
 
-  /** Requests that have arrived are answered. */
+  /** Answers pending requests before closing. */
   async stop(): Promise<void> {
     this.#isStopping = true;
     const closed = new Promise((resolve) => this.#server.close(resolve));

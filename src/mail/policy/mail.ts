@@ -1,4 +1,4 @@
-// What a request of Postfix says about a message, and what is counted at its stage.
+// Extracts the message attributes from a policy request, and decides what to charge at its stage.
 
 import { createHash } from 'node:crypto';
 import { isIP } from 'node:net';
@@ -9,7 +9,7 @@ import type { Caller } from '../limits/uses.js';
 import type { PolicyRequest } from './protocol.js';
 
 export interface Mail {
-  /** The same in all requests about one message. */
+  /** Identifies the message across its requests. */
   readonly id: string;
   /** The smtpd process that receives the message; null if the request has no `instance`. */
   readonly process: string | null;
@@ -18,18 +18,18 @@ export interface Mail {
   /** The recipients that Postfix has accepted; 0 before DATA. */
   readonly recipientCount: number;
   readonly caller: Required<Caller>;
-  /** As the DNS confirms it, or `unknown`. */
+  /** The forward-confirmed reverse DNS name, or `unknown`. */
   readonly clientName: string;
   readonly sender: string;
   readonly recipient: string;
   readonly stage: string;
-  /** What is counted now, in steps, and how many units. */
+  /** The events and amounts to charge at this stage, in order. */
   readonly counts: readonly (readonly [of: readonly Counted[], amount: number])[];
-  /** Names a unit, so that a request that is repeated counts once. */
+  /** Returns an idempotency key, so that a repeated request is charged once. */
   readonly nameOf: (of: Counted) => string;
 }
 
-/** `unique` names a message that Postfix has not named. */
+/** `unique` generates an id if the request has no `instance` attribute. */
 export function readMail(request: PolicyRequest, unique: () => string): Mail {
   const read = (name: string): string => request.get(name) ?? '';
   const client = canonicalIp(read('client_address'));

@@ -1,4 +1,4 @@
-// Metrics of helios-policy. Those that mail nodes have too have the same names.
+// Metrics of helios-policy. Metrics that mail nodes also export have the same names.
 
 import { Counter, Gauge, Histogram, Registry } from 'prom-client';
 import type { Limit } from '../limits/limit.js';
@@ -9,7 +9,7 @@ export interface PolicyMetricSources {
   readonly connections: () => number;
 }
 
-/** Up to the longest time that an answer takes. */
+/** The buckets cover the time budget of a decision. */
 const BUCKETS = [0.0005, 0.001, 0.002, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2];
 const RESULTS: readonly Decision['result'][] = ['passed', 'greylisted', 'limited'];
 
@@ -61,7 +61,7 @@ export class PolicyMetrics {
     gauge('policy_connections_active', 'Open connections from Postfix', sources.connections);
   }
 
-  /** A limit that nobody has reached is listed too. */
+  /** Exports a zero for each limit, so that its time series exists before the first hit. */
   list(limits: readonly Limit[]): void {
     for (const { name } of limits) this.rateLimitHits.inc({ limit: name }, 0);
   }

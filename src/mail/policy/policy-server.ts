@@ -39,7 +39,7 @@ export interface PolicyParts {
   readonly log: Logger;
 }
 
-/** Parts that are made once take these. */
+/** These settings need a restart. */
 const AT_START: ReadonlySet<keyof PolicySettings> = new Set([
   ...(['nodeId', 'storeUrl', 'storeCluster', 'storeDns', 'commandTimeoutMs'] as const),
   'storeDiscoverySecret',
@@ -48,7 +48,7 @@ const AT_START: ReadonlySet<keyof PolicySettings> = new Set([
   ...(['listen', 'metricsHost', 'metricsPort', 'logFormat'] as const),
 ]);
 const HEARTBEAT_MS = 2_000;
-/** A server that was silent for so long does not share the limits any more. */
+/** A server without a heartbeat for this long is considered failed. */
 const FAILURE_MS = 8_000;
 
 export class PolicyServer {
@@ -146,7 +146,7 @@ export class PolicyServer {
     logReload(log, reload);
   }
 
-  /** Requests that have arrived are answered. */
+  /** Answers pending requests before closing. */
   async stop(): Promise<void> {
     const { log } = this.#parts;
     this.#isStopping = true;

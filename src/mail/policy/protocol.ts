@@ -3,10 +3,10 @@
 
 import { OperationalError } from '../../base/errors.js';
 
-/** The attributes by name. Of several with one name the last counts. */
+/** Attributes by name. If a name is repeated, the last value wins. */
 export type PolicyRequest = ReadonlyMap<string, string>;
 
-/** What was sent is no request. Postfix goes on without an answer if the connection is closed. */
+/** Closes the connection without a reply, so that Postfix applies its default action. */
 export class NoRequest extends OperationalError {
   constructor(text: string) {
     super('E_POLICY', text);
@@ -23,12 +23,12 @@ export class RequestReader {
   #attributes = new Map<string, string>();
   #bytes = 0;
 
-  /** A request has begun and not ended. */
+  /** True while a request is partially received. */
   get isInside(): boolean {
     return this.#bytes > 0 || this.#rest.length > 0;
   }
 
-  /** The requests that end in `chunk`. Throws NoRequest. */
+  /** Yields the requests that `chunk` completes. Throws PolicyProtocolError. */
   *read(chunk: Buffer): Generator<PolicyRequest> {
     const bytes = this.#rest.length === 0 ? chunk : Buffer.concat([this.#rest, chunk]);
     let from = 0;

@@ -1,4 +1,4 @@
-// What the clients of Postfix read above a limit:
+// The rejection that Postfix's clients receive when they exceed a limit:
 //
 //     450 4.7.1 Too many messages from ann, try again in 12 minutes
 
@@ -17,7 +17,7 @@ const UNITS = [
   ['minute', 60_000],
 ] as const;
 
-/** Rounded up, in the largest unit of which there are two. */
+/** Formats a duration in the largest unit that it exceeds, rounded up. */
 export function spanText(ms: number): string {
   const [unit, size] = UNITS.find((each) => ms > each[1]) ?? ['second', 1_000];
   const count = Math.max(1, Math.ceil(ms / size));

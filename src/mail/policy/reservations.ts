@@ -9,7 +9,7 @@ import type { Charge, RateLimits } from '../limits/limits.js';
 import type { Mail } from './mail.js';
 
 interface OpenMessage {
-  /** Its first request. */
+  /** The first request about the message. */
   readonly mail: Mail;
   readonly charges: Charge[];
   /** The unit names of the recipients that have passed. */
@@ -58,7 +58,7 @@ export class Reservations {
     open.charges.push(...charges.filter(({ limit }) => limit.of !== 'bytes'));
   }
 
-  /** Call it with what Postfix is told about the request. */
+  /** Call after a request is judged, with the result that Postfix receives. */
   async end(
     mail: Mail,
     result: 'passed' | 'greylisted' | 'limited',

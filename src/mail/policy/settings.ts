@@ -1,4 +1,4 @@
-// Every setting of helios-policy. Those that the mail nodes have too are the same rows.
+// The settings of helios-policy. Settings in common with mail nodes reuse their definitions.
 
 import { type Endpoint, parseEndpoint } from '../../config/endpoint.js';
 import { boolean, type Kind, kind } from '../../config/kinds.js';
@@ -9,7 +9,7 @@ import { mailSettings } from '../settings.js';
 /** A port, or the path of a Unix socket. */
 export type PolicyAddress = Endpoint | string;
 
-/** As Postfix names it: `inet:127.0.0.1:10031` or `unix:/path`. Both words may be left out. */
+/** Postfix syntax: `inet:127.0.0.1:10031` or `unix:/path`. The prefix is optional. */
 const listenAt: Kind<PolicyAddress> = kind(
   '[host]:port|path',
   'host:port, or the absolute path of a Unix socket',
@@ -19,7 +19,7 @@ const listenAt: Kind<PolicyAddress> = kind(
       return parseEndpoint(place, true);
     }
     if (!place.startsWith('/')) return new InvalidValue(`${shown(place)} is not an absolute path`);
-    // The end of longer names is cut off (unix(7)).
+    // The kernel would truncate a longer socket path (unix(7)).
     return Buffer.byteLength(place) > 107 ? new InvalidValue('has more than 107 bytes') : place;
   },
 );

@@ -1,5 +1,5 @@
-// Remembers in the store which node a client had, so that it gets the same one at every proxy when
-// it comes back in time. Without the store, or without that node, the client gets any.
+// Sticky sessions across proxies: stores the node that each client last used. If the store or that
+// node is unavailable, normal load balancing applies.
 
 import { reasonOf } from '../../base/errors.js';
 import type { Store } from '../../client/connection/store.js';
@@ -7,7 +7,7 @@ import type { Logger } from '../../observe/logger.js';
 
 export interface AffinityOptions {
   readonly store: Store;
-  /** Start of the keys. */
+  /** Prefix of the keys. */
   readonly namespace: string;
   /** How long after its last session a client is remembered, ms; 0: not at all. */
   readonly affinityMs: number;

@@ -1,4 +1,4 @@
-// Which of several nodes a client gets. All ways respect the weights of the nodes.
+// Load balancing algorithms. All of them respect node weights.
 
 import { createHash } from 'node:crypto';
 
@@ -9,31 +9,25 @@ export interface Backend {
   readonly region: string;
   readonly weight: number;
   readonly sessions: number;
-  /** Share of its time in which the node was busy: 0 to 1. */
+  /** The node's utilization, from 0 to 1. */
   readonly load: number;
   credit: number;
 }
 
-/**
- * A way of the operator's own. Returns the id of one of the nodes; anything else leaves the choice
- * to the configured way.
- */
+/** A custom balancer. Any result other than a node id falls back to `nodes.balance`. */
 export type Chooser = (nodes: readonly Omit<Backend, 'credit'>[], client: string) => unknown;
 
 export function pick<T extends Backend>(how: Balance, nodes: readonly T[], client: string) {
   if (how === 'client-address') return best(nodes, (node) => affinity(node, client));
   if (how === 'round-robin') return nextInTurn(nodes);
-  // All clients for the idlest node would be too many until it has told its new load.
+  // Load reports lag, so always picking the idlest node would overload it.
   if (how === 'resources') return nextInTurn(nodes, ({ load }) => 1.05 - load);
   const load = ({ sessions, weight }: T): number => sessions / weight;
   const least = Math.min(...nodes.map(load));
   return nextInTurn(nodes.filter((node) => load(node) === least));
 }
 
-/**
- * Each node gets as many turns as its weight says, spread evenly: with 3, 1 and 2 the turns are
- * a c a b c a.
- */
+/** Smooth weighted round-robin: weights 3, 1 and 2 give the order a c a b c a. */
 function nextInTurn<T extends Backend>(
   nodes: readonly T[],
   share: (node: T) => number = () => 1,
@@ -50,8 +44,8 @@ function nextInTurn<T extends Backend>(
 }
 
 /**
- * Rendezvous hashing: if a node goes, only its own clients get another one, and they get it back
- * when it returns. All proxies decide alike, without telling each other.
+ * Rendezvous hashing: all proxies agree without coordination, and losing a node remaps only that
+ * node's clients.
  */
 function affinity({ id, weight }: Backend, client: string): number {
   const digest = createHash('sha1').update(`${id} ${client}`).digest();

@@ -1,5 +1,5 @@
-// The connection of a client: lines and bytes in, replies out, and TLS from STARTTLS on. Nothing is
-// read before somebody asks for it, except what fits into the buffers of the sockets.
+// A client's socket: reads lines and data, writes replies, and upgrades to TLS. Reads are on
+// demand, which gives the client backpressure.
 
 import type { Socket } from 'node:net';
 import { type SecureContext, TLSSocket } from 'node:tls';
@@ -15,18 +15,18 @@ export class SessionOver extends OperationalError {
   }
 }
 
-/** As at the nodes. It has room for a login with a long token. */
+/** The same limit as on the nodes. It allows an AUTH command with a long token. */
 const LINE_BYTES_MAX = 16 * 1024;
 /** How long the client may take to close its side. */
 const CLOSE_MS = 5_000;
 const LF = 0x0a;
-/** Of a client that the balancer does not know. It may do what everybody may. */
+/** The origin for PROXY UNKNOWN. This address has no privileges. */
 const UNKNOWN: Origin = { address: '0.0.0.0', port: 0 };
 const NOTHING = Buffer.alloc(0);
 
 export class ClientConnection {
   readonly #clock: Clock;
-  /** How long the client may be silent, or not read, ms. */
+  /** Timeout for reads and for blocked writes. */
   readonly #idleMs: number;
   readonly #onClose: () => void;
   #socket: Socket;
@@ -35,7 +35,6 @@ export class ClientConnection {
   #over: SessionOver | null = null;
   #wake = (): void => {};
 
-  /** `onClose` is called when the connection exists no more. */
   constructor(socket: Socket, clock: Clock, idleMs: number, onClose: () => void) {
     this.#clock = clock;
     this.#idleMs = idleMs;
@@ -48,18 +47,18 @@ export class ClientConnection {
     return this.#socket instanceof TLSSocket;
   }
 
-  /** True if the client has sent what nobody has read yet. */
+  /** True if unread input is buffered. */
   get hasInput(): boolean {
     return this.#rest.length > 0 || this.#socket.readableLength > 0;
   }
 
-  /** The next bytes; null if there are none any more. Rejects with SessionOver. */
+  /** Reads the next chunk; null at EOF. Rejects with SessionOver. */
   async bytes(): Promise<Buffer | null> {
     if (this.#rest.length > 0) return this.#take(this.#rest.length);
     return this.#read(this.#clock.monotonic() + this.#idleMs);
   }
 
-  /** The next line without its end; null if there is none. Rejects with SessionOver. */
+  /** Reads a line without its terminator; null at EOF. Rejects with SessionOver. */
   async line(): Promise<string | null> {
     const deadline = this.#clock.monotonic() + this.#idleMs;
     for (let from = 0; ; ) {
@@ -95,12 +94,12 @@ export class ClientConnection {
     }
   }
 
-  /** Gives back bytes that belong to the next lines. */
+  /** Pushes bytes back onto the input. */
   unread(bytes: Buffer): void {
     this.#rest = Buffer.concat([bytes, this.#rest]);
   }
 
-  /** Resolves when the client takes more. Rejects with SessionOver. */
+  /** Resolves once the socket has drained. Rejects with SessionOver. */
   async send(reply: NodeReply): Promise<void> {
     if (this.#socket.write(formatReply(reply), 'latin1')) return;
     const deadline = this.#clock.monotonic() + this.#idleMs;
@@ -108,8 +107,8 @@ export class ClientConnection {
   }
 
   /**
-   * Rejects with SessionOver if the handshake fails. What came before it does not count, unless TLS
-   * comes first.
+   * Discards buffered plaintext, except with implicit TLS (`isFirst`), where it is the start of the
+   * handshake. Rejects with SessionOver if the handshake fails.
    */
   async startTls(secureContext: SecureContext, isFirst = false): Promise<void> {
     const plain = this.#socket;
@@ -130,7 +129,7 @@ export class ClientConnection {
     if (!isReady) throw new SessionOver('4.7.0 The TLS handshake failed');
   }
 
-  /** Whoever reads, now or later, is told that the session is over. */
+  /** Makes pending and future socket reads reject with `over`. */
   interrupt(over: SessionOver): void {
     this.#over = over;
     this.#wake();
@@ -178,7 +177,7 @@ export class ClientConnection {
     }
   }
 
-  /** Resolves when something has happened to the socket. */
+  /** Waits for the next socket event. */
   async #event(deadline: number): Promise<void> {
     const left = deadline - this.#clock.monotonic();
     if (left <= 0) throw new SessionOver('4.4.2 You were silent for too long');

@@ -16,21 +16,20 @@ import { type NodeReply, replyOf } from './reply.js';
 
 export interface SessionOptions {
   readonly client: ClientConnection;
-  /** Null if a balancer has connected, which tells for whom. */
+  /** Null behind a load balancer, whose PROXY header supplies the address. */
   readonly remote: Origin | null;
   readonly conversation: Conversation;
-  /** What the port is for. */
   readonly purpose: Purpose;
   /** Null if STARTTLS is not offered. */
   readonly tls: SecureContext | null;
   readonly maxMessageBytes: number;
-  /** Whether others may soon need the place of a slow client. */
+  /** True when connections are scarce, which makes slow clients time out sooner. */
   readonly isCrowded: () => boolean;
   readonly clock: Clock;
   readonly log: Logger;
 }
 
-/** What the proxy understands of what a node may offer in its reply to EHLO. */
+/** The EHLO extensions that the proxy supports and passes on. */
 const EXTENSIONS = /^(PIPELINING|8BITMIME|SMTPUTF8|ENHANCEDSTATUSCODES|DSN|SIZE|AUTH)\b/i;
 
 export class ClientSession {
@@ -111,7 +110,7 @@ export class ClientSession {
     return line;
   }
 
-  /** Null if there is nothing more to say. */
+  /** Handles one command. Null if the reply has already been sent. */
   async #answer(line: string): Promise<NodeReply | null> {
     const { conversation } = this.#options;
     if (conversation.isLoggingIn) return conversation.ask(line);
@@ -129,7 +128,7 @@ export class ClientSession {
     return { code, lines };
   }
 
-  /** The client begins again after the handshake (RFC 3207). */
+  /** The session state is reset after the handshake (RFC 3207). */
   async #startTls(): Promise<NodeReply | null> {
     const { client, conversation, tls } = this.#options;
     if (tls === null) return replyOf(502, '5.5.1 TLS is not available');
@@ -151,7 +150,7 @@ export class ClientSession {
       size += bytes.length;
       if (isTooSlow(clock.monotonic() - begin, size, isCrowded())) throw new SessionOver(TOO_SLOW);
       const at = end.find(bytes);
-      // Up to a third of the bytes are dots that only escape others.
+      // Dot-stuffing can enlarge a message by up to a third.
       const isTooLong = size > (maxMessageBytes * 4) / 3;
       if (at < 0) {
         if (isTooLong) conversation.dropMessage();

@@ -1,4 +1,4 @@
-// The configuration of helios-proxy, from its command line, variables and YAML file.
+// Loads the configuration of helios-proxy from flags, environment variables and YAML.
 
 import {
   type Invocation,

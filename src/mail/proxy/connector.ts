@@ -22,7 +22,7 @@ export interface ConnectorOptions {
   readonly replyTimeoutMs: number;
 }
 
-/** The proxy as a client. */
+/** The handshake of a health check. */
 const CHECK: Omit<ProxiedClient, 'session'> = {
   address: '127.0.0.1',
   port: 0,
@@ -42,7 +42,7 @@ export class NodeConnector {
     this.#options = options;
   }
 
-  /** Rejects with LinkLost. The link is a session of the node until it is closed. */
+  /** The link counts as a session of the node until it is closed. Rejects with LinkLost. */
   open(node: ProxyNode, hello: ProxiedClient): Promise<Greeted> {
     const onData = (): void => {
       node.isHeard = true;
@@ -64,7 +64,7 @@ export class NodeConnector {
     return NodeLink.open({ host, port, key: bytes, connectMs, replyMs, clock, ...about }, hello);
   }
 
-  /** Null if the node takes mail, or why it does not. One that is only full keeps its sessions. */
+  /** Returns why the node is unhealthy, or null. A node at its client limit counts as healthy. */
   async check(node: ProxyNode): Promise<string | null> {
     try {
       const session = systemEntropy.uuid();
@@ -73,7 +73,7 @@ export class NodeConnector {
       const reply = greeting.code === 220 ? await link.ask('EHLO helios-proxy') : greeting;
       link.close();
       if (!isLeaving(reply)) return null;
-      // It can do nothing for the sessions that it has, whatever it says to them.
+      // The node cannot accept mail, so its sessions must fail over even though it still replies.
       node.isHeard = false;
       return reply.lines.join(' ');
     } catch (error) {

@@ -1,7 +1,6 @@
-// A client's conversation with whatever node has its session. When a node is lost, the next step
-// begins at another one, where what the client has reached is repeated. A step whose reply was lost
-// is repeated as well. Only the end of a message could be done twice, so messages have names by
-// which the nodes know them again.
+// Relays a client's session to a node. If the node fails, the session is replayed on another node,
+// including any unanswered command. Each message has an idempotency key, so a replay cannot queue
+// it twice.
 
 import { OperationalError, reasonOf } from '../../base/errors.js';
 import type { Logger } from '../../observe/logger.js';
@@ -22,23 +21,22 @@ export interface ConversationOptions {
   readonly waitTimeoutMs: number;
   readonly clock: Clock;
   readonly log: Logger;
-  /** The session goes on at another node. */
+  /** Called when the session fails over to another node. */
   readonly onMove: () => void;
 }
 
-/** Who has connected, and what the port is for. */
 export interface ConversationClient extends Origin {
   readonly purpose: Purpose;
 }
 
-/** No node can go on with the session. */
+/** No node is available for the session. */
 export class NoNode extends OperationalError {
   constructor(reason: string) {
     super('E_NO_NODE', reason);
   }
 }
 
-/** Nobody waits for an answer any more. */
+/** The client has disconnected. */
 export class ClientGone extends Error {}
 
 /** The node refuses the client, and another one would do the same. */
@@ -51,9 +49,9 @@ export class NodeRefused extends Error {
   }
 }
 
-/** A session that ends this many nodes in succession is what ends them. */
+/** After this many consecutive node failures, the session is assumed to be causing them. */
 const CRASHES_MAX = 3;
-/** Unless it went on for so long at the last one. */
+/** A link that carried data for this long resets that count. */
 const FINE_MS = 10_000;
 const AGAIN_MS = 250;
 
@@ -69,7 +67,7 @@ export class Conversation {
   #isGreeted = false;
   #crashes = 0;
   #linkedAt = 0;
-  /** When the node has last taken a part of a message. */
+  /** When the node last accepted message data. */
   #workedAt = 0;
   #isClosed = false;
 
@@ -78,7 +76,7 @@ export class Conversation {
     this.#options = options;
   }
 
-  /** Resolves with the greeting. Rejects with NoNode or Refused. */
+  /** Resolves with the greeting. Rejects with NoNode or NodeRefused. */
   async open(client: ConversationClient): Promise<NodeReply> {
     this.#client = client;
     return (await this.#connect()).greeting;
@@ -102,7 +100,7 @@ export class Conversation {
   /** Sends the next part of a message, after DATA. Rejects with NoNode. */
   async send(bytes: Buffer): Promise<void> {
     await this.#known.data?.add(bytes);
-    // A new link gets all of the message, and so these bytes too.
+    // A new link replays the whole message, including these bytes.
     if (!this.#link?.isOpen) {
       await this.#connect();
       return;
@@ -115,21 +113,21 @@ export class Conversation {
     }
   }
 
-  /** Sends the last part, with the end, and resolves with the reply. Rejects with NoNode. */
+  /** Sends the last chunk and the terminator, and returns the reply. Rejects with NoNode. */
   async finish(bytes: Buffer): Promise<NodeReply> {
     const reply = await this.#persist((link) => link.finish(bytes));
     await this.#known.endMessage();
     return reply;
   }
 
-  /** Nothing that was sent of the message counts. May be called more than once. */
+  /** Aborts the current message. Idempotent. */
   dropMessage(): void {
     if (this.#known.data === null) return;
     this.#link?.close();
     void this.#known.endMessage();
   }
 
-  /** The client uses TLS now, and begins again. */
+  /** Resets the session after the client's TLS handshake. */
   restart(): void {
     this.#link?.close();
     this.#link = null;
@@ -159,7 +157,7 @@ export class Conversation {
     }
   }
 
-  /** Rethrows what is no loss. */
+  /** Records a lost link. Rethrows any other error. */
   #noteLoss(error: unknown): void {
     if (this.#isClosed) throw new ClientGone();
     if (!(error instanceof LinkLost)) throw error;
@@ -172,7 +170,7 @@ export class Conversation {
     if (this.#crashes >= CRASHES_MAX) throw new NoNode(`${this.#crashes} nodes were lost`);
   }
 
-  /** Finds a node, and brings it to where the client is. */
+  /** Picks a node and replays the session on it. */
   async #connect(): Promise<{ readonly link: NodeLink; readonly greeting: NodeReply }> {
     const { pool, affinity, clock, waitTimeoutMs } = this.#options;
     const { address } = this.#client;
@@ -199,7 +197,7 @@ export class Conversation {
     }
   }
 
-  /** Or why the node cannot have the session. */
+  /** Returns the link, or the reason why the node cannot take the session. */
   async #try(node: ProxyNode): Promise<{ link: NodeLink; greeting: NodeReply } | string> {
     const { pool, connector, onMove } = this.#options;
     let opened: Awaited<ReturnType<NodeConnector['open']>>;
@@ -256,7 +254,7 @@ export class Conversation {
   }
 }
 
-/** Another node has answered this differently. */
+/** A replayed command got a different reply than it did on the previous node. */
 class Unrepeatable extends Error {}
 
 async function repeat(link: NodeLink, line: string, expected: number): Promise<void> {

@@ -1,13 +1,13 @@
-// Finds the end of a message, a line with a single dot. Only CR LF ends a line, as at the nodes:
-// whoever takes other bytes for a line end sees commands in a message, or a message in commands.
+// Finds the DATA terminator. Only CR LF ends a line, as on the nodes: any disagreement would allow
+// SMTP smuggling.
 
 const END = Buffer.from('\r\n.\r\n');
 
 export class DataEnd {
-  /** The last bytes before the next chunk. The message begins at a new line. */
+  /** The tail of the previous chunk. Initially CR LF, since a message starts on a new line. */
   #before = END.subarray(0, 2);
 
-  /** Where the message ends in the chunk, after the last byte of the end; -1 if it goes on. */
+  /** The offset just past the terminator, or -1 if the message continues. */
   find(chunk: Buffer): number {
     const head = Buffer.concat([this.#before, chunk.subarray(0, END.length - 1)]);
     const early = head.indexOf(END);

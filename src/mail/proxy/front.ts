@@ -1,4 +1,4 @@
-// The ports for clients.
+// The proxy's SMTP listeners.
 
 import { createServer, type Server, type Socket } from 'node:net';
 import type { SecureContext } from 'node:tls';
@@ -23,7 +23,7 @@ export interface FrontOptions extends ConversationOptions {
 }
 
 const LOOK_MS = 25;
-/** All clients of another proxy may come at once. Those for whom there is no room wait for long. */
+/** Large, because all clients of a failed proxy may reconnect at once. */
 const BACKLOG = 4_096;
 
 export class Front {
@@ -31,7 +31,7 @@ export class Front {
   readonly #ports: readonly (MailPort & { readonly server: Server })[];
   readonly #sessions = new Set<ClientSession>();
   readonly #balancers: ReadonlySet<string>;
-  /** For sessions that begin from now on. */
+  /** The TLS context for new sessions. */
   tls: SecureContext | null;
 
   constructor(options: FrontOptions) {
@@ -48,7 +48,7 @@ export class Front {
     }));
   }
 
-  /** Where it listens. */
+  /** The bound ports. */
   get ports(): readonly MailPort[] {
     return this.#ports.map(({ server, purpose }) => {
       const address = server.address();
@@ -57,7 +57,7 @@ export class Front {
     });
   }
 
-  /** Sessions of clients that are open now. */
+  /** The number of open client sessions. */
   get active(): number {
     return this.#sessions.size;
   }
@@ -75,7 +75,7 @@ export class Front {
     }
   }
 
-  /** Takes no new clients and transactions. Those that run may end within `drainMs`. */
+  /** Refuses new clients and transactions, and gives running ones `drainMs` to finish. */
   async stop(drainMs: number): Promise<void> {
     const { clock } = this.#options;
     const deadline = clock.monotonic() + drainMs;

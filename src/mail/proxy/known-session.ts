@@ -1,5 +1,5 @@
-// What a client has reached in its session. Another node gets there when the same commands are
-// repeated. A password is only kept until the login is over.
+// Records the commands needed to replay a session on another node. A password is kept only until
+// the login completes.
 
 import type { NodeReply } from './reply.js';
 import { SentData } from './sent-data.js';
@@ -7,18 +7,18 @@ import { SentData } from './sent-data.js';
 export class KnownSession {
   /** Whether the client uses TLS. */
   readonly tls: boolean;
-  /** EHLO or HELO; empty before. */
+  /** The EHLO or HELO command; empty until one succeeds. */
   hello = '';
   user = '';
-  /** The lines of a login that is not over. */
+  /** The lines of an AUTH exchange in progress. */
   login: string[] = [];
-  /** Empty outside of a transaction. */
+  /** The MAIL command; empty outside a transaction. */
   mail = '';
-  /** RCPT by address: if one comes again, the last counts. */
+  /** RCPT commands by address. A repeated address replaces the earlier command. */
   readonly recipients = new Map<string, string>();
-  /** What the client has sent of a message, without the last part; null outside of one. */
+  /** The message data so far, except the final chunk; null outside DATA. */
   data: SentData | null = null;
-  /** Messages that were answered since the client has connected. */
+  /** The number of messages completed on this connection. */
   messages: number;
 
   constructor(tls: boolean, messages: number) {
@@ -26,12 +26,12 @@ export class KnownSession {
     this.messages = messages;
   }
 
-  /** MAIL and RCPT. */
+  /** The MAIL and RCPT commands of the current transaction. */
   get envelope(): readonly string[] {
     return this.mail === '' ? [] : [this.mail, ...this.recipients.values()];
   }
 
-  /** Takes notice of how a node has answered a line. */
+  /** Updates the state from a command and the node's reply. */
   note(line: string, { code }: NodeReply): void {
     const verb = line.slice(0, 4).toUpperCase();
     if (this.login.length > 0 || verb === 'AUTH') {
@@ -43,7 +43,7 @@ export class KnownSession {
     }
   }
 
-  /** The message was answered. */
+  /** Ends the transaction after the reply to its data. */
   async endMessage(): Promise<void> {
     this.messages += 1;
     this.#endTransaction();

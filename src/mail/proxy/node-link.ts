@@ -13,18 +13,18 @@ export interface NodeLinkOptions {
   readonly key: Buffer;
   /** How long the node may take to greet. */
   readonly connectMs: number;
-  /** How long it may be silent while an answer is expected, or while it takes no data. */
+  /** Timeout for a reply or a blocked write. */
   readonly replyMs: number;
   readonly clock: Clock;
-  /** The node has sent something. */
+  /** Called whenever the node sends data. */
   readonly onData: () => void;
-  /** Has this link while it is open. */
+  /** The link registers itself in this set while it is open. */
   readonly links: Set<NodeLink>;
 }
 
-/** The connection is closed. What the node did last is not known. */
+/** The connection closed, and the outcome of the last command is unknown. */
 export class LinkLost extends OperationalError {
-  /** The node has said that it stops. */
+  /** True for a deliberate close, such as an announced shutdown. */
   readonly isExpected: boolean;
 
   constructor(reason: string, isExpected: boolean) {
@@ -64,7 +64,7 @@ export class NodeLink {
     this.#socket.on('close', () => this.fail('the node closed the connection'));
   }
 
-  /** Connects for the client. Resolves with the greeting. */
+  /** Connects on behalf of a client, and resolves with the greeting. */
   static async open(
     options: NodeLinkOptions,
     hello: ProxiedClient,
@@ -83,13 +83,13 @@ export class NodeLink {
     return this.finish(Buffer.from(`${line}\r\n`, 'latin1'));
   }
 
-  /** Sends the last part of a message, with its end, and resolves with the reply. */
+  /** Sends the last chunk and the terminator, and resolves with the reply. */
   finish(bytes: Buffer): Promise<NodeReply> {
     if (this.#lost === null) this.#socket.write(bytes);
     return this.#reply(this.#options.replyMs);
   }
 
-  /** Sends a part of a message. Resolves when the node takes more. */
+  /** Sends a chunk of a message, and waits for the socket to drain. */
   async send(bytes: Buffer): Promise<void> {
     if (this.#lost !== null) throw this.#lost;
     if (this.#socket.write(bytes)) return;
@@ -97,14 +97,14 @@ export class NodeLink {
     if (early !== null) throw this.#failAfter(early);
   }
 
-  /** Ends the conversation politely. */
+  /** Sends QUIT and closes the link. */
   close(): void {
     if (this.#lost !== null) return;
     this.#lost = new LinkLost('closed', true);
     this.#options.links.delete(this);
     this.#waiter?.fail(this.#lost);
     this.#socket.end('QUIT\r\n');
-    // The node closes its end too. One that does not is not waited for.
+    // Destroy the socket if the node does not close its side.
     this.#options.clock.after(this.#options.connectMs, () => this.#socket.destroy());
   }
 
@@ -117,7 +117,7 @@ export class NodeLink {
     return this.#lost;
   }
 
-  /** After a reply to nothing that was asked. */
+  /** Fails the link after an unsolicited reply. */
   #failAfter(reply: NodeReply): LinkLost {
     return this.fail(`the node said ${reply.code} ${reply.lines.join(' ')}`, isLeaving(reply));
   }

@@ -1,8 +1,8 @@
-// The nodes as a proxy knows them, and which one a client gets. Nodes come from the registry
-// (node-watch.ts). One that fails several times in succession gets no sessions until checks succeed
-// again. Those that it has go on elsewhere if nothing at all is heard from it: a node that is only
-// slow would otherwise pass its load on to the next one, and so on. One that answers checks but
-// loses sessions gets none for a while, and then one to try.
+// Tracks the health of the nodes in the registry (node-watch.ts), and picks a node for each client.
+//
+// Consecutive failures mark a node as down. Its open sessions fail over only if it is completely
+// silent, since moving load off a slow node could cascade. A node that passes health checks but
+// keeps dropping sessions is skipped for a cooldown period.
 
 import type { Clock } from '../../platform/clock.js';
 import { type Backend, type Balance, type Chooser, pick } from './balance.js';
@@ -16,47 +16,47 @@ export interface NodeFacts {
   readonly region: string;
   readonly weight: number;
   readonly load: number;
-  /** Changes when the node is started again. */
+  /** Changes when the node restarts. */
   readonly start: string;
-  /** It takes no new sessions. */
+  /** The node accepts no new sessions. */
   readonly isLeaving: boolean;
 }
 
 export interface PoolOptions {
   readonly balance: Balance;
   readonly chooser: Chooser | null;
-  /** Empty if all regions are equal. */
+  /** The preferred region; empty for no preference. */
   readonly region: string;
-  /** Failures in succession until a node is down, and successes until it is up. */
+  /** Consecutive failures that mark a node as down, and successes that mark it as up. */
   readonly fall: number;
   readonly rise: number;
-  /** How long a node that has come back gets fewer clients, ms. */
+  /** The time over which a recovered node ramps up to its full weight. */
   readonly slowStartMs: number;
   readonly clock: Clock;
   readonly onChange: (node: ProxyNode) => void;
 }
 
 const REST_MS = 30_000;
-/** Sessions that begin at a node at the same time. When another node is lost, the others wait. */
+/** Maximum concurrent handshakes per node. This smooths the burst after a failover. */
 const OPENINGS_MAX = 50;
 
 export class ProxyNode implements Backend {
   facts: NodeFacts;
   isUp = true;
-  /** Results in succession that contradict `isUp`. */
+  /** Consecutive results that contradict `isUp`. */
   contrary = 0;
-  /** For smooth weighted turns. */
+  /** State of the smooth weighted round-robin. */
   credit = 0;
   weight = 1;
-  /** Sessions that begin now. */
+  /** Handshakes in progress. */
   openings = 0;
-  /** Whether it has sent anything to a session since its last check. */
+  /** True if the node has sent data on any session since its last health check. */
   isHeard = false;
-  /** Sessions that were lost in succession. */
+  /** Consecutive dropped sessions. */
   losses = 0;
-  /** Until when it gets no sessions because of them; monotonic. */
+  /** End of the cooldown after dropped sessions, in monotonic ms. */
   restsUntil = 0;
-  /** When it was there again; monotonic. */
+  /** When the node last came up, in monotonic ms. */
   upSince: number;
   readonly links = new Set<NodeLink>();
 
@@ -100,24 +100,21 @@ export class NodePool {
     return region !== '' && node.facts.region !== region;
   }
 
-  /** Takes over what the registry says now. */
+  /** Synchronizes the pool with the registry. */
   update(all: readonly NodeFacts[]): void {
     const ids = new Set(all.map(({ id }) => id));
     for (const id of this.#nodes.keys()) if (!ids.has(id)) this.#nodes.delete(id);
     const now = this.#options.clock.monotonic();
     for (const facts of all) {
       const known = this.#nodes.get(facts.id);
-      // A node that was started again has nothing to do with the failures of the one before.
+      // A restarted node starts with a clean health record.
       if (known?.facts.start === facts.start) known.facts = facts;
       else this.#nodes.set(facts.id, new ProxyNode(facts, now));
     }
     this.#wake();
   }
 
-  /**
-   * The node for a client, or null if there is none besides those in `except`. If `usual` can be
-   * had it is that.
-   */
+  /** Picks a node that is not in `except`, preferring the id `usual`. Null if none is available. */
   choose(client: string, except: ReadonlySet<ProxyNode>, usual = ''): ProxyNode | null {
     const { balance, chooser, clock } = this.#options;
     const now = clock.monotonic();
@@ -125,7 +122,7 @@ export class NodePool {
       (node) =>
         node.isUp && !node.facts.isLeaving && node.openings < OPENINGS_MAX && !except.has(node),
     );
-    // A fault of the network can make all of them lose sessions.
+    // A network fault can put every node in cooldown. The cooldown is then ignored.
     nodes = orAll(nodes, ({ restsUntil }) => restsUntil <= now);
     nodes = orAll(nodes, (node) => !this.isFar(node));
     for (const node of nodes) node.weight = node.facts.weight * this.#warmth(node, now);
@@ -139,12 +136,12 @@ export class NodePool {
     return slowStartMs === 0 ? 1 : Math.min(1, Math.max(0.1, (now - upSince) / slowStartMs));
   }
 
-  /** The node has answered a client. */
+  /** Records a successful reply to a client. */
   keep(node: ProxyNode): void {
     node.losses = 0;
   }
 
-  /** A session was lost in the middle of a step. */
+  /** Records a session that was dropped during a command. */
   lose(node: ProxyNode): void {
     node.losses += 1;
     if (node.losses < this.#options.fall) return;
@@ -164,7 +161,7 @@ export class NodePool {
     if (succeeded) this.#wake();
   }
 
-  /** Records how a check ended. Sessions of a node that is down and silent go on elsewhere. */
+  /** Records a health check. The sessions of a node that is down and silent fail over. */
   checked(node: ProxyNode, succeeded: boolean): void {
     this.report(node, succeeded);
     if (!node.isUp && !node.isHeard) {
@@ -173,7 +170,7 @@ export class NodePool {
     node.isHeard = false;
   }
 
-  /** Counts a session that begins at the node, until `opening` is over. */
+  /** Counts a handshake while `opening` runs. */
   async begin<T>(node: ProxyNode, opening: () => Promise<T>): Promise<T> {
     node.openings += 1;
     try {
@@ -184,7 +181,7 @@ export class NodePool {
     }
   }
 
-  /** Resolves when there may be another node, after `ms` at the latest. */
+  /** Resolves when a node may have become available, or after `ms`. */
   changed(ms: number): Promise<void> {
     return new Promise((resolve) => {
       const finish = (): void => {
@@ -202,7 +199,7 @@ export class NodePool {
   }
 }
 
-/** Those that are wanted, or all if none is. */
+/** Filters the list, unless that would leave it empty. */
 function orAll<T>(all: readonly T[], isWanted: (one: T) => boolean): T[] {
   const wanted = all.filter(isWanted);
   return wanted.length > 0 ? wanted : [...all];

@@ -1,5 +1,5 @@
-// Keeps the pool of nodes up to date: reads the registry in the store, and asks every node whether
-// it takes mail. While the store is away, the last known nodes stay.
+// Polls the node registry and runs health checks. During a store outage, the pool keeps the last
+// known nodes.
 
 import { reasonOf } from '../../base/errors.js';
 import { type Store, StoreUnavailableError } from '../../client/connection/store.js';
@@ -31,7 +31,7 @@ export class NodeWatch {
     this.#options = options;
   }
 
-  /** Resolves after the first look. */
+  /** Resolves after the first poll. */
   async start(): Promise<void> {
     this.#timer = this.#options.clock.every(this.#options.intervalMs, () => void this.#look());
     await this.#look();
@@ -68,7 +68,7 @@ export class NodeWatch {
   }
 }
 
-/** Nothing for a node that does not run, or has no port for proxies. */
+/** Empty for a node that is not running or has no proxy port. */
 function readFacts({ id, state, isRunning, start, facts }: ClusterNode): NodeFacts[] {
   const { proxy_address: host, proxy_port: port, weight, region, load } = facts;
   if (!isRunning || typeof host !== 'string' || typeof port !== 'number') return [];

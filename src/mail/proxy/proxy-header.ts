@@ -7,9 +7,9 @@ export interface Origin {
 }
 
 export interface ProxyHeader {
-  /** Null if the balancer does not know, or connects for itself. */
+  /** Null for UNKNOWN and LOCAL headers, which carry no client address. */
   readonly origin: Origin | null;
-  /** In bytes. */
+  /** The header's length in bytes. */
   readonly length: number;
 }
 
@@ -20,7 +20,7 @@ const HEAD = 16;
 const TCP4 = 0x11;
 const TCP6 = 0x21;
 
-/** Undefined if more bytes are needed, null if it is no such header. */
+/** Undefined if more bytes are needed; null if the header is invalid. */
 export function readProxyHeader(bytes: Buffer): ProxyHeader | null | undefined {
   const compared = Math.min(bytes.length, SIGNATURE.length);
   const isBinary = bytes.subarray(0, compared).equals(SIGNATURE.subarray(0, compared));

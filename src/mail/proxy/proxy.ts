@@ -104,7 +104,7 @@ export class SmtpProxy {
     this.#metrics = new ProxyMetrics(this.#pool, () => this.#front.active);
   }
 
-  /** The first one. */
+  /** The first SMTP port. */
   get smtpPort(): number {
     return this.smtpPorts[0]!.port;
   }
@@ -134,7 +134,7 @@ export class SmtpProxy {
     this.#log.info('Ready', { smtp, http: this.httpPort, nodes });
   }
 
-  /** For clients that begin TLS from now on. */
+  /** Replaces the certificate for new sessions. */
   useCertificate(tls: SecureContext | null): void {
     this.#front.tls = tls;
   }

@@ -1,4 +1,4 @@
-// Replies of a node, as they come in.
+// Parses and formats a node's SMTP replies.
 
 export interface NodeReply {
   readonly code: number;
@@ -6,7 +6,7 @@ export interface NodeReply {
   readonly lines: readonly string[];
 }
 
-/** A reply of several lines has the code of the last one in each (RFC 5321 section 4.2.1). */
+/** One reply line. A hyphen after the code marks a continuation (RFC 5321 section 4.2.1). */
 const LINE = /^([2-5]\d\d)(?:([ -])(.*))?$/;
 const BYTES_MAX = 64 * 1024;
 
@@ -14,7 +14,7 @@ export class ReplyReader {
   #text = '';
   #lines: string[] = [];
 
-  /** The replies that are complete now. Null if the bytes are no replies. */
+  /** Returns the replies that these bytes complete; null if the input is not SMTP. */
   add(bytes: Buffer): NodeReply[] | null {
     const parts = (this.#text + bytes.toString('latin1')).split('\r\n');
     this.#text = parts.pop() ?? '';
@@ -42,7 +42,7 @@ export function replyOf(code: number, text: string): NodeReply {
   return { code, lines: [text] };
 }
 
-/** The node has not done what it was asked, since it stops. */
+/** True if the node rejected the command because it is shutting down. */
 export function isLeaving({ code, lines }: NodeReply): boolean {
   return code === 421 && lines[0]?.startsWith('4.3.2 ') === true;
 }

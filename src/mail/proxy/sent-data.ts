@@ -1,6 +1,5 @@
-// The part of a message that the client has sent until now, so that another node can get it too. A
-// short one is in memory. A longer one is in a file that has no name any more, so nothing remains
-// after a crash.
+// Spools the current message for replay on another node. Small messages stay in memory. Larger ones
+// go to an unlinked temporary file, so a crash leaves nothing behind.
 
 import { type FileHandle, open, unlink } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -16,16 +15,15 @@ export class SentData {
   #size = 0;
   #file: FileHandle | null = null;
 
-  /** In bytes. */
   get size(): number {
     return this.#size;
   }
 
-  /** Rejects with the system's error if there is no room for it. */
+  /** Rejects with the system error if the spool file cannot be written. */
   async add(bytes: Buffer): Promise<void> {
     this.#chunks.push(bytes);
     this.#size += bytes.length;
-    // Each buffer takes much more memory than a single byte.
+    // Merge tiny chunks, whose per-buffer overhead would otherwise dominate.
     if (this.#chunks.length > CHUNKS_MAX) this.#chunks = [Buffer.concat(this.#chunks)];
     if (this.#size <= MEMORY_BYTES) return;
     this.#file ??= await openNameless();

@@ -1,4 +1,4 @@
-// Every setting of helios-proxy. Those that the nodes have too are the same rows.
+// The settings of helios-proxy. Settings in common with mail nodes reuse their definitions.
 
 import { choice, duration, integer, optional, text } from '../../config/kinds.js';
 import { programOf, setting, type Values } from '../../config/setting.js';

@@ -1,6 +1,6 @@
-// The bodies of messages that are too large for the jobs that deliver them. All jobs of a message
-// share its body. The last one that ends deletes it. If its node dies before, somebody finds out
-// later: each body is a job of its own in another queue, which is due when it is to be checked.
+// Stores message bodies outside the delivery jobs. The jobs of a message share its body, and the
+// last job to finish deletes it. To collect orphans after a crash, each body is itself a delayed
+// job in the `bodies` queue, which check() examines when it is due.
 
 import type { Job } from '../../client/jobs/job.js';
 import { QueueKeys } from '../../client/jobs/keys.js';
@@ -41,7 +41,7 @@ export class Bodies {
   readonly #queue: JobQueue;
   readonly #store: JobStore;
   readonly #keys: QueueKeys;
-  /** Where the jobs that deliver messages are. */
+  /** The key of the hash that holds the delivery jobs. */
   readonly #states: string;
   #partsBeingStored = 0;
   #readers = 0;
@@ -68,7 +68,7 @@ export class Bodies {
     return this.#partsBeingStored < SHARED_PARTS ? WINDOW_PARTS : 1;
   }
 
-  /** A part of a body that is not kept yet. Rejects with PartMissing if it does not exist. */
+  /** Reads one part. Rejects with PartMissing if it does not exist. */
   async part(id: string, part: number): Promise<Buffer> {
     const bytes = await this.#queue.parts.get(id, part);
     if (bytes === null) throw new PartMissing(`part ${part} of the message is not in the store`);
@@ -119,7 +119,7 @@ export class Bodies {
     }
   }
 
-  /** To be called when a job has ended. */
+  /** Call when a delivery job has finished. Deletes the body unless other jobs need it. */
   async release(body: LargeBody): Promise<void> {
     if (body.jobs > 1 && (await this.#isNeeded(body))) return;
     await this.#queue.admin.remove([body.id]);

@@ -1,19 +1,19 @@
-// A message of the mail queue as operators see it, with helios-cli, over HTTP and on the dashboard.
-// Only types: a browser's code cannot import more.
+// The operator's view of queued mail in helios-cli, the HTTP API and the dashboard. This file has
+// only types, so that browser code can import it.
 
-/** The queues of Postfix. A failed message was returned to its sender. */
+/** Named after Postfix's queues. A failed message has been bounced. */
 export type MailState = 'incoming' | 'active' | 'deferred' | 'hold' | 'failed';
 
 export interface MailEntry {
   readonly id: string;
   readonly state: MailState;
   readonly from: string;
-  /** Those that still wait; of a failed message the last ones. */
+  /** The pending recipients; for a failed message, those of the last attempt. */
   readonly to: readonly string[];
   readonly bytes: number;
-  /** ms since 1970. */
+  /** Unix time in ms. */
   readonly receivedAt: number;
-  /** Failed ones until now. */
+  /** The number of failed attempts so far. */
   readonly attempts: number;
   /** When the next attempt is due, the lease of an active message ends, or it failed, ms. */
   readonly at: number | null;
@@ -33,16 +33,16 @@ export interface MailDetails extends MailEntry {
 }
 
 export interface MailList {
-  /** Also those that are not in the list. */
+  /** The number of matches, including those beyond the limit. */
   readonly total: number;
-  /** The oldest first. */
+  /** Sorted oldest first. */
   readonly messages: readonly MailEntry[];
 }
 
-/** Over HTTP. */
+/** A message list as the gateway returns it. */
 export interface MailPage extends MailList {
   readonly counts: Readonly<Record<MailState, number>>;
-  /** These are not the oldest, but those that are tried next: there are too many to compare. */
+  /** True if the queue is too large to sort by age. The list then has the messages due next. */
   readonly is_partial: boolean;
 }
 

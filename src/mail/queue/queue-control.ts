@@ -1,6 +1,5 @@
-// What operators see and change of the mail queue, from any machine that reaches the store.
-// helios-cli and the HTTP port of a node use it. Bodies are only read when they are asked for.
-// Messages that no node has taken over from version 0.1.0 yet are treated like all others.
+// Queue inspection and administration for helios-cli and the HTTP APIs. Bodies are read only on
+// request. Messages that are still in the 0.1.0 queue are included.
 
 import { DATA_BYTES_MAX } from '../../client/jobs/job.js';
 import { JobQueue } from '../../client/jobs/queue.js';
@@ -35,23 +34,23 @@ const PLACES = Object.keys(STATES) as readonly JobState[];
 export const MAIL_STATES: readonly MailState[] = Object.values(STATES);
 
 export interface MailFilter {
-  /** All but failed ones by default. */
+  /** Default: every state except `failed`. */
   readonly states?: readonly MailState[];
-  /** An address, or a domain. */
+  /** The sender's address or domain. */
   readonly from?: string;
-  /** Of any recipient. */
+  /** The address or domain of any recipient. */
   readonly to?: string;
   readonly olderThanMs?: number;
 }
 
-/** Limits of DomainSummary.ages. */
+/** Upper bounds of the buckets in DomainSummary.ages. */
 export const AGES_MINUTES = [5, 10, 20, 40, 80, 160, 320, 640, 1280] as const;
 
 export const MAIL_CHANGES = ['retry', 'hold', 'release', 'delete'] as const;
 export type MailChange = (typeof MAIL_CHANGES)[number];
 
 const WAITING: readonly MailState[] = ['incoming', 'active', 'deferred', 'hold'];
-/** The states that a change is for, if none are named. */
+/** The states that each change applies to by default. */
 const FITTING: Readonly<Record<MailChange, readonly MailState[]>> = {
   retry: ['deferred'],
   hold: ['incoming', 'deferred'],
@@ -81,7 +80,6 @@ export class QueueControl {
   /** The destinations that are throttled or paused. */
   readonly destinations: () => Promise<DestinationStatus[]>;
 
-  /** `prefix` is the start of all keys. */
   constructor(store: JobStore, prefix: string, clock: Clock) {
     const options = { prefix, timeoutMs: TIMEOUT_MS, clock };
     this.#jobs = new JobQueue(store, 'q', options);
@@ -106,17 +104,14 @@ export class QueueControl {
     return { total: Math.max(total, messages.length), messages };
   }
 
-  /** How many messages are in each state. One for several domains counts for each. */
+  /** Counts messages by state. A message counts once per destination. */
   async counts(): Promise<Record<MailState, number>> {
     const [stats, former] = await Promise.all([this.#jobs.admin.stats(), this.#former.waiting()]);
     const { ready, leased: active, delayed: deferred, held: hold, dead: failed } = stats;
     return { incoming: ready + former, active, deferred, hold, failed };
   }
 
-  /**
-   * Some messages without looking at all: those whose next attempt is due first, or the last ones
-   * that failed.
-   */
+  /** Lists the messages due next, or the latest failures, without scanning the whole queue. */
   async next(states: readonly MailState[], limit: number): Promise<MailEntry[]> {
     const { admin } = this.#jobs;
     const now = this.#clock.now();
@@ -189,7 +184,7 @@ export class QueueControl {
     return removed;
   }
 
-  /** Changes all that fit. Calls `tell` with their number now and then, and resolves with it. */
+  /** Changes all matching messages and returns their count. `tell` receives progress updates. */
   async changeAll(
     what: MailChange,
     filter: MailFilter,
@@ -229,10 +224,7 @@ export class QueueControl {
       .sort((a, b) => b.total - a.total || (a.domain < b.domain ? -1 : 1));
   }
 
-  /**
-   * In no order. A message may come twice while others are added, but not because a node takes it
-   * over meanwhile.
-   */
+  /** Scans the queue, unordered. Concurrent inserts can cause duplicates; a migration cannot. */
   async *#pages(filter: MailFilter): AsyncGenerator<MailEntry[]> {
     const states = filter.states ?? WAITING;
     const now = this.#clock.now();
@@ -267,7 +259,7 @@ export class QueueControl {
     return job === null ? null : { job, content, body: this.#parts(content) };
   }
 
-  /** Ends before a part that is missing. */
+  /** Yields the body, stopping at the first missing part. */
   async *#parts(content: Content | null): AsyncGenerator<Buffer> {
     const { body, large } = content ?? {};
     if (body !== undefined) yield Buffer.from(body, 'base64');
@@ -298,7 +290,7 @@ function oldest(entries: ReadonlyMap<string, MailEntry>, limit: number): Map<str
   return new Map(sorted.slice(0, limit));
 }
 
-/** The payload without its body. Undefined if its end is missing, or if it is none of ours. */
+/** Parses a payload up to its body. Undefined if the text is cut short or is not a mail job. */
 function contentIn(text: string): Content | undefined {
   // Within a string these quotes would be escaped.
   const end = /,"(body|headers)":/.exec(text);
@@ -313,7 +305,7 @@ function contentIn(text: string): Content | undefined {
   }
 }
 
-/** A message whose time has come moves only when a worker looks for messages. */
+/** A due message is reported as ready, although it stays `delayed` until a worker polls. */
 function stateOf({ place, at }: Outline, now: number): MailState {
   return STATES[place === 'delayed' && (at ?? 0) <= now ? 'ready' : place];
 }

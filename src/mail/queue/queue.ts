@@ -1,6 +1,5 @@
-// The mail queue. A message is a job (src/client/jobs) for each destination, so that they do not
-// hold up each other. A small message is stored with its jobs, a larger one beside them
-// (bodies.ts).
+// The mail queue. A message becomes one job (src/client/jobs) per destination, so destinations do
+// not delay each other. A small body is inline in its jobs; a large body is separate (bodies.ts).
 //
 // Workers lease messages. If a worker dies, its lease expires and another node delivers the
 // message, so messages are delivered at least once.
@@ -15,11 +14,11 @@ import { Bodies, jobIdOf, type LargeBody } from './bodies.js';
 import { GroupHints } from './group-hints.js';
 import type { RetryProgress } from './retry.js';
 
-/** Size of a body part. The jobs of a message have the body if they are not larger together. */
+/** Size of a body part, and the limit for all inline copies of a body together. */
 export const PART_BYTES = 64 * 1024;
-/** Most recipients of a job. Every server takes so many at once (RFC 5321 section 4.5.3.1.8). */
+/** Maximum recipients per job. Every server accepts this many (RFC 5321 section 4.5.3.1.8). */
 export const RECIPIENTS_MAX = 100;
-/** Most jobs of a message, since they are added in one step. */
+/** Maximum jobs per message, since they are added in one script call. */
 export const JOBS_MAX = 1_000;
 
 export interface Envelope {
@@ -46,9 +45,9 @@ export interface MessageFacts {
   readonly user: string;
   /** The client sent only ASCII. Older versions do not record it. */
   readonly isAscii?: boolean;
-  /** Whether the sender was told that the message is delayed. */
+  /** True once a delay warning has been sent. */
   readonly isDelayTold?: boolean;
-  /** Where a deferred message is in the schedule. */
+  /** A deferred message's position in the retry schedule. */
   readonly progress?: RetryProgress;
   /** The DKIM-Signature line, which is not in the stored body. */
   readonly signature?: string;
@@ -70,13 +69,13 @@ export interface NewMessage {
   readonly body: Buffer;
 }
 
-/** What a step records about failed recipients. */
+/** The failures to record with an attempt. */
 export interface Failures {
   /** Why the last attempt failed. */
   readonly reason: string;
-  /** The recipients that failed for good, in all attempts. */
+  /** The permanently failed recipients of all attempts. */
   readonly recipients: readonly RecipientFailure[];
-  /** Tells the sender, and is queued in the same step; null if nobody is to be told. */
+  /** The notification to enqueue atomically with the result; null if none is needed. */
   readonly bounce: NewMessage | null;
 }
 
@@ -94,18 +93,18 @@ export interface QueueSettings {
   /** Time after which the parts of an uncommitted message expire. */
   readonly orphanTtlMs: number;
   readonly failedRetentionMs: number;
-  /** Told of messages that are lost because the store has damaged data. */
+  /** Called for each message that is lost to corrupt data in the store. */
   readonly onDamage: (id: string, reason: string) => void;
 }
 
 /** Where the body of a message is. */
 interface Body {
-  /** In base64. */
+  /** The inline body, in base64. */
   readonly body?: string;
   readonly large?: LargeBody;
 }
 
-/** The payload of a job. One that has failed for good has no body. */
+/** The payload of a job. A permanently failed job has no body. */
 export interface Content extends Body {
   readonly facts: MessageFacts;
   readonly failures: readonly RecipientFailure[];
@@ -113,20 +112,19 @@ export interface Content extends Body {
 
 export type MailJob = NewJob & { readonly id: string; readonly payload: Content };
 
-/** The most for a job. The delivery ends them by itself, so that the sender is told. */
+/** The job queue's maximum. Delivery enforces it itself, so that the sender gets a bounce. */
 export const ATTEMPTS_MAX = 1_000;
-/** What the next hop decided is recorded when the store is back. */
+/** How long recording a delivery's result is retried during a store outage. */
 const RECORD_MS = 86_400_000;
 
 export class MailQueue {
   readonly #settings: QueueSettings;
   readonly #intake: JobQueue;
   readonly #bodies: Bodies;
-  /** For workers. */
+  /** The queue that delivery workers lease from. */
   readonly jobs: JobQueue;
   readonly groupHints: GroupHints;
 
-  /** `prefix` is the start of all keys. */
   constructor(store: JobStore, prefix: string, settings: QueueSettings) {
     const { onDamage, commitTimeoutMs } = settings;
     this.#settings = settings;
@@ -179,8 +177,8 @@ export class MailQueue {
   }
 
   /**
-   * The jobs of a message, one for each destination, when its body is stored. `body` is as for
-   * commit(), or null if nothing is left of it.
+   * Stores the body and builds one job per destination. `body` is as for commit(), or null if it
+   * has been lost.
    */
   async jobsOf(id: string, facts: MessageFacts, body: Buffer | number | null): Promise<MailJob[]> {
     const { from, to: recipients } = facts.envelope;
@@ -267,7 +265,7 @@ export class MailQueue {
     return ((job.payload as Content).large?.parts ?? 1) === 1;
   }
 
-  /** False if another worker has the lease. The sender is told by `notice`. */
+  /** Completes the job, and enqueues the success `notice` if given. False if the lease was lost. */
   async ack(job: Job, notice: NewMessage | null = null): Promise<boolean> {
     if (notice !== null) await this.jobs.enqueue(this.#jobOfNew(notice), { evenIfFull: true });
     const isOurs = await this.jobs.ack(job);
@@ -293,7 +291,7 @@ export class MailQueue {
     return true;
   }
 
-  /** A body that remains is found by purge(). */
+  /** Best effort: purge() deletes any body that is left behind. */
   async #release(job: Job): Promise<void> {
     const { large } = job.payload as Content;
     if (large !== undefined) await this.#bodies.release(large).catch(() => {});
@@ -336,7 +334,7 @@ export class MailQueue {
   }
 }
 
-/** The same message for some of its recipients. */
+/** Restricts a message's envelope to the given recipients. */
 export function factsFor(facts: MessageFacts, to: readonly string[]): MessageFacts {
   const { dsn } = facts.envelope;
   const asked = dsn === undefined ? {} : { dsn: dsnFor(dsn, to) };

@@ -1,12 +1,12 @@
-// Messages that operators delete, for the mail log. helios-cli has none, so each goes through the
-// store to one of the nodes.
+// Passes the ids of messages that operators delete through the store to a node, which writes them
+// to its mail log. helios-cli has no mail log of its own.
 
 import { writeEvenIfFull } from '../../client/jobs/full-store.js';
 import type { JobStore } from '../../client/jobs/store.js';
 
 type Commands = Pick<JobStore, 'command' | 'script'>;
 
-/** Of those that no node has written down yet. */
+/** Maximum ids waiting to be logged. */
 const KEPT_MAX = 100_000;
 const AT_ONCE = 1_000;
 
@@ -14,7 +14,6 @@ export class Removals {
   readonly #store: Commands;
   readonly #key: string;
 
-  /** `prefix` is the start of all keys. */
   constructor(store: Commands, prefix: string) {
     this.#store = store;
     this.#key = `${prefix}removed`;
@@ -28,7 +27,7 @@ export class Removals {
     await this.#store.command('LTRIM', this.#key, -KEPT_MAX, -1);
   }
 
-  /** The ids of the oldest ones, which no other node gets. */
+  /** Pops the oldest ids, so that only one node logs each. */
   async take(): Promise<readonly string[]> {
     const ids = await this.#store.command('LPOP', this.#key, AT_ONCE);
     return Array.isArray(ids) ? ids.map(String) : [];

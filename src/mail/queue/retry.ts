@@ -1,42 +1,40 @@
-// The schedule of delivery attempts. It begins again when a recipient needs no further attempt: a
-// server may take a few at a time.
+// The retry schedule. It restarts whenever an attempt settles some recipients, because a server may
+// accept only a few at a time.
 
-/** The last item of a schedule whose last wait is repeated. */
+/** As the last item of a schedule, repeats the preceding delay indefinitely. */
 export const REPEATED = Number.POSITIVE_INFINITY;
 
 export interface RetrySettings {
   readonly retryScheduleMs: readonly number[];
   readonly maxAgeMs: number;
-  /** A message of this age is late, which the sender is told; 0: never. */
+  /** The age at which the sender gets a delay warning; 0: never. */
   readonly delayWarningMs: number;
 }
 
 export interface RetryProgress {
-  /** When the next attempt is due, ms. Operators can have one before. */
+  /** When the next attempt is due, in Unix ms. An operator can force an earlier attempt. */
   readonly dueAt: number;
   /**
-   * Attempts that do not count: those before the last progress, before they were due, or after a
-   * wait that was repeated. Nodes of former versions end the schedule by this, too.
+   * Attempts that do not advance the schedule: those before its last restart, manual retries, and
+   * repeats of the last delay. Older nodes also rely on this count.
    */
   readonly early: number;
-  /** The last attempt with a result. Nodes of former versions do not record it. */
+  /** The number of the last attempt that recorded a result. Older versions omit it. */
   readonly attempt?: number;
 }
 
-/** How many workers have died in succession before this attempt, as far as that is known. */
+/** The number of consecutive earlier attempts that ended without a result; 0 if unknown. */
 export function deathsBefore(attempt: number, progress: RetryProgress | undefined): number {
   const last = progress === undefined ? 0 : (progress.attempt ?? attempt - 1);
   return attempt - 1 - last;
 }
 
-/** The place of attempt number `attempt` (from 1) in a schedule. */
+/** Maps a 1-based attempt number to its position in the schedule. */
 export function roundOf(scheduleMs: readonly number[], attempt: number): number {
   return scheduleMs.at(-1) === REPEATED ? Math.min(attempt, scheduleMs.length - 1) : attempt;
 }
 
-/**
- * Delay after attempt number `attempt` (from 1), varied by up to 10 %. Null after the last attempt.
- */
+/** The delay after a 1-based attempt, with 10% jitter. Null after the last attempt. */
 export function retryDelayMs(
   scheduleMs: readonly number[],
   attempt: number,
@@ -48,8 +46,8 @@ export function retryDelayMs(
 }
 
 /**
- * What follows a temporary failure: the delay until the next attempt, or why there is none. The
- * last attempt is not later than the maximum age, so that the sender learns of the failure by then.
+ * Returns the retry delay after a temporary failure, or the reason for giving up. The delay is
+ * capped, so that the last attempt happens at the maximum age.
  */
 export function afterFailure(
   { retryScheduleMs, maxAgeMs }: Omit<RetrySettings, 'delayWarningMs'>,

@@ -1,6 +1,5 @@
-// Who may connect, log in, send, and to whom: the lists of clients, the relay rules, greylisting
-// and the limits, in the order in which a conversation meets them. Each method returns why the
-// client is refused, or null. It takes longer where a limit lets the client wait for its turn.
+// Access checks for each SMTP stage: allow and deny lists, relay rules, DNSBLs, greylisting and
+// rate limits. Each check returns a rejection or null, after any delay that a leaky bucket imposes.
 
 import { reasonOf } from '../../base/errors.js';
 import type { Logger } from '../../observe/logger.js';
@@ -47,12 +46,12 @@ export class ClientAdmission {
   readonly #allow: AccessList;
   readonly #deny: AccessList;
   readonly #proxies: ReadonlySet<string>;
-  /** What open connections have taken. */
+  /** The limit charges of open connections, by session id. */
   readonly #connections: Map<string, Promise<Taken | Receipt>>;
-  /** The last login of each client, until it is decided. */
+  /** Each client's latest pending login. */
   readonly #logins = new Map<string, Promise<SmtpReply | null>>();
 
-  /** `before`: whose open connections it takes over. */
+  /** On reload, `before` is the previous instance, whose open connections are inherited. */
   constructor(options: AdmissionOptions, before?: ClientAdmission) {
     this.#connections = before === undefined ? new Map() : before.#connections;
     this.#options = options;
@@ -62,8 +61,8 @@ export class ClientAdmission {
   }
 
   /**
-   * Each connection that was asked about needs a call of disconnect(). `isCounted`: it is that of a
-   * client whom another node has let in.
+   * Every call must be followed by disconnect(). `isCounted` marks a session that has failed over
+   * from a node that already admitted it.
    */
   async connect(id: string, client: string, isCounted: boolean): Promise<SmtpReply | null> {
     if (isCounted) {
@@ -92,7 +91,7 @@ export class ClientAdmission {
     void taken?.then(({ giveBack }) => giveBack());
   }
 
-  /** Whether the client may send to any domain, and in the name of ours. */
+  /** True if the client may relay and have its mail signed for our domains. */
   isOwn({ client, user }: Visitor): boolean {
     return this.#options.relay.isOwn(client, user);
   }
@@ -103,8 +102,8 @@ export class ClientAdmission {
   }
 
   /**
-   * One at a time for each client: while a password is checked it counts as wrong, so many right
-   * ones at the same moment would reach the limit.
+   * Serializes each client's logins. A login counts as failed until it is verified, so concurrent
+   * valid logins could otherwise hit the limit.
    */
   async login(client: string, name: string, password: string): Promise<SmtpReply | null> {
     const before = this.#logins.get(client);
@@ -176,7 +175,7 @@ export class ClientAdmission {
       const clientName = await names.nameOf(client);
       return await greylist.refusal({ client, clientName, sender, recipient });
     } catch (error) {
-      // The message will need the store as well.
+      // Fail open: without the store, the message is deferred at DATA anyway.
       log.debug('Greylist check failed', { client, reason: reasonOf(error) });
       return null;
     }

@@ -11,7 +11,7 @@ export interface AuthUser {
   readonly password: PasswordHash;
 }
 
-/** The threads that calculate hashes also look up names and read files. */
+/** Kept low, because hashing shares the thread pool with DNS lookups and file reads. */
 const CHECKS_AT_ONCE = 2;
 const CHECKS_WAITING_MAX = 100;
 const WRONG_GUESSES_CACHED = 5_000;

@@ -1,5 +1,5 @@
-// What smtp-server asks for each command of a client: connects its callbacks with the admission
-// rules, the sessions and the queue. A message is accepted only when the queue has stored it.
+// Implements smtp-server's callbacks on top of the access checks, sessions and the queue. A message
+// is acknowledged only after the queue has stored it.
 
 import type {
   SMTPServerAddress,
@@ -53,7 +53,7 @@ export interface CallbacksOptions {
   readonly log: Logger;
 }
 
-/** With all callbacks that a server of smtp-server can have, but one for the secure connection. */
+/** Options for smtp-server, with every callback except onSecure. */
 export type ServerOptions = SMTPServerOptions &
   Required<
     Pick<
@@ -64,7 +64,7 @@ export type ServerOptions = SMTPServerOptions &
 
 type Done = (error?: Error | null) => void;
 
-/** What is refused: a command, or the connection. */
+/** The command, or CONNECT, that a rejection refers to. */
 interface Step {
   readonly session: SMTPServerSession;
   readonly verb: string;
@@ -80,9 +80,9 @@ export class SmtpCallbacks {
   #options: CallbacksOptions;
   readonly #authFailures = new Map<string, number>();
   readonly proxied = new ProxiedSessions();
-  /** Of those whose last refusal is in the log. */
+  /** Sessions whose latest rejection has already been logged. */
   readonly #logged = new WeakSet<SMTPServerSession>();
-  /** Messages since the start. */
+  /** Messages accepted since start-up. */
   accepted = 0;
   /** Refuses new connections and transactions. */
   draining = false;
@@ -91,12 +91,12 @@ export class SmtpCallbacks {
     this.#options = options;
   }
 
-  /** Also for sessions that are open. */
+  /** Applies a reloaded configuration, also to open sessions. */
   use(options: CallbacksOptions): void {
     this.#options = options;
   }
 
-  /** The options of a server whose clients come for this purpose. */
+  /** The smtp-server options for a port with this purpose. */
   optionsFor(purpose: Purpose): ServerOptions {
     const { config, tls } = this.#options;
     return {
@@ -125,7 +125,7 @@ export class SmtpCallbacks {
     };
   }
 
-  /** Tells of a refusal by the library. It also sends those that come from here. */
+  /** Called for every rejection sent. Logs those that smtp-server generated itself. */
   noteRefusal(step: Step, code: number, text: string): void {
     if (!this.#logged.delete(step.session)) this.#log(step, code, text);
   }
@@ -227,7 +227,7 @@ export class SmtpCallbacks {
     const { config, store, admission } = this.#options;
     if (this.draining) return STOPPING;
     if (!isText(address)) return new SmtpReply(501, '5.1.7 The address is not UTF-8');
-    // Where AUTH is not offered, the library does not ask for it.
+    // smtp-server does not enforce a login while AUTH is hidden, as it is before STARTTLS.
     if (needsLogin && userOf(session) === '') {
       return new SmtpReply(530, '5.7.0 Log in first, after STARTTLS');
     }
@@ -285,7 +285,7 @@ export class SmtpCallbacks {
     return refusal;
   }
 
-  /** Scripts and devices leave out the domain. */
+  /** Appends the default domain, which scripts and devices often omit. */
   #complete(address: string): string {
     const { relayDomains, hostname } = this.#options.config;
     const domain = relayDomains.find((one) => !one.startsWith('.')) ?? hostname;
@@ -308,7 +308,7 @@ export class SmtpCallbacks {
         stream,
         origin,
         async (sizeBytes) =>
-          // Another node may have counted and stored it.
+          // After a failover, the previous node may already have charged this message.
           this.proxied.isMoved(session)
             ? null
             : admission.data(visitorOf(session), origin.envelope.from, sizeBytes),
@@ -360,7 +360,7 @@ export class SmtpCallbacks {
     this.#answer(done, step.session, reply);
   }
 
-  /** The library sends the reply, of which noteRefusal() hears again. */
+  /** Sends a rejection, and marks it so that noteRefusal() does not log it again. */
   #answer(done: Done, session: SMTPServerSession, reply: SmtpReply): void {
     this.#options.metrics.rejected.inc({ code: String(reply.responseCode) });
     this.#logged.add(session);
@@ -384,7 +384,7 @@ export class SmtpCallbacks {
 }
 
 function clientOf({ remoteAddress, clientHostname }: SMTPServerSession): LoggedClient {
-  // The library has the address in brackets where there is no name.
+  // Without reverse DNS, smtp-server reports the address in brackets.
   const name = /^\[|^$/.test(clientHostname) ? '' : clientHostname;
   return { client: canonicalIp(remoteAddress), name };
 }

@@ -1,5 +1,5 @@
-// The names of clients. Anybody can give an address any name in DNS, so a name counts only if it
-// has the address, too.
+// Forward-confirmed reverse DNS. A PTR record can claim any name, so the name must also resolve to
+// the client's address.
 
 import { Resolver } from 'node:dns/promises';
 import { isIPv6 } from 'node:net';
@@ -8,24 +8,24 @@ import { AnswerCache } from '../../platform/answer-cache.js';
 import type { Clock } from '../../platform/clock.js';
 import { canonicalIp } from '../address/ip-address.js';
 
-/** A client is greeted after 1.5 s at the latest, and found here when it comes again. */
+/** smtp-server waits only 1.5 s, but a later answer is cached for the next connection. */
 const TIMEOUT_MS = 3_000;
 const KNOWN_MS = 300_000;
 const KNOWN_MAX = 10_000;
-/** Of the names that an address has. */
+/** Maximum PTR names checked per address. */
 const NAMES_MAX = 5;
 
 export class ClientNames {
   readonly #resolver = new Resolver({ timeout: TIMEOUT_MS, tries: 1 });
   readonly #known: AnswerCache<string>;
 
-  /** `dns`: servers, as `address` or `address:port`; those of the system if there are none. */
+  /** `dns` lists servers as `address` or `address:port`; empty for the system's resolvers. */
   constructor(dns: readonly string[], clock: Clock) {
     this.#known = new AnswerCache(clock, KNOWN_MS, KNOWN_MAX);
     if (dns.length > 0) this.#resolver.setServers(dns);
   }
 
-  /** Empty if there is none, or if DNS does not say it now. */
+  /** Empty if the client has no confirmed name or the lookup fails. */
   async nameOf(client: string): Promise<string> {
     const address = canonicalIp(client);
     if (isLoopback(address)) return 'localhost';

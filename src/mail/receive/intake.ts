@@ -34,7 +34,7 @@ export interface IntakeOptions {
   readonly maxMessageBytes: number;
   readonly dkim: DkimKeys;
   readonly filter: Rspamd;
-  /** Whether others may soon need the place of a slow client. */
+  /** True when connections are scarce, which makes slow clients time out sooner. */
   readonly isCrowded: () => boolean;
 }
 
@@ -42,35 +42,29 @@ export interface IntakeOptions {
 export type MessageOrigin = Omit<MessageFacts, 'sizeBytes' | 'receivedAt'> & {
   /** ESMTP, ESMTPS, ESMTPSA, ... (RFC 3848). */
   readonly protocol: string;
-  /** Names the message if a proxy may send it to several nodes, of which one accepts it. */
+  /** Idempotency key of a proxied message, which may be replayed on several nodes. */
   readonly once?: string;
-  /** The name of the client that DNS confirms; empty if there is none. */
+  /** The client's forward-confirmed name; empty if it has none. */
   readonly clientName: string;
-  /** Whether the client submits the message, and may speak for our domains. */
+  /** True for a submission from a client that may relay. */
   readonly isOwn: boolean;
-  /** Why the client may not write in the name of these authors, as From fields have them. */
+  /** Checks the From fields against the sender rules. */
   readonly refuseAuthors: (from: readonly string[]) => SmtpReply | null;
 };
 
 /** RFC 5321 section 6.3 requires at least 100. */
 const RECEIVED_MAX = 100;
 
-/** A message with a longer header, which may go on in the next part, is not signed. */
+/** A longer header may not fit in the first part, and the message is then not signed. */
 const SIGNED_HEADER_MAX = PART_BYTES - 4 * 1024;
 
-/**
- * A message may take half an hour, or a minute when places are short, and this long for each byte:
- * 100 bytes a second are enough.
- */
+/** DATA may take 30 minutes (1 minute when connections are scarce), plus this much per byte. */
 const BYTE_MS = 10;
 const MESSAGE_MS = 1_800_000;
 const CROWDED_MS = 60_000;
 export const TOO_SLOW = '4.4.2 The message comes too slowly';
 
-/**
- * `bytes` came within `ms`. Devices may pause for minutes, but a client must not keep the place
- * that others need by sending a byte now and then.
- */
+/** Tolerates long pauses, but stops clients that hold a connection by trickling data. */
 export function isTooSlow(ms: number, bytes: number, isCrowded: boolean): boolean {
   return ms > (isCrowded ? CROWDED_MS : MESSAGE_MS) + bytes * BYTE_MS;
 }
@@ -86,9 +80,9 @@ export function newQueueId(now: number): string {
 export interface Accepted {
   readonly id: string;
   readonly facts: MessageFacts;
-  /** The filter wants that nobody gets it. */
+  /** The content filter discarded the message. */
   readonly isDropped: boolean;
-  /** The filter has quarantined it. */
+  /** The content filter quarantined the message. */
   readonly isHeld: boolean;
 }
 
@@ -108,7 +102,7 @@ class MessageWriter {
   readonly #lines: LineEnds;
   readonly #editor: HeaderEditor;
   readonly #folder = new LineFolder();
-  /** Of mail that may be signed. */
+  /** The header, collected for DKIM signing. */
   #header = Buffer.alloc(0);
   #signature: Signature | null = null;
 
@@ -228,7 +222,7 @@ class MessageWriter {
     return missingFields(this.id, this.#facts(), facts, this.#options.hostname);
   }
 
-  /** Lines are folded before signing: a server behind that does it makes the signature invalid. */
+  /** Folds lines before signing, since folding by a later server would break the signature. */
   async #take(pieces: Pieces): Promise<void> {
     const header = this.#folder.add(pieces.header);
     const text = this.#folder.add(pieces.text);
@@ -259,7 +253,7 @@ class MessageWriter {
     const { queue } = this.#options;
     while (this.#storing.length >= queue.putWindow) await this.#storing.shift();
     const storing = queue.putPart(this.id, this.#parts, part);
-    // Whoever waits for it next gets the error.
+    // The error surfaces when this promise is awaited.
     storing.catch(() => {});
     this.#storing.push(storing);
     this.#parts += 1;
@@ -267,7 +261,7 @@ class MessageWriter {
 
   #facts(): MessageFacts {
     const { node, clientIp, helo, user } = this.#origin;
-    // Many clients do not say it, and the next server may take only seven bits of each byte then.
+    // Many clients omit BODY=8BITMIME, and without it the next hop may strip the high bit.
     const eightBit = this.#origin.envelope.eightBit || !this.#isAscii;
     const envelope = { ...this.#origin.envelope, eightBit };
     return {
@@ -313,7 +307,7 @@ export async function receiveMessage(
       bytes += (chunk as Buffer).length;
       const ms = options.clock.monotonic() - begin;
       if (isTooSlow(ms, bytes, options.isCrowded())) {
-        // Nobody waits for its end.
+        // Do not wait for the rest of the data.
         stream.destroy();
         throw new SmtpReply(421, TOO_SLOW);
       }

@@ -1,6 +1,4 @@
-// The SMTP ports of a node, with servers of our own, or with the one of a program that uses our
-// library. smtp-server greets a client after 100 ms; clients that disconnect earlier do not count
-// towards any limit.
+// A node's SMTP listeners: either its own servers, or the server of a library user.
 
 import type { TLSSocket } from 'node:tls';
 import type { SMTPServer } from 'smtp-server';
@@ -28,7 +26,7 @@ type Connection = Connections extends Set<infer C> ? C : never;
 
 interface Port extends MailPort {
   readonly server: SMTPServer;
-  /** Where it listens; port 0 before. */
+  /** The bound address; the port is 0 until then. */
   opened: Address;
 }
 
@@ -45,14 +43,14 @@ export class SmtpListener {
   readonly #options: ListenerOptions;
   #connections: Connections = new Set();
   #ports: readonly Port[] = [];
-  /** For the clients of proxies, which come through another port. */
+  /** Servers for sessions that arrive through the proxy port. */
   #proxied: Readonly<Record<'relay' | 'submission', SMTPServer>> | null = null;
 
   constructor(options: ListenerOptions) {
     this.#options = options;
   }
 
-  /** Makes a server for each port of the configuration. */
+  /** Creates a server for each configured port. */
   makeServers(): void {
     const { smtpHost: host, smtpPort, smtpPorts } = this.#options.config;
     const usual: MailPort = { port: smtpPort, purpose: 'relay' };
@@ -67,7 +65,7 @@ export class SmtpListener {
     };
   }
 
-  /** Takes a server that has our callbacks. If it listens already, it keeps its port. */
+  /** Adopts a server that uses our callbacks. If it is already listening, it keeps its port. */
   takeServer(server: SMTPServer): void {
     const { smtpHost, smtpPort: port } = this.#options.config;
     const address = server.server.address();
@@ -81,26 +79,24 @@ export class SmtpListener {
     this.#proxied = { relay: server, submission: server };
   }
 
-  /**
-   * The one for other servers, or the first; 0 before it listens. Without a server, as configured.
-   */
+  /** The relay port, or else the first port; 0 until bound. Without servers, smtp.port. */
   get port(): number {
     const relay = this.#ports.find(({ purpose }) => purpose === 'relay');
     return (relay ?? this.#ports[0])?.opened.port ?? this.#options.config.smtpPort;
   }
 
-  /** Those for users, by purpose. */
+  /** The submission ports, by purpose. */
   get userPorts(): Readonly<Record<string, number>> {
     const ports = this.#ports.filter(({ purpose }) => isForUsers(purpose));
     return Object.fromEntries(ports.map(({ purpose, opened }) => [purpose, opened.port]));
   }
 
-  /** Open connections. */
+  /** The number of open connections. */
   get active(): number {
     return this.#connections.size;
   }
 
-  /** Rejects with E_LISTEN. After stop() it begins again at the same ports. */
+  /** Rejects with E_LISTEN. After stop(), it binds the same ports again. */
   async listen(): Promise<void> {
     try {
       for (const one of this.#ports.filter(({ server }) => !server.server.listening)) {
@@ -128,7 +124,7 @@ export class SmtpListener {
     this.#options.callbacks.proxied.connect(server, socket, client);
   }
 
-  /** Takes over what the callbacks offer by now. Clients stay connected. */
+  /** Applies reloaded options and certificates without disconnecting clients. */
   renew(): void {
     const { callbacks } = this.#options;
     for (const { server, purpose } of this.#ports) {
@@ -149,7 +145,7 @@ export class SmtpListener {
     return server;
   }
 
-  /** Without it, the process ends when a client breaks its connection. */
+  /** An unhandled error event would crash the process when a client resets its connection. */
   #listenForErrors(server: SMTPServer): void {
     server.on('error', (error: Error) => {
       this.#options.log.debug('SMTP connection failed', { reason: error.message });
@@ -183,8 +179,8 @@ export class SmtpListener {
   }
 
   /**
-   * Between transactions, or if a proxy can go on with the transaction at another node. Without an
-   * envelope the connection has not been greeted yet; the callback refuses it.
+   * True between transactions, or if a proxy can replay the transaction on another node. A
+   * connection without an envelope has not been greeted, and onConnect will reject it.
    */
   #mayLeave({ id, session }: Connection): boolean {
     if (session.envelope === undefined) return false;

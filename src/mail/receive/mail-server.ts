@@ -1,5 +1,5 @@
-// The server of smtp-server, for clients that do not follow the standard to the letter: it
-// understands what Postfix understands, and tells of every command that is refused.
+// Extends smtp-server to tolerate the same non-standard syntax as Postfix, and to report every
+// rejected command.
 
 import type { Socket } from 'node:net';
 import { SMTPServer, type SMTPServerOptions, type SMTPServerSession } from 'smtp-server';
@@ -10,7 +10,7 @@ import { probeTokenIn } from './test-probe.js';
 /** A refused command, or CONNECT. */
 export interface RefusedCommand {
   readonly verb: string;
-  /** What MAIL and RCPT have in place of an address; empty for others. */
+  /** The unparsed address of MAIL or RCPT; empty for other commands. */
   readonly address: string;
 }
 
@@ -41,19 +41,19 @@ export class MailServer extends SMTPServer {
   }
 }
 
-/** Commands whose refusal is worth a line; a client may send as many others as it likes. */
+/** Only rejections of these commands are logged, so that junk cannot flood the log. */
 const VERBS = ['EHLO', 'HELO', 'AUTH', 'MAIL', 'RCPT', 'DATA'];
 const ENHANCED = /^[245]\.\d{1,3}\.\d{1,3} /;
-/** What would end a word in a header or a line of the log. */
+/** Characters that would act as delimiters in a header or a log line. */
 const NOT_IN_NAMES = /[\s\p{Cc}<>()\\";@]/gu;
 const NAME_LENGTH_MAX = 255;
 
-/** Its next lines are no commands. */
+/** Represents the continuation lines of an AUTH exchange. */
 const AUTH: RefusedCommand = { verb: 'AUTH', address: '' };
 
 class MailConnection extends SMTPConnection {
   readonly #onRefused: OnRefused;
-  /** The one that waits for its reply. */
+  /** The command that is awaiting its reply. */
   #command: RefusedCommand | null = { verb: 'CONNECT', address: '' };
 
   constructor(server: MailServer, socket: Socket, options?: SMTPConnectionOptions) {
@@ -67,7 +67,7 @@ class MailConnection extends SMTPConnection {
     // The library adds the enhanced code to its own replies (RFC 2034).
     super.send(code, data, ENHANCED.test(String(data)) ? false : context);
     if (command === null || code < 400) return;
-    // It is empty until the client is greeted.
+    // The session has no envelope until the client is greeted.
     if (this.session.envelope === undefined) this._resetSession();
     this.#onRefused(this.session, command, code, String(data));
   }
@@ -84,7 +84,7 @@ class MailConnection extends SMTPConnection {
   }
 
   override handler_MAIL(command: Buffer, callback: Done): void {
-    // The parameters of one that was refused do not count for the next.
+    // Clear any parameters that a rejected MAIL command left behind.
     if (!this.session.envelope.mailFrom) this._resetSession();
     super.handler_MAIL(command, callback);
   }
@@ -114,7 +114,7 @@ function commandIn(line: string): RefusedCommand | null {
   return { verb, address: address.replace(/^<([^>]*)>.*/, '$1') };
 }
 
-/** `EHLO HP LaserJet 400` as `EHLO HP?LaserJet?400`. */
+/** Turns `EHLO HP LaserJet 400` into `EHLO HP?LaserJet?400`. */
 function withOneWord(command: Buffer): Buffer {
   const [, verb = '', name = ''] = /^\s*(\S+)\s*(.*?)\s*$/s.exec(command.toString()) ?? [];
   return Buffer.from(`${verb} ${name.replace(NOT_IN_NAMES, '?').slice(0, NAME_LENGTH_MAX)}`);

@@ -1,5 +1,4 @@
-// The ports for clients, and what each is for. The purposes have their names in /etc/services; the
-// usual port of a purpose stands for it.
+// Parses `smtp.ports`. A well-known port number implies its purpose, and the reverse.
 
 import { type Kind, kind } from '../../config/kinds.js';
 import { InvalidValue, shown } from '../../config/problem.js';
@@ -18,7 +17,7 @@ export interface MailPort {
 const USUAL: Readonly<Record<Purpose, number>> = { relay: 25, submission: 587, submissions: 465 };
 const PURPOSES = Object.keys(USUAL) as readonly Purpose[];
 
-/** `25`, `submission` or `submission:2587`. Any other number is a port of relays. */
+/** `25`, `submission` or `submission:2587`. Any other bare number is a relay port. */
 export const portKind: Kind<MailPort> = kind(
   'port|purpose:port',
   `a port such as 25, 587 or 465, or a purpose (${PURPOSES.join(', ')}) with its port, such as submission:2587`,
@@ -35,7 +34,7 @@ export const portKind: Kind<MailPort> = kind(
   { itemKeys: ['purpose', 'port'] },
 );
 
-/** Whether clients have to log in whatever their address is. */
+/** True for submission ports, where every client must log in. */
 export function isForUsers(purpose: Purpose): boolean {
   return purpose !== 'relay';
 }

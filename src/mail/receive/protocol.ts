@@ -24,7 +24,7 @@ export function protocolOptions(
     closeTimeout: config.drainTimeoutMs,
     hideENHANCEDSTATUSCODES: false,
     hideDSN: false,
-    // Not every next hop has TLS.
+    // REQUIRETLS cannot be honoured, since a next hop may lack TLS.
     hideREQUIRETLS: true,
     disabledCommands,
     authMethods: ['PLAIN', 'LOGIN'],
@@ -39,7 +39,7 @@ export function protocolOptions(
   };
 }
 
-/** Clients send their password at once if they are offered AUTH, also before STARTTLS. */
+/** Hides AUTH until STARTTLS, because some clients would send their password in plaintext. */
 export function offerLogins(
   { authUsers, authInsecure }: MailConfig,
   session: SMTPServerSession,
@@ -49,7 +49,7 @@ export function offerLogins(
   Object.defineProperty(session, 'disabledCommands', { get: disabled });
 }
 
-/** The library has replaced each byte that is not UTF-8, so this may be nobody's address. */
+/** False if the address was invalid UTF-8, which smtp-server has decoded lossily. */
 export function isText({ address }: SMTPServerAddress): boolean {
   return !address.includes('\ufffd');
 }

@@ -1,4 +1,4 @@
-// What a node knows about the sessions that come through helios-proxy, besides what SMTP tells it.
+// The failover state of sessions that arrive through helios-proxy.
 
 import type { SMTPServer, SMTPServerSession } from 'smtp-server';
 import { isForUsers } from './ports.js';
@@ -6,16 +6,16 @@ import type { ProxiedClient } from './proxy-link.js';
 
 interface Proxied {
   readonly client: ProxiedClient;
-  /** Commands still to come that another node has accepted before. */
+  /** The number of replayed commands still expected. */
   repeated: number;
 }
 
 export class ProxiedSessions {
   readonly #sessions = new Map<string, Proxied>();
 
-  /** Lets the server talk to the client of the proxy, as if it had connected itself. */
+  /** Hands the socket to the server as if the proxy's client had connected directly. */
   connect(server: SMTPServer, socket: Parameters<SMTPServer['connect']>[0], to: ProxiedClient) {
-    // The session may still be open here from before, if the proxy has lost that connection.
+    // An earlier connection of the same session may still be open, so the id includes a counter.
     const id = `${to.session}.${to.connection}`;
     this.#sessions.set(id, { client: to, repeated: to.repeated });
     server.connect(socket, { id, remoteAddress: to.address, remotePort: to.port });
@@ -39,20 +39,18 @@ export class ProxiedSessions {
     return this.#sessions.get(id)?.client.isCounted === true;
   }
 
-  /** Whether the client has come to a port for users. */
+  /** True if the client connected to a submission port of the proxy. */
   isForUsers(id: string): boolean {
     return isForUsers(this.#sessions.get(id)?.client.purpose ?? 'relay');
   }
 
-  /** Gives the session its login from another node. The proxy knows the name as it was typed. */
+  /** Restores the login after a failover. The proxy passes the user name as it was typed. */
   restore(session: SMTPServerSession, resolve: (name: string) => string): void {
     const user = this.#sessions.get(session.id)?.client.user ?? '';
     if (user !== '') session.user = resolve(user);
   }
 
-  /**
-   * Call it for each MAIL and RCPT. True if another node has accepted, and counted, the command.
-   */
+  /** Call once per MAIL and RCPT. True for a replayed command, which is already charged. */
   isRepeated(id: string): boolean {
     const session = this.#sessions.get(id);
     if (session === undefined || session.repeated === 0) return false;
@@ -60,13 +58,13 @@ export class ProxiedSessions {
     return true;
   }
 
-  /** Whether the present message began at another node. */
+  /** True if the current transaction began on another node. */
   isMoved({ id, transaction }: SMTPServerSession): boolean {
     const repeated = this.#sessions.get(id)?.client.repeated ?? 0;
     return repeated > 0 && (transaction ?? 1) === 1;
   }
 
-  /** The name of the present message, which is the same at all nodes. */
+  /** The current message's idempotency key, which is the same on every node. */
   messageOf({ id, transaction }: SMTPServerSession): string | undefined {
     const client = this.#sessions.get(id)?.client;
     if (client === undefined) return undefined;

@@ -1,6 +1,5 @@
-// What helios-proxy and a node agree on. Their connections are TLS with a key that both have from
-// the store, so each end knows that the other one may use the store. The proxy first sends a line
-// that says for whom it speaks. The rest is SMTP, as if the client had connected itself.
+// The protocol between helios-proxy and a node. Both authenticate with TLS-PSK, using a key from
+// the store. The proxy sends one JSON line that describes the client, followed by ordinary SMTP.
 
 import type { ConnectionOptions } from 'node:tls';
 import type { Store } from '../../client/connection/store.js';
@@ -10,37 +9,37 @@ import type { MailKeys } from '../keys.js';
 import * as lua from '../lua/texts.js';
 import type { Purpose } from './ports.js';
 
-/** The client of a proxy, and what other nodes know about its session. */
+/** The handshake line: the client, and the state of its session. */
 export interface ProxiedClient {
   /** Unique among all sessions of all proxies. */
   readonly session: string;
-  /** Which connection of the session to a node this is, from 0. */
+  /** Counts the session's connections to nodes, from 0. */
   readonly connection: number;
   /** Whether another node has greeted the client, and so counted its connection. */
   readonly isCounted: boolean;
   readonly address: string;
   readonly port: number;
-  /** What the port of the proxy is for; a proxy before 0.3.0 has only one for relays. */
+  /** The purpose of the proxy's port. Proxies before 0.3.0 omit it, which means `relay`. */
   readonly purpose?: Purpose;
   /** Whether the client uses TLS. */
   readonly tls: boolean;
-  /** Who has logged in; empty for nobody. */
+  /** The authenticated user; empty without a login. */
   readonly user: string;
-  /** Messages of this session that were answered. */
+  /** The number of messages completed in this session. */
   readonly messages: number;
-  /** MAIL and RCPT commands that come first, and that another node has accepted before. */
+  /** The number of MAIL and RCPT commands that the proxy is about to replay. */
   readonly repeated: number;
-  /** It is the proxy itself, which wants to know whether the node takes mail. */
+  /** True for the proxy's health check. */
   readonly isCheck: boolean;
 }
 
-/** The first line is not longer. */
+/** Maximum length of the handshake line. */
 export const HELLO_BYTES_MAX = 4_096;
 export const PROXY_IDENTITY = 'helios-proxy';
 
 /**
- * Keys that are known to both ends need TLS 1.2. The cipher has forward secrecy. By default the
- * ends choose a curve that takes several times as long.
+ * This PSK cipher needs TLS 1.2 and has forward secrecy. X25519 is several times faster than the
+ * curve that is negotiated by default.
  */
 export const PROXY_TLS = {
   ciphers: 'ECDHE-PSK-CHACHA20-POLY1305',
@@ -53,7 +52,7 @@ const KEY_BYTES = 32;
 
 const shareKey = script('share_key', lua.shareKey);
 
-/** The key of the proxies and nodes that use one store. */
+/** The pre-shared key of all proxies and nodes that use one store. */
 export class ProxyKey {
   readonly #store: Store;
   readonly #name: string;
@@ -64,12 +63,12 @@ export class ProxyKey {
     this.#name = keys.proxyKey;
   }
 
-  /** Null until the store was reached. */
+  /** Null until the first successful refresh(). */
   get bytes(): Buffer | null {
     return this.#bytes;
   }
 
-  /** Reads the key. The first one who finds none, or something else in its place, makes it. */
+  /** Reads the key, and creates it if it is missing or invalid. */
   async refresh(): Promise<void> {
     const own = this.#bytes ?? systemEntropy.bytes(KEY_BYTES);
     const reply = await this.#store.script(shareKey, [this.#name], [own.toString('hex')], 0);

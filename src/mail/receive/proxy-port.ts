@@ -1,4 +1,4 @@
-// The port of a node for helios-proxy (proxy-link.ts).
+// A node's listener for connections from helios-proxy (proxy-link.ts).
 
 import type { Socket } from 'node:net';
 import { createServer, type Server, type TLSSocket } from 'node:tls';
@@ -17,7 +17,7 @@ import {
 export interface ProxyPortOptions {
   readonly key: ProxyKey;
   readonly clock: Clock;
-  /** Why the node takes no mail; empty if it does. */
+  /** Reasons why the node is not ready; empty if it is. */
   readonly unready: () => readonly string[];
   readonly accept: (socket: TLSSocket, client: ProxiedClient) => void;
   readonly log: Logger;
@@ -25,14 +25,14 @@ export interface ProxyPortOptions {
 
 const HELLO_MS = 10_000;
 const KEY_MS = 2_000;
-/** Connections that have not proved that they have the key. More end the oldest of them. */
+/** Maximum unauthenticated connections. Beyond this, the oldest is closed. */
 const UNKNOWN_MAX = 200;
 
 export class ProxyPort {
   readonly #options: ProxyPortOptions;
   readonly #server: Server;
   #refresh: Timer | null = null;
-  /** By address and port of the other end, oldest first. */
+  /** Unauthenticated connections by remote address and port, oldest first. */
   readonly #unknown = new Map<string, Socket>();
 
   constructor(options: ProxyPortOptions) {
@@ -93,7 +93,7 @@ export class ProxyPort {
     if (this.#unknown.size > UNKNOWN_MAX) oldest?.destroy();
   }
 
-  /** Waits for the first line, after which the proxy waits for the greeting. */
+  /** Reads the handshake line. The proxy sends nothing more until it gets the greeting. */
   #greeted(socket: TLSSocket): void {
     this.#unknown.delete(nameOf(socket));
     let text = '';

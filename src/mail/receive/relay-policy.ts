@@ -10,19 +10,19 @@ import { SmtpReply } from '../smtp-reply.js';
 
 export interface RelaySettings {
   readonly mynetworks: readonly Network[];
-  /** In lower case and ASCII. They include all below them, which a dot in front is alone. */
+  /** Lower-case ASCII. An entry includes subdomains; with a leading dot, only subdomains. */
   readonly relayDomains: readonly string[];
   /** Addresses of proxies. */
   readonly proxyFrom: readonly string[];
 }
 
-/** How the problem that hidden-proxies.ts reports begins. `doctor` recognizes it by this text. */
+/** Prefix of the problem that hidden-proxies.ts reports. `doctor` matches this text. */
 export const OPEN_RELAY = 'possible open relay';
 export const OPEN_RELAY_ADVICE =
   'Enable the PROXY protocol in the load balancer and add its address to smtp.proxy_from, ' +
   'or remove the address from smtp.mynetworks.';
 
-/** For the start of a node: what is open, and what would make other servers refuse its mail. */
+/** Logs the relay rules, and warns about a host name that other servers would reject. */
 export function logRules(log: Logger, config: MailConfig): void {
   const { mynetworks, relayDomains, authUsers, hostname, nextHopHost } = config;
   log.info('Relay rules', {
@@ -62,7 +62,7 @@ export class RelayPolicy {
     return new SmtpReply(554, text);
   }
 
-  /** Whether everybody may send to the domain of the recipient. */
+  /** True if the recipient is in one of the relay domains. */
   isOurs(recipient: string): boolean {
     const domain = domainOf(recipient);
     return this.#settings.relayDomains.some((one) => {
@@ -71,8 +71,8 @@ export class RelayPolicy {
   }
 
   /**
-   * Whether the client may send to any domain. A connection that has the address of a proxy is from
-   * a client whose address the proxy did not know (PROXY UNKNOWN), so it proves nothing.
+   * True if the client may relay. A load balancer's own address is never trusted, since it stands
+   * for an unidentified client (PROXY UNKNOWN).
    */
   isOwn(client: string, user: string): boolean {
     if (user !== '') return true;

@@ -1,5 +1,5 @@
-// Which addresses users may write in the name of (smtp.auth.senders), in the envelope and in the
-// header. Without any rule they may use all.
+// Restricts the envelope senders and From addresses that each user may use (smtp.auth.senders).
+// Without rules, any address is allowed.
 
 import parseAddresses from 'nodemailer/lib/addressparser';
 import { type Kind, kind } from '../../config/kinds.js';
@@ -52,7 +52,7 @@ export class SenderRules {
     return new SmtpReply(553, `5.7.1 Sender address rejected: not owned by user ${user}`);
   }
 
-  /** The same for the authors in the From fields of a message. */
+  /** Null if the user may use every address in the From fields. */
   refuseAuthors(user: string, from: readonly string[]): SmtpReply | null {
     if (!this.#isRestricted(user)) return null;
     const authors = from.flatMap((text) => parseAddresses(text, { flatten: true }));

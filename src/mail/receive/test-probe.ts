@@ -49,7 +49,7 @@ export function probeTokenIn(address: string): string | null {
 
 export class TestProbe {
   readonly #parts: TestProbeParts;
-  /** A session gets one lookup, since no rate limit applies to it. */
+  /** Each session may try one token, since probes are not rate limited. */
   readonly #asked = new WeakSet<SMTPServerSession>();
 
   constructor(parts: TestProbeParts) {

@@ -1,7 +1,6 @@
-// Refuses mail for addresses that do not exist before it is accepted, so that nobody gets a bounce
-// for mail that was sent in his name. A list decides about the domains of its addresses, whoever
-// sends. About other domains the next hop is asked, for strangers only: a bounce to our own clients
-// reaches somebody.
+// Rejects unknown recipients at RCPT, to prevent backscatter. A recipient list is authoritative for
+// its domains and applies to all clients. Other domains are verified at the next hop, but only for
+// untrusted clients, whose sender address may be forged.
 
 import type { RelayPolicy } from '../receive/relay-policy.js';
 import type { MailConfig } from '../settings.js';
@@ -26,19 +25,19 @@ export class KnownRecipients {
     this.#list = new RecipientTable(options.config.recipients);
   }
 
-  /** What is wrong with the file; empty if nothing is. */
+  /** The recipient file's last reload error; empty if there is none. */
   get problem(): string {
     return this.#options.file?.problem ?? '';
   }
 
-  /** Why the lists refuse the recipient, or null. */
+  /** Checks the recipient lists. Returns a rejection or null. */
   unlisted(recipient: string): SmtpReply | null {
     const isListed = this.#isListed(recipient);
     if (isListed === 'unsure') return unsure(recipient, 'the list of recipients is not whole');
     return isListed === false ? unknown(recipient, 'User unknown in relay recipient table') : null;
   }
 
-  /** Why the next hop refuses the recipient of a stranger, or null. */
+  /** Verifies the recipient at the next hop. Returns a rejection or null. */
   async unverified(recipient: string): Promise<SmtpReply | null> {
     const { config, asked } = this.#options;
     if (config.askNextHop === 'never' || this.#isListed(recipient) !== null) return null;
@@ -56,7 +55,7 @@ export class KnownRecipients {
     this.#options.asked.close();
   }
 
-  /** Null if no list says anything about it. */
+  /** Null if no list covers the recipient. */
   #isListed(recipient: string): boolean | 'unsure' | null {
     if (!this.#options.relay.isOurs(recipient)) return null;
     // Every domain has a postmaster (RFC 5321, 4.5.1).
@@ -66,7 +65,7 @@ export class KnownRecipients {
   }
 }
 
-/** The texts are those of Postfix, which programs look for in logs. */
+/** Uses Postfix's wording, which log analyzers match. */
 function unknown(recipient: string, why: string, code = '5.1.1'): SmtpReply {
   return new SmtpReply(550, `${code} <${recipient}>: Recipient address rejected: ${why}`);
 }

@@ -1,6 +1,5 @@
-// The file that lists who exists. It is read again when it changes. A file that is gone, empty or
-// being written never makes all mail bounce: until it is whole, the addresses that were read before
-// count. If it has lost most of them, those are refused for now only, for an hour.
+// Watches the recipient file. While it is missing, empty or half written, the previous list stays
+// in use. If most addresses disappear at once, they get 450 instead of 550 for an hour.
 
 import { statSync } from 'node:fs';
 import { reasonOf } from '../../base/errors.js';
@@ -14,22 +13,22 @@ import { type RecipientTable, readRecipients } from './recipient-table.js';
 /** About two million addresses. */
 const BYTES_MAX = 64 * 1024 * 1024;
 const LOOK_MS = 1_000;
-/** Looks at an unchanged file after which a last line without an end is taken for whole. */
+/** A file without a final newline is accepted once it is unchanged for this many polls. */
 const LOOKS_WITHOUT_END = 10;
 const DOUBT_MS = 3_600_000;
-/** Shorter lists are written at once. */
+/** Removing up to this many addresses is never treated as truncation. */
 const DOUBTED_MIN = 10;
 
 export interface FileContents {
   readonly table: RecipientTable;
-  /** About lines that were skipped or are ambiguous, as `path:line: what`. */
+  /** Warnings about skipped or ambiguous lines, as `path:line: message`. */
   readonly warnings: readonly string[];
   readonly isEnded: boolean;
-  /** Of the file when it was read. */
+  /** The file's fingerprint when it was read. */
   readonly state: string;
 }
 
-/** Throws if the file lists nobody. */
+/** Throws if the file is unreadable or contains no address. */
 export function readRecipientFile(path: string): FileContents {
   const state = stateOf(path);
   const bytes = readSmallFile(path, BYTES_MAX);
@@ -44,7 +43,7 @@ export function readRecipientFile(path: string): FileContents {
   return { table, warnings: formatWarnings(path, warnings), isEnded: /[\r\n]$/.test(text), state };
 }
 
-/** Changes with each write to the file, and when another takes its place. */
+/** A fingerprint that changes when the file is written or replaced. */
 function stateOf(path: string): string {
   try {
     const { mtimeMs, size, ino } = statSync(path);
@@ -60,14 +59,14 @@ export class RecipientFile {
   readonly #log: Logger;
   readonly #timer: Timer;
   #table: RecipientTable;
-  /** Those who may only be missing because the file is not whole. */
+  /** The previous list, kept while the file appears to be truncated. */
   #before: RecipientTable | null = null;
   #doubtUntil = 0;
-  /** State of the file when it was read last, and at the last look. */
+  /** The file's fingerprints at the last read and at the last poll. */
   #known: string;
   #seen: string;
   #looks = 0;
-  /** Why the file does not count now; empty if it does. */
+  /** The last reload error; empty if there is none. */
   problem = '';
 
   constructor(path: string, contents: FileContents, clock: Clock, log: Logger) {
@@ -84,13 +83,13 @@ export class RecipientFile {
     this.#timer.cancel();
   }
 
-  /** Null if nobody of its domain is listed. `unsure`: the file has lost it with most others. */
+  /** Null if the domain is not listed; `unsure` if the address vanished in a mass removal. */
   has(address: string): boolean | 'unsure' | null {
     const answer = this.#table.has(address);
     return answer !== true && this.#doubted?.has(address) === true ? 'unsure' : answer;
   }
 
-  /** Reads the file if it has changed since it was read, and not since the last look. */
+  /** Reloads a changed file once it has been stable for one poll. */
   look(): void {
     const state = stateOf(this.#path);
     this.#looks = state === this.#seen ? this.#looks + 1 : 0;

@@ -59,7 +59,7 @@ export class RecipientTable {
     return isSrs(local) ? null : false;
   }
 
-  /** How many of its names `other` does not have. */
+  /** Counts the entries that are missing from `other`. */
   countWithout(other: RecipientTable): number {
     let count = 0;
     for (const name of this.#names.keys()) if (!other.#names.has(name)) count += 1;

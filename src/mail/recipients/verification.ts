@@ -15,7 +15,7 @@ import { LocalLimiter } from '../limits/local-limiter.js';
 import type { MailConfig } from '../settings.js';
 import { type Existence, existenceOf } from './probe-reply.js';
 
-/** What is known about an address. `unsure`: the next hop does not say now. */
+/** `unsure` means that the next hop gave no conclusive answer. */
 export interface VerificationResult {
   readonly is: Existence;
   /** The reply of the next hop, or why there is none. */
@@ -40,17 +40,17 @@ const HOUR_MS = 3_600_000;
 const KNOWN_MS = 7 * 24 * HOUR_MS;
 const RENEW_MS = 24 * HOUR_MS;
 const UNKNOWN_MS = HOUR_MS;
-/** Time for each command. Servers that slow down guessing clients answer within it. */
+/** Timeout per command, long enough for servers that tarpit probes. */
 export const ASK_MS = 10_000;
 /** How long a client waits for an answer. */
 const WAIT_MS = 15_000;
-/** A destination that gives no answer is left alone for so long. */
+/** An unresponsive destination is not probed again for this long. */
 const SILENT_MS = 30_000;
 const ASKED_AT_ONCE = 10;
 const WAITING_MAX = 1_000;
-/** A line of SMTP has room for it. */
+/** Keeps the reason within one SMTP reply line. */
 const REASON_MAX = 300;
-/** For each destination. */
+/** Rate limit of warnings per destination. */
 const WARNINGS = { max: 1, windowMs: 60_000 };
 
 export function probeSenderOf({ probeSender, hostname }: MailConfig): string {
@@ -60,9 +60,9 @@ export function probeSenderOf({ probeSender, hostname }: MailConfig): string {
 
 export class RecipientVerification {
   readonly #options: VerificationOptions;
-  /** Questions without an answer yet, by address. */
+  /** Probes in flight, by address. */
   readonly #open = new Map<string, Promise<VerificationResult>>();
-  /** Why destinations gave no answer, and until when that counts. */
+  /** Unresponsive destinations, with the error and the end of their cooldown. */
   readonly #silent = new Map<string, { readonly reason: string; readonly until: number }>();
   readonly #warned = new LocalLimiter();
   readonly #turns = new Semaphore(ASKED_AT_ONCE);
@@ -87,7 +87,7 @@ export class RecipientVerification {
     this.#options.nextHops.close();
   }
 
-  /** Does not reject. */
+  /** Starts a probe that concurrent lookups share. Never rejects. */
   #begin(address: string, recipient: string): Promise<VerificationResult> {
     const asked = this.#ask(address, recipient).finally(() => this.#open.delete(address));
     this.#open.set(address, asked);
@@ -143,7 +143,7 @@ export class RecipientVerification {
       if (is === 'unsure') return null;
       return { is, reason, ageMs: clock.now() - Number(at) };
     } catch {
-      // The message will need the store as well.
+      // Treat a store error as a cache miss.
       return null;
     }
   }

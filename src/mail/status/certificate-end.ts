@@ -1,4 +1,4 @@
-// Tells before clients refuse the certificate of a mail node.
+// Warns before a mail node's certificate expires.
 
 import { X509Certificate } from 'node:crypto';
 

@@ -1,4 +1,4 @@
-// What a node shows of the cluster of SMTP nodes over HTTP. The metrics have the names of Zetian.
+// Cluster status of the SMTP nodes for HTTP, logs and metrics. Metric names match Zetian's.
 
 import { Gauge, type Registry } from 'prom-client';
 import type {
@@ -13,7 +13,7 @@ import type { ListedSession } from '../receive/sessions.js';
 export function logEvent(log: Logger, event: ClusterEvent): void {
   if ('node' in event) log.info(EVENTS[event.event], { node: event.node.id });
   else if ('to' in event) log.info(STATES[event.to]);
-  // Without one there is an election, or this node does not reach the store.
+  // The leader is null during an election or a store outage.
   else if ('leader' in event && event.leader !== null)
     log.info('SMTP cluster leader changed', { node: event.leader.id });
 }
@@ -43,7 +43,7 @@ export function nodeList({ nodes }: ClusterView): Record<string, unknown>[] {
   }));
 }
 
-/** Sessions of a node that has failed are lost, or go on elsewhere if they came through a proxy. */
+/** Adds the state of each session's node, which reveals stale sessions of failed nodes. */
 export function withNodeStates(
   sessions: readonly ListedSession[],
   { nodes }: ClusterView,

@@ -1,5 +1,4 @@
-// Whether a request to the HTTP port of an SMTP node has the password (metrics.token): with any
-// user name, or as a bearer token.
+// Checks metrics.token, sent as a bearer token or as the Basic password of any user.
 
 import { createHash, timingSafeEqual } from 'node:crypto';
 import type { HttpRequest } from '../../platform/http.js';

@@ -1,7 +1,6 @@
-// The text form of the mail log: the lines of Postfix, so that its operators and tools such as
-// pflogsumm (with --syslog-name=helios) find what they look for. A line differs in two things: it
-// has sender and recipient, so that a search for an address finds all; and `delays` has the time in
-// the queue first and that of the whole attempt last, with zeros between them.
+// Formats the mail log like Postfix's, for tools such as pflogsumm (--syslog-name=helios). There
+// are two differences: lines include both sender and recipient, and `delays` is `time in
+// queue/0/0/duration of the attempt`.
 
 import {
   createLogger,
@@ -44,7 +43,7 @@ const EVENTS: Readonly<Record<string, Text>> = {
       ...(helo === undefined ? [] : [`helo=<${clean(helo)}>`]),
       ...(user === undefined ? [] : [`sasl_username=${clean(user)}`]),
     ];
-    // Only the semicolon ends the reason.
+    // Log parsers treat a semicolon as the end of the reason.
     const why = clean(reason.replace(/^<[^>]*>: /, '')).replaceAll(';', ',');
     const what = `${code} ${status}<${clean(about)}>: ${why}`;
     return [['smtpd', `reject: ${verb} from ${who}: ${what}; ${words.join(' ')}`]];
@@ -69,17 +68,16 @@ function delivery(status: string): Text {
   };
 }
 
-/** What is about no message yet. */
+/** Line prefixes for events that have no queue id. */
 const PREFIXES: Readonly<Record<string, string>> = { rejected: 'NOQUEUE: ', 'login failed': '' };
 
-/** The log of a program for mail. */
+/** Creates a logger that writes mail events in Postfix's format. */
 export function openMailLog(config: MailConfig): LogOutput {
   const { logLevel: level, logFormat: format, hostname } = config;
   const forms = { [MAIL_LOG]: postfixLines(hostname, systemProcess.pid) };
   return createLogger({ level, format, file: '', forms });
 }
 
-/** `host` is our name, `pid` that of the process. */
 export function postfixLines(host: string, pid: number): TextForm {
   return (event, fields) => {
     const prefix = PREFIXES[event] ?? `${fields.id}: `;
@@ -93,13 +91,13 @@ function clientText(address: unknown, name: unknown = 'unknown'): string {
   return `${clean(name)}[${clean(address)}]`;
 }
 
-/** With two digits, as in Postfix. */
+/** Two significant digits below 10 s, as in Postfix. */
 function seconds(ms: unknown): string {
   const value = Number(ms) / 1_000;
   return String(value < 10 ? Number(value.toPrecision(2)) : Math.round(value));
 }
 
-/** What a client or server has sent must not imitate another field. */
+/** Keeps remote input from forging other log fields. */
 function clean(value: unknown): string {
   return String(value).replace(/[<>]/g, '?');
 }

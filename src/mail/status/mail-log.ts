@@ -1,7 +1,5 @@
-// The mail log: an event for each message that is accepted, for each recipient of a delivery
-// attempt what became of it, and for each refusal. All about a message have the queue id, the
-// sender and the recipient. None has a password or a part of a message. The text format has lines
-// of Postfix (mail-log-lines.ts).
+// Mail log events: accepted messages, each recipient's delivery result, and rejections. They never
+// contain passwords or message content. mail-log-lines.ts renders their text format.
 
 import type { LogFields, Logger } from '../../observe/logger.js';
 import type { Outcome } from '../deliver/outcome.js';
@@ -14,24 +12,23 @@ export const MAIL_LOG = 'mail';
 export interface LoggedAttempt {
   readonly id: string;
   readonly facts: MessageFacts;
-  /** From 1. */
+  /** The 1-based attempt number. */
   readonly number: number;
-  /** When it ended, ms. */
+  /** When the attempt ended, in Unix ms. */
   readonly now: number;
   /** The server; empty if none was reached. */
   readonly nextHop: string;
   readonly durationMs: number;
-  /** False if another node has the message by now and its result counts. */
+  /** False if the lease was lost, so the result was discarded. */
   readonly recorded: boolean;
-  /** Null if nobody is told about the failed recipients. */
+  /** The notification to the sender, if any. */
   readonly bounce: NewMessage | null;
 }
 
-/** Who has connected. */
 export interface LoggedClient {
-  /** The address. */
+  /** The client's IP address. */
   readonly client: string;
-  /** The name that DNS confirms; empty if there is none. */
+  /** The client's forward-confirmed name; empty if it has none. */
   readonly name: string;
 }
 
@@ -40,7 +37,7 @@ export interface LoggedRefusal extends LoggedClient {
   readonly verb: string;
   readonly code: number;
   readonly text: string;
-  /** As far as they are known, like the other words. */
+  /** This field and those below are empty if not known yet. */
   readonly from: string;
   readonly to: readonly string[];
   readonly protocol: string;
@@ -60,7 +57,7 @@ export function logFailedLogin(
   log.child(MAIL_LOG).warn('login failed', { ...facts });
 }
 
-/** `name`: of the client, if DNS confirms one. */
+/** `name` is the client's forward-confirmed name. */
 export function logAccepted(log: Logger, id: string, facts: MessageFacts, name = ''): void {
   const { envelope, sizeBytes, clientIp, helo, user } = facts;
   const { from, to } = envelope;
@@ -69,7 +66,7 @@ export function logAccepted(log: Logger, id: string, facts: MessageFacts, name =
   log.child(MAIL_LOG).info('accepted', { id, from, to, bytes: sizeBytes, ...client, ...login });
 }
 
-/** The content filter wants it, and the client does not know. */
+/** The content filter has silently discarded the message. */
 export function logDropped(log: Logger, id: string, facts: MessageFacts): void {
   const { from, to } = facts.envelope;
   log.child(MAIL_LOG).info('discarded', { id, from, to, client: facts.clientIp, helo: facts.helo });

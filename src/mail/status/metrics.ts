@@ -1,4 +1,4 @@
-// Metrics of an SMTP node, with the names of Elemta. All have the label node_id.
+// Metrics of an SMTP node. Their names match Elemta's, and all have the label node_id.
 
 import { Counter, Gauge, Histogram, Registry } from 'prom-client';
 import type { QueueDepth } from '../queue/queue.js';

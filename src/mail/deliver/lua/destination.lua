@@ -1,4 +1,4 @@
---- What the scripts of the delivery scheduler share. slot-store.ts describes the keys. Each script
+--- Shared prelude of the delivery scheduler's scripts. slot-store.ts describes the keys. Each one
 --- gets its named arguments as one JSON object, `request`.
 --- include ../../../client/jobs/lua/step ../../../client/jobs/lua/clock ../../../client/jobs/lua/state
 --- include ../../../client/jobs/lua/leaving

@@ -1,5 +1,5 @@
 --- Adjusts a destination's concurrency window and pauses after one delivery. The request and the
---- reply are Report and ReportReply of slot-store.ts.
+--- reply are DeliveryFeedback and ReportReply of slot-store.ts.
 --- include destination
 local name, slot, signal = request.limits.name, request.slot, request.signal
 local destination, others = loadDestination(request.limits), countOthers(name, slot)
