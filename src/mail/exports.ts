@@ -6,6 +6,6 @@ export type { Taken } from './limits/limits.js';
 export type { Caller } from './limits/uses.js';
 export type { QueueDepth } from './queue/queue.js';
 export type { ListedSession } from './receive/sessions.js';
-export type { SharedMailSettings } from './settings-type.js';
+export type { SharedMailSettings } from './settings/settings-type.js';
 export { SharedMail } from './shared-mail.js';
 export { SmtpReply } from './smtp-reply.js';

@@ -8,8 +8,6 @@ import type { JobStore } from '../client/jobs/store.js';
 import { systemClock } from '../platform/clock.js';
 import { systemEntropy } from '../platform/entropy.js';
 import { systemProcess } from '../platform/process.js';
-import { mailConfigFrom } from './config.js';
-import { readFiles } from './key-files.js';
 import { COUNTED, type Counted } from './limits/limit.js';
 import type { Taken } from './limits/limits.js';
 import type { Caller } from './limits/uses.js';
@@ -17,10 +15,23 @@ import { SmtpNode } from './node/node.js';
 import type { QueueDepth } from './queue/queue.js';
 import type { ServerOptions } from './receive/callbacks.js';
 import type { ListedSession } from './receive/sessions.js';
-import type { SharedMailSettings } from './settings-type.js';
+import { mailConfigFrom } from './settings/config.js';
+import { readFiles } from './settings/key-files.js';
+import type { SharedMailSettings } from './settings/settings-type.js';
 import type { SmtpReply } from './smtp-reply.js';
-import { openMailLog } from './status/mail-log-lines.js';
+import { openMailLog } from './telemetry/mail-log-lines.js';
 
+/**
+ * Turns your smtp-server instance into a mail node. It shares rate limits, sessions and the queue
+ * with the other nodes, applies the relay rules of helios-smtp, and works behind helios-proxy.
+ *
+ * @example
+ * const mail = new SharedMail({
+ *   store: { url: 'valkey://10.0.0.1:6379' },
+ *   smtp: { relay_domains: ['example.org'] },
+ * });
+ * await mail.start(new SMTPServer(mail.serverOptions));
+ */
 export class SharedMail {
   readonly #node: SmtpNode;
   readonly #hasHttp: boolean;

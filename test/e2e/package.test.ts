@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { runInNewContext } from 'node:vm';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { mailConfigFrom } from '../../src/mail/config.js';
+import { mailConfigFrom } from '../../src/mail/settings/config.js';
 import type { Daemon } from '../harness/daemon.js';
 import { readPage } from '../harness/manual.js';
 import { compileExamples, EXAMPLES, installPackage } from '../harness/package.js';

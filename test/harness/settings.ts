@@ -6,12 +6,12 @@ import { join } from 'node:path';
 import { configure } from '../../src/cli/atlasd.js';
 import type { Rows, Values } from '../../src/config/setting.js';
 import type { Loaded, ParsedInvocation } from '../../src/config/sources.js';
-import { loadMailConfig } from '../../src/mail/config.js';
 import { loadPolicyConfig } from '../../src/mail/policy/config.js';
 import type { PolicyConfig } from '../../src/mail/policy/settings.js';
 import { loadProxyConfig } from '../../src/mail/proxy/config.js';
 import type { ProxyConfig } from '../../src/mail/proxy/settings.js';
-import type { MailConfig } from '../../src/mail/settings.js';
+import { loadMailConfig } from '../../src/mail/settings/config.js';
+import type { MailConfig } from '../../src/mail/settings/settings.js';
 import { Settings } from '../../src/store/server/settings/settings.js';
 import { type Config, loadConfig } from '../../src/store/settings/load.js';
 

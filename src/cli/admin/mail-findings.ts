@@ -3,8 +3,8 @@
 import { lookAtCluster } from '../../client/coordination/cluster.js';
 import type { ClusterNode } from '../../client/coordination/view.js';
 import { JobQueue } from '../../client/jobs/queue.js';
-import { LegacyQueue } from '../../mail/legacy/legacy-queue.js';
-import { OPEN_RELAY, OPEN_RELAY_ADVICE } from '../../mail/receive/relay-policy.js';
+import { OPEN_RELAY, OPEN_RELAY_ADVICE } from '../../mail/access/relay-policy.js';
+import { LegacyQueue } from '../../mail/queue/legacy/legacy-queue.js';
 import type { Finding } from './findings.js';
 import type { CliSession } from './session.js';
 import { amountText, spanText } from './table.js';

@@ -7,8 +7,8 @@ import { recipientDsn } from '../message/dsn.js';
 import { formatDate, headerOf, QUEUE_ID_HEADER } from '../message/message-head.js';
 import type { NewMessage, QueuedMessage } from '../queue/queue.js';
 import { enhancedCode } from '../smtp-reply.js';
-import { isSocketPath } from './next-hop-name.js';
-import type { RecipientRefusal } from './sending.js';
+import { isSocketPath } from './routing/next-hop-name.js';
+import type { RecipientRefusal } from './smtp/sending.js';
 
 export interface Notice extends RecipientRefusal {
   /** `relayed`: accepted by a server that does not support DSN. */

@@ -20,21 +20,21 @@ import {
   type MailQueue,
   type MessageFacts,
   type NewMessage,
+  newQueueId,
   type QueuedMessage,
 } from '../queue/queue.js';
 import { deathsBefore, type RetrySettings } from '../queue/retry.js';
-import { newQueueId } from '../receive/intake.js';
-import { type LoggedAttempt, logAttempt } from '../status/mail-log.js';
-import { joined, type SentTo } from './answers.js';
+import { type LoggedAttempt, logAttempt } from '../telemetry/mail-log.js';
 import { composeBounce, type Notice } from './bounce.js';
 import { Dispatcher } from './dispatcher.js';
-import type { NextHops } from './next-hop.js';
 import { type Outcome, outcomeOf } from './outcome.js';
-import { ANSWER_MS } from './phase-limits.js';
-import { connectionKey, type Destination, type Routing } from './routing.js';
-import type { DeliveryRequest, Scheduler, Wait } from './scheduler.js';
+import { connectionKey, type Destination, type Routing } from './routing/routing.js';
+import type { DeliveryRequest, Scheduler, Wait } from './scheduling/scheduler.js';
 import { STOPPING } from './send-error.js';
-import { allRefused, type Outgoing, type RecipientRefusal } from './sending.js';
+import { joined, type SentTo } from './smtp/answers.js';
+import type { NextHops } from './smtp/next-hop.js';
+import { ANSWER_MS } from './smtp/phase-limits.js';
+import { allRefused, type Outgoing, type RecipientRefusal } from './smtp/sending.js';
 
 /** `waiting`: no attempt was made, because the destination is paused or at its limit. */
 export type DeliveryResult = 'waiting' | 'delivered' | 'retried' | 'failed' | 'lost' | 'broken';

@@ -1,11 +1,11 @@
 // Sends a message along one route: gets a permit from the scheduler, delivers, and passes the
 // recipients that are still deferred to the route's fallback smarthost.
 
-import { joined, refusedBy, type SentTo } from './answers.js';
-import type { NextHops } from './next-hop.js';
-import type { DeliveryRequest, Permit, Scheduler, Wait } from './scheduler.js';
+import type { DeliveryRequest, Permit, Scheduler, Wait } from './scheduling/scheduler.js';
 import { SendError } from './send-error.js';
-import type { Outgoing } from './sending.js';
+import { joined, refusedBy, type SentTo } from './smtp/answers.js';
+import type { NextHops } from './smtp/next-hop.js';
+import type { Outgoing } from './smtp/sending.js';
 
 export interface Tried {
   readonly is: 'tried';

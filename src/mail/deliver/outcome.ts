@@ -2,7 +2,7 @@
 
 import { ATTEMPTS_MAX, type QueuedMessage } from '../queue/queue.js';
 import { afterFailure, type RetryProgress, type RetrySettings, roundOf } from '../queue/retry.js';
-import type { RecipientRefusal, SendResult } from './sending.js';
+import type { RecipientRefusal, SendResult } from './smtp/sending.js';
 
 export interface Outcome {
   readonly delivered: readonly string[];

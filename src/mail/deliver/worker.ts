@@ -11,11 +11,11 @@ import type { JobStore } from '../../client/jobs/store.js';
 import { JobWorker, LEFT } from '../../client/jobs/worker.js';
 import type { Timer } from '../../platform/clock.js';
 import { settledWithin } from '../../platform/deadline.js';
-import type { LegacyMigration } from '../legacy/migration.js';
+import type { LegacyMigration } from '../queue/legacy/migration.js';
 import { Delivery, type DeliveryOptions, type DeliveryResult } from './delivery.js';
-import type { LimitSettings } from './destination-limits.js';
-import { Scheduler } from './scheduler.js';
-import { SlotStore } from './slot-store.js';
+import type { LimitSettings } from './routing/destination-limits.js';
+import { Scheduler } from './scheduling/scheduler.js';
+import { SlotStore } from './scheduling/slot-store.js';
 
 export interface DeliveryWorkerOptions extends DeliveryOptions, LimitSettings {
   readonly concurrency: number;

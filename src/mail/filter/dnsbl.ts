@@ -9,11 +9,14 @@ import { AnswerCache } from '../../platform/answer-cache.js';
 import type { Clock } from '../../platform/clock.js';
 import { canonicalIp } from '../address/ip-address.js';
 import { LocalLimiter } from '../limits/local-limiter.js';
-import type { MailConfig } from '../settings.js';
 import { SmtpReply } from '../smtp-reply.js';
 import { counts, type DnsZone, isErrorAnswer, nameIn, withoutKey } from './dns-zone.js';
 
-type Settings = 'dnsLists' | 'dnsListsThreshold' | 'nextHopDns';
+interface Settings {
+  readonly dnsLists: readonly DnsZone[];
+  readonly dnsListsThreshold: number;
+  readonly nextHopDns: readonly string[];
+}
 
 const TIMEOUT_MS = 2_000;
 const TRIES = 2;
@@ -27,14 +30,14 @@ const REASON_MAX = 200;
 const WARNINGS = { max: 1, windowMs: 60_000 };
 
 export class Dnsbls {
-  readonly #config: Pick<MailConfig, Settings>;
+  readonly #config: Settings;
   readonly #log: Logger;
   readonly #clock: Clock;
   readonly #warned = new LocalLimiter();
   readonly #resolver = new Resolver({ timeout: TIMEOUT_MS, tries: TRIES });
   readonly #recent: AnswerCache<SmtpReply | null>;
 
-  constructor(config: Pick<MailConfig, Settings>, clock: Clock, log: Logger) {
+  constructor(config: Settings, clock: Clock, log: Logger) {
     this.#config = config;
     this.#recent = new AnswerCache(clock, REMEMBERED_MS, REMEMBERED_MAX);
     this.#log = log;

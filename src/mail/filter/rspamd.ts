@@ -7,11 +7,16 @@ import { pipeline } from 'node:stream/promises';
 import { reasonOf } from '../../base/errors.js';
 import type { Logger } from '../../observe/logger.js';
 import type { MessageFacts } from '../queue/queue.js';
-import type { MailConfig } from '../settings.js';
 import { SmtpReply } from '../smtp-reply.js';
 import { type Verdict, verdictOf } from './verdict.js';
 
-type Settings = 'filterUrl' | 'filterAway' | 'filterTimeoutMs' | 'filterMaxBytes' | 'hostname';
+interface Settings {
+  readonly filterUrl: string | null;
+  readonly filterAway: 'defer' | 'accept';
+  readonly filterTimeoutMs: number;
+  readonly filterMaxBytes: number;
+  readonly hostname: string;
+}
 
 /** A message that is not accepted yet. */
 export interface ScanRequest {
@@ -34,10 +39,10 @@ const PASSED: Verdict = {
 };
 
 export class Rspamd {
-  readonly #config: Pick<MailConfig, Settings>;
+  readonly #config: Settings;
   readonly #log: Logger;
 
-  constructor(config: Pick<MailConfig, Settings>, log: Logger) {
+  constructor(config: Settings, log: Logger) {
     this.#config = config;
     this.#log = log;
   }

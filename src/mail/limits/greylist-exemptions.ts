@@ -10,11 +10,18 @@ import { AccessList, type Listed } from '../address/access-list.js';
 import { domainOf } from '../address/domains.js';
 import { tagPrefixes } from '../address/tags.js';
 import { formatWarnings, type LineWarning, listLines } from '../list-file.js';
-import { type MailConfig, mailSettings } from '../settings.js';
 import { exemptClient, exemptRecipient } from './postgrey-entries.js';
 
-type FileSetting = 'greylistClientFiles' | 'greylistRecipientFiles';
-type Settings = Pick<MailConfig, FileSetting | 'greylistClients'>;
+/** The settings that list exemption files, and their names in the configuration. */
+export const EXEMPTION_FILES = {
+  greylistClientFiles: 'smtp.greylist_exempt.client_files',
+  greylistRecipientFiles: 'smtp.greylist_exempt.recipient_files',
+};
+type FileSetting = keyof typeof EXEMPTION_FILES;
+
+interface Settings extends Readonly<Record<FileSetting, readonly string[]>> {
+  readonly greylistClients: readonly (Listed | RegExp)[];
+}
 
 const BYTES_MAX = 4 * 1024 * 1024;
 
@@ -94,6 +101,6 @@ function readWhitelist(setting: FileSetting, path: string): string {
   } catch (error) {
     // As in postgrey, the file for local additions is optional.
     if (path.endsWith('.local') && (error as NodeJS.ErrnoException).code === 'ENOENT') return '';
-    throw new ConfigError([`${mailSettings[setting].path}: ${path}: ${reasonOf(error)}`]);
+    throw new ConfigError([`${EXEMPTION_FILES[setting]}: ${path}: ${reasonOf(error)}`]);
   }
 }

@@ -5,7 +5,7 @@ import { reasonOf } from '../../base/errors.js';
 import type { Store } from '../../client/connection/store.js';
 import type { Logger } from '../../observe/logger.js';
 import type { Clock, Timer } from '../../platform/clock.js';
-import { renewUnits } from './steps.js';
+import { renewUnits } from './scripts.js';
 
 export interface Unit {
   readonly key: string;

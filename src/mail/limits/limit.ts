@@ -25,6 +25,7 @@ const SUBJECTS = {
 
 const ALGORITHMS = ['sliding-window', 'fixed-window', 'token-bucket', 'leaky-bucket'] as const;
 
+/** The kinds of events that a limit can count. */
 export type Counted = keyof typeof SUBJECTS;
 export type Subject = (typeof SUBJECTS)[Counted][number];
 export type Algorithm = (typeof ALGORITHMS)[number];
@@ -60,6 +61,7 @@ export interface LimitRow {
   readonly max: number | string;
   /** The period that `max` applies to, such as `1h`. Required except for `open-connections`. */
   readonly per?: string | undefined;
+  /** Default: `token-bucket` for bytes, otherwise `sliding-window` */
   readonly algorithm?: Word<Algorithm> | undefined;
   /** The capacity of a token bucket. Default: `max` */
   readonly burst?: number | string | undefined;

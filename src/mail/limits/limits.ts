@@ -8,16 +8,17 @@ import type { Logger } from '../../observe/logger.js';
 import type { Clock } from '../../platform/clock.js';
 import { pause, settledWithin } from '../../platform/deadline.js';
 import type { SmtpReply } from '../smtp-reply.js';
-import { CarriedCounters } from './carried-counters.js';
+import { LATE, type LimitDecision, Taker, type UsedUnit } from './charge-batcher.js';
+import { CarriedCounters } from './counter-migration.js';
 import { Leases } from './leases.js';
 import { type Counted, LEASE_MS, type Limit } from './limit.js';
 import { LocalLimiter } from './local-limiter.js';
 import type { OverrideCache } from './override-cache.js';
 import { neverFits, notKnown, reached } from './refusal.js';
-import { refundUnits, returnUnits } from './steps.js';
-import { LATE, type LimitDecision, Taker, type UsedUnit } from './taker.js';
+import { refundUnits, returnUnits } from './scripts.js';
 import { type Caller, type Use, usesOf } from './uses.js';
 
+/** The result of charging an event to the rate limits. */
 export interface Taken {
   /** The SMTP rejection if a limit is exceeded, in which case nothing was charged; else null. */
   readonly refusal: SmtpReply | null;

@@ -2,7 +2,7 @@
 // and those that it removes.
 
 import { asciiDomain, isAscii } from '../address/domains.js';
-import type { MessageFacts } from '../queue/queue.js';
+import type { ReceivedMessage } from './envelope.js';
 import type { HeaderFacts } from './header-editor.js';
 
 export const QUEUE_ID_HEADER = 'X-Helios-Queue-Id';
@@ -24,7 +24,7 @@ export function headerOf(first: Buffer): Buffer {
 /** Builds the Received and queue id fields. `clientName` is empty without reverse DNS. */
 export function buildHead(
   id: string,
-  facts: MessageFacts,
+  facts: ReceivedMessage,
   options: { hostname: string; protocol: string; clientName: string },
 ): Buffer {
   const helo = facts.helo.replace(/[^\x21-\x7e]/g, '?') || 'unknown';
@@ -45,7 +45,7 @@ export function buildHead(
 /** Builds any From, Date and Message-ID fields that a submitted message lacks. */
 export function missingFields(
   id: string,
-  { envelope, receivedAt }: Pick<MessageFacts, 'envelope' | 'receivedAt'>,
+  { envelope, receivedAt }: Pick<ReceivedMessage, 'envelope' | 'receivedAt'>,
   { names }: Pick<HeaderFacts, 'names'>,
   hostname: string,
 ): string {

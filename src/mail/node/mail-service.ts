@@ -8,22 +8,24 @@ import type { Logger } from '../../observe/logger.js';
 import type { Clock, Timer } from '../../platform/clock.js';
 import { systemEntropy } from '../../platform/entropy.js';
 import { systemProcess } from '../../platform/process.js';
+import { UserList } from '../access/auth.js';
+import { RelayPolicy } from '../access/relay-policy.js';
+import { SenderRules } from '../access/sender-rules.js';
 import { allowWarnings } from '../address/access-list.js';
-import { Dane } from '../deliver/dane.js';
-import { MtaSts } from '../deliver/mta-sts.js';
-import { MxLookup } from '../deliver/mx-lookup.js';
-import { NextHops } from '../deliver/next-hop.js';
-import { SMTP_PORT } from '../deliver/next-hop-name.js';
-import { OAuthTokens } from '../deliver/oauth.js';
-import { type PhaseLimits, phaseLimits } from '../deliver/phase-limits.js';
-import { PublishedTls } from '../deliver/published-tls.js';
-import { Routing } from '../deliver/routing.js';
-import { SecureDns } from '../deliver/secure-dns.js';
+import { Dane } from '../deliver/dns/dane.js';
+import { MtaSts } from '../deliver/dns/mta-sts.js';
+import { MxLookup } from '../deliver/dns/mx-lookup.js';
+import { PublishedTls } from '../deliver/dns/published-tls.js';
+import { SecureDns } from '../deliver/dns/secure-dns.js';
+import { SMTP_PORT } from '../deliver/routing/next-hop-name.js';
+import { OAuthTokens } from '../deliver/routing/oauth.js';
+import { Routing } from '../deliver/routing/routing.js';
+import { NextHops } from '../deliver/smtp/next-hop.js';
+import { type PhaseLimits, phaseLimits } from '../deliver/smtp/phase-limits.js';
 import { DeliveryWorker } from '../deliver/worker.js';
 import { Dnsbls } from '../filter/dnsbl.js';
 import { Rspamd } from '../filter/rspamd.js';
 import { limitPrefix, mailKeys } from '../keys.js';
-import { LegacyMigration } from '../legacy/migration.js';
 import { Greylist } from '../limits/greylist.js';
 import type { GreylistExemptions } from '../limits/greylist-exemptions.js';
 import { RateLimits } from '../limits/limits.js';
@@ -32,25 +34,22 @@ import { OverrideStore } from '../limits/override-store.js';
 import { RecentRefusals } from '../limits/recent-refusals.js';
 import { type DkimKey, DkimKeys } from '../message/dkim.js';
 import { QueueCapacity } from '../queue/capacity.js';
+import { LegacyMigration } from '../queue/legacy/migration.js';
 import { MailQueue } from '../queue/queue.js';
 import { Removals } from '../queue/removals.js';
 import { ClientAdmission } from '../receive/admission.js';
-import { UserList } from '../receive/auth.js';
 import { type CallbacksOptions, SmtpCallbacks } from '../receive/callbacks.js';
 import { ClientNames } from '../receive/client-names.js';
 import { HiddenProxies } from '../receive/hidden-proxies.js';
-import { RelayPolicy } from '../receive/relay-policy.js';
-import { SenderRules } from '../receive/sender-rules.js';
 import { SessionRegistry } from '../receive/sessions.js';
 import { TestProbe } from '../receive/test-probe.js';
 import { KnownRecipients } from '../recipients/known-recipients.js';
 import { type FileContents, RecipientFile } from '../recipients/recipient-file.js';
 import { ASK_MS, probeSenderOf, RecipientVerification } from '../recipients/verification.js';
-import type { MailConfig } from '../settings.js';
-import { certificateProblem } from '../status/certificate-end.js';
-import { addDestinationMetrics } from '../status/destination-metrics.js';
-import { logRemoved } from '../status/mail-log.js';
-import { SmtpMetrics } from '../status/metrics.js';
+import type { MailConfig } from '../settings/settings.js';
+import { certificateProblem } from '../status/certificate-expiry.js';
+import { logRemoved } from '../telemetry/mail-log.js';
+import { addDestinationMetrics, SmtpMetrics } from '../telemetry/metrics.js';
 
 /** The configuration, and the contents of the files that it names. */
 export interface MailFiles {
@@ -244,7 +243,9 @@ export class MailService {
       const ids = await new Removals(this.store, config.namespace).take();
       for (const id of ids) logRemoved(log, id);
     } catch (error) {
-      log.debug('Failed to fetch deleted message ids for the mail log', { reason: reasonOf(error) });
+      log.debug('Failed to fetch deleted message ids for the mail log', {
+        reason: reasonOf(error),
+      });
     }
   }
 
@@ -256,7 +257,7 @@ export class MailService {
       const risks = storeRisks(String(await this.store.command('INFO')));
       for (const reason of risks) log.warn('The store may lose queued mail', { reason });
     } catch (error) {
-      log.debug('Failed to check the store\'s durability settings', { reason: reasonOf(error) });
+      log.debug("Failed to check the store's durability settings", { reason: reasonOf(error) });
     }
   }
 
@@ -295,7 +296,7 @@ export class MailService {
         namespace,
         clock,
         log,
-        sender: probeSenderOf(config),
+        sender: probeSenderOf(config.probeSender, config.hostname),
         nextHops: this.#openNextHops(limits),
         destinationOf: (recipient) => this.#routing.destinationOf(recipient),
       }),

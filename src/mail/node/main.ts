@@ -6,12 +6,12 @@ import { systemProcess } from '../../platform/process.js';
 import { askSecret } from '../../platform/terminal.js';
 import { type MainInput, reportingErrors, runDaemon } from '../../service/daemon.js';
 import { applyReload } from '../../service/reload.js';
+import { hashPassword } from '../access/password-hash.js';
 import { allowWarnings } from '../address/access-list.js';
-import { loadMailConfig } from '../config.js';
-import { readFiles } from '../key-files.js';
-import { hashPassword } from '../receive/password-hash.js';
-import { MAIL } from '../settings.js';
-import { openMailLog } from '../status/mail-log-lines.js';
+import { loadMailConfig } from '../settings/config.js';
+import { readFiles } from '../settings/key-files.js';
+import { MAIL } from '../settings/settings.js';
+import { openMailLog } from '../telemetry/mail-log-lines.js';
 import { SmtpNode } from './node.js';
 
 const HASH_PASSWORD = /^--?hash-password$/;

@@ -22,10 +22,8 @@ import { QueueControl } from '../queue/queue-control.js';
 import { SmtpListener } from '../receive/listener.js';
 import { ProxyKey } from '../receive/proxy-link.js';
 import { ProxyPort } from '../receive/proxy-port.js';
-import { logRules } from '../receive/relay-policy.js';
-import { configAfter } from '../reload.js';
-import type { MailConfig } from '../settings.js';
-import { addCapacityMetrics } from '../status/capacity-metrics.js';
+import { configAfter } from '../settings/reload.js';
+import type { MailConfig } from '../settings/settings.js';
 import {
   addClusterMetrics,
   clusterStatus,
@@ -33,8 +31,9 @@ import {
   nodeList,
   withNodeStates,
 } from '../status/cluster-status.js';
-import type { SmtpMetrics } from '../status/metrics.js';
 import { statusHandler } from '../status/status-server.js';
+import type { SmtpMetrics } from '../telemetry/metrics.js';
+import { addCapacityMetrics } from '../telemetry/metrics.js';
 import { type MailFiles, type MailParts, MailService } from './mail-service.js';
 import { MaintenanceMode } from './maintenance-mode.js';
 
@@ -311,4 +310,16 @@ export class SmtpNode {
       this.#config.metricsToken,
     );
   }
+}
+
+/** Logs the relay rules, and warns about a host name that other servers would reject. */
+function logRules(log: Logger, config: MailConfig): void {
+  const { mynetworks, relayDomains, authUsers, hostname, nextHopHost } = config;
+  log.info('Relay rules', {
+    mynetworks: mynetworks.map((network) => network.text),
+    relayDomains,
+    users: authUsers.length,
+  });
+  if (nextHopHost !== null || hostname.includes('.')) return;
+  log.warn('smtp.hostname is not fully qualified; many servers will refuse its mail', { hostname });
 }

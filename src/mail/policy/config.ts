@@ -7,8 +7,8 @@ import {
   type Rule,
   readCommand,
 } from '../../config/sources.js';
-import { LIMIT_RULE, STORE_RULES } from '../config.js';
 import type { Counted, Limit } from '../limits/limit.js';
+import { LIMIT_RULE, STORE_RULES } from '../settings/config.js';
 import { POLICY, type PolicySettings } from './settings.js';
 
 /** Throws ConfigError with all problems. `machineName` is the default for the id. */

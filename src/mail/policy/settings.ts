@@ -4,7 +4,7 @@ import { type Endpoint, parseEndpoint } from '../../config/endpoint.js';
 import { boolean, type Kind, kind } from '../../config/kinds.js';
 import { InvalidValue, shown } from '../../config/problem.js';
 import { programOf, setting, type Values } from '../../config/setting.js';
-import { mailSettings } from '../settings.js';
+import { mailSettings } from '../settings/settings.js';
 
 /** A port, or the path of a Unix socket. */
 export type PolicyAddress = Endpoint | string;

@@ -7,7 +7,7 @@ import { reasonOf } from '../../base/errors.js';
 import type { Logger } from '../../observe/logger.js';
 import type { Clock } from '../../platform/clock.js';
 import { isTooSlow, TOO_SLOW } from '../receive/intake.js';
-import type { Purpose } from '../receive/ports.js';
+import type { Purpose } from '../settings/ports.js';
 import { type ClientConnection, SessionOver } from './client-connection.js';
 import { ClientGone, type Conversation, NodeRefused, NoNode } from './conversation.js';
 import { DataEnd } from './data-end.js';

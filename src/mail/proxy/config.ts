@@ -6,7 +6,7 @@ import {
   type ParsedInvocation,
   readCommand,
 } from '../../config/sources.js';
-import { SHARED_RULES } from '../config.js';
+import { SHARED_RULES } from '../settings/config.js';
 import { PROXY, type ProxySettings } from './settings.js';
 
 /** Throws ConfigError with all problems. */

@@ -5,13 +5,13 @@
 import { OperationalError, reasonOf } from '../../base/errors.js';
 import type { Logger } from '../../observe/logger.js';
 import type { Clock } from '../../platform/clock.js';
-import type { Purpose } from '../receive/ports.js';
+import type { Purpose } from '../settings/ports.js';
 import type { Affinity } from './affinity.js';
 import type { NodeConnector } from './connector.js';
-import { KnownSession } from './known-session.js';
 import { LinkLost, type NodeLink } from './node-link.js';
 import type { NodePool, ProxyNode } from './node-pool.js';
 import type { Origin } from './proxy-header.js';
+import { KnownSession } from './replay-state.js';
 import { isLeaving, type NodeReply } from './reply.js';
 
 export interface ConversationOptions {

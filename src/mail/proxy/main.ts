@@ -7,7 +7,7 @@ import { ConfigError } from '../../config/problem.js';
 import { createLogger } from '../../observe/logger.js';
 import { systemClock } from '../../platform/clock.js';
 import { type MainInput, runDaemon } from '../../service/daemon.js';
-import { readKeyFiles } from '../key-files.js';
+import { readKeyFiles } from '../settings/key-files.js';
 import type { Chooser } from './balance.js';
 import { loadProxyConfig } from './config.js';
 import { SmtpProxy } from './proxy.js';

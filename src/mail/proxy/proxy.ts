@@ -15,12 +15,12 @@ import {
 } from '../../service/endpoints.js';
 import { json } from '../../service/response.js';
 import { mailKeys } from '../keys.js';
-import type { MailPort } from '../receive/ports.js';
 import { ProxyKey } from '../receive/proxy-link.js';
+import type { MailPort } from '../settings/ports.js';
 import { Affinity } from './affinity.js';
 import type { Chooser } from './balance.js';
 import { NodeConnector } from './connector.js';
-import { Front } from './front.js';
+import { Front } from './listener.js';
 import { ProxyMetrics } from './metrics.js';
 import { NodePool, type ProxyNode } from './node-pool.js';
 import { NodeWatch } from './node-watch.js';

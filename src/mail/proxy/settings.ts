@@ -2,7 +2,7 @@
 
 import { choice, duration, integer, optional, text } from '../../config/kinds.js';
 import { programOf, setting, type Values } from '../../config/setting.js';
-import { mailSettings } from '../settings.js';
+import { mailSettings } from '../settings/settings.js';
 
 const { storeUrl, storeDns, storeCluster, commandTimeoutMs, namespace } = mailSettings;
 const { storeCa, storeCert, storeKey, storeVerify } = mailSettings;

@@ -6,10 +6,10 @@ import { JobQueue } from '../../client/jobs/queue.js';
 import type { JobOutline, JobState } from '../../client/jobs/queue-view.js';
 import type { JobStore } from '../../client/jobs/store.js';
 import type { Clock } from '../../platform/clock.js';
-import { restrictedDestinations, resumeDestinations } from '../deliver/destination-status.js';
-import { LegacyQueue } from '../legacy/legacy-queue.js';
 import { headerOf } from '../message/message-head.js';
 import { Bodies, messageIdOf, PartMissing } from './bodies.js';
+import { restrictedDestinations, resumeDestinations } from './destination-status.js';
+import { LegacyQueue } from './legacy/legacy-queue.js';
 import type {
   DestinationStatus,
   DomainSummary,

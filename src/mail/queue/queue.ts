@@ -9,7 +9,9 @@ import type { Job, NewJob } from '../../client/jobs/job.js';
 import { JobQueue } from '../../client/jobs/queue.js';
 import type { JobStore } from '../../client/jobs/store.js';
 import { systemClock } from '../../platform/clock.js';
-import { type DsnRequest, dsnFor } from '../message/dsn.js';
+import { systemEntropy } from '../../platform/entropy.js';
+import { dsnFor } from '../message/dsn.js';
+import type { ReceivedMessage } from '../message/envelope.js';
 import { Bodies, jobIdOf, type LargeBody } from './bodies.js';
 import { GroupHints } from './group-hints.js';
 import type { RetryProgress } from './retry.js';
@@ -21,28 +23,13 @@ export const RECIPIENTS_MAX = 100;
 /** Maximum jobs per message, since they are added in one script call. */
 export const JOBS_MAX = 1_000;
 
-export interface Envelope {
-  readonly from: string;
-  readonly to: readonly string[];
-  readonly eightBit: boolean;
-  readonly smtpUtf8: boolean;
-  readonly dsn?: DsnRequest;
-}
-
 export interface RecipientFailure {
   readonly to: string;
   readonly code: number;
   readonly reason: string;
 }
 
-export interface MessageFacts {
-  readonly envelope: Envelope;
-  readonly sizeBytes: number;
-  readonly receivedAt: number;
-  readonly node: string;
-  readonly clientIp: string;
-  readonly helo: string;
-  readonly user: string;
+export interface MessageFacts extends ReceivedMessage {
   /** The client sent only ASCII. Older versions do not record it. */
   readonly isAscii?: boolean;
   /** True once a delay warning has been sent. */
@@ -79,9 +66,13 @@ export interface Failures {
   readonly bounce: NewMessage | null;
 }
 
+/** Message counts of the shared queue. A message counts once per destination. */
 export interface QueueDepth {
+  /** Waiting for a first attempt or a retry. */
   readonly pending: number;
+  /** Being delivered. */
   readonly leased: number;
+  /** Permanently failed, and kept for `queue.failed_retention`. */
   readonly failed: number;
 }
 
@@ -116,6 +107,14 @@ export type MailJob = NewJob & { readonly id: string; readonly payload: Content 
 export const ATTEMPTS_MAX = 1_000;
 /** How long recording a delivery's result is retried during a store outage. */
 const RECORD_MS = 86_400_000;
+
+/** A unique id that sorts by time: 9 characters of time, 13 random ones. */
+export function newQueueId(now: number): string {
+  // The first and last eight digits of a UUID are random, and Node.js draws UUIDs in bulk.
+  const uuid = systemEntropy.uuid();
+  const random = BigInt(`0x${uuid.slice(0, 8)}${uuid.slice(-8)}`);
+  return `${now.toString(36).padStart(9, '0')}${random.toString(36).padStart(13, '0')}`;
+}
 
 export class MailQueue {
   readonly #settings: QueueSettings;

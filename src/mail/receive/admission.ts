@@ -5,6 +5,8 @@ import { reasonOf } from '../../base/errors.js';
 import type { Logger } from '../../observe/logger.js';
 import type { Clock } from '../../platform/clock.js';
 import { pause } from '../../platform/deadline.js';
+import type { UserList } from '../access/auth.js';
+import type { RelayPolicy } from '../access/relay-policy.js';
 import { AccessList, type Listed } from '../address/access-list.js';
 import { domainOf } from '../address/domains.js';
 import { canonicalIp } from '../address/ip-address.js';
@@ -15,9 +17,7 @@ import type { RateLimits, Receipt, Taken, TakeOptions } from '../limits/limits.j
 import type { Caller } from '../limits/uses.js';
 import type { KnownRecipients } from '../recipients/known-recipients.js';
 import { SmtpReply } from '../smtp-reply.js';
-import type { UserList } from './auth.js';
 import type { ClientNames } from './client-names.js';
-import type { RelayPolicy } from './relay-policy.js';
 
 export interface Visitor {
   readonly client: string;

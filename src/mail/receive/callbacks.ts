@@ -11,10 +11,12 @@ import { reasonOf } from '../../base/errors.js';
 import type { Store } from '../../client/connection/store.js';
 import type { Logger } from '../../observe/logger.js';
 import type { Clock } from '../../platform/clock.js';
+import type { SenderRules } from '../access/sender-rules.js';
 import { canonicalIp } from '../address/ip-address.js';
 import { dsnRequestOf } from '../message/dsn.js';
 import type { QueueCapacity } from '../queue/capacity.js';
-import type { MailConfig } from '../settings.js';
+import { isForUsers, type Purpose } from '../settings/ports.js';
+import type { MailConfig } from '../settings/settings.js';
 import { SmtpReply } from '../smtp-reply.js';
 import {
   type LoggedClient,
@@ -23,16 +25,14 @@ import {
   logFailedLogin,
   logHeld,
   logRefused,
-} from '../status/mail-log.js';
-import type { SmtpMetrics } from '../status/metrics.js';
+} from '../telemetry/mail-log.js';
+import type { SmtpMetrics } from '../telemetry/metrics.js';
 import type { ClientAdmission, Visitor } from './admission.js';
 import type { ClientNames } from './client-names.js';
 import type { HiddenProxies } from './hidden-proxies.js';
 import { type IntakeOptions, receiveMessage } from './intake.js';
-import { isForUsers, type Purpose } from './ports.js';
 import { isText, offerLogins, protocolOptions } from './protocol.js';
 import { ProxiedSessions } from './proxied-sessions.js';
-import type { SenderRules } from './sender-rules.js';
 import type { SessionRegistry } from './sessions.js';
 import { probeTokenIn, type TestProbe } from './test-probe.js';
 

@@ -4,9 +4,9 @@
 
 import type { Logger } from '../../observe/logger.js';
 import type { Clock } from '../../platform/clock.js';
+import { OPEN_RELAY, OPEN_RELAY_ADVICE } from '../access/relay-policy.js';
 import { canonicalIp } from '../address/ip-address.js';
 import { registeredDomain } from '../address/registered-domain.js';
-import { OPEN_RELAY, OPEN_RELAY_ADVICE } from './relay-policy.js';
 
 const NAMES_SUSPECT = 3;
 const REMEMBERED_MS = 86_400_000;

@@ -11,7 +11,6 @@ import type { Readable } from 'node:stream';
 import { reasonOf } from '../../base/errors.js';
 import type { Logger } from '../../observe/logger.js';
 import type { Clock } from '../../platform/clock.js';
-import { systemEntropy } from '../../platform/entropy.js';
 import { domainOf } from '../address/domains.js';
 import { changeHeader } from '../filter/header-changes.js';
 import type { Rspamd } from '../filter/rspamd.js';
@@ -21,7 +20,7 @@ import { LineEnds } from '../message/line-ends.js';
 import { LineFolder } from '../message/line-folder.js';
 import { buildHead, headerOf, missingFields, NOT_SUBMITTED } from '../message/message-head.js';
 import { NO_STORAGE, shortageIn } from '../queue/capacity.js';
-import { type MailQueue, type MessageFacts, PART_BYTES } from '../queue/queue.js';
+import { type MailQueue, type MessageFacts, newQueueId, PART_BYTES } from '../queue/queue.js';
 import { SmtpReply } from '../smtp-reply.js';
 
 export interface IntakeOptions {
@@ -67,14 +66,6 @@ export const TOO_SLOW = '4.4.2 The message comes too slowly';
 /** Tolerates long pauses, but stops clients that hold a connection by trickling data. */
 export function isTooSlow(ms: number, bytes: number, isCrowded: boolean): boolean {
   return ms > (isCrowded ? CROWDED_MS : MESSAGE_MS) + bytes * BYTE_MS;
-}
-
-/** A unique id that sorts by time: 9 characters of time, 13 random ones. */
-export function newQueueId(now: number): string {
-  // The first and last eight digits of a UUID are random, and Node.js draws UUIDs in bulk.
-  const uuid = systemEntropy.uuid();
-  const chance = BigInt(`0x${uuid.slice(0, 8)}${uuid.slice(-8)}`);
-  return `${now.toString(36).padStart(9, '0')}${chance.toString(36).padStart(13, '0')}`;
 }
 
 export interface Accepted {

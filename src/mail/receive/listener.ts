@@ -6,10 +6,10 @@ import type { Logger } from '../../observe/logger.js';
 import type { Clock } from '../../platform/clock.js';
 import { settledWithin } from '../../platform/deadline.js';
 import { listenOrExplain } from '../../platform/listen.js';
-import type { MailConfig } from '../settings.js';
+import { isForUsers, type MailPort, type Purpose } from '../settings/ports.js';
+import type { MailConfig } from '../settings/settings.js';
 import type { SmtpCallbacks } from './callbacks.js';
 import { MailServer } from './mail-server.js';
-import { isForUsers, type MailPort, type Purpose } from './ports.js';
 import type { ProxiedClient } from './proxy-link.js';
 import type { SessionRegistry } from './sessions.js';
 

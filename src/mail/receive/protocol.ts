@@ -2,8 +2,8 @@
 // library's default key is public, and AUTH needs configured users.
 
 import type { SMTPServerAddress, SMTPServerOptions, SMTPServerSession } from 'smtp-server';
-import type { MailConfig } from '../settings.js';
-import { isForUsers, type Purpose } from './ports.js';
+import { isForUsers, type Purpose } from '../settings/ports.js';
+import type { MailConfig } from '../settings/settings.js';
 
 const COMMANDS_BEFORE_AUTH_MAX = 50;
 

@@ -1,7 +1,7 @@
 // The failover state of sessions that arrive through helios-proxy.
 
 import type { SMTPServer, SMTPServerSession } from 'smtp-server';
-import { isForUsers } from './ports.js';
+import { isForUsers } from '../settings/ports.js';
 import type { ProxiedClient } from './proxy-link.js';
 
 interface Proxied {

@@ -7,7 +7,7 @@ import { script } from '../../client/jobs/lua.js';
 import { systemEntropy } from '../../platform/entropy.js';
 import type { MailKeys } from '../keys.js';
 import * as lua from '../lua/texts.js';
-import type { Purpose } from './ports.js';
+import type { Purpose } from '../settings/ports.js';
 
 /** The handshake line: the client, and the state of its session. */
 export interface ProxiedClient {

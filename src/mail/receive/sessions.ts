@@ -28,6 +28,10 @@ export interface SessionState {
   rejected: number;
 }
 
+/**
+ * An open SMTP session. Besides `id`, it has the string fields `node`, `client_ip`, `started_at`,
+ * `helo`, `user`, `tls`, `state`, `mail_from`, `recipients`, `accepted` and `rejected`.
+ */
 export type ListedSession = Readonly<Record<string, string>> & { readonly id: string };
 
 interface LiveSession {

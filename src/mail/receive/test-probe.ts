@@ -8,7 +8,7 @@ import { canonicalIp } from '../address/ip-address.js';
 import { mailKeys } from '../keys.js';
 import type { RateLimits } from '../limits/limits.js';
 import type { MailQueue, QueueDepth } from '../queue/queue.js';
-import type { MailConfig } from '../settings.js';
+import type { MailConfig } from '../settings/settings.js';
 import { SmtpReply } from '../smtp-reply.js';
 import type { ClientAdmission } from './admission.js';
 

@@ -2,15 +2,18 @@
 // its domains and applies to all clients. Other domains are verified at the next hop, but only for
 // untrusted clients, whose sender address may be forged.
 
-import type { RelayPolicy } from '../receive/relay-policy.js';
-import type { MailConfig } from '../settings.js';
+import type { RelayPolicy } from '../access/relay-policy.js';
 import { enhancedCode, SmtpReply } from '../smtp-reply.js';
 import type { RecipientFile } from './recipient-file.js';
+import type { RecipientLine } from './recipient-line.js';
 import { RecipientTable } from './recipient-table.js';
 import type { RecipientVerification } from './verification.js';
 
 export interface KnownRecipientsOptions {
-  readonly config: Pick<MailConfig, 'recipients' | 'askNextHop'>;
+  readonly config: {
+    readonly recipients: readonly RecipientLine[];
+    readonly askNextHop: 'never' | 'if-reachable' | 'always';
+  };
   readonly relay: RelayPolicy;
   readonly file: RecipientFile | null;
   readonly asked: RecipientVerification;

@@ -8,11 +8,10 @@ import type { Store } from '../../client/connection/store.js';
 import type { Logger } from '../../observe/logger.js';
 import type { Clock } from '../../platform/clock.js';
 import { settledWithin } from '../../platform/deadline.js';
-import type { Destination } from '../deliver/routing.js';
+import type { Destination } from '../deliver/routing/routing.js';
 import { SendError } from '../deliver/send-error.js';
 import { mailKeys } from '../keys.js';
 import { LocalLimiter } from '../limits/local-limiter.js';
-import type { MailConfig } from '../settings.js';
 import { type Existence, existenceOf } from './probe-reply.js';
 
 /** `unsure` means that the next hop gave no conclusive answer. */
@@ -53,7 +52,7 @@ const REASON_MAX = 300;
 /** Rate limit of warnings per destination. */
 const WARNINGS = { max: 1, windowMs: 60_000 };
 
-export function probeSenderOf({ probeSender, hostname }: MailConfig): string {
+export function probeSenderOf(probeSender: string, hostname: string): string {
   if (probeSender === '<>') return '';
   return probeSender.includes('@') ? probeSender : `${probeSender}@${hostname}`;
 }

@@ -4,8 +4,8 @@
 import type { AddressInfo } from 'node:net';
 import { SMTPServer } from 'smtp-server';
 import { afterAll, afterEach, beforeAll, expect, it, onTestFinished } from 'vitest';
-import { readFiles } from '../../../src/mail/key-files.js';
 import type { SmtpNode } from '../../../src/mail/node/node.js';
+import { readFiles } from '../../../src/mail/settings/key-files.js';
 import { SmtpReply } from '../../../src/mail/smtp-reply.js';
 import type { Daemon } from '../../harness/daemon.js';
 import { DnsServer } from '../../harness/dns-server.js';

@@ -2,8 +2,8 @@
 
 import { type ChildProcess, spawn } from 'node:child_process';
 import { join } from 'node:path';
-import { readFiles } from '../../../src/mail/key-files.js';
 import { SmtpNode } from '../../../src/mail/node/node.js';
+import { readFiles } from '../../../src/mail/settings/key-files.js';
 import { type LogFields, type Logger, silentLogger } from '../../../src/observe/logger.js';
 import { type Clock, systemClock } from '../../../src/platform/clock.js';
 import { type Daemon, END_WITH_PARENT } from '../../harness/daemon.js';

@@ -12,7 +12,7 @@ import {
   it,
   onTestFinished,
 } from 'vitest';
-import { SlotStore } from '../../../src/mail/deliver/slot-store.js';
+import { SlotStore } from '../../../src/mail/deliver/scheduling/slot-store.js';
 import { systemClock } from '../../../src/platform/clock.js';
 import { Cluster } from '../../harness/cluster.js';
 import type { Daemon } from '../../harness/daemon.js';

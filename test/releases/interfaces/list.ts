@@ -23,10 +23,10 @@ import { redisOffers } from './redis.js';
 import { openScene, type Scene, TOKEN } from './scene.js';
 import { settingOffers } from './settings.js';
 
-/** Each program, the export with its settings, and its file now and up to 0.3.0. */
+/** Each program, the export with its settings, and its file in each layout, newest first. */
 const TABLES = [
   ['atlasd', 'ATLASD', 'store/settings/atlas-settings.js', 'config/atlas-settings.js'],
-  ['smtp', 'MAIL', 'mail/settings.js', 'smtp/settings.js'],
+  ['smtp', 'MAIL', 'mail/settings/settings.js', 'mail/settings.js', 'smtp/settings.js'],
   ['proxy', 'PROXY', 'mail/proxy/settings.js', 'proxy/settings.js'],
   ['policy', 'POLICY', 'mail/policy/settings.js', 'policy/settings.js'],
   ['cluster', 'CLUSTER', 'cli/cluster-options.js'],

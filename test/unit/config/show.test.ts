@@ -6,7 +6,7 @@ import { expect, it } from 'vitest';
 import { redisTable, settingsTable } from '../../../src/config/show.js';
 import { POLICY } from '../../../src/mail/policy/settings.js';
 import { PROXY } from '../../../src/mail/proxy/settings.js';
-import { MAIL } from '../../../src/mail/settings.js';
+import { MAIL } from '../../../src/mail/settings/settings.js';
 import { ATLASD } from '../../../src/store/settings/atlas-settings.js';
 import { membersOf } from './settings-type.js';
 
@@ -23,7 +23,7 @@ it.each([
 });
 
 it('types of settings', async () => {
-  const file = 'src/mail/settings-type.ts';
+  const file = 'src/mail/settings/settings-type.ts';
   const [head] = readFileSync(file, 'utf8').split(/(?<=^export interface \w+ \{\n)/m);
   await expect(`${head}${membersOf(MAIL)}\n}\n`).toMatchFileSnapshot(`../../../${file}`);
 });

@@ -101,8 +101,29 @@ const SERVER_PARTS = [
   /^connection\//,
 ];
 
-/** The position of a file in SERVER_PARTS; -1 if it is in none. */
-export function serverPart(path: string): number {
-  const inside = path.split('src/store/server/')[1] ?? '';
-  return SERVER_PARTS.findIndex((part) => part.test(inside));
-}
+/** The parts of mail/, from the bottom up. */
+const MAIL_PARTS = [
+  /^(?:lua\/|(?:keys|list-file|smtp-reply)\.ts)/,
+  /^address\//,
+  /^message\//,
+  /^queue\//,
+  /^telemetry\//,
+  /^limits\//,
+  /^access\//,
+  /^filter\//,
+  /^deliver\/(?:feedback|send-error)\.ts/,
+  /^deliver\/routing\//,
+  /^deliver\/dns\//,
+  /^deliver\/smtp\//,
+  /^deliver\/scheduling\//,
+  /^deliver\/[\w-]+\.ts/,
+  /^recipients\//,
+  /^settings\//,
+  /^receive\//,
+  /^status\//,
+  /^node\//,
+  /^(?:proxy\/|policy\/|(?:exports|shared-mail)\.ts)/,
+];
+
+/** The folders whose parts are layered too. */
+export const PARTS = { 'src/store/server/': SERVER_PARTS, 'src/mail/': MAIL_PARTS };

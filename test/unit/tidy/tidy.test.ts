@@ -7,7 +7,7 @@ import { dirname, join, normalize } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { allCommands } from '../../../src/store/server/commands/registry.js';
 import { commandTablesOf } from './command-tables.js';
-import { layerOf, MAY_IMPORT, mayImport, serverPart } from './layers.js';
+import { layerOf, MAY_IMPORT, mayImport, PARTS } from './layers.js';
 import { codeOnly, functionsOf, importsOf, lineOf } from './source.js';
 
 interface Source {
@@ -99,12 +99,14 @@ describe('imports', () => {
     expect(circlesIn(src)).toEqual([]);
   });
 
-  it('go down within server/', () => {
-    const server = src.filter(({ path }) => path.startsWith('src/store/server/'));
-    expect(server.filter(({ path }) => serverPart(path) < 0).map(({ path }) => path)).toEqual([]);
-    const upwards = (specifier: string, source: Source): boolean =>
-      serverPart(targetOf(specifier, source)) > serverPart(source.path);
-    expect(importViolations(server, upwards)).toEqual([]);
+  it.each(Object.entries(PARTS))('point downward within %s', (folder, parts) => {
+    const partOf = (path: string): number =>
+      parts.findIndex((part) => part.test(path.split(folder)[1] ?? ''));
+    const files = src.filter(({ path }) => path.startsWith(folder));
+    expect(files.map(({ path }) => path).filter((path) => partOf(path) < 0)).toEqual([]);
+    const pointsUpward = (specifier: string, source: Source): boolean =>
+      specifier.startsWith('.') && partOf(targetOf(specifier, source)) > partOf(source.path);
+    expect(importViolations(files, pointsUpward)).toEqual([]);
   });
 
   it('are written with their .js suffix', () => {

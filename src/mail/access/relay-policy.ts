@@ -1,0 +1,68 @@
+// Decides who may send mail to where. Everybody may send to the relay domains and to the postmaster
+// of this node. Only clients in mynetworks and users who have logged in may send to other domains.
+
+import { domainOf } from '../address/domains.js';
+import { canonicalIp } from '../address/ip-address.js';
+import { isInNetworks, type Network } from '../address/networks.js';
+import { SmtpReply } from '../smtp-reply.js';
+
+export interface RelaySettings {
+  readonly mynetworks: readonly Network[];
+  /** Lower-case ASCII. An entry includes subdomains; with a leading dot, only subdomains. */
+  readonly relayDomains: readonly string[];
+  /** Addresses of proxies. */
+  readonly proxyFrom: readonly string[];
+}
+
+/** Prefix of the problem that hidden-proxies.ts reports. `doctor` matches this text. */
+export const OPEN_RELAY = 'possible open relay';
+export const OPEN_RELAY_ADVICE =
+  'Enable the PROXY protocol in the load balancer and add its address to smtp.proxy_from, ' +
+  'or remove the address from smtp.mynetworks.';
+
+/** `bob%other.test@ours.test` and `other.test!bob@ours.test` ask the next hop to relay. */
+const ROUTED = /[%!]/;
+
+export class RelayPolicy {
+  readonly #settings: RelaySettings;
+  readonly #proxies: ReadonlySet<string>;
+
+  constructor(settings: RelaySettings) {
+    this.#settings = settings;
+    this.#proxies = new Set(settings.proxyFrom.map(canonicalIp));
+  }
+
+  /** Null if the client may send to this recipient. `user` is empty without login. */
+  refusal(client: string, user: string, recipient: string): SmtpReply | null {
+    if (this.isOwn(client, user)) return null;
+    const at = recipient.lastIndexOf('@');
+    // RFC 5321 section 4.5.1: only the postmaster has an address without a domain.
+    if (at === -1) return null;
+    const isOurs = this.isOurs(recipient);
+    if (isOurs && !ROUTED.test(recipient.slice(0, at))) return null;
+    const why = isOurs
+      ? 'an address with % or ! is relayed'
+      : "the recipient's domain is not in smtp.relay_domains";
+    const text = `5.7.1 Relay access denied: ${why}, and ${canonicalIp(client)} is not in smtp.mynetworks`;
+    // RFC 5321 section 3.6.2 suggests 550. Filters of mail logs look for the 554 of Postfix.
+    return new SmtpReply(554, text);
+  }
+
+  /** True if the recipient is in one of the relay domains. */
+  isOurs(recipient: string): boolean {
+    const domain = domainOf(recipient);
+    return this.#settings.relayDomains.some((one) => {
+      return one === domain || domain.endsWith(one.startsWith('.') ? one : `.${one}`);
+    });
+  }
+
+  /**
+   * True if the client may relay. A load balancer's own address is never trusted, since it stands
+   * for an unidentified client (PROXY UNKNOWN).
+   */
+  isOwn(client: string, user: string): boolean {
+    if (user !== '') return true;
+    if (this.#proxies.has(canonicalIp(client))) return false;
+    return isInNetworks(this.#settings.mynetworks, client);
+  }
+}

@@ -1,0 +1,160 @@
+// MTA-STS (RFC 8461): a domain publishes over HTTPS which MX hosts it uses, and that they have
+// valid certificates. Nodes share fetched policies through the store.
+
+import { Resolver } from 'node:dns/promises';
+import { rootCertificates } from 'node:tls';
+import { reasonOf } from '../../../base/errors.js';
+import type { JobStore } from '../../../client/jobs/store.js';
+import type { Logger } from '../../../observe/logger.js';
+import type { Clock } from '../../../platform/clock.js';
+import { askHttp } from '../../../platform/http-client.js';
+
+export interface StsPolicy {
+  readonly mode: 'enforce' | 'testing' | 'none';
+  /** Names of mail servers; `*.` stands for one label. */
+  readonly mx: readonly string[];
+  readonly maxAgeMs: number;
+}
+
+interface StoredPolicy extends StsPolicy {
+  /** The policy id in the TXT record at the time of the fetch. */
+  readonly id: string;
+  /** Unix time in ms. */
+  readonly fetchedAt: number;
+}
+
+export interface MtaStsOptions {
+  readonly store: Pick<JobStore, 'command'>;
+  /** The key in the store for the policy of a domain. */
+  readonly keyOf: (domain: string) => string;
+  /** DNS servers as `address` or `address:port`; empty for the system's resolvers. */
+  readonly dns: readonly string[];
+  /** Additional trusted CAs, in PEM. */
+  readonly ca: string | undefined;
+  /** HTTPS port of policy hosts. */
+  readonly port: number;
+  readonly clock: Clock;
+  readonly log: Logger;
+}
+
+/** TTL of the node's in-memory cache. */
+const FRESH_MS = 300_000;
+/** A stored policy is refreshed at this age, so that it does not expire. */
+const RENEW_MS = 86_400_000;
+const AGE_MAX_S = 31_557_600;
+const KNOWN_MAX = 10_000;
+const DNS_MS = 5_000;
+const FETCH_MS = 20_000;
+
+export class MtaSts {
+  readonly #options: MtaStsOptions;
+  readonly #resolver = new Resolver({ timeout: DNS_MS, tries: 2 });
+  readonly #known = new Map<
+    string,
+    { readonly until: number; policy: Promise<StsPolicy | null> }
+  >();
+
+  constructor(options: MtaStsOptions) {
+    this.#options = options;
+    if (options.dns.length > 0) this.#resolver.setServers(options.dns);
+  }
+
+  /** Null if the domain has no policy. Rejects if the store is unavailable. */
+  policyOf(domain: string): Promise<StsPolicy | null> {
+    const { clock } = this.#options;
+    const known = this.#known.get(domain);
+    if (known !== undefined && known.until > clock.monotonic()) return known.policy;
+    if (this.#known.size >= KNOWN_MAX) this.#known.clear();
+    const policy = this.#lookUp(domain);
+    this.#known.set(domain, { until: clock.monotonic() + FRESH_MS, policy });
+    policy.catch(() => this.#known.delete(domain));
+    return policy;
+  }
+
+  async #lookUp(domain: string): Promise<StsPolicy | null> {
+    const { store, keyOf, clock, log } = this.#options;
+    const [text, id] = await Promise.all([store.command('get', keyOf(domain)), this.#idOf(domain)]);
+    const stored = text === null ? null : (JSON.parse(String(text)) as StoredPolicy);
+    // Keep the cached policy: an attacker could be suppressing the TXT record.
+    if (id === null) return stored;
+    const now = clock.now();
+    if (stored?.id === id && now < stored.fetchedAt + RENEW_MS) return stored;
+    try {
+      const policy: StoredPolicy = { ...(await this.#fetch(domain)), id, fetchedAt: now };
+      const age = Math.max(policy.maxAgeMs, 1);
+      // The policy applies even if the store is full and cannot share it.
+      await store
+        .command('set', keyOf(domain), JSON.stringify(policy), 'PX', age)
+        .catch((error: unknown) => {
+          log.debug('MTA-STS policy not stored', { domain, reason: reasonOf(error) });
+        });
+      return policy;
+    } catch (error) {
+      log.info('No MTA-STS policy', { domain, reason: reasonOf(error) });
+      return stored;
+    }
+  }
+
+  /** The policy id from the TXT record. Null if the record is missing or the lookup fails. */
+  async #idOf(domain: string): Promise<string | null> {
+    const found = await this.#resolver.resolveTxt(`_mta-sts.${domain}`).catch(() => []);
+    const records = found
+      .map((parts) => parts.join(''))
+      .filter((text) => /^v=STSv1\s*;/.test(text));
+    const [, id = null] = /;\s*id\s*=\s*([a-z0-9]{1,32})\s*(?:;|$)/i.exec(records[0] ?? '') ?? [];
+    return records.length === 1 ? id : null;
+  }
+
+  async #fetch(domain: string): Promise<StsPolicy> {
+    const { ca, port } = this.#options;
+    const name = `mta-sts.${domain}`;
+    const host = await this.#addressOf(name);
+    const reply = await askHttp({
+      host,
+      port,
+      name,
+      method: 'GET',
+      path: '/.well-known/mta-sts.txt',
+      body: '',
+      headers: { host: name },
+      tls: { ca: ca === undefined ? '' : [...rootCertificates, ca].join('\n') },
+      timeoutMs: FETCH_MS,
+    });
+    if (reply.status !== 200) throw new Error(`${name} answers with ${reply.status}`);
+    if (!/^text\/plain\b/i.test(reply.type))
+      throw new Error(`${name} has the content type ${reply.type}; expected text/plain`);
+    const policy = parsePolicy(reply.text);
+    if (policy === null) throw new Error(`${name} has no valid policy`);
+    return policy;
+  }
+
+  async #addressOf(name: string): Promise<string> {
+    const [address] = await this.#resolver
+      .resolve4(name)
+      .catch((error: unknown) => this.#resolver.resolve6(name).catch(() => Promise.reject(error)));
+    if (address === undefined) throw new Error(`${name} has no address`);
+    return address;
+  }
+}
+
+/** Null if the policy is invalid. */
+export function parsePolicy(text: string): StsPolicy | null {
+  const fields = text.split(/\r?\n/).map((line) => {
+    const colon = line.indexOf(':');
+    return [line.slice(0, colon).trim(), line.slice(colon + 1).trim()] as const;
+  });
+  const all = (key: string): string[] =>
+    fields.flatMap(([name, value]) => (name === key ? value : []));
+  const [mode] = all('mode');
+  const [age = ''] = all('max_age');
+  const mx = all('mx').map((name) => name.toLowerCase());
+  if (all('version')[0] !== 'STSv1' || !/^\d{1,10}$/.test(age)) return null;
+  if (mode !== 'enforce' && mode !== 'testing' && mode !== 'none') return null;
+  if (mode !== 'none' && mx.length === 0) return null;
+  return { mode, mx, maxAgeMs: Math.min(Number(age), AGE_MAX_S) * 1_000 };
+}
+
+export function allows({ mx }: StsPolicy, server: string): boolean {
+  const name = server.replace(/\.$/, '').toLowerCase();
+  return mx.includes(name) || mx.includes(name.replace(/^[^.]+/, '*'));
+}

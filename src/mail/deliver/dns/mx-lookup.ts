@@ -1,0 +1,208 @@
+// Resolves the servers of a destination (RFC 5321 section 5.1): MX hosts by preference, with ties
+// shuffled, or the domain's own address if it has no MX records.
+//
+// To prevent mail loops, a backup MX relays only to hosts with a lower preference value. If their
+// lookup fails temporarily, the mail is deferred.
+
+import { lookup, Resolver } from 'node:dns/promises';
+import { isIP } from 'node:net';
+import { networkInterfaces } from 'node:os';
+import { reasonOf } from '../../../base/errors.js';
+import { formatEndpoint } from '../../../config/endpoint.js';
+import { canonicalIp } from '../../address/ip-address.js';
+import { isSocketPath } from '../routing/next-hop-name.js';
+import type { Destination } from '../routing/routing.js';
+import { SendError } from '../send-error.js';
+
+export interface MxHost {
+  /** The host name to verify the certificate against. */
+  readonly name: string;
+  readonly address: string;
+  readonly port: number;
+}
+
+export interface MxLookupOptions {
+  /** DNS servers as `address` or `address:port`; empty for the system's resolvers. */
+  readonly dns: readonly string[];
+  readonly timeoutMs: number;
+  /** Port of mail exchangers. */
+  readonly port: number;
+  readonly random: () => number;
+  /** Host names of all nodes that share this queue. */
+  readonly ownNames: () => readonly string[];
+  readonly ownPort: () => number;
+}
+
+interface Exchanger {
+  readonly exchange: string;
+  readonly priority: number;
+}
+
+/** Maximum addresses tried in one attempt. */
+const ADDRESSES_MAX = 5;
+/** Maximum addresses per MX host, which leaves room for a second host. */
+const ADDRESSES_EACH = 4;
+const DNS_TRIES = 2;
+/** DNS errors that mean that the name, or a record of this type, does not exist. */
+const ABSENT = ['ENOTFOUND', 'ENODATA'];
+
+const NAMES_CACHE_MS = 60_000;
+const NAMES_CACHE_MAX = 10_000;
+
+/** `host:port`, `name[address]:port`, or the path of a socket. */
+export function nameOf({ name, address, port }: MxHost): string {
+  if (isSocketPath(address)) return address;
+  return name === address ? formatEndpoint({ host: name, port }) : `${name}[${address}]:${port}`;
+}
+
+export class MxLookup {
+  readonly #names = new Map<
+    string,
+    { readonly until: number; readonly names: Promise<string[]> }
+  >();
+  readonly #options: MxLookupOptions;
+  readonly #resolver: Resolver;
+
+  constructor(options: MxLookupOptions) {
+    this.#options = options;
+    const timeout = Math.ceil(Math.min(options.timeoutMs, 10_000) / DNS_TRIES);
+    this.#resolver = new Resolver({ timeout, tries: DNS_TRIES });
+    if (options.dns.length > 0) this.#resolver.setServers(options.dns);
+  }
+
+  /** Returns at least one server, in the order to try them. Rejects with SendError. */
+  async find({ host, domain, sourceAddress = '' }: Destination): Promise<readonly MxHost[]> {
+    const family = isIP(sourceAddress);
+    if (host !== null) return this.#named(host.host, host.port, family);
+    const literal = /^\[(?:ipv6:)?(.+)\]$/.exec(domain)?.[1];
+    if (literal !== undefined) return this.#atAddress(literal);
+    if (domain === '') throw new SendError(550, '5.1.2 the address has no valid domain');
+    return this.#exchangersOf(domain, family);
+  }
+
+  /** The host names, most preferred first and in the same order on every node. */
+  async namesOf({ host, domain }: Destination): Promise<readonly string[]> {
+    if (host !== null) return [host.host];
+    if (domain === '' || domain.startsWith('[')) return [domain];
+    const cached = this.#names.get(domain);
+    if (cached !== undefined && performance.now() < cached.until) return cached.names;
+    const names = this.#lookUp(domain).then((found) =>
+      found
+        .map(({ exchange, priority }) => ({ name: exchange.toLowerCase(), priority }))
+        .sort((a, b) => a.priority - b.priority || (a.name < b.name ? -1 : 1))
+        .map(({ name }) => name),
+    );
+    if (this.#names.size >= NAMES_CACHE_MAX) this.#names.clear();
+    this.#names.set(domain, { until: performance.now() + NAMES_CACHE_MS, names });
+    names.catch(() => this.#names.delete(domain));
+    return names;
+  }
+
+  isOurName(name: string): boolean {
+    return this.#options.ownNames().some((own) => own.toLowerCase() === name.toLowerCase());
+  }
+
+  /** Resolves a smarthost with the system resolver, which also reads /etc/hosts. */
+  async #named(name: string, port: number, family: number): Promise<MxHost[]> {
+    if (family !== 0 && isIP(name) !== 0 && isIP(name) !== family) throw lacksFamily(name, family);
+    if (isIP(name) !== 0 || isSocketPath(name)) return [{ name, address: name, port }];
+    try {
+      const found = await lookup(name, { all: true, family });
+      return found.slice(0, ADDRESSES_MAX).map(({ address }) => ({ name, address, port }));
+    } catch (error) {
+      throw new SendError(0, `${name}:${port}: ${reasonOf(error)}`);
+    }
+  }
+
+  #atAddress(address: string): MxHost[] {
+    const { port } = this.#options;
+    if (isIP(address) === 0) throw new SendError(550, '5.1.2 the address has no valid domain');
+    if (this.#isOurs(address, [address])) throw loop(address);
+    return [{ name: address, address, port }];
+  }
+
+  /** `family`: 4 or 6 if only addresses of that IP version are usable, otherwise 0. */
+  async #exchangersOf(domain: string, family: number): Promise<MxHost[]> {
+    const { port, random } = this.#options;
+    const exchangers = (await this.#lookUp(domain))
+      // Our own name sorts first among hosts of equal preference, so that those are skipped.
+      .map((one) => ({ ...one, chance: this.isOurName(one.exchange) ? -1 : random() }))
+      .sort((a, b) => a.priority - b.priority || a.chance - b.chance);
+    const servers: (MxHost & { readonly priority: number })[] = [];
+    const errors: { readonly error: SendError; readonly priority: number }[] = [];
+    for (const { exchange: name, priority } of exchangers) {
+      const addresses = await this.#addressesOf(name).catch((error: SendError) => {
+        errors.push({ error, priority });
+        return [];
+      });
+      if (this.#isOurs(name, addresses)) {
+        const isBetter = (one: { readonly priority: number }): boolean => one.priority < priority;
+        const better = servers.filter(isBetter);
+        if (better.length > 0) return better;
+        throw temporary(errors.filter(isBetter)) ?? loop(domain);
+      }
+      const usable = addresses.filter((address) => family === 0 || isIP(address) === family);
+      if (usable.length === 0 && addresses.length > 0) {
+        errors.push({ error: lacksFamily(name, family), priority });
+      }
+      const some = usable.slice(0, ADDRESSES_EACH);
+      servers.push(...some.map((address) => ({ name, address, port, priority })));
+      if (servers.length >= ADDRESSES_MAX) break;
+    }
+    if (servers.length > 0) return servers.slice(0, ADDRESSES_MAX);
+    throw temporary(errors) ?? errors[0]!.error;
+  }
+
+  async #lookUp(domain: string): Promise<readonly Exchanger[]> {
+    try {
+      const found = await this.#resolver.resolveMx(domain);
+      const usable = found.filter(({ exchange }) => exchange !== '');
+      if (usable.length > 0) return usable;
+      // An alias (CNAME) of a name without mail exchangers.
+      if (found.length === 0) return [{ exchange: domain, priority: 0 }];
+    } catch (error) {
+      const { code } = error as NodeJS.ErrnoException;
+      if (code === 'ENODATA') return [{ exchange: domain, priority: 0 }];
+      if (code === 'ENOTFOUND') throw new SendError(550, `5.1.2 there is no domain ${domain}`);
+      throw new SendError(0, `4.4.3 MX of ${domain}: ${reasonOf(error)}`);
+    }
+    throw new SendError(556, `5.1.10 ${domain} accepts no mail (null MX)`);
+  }
+
+  /** IPv4 addresses come first, because receivers filter IPv6 senders more strictly. */
+  async #addressesOf(name: string): Promise<string[]> {
+    if (isIP(name) !== 0) return [name];
+    const [four, six] = await Promise.allSettled([
+      this.#resolver.resolve4(name),
+      this.#resolver.resolve6(name),
+    ]);
+    const found = [four, six].flatMap((one) => (one.status === 'fulfilled' ? one.value : []));
+    if (found.length > 0) return found;
+    for (const one of [four, six]) {
+      if (one.status === 'fulfilled' || ABSENT.includes(one.reason.code)) continue;
+      throw new SendError(0, `4.4.3 address of ${name}: ${reasonOf(one.reason)}`);
+    }
+    throw new SendError(550, `5.4.4 the mail server ${name} has no address`);
+  }
+
+  #isOurs(name: string, addresses: readonly string[]): boolean {
+    const { port, ownPort } = this.#options;
+    if (this.isOurName(name)) return true;
+    if (port !== ownPort()) return false;
+    const own = Object.values(networkInterfaces()).flatMap((list) => list ?? []);
+    return own.some((one) => addresses.map(canonicalIp).includes(canonicalIp(one.address)));
+  }
+}
+
+function temporary(errors: readonly { readonly error: SendError }[]): SendError | undefined {
+  return errors.find(({ error }) => error.code === 0)?.error;
+}
+
+function lacksFamily(name: string, family: number): SendError {
+  return new SendError(0, `4.4.4 ${name} has no IPv${family} address to match the source address`);
+}
+
+function loop(domain: string): SendError {
+  const right = 'add a route for it to next_hop.routes';
+  return new SendError(554, `5.4.6 mail for ${domain} comes back to this server; ${right}`);
+}

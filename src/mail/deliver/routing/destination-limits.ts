@@ -1,0 +1,159 @@
+// Resolves the concurrency and rate limits of a delivery. Limits apply per smarthost, or per
+// provider across all domains whose MX records point to it.
+
+import { createHash } from 'node:crypto';
+import { isIP } from 'node:net';
+import { integer, type Kind, kind } from '../../../config/kinds.js';
+import { InvalidValue } from '../../../config/problem.js';
+import { findDomain, parseDomainEntry } from '../../address/domains.js';
+import { GROUP_PREFIX } from '../../queue/destination-status.js';
+import { parseFields } from './item-fields.js';
+import type { NextHop } from './next-hop-name.js';
+
+/** The part of a routing decision that limits depend on. */
+interface Routed {
+  readonly name: string;
+  readonly host: NextHop | null;
+  readonly domain: string;
+}
+
+export interface DestinationLimits {
+  readonly name: string;
+  /** Open connections of all nodes together. */
+  readonly concurrency: number;
+  /** Messages per minute; 0: no limit. */
+  readonly rate: number;
+  /** 0: no limit. */
+  readonly messagesPerConnection: number;
+}
+
+export interface DestinationRule {
+  readonly by: 'domain' | 'mx';
+  /** A name. A leading dot matches its subdomains. */
+  readonly pattern: string;
+  readonly concurrency: number | undefined;
+  readonly rate: number | undefined;
+  readonly messagesPerConnection: number | undefined;
+}
+
+export interface LimitSettings {
+  readonly destinationConcurrency: number;
+  readonly destinationRate: number;
+  readonly destinations: readonly DestinationRule[];
+}
+
+function provider(name: string, concurrency: number, messages: number, rate = 0) {
+  return { name, concurrency, rate, messagesPerConnection: messages };
+}
+
+const GOOGLE = provider('google.com', 10, 50);
+const MICROSOFT_365 = provider('mail.protection.outlook.com', 10, 50);
+
+/** Built-in limits by MX host or smarthost, as listed in docs/mail/delivery.md. */
+const PROVIDERS: ReadonlyMap<string, DestinationLimits> = new Map([
+  ['.google.com', GOOGLE],
+  ['.googlemail.com', GOOGLE],
+  ['.mail.protection.outlook.com', MICROSOFT_365],
+  ['.mx.microsoft', MICROSOFT_365],
+  ['.olc.protection.outlook.com', provider('olc.protection.outlook.com', 5, 50)],
+  ['.yahoodns.net', provider('yahoodns.net', 5, 20)],
+  ['.icloud.com', provider('icloud.com', 5, 5)],
+  ['.orange.fr', provider('orange.fr', 2, 100)],
+  ['smtp.office365.com', provider('smtp.office365.com', 3, 30, 30)],
+]);
+
+/** A job group has at most 200 characters. */
+const NAME_MAX = 180;
+
+export class LimitTable {
+  readonly #settings: LimitSettings;
+  readonly #byDomain = new Map<string, DestinationRule>();
+  readonly #byHost = new Map<string, DestinationRule>();
+
+  constructor(settings: LimitSettings) {
+    this.#settings = settings;
+    for (const rule of settings.destinations) {
+      (rule.by === 'domain' ? this.#byDomain : this.#byHost).set(rule.pattern, rule);
+    }
+  }
+
+  /** The job group of a new message. Delivery moves it to its provider after the MX lookup. */
+  groupOf(to: Routed): string {
+    if (to.host === null) return to.name;
+    const { name } = this.limitsOf(to, to.host.host);
+    const hasRule = findDomain(this.#byDomain, to.domain) ?? this.#ruleOfHost(to.host.host);
+    // A rule may cover several hosts, which must not share a job.
+    return hasRule === undefined ? GROUP_PREFIX + name : shortened(`${to.name}/${name}`);
+  }
+
+  /** `host` is the smarthost or the preferred MX host. */
+  limitsOf(to: Routed, host: string): DestinationLimits {
+    const { destinationConcurrency: concurrency, destinationRate: rate } = this.#settings;
+    const known = findDomain(PROVIDERS, host.toLowerCase());
+    const rates = [rate, known?.rate ?? 0].filter((each) => each > 0);
+    const defaults: DestinationLimits = {
+      name: shortened(to.host === null ? (known?.name ?? host) : to.name),
+      concurrency: Math.min(concurrency, known?.concurrency ?? concurrency),
+      rate: rates.length === 0 ? 0 : Math.min(...rates),
+      messagesPerConnection: known?.messagesPerConnection ?? 0,
+    };
+    const ofHost = withRule(defaults, this.#ruleOfHost(host));
+    return withRule(ofHost, findDomain(this.#byDomain, to.domain));
+  }
+
+  #ruleOfHost(host: string): DestinationRule | undefined {
+    return findDomain(this.#byHost, host.toLowerCase());
+  }
+}
+
+function withRule(limits: DestinationLimits, rule: DestinationRule | undefined): DestinationLimits {
+  if (rule === undefined) return limits;
+  return {
+    name: shortened(`${rule.by}:${rule.pattern}`),
+    concurrency: rule.concurrency ?? limits.concurrency,
+    rate: rule.rate ?? limits.rate,
+    messagesPerConnection: rule.messagesPerConnection ?? limits.messagesPerConnection,
+  };
+}
+
+/** A name of bounded length, in printable ASCII without spaces. */
+export function shortened(name: string): string {
+  const word = name.toLowerCase().replace(/[^!-~]/g, '?');
+  if (word.length <= NAME_MAX) return word;
+  const digest = createHash('sha256').update(word).digest('hex').slice(0, 12);
+  return `${word.slice(0, NAME_MAX - digest.length - 1)}~${digest}`;
+}
+
+const pattern = kind('name', 'a name such as example.org or .example.org', (text) => {
+  if (isIP(text) !== 0) return text;
+  return parseDomainEntry(text.replace(/^\*(?=\.)|\.$/g, '')) ?? new InvalidValue('is not a name');
+});
+
+const FIELDS = {
+  domain: pattern,
+  mx: pattern,
+  concurrency: integer(1, 100_000),
+  rate: integer(0, 1_000_000),
+  messages_per_connection: integer(0, 1_000_000),
+};
+
+export const destinationKind: Kind<DestinationRule> = kind<DestinationRule>(
+  'destination',
+  'domain or mx, with any of concurrency, rate and messages_per_connection',
+  (text) => {
+    const fields = parseFields(text, FIELDS);
+    if (fields instanceof InvalidValue) return fields;
+    const { domain, mx, concurrency, rate } = fields;
+    const name = domain ?? mx;
+    if (name === undefined) return new InvalidValue('has neither domain nor mx');
+    if (domain !== undefined && mx !== undefined) return new InvalidValue('has both domain and mx');
+    return {
+      by: mx === undefined ? 'domain' : 'mx',
+      pattern: name,
+      concurrency,
+      rate,
+      messagesPerConnection: fields.messages_per_connection,
+    };
+  },
+  { optionalKeys: Object.keys(FIELDS) },
+);

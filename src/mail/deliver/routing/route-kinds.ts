@@ -1,0 +1,91 @@
+// Parses routes and TLS rules in the configuration.
+
+import { isIP } from 'node:net';
+import { host, type Kind, kind } from '../../../config/kinds.js';
+import { InvalidValue, shown } from '../../../config/problem.js';
+import { parseDomainEntry } from '../../address/domains.js';
+import { parseFields } from './item-fields.js';
+import {
+  endpointOf,
+  type NextHop,
+  type NextHopName,
+  nextHopName,
+  parseNextHop,
+  SMTP_PORT,
+} from './next-hop-name.js';
+import { parseSenderKey } from './sender-table.js';
+
+export const TLS_RULES = ['none', 'opportunistic', 'required', 'implicit'] as const;
+export type TlsRule = (typeof TLS_RULES)[number];
+
+/** The key is a sender, a domain, or with a leading dot all subdomains. */
+export type TableRule<T> = readonly [key: string, value: T];
+
+export interface MailRoute {
+  /** Null: the MX hosts of the recipient's domain. */
+  readonly host: NextHop | null;
+  readonly sourceAddress?: string | undefined;
+  readonly helo?: string | undefined;
+  readonly fallback?: NextHopName | undefined;
+}
+
+export const sourceAddress = kind('address', 'an IP address', (text) =>
+  isIP(text) === 0 ? new InvalidValue(`${shown(text)} is not an IP address`) : text,
+);
+
+const OPTIONS = { source_address: sourceAddress, helo: host(), fallback: nextHopName };
+const DOMAIN = 'a leading dot matches subdomains';
+const HOST = 'host is mx, host, host:port or lmtp:host:port';
+
+/** `example.org:relay.internal`, with or without a port, or `example.org:mx`. */
+export const routeKind: Kind<TableRule<MailRoute>> = kind(
+  'domain:host',
+  `domain:host, where ${DOMAIN}, and ${HOST}`,
+  (text) => parseRule(text, 'domain', parseRoute),
+  { itemKeys: ['domain', 'host'], optionalKeys: Object.keys(OPTIONS) },
+);
+
+export const senderRouteKind: Kind<TableRule<MailRoute>> = kind(
+  'sender:host',
+  `sender:host, where the sender is an address, @domain or <>, and ${HOST}`,
+  (text) => parseRule(text, 'sender', parseRoute),
+  { itemKeys: ['sender', 'host'], optionalKeys: Object.keys(OPTIONS) },
+);
+
+export const tlsRuleKind: Kind<TableRule<TlsRule>> = kind(
+  'domain:tls',
+  `domain:tls, where ${DOMAIN}, and tls is one of ${TLS_RULES.join(', ')}`,
+  (text) => parseRule<TlsRule>(text, 'domain', parseTls),
+  { itemKeys: ['domain', 'tls'] },
+);
+
+function parseRule<T>(
+  text: string,
+  by: 'domain' | 'sender',
+  parseValue: (text: string) => T | InvalidValue,
+): TableRule<T> | InvalidValue {
+  const [, before = '', after = ''] = /^([^:]*):(.*)$/.exec(text) ?? [];
+  const key = by === 'domain' ? parseDomainEntry(before) : parseSenderKey(before);
+  if (key === null) return new InvalidValue(`${shown(text)} does not begin with a ${by}`);
+  const value = parseValue(after.trim());
+  return value instanceof InvalidValue ? value : [key, value];
+}
+
+function parseTls(text: string): TlsRule | InvalidValue {
+  const rule = TLS_RULES.find((one) => one === text.toLowerCase());
+  return rule ?? new InvalidValue(`${shown(text)} is not known`);
+}
+
+function parseRoute(text: string): MailRoute | InvalidValue {
+  const [name = ''] = text.split(/\s(?=\w+=)/);
+  const found = name.trim().toLowerCase() === 'mx' ? null : parseNextHop(name);
+  if (found instanceof InvalidValue) return found;
+  const options = parseFields(text.slice(name.length), OPTIONS);
+  if (options instanceof InvalidValue) return options;
+  return {
+    host: found === null ? null : endpointOf(found, SMTP_PORT),
+    sourceAddress: options.source_address,
+    helo: options.helo,
+    fallback: options.fallback,
+  };
+}

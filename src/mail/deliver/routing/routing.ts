@@ -1,0 +1,152 @@
+// Where the mail for a recipient goes. As in Postfix, a route for the recipient's domain takes
+// precedence over a route for the sender, and that over the smarthost or the MX lookup.
+
+import { isLoopback } from '../../../config/endpoint.js';
+import { domainOf, findDomain } from '../../address/domains.js';
+import { type LimitSettings, LimitTable } from './destination-limits.js';
+import { LoginTable, type NextHopLogin, type SmarthostLogin } from './logins.js';
+import {
+  endpointOf,
+  formatNextHop,
+  isSocketPath,
+  type NextHop,
+  type NextHopName,
+  SMTP_PORT,
+  SUBMISSIONS_PORT,
+} from './next-hop-name.js';
+import type { MailRoute, TableRule, TlsRule } from './route-kinds.js';
+import { findSender } from './sender-table.js';
+
+export interface RoutingSettings extends LimitSettings {
+  /** Null: mail goes to the mail exchangers. */
+  readonly nextHopHost: NextHopName | null;
+  readonly nextHopPort: number;
+  /** The login at nextHopHost. */
+  readonly nextHopUser: string | null;
+  readonly nextHopPassword: string | null;
+  readonly nextHopLogins: readonly NextHopLogin[];
+  readonly nextHopOauth: readonly NextHopLogin[];
+  readonly nextHopTls: TlsRule;
+  readonly nextHopRoutes: readonly TableRule<MailRoute>[];
+  readonly nextHopSenderRoutes: readonly TableRule<MailRoute>[];
+  readonly nextHopTlsRules: readonly TableRule<TlsRule>[];
+  readonly nextHopFallback: NextHopName | null;
+  readonly nextHopSourceAddress: string | null;
+  readonly nextHopHelo: string | null;
+  readonly relayDomains: readonly string[];
+}
+
+export interface Destination {
+  /** `host:port`, or the domain. */
+  readonly name: string;
+  /** Null: the mail exchangers of `domain`. */
+  readonly host: NextHop | null;
+  readonly domain: string;
+  readonly tls: TlsRule;
+  /** Whether DANE and MTA-STS apply. A TLS rule for the domain turns them off. */
+  readonly heedsDomain: boolean;
+  readonly login: SmarthostLogin | null;
+  readonly sourceAddress?: string | undefined;
+  readonly helo?: string | undefined;
+  /** Gets the mail that this destination defers. */
+  readonly fallback?: Destination;
+}
+
+/** Equal for destinations that may share a connection. Contains secrets: never log or store it. */
+export function connectionKey({ name, tls, login, sourceAddress, helo }: Destination): string {
+  return JSON.stringify([name, tls, login, sourceAddress, helo]);
+}
+
+export class Routing {
+  readonly limits: LimitTable;
+  readonly #settings: RoutingSettings;
+  readonly #routes: ReadonlyMap<string, MailRoute>;
+  readonly #senderRoutes: ReadonlyMap<string, MailRoute>;
+  readonly #defaultRoute: MailRoute;
+  readonly #tlsRules: ReadonlyMap<string, TlsRule>;
+  readonly #logins: LoginTable;
+  readonly #ownDomains = new Map<string, true>();
+
+  constructor(settings: RoutingSettings) {
+    this.limits = new LimitTable(settings);
+    this.#settings = settings;
+    this.#routes = new Map(settings.nextHopRoutes);
+    this.#senderRoutes = new Map(settings.nextHopSenderRoutes);
+    this.#tlsRules = new Map(settings.nextHopTlsRules);
+    this.#logins = new LoginTable([...settings.nextHopOauth, ...settings.nextHopLogins]);
+    const { nextHopHost: host, nextHopPort } = settings;
+    this.#defaultRoute = { host: host === null ? null : endpointOf(host, nextHopPort) };
+    for (const domain of settings.relayDomains) {
+      this.#ownDomains.set(domain, true).set(`.${domain}`, true);
+    }
+  }
+
+  /** Recipients with the same group share a job. */
+  groupOf(recipient: string, sender: string): string {
+    return this.limits.groupOf(this.destinationOf(recipient, sender));
+  }
+
+  destinationOf(recipient: string, sender = ''): Destination {
+    const domain = domainOf(recipient);
+    const ofDomain = findDomain(this.#routes, domain);
+    const ofSender = findSender(this.#senderRoutes, sender) ?? this.#defaultRoute;
+    const route = ofDomain ?? ofSender;
+    const { host } = route;
+    // A sender's password is only ever sent to that sender's smarthost.
+    const isSenders = host !== null && isSameHop(host, ofSender.host);
+    const to = this.#along(route, domain, isSenders ? this.#logins.ofSender(sender, host) : null);
+    const fallback = route.fallback ?? (ofDomain?.host ? null : this.#defaultFallback(to));
+    if (fallback === null) return to;
+    const detour = { ...route, host: endpointOf(fallback, SMTP_PORT) };
+    return { ...to, fallback: this.#along(detour, domain, null) };
+  }
+
+  /** A fallback would send mail for our own domains back to us, and would not enforce our TLS. */
+  #defaultFallback({ host, domain, tls }: Destination): NextHopName | null {
+    const isTlsRequired = host === null && (tls === 'required' || tls === 'implicit');
+    const isOwn = host?.isLmtp === true || findDomain(this.#ownDomains, domain) === true;
+    return isTlsRequired || isOwn ? null : this.#settings.nextHopFallback;
+  }
+
+  #along(route: MailRoute, domain: string, senderLogin: SmarthostLogin | null): Destination {
+    const { nextHopTls, nextHopSourceAddress, nextHopHelo } = this.#settings;
+    const { host } = route;
+    const source = route.sourceAddress ?? (host?.isLmtp ? null : nextHopSourceAddress);
+    const common = {
+      host,
+      domain,
+      sourceAddress: source === null || isSocketPath(host?.host ?? '') ? undefined : source,
+      helo: route.helo ?? nextHopHelo ?? undefined,
+    };
+    if (host === null) {
+      const rule = findDomain(this.#tlsRules, domain);
+      const tls = rule ?? nextHopTls;
+      const heedsDomain = rule === undefined && tls !== 'none' && /^[^[]/.test(domain);
+      return { ...common, name: domain, tls, heedsDomain, login: null };
+    }
+    const login = senderLogin ?? this.#loginAt(host);
+    const tls = this.#tlsAt(host, login);
+    return { ...common, name: formatNextHop(host), tls, heedsDomain: false, login };
+  }
+
+  #loginAt(host: NextHop): SmarthostLogin | null {
+    const { nextHopUser: user, nextHopPassword: password, nextHopTls } = this.#settings;
+    const listed = this.#logins.ofHost(host);
+    if (user === null || password === null || listed?.oauth !== undefined) return listed;
+    if (!isSameHop(host, this.#defaultRoute.host)) return listed;
+    const isPlain = nextHopTls === 'none' || isLoopback(host.host);
+    return { user, password, tls: isPlain ? 'none' : 'opportunistic' };
+  }
+
+  #tlsAt({ host, port }: NextHop, login: SmarthostLogin | null): TlsRule {
+    if (isSocketPath(host)) return 'none';
+    const { nextHopTls } = this.#settings;
+    const isSecret = login?.tls === 'required' && nextHopTls === 'opportunistic';
+    const tls = findDomain(this.#tlsRules, host) ?? (isSecret ? 'required' : nextHopTls);
+    return port === SUBMISSIONS_PORT && tls !== 'none' ? 'implicit' : tls;
+  }
+}
+
+function isSameHop(one: NextHop, other: NextHop | null): boolean {
+  return other !== null && formatNextHop(one) === formatNextHop(other);
+}

@@ -1,0 +1,56 @@
+--- Shared prelude of the delivery scheduler's scripts. slot-store.ts describes the keys. Each one
+--- gets its named arguments as one JSON object, `request`.
+--- include ../../../../client/jobs/lua/step
+--- include ../../../../client/jobs/lua/clock
+--- include ../../../../client/jobs/lua/state
+--- include ../../../../client/jobs/lua/leaving
+local request = cjson.decode(ARGV[2])
+local DESTINATIONS, DESTINATION_EXPIRY = keyOf('destinations'), keyOf('destination-expiry')
+local PAUSES, PAUSE_EXPIRY = keyOf('pauses'), keyOf('pause-expiry')
+local THROTTLED, PAUSED, WANTED = keyOf('throttled'), keyOf('paused'), keyOf('wanted')
+
+local function slotsOf(name) return keyOf('slots:' .. name) end
+local function groupOf(name) return 'GROUP_PREFIX' .. name end
+
+local function readRecord(key, field)
+  local text = call('HGET', key, field)
+  return text and cjson.decode(text)
+end
+
+local function loadDestination(limits)
+  local destination = readRecord(DESTINATIONS, limits.name)
+    or { window = INITIAL_WINDOW, successes = 0, shrunkAt = 0, nextStart = 0, reason = '' }
+  destination.concurrency, destination.rate = limits.concurrency, limits.rate
+  destination.window = math.min(destination.window, limits.concurrency)
+  -- The clock of the store may have been set back.
+  destination.shrunkAt = math.min(destination.shrunkAt, now)
+  return destination
+end
+
+-- Also sets the limit of the job group, so that workers lease only mail that can be sent soon.
+local function saveDestination(name, destination)
+  call('HSET', DESTINATIONS, name, cjson.encode(destination))
+  call('ZADD', DESTINATION_EXPIRY, now + DESTINATION_TTL_MS, name)
+  local group, perSecond = groupOf(name), destination.rate / 60
+  local rate = perSecond > 0 and math.ceil(perSecond) .. ' ' .. perSecond or '- -'
+  local limit = destination.window .. ' ' .. rate
+  if call('HGET', SETTINGS, 'limit:' .. group) == limit then return end
+  call('HSET', SETTINGS, 'limit:' .. group, limit)
+  if call('ZREM', HELD, group) == 1 then
+    lineUp(group)
+    call('ZADD', WAKE, 0, 1)
+  end
+end
+
+-- Counts the live slots of a destination other than `slot`.
+local function countOthers(name, slot)
+  local slots = slotsOf(name)
+  call('ZREMRANGEBYSCORE', slots, '-inf', now)
+  return call('ZCARD', slots) - (call('ZSCORE', slots, slot) and 1 or 0)
+end
+
+-- Nil if the caller has lost the lease.
+local function leasedJob(lease)
+  local job = parse(call('HGET', STATE, lease.id))
+  return job and tokenOf(lease.id, job) == lease.token and job or nil
+end

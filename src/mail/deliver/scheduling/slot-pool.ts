@@ -1,0 +1,168 @@
+// The delivery slots that this node holds. A slot is a lease in the store for one connection to a
+// destination. An idle connection keeps its slot, because the receiver still counts it. It is
+// closed after a few seconds, or earlier if another node is waiting for a slot.
+
+import type { Clock, Timer } from '../../../platform/clock.js';
+import { systemEntropy } from '../../../platform/entropy.js';
+import { Channel } from '../smtp/channel.js';
+import type { SlotName, SlotStore } from './slot-store.js';
+
+const IDLE_MS = 5_000;
+const TICK_MS = 100;
+/** The time between two polls while no node is waiting for a slot. */
+const QUIET_POLL_MS = 500;
+/** A connection that is idle for less than this may only be waiting for the next lease. */
+const YIELD_MS = 500;
+
+export interface DeliverySlot extends SlotName {
+  readonly channel: Channel;
+  /** Until this monotonic time, deliveries on the open connection need not ask the store. */
+  steadyUntil: number;
+}
+
+export interface SlotPoolOptions {
+  readonly store: SlotStore;
+  readonly clock: Clock;
+  readonly leaseMs: number;
+  readonly maxIdle: number;
+  readonly onError: (error: unknown) => void;
+}
+
+export class SlotPool {
+  readonly #options: SlotPoolOptions;
+  readonly #owner = systemEntropy.bytes(9).toString('base64url');
+  readonly #held = new Set<DeliverySlot>();
+  /** Idle slots and the time when each became idle, oldest first. */
+  readonly #idle = new Map<DeliverySlot, number>();
+  readonly #releasing = new Set<Promise<void>>();
+  /** Deliveries that are waiting for a slot, with their destination, oldest first. */
+  readonly #waiters = new Map<() => void, string>();
+  #timers: readonly Timer[] = [];
+  #renewal: Promise<void> | null = null;
+  #isPolling = false;
+  #nextPollAt = 0;
+  #isClosed = false;
+  #created = 0;
+
+  constructor(options: SlotPoolOptions) {
+    this.#options = options;
+  }
+
+  /** A slot that the store has yet to grant. */
+  create(destination: string): DeliverySlot {
+    this.#created += 1;
+    const id = `${this.#owner}.${this.#created}`;
+    return { destination, id, channel: new Channel(), steadyUntil: 0 };
+  }
+
+  /** Renews the slot's lease from now on. */
+  hold(slot: DeliverySlot): void {
+    const { clock, leaseMs } = this.#options;
+    this.#held.add(slot);
+    if (this.#timers.length > 0) return;
+    this.#timers = [
+      clock.every(leaseMs / 3, () => this.#renew()),
+      clock.every(TICK_MS, () => void this.#closeIdle()),
+    ];
+  }
+
+  /** The most recently used idle slot that `fits`, so that surplus connections time out. */
+  takeIdle(destination: string, fits: (channel: Channel) => boolean): DeliverySlot | undefined {
+    let found: DeliverySlot | undefined;
+    for (const slot of this.#idle.keys()) {
+      if (slot.destination === destination && fits(slot.channel)) found = slot;
+    }
+    if (found !== undefined) this.#idle.delete(found);
+    return found;
+  }
+
+  hasIdle(destination: string): boolean {
+    return [...this.#idle.keys()].some((slot) => slot.destination === destination);
+  }
+
+  keepIdle(slot: DeliverySlot): void {
+    const { clock, maxIdle } = this.#options;
+    this.#idle.set(slot, clock.monotonic());
+    const [oldest = slot] = this.#idle.keys();
+    if (this.#isClosed || this.#idle.size > maxIdle) this.release(oldest);
+    const [wake] = [...this.#waiters].find(([, name]) => name === slot.destination) ?? [];
+    wake?.();
+  }
+
+  /** Resolves when a slot of the destination becomes idle, or after `ms`. */
+  untilIdle(destination: string, ms: number): Promise<void> {
+    return new Promise((resolve) => {
+      const wake = (): void => {
+        timer.cancel();
+        this.#waiters.delete(wake);
+        resolve();
+      };
+      const timer = this.#options.clock.after(ms, wake);
+      this.#waiters.set(wake, destination);
+    });
+  }
+
+  /** Closes the connection, then frees the slot in the store. */
+  release(slot: DeliverySlot): void {
+    const { store, onError } = this.#options;
+    const releasing = this.retire(slot)
+      .then(() => store.renew([slot], 0))
+      .catch(onError)
+      .finally(() => this.#releasing.delete(releasing));
+    this.#releasing.add(releasing);
+  }
+
+  /** Closes the connection and stops renewing the slot, which the caller then frees. */
+  async retire(slot: DeliverySlot): Promise<void> {
+    this.#idle.delete(slot);
+    await slot.channel.disconnect();
+    this.#held.delete(slot);
+    if (this.#held.size === 0) {
+      for (const timer of this.#timers) timer.cancel();
+      this.#timers = [];
+    }
+    // A renewal that arrived after the release would bring the slot back.
+    await this.#renewal;
+  }
+
+  /** Keeps no idle connections from now on. */
+  async close(): Promise<void> {
+    this.#isClosed = true;
+    for (const slot of this.#idle.keys()) this.release(slot);
+    await Promise.all(this.#releasing);
+  }
+
+  #renew(): void {
+    const { store, leaseMs, onError } = this.#options;
+    this.#renewal ??= store
+      .renew([...this.#held], leaseMs)
+      .catch(onError)
+      .finally(() => {
+        this.#renewal = null;
+      });
+  }
+
+  #idleFor(ms: number): DeliverySlot[] {
+    const latest = this.#options.clock.monotonic() - ms;
+    return [...this.#idle].filter(([, since]) => since <= latest).map(([slot]) => slot);
+  }
+
+  async #closeIdle(): Promise<void> {
+    for (const slot of this.#idleFor(IDLE_MS)) this.release(slot);
+    const now = this.#options.clock.monotonic();
+    if (this.#isPolling || now < this.#nextPollAt || this.#idleFor(YIELD_MS).length === 0) return;
+    this.#isPolling = true;
+    try {
+      const wanted = new Set(await this.#options.store.wanted());
+      if (wanted.size === 0) this.#nextPollAt = now + QUIET_POLL_MS;
+      for (const slot of this.#idleFor(YIELD_MS)) {
+        // One slot per poll: giving up all of them would make this node the next to wait.
+        if (wanted.delete(slot.destination)) this.release(slot);
+      }
+    } catch (error) {
+      this.#options.onError(error);
+    } finally {
+      this.#isPolling = false;
+    }
+  }
+}

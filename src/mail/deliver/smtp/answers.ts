@@ -1,0 +1,82 @@
+// Collects the replies of a destination's servers during one delivery attempt. Recipients that one
+// server defers stay open, so that the next server can be tried.
+
+import { SendError } from '../send-error.js';
+import { allRefused, type SendResult } from './sending.js';
+
+export interface SentTo extends SendResult {
+  /** `host:port` or `name[address]:port`; comma-separated if several servers replied. */
+  readonly server: string;
+}
+
+export class Answers {
+  /** Results for accepted and permanently rejected recipients. */
+  readonly #final: SentTo[] = [];
+  #waiting: readonly string[];
+  /** The latest result for the deferred recipients; null before the first reply. */
+  #last: SentTo | SendError | null = null;
+  #isOver = false;
+
+  constructor(to: readonly string[]) {
+    this.#waiting = to;
+  }
+
+  /** Recipients to offer to the next server. */
+  get open(): readonly string[] {
+    return this.#isOver ? [] : this.#waiting;
+  }
+
+  get isEmpty(): boolean {
+    return this.#last === null;
+  }
+
+  /** Records a reply for each open recipient. A 5xx for an `unconfirmed` recipient only defers. */
+  add(answer: SentTo, unconfirmed: readonly string[] = []): void {
+    const all = answer.refused.map((refusal) => ({
+      ...refusal,
+      code: refusal.code >= 500 && unconfirmed.includes(refusal.to) ? 0 : refusal.code,
+      server: answer.server,
+    }));
+    const refused = all.filter(({ code }) => code >= 500);
+    const deferred = all.filter(({ code }) => code < 500);
+    if (answer.accepted.length + refused.length > 0) this.#final.push({ ...answer, refused });
+    this.#waiting = deferred.map(({ to }) => to);
+    this.#last = { ...answer, accepted: [], refused: deferred, reply: '' };
+  }
+
+  /** No further server is asked, because the last one may have the message. */
+  stop(): void {
+    this.#isOver = true;
+  }
+
+  /** Fails all open recipients. `mayHaveIt`: the server may have accepted the message. */
+  fail(error: SendError, mayHaveIt: boolean): void {
+    this.#isOver = mayHaveIt || error.code >= 500;
+    // Keep an earlier SMTP reply, which is more informative than a connection error.
+    if (error.code !== 0 || mayHaveIt || this.isEmpty) this.#last = error;
+  }
+
+  /** Throws SendError if a single error applies to all recipients. */
+  result(): SentTo {
+    const last = this.#last;
+    if (last === null || this.#waiting.length === 0) return joined(this.#final);
+    if (!(last instanceof SendError)) return joined([...this.#final, last]);
+    if (this.#final.length === 0) throw last;
+    return joined([...this.#final, refusedBy(this.#waiting, last)]);
+  }
+}
+
+export function refusedBy(to: readonly string[], { code, message, server }: SendError): SentTo {
+  const result = allRefused(to, code, message);
+  return { ...result, refused: result.refused.map((refusal) => ({ ...refusal, server })), server };
+}
+
+export function joined(results: readonly SentTo[]): SentTo {
+  return {
+    accepted: results.flatMap(({ accepted }) => accepted),
+    refused: results.flatMap(({ refused }) => refused),
+    reply: results.findLast(({ reply }) => reply !== '')?.reply ?? '',
+    notifies: results.every(({ accepted, notifies }) => notifies || accepted.length === 0),
+    server: [...new Set(results.map(({ server }) => server))].join(', '),
+  };
+}

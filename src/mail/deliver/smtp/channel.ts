@@ -1,0 +1,36 @@
+// Carries the deliveries of one slot over at most one connection at a time. The connection stays
+// open between messages, which saves a greeting, a TLS handshake and a login.
+
+import type { MxHost } from '../dns/mx-lookup.js';
+import { type Feedback, NO_FEEDBACK } from '../feedback.js';
+import type { SmtpClient } from './smtp-client.js';
+
+export interface OpenConnection {
+  readonly smtp: SmtpClient;
+  readonly at: MxHost;
+  /** Only mail with the same connectionKey() may use the connection. */
+  readonly key: string;
+  transactions: number;
+  /** The last transaction ended before its data, so the next one has to begin with RSET. */
+  needsReset: boolean;
+}
+
+export class Channel {
+  connection: OpenConnection | null = null;
+  /** Scheduler feedback from the last delivery. */
+  feedback: Feedback = NO_FEEDBACK;
+  /** The last delivery ended without a reply to its data, so the server may have the message. */
+  isInDoubt = false;
+  #closed = Promise.resolve();
+
+  isOpenFor(key: string): boolean {
+    return this.connection?.key === key && !this.connection.smtp.destroyed;
+  }
+
+  /** Resolves once the socket is closed, and the server no longer counts it. Never rejects. */
+  disconnect(): Promise<void> {
+    if (this.connection !== null) this.#closed = this.connection.smtp.disconnect();
+    this.connection = null;
+    return this.#closed;
+  }
+}

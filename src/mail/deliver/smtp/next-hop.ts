@@ -1,0 +1,218 @@
+// Sends a message to the servers of a destination. The next server is tried if a server is
+// unreachable, defers recipients, or fails before it gets any data.
+//
+// Servers limit the messages per connection and report that with all kinds of codes. A refusal at
+// MAIL, RCPT or DATA on a reused connection therefore counts only if a fresh connection repeats it.
+
+import { formatEndpoint } from '../../../config/endpoint.js';
+import { asciiDomain, isAscii } from '../../address/domains.js';
+import { type MxHost, nameOf } from '../dns/mx-lookup.js';
+import { type Feedback, isThrottling, NO_FEEDBACK, type Signal } from '../feedback.js';
+import { connectionKey, type Destination } from '../routing/routing.js';
+import { SendError, STOPPING } from '../send-error.js';
+import { Answers, type SentTo } from './answers.js';
+import type { Channel, OpenConnection } from './channel.js';
+import { type ConnectorParts, DeliveryConnector, type NextHopSettings } from './connector.js';
+import {
+  codeOf,
+  type Outgoing,
+  oneLine,
+  Sending,
+  type SendResult,
+  step,
+  textOf,
+} from './sending.js';
+import type { SmtpClient } from './smtp-client.js';
+
+/** Maximum servers offered the message in one attempt, not counting unreachable servers. */
+const ASKED_MAX = 2;
+/** If the servers fail in different ways, the first of these describes the destination. */
+const SIGNAL_ORDER: readonly Signal[] = ['login', 'failed', 'none', 'refused', 'unreachable'];
+
+interface Attempt {
+  readonly message: Outgoing;
+  readonly channel: Channel;
+  readonly answers: Answers;
+}
+
+export class NextHops {
+  readonly #parts: ConnectorParts;
+  readonly #connector: DeliveryConnector;
+  readonly #busy = new Set<SmtpClient>();
+  #closed = false;
+
+  constructor(settings: NextHopSettings, parts: ConnectorParts) {
+    this.#parts = parts;
+    this.#connector = new DeliveryConnector(settings, parts);
+  }
+
+  get servers(): ConnectorParts['servers'] {
+    return this.#parts.servers;
+  }
+
+  /**
+   * Reuses the channel's connection if it fits, and leaves the last connection and the feedback in
+   * the channel. Rejects with SendError if one failure applies to all recipients.
+   */
+  async send(to: Destination, message: Outgoing, channel: Channel): Promise<SentTo> {
+    const answers = new Answers(message.to);
+    const attempt = { message, channel, answers };
+    const asked: MxHost[] = [];
+    channel.feedback = NO_FEEDBACK;
+    channel.isInDoubt = false;
+    if (this.#closed) throw new SendError(0, STOPPING);
+    const kept = channel.isOpenFor(connectionKey(to)) ? channel.connection : null;
+    if (kept !== null && (await this.#transact(kept, attempt))) asked.push(kept.at);
+    if (answers.open.length === 0) return answers.result();
+    try {
+      const left = [...(await this.#parts.servers.find(to))];
+      while (answers.open.length > 0 && asked.length < ASKED_MAX) {
+        if (takeNext([...left], asked) === null) break;
+        await channel.disconnect();
+        const opened = await this.#open(to, left, asked);
+        channel.connection = opened;
+        asked.push(opened.at);
+        await this.#transact(opened, attempt);
+      }
+    } catch (error) {
+      if (!(error instanceof SendError) && answers.isEmpty) throw error;
+      const failure = error instanceof SendError ? error : new SendError(0, textOf(error));
+      if (asked.length === 0) {
+        answers.fail(failure, false);
+        if (!this.#closed) channel.feedback = { signal: failure.signal, reason: failure.message };
+      }
+    }
+    return answers.result();
+  }
+
+  /**
+   * The reply to RCPT, for recipient verification. Rejects with SendError if no server replies
+   * about the address. Each probe has its own connection, since servers slow down clients that name
+   * many recipients and send nothing.
+   */
+  async ask(to: Destination, recipient: string, sender = ''): Promise<string> {
+    const { smtp, at } = await this.#open(to, [...(await this.#parts.servers.find(to))], []);
+    const server = nameOf(at);
+    const address = asciiDomain(recipient);
+    const say = (line: string): Promise<string> => step(smtp, (done) => smtp.ask(line, done));
+    this.#busy.add(smtp);
+    try {
+      if (/[\r\n<>]/.test(address)) throw new SendError(553, '5.1.3 no address');
+      const begun = await say(`MAIL FROM:<${sender}>${isAscii(address) ? '' : ' SMTPUTF8'}`);
+      if (!begun.startsWith('2')) throw new SendError(0, `${server}: ${oneLine(begun)}`, server);
+      const reply = oneLine(await say(`RCPT TO:<${address}>`));
+      smtp.quit();
+      return reply;
+    } catch (error) {
+      smtp.close();
+      if (error instanceof SendError) throw error;
+      throw new SendError(0, `${server}: ${textOf(error)}`, server);
+    } finally {
+      this.#busy.delete(smtp);
+    }
+  }
+
+  /** True if the domain requires TLS by DANE or MTA-STS, or if DNS cannot rule that out. */
+  async demandsTls(to: Destination): Promise<boolean> {
+    if (!to.heedsDomain) return false;
+    const { servers, published } = this.#parts;
+    try {
+      const demands = (await servers.find(to)).map((at) => published.demandOf(to.domain, at));
+      return (await Promise.all(demands)).some(({ isRequired }) => isRequired);
+    } catch {
+      return true;
+    }
+  }
+
+  /** Aborts all transmissions except those that only wait for the reply to a complete message. */
+  close(): void {
+    this.#closed = true;
+    this.#connector.close();
+    for (const connection of this.#busy) if (!connection.isUnanswered) connection.close();
+  }
+
+  /** Aborts all transmissions. */
+  end(): void {
+    this.close();
+    for (const connection of this.#busy) connection.close();
+  }
+
+  /** Runs one transaction. False if some recipients must be retried on a fresh connection. */
+  async #transact(open: OpenConnection, { message, channel, answers }: Attempt): Promise<boolean> {
+    const { smtp } = open;
+    const server = nameOf(open.at);
+    const isReused = open.transactions > 0;
+    const sending = new Sending(smtp, { ...message, to: answers.open });
+    open.transactions += 1;
+    this.#busy.add(smtp);
+    try {
+      if (open.needsReset) await step<boolean>(smtp, (done) => smtp.reset(done));
+      const result = await sending.run();
+      // The server may have refused the data before its end.
+      if (sending.dataStarted && result.reply === '') smtp.close();
+      channel.feedback = feedbackOf(result);
+      channel.isInDoubt = result.refused.some(({ code }) => code === 0);
+      const unconfirmed = isReused ? sending.refusedBeforeData : [];
+      answers.add({ ...result, server }, unconfirmed);
+      if (channel.isInDoubt) answers.stop();
+      return unconfirmed.length === 0;
+    } catch (error) {
+      const code = codeOf(error);
+      if (code === 0 || code === 421 || sending.dataStarted) smtp.close();
+      if (isReused && !sending.dataStarted && !this.#closed) return false;
+      const reason = code === 0 ? `${server}: ${textOf(error)}` : textOf(error);
+      channel.isInDoubt = code === 0 && sending.dataStarted;
+      const signal =
+        code === 0 ? 'failed' : isThrottling({ code, reason }) ? 'throttled' : 'answered';
+      const isOurFault = this.#closed || (error as { code?: string }).code === 'ESTREAM';
+      channel.feedback = isOurFault ? NO_FEEDBACK : { signal, reason };
+      answers.fail(new SendError(code, reason, server), channel.isInDoubt);
+      return true;
+    } finally {
+      open.needsReset = !sending.dataStarted;
+      this.#busy.delete(smtp);
+    }
+  }
+
+  /**
+   * Connects to a server of `left`, and removes the servers that it has tried. A failure of all
+   * servers says nothing about the message, so its code is 0.
+   */
+  async #open(to: Destination, left: MxHost[], asked: readonly MxHost[]): Promise<OpenConnection> {
+    const failures: SendError[] = [];
+    for (let at = takeNext(left, asked); at !== null; at = takeNext(left, asked)) {
+      if (this.#closed) throw new SendError(0, STOPPING);
+      try {
+        const smtp = await this.#connector.connect(to, at);
+        return { smtp, at, key: connectionKey(to), transactions: 0, needsReset: false };
+      } catch (error) {
+        if (!(error instanceof SendError)) throw error;
+        // A loop back to this node. Less preferred servers would also relay the message back.
+        if (error.code !== 0 && failures.length === 0) throw error;
+        if (error.code !== 0) break;
+        failures.push(error);
+        // The host's other addresses would refuse the same credentials.
+        if (error.signal === 'login') break;
+      }
+    }
+    const text = failures.map(({ message }) => message).join('; ');
+    const signal = SIGNAL_ORDER.find((each) => failures.some((error) => error.signal === each));
+    throw new SendError(0, text, failures.at(-1)?.server, signal);
+  }
+}
+
+function feedbackOf({ accepted, refused }: SendResult): Feedback {
+  const throttling = accepted.length === 0 ? refused.find(isThrottling) : undefined;
+  if (throttling === undefined) return { signal: 'answered', reason: '' };
+  return { signal: 'throttled', reason: throttling.reason };
+}
+
+/** Removes and returns the next server to try, preferring a host that has not been tried. */
+function takeNext(left: MxHost[], asked: readonly MxHost[]): MxHost | null {
+  const isNew = (one: MxHost): boolean => asked.every(({ name }) => name !== one.name);
+  const place = ({ address, port }: MxHost): string => formatEndpoint({ host: address, port });
+  const rest = left.filter((one) => asked.every((other) => place(other) !== place(one)));
+  const next = rest.find(isNew) ?? rest[0] ?? null;
+  left.splice(0, left.length, ...rest.filter((one) => one !== next));
+  return next;
+}

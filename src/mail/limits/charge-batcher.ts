@@ -1,0 +1,142 @@
+// Sends limit checks to the store. Events that arrive while calls are in flight are batched into
+// the next call, which lowers the cost per event under load.
+
+import { reasonOf } from '../../base/errors.js';
+import type { Store } from '../../client/connection/store.js';
+import type { Clock } from '../../platform/clock.js';
+import { settledWithin } from '../../platform/deadline.js';
+import type { Unit } from './leases.js';
+import { takeUnits } from './scripts.js';
+import type { Use } from './uses.js';
+
+/** An event's charge to one limit. */
+export type UsedUnit = Use & Unit;
+
+export interface LimitDecision {
+  /** The first unit whose limit is exceeded; undefined if all were taken. */
+  readonly exceeded: UsedUnit | undefined;
+  /** Time until the exceeded limit allows the request. */
+  readonly retryMs: number;
+  /** The delay that a leaky bucket imposes on the client. */
+  readonly pauseMs: number;
+  /** A key that was deleted because it did not hold a counter; empty if none. */
+  readonly foreign: string;
+  /** A sliding window already contained one of the units. */
+  readonly isRepeat: boolean;
+  /** The time of the decision, by the store's clock. */
+  readonly time: number;
+}
+
+interface Event {
+  readonly units: readonly UsedUnit[];
+  readonly amount: number;
+  /** The deadline, in monotonic ms. */
+  readonly until: number;
+  /** The store must not charge the event after its deadline. */
+  readonly isStrict: boolean;
+  readonly resolve: (answer: LimitDecision | string) => void;
+}
+
+export const LATE = 'the deadline has passed';
+/** Maximum concurrent script calls. Fewer would add latency while the store has capacity. */
+const STEPS_MAX = 4;
+/** Maximum events per call, which keeps each call within a few ms. */
+const EVENTS_MAX = 50;
+
+export class Taker {
+  readonly #store: Store;
+  readonly #clock: Clock;
+  #waiting: Event[] = [];
+  #steps = 0;
+  /** The clock of the store minus ours, as of its last answer. */
+  #storeAhead = Number.POSITIVE_INFINITY;
+  /** Whether the store supports CL.THROTTLE. Assumed until a reply says otherwise. */
+  #hasThrottle = true;
+
+  constructor(store: Store, clock: Clock) {
+    this.#store = store;
+    this.#clock = clock;
+  }
+
+  /** Resolves with the decision, or with an error message. */
+  take(
+    units: readonly UsedUnit[],
+    amount: number,
+    withinMs: number,
+    isStrict: boolean,
+  ): Promise<LimitDecision | string> {
+    const until = this.#clock.monotonic() + withinMs;
+    return new Promise((resolve) => {
+      this.#waiting.push({ units, amount, until, isStrict, resolve });
+      if (this.#steps < STEPS_MAX) void this.#run();
+    });
+  }
+
+  async #run(): Promise<void> {
+    this.#steps += 1;
+    while (this.#waiting.length > 0) {
+      const now = this.#clock.monotonic();
+      const next = this.#waiting.splice(0, EVENTS_MAX);
+      const events = next.filter(({ until }) => until >= now);
+      for (const { until, resolve } of next) if (until < now) resolve(LATE);
+      if (events.length === 0) continue;
+      const withinMs = Math.max(...events.map(({ until }) => until - now));
+      await settledWithin(this.#clock, this.#ask(events, withinMs), withinMs);
+    }
+    this.#steps -= 1;
+  }
+
+  async #ask(events: readonly Event[], withinMs: number): Promise<void> {
+    const keys = events.flatMap(({ units }) =>
+      units.flatMap(({ key, limit }) => (limit.lockoutMs > 0 ? [key, `${key}:lockout`] : [key])),
+    );
+    const args = events.flatMap((event) => this.#argumentsOf(event));
+    try {
+      const reply = await this.#store.script(
+        takeUnits,
+        keys,
+        [this.#hasThrottle ? 1 : 0, ...args],
+        withinMs,
+      );
+      const [time, hasThrottle, ...answers] = reply as [number, number, ...unknown[][]];
+      this.#storeAhead = Number(time) - this.#clock.monotonic();
+      this.#hasThrottle = Number(hasThrottle) === 1;
+      for (const [at, { units, resolve }] of events.entries()) {
+        resolve(readAnswer(answers[at]!, units, Number(time)));
+      }
+    } catch (error) {
+      for (const { resolve } of events) resolve(reasonOf(error));
+    }
+  }
+
+  #argumentsOf({ units, amount, until, isStrict }: Event): (string | number)[] {
+    const time = until + this.#storeAhead;
+    const rows = units.flatMap(({ limit, member }) => {
+      const { algorithm, max, perMs, burst, lockoutMs } = limit;
+      return [member, algorithm, max, Math.ceil(perMs), burst, Math.ceil(lockoutMs)];
+    });
+    return [
+      amount,
+      isStrict && Number.isFinite(time) ? Math.floor(time) : 0,
+      units.length,
+      ...rows,
+    ];
+  }
+}
+
+function readAnswer(
+  answer: readonly unknown[],
+  units: readonly UsedUnit[],
+  time: number,
+): LimitDecision | string {
+  const [exceeded = 0, retryMs = 0, pauseMs = 0] = answer.slice(0, 3).map(Number);
+  if (exceeded === -1) return LATE;
+  return {
+    exceeded: units[exceeded - 1],
+    retryMs,
+    pauseMs,
+    foreign: String(answer[3]),
+    isRepeat: Number(answer[4]) === 1,
+    time,
+  };
+}

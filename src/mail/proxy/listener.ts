@@ -1,0 +1,132 @@
+// The proxy's SMTP listeners.
+
+import { createServer, type Server, type Socket } from 'node:net';
+import type { SecureContext } from 'node:tls';
+import type { Logger } from '../../observe/logger.js';
+import type { Clock } from '../../platform/clock.js';
+import { pause } from '../../platform/deadline.js';
+import { systemEntropy } from '../../platform/entropy.js';
+import { listenOrExplain } from '../../platform/listen.js';
+import { canonicalIp } from '../address/ip-address.js';
+import type { MailPort, Purpose } from '../settings/ports.js';
+import { ClientConnection } from './client-connection.js';
+import { ClientSession } from './client-session.js';
+import { Conversation, type ConversationOptions } from './conversation.js';
+import { formatReply, replyOf } from './reply.js';
+import type { ProxyConfig } from './settings.js';
+
+export interface FrontOptions extends ConversationOptions {
+  readonly config: ProxyConfig;
+  readonly tls: SecureContext | null;
+  readonly clock: Clock;
+  readonly log: Logger;
+}
+
+const LOOK_MS = 25;
+/** Large, because all clients of a failed proxy may reconnect at once. */
+const BACKLOG = 4_096;
+
+export class Front {
+  readonly #options: FrontOptions;
+  readonly #ports: readonly (MailPort & { readonly server: Server })[];
+  readonly #sessions = new Set<ClientSession>();
+  readonly #balancers: ReadonlySet<string>;
+  /** The TLS context for new sessions. */
+  tls: SecureContext | null;
+
+  constructor(options: FrontOptions) {
+    this.#options = options;
+    this.tls = options.tls;
+    this.#balancers = new Set(options.config.proxyFrom.map(canonicalIp));
+    // A client may close its side after its last command, and still wants the replies.
+    const settings = { allowHalfOpen: true, noDelay: true, keepAlive: true };
+    const { smtpPort, smtpPorts } = options.config;
+    const usual: MailPort = { port: smtpPort, purpose: 'relay' };
+    this.#ports = (smtpPorts.length > 0 ? smtpPorts : [usual]).map((one) => ({
+      ...one,
+      server: createServer(settings, (socket) => void this.#serve(socket, one.purpose)),
+    }));
+  }
+
+  /** The bound ports. */
+  get ports(): readonly MailPort[] {
+    return this.#ports.map(({ server, purpose }) => {
+      const address = server.address();
+      const port = typeof address === 'object' && address !== null ? address.port : 0;
+      return { port, purpose };
+    });
+  }
+
+  /** The number of open client sessions. */
+  get active(): number {
+    return this.#sessions.size;
+  }
+
+  /** Rejects with E_LISTEN. */
+  async listen(): Promise<void> {
+    const { smtpHost: host } = this.#options.config;
+    try {
+      for (const { server, port } of this.#ports) {
+        await listenOrExplain({ host, port }, 'SMTP', (at) => this.#open(server, at));
+      }
+    } catch (error) {
+      for (const { server } of this.#ports) server.close();
+      throw error;
+    }
+  }
+
+  /** Refuses new clients and transactions, and gives running ones `drainMs` to finish. */
+  async stop(drainMs: number): Promise<void> {
+    const { clock } = this.#options;
+    const deadline = clock.monotonic() + drainMs;
+    for (const { server } of this.#ports) server.close();
+    for (const session of this.#sessions) session.stop();
+    while (this.#sessions.size > 0 && clock.monotonic() < deadline) await pause(clock, LOOK_MS);
+    for (const session of this.#sessions) session.abort();
+  }
+
+  #open(server: Server, at: { host: string; port: number }): Promise<void> {
+    return new Promise((resolve, reject) => {
+      server.once('error', reject);
+      server.listen({ ...at, backlog: BACKLOG }, () => {
+        server.off('error', reject);
+        server.on('error', ({ message }) => {
+          this.#options.log.warn('The SMTP port failed', { reason: message });
+        });
+        resolve();
+      });
+    });
+  }
+
+  async #serve(socket: Socket, purpose: Purpose): Promise<void> {
+    const { config, clock, log } = this.#options;
+    if (this.#sessions.size >= config.maxClients) {
+      socket.on('error', () => socket.destroy());
+      socket.end(formatReply(replyOf(421, '4.3.2 Too many clients, please try again later')));
+      socket.destroySoon();
+      return;
+    }
+    const { idleTimeoutMs, maxMessageBytes } = config;
+    const address = socket.remoteAddress ?? '';
+    const isBalancer = this.#balancers.has(canonicalIp(address));
+    const remote = isBalancer ? null : { address, port: socket.remotePort ?? 0 };
+    const conversation = new Conversation(systemEntropy.uuid(), this.#options);
+    const client = new ClientConnection(socket, clock, idleTimeoutMs, () => conversation.close());
+    const isCrowded = (): boolean => this.#sessions.size > config.maxClients / 2;
+    const parts = {
+      client,
+      remote,
+      conversation,
+      purpose,
+      tls: this.tls,
+      maxMessageBytes,
+      isCrowded,
+      clock,
+      log,
+    };
+    const session = new ClientSession(parts);
+    this.#sessions.add(session);
+    await session.run();
+    this.#sessions.delete(session);
+  }
+}

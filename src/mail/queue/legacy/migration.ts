@@ -1,0 +1,269 @@
+// Migrates mail from the 0.1.0 queue, even while 0.1.0 nodes are running. A lock lets one node
+// migrate at a time. Each message moves atomically, so it is always in exactly one queue.
+
+import { reasonOf } from '../../../base/errors.js';
+import { StoreUnavailableError } from '../../../client/connection/store.js';
+import { prolong } from '../../../client/coordination/scripts.js';
+import { writeEvenIfFull } from '../../../client/jobs/full-store.js';
+import { PARTS_MAX, prepare } from '../../../client/jobs/job.js';
+import { QueueKeys } from '../../../client/jobs/keys.js';
+import type { JobStore } from '../../../client/jobs/store.js';
+import type { Logger } from '../../../observe/logger.js';
+import type { Clock, Timer } from '../../../platform/clock.js';
+import { settledWithin } from '../../../platform/deadline.js';
+import { systemEntropy } from '../../../platform/entropy.js';
+import {
+  JOBS_MAX,
+  type MailJob,
+  MailQueue,
+  PART_BYTES,
+  RECIPIENTS_MAX,
+  type RecipientFailure,
+} from '../queue.js';
+import { type LegacyMessage, LegacyQueue } from './legacy-queue.js';
+import { takeOver } from './scripts.js';
+
+export interface LegacyMigrationOptions {
+  readonly store: JobStore;
+  /** Prefix of all keys. */
+  readonly namespace: string;
+  readonly destinationOf: (recipient: string) => string;
+  /** `next_hop.host`. */
+  readonly nextHopHost: unknown;
+  readonly clock: Clock;
+  readonly log: Logger;
+}
+
+/** A legacy message converted to jobs, ready for the atomic move. */
+interface Prepared {
+  readonly message: LegacyMessage;
+  readonly jobs: readonly MailJob[];
+  /** Whether the body is stored beside the jobs. */
+  readonly isCopied: boolean;
+}
+
+const LOOK_MS = 5_000;
+const LOCK_MS = 30_000;
+const STEP_MS = 10_000;
+const STOP_MS = 2_000;
+/** Upper bound on the time between preparing a message and moving it. */
+const MOVE_MS = 300_000;
+/** TTL of a copied body that no job refers to yet. */
+const BODY_MS = 3_600_000;
+const BATCH_BYTES = 1024 * 1024;
+const REASON_LENGTH = 300;
+
+export class LegacyMigration {
+  readonly #options: LegacyMigrationOptions;
+  readonly #legacy: LegacyQueue;
+  readonly #queue: MailQueue;
+  readonly #keys: QueueKeys;
+  /** The lock's value, and the caller id that deduplicates script calls. */
+  readonly #token = systemEntropy.uuid();
+  #step = 0;
+  #timer: Timer | null = null;
+  #looking: Promise<void> | null = null;
+  #isStopping = false;
+  #hasTold = false;
+
+  constructor(options: LegacyMigrationOptions) {
+    const { store, namespace, destinationOf, log } = options;
+    this.#options = options;
+    this.#legacy = new LegacyQueue(store, namespace);
+    this.#keys = new QueueKeys(namespace, 'q');
+    this.#queue = new MailQueue(store, namespace, {
+      destinationOf,
+      commitTimeoutMs: STEP_MS,
+      orphanTtlMs: BODY_MS,
+      failedRetentionMs: 0,
+      onDamage: (id, reason) => log.error('Foreign data in the store', { id, reason }),
+    });
+  }
+
+  /** Polls for legacy mail, since a 0.1.0 node may be restarted at any time. */
+  start(): void {
+    this.#timer = this.#options.clock.every(LOOK_MS, () => void this.look());
+    void this.look();
+    this.#legacy.forgetNodes().catch(() => {});
+  }
+
+  async stop(): Promise<void> {
+    this.#isStopping = true;
+    this.#timer?.cancel();
+    if (this.#looking !== null) await settledWithin(this.#options.clock, this.#looking, STOP_MS);
+    this.#queue.close();
+  }
+
+  /** Runs one migration pass. Never rejects. */
+  look(): Promise<void> {
+    this.#looking ??= this.#takeAll()
+      .catch((error: unknown) => {
+        const level = error instanceof StoreUnavailableError ? 'debug' : 'warn';
+        const reason = reasonOf(error);
+        this.#options.log[level]('Mail of version 0.1.0 not migrated yet', { reason });
+      })
+      .finally(() => {
+        this.#looking = null;
+      });
+    return this.#looking;
+  }
+
+  async #takeAll(): Promise<void> {
+    const { store, namespace, log, clock } = this.#options;
+    if (await this.#legacy.isEmpty()) return;
+    const lock = this.#legacy.key('lock');
+    const locked = await writeEvenIfFull(store, 'set', lock, this.#token, 'PX', LOCK_MS, 'NX');
+    if (locked === null) return;
+    const holdFor = (ms: number): Promise<unknown> =>
+      store.script(prolong, [lock], [this.#token, ms], 0).catch(() => {});
+    const timer = clock.every(LOCK_MS / 3, () => void holdFor(LOCK_MS));
+    const counts = { waiting: 0, failed: 0 };
+    try {
+      await writeEvenIfFull(store, 'sadd', `${namespace}queues`, 'q');
+      for await (const page of this.#legacy.pages()) {
+        for (const some of portions(page, bytesOf, BATCH_BYTES)) await this.#take(some, counts);
+        if (this.#isStopping) return;
+      }
+    } finally {
+      if (counts.waiting + counts.failed > 0) {
+        log.info('Migrated the mail queue of version 0.1.0', counts);
+        this.#tellNextHop();
+      }
+      timer.cancel();
+      await holdFor(0);
+    }
+  }
+
+  async #take(
+    messages: readonly LegacyMessage[],
+    counts: { waiting: number; failed: number },
+  ): Promise<void> {
+    const { log } = this.#options;
+    const found = await Promise.all(
+      messages.filter(({ place }) => place !== 'leased').map((message) => this.#prepare(message)),
+    );
+    const prepared = found.filter((each) => each !== null);
+    const haveBodies = await this.#haveBodies(prepared);
+    const ready = prepared.filter((_, at) => haveBodies[at]);
+    for (const some of portions(ready, ({ jobs }) => jobs.length, JOBS_MAX)) {
+      const letters = await this.#move(some);
+      for (const [at, { message }] of some.entries()) {
+        if (letters[at] === '1') counts[message.place === 'dead' ? 'failed' : 'waiting'] += 1;
+        if (letters[at] !== 'x') continue;
+        log.error('Message lost', { id: message.id, reason: 'its data is not in the store' });
+      }
+    }
+  }
+
+  /** Null if the message must be retried in the next pass. */
+  async #prepare(message: LegacyMessage): Promise<Prepared | null> {
+    const { id, content, place, tries, at } = message;
+    if (content === null) return { message, jobs: [], isCopied: false };
+    const isDeferred = place === 'delayed' && tries > 0;
+    const facts = isDeferred
+      ? { ...content.facts, progress: { dueAt: at ?? 0, early: 0 } }
+      : content.facts;
+    try {
+      const body = place === 'dead' ? null : await this.#bodyOf(message);
+      const jobs = await this.#queue.jobsOf(id, facts, body);
+      const isCopied = body !== null && jobs[0]?.payload.large !== undefined;
+      return { message, jobs: withFailures(jobs, content.failures), isCopied };
+    } catch (error) {
+      if (error instanceof StoreUnavailableError) throw error;
+      this.#options.log.warn('Message not migrated yet', { id, reason: reasonOf(error) });
+      return null;
+    }
+  }
+
+  /** Checks that no body expires before the move, as one copied by an earlier pass might. */
+  async #haveBodies(prepared: readonly Prepared[]): Promise<boolean[]> {
+    const until = (await this.#legacy.now()) + MOVE_MS;
+    return Promise.all(
+      prepared.map(({ message, isCopied }) =>
+        isCopied ? this.#queue.keepsBody(message.id, until) : true,
+      ),
+    );
+  }
+
+  /** Returns a single-part body, or copies the parts and returns their count. Null if lost. */
+  async #bodyOf(message: LegacyMessage): Promise<Buffer | number | null> {
+    const { id, parts } = message;
+    const joined = Math.ceil(parts / PARTS_MAX);
+    let count = 0;
+    for (let from = 0; from < parts; from += joined) {
+      const some = Array.from({ length: Math.min(joined, parts - from) }, (_, at) =>
+        this.#legacy.part(id, from + at),
+      );
+      const found = (await Promise.all(some)).filter((bytes) => bytes !== null);
+      if (found.length < some.length) return null;
+      if (parts === 1) return found[0]!;
+      await this.#queue.putPart(id, count, Buffer.concat(found));
+      count += 1;
+    }
+    return count;
+  }
+
+  /** Returns one status character per message; see take-over.lua. */
+  async #move(prepared: readonly Prepared[]): Promise<string> {
+    const { store, clock } = this.#options;
+    const now = clock.now();
+    const names = ['pending', 'failed', 'done', 'owners', 'attempts', 'fence', 'lock'] as const;
+    const keys = [...this.#keys.all, this.#keys.step(this.#token)];
+    keys.push(...names.map((name) => this.#legacy.key(name)));
+    this.#step += 1;
+    const args: (string | number)[] = [this.#step, this.#token];
+    for (const { message, jobs } of prepared) {
+      const own = this.#legacy.keysOf(message);
+      const { id, score, tries, reason, place } = message;
+      const added = jobs.map((job) => prepare(job, now, { tries, reason }));
+      keys.push(...own, ...added.flatMap((job) => this.#keys.of(job)));
+      args.push(id, score, tries, place === 'dead' ? 'd' : 'w', own.length, added.length);
+      args.push(...added.flatMap((job) => job.args));
+    }
+    const letters = String(await store.script(takeOver, keys, args, STEP_MS));
+    if (letters === '') throw new Error('another node holds the migration lock');
+    return letters;
+  }
+
+  #tellNextHop(): void {
+    if (this.#hasTold || this.#options.nextHopHost !== null) return;
+    this.#hasTold = true;
+    this.#options.log.warn(
+      'Mail now goes to the mail exchangers (MX) of its recipients, since next_hop.host is empty. ' +
+        'For version 0.1.0 that meant 127.0.0.1; set next_hop.host: 127.0.0.1 to keep it',
+    );
+  }
+}
+
+function bytesOf({ content }: LegacyMessage): number {
+  return Math.min(content?.facts.sizeBytes ?? 0, PART_BYTES) + 1_000;
+}
+
+/** Splits items into batches of total size at most `max`. An oversized item gets its own batch. */
+function* portions<Item>(
+  items: readonly Item[],
+  sizeOf: (item: Item) => number,
+  max: number,
+): Generator<Item[]> {
+  let some: Item[] = [];
+  let size = 0;
+  for (const item of items) {
+    if (some.length > 0 && size + sizeOf(item) > max) {
+      yield some;
+      [some, size] = [[], 0];
+    }
+    some.push(item);
+    size += sizeOf(item);
+  }
+  if (some.length > 0) yield some;
+}
+
+/** Distributes earlier failures over the jobs, at most RECIPIENTS_MAX per job. */
+function withFailures(jobs: readonly MailJob[], failures: readonly RecipientFailure[]): MailJob[] {
+  return jobs.map((job, at) => {
+    const own = failures
+      .slice(at * RECIPIENTS_MAX, (at + 1) * RECIPIENTS_MAX)
+      .map((failure) => ({ ...failure, reason: failure.reason.slice(0, REASON_LENGTH) }));
+    return { ...job, payload: { ...job.payload, failures: own } };
+  });
+}

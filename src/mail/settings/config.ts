@@ -1,0 +1,203 @@
+// Loads an SMTP node's configuration from flags, environment variables and YAML, and validates
+// combinations of settings.
+
+import { discoverySecretProblem } from '../../client/connection/store-url.js';
+import { InvalidValue } from '../../config/problem.js';
+import {
+  type Derived,
+  type Invocation,
+  type Loaded,
+  type ParsedInvocation,
+  type Rule,
+  readCommand,
+  Sources,
+} from '../../config/sources.js';
+import { outsideAddress } from '../../platform/process.js';
+import { parseNextHop } from '../deliver/routing/next-hop-name.js';
+import { REPEATED } from '../queue/retry.js';
+import { applyLegacySettings } from './legacy-translation.js';
+import { isForUsers } from './ports.js';
+import { MAIL, type MailSettings, mailSettings } from './settings.js';
+
+type Mail = Loaded<MailSettings>;
+type Key = keyof MailSettings;
+
+const ELEMTA_NOTE =
+  "ELEMTA_CONFIG_PATH: has no effect: Helios does not read Elemta's TOML file; pass a YAML file " +
+  `with -config or ${MAIL.fileVariable} (see docs/migrate/other-systems.md)`;
+
+/** Throws ConfigError with all problems. `machineName` is the default for the names of the node. */
+export function loadMailConfig(
+  invocation: Invocation,
+  machineName: string,
+): ParsedInvocation<Mail> {
+  return readCommand(MAIL, invocation, (sources, options) => {
+    sources.takeOptions(options);
+    if (invocation.env.ELEMTA_CONFIG_PATH?.trim()) sources.notes.push(ELEMTA_NOTE);
+    return finish(sources, machineName);
+  });
+}
+
+function finish(sources: Sources<MailSettings>, machineName: string): Mail {
+  applyLegacySettings(sources);
+  takeNextHopPort(sources);
+  return sources.finish(RULES, derivedFor(machineName));
+}
+
+/** Loads the configuration from an object with the structure of the YAML file. */
+export function mailConfigFrom(settings: object, machineName: string): Mail {
+  const sources = new Sources(MAIL);
+  sources.readText(
+    '',
+    JSON.stringify(settings, (_, value) => textIfOdd(value)),
+  );
+  return finish(sources, machineName);
+}
+
+/** Stringifies values that JSON would drop or throw on, so that the error names the setting. */
+function textIfOdd(value: unknown): unknown {
+  return ['bigint', 'function', 'symbol'].includes(typeof value) ? String(value) : value;
+}
+
+/** A Postfix-style relayhost such as `[smtp.isp.example]:587` also sets next_hop.port. */
+function takeNextHopPort(sources: Sources<MailSettings>): void {
+  const { nextHopHost, nextHopPort } = mailSettings;
+  const given = sources.givenTo(nextHopHost);
+  const found = given === undefined ? null : parseNextHop(given.text);
+  if (given === undefined || found === null || found instanceof InvalidValue || found.isLmtp)
+    return;
+  sources.give(nextHopHost, { ...given, text: found.host });
+  if (found.port !== null) sources.give(nextHopPort, { ...given, text: String(found.port) });
+}
+
+function derivedFor(machineName: string): Derived<MailSettings> {
+  return {
+    nodeId: () => machineName,
+    hostname: () => machineName,
+    proxyAddress: ({ values: { smtpHost } }) =>
+      smtpHost === '0.0.0.0' || smtpHost === '::' ? outsideAddress() : smtpHost,
+  };
+}
+
+/** Validation rules common to all mail programs. */
+export const STORE_RULES = [
+  ...together('storeCert', 'storeKey'),
+  rule(['storeUrl', 'storeCluster', 'storeCa'], storeFits),
+  rule(['storeUrl', 'storeDiscoverySecret'], ({ values, origins, problems }) => {
+    const problem = discoverySecretProblem(values.storeUrl, values.storeDiscoverySecret);
+    if (problem !== null) problems.add(origins.storeDiscoverySecret.label, problem);
+  }),
+];
+
+/** Validation rules shared with helios-proxy. */
+export const SHARED_RULES = [
+  ...together('tlsCert', 'tlsKey'),
+  ...STORE_RULES,
+  rule(['smtpPort', 'smtpPorts'], portsDiffer),
+  rule(['smtpPorts', 'tlsCert'], portsHaveTls),
+];
+
+/** The validation rule shared with helios-policy. */
+export const LIMIT_RULE = rule(['limits'], limitsDiffer);
+
+const RULES: readonly Rule<MailSettings>[] = [
+  ...SHARED_RULES,
+  ...together('nextHopUser', 'nextHopPassword'),
+  { about: ['authRequired', 'authUsers'], check: somebodyCanLogIn },
+  { about: ['smtpPorts', 'authUsers'], check: portsFitUsers },
+  { about: ['authUsers', 'tlsCert', 'authInsecure'], check: loginsNeedTls },
+  LIMIT_RULE,
+  { about: ['retryScheduleMs'], check: scheduleRepeatsLast },
+];
+
+function rule<K extends Key>(
+  about: readonly K[],
+  check: Rule<Pick<MailSettings, K>>['check'],
+): Rule<Pick<MailSettings, K>> {
+  return { about, check };
+}
+
+function together<K extends Key>(one: K, other: K): Rule<Pick<MailSettings, K>>[] {
+  const needs = (set: K, missing: K): Rule<Pick<MailSettings, K>> =>
+    rule([one, other], ({ values, origins, problems }) => {
+      if (values[set] === null || values[missing] !== null) return;
+      const { path } = mailSettings[missing];
+      problems.add(origins[set].label, `is set without ${path}; expected both or none`);
+    });
+  return [needs(one, other), needs(other, one)];
+}
+
+function somebodyCanLogIn({ values, origins, problems }: Mail): void {
+  if (!values.authRequired || values.authUsers.length > 0) return;
+  const { label } = origins.authRequired;
+  problems.add(label, 'nobody could log in; expected smtp.auth.users as well');
+}
+
+type Ports<K extends Key> = Loaded<Pick<MailSettings, 'smtpPorts' | K>>;
+
+function portsDiffer({ values, origins, problems }: Ports<'smtpPort'>): void {
+  const ports = values.smtpPorts.map(({ port }) => port);
+  const { label } = origins.smtpPorts;
+  if (ports.length > 0 && origins.smtpPort.source !== 'default') {
+    problems.add(label, `duplicates ${origins.smtpPort.label}; expected only one of them`);
+  }
+  const twice = ports.find((port, at) => port !== 0 && ports.indexOf(port) < at);
+  if (twice !== undefined) problems.add(label, `has the port ${twice} twice; expected it once`);
+}
+
+function portsFitUsers({ values, origins, problems }: Mail): void {
+  const port = values.smtpPorts.find(({ purpose }) => isForUsers(purpose))?.port;
+  const { label } = origins.smtpPorts;
+  if (port !== undefined && values.authUsers.length === 0) {
+    problems.add(label, `nobody could log in at port ${port}; expected smtp.auth.users as well`);
+  }
+}
+
+function portsHaveTls({ values, origins, problems }: Ports<'tlsCert'>): void {
+  const { label } = origins.smtpPorts;
+  const implicit = values.smtpPorts.find(({ purpose }) => purpose === 'submissions')?.port;
+  if (implicit !== undefined && values.tlsCert === null) {
+    const right = 'expected smtp.tls.cert and smtp.tls.key as well';
+    problems.add(label, `port ${implicit} uses implicit TLS; ${right}`);
+  }
+}
+
+function loginsNeedTls({ values, origins, problems }: Mail): void {
+  if (values.authUsers.length === 0 || values.tlsCert !== null || values.authInsecure) return;
+  const right = 'smtp.tls.cert and smtp.tls.key, or smtp.auth.allow_without_tls: true';
+  problems.add(origins.authUsers.label, `logins need TLS; expected ${right}`);
+}
+
+function limitsDiffer({ values, origins, problems }: Loaded<Pick<MailSettings, 'limits'>>): void {
+  const names = values.limits.map(({ name }) => name);
+  const twice = names.find((name, at) => names.indexOf(name) < at);
+  if (twice === undefined) return;
+  problems.add(origins.limits.label, `two limits are called ${twice}; expected different names`);
+}
+
+function scheduleRepeatsLast({ values, origins, problems }: Mail): void {
+  const { retryScheduleMs: schedule } = values;
+  const at = schedule.indexOf(REPEATED);
+  if (at === -1 || (at > 0 && at === schedule.length - 1)) return;
+  problems.add(origins.retryScheduleMs.label, '... repeats a wait; expected it once, at the end');
+}
+
+function storeFits({
+  values,
+  origins,
+  problems,
+}: Loaded<Pick<MailSettings, 'storeUrl' | 'storeCluster' | 'storeCa'>>): void {
+  const { storeUrl, storeCluster, storeCa } = values;
+  if (storeCluster && storeUrl.service !== undefined) {
+    const what = 'a Redis Cluster does not use SRV records; expected valkey:// with seed nodes';
+    problems.add(origins.storeUrl.label, what);
+  }
+  if (storeCluster && storeUrl.db !== 0) {
+    const what = 'a Redis Cluster has only database 0; expected no /db';
+    problems.add(origins.storeUrl.label, what);
+  }
+  if (storeCa !== null && !storeUrl.tls) {
+    const what = 'the store is used without TLS; expected valkeys:// in its URL';
+    problems.add(origins.storeCa.label, what);
+  }
+}

@@ -1,0 +1,43 @@
+// The settings for limits per destination, routing by sender, the fallback and OAuth.
+
+import { host, list, optional } from '../../config/kinds.js';
+import { setting } from '../../config/setting.js';
+import { destinationKind } from '../deliver/routing/destination-limits.js';
+import { oauthLogins } from '../deliver/routing/logins.js';
+import { nextHopName } from '../deliver/routing/next-hop-name.js';
+import { senderRouteKind, sourceAddress } from '../deliver/routing/route-kinds.js';
+
+export const deliverySettings = {
+  nextHopOauth: setting(
+    'next_hop.oauth',
+    oauthLogins,
+    '',
+    'OAuth 2 logins: host or sender, user, token_url, client_id, client_secret, refresh_token, scope',
+    { secret: true },
+  ),
+  nextHopSenderRoutes: setting(
+    'next_hop.sender_routes',
+    list(senderRouteKind),
+    '',
+    'smarthosts by envelope sender, as ann@example.org:smtp.isp.example:587; next_hop.routes takes precedence',
+  ),
+  nextHopFallback: setting(
+    'next_hop.fallback',
+    optional(nextHopName),
+    '',
+    'smarthost for mail whose next hop is unreachable or defers it',
+  ),
+  nextHopSourceAddress: setting(
+    'next_hop.source_address',
+    optional(sourceAddress),
+    '',
+    'local address of outgoing SMTP connections; empty: chosen by the operating system',
+  ),
+  nextHopHelo: setting('next_hop.helo', optional(host()), '', 'name in EHLO; empty: smtp.hostname'),
+  destinations: setting(
+    'next_hop.limits',
+    list(destinationKind),
+    '',
+    'concurrency, rate (per minute) and messages_per_connection for a domain or an mx pattern, across all nodes',
+  ),
+};

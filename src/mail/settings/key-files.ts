@@ -1,0 +1,110 @@
+// Reads the files that settings refer to: certificates, keys, recipients and allowlists.
+
+import { createPrivateKey, type KeyObject } from 'node:crypto';
+import { readFileSync } from 'node:fs';
+import { createSecureContext } from 'node:tls';
+import { reasonOf } from '../../base/errors.js';
+import { asciiText } from '../../base/text-encoding.js';
+import type { StoreTls } from '../../client/connection/store.js';
+import { ConfigError } from '../../config/problem.js';
+import { GreylistExemptions } from '../limits/greylist-exemptions.js';
+import { type DkimKey, isSigningKey } from '../message/dkim.js';
+import { type FileContents, readRecipientFile } from '../recipients/recipient-file.js';
+import { type MailConfig, mailSettings } from './settings.js';
+
+type StoreFile = 'storeCa' | 'storeCert' | 'storeKey';
+type FileName = 'tlsCert' | 'tlsKey' | StoreFile;
+
+/** Reads every configured file. Like the functions below, it throws ConfigError. */
+export function readFiles(config: MailConfig) {
+  return {
+    ...readKeyFiles(config),
+    nextHopCa: readNextHopCa(config),
+    dkimKeys: readDkimKeys(config),
+    recipientFile: readRecipients(config),
+    greylistExemptions: new GreylistExemptions(config),
+  };
+}
+
+function readRecipients({ recipientFile: path }: MailConfig): FileContents | null {
+  try {
+    return path === null ? null : readRecipientFile(path);
+  } catch (error) {
+    const setting = mailSettings.recipientFile.path;
+    throw new ConfigError([`${setting}: ${path}: ${reasonOf(error)}`]);
+  }
+}
+
+export function readKeyFiles(config: Pick<MailConfig, FileName | 'storeVerify'>): {
+  tls: { cert: string; key: string } | null;
+  storeTls: StoreTls;
+} {
+  const cert = read(config.tlsCert, 'tlsCert');
+  const key = read(config.tlsKey, 'tlsKey');
+  checkPem(cert, key, undefined, 'smtp.tls');
+  const tls = cert === undefined || key === undefined ? null : { cert, key };
+  return { tls, storeTls: readStoreFiles(config) };
+}
+
+export function readStoreFiles(config: Pick<MailConfig, StoreFile | 'storeVerify'>): StoreTls {
+  const ca = read(config.storeCa, 'storeCa');
+  const cert = read(config.storeCert, 'storeCert');
+  const key = read(config.storeKey, 'storeKey');
+  checkPem(cert, key, ca, 'store.tls');
+  return { ca, cert, key, verify: config.storeVerify };
+}
+
+function read(path: string | null, name: FileName): string | undefined {
+  return path === null ? undefined : readText(path, mailSettings[name].path);
+}
+
+function readNextHopCa({ nextHopCa: path }: MailConfig): string | undefined {
+  if (path === null) return undefined;
+  const setting = mailSettings.nextHopCa.path;
+  const ca = readText(path, setting);
+  checkPem(undefined, undefined, ca, setting);
+  return ca;
+}
+
+export function readDkimKeys({ dkimKeys }: MailConfig): DkimKey[] {
+  const { path } = mailSettings.dkimKeys;
+  return dkimKeys.map(({ domain, selector, file }) => {
+    const privateKey = privateKeyIn(readText(file, path));
+    if (privateKey === null || !isSigningKey(privateKey)) {
+      const right = 'expected a private key in PEM: Ed25519, or RSA of at least 1024 bits';
+      throw new ConfigError([`${path}: ${file} is not a usable key; ${right}`]);
+    }
+    return { domain, selector, privateKey };
+  });
+}
+
+function privateKeyIn(pem: string): KeyObject | null {
+  try {
+    return createPrivateKey(pem);
+  } catch {
+    return null;
+  }
+}
+
+/** Reports invalid files at start instead of at the first handshake. */
+function checkPem(
+  cert: string | undefined,
+  key: string | undefined,
+  ca: string | undefined,
+  path: string,
+): void {
+  try {
+    createSecureContext({ cert, key, ca });
+  } catch (error) {
+    const right = 'expected PEM files with a matching key and certificate';
+    throw new ConfigError([`${path}: ${reasonOf(error)}; ${right}`]);
+  }
+}
+
+function readText(path: string, what: string): string {
+  try {
+    return asciiText(readFileSync(path));
+  } catch (error) {
+    throw new ConfigError([`${what}: cannot read it: ${reasonOf(error)}`]);
+  }
+}

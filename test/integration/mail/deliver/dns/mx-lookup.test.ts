@@ -1,0 +1,202 @@
+// Which servers a domain has, asked of a real DNS server.
+
+import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { MxLookup } from '../../../../../src/mail/deliver/dns/mx-lookup.js';
+import { Routing } from '../../../../../src/mail/deliver/routing/routing.js';
+import { SendError } from '../../../../../src/mail/deliver/send-error.js';
+import { DnsServer } from '../../../../harness/dns-server.js';
+import { mailConfigOf } from '../../../../harness/settings.js';
+
+const SETTINGS = mailConfigOf('');
+
+describe('the servers of a domain', () => {
+  let dns: DnsServer;
+  beforeEach(async () => {
+    dns = await DnsServer.start({
+      'one.test': { addresses: ['192.0.2.1', '2001:db8::1'] },
+      'two.test': { addresses: ['192.0.2.2'] },
+      'three.test': { addresses: ['192.0.2.3'] },
+      'bare.test': {},
+      'broken.test': { fails: true },
+      'local.test': { addresses: ['127.0.0.1'] },
+    });
+  });
+  afterEach(() => dns.close());
+
+  const find = async (domain: string, random = Math.random, ownPort = 0): Promise<string[]> => {
+    const own = { ownNames: () => ['mx.us.test', 'mx2.us.test'], ownPort: () => ownPort };
+    const options = { ...own, dns: [dns.address], timeoutMs: 2_000, port: 25, random };
+    const destination = new Routing(SETTINGS).destinationOf(`a@${domain}`);
+    const servers = await new MxLookup(options).find(destination);
+    return servers.map(({ name, address }) => `${name} ${address}`);
+  };
+  const failure = async (domain: string, ownPort = 0): Promise<string> => {
+    const error = await find(domain, Math.random, ownPort).catch((reason: unknown) => reason);
+    return error instanceof SendError ? `${error.code} ${error.message}` : `none: ${String(error)}`;
+  };
+
+  it('are its mail exchangers by preference, IPv4 first', async () => {
+    dns.zones['x.test'] = {
+      mx: [
+        [20, 'two.test'],
+        [10, 'one.test'],
+      ],
+    };
+    const expected = ['one.test 192.0.2.1', 'one.test 2001:db8::1', 'two.test 192.0.2.2'];
+    expect(await find('x.test')).toEqual(expected);
+  });
+
+  it('with the same preference are in random order', async () => {
+    dns.zones['x.test'] = {
+      mx: [
+        [10, 'two.test'],
+        [10, 'three.test'],
+      ],
+    };
+    const chances = (...list: number[]) => list.shift.bind(list) as () => number;
+    expect(await find('x.test', chances(0.1, 0.9))).toEqual([
+      'two.test 192.0.2.2',
+      'three.test 192.0.2.3',
+    ]);
+    expect(await find('x.test', chances(0.9, 0.1))).toEqual([
+      'three.test 192.0.2.3',
+      'two.test 192.0.2.2',
+    ]);
+  });
+
+  it('are not all of one host if there is another', async () => {
+    const addresses = Array.from({ length: 9 }, (_, at) => `192.0.2.${10 + at}`);
+    dns.zones['many.test'] = { addresses };
+    const exchangers = ['many.test', 'two.test'].map((name, at) => [at, name] as const);
+    dns.zones['x.test'] = { mx: exchangers };
+    expect((await find('x.test')).at(-1)).toBe('two.test 192.0.2.2');
+  });
+
+  it('are its own addresses if it has no mail exchanger', async () => {
+    expect(await find('two.test')).toEqual(['two.test 192.0.2.2']);
+  });
+
+  it('are those of the name that the domain is an alias of', async () => {
+    dns.zones['alias.test'] = { alias: 'two.test' };
+    expect(await find('alias.test')).toEqual(['alias.test 192.0.2.2']);
+    dns.zones['two.test'] = { mx: [[1, 'three.test']] };
+    expect(await find('alias.test')).toEqual(['three.test 192.0.2.3']);
+  });
+
+  it('are found for a name in another script', async () => {
+    dns.zones['xn--exmple-cua.test'] = { mx: [[1, 'two.test']] };
+    expect(await find('EXÄMPLE.test')).toEqual(['two.test 192.0.2.2']);
+  });
+
+  it.each([
+    ['[192.0.2.9]', '192.0.2.9'],
+    ['[IPv6:2001:db8::9]', '2001:db8::9'],
+  ])('are the address itself in %s', async (domain, address) => {
+    expect(await find(domain)).toEqual([`${address} ${address}`]);
+    expect(dns.asked).toEqual([]);
+  });
+
+  it('leave out one without an address, unless it is the only one', async () => {
+    dns.zones['x.test'] = {
+      mx: [
+        [1, 'bare.test'],
+        [2, 'two.test'],
+      ],
+    };
+    expect(await find('x.test')).toEqual(['two.test 192.0.2.2']);
+    dns.zones['x.test'] = { mx: [[1, 'bare.test']] };
+    expect(await failure('x.test')).toBe('550 5.4.4 the mail server bare.test has no address');
+    dns.zones['x.test'] = {
+      mx: [
+        [1, 'bare.test'],
+        [2, 'broken.test'],
+      ],
+    };
+    expect(await failure('x.test')).toMatch(/^0 4\.4\.3 address of broken\.test: .*SERVFAIL/);
+  });
+
+  it('end where this node is one of them', async () => {
+    const zone = (...names: string[]) => ({
+      mx: names.map((name, at) => [at, name] as const),
+    });
+    dns.zones['mx.us.test'] = { addresses: ['192.0.2.7'] };
+    dns.zones['x.test'] = zone('two.test', 'MX.us.test', 'three.test');
+    expect(await find('x.test')).toEqual(['two.test 192.0.2.2']);
+    dns.zones['x.test'] = zone('mx.us.test', 'three.test');
+    expect(await failure('x.test')).toMatch(/^554 5\.4\.6 mail for x\.test comes back to this/);
+    dns.zones['x.test'] = zone('local.test');
+    expect(await find('x.test')).toEqual(['local.test 127.0.0.1']);
+    expect(await failure('x.test', 25)).toMatch(/^554 5\.4\.6 /);
+  });
+
+  it('are no nodes with the same queue, among which a message would go round', async () => {
+    dns.zones['mx2.us.test'] = { addresses: ['192.0.2.8'] };
+    const addresses = Array.from({ length: 4 }, (_, at) => `192.0.2.${10 + at}`);
+    dns.zones['peer.test'] = { addresses };
+    const backups = ['peer.test', 'two.test', 'one.test', 'mx2.us.test'];
+    const mx = [[1, 'three.test'] as const, ...backups.map((name) => [2, name] as const)];
+    dns.zones['x.test'] = { mx };
+    expect(await find('x.test')).toEqual(['three.test 192.0.2.3']);
+  });
+
+  it('are looked for again later if this node is the backup of one that DNS does not find', async () => {
+    const mx = (first: number) => [[first, 'broken.test'] as const, [2, 'mx.us.test'] as const];
+    dns.zones['x.test'] = { mx: mx(1) };
+    expect(await failure('x.test')).toMatch(/^0 4\.4\.3 address of broken\.test: .*SERVFAIL/);
+    dns.zones['x.test'] = { mx: mx(3) };
+    expect(await failure('x.test')).toMatch(/^554 5\.4\.6 /);
+  });
+
+  it.each([
+    ['nosuch.test', /^550 5\.1\.2 there is no domain nosuch\.test$/],
+    ['bare.test', /^550 5\.4\.4 the mail server bare\.test has no address$/],
+    ['broken.test', /^0 4\.4\.3 MX of broken\.test: .*SERVFAIL/],
+    ['a b', /^550 5\.1\.2 the address has no valid domain$/],
+    ['[nowhere]', /^550 5\.1\.2 the address has no valid domain$/],
+  ])('do not exist for %s, and why is told', async (domain, expected) => {
+    expect(await failure(domain)).toMatch(expected);
+  });
+
+  it('are none if the domain says that it takes no mail', async () => {
+    dns.zones['x.test'] = { mx: [[0, '.']] };
+    expect(await failure('x.test')).toBe('556 5.1.10 x.test accepts no mail (null MX)');
+  });
+
+  it('are looked for again later if DNS does not answer', async () => {
+    const { address } = dns;
+    dns.close();
+    const own = { ownNames: () => ['us'], ownPort: () => 0, random: Math.random };
+    const servers = new MxLookup({ ...own, dns: [address], timeoutMs: 200, port: 25 });
+    const destination = new Routing(SETTINGS).destinationOf('a@x.test');
+    const error = await servers.find(destination).catch((reason: unknown) => reason);
+    expect(error).toMatchObject({ code: 0, message: expect.stringMatching(/^4\.4\.3 MX of x/) });
+    dns = await DnsServer.start({});
+  });
+});
+
+describe('a destination', () => {
+  const routing = new Routing({
+    ...SETTINGS,
+    nextHopHost: { host: 'relay.test', port: null },
+    nextHopRoutes: [
+      ['ours.test', { host: { host: '10.0.0.5', port: 2525 } }],
+      ['.ours.test', { host: null }],
+      ['deep.ours.test', { host: { host: '2001:db8::1', port: 25 } }],
+    ],
+    nextHopTlsRules: [
+      ['relay.test', 'none'],
+      ['.ours.test', 'required'],
+    ],
+  });
+
+  it.each([
+    ['a@x.test', 'relay.test:25', 'none'],
+    ['a@OURS.test', '10.0.0.5:2525', 'opportunistic'],
+    ['a@b.ours.test', 'b.ours.test', 'required'],
+    ['a@deep.ours.test', '[2001:db8::1]:25', 'opportunistic'],
+    ['a@very.deep.ours.test', 'very.deep.ours.test', 'required'],
+    ['postmaster', 'relay.test:25', 'none'],
+  ])('of %s is %s', (address, name, tls) => {
+    expect(routing.destinationOf(address)).toMatchObject({ name, tls });
+  });
+});

@@ -1,0 +1,580 @@
+// Failures of the next hop are reported as what they were: no connection, no name, no answer, a bad
+// certificate, or the server's reply.
+
+import { readFileSync, rmSync } from 'node:fs';
+import { type AddressInfo, createServer, type Server, type Socket } from 'node:net';
+import { SMTPServer, type SMTPServerOptions } from 'smtp-server';
+import { afterAll, afterEach, describe, expect, it } from 'vitest';
+import { MxLookup } from '../../../../../src/mail/deliver/dns/mx-lookup.js';
+import { NO_DEMAND } from '../../../../../src/mail/deliver/dns/published-tls.js';
+import type { SmarthostLogin } from '../../../../../src/mail/deliver/routing/logins.js';
+import { OAuthTokens } from '../../../../../src/mail/deliver/routing/oauth.js';
+import type { TlsRule } from '../../../../../src/mail/deliver/routing/route-kinds.js';
+import { SendError } from '../../../../../src/mail/deliver/send-error.js';
+import { Channel } from '../../../../../src/mail/deliver/smtp/channel.js';
+import type { NextHopSettings } from '../../../../../src/mail/deliver/smtp/connector.js';
+import { NextHops } from '../../../../../src/mail/deliver/smtp/next-hop.js';
+import {
+  type PhaseLimits,
+  phaseLimits,
+} from '../../../../../src/mail/deliver/smtp/phase-limits.js';
+import type { Outgoing, SendResult } from '../../../../../src/mail/deliver/smtp/sending.js';
+import type { DsnRequest } from '../../../../../src/mail/message/dsn.js';
+import { systemClock } from '../../../../../src/platform/clock.js';
+import { certificate } from '../../../../harness/certificates.js';
+import { freePort } from '../../../../harness/ports.js';
+import { temporaryDirectory } from '../../../../harness/temporary-directory.js';
+
+const directory = temporaryDirectory();
+afterAll(() => rmSync(directory, { recursive: true }));
+
+let opened: { close(): unknown }[] = [];
+afterEach(() => {
+  for (const one of opened) one.close();
+  opened = [];
+});
+
+const READS_NOTHING = '354 but reads nothing';
+/** Begins a reply that takes half a second. */
+const LATE = 'late: ';
+
+/**
+ * A server that answers each line by `replies`, keyed by its first word; '' is the greeting. The
+ * first recipients get those of `toRecipients`.
+ */
+async function serve(
+  replies: Readonly<Record<string, string>>,
+  commands: string[] = [],
+  toRecipients: string[] = [],
+): Promise<number> {
+  const sockets = new Set<Socket>();
+  const server: Server = createServer((socket) => {
+    sockets.add(socket);
+    let inData = false;
+    const answer = (verb: string): void => {
+      if (inData && verb !== '.') return;
+      const own = verb === 'RCPT' ? toRecipients.shift() : undefined;
+      const reply = own ?? replies[verb] ?? '250 ok';
+      inData = reply.startsWith('354');
+      if (reply === READS_NOTHING) socket.pause();
+      if (reply === 'close') socket.destroy();
+      else if (reply.startsWith(LATE)) {
+        setTimeout(() => socket.write(`${reply.slice(LATE.length)}\r\n`), 500);
+      } else if (reply !== '') socket.write(`${reply}\r\n`);
+    };
+    socket.on('error', () => undefined);
+    socket.on('data', (chunk) => {
+      const lines = chunk.toString().trim().split('\r\n');
+      commands.push(...lines);
+      for (const line of lines) answer(line.split(' ')[0] ?? '');
+    });
+    answer('');
+  });
+  await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
+  opened.push({ close: () => [server.close(), ...[...sockets].map((one) => one.destroy())] });
+  const address = server.address();
+  return typeof address === 'object' && address !== null ? address.port : 0;
+}
+
+/** Resolves with the port. The server says of each message whether it came over TLS. */
+async function serveTls(options: SMTPServerOptions): Promise<number> {
+  const server = new SMTPServer({
+    ...options,
+    authOptional: true,
+    disableReverseLookup: true,
+    onData(stream, session, done) {
+      stream.resume();
+      stream.on('end', () => done(null, session.secure ? 'encrypted' : 'readable'));
+    },
+  });
+  server.on('error', () => undefined);
+  opened.push(server);
+  await new Promise<void>((resolve) => {
+    server.listen(0, '127.0.0.1', resolve);
+  });
+  return (server.server.address() as AddressInfo).port;
+}
+
+const IMPLICIT: SMTPServerOptions = { secure: true };
+/** No client has this cipher by default. */
+const UNUSABLE: SMTPServerOptions = { ciphers: 'PSK-AES128-CBC-SHA', maxVersion: 'TLSv1.2' };
+const LOGIN: SMTPServerOptions = {
+  onAuth: ({ username }, _, done) => done(null, { user: username }),
+};
+const ANN: SmarthostLogin = { user: 'ann', password: 's3cret', tls: 'opportunistic' };
+const GREETING = { '': '220 hop ESMTP' };
+
+interface Hop {
+  readonly host?: string;
+  readonly port?: number;
+  readonly tls?: TlsRule;
+  readonly ca?: string;
+  readonly timeoutMs?: number;
+  /** Instead of those that follow from `timeoutMs`. */
+  readonly limits?: Partial<PhaseLimits>;
+  readonly login?: SmarthostLogin;
+}
+
+const TIMEOUT_MS = 400;
+const DESTINATION = {
+  name: 'hop',
+  domain: 'x.test',
+  tls: 'none',
+  heedsDomain: false,
+  login: null,
+} as const;
+const PARTS = {
+  published: { demandOf: async () => NO_DEMAND },
+  tokens: new OAuthTokens(systemClock),
+};
+
+/** Sends to one next hop. */
+function nextHop(hop: Hop): { send(message: Outgoing): Promise<SendResult> } {
+  const { host = '127.0.0.1', port = 25, tls = 'none', timeoutMs = TIMEOUT_MS } = hop;
+  const { login = null } = hop;
+  const own = { ownNames: () => ['mx.test'], ownPort: () => 0 };
+  const servers = new MxLookup({ ...own, dns: [], timeoutMs, port, random: () => 0.5 });
+  const hops = new NextHops(settingsOf(hop), { ...PARTS, servers });
+  const channel = new Channel();
+  opened.push(hops, { close: () => channel.disconnect() });
+  const destination = { ...DESTINATION, host: { host, port }, tls, login };
+  return { send: (message) => hops.send(destination, message, channel) };
+}
+
+function settingsOf(hop: Hop): NextHopSettings {
+  const { timeoutMs = TIMEOUT_MS, limits, ca } = hop;
+  return {
+    verify: true,
+    ca,
+    name: 'mx.test',
+    limits: { ...phaseLimits(timeoutMs), ...limits },
+  };
+}
+
+function message(...to: string[]) {
+  async function* body(): AsyncGenerator<Buffer> {
+    yield Buffer.from('Subject: x\r\n\r\nhello\r\n');
+  }
+  return {
+    from: 'a@x.test',
+    to,
+    eightBit: false,
+    hasUtf8Header: false,
+    sizeBytes: 20,
+    dsn: {},
+    body,
+    onEnd: () => undefined,
+  };
+}
+
+async function failure(hop: Hop): Promise<{ code: number; text: string }> {
+  const error = await nextHop(hop)
+    .send(message('b@x.test'))
+    .catch((reason: unknown) => reason);
+  if (!(error instanceof SendError)) throw new Error(`no SendError: ${String(error)}`);
+  return { code: error.code, text: error.message };
+}
+
+describe('the error of the next hop', () => {
+  it('is that it refuses connections', async () => {
+    const port = await freePort();
+    const text = `127.0.0.1:${port}: connect ECONNREFUSED 127.0.0.1:${port}`;
+    expect(await failure({ port })).toEqual({ code: 0, text });
+  });
+
+  it('is that its name cannot be resolved', async () => {
+    const { code, text } = await failure({ host: 'nosuch.invalid', timeoutMs: 5_000 });
+    expect(code).toBe(0);
+    expect(text).toMatch(/^nosuch\.invalid:25: .*nosuch\.invalid/);
+    expect(text).not.toContain('closed');
+  });
+
+  it.each([
+    ['a greeting', { '': '' }, /^127\.0\.0\.1:\d+: (?:Greeting never received|Timeout)$/],
+    ['an answer', { ...GREETING, MAIL: '' }, /^127\.0\.0\.1:\d+: Timeout$/],
+  ])('is that it does not send %s in time', async (_what, replies, expected) => {
+    expect((await failure({ port: await serve(replies) })).text).toMatch(expected);
+  });
+
+  it('is its certificate', async () => {
+    const { cert, key } = certificate(directory, 'unknown');
+    const port = await serveTls({ cert: readFileSync(cert), key: readFileSync(key) });
+    const { code, text } = await failure({ port, tls: 'required', timeoutMs: 5_000 });
+    expect(code).toBe(0);
+    expect(text).toMatch(/self-signed certificate/);
+  });
+
+  it('is that it has no TLS if that is required', async () => {
+    const port = await serve({ ...GREETING, STARTTLS: '502 5.5.1 no' });
+    expect(await failure({ port, tls: 'required' })).toMatchObject({
+      code: 0,
+      text: expect.stringMatching(/502 5\.5\.1 no$/),
+    });
+  });
+
+  it.each([
+    ['refuses us', { '': '554 5.7.1 go away' }, 0, /^127\.0\.0\.1:\d+: 554 5\.7\.1 go away$/],
+    ['refuses the sender', { ...GREETING, MAIL: '550 5.7.1 no' }, 550, /^550 5\.7\.1 no$/],
+    ['stops before the data', { ...GREETING, DATA: '421 4.3.2 stopping' }, 421, /^421 4\.3\.2 st/],
+    [
+      'refuses the message on two lines',
+      { ...GREETING, DATA: '354 go', '.': '554-5.6.0 bad\r\n554 5.6.0 message' },
+      554,
+      /^554-5\.6\.0 bad 554 5\.6\.0 message$/,
+    ],
+  ])('is its reply when it %s', async (_what, replies, code, expected) => {
+    const found = await failure({ port: await serve(replies) });
+    expect(found.code).toBe(code);
+    expect(found.text).toMatch(expected);
+  });
+
+  it.each([
+    ['another code than 354 to DATA', { DATA: '250 ok' }, /: DATA was answered with 250 ok$/],
+    [
+      'a reply too many',
+      { RCPT: '250 ok\r\n250 ok', DATA: '354 go', '.': '550 no' },
+      /with 250 ok$/,
+    ],
+    ['a code that does not exist', { DATA: '354 go', '.': '999 what' }, /: 999 what$/],
+    ['no code', { MAIL: 'hello' }, /: no SMTP reply: hello$/],
+  ])('is no reason to give up or to forget the message if it is %s', async (_, replies, text) => {
+    const error = await failure({ port: await serve({ ...GREETING, ...replies }) });
+    expect(error).toEqual({ code: 0, text: expect.stringMatching(text) });
+  });
+
+  it('is that it closed the connection', async () => {
+    const { code, text } = await failure({ port: await serve({ ...GREETING, RCPT: 'close' }) });
+    expect(code).toBe(0);
+    expect(text).toMatch(/^127\.0\.0\.1:\d+: Connection closed unexpectedly$/);
+  });
+
+  it('is not permanent if it only takes no more recipients at once', async () => {
+    const replies = ['250 ok', '552 5.5.3 too many', '550 5.1.1 unknown'];
+    const port = await serve({ ...GREETING, DATA: '354 go' }, [], replies);
+    const result = await nextHop({ port }).send(message('a@x.test', 'b@x.test', 'c@x.test'));
+    expect(result.accepted).toEqual(['a@x.test']);
+    expect(Object.fromEntries(result.refused.map(({ to, code }) => [to, code]))).toEqual({
+      'b@x.test': 452,
+      'c@x.test': 550,
+    });
+  });
+
+  it('is permanent if the message is larger than it accepts', async () => {
+    const port = await serve({ ...GREETING, EHLO: '250-hop\r\n250 SIZE 10' });
+    const { code, text } = await failure({ port });
+    expect(code).toBe(552);
+    expect(text).toMatch(/^5\.3\.4 .* 10$/);
+  });
+
+  it.each([
+    ['the text', { DATA: '354 go', '.': '554 5.7.1 spam' }, '554 5.7.1 spam'],
+    ['DATA', { DATA: '451 4.3.0 no' }, '451 4.3.0 no'],
+  ])('is not that of recipients who had their own before %s is refused', async (_, end, text) => {
+    const first = '250-hop\r\n250 PIPELINING';
+    const port = await serve({ ...GREETING, EHLO: first, ...end }, [], ['450 4.2.0 later', '250']);
+    const { accepted, refused } = await nextHop({ port }).send(message('a@x.test', 'b@x.test'));
+    expect(accepted).toEqual([]);
+    expect(Object.fromEntries(refused.map(({ to, reason }) => [to, reason]))).toEqual({
+      'a@x.test': '450 4.2.0 later',
+      'b@x.test': text,
+    });
+  });
+
+  it('is that of each recipient if it refuses all of them', async () => {
+    let count = 0;
+    const server = new SMTPServer({
+      disabledCommands: ['AUTH', 'STARTTLS'],
+      onRcptTo(_address, _session, done) {
+        count += 1;
+        const responseCode = count === 1 ? 450 : 550;
+        done(Object.assign(new Error(`number ${count}`), { responseCode }));
+      },
+    });
+    opened.push(server);
+    const port = await freePort();
+    await new Promise<void>((resolve) => server.listen(port, '127.0.0.1', resolve));
+    const hop = nextHop({ port, timeoutMs: 5_000 });
+    expect(await hop.send(message('one@x.test', 'two@x.test'))).toMatchObject({
+      accepted: [],
+      refused: [
+        { to: 'two@x.test', code: 550, reason: '550 number 2' },
+        { to: 'one@x.test', code: 450, reason: '450 number 1' },
+      ],
+      reply: '',
+      server: `127.0.0.1:${port}`,
+    });
+  });
+});
+
+describe('a second server', () => {
+  const replies = { ...GREETING, DATA: '354 go' };
+
+  /** Servers of these names, each with its replies. */
+  const sendTo = async (
+    hosts: readonly (readonly [string, Readonly<Record<string, string>>])[],
+  ) => {
+    const found = await Promise.all(
+      hosts.map(async ([name, answers]) => ({
+        name,
+        address: '127.0.0.1',
+        port: await serve({ ...replies, ...answers }),
+      })),
+    );
+    const servers = { find: async () => found, namesOf: async () => [], isOurName: () => false };
+    const hops = new NextHops(settingsOf({}), { ...PARTS, servers });
+    const channel = new Channel();
+    opened.push(hops, { close: () => channel.disconnect() });
+    const send = () => hops.send({ ...DESTINATION, host: null }, message('b@x.test'), channel);
+    return { send, serverAt: (at: number) => expect.stringMatching(`:${found[at]?.port}$`) };
+  };
+
+  it.each([
+    ['refuses the sender for now', { MAIL: '451 4.3.0 later' }],
+    ['refuses the recipient for now', { RCPT: '450 4.2.0 greylisted' }],
+    ['refuses the text for now', { '.': '451 4.7.1 later' }],
+    ['ends the connection before the text', { RCPT: 'close' }],
+  ])('gets the message if the first %s', async (_, answers) => {
+    const { send, serverAt } = await sendTo([
+      ['one', answers],
+      ['two', {}],
+    ]);
+    const sent = { accepted: ['b@x.test'], refused: [], server: serverAt(1) };
+    expect(await send()).toMatchObject(sent);
+    // The connection to the second is still open.
+    expect(await send()).toMatchObject(sent);
+  });
+
+  it('is another host rather than another address, and the last one', async () => {
+    const busy = { RCPT: '450 4.2.0 first' };
+    const { send, serverAt } = await sendTo([
+      ['one', busy],
+      ['one', {}],
+      ['two', { RCPT: '450 4.2.0 second' }],
+      ['three', {}],
+    ]);
+    const refused = [{ to: 'b@x.test', code: 450, reason: '450 4.2.0 second' }];
+    expect(await send()).toMatchObject({ accepted: [], refused, server: serverAt(2) });
+  });
+
+  it.each([
+    ['may have the message', { '.': 'close' }, /Connection closed unexpectedly$/],
+    ['refuses it for good', { MAIL: '550 5.7.1 no' }, /^550 5\.7\.1 no$/],
+  ])('is not asked if the first %s', async (_, answers, reason) => {
+    const { send } = await sendTo([
+      ['one', answers],
+      ['two', {}],
+    ]);
+    await expect(send()).rejects.toThrow(reason);
+  });
+
+  it('that cannot be reached does not hide what the first said', async () => {
+    const { send } = await sendTo([
+      ['one', { MAIL: '451 4.3.0 later' }],
+      ['two', { '': 'close' }],
+    ]);
+    await expect(send()).rejects.toMatchObject({ code: 451, message: '451 4.3.0 later' });
+  });
+});
+
+describe('the time limit', () => {
+  const replies = { ...GREETING, DATA: '354 go' };
+
+  it.each<[keyof PhaseLimits, Readonly<Record<string, string>>]>([
+    ['greetingMs', { '': '' }],
+    ['mailMs', { ...replies, MAIL: '' }],
+    ['rcptMs', { ...replies, RCPT: '' }],
+    ['rcptMs', { ...replies, EHLO: '250-hop\r\n250 PIPELINING', RCPT: '', DATA: '' }],
+    ['dataMs', { ...replies, DATA: '' }],
+    ['blockMs', { ...replies, DATA: READS_NOTHING }],
+    ['endMs', { ...replies, '.': '' }],
+  ])('%s is one of its own', async (phase, answers) => {
+    const port = await serve(answers);
+    async function* body(): AsyncGenerator<Buffer> {
+      const count = phase === 'blockMs' ? 400 : 1;
+      for (let at = 0; at < count; at += 1) yield Buffer.from(`${'x'.repeat(65_534)}\r\n`);
+    }
+    const hop = nextHop({ port, timeoutMs: 0, limits: { [phase]: 100 } });
+    const sending = hop.send({ ...message('b@x.test'), body });
+    await expect(sending).rejects.toThrow(/: (?:Greeting never received|Timeout)$/);
+  });
+
+  it('of the reply to the text is not that of other phases, so that nothing is sent twice', async () => {
+    const port = await serve({ ...replies, '.': `${LATE}250 ok` });
+    expect(await nextHop({ port, timeoutMs: 100 }).send(message('b@x.test'))).toMatchObject({
+      accepted: ['b@x.test'],
+    });
+  });
+
+  it('of the greeting is not that of connecting', async () => {
+    const port = await serve({ ...replies, '': `${LATE}220 hop` });
+    const hop = nextHop({ port, timeoutMs: 0, limits: { connectMs: 100 } });
+    expect(await hop.send(message('b@x.test'))).toMatchObject({ accepted: ['b@x.test'] });
+  });
+});
+
+describe('TLS', () => {
+  const files = certificate(directory, 'hop');
+  const server = { cert: readFileSync(files.cert), key: readFileSync(files.key) };
+  const replyOf = async (hop: Hop): Promise<string> =>
+    (await nextHop({ ...hop, timeoutMs: 5_000 }).send(message('b@x.test'))).reply;
+
+  it.each<[string, TlsRule, object, Hop, RegExp]>([
+    ['takes any certificate if it is opportunistic', 'opportunistic', {}, {}, /encrypted/],
+    ['checks it against the CA if it is required', 'required', {}, withCa(), /encrypted/],
+    ['begins with the connection if it is implicit', 'implicit', IMPLICIT, withCa(), /encrypted/],
+    ['is not used if the rule says so', 'none', {}, {}, /readable/],
+    ['is enough for a login', 'opportunistic', LOGIN, { login: ANN }, /encrypted/],
+  ])('%s', async (_, tls, options, hop, expected) => {
+    const port = await serveTls({ ...server, ...options });
+    expect(await replyOf({ ...hop, port, tls })).toMatch(expected);
+  });
+
+  it('is not given up if the server offers it and it fails', async () => {
+    const reason = /\(TLS failed; a rule in next_hop\.tls_rules can allow plaintext\)$/;
+    const offer = { ...GREETING, EHLO: '250-hop\r\n250 STARTTLS', DATA: '354 go' };
+    const ports = [
+      await serveTls({ ...server, ...UNUSABLE }),
+      await serve({ ...offer, STARTTLS: '454 4.7.0 not now' }),
+      await serve({ ...offer, STARTTLS: '220 but no handshake follows' }),
+    ];
+    for (const port of ports) {
+      const found = await failure({ port, tls: 'opportunistic', limits: { greetingMs: 300 } });
+      expect(found).toEqual({ code: 0, text: expect.stringMatching(reason) });
+      expect(await replyOf({ port, tls: 'none' })).toMatch(/readable|ok/);
+    }
+  });
+
+  it('1.0 is accepted only where plain text would be', async () => {
+    const old = {
+      minVersion: 'TLSv1',
+      maxVersion: 'TLSv1',
+      ciphers: 'DEFAULT:@SECLEVEL=0',
+    } as const;
+    const port = await serveTls({ ...server, ...old, ...LOGIN });
+    expect(await replyOf({ port, tls: 'opportunistic' })).toMatch(/encrypted/);
+    await expect(replyOf({ ...withCa(), port, tls: 'required' })).rejects.toThrow(/protocol/);
+    await expect(replyOf({ port, tls: 'opportunistic', login: ANN })).rejects.toThrow(/protocol/);
+  });
+
+  function withCa(): Hop {
+    return { ca: readFileSync(files.cert, 'utf8') };
+  }
+});
+
+describe('a password', () => {
+  const replies = { ...GREETING, EHLO: '250-hop\r\n250 AUTH PLAIN', DATA: '354 go' };
+
+  it.each<[SmarthostLogin['tls'], boolean]>([
+    ['required', false],
+    ['opportunistic', false],
+    ['none', true],
+  ])('that needs TLS (%s) is not sent without', async (tls, isSent) => {
+    const commands: string[] = [];
+    const port = await serve({ ...replies, AUTH: '235 ok' }, commands);
+    const hop = nextHop({ port, tls: 'none', login: { ...ANN, tls } });
+    const result = await hop.send(message('b@x.test')).catch((error: Error) => error.message);
+    expect(commands.some((line) => line.startsWith('AUTH'))).toBe(isSent);
+    if (!isSent) expect(result).toMatch(/: no TLS; refusing to send the password in plaintext$/);
+  });
+
+  it('is not in the reason if the server repeats what it got', async () => {
+    const word = Buffer.from('\0ann\0s3cret').toString('base64');
+    const port = await serve({ ...replies, AUTH: `535 5.7.8 no AUTH PLAIN ${word} (s3cret)` });
+    const { code, text } = await failure({ port, login: { ...ANN, tls: 'none' } });
+    expect(code).toBe(0);
+    expect(text).toMatch(/: 535 5\.7\.8 no AUTH PLAIN \(redacted\) \(\(redacted\)\)$/);
+  });
+});
+
+describe('a message', () => {
+  it('that is nested too deeply for conversion fails permanently, without a final dot', async () => {
+    const commands: string[] = [];
+    const port = await serve({ ...GREETING, DATA: '354 go' }, commands);
+    async function* body(): AsyncGenerator<Buffer> {
+      yield Buffer.from(
+        `${'Content-Type: multipart/mixed; boundary=b\r\n\r\n--b\r\n'.repeat(101)}é`,
+      );
+    }
+    const { refused } = await nextHop({ port }).send({ ...message('b@x.test'), body });
+    expect(refused).toMatchObject([{ code: 554, reason: expect.stringMatching(/^5\.6\.5 /) }]);
+    expect(commands).not.toContain('.');
+  });
+
+  it('has the DSN parameters of each recipient if the server offers DSN', async () => {
+    const commands: string[] = [];
+    const port = await serve({ ...GREETING, EHLO: '250-hop\r\n250 DSN', DATA: '354 go' }, commands);
+    const dsn: DsnRequest = {
+      full: true,
+      envid: 'a+b',
+      recipients: {
+        'a@x.test': { notify: ['SUCCESS', 'DELAY'], orcpt: 'rfc822;ö=a@y.test' },
+        'c@x.test': { notify: ['NEVER'] },
+      },
+    };
+    const sent = { ...message('a@x.test', 'b@x.test', 'c@x.test'), dsn };
+    expect(await nextHop({ port }).send(sent)).toMatchObject({ notifies: true });
+    expect(commands.filter((line) => /^(?:MAIL|RCPT)/.test(line))).toEqual([
+      'MAIL FROM:<a@x.test> RET=FULL ENVID=a+2Bb',
+      'RCPT TO:<a@x.test> NOTIFY=SUCCESS,DELAY ORCPT=rfc822;+C3+B6+3Da@y.test',
+      'RCPT TO:<b@x.test>',
+      'RCPT TO:<c@x.test> NOTIFY=NEVER',
+    ]);
+  });
+
+  it('goes without SMTPUTF8 only to addresses that can do without', async () => {
+    const commands: string[] = [];
+    const port = await serve({ ...GREETING, DATA: '354 go' }, commands);
+    const result = await nextHop({ port }).send(message('a@exämple.test', 'ü@x.test'));
+    expect(result).toMatchObject({
+      accepted: ['a@exämple.test'],
+      refused: [{ to: 'ü@x.test', code: 553, reason: expect.stringMatching(/^5\.6\.7 /) }],
+      notifies: false,
+    });
+    expect(commands).toContain('RCPT TO:<a@xn--exmple-cua.test>');
+  });
+
+  it.each<[DsnRequest, string]>([
+    [{ full: true }, ' RET=FULL'],
+    [{ full: false }, ' RET=HDRS'],
+    [{}, ''],
+  ])('with the request %j has%s', async (dsn, expected) => {
+    const commands: string[] = [];
+    const port = await serve({ ...GREETING, EHLO: '250-hop\r\n250 DSN', DATA: '354 go' }, commands);
+    await nextHop({ port }).send({ ...message('b@x.test'), dsn });
+    expect(commands).toContain(`MAIL FROM:<a@x.test>${expected}`);
+  });
+
+  it('with a header in UTF-8 only goes to servers that take it', async () => {
+    const commands: string[] = [];
+    const offer = { ...GREETING, EHLO: '250-hop\r\n250 SMTPUTF8', DATA: '354 go' };
+    const sent = { ...message('b@x.test'), hasUtf8Header: true };
+    const hop = nextHop({ port: await serve(offer, commands) });
+    await hop.send(sent);
+    await hop.send({ ...sent, from: 'ü@x.test' });
+    await hop.send(message('b@x.test'));
+    expect(commands.filter((line) => line.startsWith('MAIL'))).toEqual([
+      'MAIL FROM:<a@x.test> SMTPUTF8',
+      'MAIL FROM:<ü@x.test> SMTPUTF8',
+      'MAIL FROM:<a@x.test>',
+    ]);
+    const old = nextHop({ port: await serve({ ...GREETING, DATA: '354 go' }) });
+    expect(await old.send(sent)).toMatchObject({
+      accepted: [],
+      refused: [{ code: 550, reason: expect.stringMatching(/^5\.6\.9 .*\(SMTPUTF8\)$/) }],
+    });
+  });
+
+  it.each([
+    ['250-hop\r\n250 8BITMIME', '8bit', 'é'],
+    ['250 hop', 'quoted-printable', '=C3=A9'],
+  ])('with 8-bit text has after %j the encoding %s', async (offer, encoding, text) => {
+    const commands: string[] = [];
+    const port = await serve({ ...GREETING, EHLO: offer, DATA: '354 go' }, commands);
+    async function* body(): AsyncGenerator<Buffer> {
+      yield Buffer.from('Content-Transfer-Encoding: 8bit\r\n\r\né\r\n');
+    }
+    await nextHop({ port }).send({ ...message('b@x.test'), eightBit: true, body });
+    expect(commands).toContain(`Content-Transfer-Encoding: ${encoding}`);
+    expect(commands).toContain(text);
+  });
+});

@@ -1,0 +1,278 @@
+// Taking over the mail of version 0.1.0, with a real store that can go away at any moment.
+
+import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
+import { StoreUnavailableError } from '../../../../../src/client/connection/store.js';
+import { JobQueue } from '../../../../../src/client/jobs/queue.js';
+import type { JobStore } from '../../../../../src/client/jobs/store.js';
+import { Bodies } from '../../../../../src/mail/queue/bodies.js';
+import { LegacyMigration } from '../../../../../src/mail/queue/legacy/migration.js';
+import type { MailEntry } from '../../../../../src/mail/queue/mail-entry.js';
+import { MAIL_STATES, QueueControl } from '../../../../../src/mail/queue/queue-control.js';
+import { systemClock } from '../../../../../src/platform/clock.js';
+import { type LogLine, recordingLogger } from '../../../../e2e/smtp/node.js';
+import { FORMER_IDS, writeFormerMail } from '../../../../harness/released-mail.js';
+import { eventually } from '../../../../harness/waiting.js';
+import { SERVERS, type TestServer, type TestStore } from '../../../client/jobs/test-store.js';
+
+const NAMESPACE = 'helios:mail:';
+const Q = `${NAMESPACE}{q}:`;
+const MINUTE = 60_000;
+
+/** Gone after `changes` changes, as if the process had been killed then. */
+function dyingStore(store: TestStore, changes: number): JobStore & { readonly isGone: boolean } {
+  let left = changes;
+  const reads = /^(?:time|exists|mget|hmget|hget|zmscore|zscan|hscan)$/;
+  const check = (name: string): void => {
+    if (left > 0 && !reads.test(name)) left -= 1;
+    else if (left <= 0) throw new StoreUnavailableError('E_STORE_DOWN', 'the process was killed');
+  };
+  return {
+    async script(script, ...args) {
+      check(script.name);
+      return store.script(script, ...args);
+    },
+    async command(name, ...args) {
+      check(name);
+      return store.command(name, ...args);
+    },
+    async bytes(key) {
+      check('mget');
+      return store.bytes(key);
+    },
+    openWaiter: () => store.openWaiter(),
+    get isGone() {
+      return left <= 0;
+    },
+  };
+}
+
+describe.each(SERVERS)('mail of version 0.1.0 in %s', (_, start) => {
+  let server: TestServer;
+  let store: TestStore;
+  let control: QueueControl;
+
+  beforeAll(async () => {
+    server = await start();
+    store = server.store;
+    control = new QueueControl(store, NAMESPACE, systemClock);
+  });
+  afterAll(() => server.close());
+  beforeEach(() => store.redis.flushall());
+
+  /** Looks once, and resolves with the log. */
+  const takeOver = async (from: JobStore = store, nextHopHost = 'relay'): Promise<LogLine[]> => {
+    const lines: LogLine[] = [];
+    const takeover = new LegacyMigration({
+      store: from,
+      namespace: NAMESPACE,
+      nextHopHost: nextHopHost || null,
+      destinationOf: (recipient) => recipient.split('@')[1] ?? '',
+      clock: systemClock,
+      log: recordingLogger(lines),
+    });
+    await takeover.look();
+    await takeover.stop();
+    return lines;
+  };
+  const listed = async (): Promise<MailEntry[]> => {
+    const { messages } = await control.list({ states: MAIL_STATES }, 100);
+    return [...messages].sort((a, b) => (a.id < b.id ? -1 : 1));
+  };
+  const bodyOf = async (id: string): Promise<string> => {
+    let text = '';
+    for await (const part of (await control.body(id)) ?? []) text += part.toString();
+    return text;
+  };
+  const former = async (): Promise<string[]> => {
+    const keys = await store.redis.keys(`${Q}*`);
+    return keys.filter((key) => /:(pending|failed|owners|attempts|lock|msg:.*|body:.*)$/.test(key));
+  };
+  /** What must be the same before and after. A large message becomes one for each destination. */
+  const snapshot = async (): Promise<unknown[]> => {
+    const entries = await listed();
+    return Promise.all(
+      entries.map(async ({ at, ...entry }) => ({
+        ...entry,
+        at: entry.state === 'deferred' || entry.state === 'failed' ? at : null,
+        body: await bodyOf(entry.id),
+      })),
+    );
+  };
+  const whole = async (): Promise<unknown[]> => {
+    const found = (await snapshot()) as { id: string; to: string[] }[];
+    const other = found.find(({ id }) => id === `${FORMER_IDS.large}.2`);
+    return found
+      .filter((entry) => entry !== other)
+      .map((entry) =>
+        entry.id === FORMER_IDS.large
+          ? { ...entry, to: [...entry.to, ...(other?.to ?? [])] }
+          : entry,
+      );
+  };
+
+  it('is listed as it is before and after', async () => {
+    await writeFormerMail(store.redis, Date.now());
+    const before = await whole();
+    expect(before).toMatchObject([
+      { id: FORMER_IDS.part, state: 'deferred', attempts: 1, to: ['later1@example.net'] },
+      { id: FORMER_IDS.deferred, state: 'deferred', attempts: 1 },
+      { id: FORMER_IDS.failed, state: 'failed', to: ['never2@example.net'] },
+      { id: FORMER_IDS.active, state: 'active' },
+      { id: FORMER_IDS.waits, state: 'incoming', attempts: 0 },
+      { id: FORMER_IDS.large, state: 'incoming', to: ['large@example.net', 'large@example.com'] },
+    ]);
+    expect(await takeOver()).toEqual([
+      expect.objectContaining({
+        event: expect.stringMatching(/^Migrated /),
+        waiting: 4,
+        failed: 1,
+      }),
+    ]);
+    expect(await whole()).toEqual(before);
+    const detailsOf = await control.show(FORMER_IDS.part);
+    expect(detailsOf?.failures).toMatchObject([{ to: 'never1@example.net', code: 550 }]);
+    // The message that a node of 0.1.0 delivers now stays with it until its lease ends.
+    expect((await former()).filter((key) => !key.includes(FORMER_IDS.active))).toEqual(
+      expect.arrayContaining([`${Q}owners`, `${Q}attempts`]),
+    );
+    await store.redis.zadd(`${Q}leased`, 1, FORMER_IDS.active);
+    expect(await takeOver()).toMatchObject([{ waiting: 1, failed: 0 }]);
+    expect(await former()).toEqual([]);
+    expect(await takeOver()).toEqual([]);
+  });
+
+  it('is neither lost nor doubled if nodes are killed at any moment', async () => {
+    const readAt = Date.now() - MINUTE;
+    await writeFormerMail(store.redis, readAt);
+    const before = await whole();
+    let changes = 0;
+    for (let isGone = true; isGone; changes += 1) {
+      await store.redis.flushall();
+      await writeFormerMail(store.redis, readAt);
+      const dying = dyingStore(store, changes);
+      await takeOver(dying);
+      isGone = dying.isGone;
+      await store.redis.del(`${Q}lock`);
+      await takeOver();
+      expect(await former()).toEqual([]);
+      expect(await whole()).toEqual(before);
+    }
+    expect(changes).toBeGreaterThan(8);
+  });
+
+  it('does not rely on a copied body that is about to be deleted', async () => {
+    await writeFormerMail(store.redis, Date.now() - MINUTE);
+    const id = FORMER_IDS.large;
+    const body = await bodyOf(id);
+    const bodies = new Bodies(store, 'q', { prefix: NAMESPACE });
+    const copied = Buffer.from('by a node that was killed');
+    for (const part of [0, 1, 2]) await bodies.put(id, part, copied, MINUTE);
+    await bodies.keep({ id, parts: 3, jobs: 2 }, 200);
+    expect(await takeOver()).toMatchObject([{ waiting: 5 - 1 }]);
+    await eventually('the body is deleted', async () => {
+      await bodies.check();
+      return (await store.redis.keys(`${NAMESPACE}{bodies}:job:*`)).length === 0;
+    });
+    expect(await takeOver()).toMatchObject([{ waiting: 1 }]);
+    expect(await bodyOf(id)).toBe(body);
+  });
+
+  it('is taken over once by nodes that start together', async () => {
+    await writeFormerMail(store.redis, Date.now() - MINUTE);
+    const before = await whole();
+    const logs = await Promise.all([takeOver(), takeOver(), takeOver()]);
+    expect(logs.flat()).toMatchObject([{ waiting: 5, failed: 1 }]);
+    expect(await whole()).toEqual(before);
+  });
+
+  it('goes to nobody again whom a node of 0.1.0 has delivered it to meanwhile', async () => {
+    await writeFormerMail(store.redis, Date.now() - MINUTE);
+    const { large } = FORMER_IDS;
+    const facts = await store.redis.hget(`${Q}msg:${large}`, 'facts');
+    const late: JobStore = {
+      async script(script, ...args) {
+        if (script.name === 'mail_take_over') {
+          const left = facts!.replace('"large@example.net",', '');
+          await store.redis.hset(`${Q}msg:${large}`, 'facts', left);
+          await store.redis.hset(`${Q}attempts`, large, 1);
+          await store.redis.zadd(`${Q}pending`, Date.now(), large);
+        }
+        return store.script(script, ...args);
+      },
+      command: store.command.bind(store),
+      bytes: store.bytes.bind(store),
+      openWaiter: () => store.openWaiter(),
+    };
+    expect(await takeOver(late)).toMatchObject([{ waiting: 4 }]);
+    expect(await takeOver()).toMatchObject([{ waiting: 1 }]);
+    expect(await control.show(large)).toMatchObject({ to: ['large@example.com'], attempts: 1 });
+  });
+
+  it('is not stored again by a node of 0.1.0 that repeats a commit', async () => {
+    await writeFormerMail(store.redis, Date.now() - MINUTE);
+    await takeOver();
+    expect(await store.redis.zscore(`${Q}done`, FORMER_IDS.waits)).not.toBeNull();
+  });
+
+  it('is found again if nodes of later versions have called it damaged', async () => {
+    await writeFormerMail(store.redis, Date.now() - MINUTE);
+    const { active } = FORMER_IDS;
+    await store.redis.zrem(`${Q}leased`, active);
+    await store.redis.zadd(`${Q}dead`, Date.now(), active);
+    const damaged = 'd0  900000000000000 0 1 0 0 damaged: no state';
+    await store.redis.hset(`${Q}state`, active, damaged);
+    await takeOver();
+    expect(await control.show(active)).toMatchObject({
+      state: 'incoming',
+      to: ['hang@example.net'],
+    });
+    expect(await store.redis.zscore(`${Q}dead`, active)).toBeNull();
+  });
+
+  it('can be changed before it is taken over', async () => {
+    await writeFormerMail(store.redis, Date.now());
+    const { waits, large, part, deferred, active } = FORMER_IDS;
+    expect(await control.change('hold', [waits, deferred, active])).toEqual([true, true, false]);
+    expect(await control.change('retry', [part, large])).toEqual([true, false]);
+    expect(await control.change('delete', [large, 'other'])).toEqual([true, false]);
+    const states = async (): Promise<unknown> =>
+      Object.fromEntries((await listed()).map(({ id, state }) => [id, state]));
+    const expected = {
+      [waits]: 'hold',
+      [deferred]: 'hold',
+      [part]: 'incoming',
+      [active]: 'active',
+    };
+    expect(await states()).toEqual({ ...expected, [FORMER_IDS.failed]: 'failed' });
+    await takeOver();
+    expect(await states()).toEqual({ ...expected, [FORMER_IDS.failed]: 'failed' });
+    expect(await store.redis.keys(`*${large}*`)).toEqual([]);
+    expect(await control.change('release', [waits])).toEqual([true]);
+  });
+
+  it('does not hold up a lease that a node of 0.1.0 has taken for a message', async () => {
+    const jobs = new JobQueue(store, 'q', { prefix: NAMESPACE });
+    await jobs.enqueue({ payload: 'x', id: 'extended' });
+    await jobs.enqueue({ payload: 'x', id: 'usual' });
+    const [first] = [...(await jobs.lease()), ...(await jobs.lease())];
+    await jobs.extend(first!, 60_000);
+    // It puts what has ended in `leased` into `pending`, and then into `failed`.
+    const ends = (await store.redis.call('zrange', `${Q}leased`, '0', '-1')) as string[];
+    await store.redis.del(`${Q}leased`);
+    await store.redis.zadd(`${Q}pending`, 1, ends[0]!);
+    for (const id of ends.slice(1)) await store.redis.zadd(`${Q}failed`, 1, id);
+    await store.redis.hset(`${Q}msg:${ends[1]}`, 'failed_at', '1');
+    expect(await listed()).toHaveLength(2);
+    expect(await takeOver()).toEqual([]);
+    expect(await former()).toEqual([]);
+    const again = await jobs.lease({ max: 2, waitMs: 1_000 });
+    expect(again.map(({ id }) => id).sort()).toEqual(['extended', 'usual']);
+    jobs.close();
+  });
+
+  it('says that an empty next_hop.host had another meaning', async () => {
+    await writeFormerMail(store.redis, Date.now());
+    const [, line] = await takeOver(store, '');
+    expect(line?.event).toMatch(/set next_hop.host: 127\.0\.0\.1 to keep it$/);
+  });
+});

@@ -1,0 +1,123 @@
+// Users of an SMTP node and the hashes of their passwords.
+
+import { describe, expect, it } from 'vitest';
+import { UserList } from '../../../../src/mail/access/auth.js';
+import {
+  hashPassword,
+  matches,
+  type PasswordHash,
+  parseHash,
+} from '../../../../src/mail/access/password-hash.js';
+import { userList } from '../../../../src/mail/access/user-setting.js';
+import { userWith } from '../../../harness/smtp-user.js';
+
+function parsed(text: string): PasswordHash {
+  const hash = parseHash(text);
+  if (hash === null) throw new Error(text);
+  return hash;
+}
+
+describe('a password hash', () => {
+  it('fits its password only, and is another each time', async () => {
+    const text = await hashPassword('päss wörd');
+    expect(text).not.toBe(await hashPassword('päss wörd'));
+    expect(await matches('päss wörd', parsed(text))).toBe(true);
+    expect(await matches('pass word', parsed(text))).toBe(false);
+  });
+
+  it('can be one that passlib made', async () => {
+    // RFC 7914 section 12: scrypt("password", "NaCl", N 1024, r 8, p 16), cut to 32 bytes.
+    const hash = Buffer.from(
+      'fdbabe1c9d3472007856e7190d01e9fe7c6ad7cbc8237830e77376634b373162',
+      'hex',
+    );
+    const text = `$scrypt$ln=10,r=8,p=16$TmFDbA$${hash.toString('base64').replace('=', '')}`;
+    expect(await matches('password', parsed(text))).toBe(true);
+  });
+
+  // Made with libxcrypt, the Argon2 reference program and Python's hashlib.
+  it.each([
+    ['$2y$04$abcdefghijklmnopqrstuug0dDbOpa5ZqsJa.0FXc9Cfct0Dpi9wq'],
+    ['{BLF-CRYPT}$2b$04$abcdefghijklmnopqrstuuBzzIgyKkz7xMWYSzkIjUSnxEQFQ0WNe', 'a'.repeat(80)],
+    [
+      '{SHA512-CRYPT}$6$saltsalt$UNKVWpOZ8w3tzg0ZdBW7BH2uxxiRNkxJlImsKl/zDWhsXbhj3Qk0I9AKSN8PDH1NM1KpeJfhoGSI7.cxnxNAx/',
+    ],
+    [
+      '$6$rounds=1000$saltsalt$PkMDMFTUfznq3fDsxV4uGPLMTDGUMOHuF4n91mRGHHzw/wPu8Klfe30HgnvHQDwRbNMUvDfbg6GZhpRgKFc6K1',
+      'ä'.repeat(32),
+    ],
+    ['{crypt}$5$rounds=1000$saltsalt$7HVgmMSPEZsG7YgFzru1pv9/EePh5Xb9tigemOxlAU0'],
+    ['{MD5-CRYPT}$1$saltsalt$Wk1dz1qyyYpy942o6z/AS/'],
+    [
+      '{ARGON2ID}$argon2id$v=19$m=64,t=3,p=1$c2FsdHNhbHQ$sTsXLUtP9rpW+u1M9FFJVXNGz8hS+Ewmj9KKTSb94Kk',
+    ],
+    ['{SSHA256}JpNB6atK4/BM8M2eR2SfuKw36hW5oBOplf/wQ8Kp5D9zYWx0'],
+    ['{SHA1.HEX}fe2e027d6b94c8e98b682f4ef1ef64fd305f6caf'],
+  ])('can be %s', async (text, password = 'päss wörd') => {
+    const attempts = [password, 'wrong', '', 'x'.repeat(10_000)];
+    const results = await Promise.all(attempts.map((one) => matches(one, parsed(text))));
+    expect(results).toEqual([true, false, false, false]);
+  });
+
+  it.each([
+    'secret',
+    '{PLAIN}secret',
+    '{SSHA256}c2hvcnQ=',
+    `$2b$31$${'a'.repeat(53)}`,
+    '',
+    '$2b$12$abcdefghijklmnopqrstuv',
+    '$scrypt$ln=0,r=8,p=1$AAAAAAAAAAA$AAAAAAAAAAAAAAAAAAAAAA',
+    // Over 256 MB.
+    '$scrypt$ln=20,r=8,p=1$AAAAAAAAAAA$AAAAAAAAAAAAAAAAAAAAAA',
+    '$scrypt$ln=99,r=99,p=99$AAAAAAAAAAA$AAAAAAAAAAAAAAAAAAAAAA',
+  ])('is not %j', (text) => {
+    expect(parseHash(text)).toBeNull();
+  });
+});
+
+describe('UserList', () => {
+  const [name = '', ...hash] = userWith('alice', 'pw').split(':');
+  const alice = { name, password: parsed(hash.join(':')) };
+
+  it('accepts only a correct name and password', async () => {
+    const users = new UserList([alice]);
+    // The second time it is remembered.
+    for (let turn = 0; turn < 2; turn += 1) {
+      expect(await users.accepts('alice', 'pw')).toBe(true);
+      expect(await users.accepts('alice', '')).toBe(false);
+      expect(await users.accepts('nobody', 'pw')).toBe(false);
+    }
+  });
+
+  it('prefers the exact name, and folds case only if that is unambiguous', async () => {
+    const users = new UserList(['bob', 'Bob', 'José'].map((one) => ({ ...alice, name: one })));
+    const typed = ['bob', 'Bob', 'BOB', 'JOSE\u0301'];
+    expect(typed.map((one) => users.resolve(one))).toEqual(['bob', 'Bob', 'BOB', 'José']);
+    expect(await users.accepts('BOB', 'pw')).toBe(false);
+    expect(await users.accepts('bob', 'pw')).toBe(true);
+  });
+
+  it.each(['\n', '\r\n', '\r'])('is read from a file with the line ending %j', (ending) => {
+    const lines = [
+      '# staff',
+      `${userWith('a', 'x')}:5000:5000::/home/a`,
+      '',
+      `${userWith('b', 'x')} # new`,
+    ];
+    const read = (...more: string[]) => userList.parse([...lines, ...more].join(ending));
+    expect(read()).toMatchObject([{ name: 'a' }, { name: 'b' }]);
+    expect(read('c:secret')).toMatchObject({ what: 'line 5 is not a user with a hash' });
+    expect(read(`${userWith('c', 'x')}::::::nologin=y`)).toMatchObject({
+      what: 'line 5 has the unsupported field nologin',
+    });
+  });
+
+  it('answers all who ask at once, up to a limit', async () => {
+    const users = new UserList([alice]);
+    const answers = Array.from({ length: 200 }, (_, at) => users.accepts('alice', String(at)));
+    const counts = (await Promise.all(answers)).map(String);
+    expect(counts.filter((answer) => answer === 'false')).toHaveLength(102);
+    expect(counts.filter((answer) => answer === 'null')).toHaveLength(98);
+    expect(await users.accepts('alice', 'pw')).toBe(true);
+  });
+});

@@ -1,0 +1,61 @@
+// In whose name users may write.
+
+import { describe, expect, it } from 'vitest';
+import { SenderRules } from '../../../../src/mail/access/sender-rules.js';
+import { mailConfigOf } from '../../../harness/settings.js';
+
+const { authSenders: rules } = mailConfigOf(`
+smtp:
+  auth:
+    senders:
+      - { user: ann, sender: Ann@Example.org }
+      - { user: ann, sender: "@übung.test" }
+      - app:*
+      - bob:ann+sales@example.org
+`);
+const senders = new SenderRules(rules, [{ name: 'Ann+Desk@example.org' }]);
+
+describe('a user', () => {
+  it.each([
+    ['ann', 'ann@example.org', true],
+    ['ann', 'ANN@EXAMPLE.ORG', true],
+    ['ann', 'anything@xn--bung-zra.test', true],
+    ['ann', '', true],
+    ['ann', 'Ann+Shop+2@example.org', true],
+    ['ann', 'ann+sales@example.org', false],
+    ['ann', 'ann+sales+eu@example.org', false],
+    ['ann', 'ann+desk@example.org', false],
+    ['ann', 'boss+ann@example.org', false],
+    ['ann', 'ann+x@other.test@example.org', false],
+    ['bob', 'ann+sales+eu@example.org', true],
+    ['bob@example.org', 'bob+shop@example.org', true],
+    ['ann', 'boss@example.org', false],
+    ['ann', 'ann@sub.example.org', false],
+    ['ann', 'ann@example.org@evil.test', false],
+    ['bob', 'ann@example.org', false],
+    ['bob@example.org', 'bob@example.org', true],
+    ['bob@example.org', 'ann@example.org', false],
+    ['app', 'boss@example.org', true],
+    ['', 'boss@example.org', true],
+  ])('%j may send as %j: %s', (user, sender, isAllowed) => {
+    const refusal = senders.refuseSender(user, sender);
+    expect(refusal?.message ?? null).toBe(
+      isAllowed ? null : `5.7.1 Sender address rejected: not owned by user ${user}`,
+    );
+  });
+
+  it.each([
+    [['Ann <ann@example.org>'], true],
+    [[], true],
+    [['"boss@example.org" <ann@example.org>'], true],
+    [['Boss <boss@example.org>'], false],
+    [['ann@example.org, boss@example.org'], false],
+    [['ann@example.org', 'boss@example.org'], false],
+    [['Team: ann@example.org, boss@example.org;'], false],
+    [['The Boss'], false],
+  ])('may name the authors %j: %s', (from, isAllowed) => {
+    expect(senders.refuseAuthors('ann', from) === null).toBe(isAllowed);
+    expect(new SenderRules([], []).refuseAuthors('ann', from)).toBeNull();
+    expect(senders.refuseAuthors('app', from)).toBeNull();
+  });
+});

@@ -1,0 +1,68 @@
+// Which route, fallback and limits a message gets, and which replies count as throttling.
+
+import { expect, it } from 'vitest';
+import { isThrottling } from '../../../../../src/mail/deliver/feedback.js';
+import { Routing } from '../../../../../src/mail/deliver/routing/routing.js';
+import { mailConfigOf } from '../../../../harness/settings.js';
+
+const routingOf = (nextHop: string, more = ''): Routing =>
+  new Routing(mailConfigOf(`next_hop: { ${nextHop} }\n${more}`));
+
+it.each([
+  ['x@far.test', 'ann@a.test', 'ann.isp:587', 'ann', 'spare:25'],
+  ['x@far.test', 'bob@a.test', 'a.isp:25', 'team', 'other:26'],
+  ['x@far.test', '', 'bounces.isp:25', undefined, 'spare:25'],
+  ['x@far.test', 'eve@direct.test', 'far.test', undefined, 'spare:25'],
+  ['x@routed.test', 'ann@a.test', 'inside:25', undefined, undefined],
+  ['x@sub.own.test', 'eve@direct.test', 'sub.own.test', undefined, undefined],
+  ['x@bank.test', 'eve@direct.test', 'bank.test', undefined, undefined],
+])('mail to %s from <%s> goes to %s as %s, else to %s', (recipient, sender, ...expected) => {
+  const routing = routingOf(
+    `fallback: spare, routes: ['routed.test:inside'], tls_rules: ['bank.test:required'],
+     sender_routes: ['ann@a.test:[ann.isp]:submission', '@a.test:a.isp fallback=other:26', '<>:bounces.isp'],
+     logins: ['@a.test team:p', 'ANN@a.test ann:p', '@direct.test eve:p']`,
+    'smtp: { relay_domains: [own.test] }',
+  );
+  const { name, login, fallback } = routing.destinationOf(recipient, sender);
+  expect([name, login?.user, fallback?.name]).toEqual(expected);
+  expect(fallback?.login ?? null).toBeNull();
+});
+
+it.each([
+  ['a.test', 'mx.hoster.test', ['mx.hoster.test', 8, 0, 0]],
+  ['a.test', 'aspmx.l.google.com', ['google.com', 8, 0, 50]],
+  ['b.test', 'gmail-smtp-in.l.google.com', ['google.com', 8, 0, 50]],
+  ['a.test', 'mta5.am0.yahoodns.net', ['mx:.yahoodns.net', 30, 0, 20]],
+  ['slow.test', 'mta5.am0.yahoodns.net', ['domain:slow.test', 30, 6, 20]],
+])('%s at %s has the limits %j', (domain, mx, expected) => {
+  const routing = routingOf(
+    'limits: [{ mx: .yahoodns.net, concurrency: 30 }, { domain: slow.test, rate: 6 }]',
+    'queue: { destination_concurrency: 8 }',
+  );
+  const limits = routing.limits.limitsOf(routing.destinationOf(`x@${domain}`), mx);
+  expect(Object.values(limits)).toEqual(expected);
+});
+
+it.each([
+  ['limits: [{ rate: 5 }]', /has neither domain nor mx/],
+  ['limits: [{ mx: a.test, concurency: 5 }]', /unknown key.*concurrency/],
+  ['limits: [{ mx: a.test, rate: 5/s }]', /rate is not a whole number/],
+  ['routes: [{ domain: a.test, host: mx, source_address: eth0 }]', /is not an IP address/],
+  ['host: "lmtp:unix:private/dovecot-lmtp"', /is not an absolute path/],
+  ['oauth: [{ host: h, token_url: "http://id.test/" }]', /token_url is not an https URL/],
+  ['oauth: [{ host: h, user: u, token_url: "https://id.test/" }]', /has no client_id/],
+])('%s is refused', (settings, problem) => {
+  expect(() => routingOf(settings)).toThrow(problem);
+});
+
+it.each([
+  ['421 4.7.0 Try again later', true],
+  ['451 4.7.500 Server busy', true],
+  ['450 4.7.1 too much mail from 192.0.2.1', true],
+  ['450 4.2.1 this mailbox is rate limited', false],
+  ['451 4.7.1 Greylisted, slow down', false],
+  ['452 4.5.3 Too many recipients', false],
+  ['550 5.7.1 rate limit exceeded', false],
+])('%s is throttling: %s', (reason, expected) => {
+  expect(isThrottling({ code: Number.parseInt(reason, 10), reason })).toBe(expected);
+});

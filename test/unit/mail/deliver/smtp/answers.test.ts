@@ -1,0 +1,36 @@
+// What several servers say about one message, together.
+
+import { expect, it } from 'vitest';
+import { SendError } from '../../../../../src/mail/deliver/send-error.js';
+import { Answers } from '../../../../../src/mail/deliver/smtp/answers.js';
+
+const refusal = (to: string, code: number) => ({ to, code, reason: `${code} no` });
+
+it('each recipient has the answer of the last server that was asked about it', () => {
+  const answers = new Answers(['a', 'b', 'c', 'd']);
+  const refused = [refusal('b', 550), refusal('c', 450), refusal('d', 450)];
+  answers.add({ accepted: ['a'], refused, reply: '250 one', notifies: true, server: 'one' });
+  expect(answers.open).toEqual(['c', 'd']);
+  const again = [refusal('d', 452)];
+  answers.add({ accepted: ['c'], refused: again, reply: '250 two', notifies: true, server: 'two' });
+  expect(answers.result()).toMatchObject({
+    accepted: ['a', 'c'],
+    refused: [refusal('b', 550), refusal('d', 452)],
+    reply: '250 two',
+  });
+});
+
+it('a server that fails only speaks for those who were left', () => {
+  const answers = new Answers(['a', 'b']);
+  const first = { accepted: ['a'], refused: [refusal('b', 450)], reply: '250 one' };
+  answers.add({ ...first, notifies: false, server: 'one' });
+  answers.fail(new SendError(0, 'no answer', 'two'), true);
+  expect(answers.open).toEqual([]);
+  expect(answers.result()).toEqual({
+    accepted: ['a'],
+    refused: [{ to: 'b', code: 0, reason: 'no answer', server: 'two' }],
+    reply: '250 one',
+    notifies: false,
+    server: 'one, two',
+  });
+});
