@@ -28,7 +28,8 @@ export const userList: Kind<readonly AuthUser[]> = kind(
 function parseUser(line: string): AuthUser | InvalidValue {
   const [name = '', hash = '', ...fields] = line.split(':');
   const password = parseHash(hash.trim());
-  if (name === '' || password === null) return new InvalidValue('is not a user with a hash');
+  if (name === '' || password === null)
+    return new InvalidValue('is not a user name with a supported hash');
   const [restriction] = RESTRICTION.exec(fields.join(' ')) ?? [];
   if (restriction !== undefined)
     return new InvalidValue(`has the unsupported field ${restriction}`);

@@ -39,11 +39,11 @@ export function findDomain<T>(table: ReadonlyMap<string, T>, domain: string): T 
 }
 
 /** URL delimiters, at which domainToASCII() would silently truncate or decode the name. */
-const NEVER = /[/\\?#@:%]/;
+const URL_DELIMITERS = /[/\\?#@:%]/;
 
 /** Normalizes a table key such as `example.org` or `.example.org`. Null if it is invalid. */
 export function parseDomainEntry(text: string): string | null {
-  if (NEVER.test(text)) return null;
+  if (URL_DELIMITERS.test(text)) return null;
   const below = text.startsWith('.') ? '.' : '';
   const domain = domainToASCII(text.slice(below.length));
   return /^[a-z0-9_-]+(?:\.[a-z0-9_-]+)*$/.test(domain) ? below + domain : null;

@@ -41,7 +41,7 @@ The mail server ${host} will not try again for them.`,
   delayed: {
     subject: 'Delayed mail, still being retried',
     text: (host: string) => `has not been delivered to the recipients below yet.
-The mail server ${host} goes on trying. You do not need to send it again.`,
+The mail server ${host} will keep trying. You do not need to send it again.`,
   },
   relayed: {
     subject: 'Mail relayed',
@@ -101,7 +101,7 @@ function explanation({ hostname, notices }: BounceInput): string {
     const about = notices.filter((one) => one.action === action);
     if (about.length === 0) return [];
     const recipients = about
-      .map((one) => `<${one.to}>\n${speakerOf(one)}    ${one.reason}\n\n`)
+      .map((one) => `<${one.to}>\n${replyAttribution(one)}    ${one.reason}\n\n`)
       .join('');
     return [`Your message ${TEXTS[action].text(hostname)}\n\n${recipients}`];
   });
@@ -136,7 +136,7 @@ function isReply({ reason }: Notice): boolean {
   return /^[245]\d{2}[ -]/.test(reason);
 }
 
-function speakerOf(notice: Notice): string {
+function replyAttribution(notice: Notice): string {
   return notice.server && isReply(notice) ? `    ${notice.server} replied:\n` : '';
 }
 

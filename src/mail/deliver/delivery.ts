@@ -11,9 +11,9 @@ import type { Logger } from '../../observe/logger.js';
 import type { Clock } from '../../platform/clock.js';
 import { domainOf } from '../address/domains.js';
 import type { DkimKeys } from '../message/dkim.js';
-import { type Occasion, wantsNotice } from '../message/dsn.js';
+import { type NotifyCondition, wantsNotice } from '../message/dsn.js';
 import { headerOf } from '../message/message-head.js';
-import { PartMissing } from '../queue/bodies.js';
+import { PartMissingError } from '../queue/bodies.js';
 import {
   type Failures,
   factsFor,
@@ -23,7 +23,7 @@ import {
   newQueueId,
   type QueuedMessage,
 } from '../queue/queue.js';
-import { deathsBefore, type RetrySettings } from '../queue/retry.js';
+import { crashesBefore, type RetrySettings } from '../queue/retry.js';
 import { type LoggedAttempt, logAttempt } from '../telemetry/mail-log.js';
 import { composeBounce, type Notice } from './bounce.js';
 import { Dispatcher } from './dispatcher.js';
@@ -61,7 +61,7 @@ interface Attempted {
 }
 
 /** A message fails after this many consecutive worker crashes during its delivery. */
-const DEATHS_MAX = 8;
+const CRASHES_MAX = 8;
 
 export class Delivery {
   readonly #options: DeliveryOptions;
@@ -112,7 +112,7 @@ export class Delivery {
       const result = await this.#send(job, message, head);
       if (result !== null && 'is' in result) return await this.#wait(job, message, head, result);
       if (result !== null) return await this.#finish(job, message, { result, head, startedAt });
-      return this.#unanswered.has(job.id) ? await this.#leave(job) : await this.#release(job);
+      return this.#unanswered.has(job.id) ? await this.#abandon(job) : await this.#release(job);
     } catch (error) {
       if (!(error instanceof StoreUnavailableError)) throw error;
       return this.#release(job);
@@ -151,7 +151,7 @@ export class Delivery {
   }
 
   /** Abandons a delivery that is in doubt. Another node retries it when the lease expires. */
-  async #leave(job: Job): Promise<DeliveryResult> {
+  async #abandon(job: Job): Promise<DeliveryResult> {
     await this.#holdLease(job);
     const retry = new Date(this.#options.clock.now() + this.leaseMsOf(job)).toISOString();
     const what = 'Stopped before the server replied; the message may be delivered twice';
@@ -170,7 +170,7 @@ export class Delivery {
     try {
       return await this.#options.queue.head(job);
     } catch (error) {
-      if (!(error instanceof PartMissing)) throw error;
+      if (!(error instanceof PartMissingError)) throw error;
     }
     return Buffer.alloc(0);
   }
@@ -183,13 +183,13 @@ export class Delivery {
   ): Promise<SentTo | Wait | null> {
     const { routing, clock, maxAgeMs } = this.#options;
     const { from, to, eightBit, smtpUtf8, dsn = {} } = facts.envelope;
-    if (deathsBefore(attempt, facts.progress) > DEATHS_MAX) {
+    if (crashesBefore(attempt, facts.progress) > CRASHES_MAX) {
       const reason = 'too many workers died while delivering it';
       return { ...allRefused(to, 554, reason), server: '' };
     }
     const hasUtf8Header = smtpUtf8 && headerOf(head).some((byte) => byte > 127);
     const { sizeBytes, isAscii = false } = facts;
-    const letter = { from, eightBit, isAscii, hasUtf8Header, sizeBytes, dsn };
+    const content = { from, eightBit, isAscii, hasUtf8Header, sizeBytes, dsn };
     const results: SentTo[] = [];
     const skipped: SentTo[] = [];
     const pauses: Wait[] = [];
@@ -201,7 +201,7 @@ export class Delivery {
         server: '',
       });
       if (results.length === 0) {
-        const result = await this.#sendTo(job, head, letter, { ...request, job });
+        const result = await this.#sendTo(job, head, content, { ...request, job });
         if (result !== null && 'is' in result && result.pauseMs > 0) {
           // A paused destination must not hold up the other recipients.
           pauses.push(result);
@@ -213,7 +213,7 @@ export class Delivery {
         continue;
       }
       // Earlier destinations may have the message, so the attempt has to be recorded.
-      const result = await this.#sendTo(job, head, letter, { ...request, job: null }).catch(
+      const result = await this.#sendTo(job, head, content, { ...request, job: null }).catch(
         (error: unknown) => deferred(reasonOf(error)),
       );
       results.push(
@@ -228,7 +228,7 @@ export class Delivery {
   async #sendTo(
     job: Job,
     head: Buffer,
-    letter: Omit<Outgoing, 'to' | 'body' | 'onEnd'>,
+    content: Omit<Outgoing, 'to' | 'body' | 'onEnd'>,
     request: DeliveryRequest,
   ): Promise<SentTo | Wait | null> {
     const { queue } = this.#options;
@@ -245,14 +245,14 @@ export class Delivery {
       this.#unanswered.set(job.id, job);
       if (this.#isStopping) void this.#holdLease(job);
     };
-    const sent = await this.#dispatcher.send(request, { ...letter, body, onEnd });
+    const sent = await this.#dispatcher.send(request, { ...content, body, onEnd });
     if (sent.is === 'wait') return sent;
     const { result, isInDoubt } = sent;
     if (!isInDoubt) this.#unanswered.delete(job.id);
     if (result.accepted.length > 0 || result.refused.some(({ code }) => code !== 0)) return result;
     if (storeError instanceof StoreUnavailableError) throw storeError;
     if (storeError === null) return this.#aborted ? null : result;
-    const code = storeError instanceof PartMissing ? 554 : 0;
+    const code = storeError instanceof PartMissingError ? 554 : 0;
     return { ...allRefused(request.recipients, code, reasonOf(storeError)), server: result.server };
   }
 
@@ -337,7 +337,7 @@ export class Delivery {
     if (from === '') return [];
     const { failed, deferred, isLate, delivered, reply, notifies } = outcome;
     const wanted = (
-      occasion: Occasion,
+      occasion: NotifyCondition,
       action: Notice['action'],
       about: readonly RecipientRefusal[],
     ): Notice[] =>

@@ -14,7 +14,7 @@ export interface Tried {
   readonly isInDoubt: boolean;
 }
 
-type Letter = Omit<Outgoing, 'to'>;
+type MessageContent = Omit<Outgoing, 'to'>;
 
 export class Dispatcher {
   readonly #scheduler: Scheduler;
@@ -25,13 +25,13 @@ export class Dispatcher {
     this.#nextHops = nextHops;
   }
 
-  async send(request: DeliveryRequest, letter: Letter): Promise<Tried | Wait> {
-    const first = await this.#try(request, letter);
+  async send(request: DeliveryRequest, content: MessageContent): Promise<Tried | Wait> {
+    const first = await this.#try(request, content);
     const { fallback } = request.to;
     if (fallback === undefined) return first;
     if (first.is === 'wait') {
       if (first.pauseMs === 0 || (await this.#nextHops.demandsTls(request.to))) return first;
-      const second = await this.#try({ ...request, to: fallback }, letter);
+      const second = await this.#try({ ...request, to: fallback }, content);
       return second.is === 'wait' && second.pauseMs > first.pauseMs ? first : second;
     }
     const { refused } = first.result;
@@ -40,14 +40,14 @@ export class Dispatcher {
     if (await this.#nextHops.demandsTls(request.to)) return first;
     // The first result has to be recorded even if the store is unavailable for a second permit.
     const next = { ...request, to: fallback, recipients, job: null };
-    const second = await this.#try(next, letter).catch(() => null);
+    const second = await this.#try(next, content).catch(() => null);
     if (second?.is !== 'tried') return first;
     const settled = { ...first.result, refused: refused.filter(({ code }) => code >= 500) };
     if (settled.accepted.length + settled.refused.length === 0) return second;
     return { ...second, result: joined([settled, second.result]) };
   }
 
-  async #try(request: DeliveryRequest, letter: Letter): Promise<Tried | Wait> {
+  async #try(request: DeliveryRequest, content: MessageContent): Promise<Tried | Wait> {
     const { to, recipients } = request;
     let permit: Permit | null = null;
     let result: SentTo;
@@ -55,7 +55,7 @@ export class Dispatcher {
       const admitted = await this.#scheduler.admit(request);
       if (admitted.is === 'wait') return admitted;
       permit = admitted;
-      result = await this.#nextHops.send(to, { ...letter, to: recipients }, permit.slot.channel);
+      result = await this.#nextHops.send(to, { ...content, to: recipients }, permit.slot.channel);
     } catch (error) {
       if (!(error instanceof SendError)) {
         if (permit !== null) await this.#scheduler.finish(permit);

@@ -28,7 +28,7 @@ export interface DeliveryWorkerOptions extends DeliveryOptions, LimitSettings {
 }
 
 const PURGE_EVERY_MS = 60_000;
-const CUT_OFF = 'Delivery interrupted; the message is retried when its lease expires';
+const INTERRUPTED = 'Delivery interrupted; the message is retried when its lease expires';
 /** Time that aborted deliveries get to record their outcome. */
 const ABORT_MS = 2_000;
 /** How long the scheduler's steps are resent while the store is unavailable. */
@@ -47,7 +47,8 @@ export class DeliveryWorker {
     const { store, namespace, clock, log, leaseMs, retryScheduleMs } = options;
     this.#slots = new SlotStore(store, namespace, clock, {
       timeoutMs: STEP_MS,
-      onDamage: (key, reason) => log.error('Foreign data set aside in the store', { key, reason }),
+      onDamage: (key, reason) =>
+        log.error('Moved unexpected data out of a queue key', { key, reason }),
     });
     this.#scheduler = new Scheduler({
       store: this.#slots,
@@ -75,7 +76,7 @@ export class DeliveryWorker {
     const onError = (error: unknown, job: Job | null): void => {
       const reason = reasonOf(error);
       if (job === null) log.debug('Checking the queue failed', { reason });
-      else log.warn(CUT_OFF, { id: job.id, reason });
+      else log.warn(INTERRUPTED, { id: job.id, reason });
     };
     // A restart or reload may have fixed the cause of a pause, such as a password.
     this.#slots.resume().catch((error: unknown) => onError(error, null));
@@ -136,7 +137,7 @@ export class DeliveryWorker {
     try {
       result = await this.#delivery.run(job);
     } catch (error) {
-      log.warn(CUT_OFF, { id: job.id, reason: reasonOf(error) });
+      log.warn(INTERRUPTED, { id: job.id, reason: reasonOf(error) });
     } finally {
       signal.removeEventListener('abort', abort);
       if (result !== 'waiting') onResult(result, clock.monotonic() - started, job.tries + 1);

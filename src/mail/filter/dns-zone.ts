@@ -28,8 +28,8 @@ export const dnsZone: Kind<DnsZone> = kind(
       /^([^=*\s]+)(?:=([^*\s]+))?(?:\*([+-]?\d{1,4}))?$/.exec(text) ?? [];
     const zone = parseDomainEntry(name.replace(/\.$/, ''));
     const parts = codes === undefined ? [] : ANSWERS.exec(codes)?.slice(1).map(rangesOf);
-    const isFit = zone !== null && !zone.startsWith('.') && parts !== undefined;
-    if (!isFit || parts.some((ranges) => ranges.length === 0)) {
+    const isValid = zone !== null && !zone.startsWith('.') && parts !== undefined;
+    if (!isValid || parts.some((ranges) => ranges.length === 0)) {
       return new InvalidValue(`${shown(text)} is not valid`);
     }
     return { zone, weight: Number(weight), answers: parts };

@@ -21,10 +21,10 @@ interface Settings {
 const TIMEOUT_MS = 2_000;
 const TRIES = 2;
 /** Results are cached, because clients send many recipients and reconnect often. */
-const REMEMBERED_MS = 60_000;
-const REMEMBERED_MAX = 10_000;
+const CACHE_MS = 60_000;
+const CACHE_MAX = 10_000;
 /** A working DNSBL never lists this address (RFC 5782 section 5). */
-const NOBODY = '127.0.0.1';
+const NEVER_LISTED = '127.0.0.1';
 const REASON_MAX = 200;
 /** Rate limit for each zone and kind of warning. */
 const WARNINGS = { max: 1, windowMs: 60_000 };
@@ -39,7 +39,7 @@ export class Dnsbls {
 
   constructor(config: Settings, clock: Clock, log: Logger) {
     this.#config = config;
-    this.#recent = new AnswerCache(clock, REMEMBERED_MS, REMEMBERED_MAX);
+    this.#recent = new AnswerCache(clock, CACHE_MS, CACHE_MAX);
     this.#log = log;
     this.#clock = clock;
     if (config.nextHopDns.length > 0) this.#resolver.setServers(config.nextHopDns);
@@ -49,12 +49,12 @@ export class Dnsbls {
   refusal(address: string): Promise<SmtpReply | null> {
     if (this.#config.dnsLists.length === 0) return Promise.resolve(null);
     const client = canonicalIp(address);
-    return this.#recent.to(client, () => this.#look(client));
+    return this.#recent.to(client, () => this.#check(client));
   }
 
-  async #look(client: string): Promise<SmtpReply | null> {
+  async #check(client: string): Promise<SmtpReply | null> {
     const { dnsLists, dnsListsThreshold } = this.#config;
-    const answers = await Promise.all(dnsLists.map((zone) => this.#has(zone, client)));
+    const answers = await Promise.all(dnsLists.map((zone) => this.#isListed(zone, client)));
     const found = dnsLists.filter((_, at) => answers[at]);
     const score = found.reduce((sum, { weight }) => sum + weight, 0);
     const worst = found.reduce((a, b) => (b.weight > a.weight ? b : a), found[0]!);
@@ -65,14 +65,14 @@ export class Dnsbls {
     return new SmtpReply(554, `5.7.1 ${text}${why === '' ? '' : `; ${why}`}`);
   }
 
-  async #has(zone: DnsZone, client: string): Promise<boolean> {
-    if (!(await this.#names(zone, client))) return false;
-    if (client === NOBODY || !(await this.#names(zone, NOBODY))) return true;
+  async #isListed(zone: DnsZone, client: string): Promise<boolean> {
+    if (!(await this.#query(zone, client))) return false;
+    if (client === NEVER_LISTED || !(await this.#query(zone, NEVER_LISTED))) return true;
     this.#warn('DNSBL lists every address; ignoring it', zone);
     return false;
   }
 
-  async #names(zone: DnsZone, client: string): Promise<boolean> {
+  async #query(zone: DnsZone, client: string): Promise<boolean> {
     try {
       const answers = await this.#resolver.resolve4(nameIn(zone, client));
       if (answers.some((one) => counts(zone, one))) return true;

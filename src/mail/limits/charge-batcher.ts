@@ -43,7 +43,7 @@ const STEPS_MAX = 4;
 /** Maximum events per call, which keeps each call within a few ms. */
 const EVENTS_MAX = 50;
 
-export class Taker {
+export class ChargeBatcher {
   readonly #store: Store;
   readonly #clock: Clock;
   #waiting: Event[] = [];

@@ -13,7 +13,7 @@ export interface Renamed {
   readonly ms: number;
 }
 
-export class CarriedCounters {
+export class CounterMigration {
   readonly #store: Store;
   readonly #clock: Clock;
   readonly #log: Logger;

@@ -121,7 +121,7 @@ function parseLimit(row: string): Limit | InvalidValue {
     by,
     max,
     perMs: per ?? LEASE_MS,
-    algorithm: fields.algorithm ?? usualAlgorithm(of),
+    algorithm: fields.algorithm ?? defaultAlgorithm(of),
     burst: fields.burst ?? max,
     lockoutMs: fields.lockout ?? 0,
     ipv6Prefix: fields.ipv6_prefix ?? 64,
@@ -129,7 +129,7 @@ function parseLimit(row: string): Limit | InvalidValue {
   };
 }
 
-function usualAlgorithm(of: Counted): Algorithm {
+function defaultAlgorithm(of: Counted): Algorithm {
   return of === 'bytes' ? 'token-bucket' : 'sliding-window';
 }
 
@@ -159,7 +159,7 @@ function fieldsOf(row: string): Fields | InvalidValue {
 /** Describes an invalid combination of fields; null if there is none. */
 function conflictIn(fields: Fields, of: Counted, by: Subject): string | null {
   const subjects: readonly Subject[] = SUBJECTS[of];
-  const { per, lockout, algorithm = usualAlgorithm(of) } = fields;
+  const { per, lockout, algorithm = defaultAlgorithm(of) } = fields;
   if (!subjects.includes(by)) return `${of} have no ${by}; expected by: ${subjects.join(' or ')}`;
   if (of === 'open-connections') {
     const extra = [per, fields.algorithm, lockout].some((value) => value !== undefined);
@@ -170,7 +170,7 @@ function conflictIn(fields: Fields, of: Counted, by: Subject): string | null {
     return `${of} have a sliding window; expected no other algorithm`;
   }
   if (of === 'bytes' && algorithm === 'sliding-window') {
-    return `a sliding window would remember each byte; expected another algorithm`;
+    return `a sliding window cannot count bytes; expected another algorithm`;
   }
   if (fields.burst !== undefined && algorithm !== 'token-bucket') {
     return 'only a token bucket has a burst; expected algorithm: token-bucket';

@@ -8,13 +8,13 @@ import type { Logger } from '../../observe/logger.js';
 import type { Clock } from '../../platform/clock.js';
 import { pause, settledWithin } from '../../platform/deadline.js';
 import type { SmtpReply } from '../smtp-reply.js';
-import { LATE, type LimitDecision, Taker, type UsedUnit } from './charge-batcher.js';
-import { CarriedCounters } from './counter-migration.js';
+import { ChargeBatcher, LATE, type LimitDecision, type UsedUnit } from './charge-batcher.js';
+import { CounterMigration } from './counter-migration.js';
 import { Leases } from './leases.js';
 import { type Counted, LEASE_MS, type Limit } from './limit.js';
 import { LocalLimiter } from './local-limiter.js';
 import type { OverrideCache } from './override-cache.js';
-import { neverFits, notKnown, reached } from './refusal.js';
+import { exceedsCapacity, limitUnavailable, reached } from './refusal.js';
 import { refundUnits, returnUnits } from './scripts.js';
 import { type Caller, type Use, usesOf } from './uses.js';
 
@@ -57,7 +57,7 @@ export interface LimitsOptions {
   readonly nodeCount: () => number;
   readonly onReached: (limit: string) => void;
   /** Called for each decision made locally during a store outage. */
-  readonly onAlone: () => void;
+  readonly onLocalFallback: () => void;
   /** Overrides the rejection that clients receive. */
   readonly reached?: typeof reached;
   /** Default: refusals are logged, once a minute for each client, user or domain. */
@@ -85,25 +85,25 @@ const LOG_MS = 60_000;
 /** How long a refund is retried. After that, the units are left to expire. */
 const RETURN_MS = 60_000;
 /** Tolerated clock skew between store nodes. */
-const CLOCKS_MS = 500;
+const CLOCK_SKEW_MS = 500;
 
 export class RateLimits {
   #options: LimitsOptions;
   readonly #leases: Leases;
-  readonly #taker: Taker;
-  readonly #carried: CarriedCounters;
+  readonly #batcher: ChargeBatcher;
+  readonly #carried: CounterMigration;
   readonly #local = new LocalLimiter();
   readonly #logged = new LocalLimiter();
   #sequence = 0;
-  #isAlone = false;
+  #isFallback = false;
   /** Locally rejected units that await a refund. A repeated request cancels the refund. */
   readonly #returning = new Set<string>();
 
   constructor(options: LimitsOptions) {
     this.#options = options;
     this.#leases = new Leases(options.store, options.clock, options.log, LEASE_MS);
-    this.#taker = new Taker(options.store, options.clock);
-    this.#carried = new CarriedCounters(options.store, options.clock, options.log);
+    this.#batcher = new ChargeBatcher(options.store, options.clock);
+    this.#carried = new CounterMigration(options.store, options.clock, options.log);
   }
 
   /** Replaces the limits. Existing counters are kept. */
@@ -133,27 +133,27 @@ export class RateLimits {
     if (this.#options.store.spreadAt !== null) await this.#carry(units);
     const tooSmall = units.find(({ limit }) => amount > limit.burst);
     if (tooSmall !== undefined) {
-      return this.#refuse(tooSmall, neverFits(tooSmall.limit, tooSmall.subject));
+      return this.#refuse(tooSmall, exceedsCapacity(tooSmall.limit, tooSmall.subject));
     }
     const { store, clock, commandTimeoutMs } = this.#options;
     // Do not wait for a store that has been down for a while.
     if (store.downForMs > commandTimeoutMs) {
-      return this.#holdIfTaken(this.#decideAlone(units, amount, 'it is not connected'), units);
+      return this.#holdIfTaken(this.#decideLocally(units, amount, 'it is not connected'), units);
     }
     for (const { member } of units) this.#returning.delete(member);
     const { withinMs } = options;
     const deadline = clock.monotonic() + (withinMs ?? Number.POSITIVE_INFINITY);
     const isStrict = withinMs !== undefined;
-    const asked = this.#taker.take(units, amount, withinMs ?? commandTimeoutMs, isStrict);
+    const asked = this.#batcher.take(units, amount, withinMs ?? commandTimeoutMs, isStrict);
     const isLate = isStrict && !(await settledWithin(clock, asked, withinMs));
     const answer = isLate ? LATE : await asked;
     if (typeof answer !== 'string') return this.#holdIfTaken(this.#read(answer, units), units);
     // The store became sharded and rejected the script, so retry with the new keys.
-    if (this.#presentKey(units[0]!.key) !== units[0]!.key) {
+    if (this.#currentKey(units[0]!.key) !== units[0]!.key) {
       return this.take(of, caller, amount, options);
     }
-    const taken = this.#decideAlone(units, amount, answer);
-    if (taken.refusal !== null && isStrict) void this.#takeBack(units, deadline);
+    const taken = this.#decideLocally(units, amount, answer);
+    if (taken.refusal !== null && isStrict) void this.#refundRejected(units, deadline);
     return this.#holdIfTaken(taken, units);
   }
 
@@ -170,7 +170,7 @@ export class RateLimits {
     const { store, prefix, clock, log, limits, commandTimeoutMs } = this.#options;
     if (limits.length === 0 || store.downForMs > commandTimeoutMs) return null;
     // No limit has a name that begins with an underscore.
-    const keys = [`${prefix()}_settled:${id}`, ...charges.map(({ key }) => this.#presentKey(key))];
+    const keys = [`${prefix()}_settled:${id}`, ...charges.map(({ key }) => this.#currentKey(key))];
     const units = charges.flatMap(({ member, limit, takenAt }) => [
       member,
       limit.algorithm,
@@ -210,14 +210,14 @@ export class RateLimits {
     };
     const key = `${prefix()}${limit.name}:${subject}`;
     const unit = { limit, subject, key, member: `${owner}:${++this.#sequence}` };
-    const answer = await this.#taker.take([unit], 1, commandTimeoutMs, false);
+    const answer = await this.#batcher.take([unit], 1, commandTimeoutMs, false);
     if (typeof answer === 'string') throw new Error(answer);
     return answer.exceeded === undefined;
   }
 
   async #carry(units: readonly UsedUnit[]): Promise<void> {
     const { prefix, ratePrefix } = this.#options;
-    this.#leases.rename(this.#presentKey);
+    this.#leases.rename(this.#currentKey);
     await this.#carried.carry(
       units.map(({ key, limit }) => {
         return { key, before: ratePrefix + key.slice(prefix().length), ms: 2 * limit.perMs };
@@ -226,7 +226,7 @@ export class RateLimits {
   }
 
   /** Translates a key that may date from before the store became sharded. */
-  readonly #presentKey = (key: string): string => {
+  readonly #currentKey = (key: string): string => {
     const { prefix, ratePrefix } = this.#options;
     const begin = prefix();
     return key.startsWith(begin) ? key : begin + key.slice(ratePrefix.length);
@@ -261,8 +261,8 @@ export class RateLimits {
     const { exceeded, retryMs, pauseMs, foreign, isRepeat, time } = answer;
     const { log } = this.#options;
     if (foreign !== '') log.warn('Deleted foreign data from a rate limit key', { key: foreign });
-    if (this.#isAlone) log.info('Store available; shared rate limits resumed');
-    this.#isAlone = false;
+    if (this.#isFallback) log.info('Store available; shared rate limits resumed');
+    this.#isFallback = false;
     if (exceeded === undefined) {
       const charges = units.map((unit) => ({ ...unit, takenAt: time }));
       return { ...FREE, pauseMs, charges, isRepeat };
@@ -270,18 +270,18 @@ export class RateLimits {
     return this.#refuse(exceeded, this.#reached(exceeded.limit, exceeded.subject, retryMs));
   }
 
-  #decideAlone(uses: readonly UsedUnit[], amount: number, reason: string): Receipt {
-    const { clock, nodeCount, onAlone, log } = this.#options;
+  #decideLocally(uses: readonly UsedUnit[], amount: number, reason: string): Receipt {
+    const { clock, nodeCount, onLocalFallback, log } = this.#options;
     const nodes = Math.max(1, nodeCount());
-    onAlone();
-    if (!this.#isAlone) {
+    onLocalFallback();
+    if (!this.#isFallback) {
       log.warn('Store unavailable; rate limits fall back to when_store_is_away', { reason, nodes });
     }
-    this.#isAlone = true;
+    this.#isFallback = true;
     for (const use of uses) {
       const { limit, key, subject } = use;
       if (limit.whenStoreIsAway === 'open') continue;
-      if (limit.whenStoreIsAway === 'closed') return this.#refuse(use, notKnown(limit));
+      if (limit.whenStoreIsAway === 'closed') return this.#refuse(use, limitUnavailable(limit));
       const max = Math.max(1, Math.floor(limit.max / nodes));
       const isOpen = limit.of === 'open-connections';
       if (isOpen && this.#leases.count(key) < max) continue;
@@ -314,7 +314,7 @@ export class RateLimits {
     const { store, log } = this.#options;
     for (const { limit, key: taken, member } of units) {
       if (limit.of !== 'open-connections' && limit.of !== 'failed-logins') continue;
-      const key = this.#presentKey(taken);
+      const key = this.#currentKey(taken);
       this.#leases.release({ key, member });
       this.#local.release(taken, member);
       if (!store.up) continue;
@@ -331,10 +331,10 @@ export class RateLimits {
    * Refunds a locally rejected event, which the store may have counted without replying in time.
    * Waits for the request's deadline first, since the request may still be in flight.
    */
-  async #takeBack(units: readonly UsedUnit[], deadline: number): Promise<void> {
+  async #refundRejected(units: readonly UsedUnit[], deadline: number): Promise<void> {
     const { clock } = this.#options;
     for (const { member } of units) this.#returning.add(member);
-    await pause(clock, Math.max(0, deadline - clock.monotonic()) + CLOCKS_MS);
+    await pause(clock, Math.max(0, deadline - clock.monotonic()) + CLOCK_SKEW_MS);
     const windows = units.filter(
       ({ limit, member }) => limit.algorithm === 'sliding-window' && this.#returning.has(member),
     );

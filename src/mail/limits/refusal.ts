@@ -24,12 +24,15 @@ export function reached(limit: Limit, subject: string, retryMs: number): SmtpRep
 }
 
 /** The request exceeds the whole limit, so a retry cannot succeed. */
-export function neverFits(limit: Limit, subject: string): SmtpReply {
-  return new SmtpReply(552, `5.3.4 This is more than the limit for ${subject} (${rateOf(limit)})`);
+export function exceedsCapacity(limit: Limit, subject: string): SmtpReply {
+  return new SmtpReply(
+    552,
+    `5.3.4 Request exceeds the entire limit for ${subject} (${rateOf(limit)})`,
+  );
 }
 
 /** The reply of a limit that fails closed during a store outage. */
-export function notKnown(limit: Limit): SmtpReply {
+export function limitUnavailable(limit: Limit): SmtpReply {
   const [code] = CODES[limit.of];
   return new SmtpReply(code, '4.3.0 Limits cannot be checked now, try again later');
 }

@@ -19,7 +19,7 @@ export interface DsnRequest {
   readonly recipients?: Readonly<Record<string, RecipientDsn>>;
 }
 
-export type Occasion = 'SUCCESS' | 'FAILURE' | 'DELAY';
+export type NotifyCondition = 'SUCCESS' | 'FAILURE' | 'DELAY';
 
 export function dsnRequestOf({ dsn, rcptTo }: SMTPServerEnvelope): DsnRequest {
   const recipients = rcptTo.flatMap((one) => {
@@ -43,7 +43,7 @@ export function dsnFor(request: DsnRequest, to: readonly string[]): DsnRequest {
 }
 
 /** True if the sender requested this notification. The default is failures and delays. */
-export function wantsNotice(request: DsnRequest, to: string, occasion: Occasion): boolean {
+export function wantsNotice(request: DsnRequest, to: string, occasion: NotifyCondition): boolean {
   const notify = recipientDsn(request, to).notify ?? ['FAILURE', 'DELAY'];
   return notify.includes(occasion);
 }

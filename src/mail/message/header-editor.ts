@@ -79,7 +79,8 @@ export class HeaderEditor {
       if (this.#holdsAuthor && !this.#isInLine && !/[ \t]/.test(line.toString('latin1', 0, 1))) {
         kept.push(this.#releaseAuthor());
       }
-      if (!this.#isInLine && !this.#begins(line)) return this.#end(kept, bytes.subarray(from));
+      if (!this.#isInLine && !this.#startsHeaderLine(line))
+        return this.#end(kept, bytes.subarray(from));
       if (this.#field === 'from') this.#read(line);
       if (this.#holdsAuthor) {
         if (this.#from[0]!.length > AUTHOR_BYTES_MAX) kept.push(this.#releaseAuthor());
@@ -98,7 +99,7 @@ export class HeaderEditor {
   }
 
   /** Whether a line belongs to the header. */
-  #begins(line: Buffer): boolean {
+  #startsHeaderLine(line: Buffer): boolean {
     const start = line.toString('latin1', 0, NAME_BYTES_MAX);
     if (/^[ \t]/.test(start)) return this.#field !== '';
     const name = FIELD.exec(start)?.[1]?.toLowerCase();

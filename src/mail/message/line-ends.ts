@@ -30,7 +30,7 @@ export class LineEnds {
   }
 
   #check(bytes: Buffer): Buffer {
-    const wrong = strayIn(bytes);
+    const wrong = findBareLineEnd(bytes);
     if (wrong === null) return bytes;
     if (this.#isStrict) throw new SmtpReply(550, `5.5.2 The message has ${wrong}`);
     const text = bytes.toString('latin1');
@@ -42,7 +42,7 @@ export class LineEnds {
 }
 
 /** Describes the first CR or LF that is not part of a CR LF; null if there is none. */
-export function strayIn(bytes: Buffer): string | null {
+export function findBareLineEnd(bytes: Buffer): string | null {
   const { length } = bytes;
   const words = new DataView(bytes.buffer, bytes.byteOffset, length);
   for (let at = 0; at < length; ) {

@@ -8,7 +8,7 @@ import type { HeaderFacts } from './header-editor.js';
 export const QUEUE_ID_HEADER = 'X-Helios-Queue-Id';
 
 /** Fields stripped from submitted mail: they are private, or are added at final delivery. */
-export const NOT_SUBMITTED: ReadonlySet<string> = new Set([
+export const STRIPPED_ON_SUBMISSION: ReadonlySet<string> = new Set([
   'bcc',
   'resent-bcc',
   'return-path',

@@ -11,7 +11,7 @@ const ENCODING = /^content-transfer-encoding:\s*(?:8bit|binary)\b/i;
 /** Maximum multipart nesting, like Postfix's mime_nesting_limit. */
 export const NESTING_MAX = 100;
 
-export class NestedTooDeeply extends Error {
+export class MimeNestingError extends Error {
   constructor() {
     super(`cannot convert to 7 bit: MIME parts are nested more than ${NESTING_MAX} levels deep`);
   }
@@ -25,7 +25,7 @@ export async function isSevenBit(message: AsyncIterable<Buffer>): Promise<boolea
   return true;
 }
 
-/** Rejects with NestedTooDeeply. */
+/** Rejects with MimeNestingError. */
 export async function* toSevenBit(message: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
   const converter = new Converter();
   let rest = Buffer.alloc(0);
@@ -83,7 +83,7 @@ class Converter {
   }
 
   #enter(boundary: string): void {
-    if (this.#boundaries.length >= NESTING_MAX) throw new NestedTooDeeply();
+    if (this.#boundaries.length >= NESTING_MAX) throw new MimeNestingError();
     const depths = this.#depths.get(boundary) ?? [];
     depths.push(this.#boundaries.length);
     this.#depths.set(boundary, depths);

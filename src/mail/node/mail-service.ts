@@ -69,7 +69,7 @@ export interface MailParts extends MailFiles {
 }
 
 /** Information that the enclosing node provides. */
-export interface Surroundings {
+export interface NodeContext {
   /** The number of nodes that share the limits, including this one. */
   readonly nodeCount: () => number;
   /** The SMTP host names of all nodes that share the queue. */
@@ -85,7 +85,7 @@ const REMOVALS_MS = 2_000;
 
 export class MailService {
   #parts: MailParts;
-  readonly #surroundings: Surroundings;
+  readonly #surroundings: NodeContext;
   #routing: Routing;
   #published: PublishedTls;
   readonly #destinationOf = (recipient: string, sender = ''): string =>
@@ -106,7 +106,7 @@ export class MailService {
   readonly capacity: QueueCapacity;
   readonly callbacks: SmtpCallbacks;
 
-  constructor(parts: MailParts, surroundings: Surroundings) {
+  constructor(parts: MailParts, surroundings: NodeContext) {
     const { config, clock, log } = parts;
     this.#parts = parts;
     this.#surroundings = surroundings;
@@ -137,11 +137,11 @@ export class MailService {
       destinationOf: this.#destinationOf,
       onDamage: (id, reason) => {
         if (!id.startsWith(config.namespace)) log.error('Message lost', { id, reason });
-        else log.error('Foreign data set aside in the store', { key: id, reason });
+        else log.error('Moved unexpected data out of a queue key', { key: id, reason });
       },
     });
     this.#published = this.#openPublished();
-    this.#countLimits();
+    this.#initLimitMetrics();
     this.#recipients = this.#openRecipients();
     this.#names = new ClientNames(config.nextHopDns, clock);
     this.#hiddenProxies = new HiddenProxies([config.hostname, systemProcess.hostname], clock, log);
@@ -158,7 +158,7 @@ export class MailService {
     this.store.useTls(files.storeTls);
     this.#routing = new Routing(config);
     this.limits.use(config.limits);
-    this.#countLimits();
+    this.#initLimitMetrics();
     this.relay = new RelayPolicy(config);
     this.#published = this.#openPublished();
     this.#recipients.close();
@@ -341,12 +341,12 @@ export class MailService {
         this.metrics.rateLimitHits.inc({ limit });
         this.refusals.add(limit);
       },
-      onAlone: () => this.metrics.localFallback.inc(),
+      onLocalFallback: () => this.metrics.localFallback.inc(),
     });
   }
 
   /** Exports a zero for each limit, so that its time series exists before the first hit. */
-  #countLimits(): void {
+  #initLimitMetrics(): void {
     const { limits } = this.#parts.config;
     for (const { name } of limits) this.metrics.rateLimitHits.inc({ limit: name }, 0);
   }

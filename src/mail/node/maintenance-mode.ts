@@ -28,7 +28,7 @@ export class MaintenanceMode {
   #wanted: WantedState = 'active';
   #worker: DeliveryWorker | null = null;
   /** Workers that a reload has replaced, and that are finishing their deliveries. */
-  readonly #former = new Set<DeliveryWorker>();
+  readonly #retired = new Set<DeliveryWorker>();
   #changing: Promise<void> | null = null;
   #isOver = false;
 
@@ -46,7 +46,7 @@ export class MaintenanceMode {
   }
 
   get #workers(): readonly DeliveryWorker[] {
-    return this.#worker === null ? [...this.#former] : [this.#worker, ...this.#former];
+    return this.#worker === null ? [...this.#retired] : [this.#worker, ...this.#retired];
   }
 
   /** Rejects with E_LISTEN. */
@@ -67,8 +67,8 @@ export class MaintenanceMode {
     this.#worker = this.#options.openWorker();
     this.#worker.start();
     if (before === null) return;
-    this.#former.add(before);
-    void before.stop(FINISH_MS).then(() => this.#former.delete(before));
+    this.#retired.add(before);
+    void before.stop(FINISH_MS).then(() => this.#retired.delete(before));
   }
 
   /** Resolves when the transition has completed or failed. */
@@ -83,7 +83,7 @@ export class MaintenanceMode {
   /** Drains the node permanently, for shutdown. */
   async end(): Promise<void> {
     this.#isOver = true;
-    if (this.#state !== 'maintenance') await this.#leave();
+    if (this.#state !== 'maintenance') await this.#drain();
     const answerMs = this.#options.answerTimeoutMs();
     await Promise.all(this.#workers.map((worker) => worker.end(answerMs)));
   }
@@ -94,7 +94,7 @@ export class MaintenanceMode {
       log.info('Changing node state', { wanted: this.#wanted });
       try {
         if (this.#wanted === 'active') await this.start();
-        else await this.#leave();
+        else await this.#drain();
       } catch (error) {
         log.error('The node stays in maintenance', { reason: reasonOf(error) });
         return;
@@ -103,7 +103,7 @@ export class MaintenanceMode {
     }
   }
 
-  async #leave(): Promise<void> {
+  async #drain(): Promise<void> {
     const { listener, announce, drainTimeoutMs: drainMs } = this.#options;
     this.#state = 'draining';
     void announce(this.#state);

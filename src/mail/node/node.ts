@@ -22,7 +22,7 @@ import { QueueControl } from '../queue/queue-control.js';
 import { SmtpListener } from '../receive/listener.js';
 import { ProxyKey } from '../receive/proxy-link.js';
 import { ProxyPort } from '../receive/proxy-port.js';
-import { configAfter } from '../settings/reload.js';
+import { planMailReload } from '../settings/reload.js';
 import type { MailConfig } from '../settings/settings.js';
 import {
   addClusterMetrics,
@@ -181,7 +181,7 @@ export class SmtpNode {
 
   /** Applies a new configuration without downtime, and logs changes that need a restart. */
   reload(files: MailFiles): void {
-    const reload = configAfter(this.#config, files.config);
+    const reload = planMailReload(this.#config, files.config);
     const { config } = reload;
     this.#config = config;
     this.service.use({ ...files, config });
@@ -272,7 +272,7 @@ export class SmtpNode {
     return this.cluster.view.nodes.filter(({ isRunning }) => isRunning).length;
   }
 
-  #look(): Promise<ClusterView> {
+  #readCluster(): Promise<ClusterView> {
     return lookAtCluster(this.service.store, this.#config.namespace);
   }
 
@@ -294,10 +294,10 @@ export class SmtpNode {
         unready: () => [...this.#unready(), capacity.use.refusal].filter((why) => why !== ''),
         registry: this.metrics.registry,
         sessions: async () => ({
-          sessions: withNodeStates(await this.service.sessions.list(), await this.#look()),
+          sessions: withNodeStates(await this.service.sessions.list(), await this.#readCluster()),
         }),
-        nodes: async () => ({ nodes: nodeList(await this.#look()) }),
-        cluster: async () => clusterStatus(await this.#look()),
+        nodes: async () => ({ nodes: nodeList(await this.#readCluster()) }),
+        cluster: async () => clusterStatus(await this.#readCluster()),
         want: (state) => this.want(state),
         state: () => this.#maintenance.state,
         queue: async () => ({

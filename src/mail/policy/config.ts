@@ -25,17 +25,17 @@ export function loadPolicyConfig(
 const RULES: readonly Rule<PolicySettings>[] = [
   ...STORE_RULES,
   LIMIT_RULE,
-  { about: ['limits'], check: limitsWork },
+  { about: ['limits'], check: checkLimitsSupported },
 ];
 
 /** Events that Postfix does not report, and the Postfix setting that limits each of them. */
-const UNKNOWN_HERE: Readonly<Partial<Record<Counted, string>>> = {
+const POSTFIX_ALTERNATIVES: Readonly<Partial<Record<Counted, string>>> = {
   connections: 'smtpd_client_connection_rate_limit in main.cf',
   'open-connections': 'smtpd_client_connection_count_limit in main.cf',
   'failed-logins': 'smtpd_client_auth_rate_limit in main.cf',
 };
 
-function limitsWork({ values, origins, problems }: Loaded<PolicySettings>): void {
+function checkLimitsSupported({ values, origins, problems }: Loaded<PolicySettings>): void {
   for (const limit of values.limits) {
     const problem = problemOf(limit);
     if (problem !== null) problems.add(origins.limits.label, `${limit.name}: ${problem}`);
@@ -43,7 +43,7 @@ function limitsWork({ values, origins, problems }: Loaded<PolicySettings>): void
 }
 
 function problemOf({ of, algorithm }: Limit): string | null {
-  const instead = UNKNOWN_HERE[of];
+  const instead = POSTFIX_ALTERNATIVES[of];
   if (instead !== undefined) {
     return `Postfix does not tell a policy server about ${of}; expected messages, recipients or bytes, and ${instead}`;
   }

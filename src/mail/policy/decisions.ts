@@ -21,7 +21,7 @@ export interface DecisionsOptions {
   readonly limits: RateLimits;
   readonly greylist: Greylist;
   /** True during a prolonged store outage, when greylisting is skipped. */
-  readonly isStoreAway: () => boolean;
+  readonly isStoreDown: () => boolean;
   readonly clock: Clock;
   readonly log: Logger;
 }
@@ -92,7 +92,7 @@ export class Decisions {
     if (this.#allow.hasClient(client) || names.some((name) => this.#allow.hasDomain(name))) {
       return PASSED;
     }
-    const early = await this.#tooEarly(mail);
+    const early = await this.#checkGreylist(mail);
     if (early !== null) {
       return { result: 'greylisted', action: `DEFER_IF_PERMIT ${early.message}` };
     }
@@ -104,10 +104,10 @@ export class Decisions {
     return PASSED;
   }
 
-  async #tooEarly(mail: Mail): Promise<SmtpReply | null> {
-    const { config, greylist, isStoreAway, clock, log } = this.#options;
+  async #checkGreylist(mail: Mail): Promise<SmtpReply | null> {
+    const { config, greylist, isStoreDown, clock, log } = this.#options;
     const { client, user } = mail.caller;
-    if (mail.stage !== 'RCPT' || client === '' || user !== '' || isStoreAway()) return null;
+    if (mail.stage !== 'RCPT' || client === '' || user !== '' || isStoreDown()) return null;
     if (this.#counted.has(mail.nameOf('recipients'))) return null;
     if (isInNetworks(config.trusted, client)) return null;
     const { sender, recipient } = mail;

@@ -11,7 +11,12 @@ import { listenOnPath } from '../../platform/local-socket.js';
 import { listenOn } from '../../platform/net.js';
 import { isInNetworks, type Network } from '../address/networks.js';
 import { LocalLimiter } from '../limits/local-limiter.js';
-import { formatAnswer, NoRequest, type PolicyRequest, RequestReader } from './protocol.js';
+import {
+  formatAnswer,
+  PolicyProtocolError,
+  type PolicyRequest,
+  RequestReader,
+} from './protocol.js';
 import type { PolicyAddress } from './settings.js';
 
 /** Neither function rejects. */
@@ -91,9 +96,9 @@ export class PolicyListener {
     try {
       const { listen, trusted } = this.#options;
       if (typeof listen !== 'string' && !isInNetworks(trusted(), from)) {
-        throw new NoRequest('its address is not in policy.trusted');
+        throw new PolicyProtocolError('its address is not in policy.trusted');
       }
-      await this.#talk(socket);
+      await this.#serveRequests(socket);
     } catch (error) {
       this.#report(from, error);
     } finally {
@@ -102,7 +107,7 @@ export class PolicyListener {
     }
   }
 
-  async #talk(socket: Socket): Promise<void> {
+  async #serveRequests(socket: Socket): Promise<void> {
     const reader = new RequestReader();
     const handler = this.#options.accept();
     let timer: Timer | null = null;
@@ -114,7 +119,7 @@ export class PolicyListener {
           timer = null;
           socket.write(formatAnswer(await handler.answer(request)), 'latin1');
           if (socket.writableLength > UNREAD_BYTES_MAX)
-            throw new NoRequest('the client is not reading replies');
+            throw new PolicyProtocolError('the client is not reading replies');
         }
         this.#sockets.set(socket, false);
         if (this.#isStopping) return;
@@ -123,12 +128,15 @@ export class PolicyListener {
     } finally {
       timer?.cancel();
     }
-    if (reader.isInside) throw new NoRequest('the last request has no empty line at its end');
+    if (reader.isInside)
+      throw new PolicyProtocolError('the last request has no empty line at its end');
     await handler.end();
   }
 
   #endLater(socket: Socket): Timer {
-    const error = new NoRequest(`a request is still incomplete after ${REQUEST_MS / 1_000} s`);
+    const error = new PolicyProtocolError(
+      `a request is still incomplete after ${REQUEST_MS / 1_000} s`,
+    );
     return this.#options.clock.after(REQUEST_MS, () => socket.destroy(error));
   }
 
@@ -136,7 +144,7 @@ export class PolicyListener {
     const { clock, log } = this.#options;
     const reason = reasonOf(error);
     // Postfix may break a connection at any time.
-    if (!(error instanceof NoRequest)) log.debug('Connection lost', { from, reason });
+    if (!(error instanceof PolicyProtocolError)) log.debug('Connection lost', { from, reason });
     else if (this.#logged.take(from, LINES, clock.monotonic()) === 0) {
       log.warn('Closed a policy connection without replying', { from, reason });
     }

@@ -44,7 +44,7 @@ export class PolicyMetrics {
     });
     this.localFallback = new Counter({
       name: 'rate_limit_local_fallback_total',
-      help: 'Decisions about limits made without the store',
+      help: 'Rate limit decisions made locally during store outages',
       registers,
     });
     const gauge = (name: string, help: string, read: () => number): void => {

@@ -40,7 +40,7 @@ export interface PolicyParts {
 }
 
 /** These settings need a restart. */
-const AT_START: ReadonlySet<keyof PolicySettings> = new Set([
+const NEEDS_RESTART: ReadonlySet<keyof PolicySettings> = new Set([
   ...(['nodeId', 'storeUrl', 'storeCluster', 'storeDns', 'commandTimeoutMs'] as const),
   'storeDiscoverySecret',
   'storeZone',
@@ -85,7 +85,7 @@ export class PolicyServer {
       clock,
       log,
       greylist: new Greylist(this.#store, config, exemptions),
-      isStoreAway: () => this.#store.downForMs > config.commandTimeoutMs,
+      isStoreDown: () => this.#store.downForMs > config.commandTimeoutMs,
     });
     this.#listener = new PolicyListener({
       listen: config.listen,
@@ -136,7 +136,7 @@ export class PolicyServer {
   /** Changes what can change without a restart. Throws ConfigError, and then changes nothing. */
   reload(next: PolicyConfig): void {
     const { log } = this.#parts;
-    const reload = planReload(policySettings, AT_START, this.#parts.config, next);
+    const reload = planReload(policySettings, NEEDS_RESTART, this.#parts.config, next);
     const { config } = reload;
     const exemptions = readExemptions(config, log);
     this.#parts = { ...this.#parts, config };
@@ -184,7 +184,7 @@ export class PolicyServer {
       commandTimeoutMs: config.commandTimeoutMs,
       tls: storeTls,
       clientName: `helios-policy-${config.nodeId}`,
-      whenLost: 'Store lost: each limit does what its when_store_is_away says',
+      whenLost: 'Store unavailable; limits follow when_store_is_away',
       clock,
       log: log.child('store'),
       observe: () => {},
@@ -212,7 +212,7 @@ export class PolicyServer {
         this.#metrics.rateLimitHits.inc({ limit });
         (this.#parts.config.dryRun ? this.#warnings : this.#refusals).add(limit);
       },
-      onAlone: () => this.#metrics.localFallback.inc(),
+      onLocalFallback: () => this.#metrics.localFallback.inc(),
       reached: tooMany,
       logsRefusals: false,
     });

@@ -7,7 +7,7 @@ import { OperationalError } from '../../base/errors.js';
 export type PolicyRequest = ReadonlyMap<string, string>;
 
 /** Closes the connection without a reply, so that Postfix applies its default action. */
-export class NoRequest extends OperationalError {
+export class PolicyProtocolError extends OperationalError {
   constructor(text: string) {
     super('E_POLICY', text);
   }
@@ -52,14 +52,14 @@ export class RequestReader {
 
   #take(line: string): void {
     const at = line.indexOf('=');
-    if (line.includes('\0')) throw new NoRequest('it has a NUL byte');
-    if (at < 1) throw new NoRequest('a line is not name=value');
+    if (line.includes('\0')) throw new PolicyProtocolError('it has a NUL byte');
+    if (at < 1) throw new PolicyProtocolError('a line is not name=value');
     this.#attributes.set(line.slice(0, at), line.slice(at + 1));
   }
 
   #checkSize(more: number): void {
     if (this.#bytes + more <= REQUEST_BYTES_MAX) return;
-    throw new NoRequest(`it has more than ${REQUEST_BYTES_MAX / 1024} kB`);
+    throw new PolicyProtocolError(`it has more than ${REQUEST_BYTES_MAX / 1024} kB`);
   }
 }
 

@@ -7,7 +7,7 @@ import { SmtpReply } from '../smtp-reply.js';
 
 export function tooMany({ of, by }: Limit, subject: string, retryMs: number): SmtpReply {
   const whose = { cluster: '', 'recipient-domain': ` to ${subject}` }[by as string];
-  const text = `4.7.1 Too many ${of}${whose ?? ` from ${subject}`}, try again in ${spanText(retryMs)}`;
+  const text = `4.7.1 Too many ${of}${whose ?? ` from ${subject}`}, try again in ${formatDelay(retryMs)}`;
   return new SmtpReply(of === 'bytes' ? 452 : 450, text);
 }
 
@@ -18,7 +18,7 @@ const UNITS = [
 ] as const;
 
 /** Formats a duration in the largest unit that it exceeds, rounded up. */
-export function spanText(ms: number): string {
+export function formatDelay(ms: number): string {
   const [unit, size] = UNITS.find((each) => ms > each[1]) ?? ['second', 1_000];
   const count = Math.max(1, Math.ceil(ms / size));
   return `${count} ${unit}${count === 1 ? '' : 's'}`;

@@ -53,11 +53,11 @@ function affinity({ id, weight }: Backend, client: string): number {
   return -weight / Math.log(fraction);
 }
 
-function best<T>(nodes: readonly T[], worth: (node: T) => number): T | null {
+function best<T>(nodes: readonly T[], score: (node: T) => number): T | null {
   let chosen: T | null = null;
   let most = Number.NEGATIVE_INFINITY;
   for (const node of nodes) {
-    const value = worth(node);
+    const value = score(node);
     if (value <= most) continue;
     chosen = node;
     most = value;

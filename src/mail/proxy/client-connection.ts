@@ -9,7 +9,7 @@ import { type Origin, readProxyHeader } from './proxy-header.js';
 import { formatReply, type NodeReply } from './reply.js';
 
 /** The session ends with 421 and this text. */
-export class SessionOver extends OperationalError {
+export class SessionClosedError extends OperationalError {
   constructor(text: string) {
     super('E_SESSION', text);
   }
@@ -32,7 +32,7 @@ export class ClientConnection {
   #socket: Socket;
   #rest: Buffer = NOTHING;
   #ended = false;
-  #over: SessionOver | null = null;
+  #over: SessionClosedError | null = null;
   #wake = (): void => {};
 
   constructor(socket: Socket, clock: Clock, idleMs: number, onClose: () => void) {
@@ -52,19 +52,19 @@ export class ClientConnection {
     return this.#rest.length > 0 || this.#socket.readableLength > 0;
   }
 
-  /** Reads the next chunk; null at EOF. Rejects with SessionOver. */
+  /** Reads the next chunk; null at EOF. Rejects with SessionClosedError. */
   async bytes(): Promise<Buffer | null> {
     if (this.#rest.length > 0) return this.#take(this.#rest.length);
     return this.#read(this.#clock.monotonic() + this.#idleMs);
   }
 
-  /** Reads a line without its terminator; null at EOF. Rejects with SessionOver. */
+  /** Reads a line without its terminator; null at EOF. Rejects with SessionClosedError. */
   async line(): Promise<string | null> {
     const deadline = this.#clock.monotonic() + this.#idleMs;
     for (let from = 0; ; ) {
       const end = this.#rest.indexOf(LF, from);
       if ((end < 0 ? this.#rest.length : end) > LINE_BYTES_MAX) {
-        throw new SessionOver('5.5.2 The line is too long');
+        throw new SessionClosedError('5.5.2 The line is too long');
       }
       if (end >= 0)
         return this.#take(end + 1)
@@ -77,7 +77,7 @@ export class ClientConnection {
     }
   }
 
-  /** Reads the header of the PROXY protocol. Rejects with SessionOver. */
+  /** Reads the header of the PROXY protocol. Rejects with SessionClosedError. */
   async origin(): Promise<Origin> {
     const deadline = this.#clock.monotonic() + this.#idleMs;
     for (;;) {
@@ -89,7 +89,7 @@ export class ClientConnection {
         this.#take(header.length);
         return header.origin ?? UNKNOWN;
       } else {
-        throw new SessionOver('5.5.2 The balancer has to begin with the PROXY protocol');
+        throw new SessionClosedError('5.5.2 Expected a PROXY protocol header');
       }
     }
   }
@@ -99,7 +99,7 @@ export class ClientConnection {
     this.#rest = Buffer.concat([bytes, this.#rest]);
   }
 
-  /** Resolves once the socket has drained. Rejects with SessionOver. */
+  /** Resolves once the socket has drained. Rejects with SessionClosedError. */
   async send(reply: NodeReply): Promise<void> {
     if (this.#socket.write(formatReply(reply), 'latin1')) return;
     const deadline = this.#clock.monotonic() + this.#idleMs;
@@ -108,7 +108,7 @@ export class ClientConnection {
 
   /**
    * Discards buffered plaintext, except with implicit TLS (`isFirst`), where it is the start of the
-   * handshake. Rejects with SessionOver if the handshake fails.
+   * handshake. Rejects with SessionClosedError if the handshake fails.
    */
   async startTls(secureContext: SecureContext, isFirst = false): Promise<void> {
     const plain = this.#socket;
@@ -126,11 +126,11 @@ export class ClientConnection {
     });
     const deadline = this.#clock.monotonic() + this.#idleMs;
     while (!isReady && !this.#ended) await this.#event(deadline);
-    if (!isReady) throw new SessionOver('4.7.0 The TLS handshake failed');
+    if (!isReady) throw new SessionClosedError('4.7.0 The TLS handshake failed');
   }
 
   /** Makes pending and future socket reads reject with `over`. */
-  interrupt(over: SessionOver): void {
+  interrupt(over: SessionClosedError): void {
     this.#over = over;
     this.#wake();
   }
@@ -180,7 +180,7 @@ export class ClientConnection {
   /** Waits for the next socket event. */
   async #event(deadline: number): Promise<void> {
     const left = deadline - this.#clock.monotonic();
-    if (left <= 0) throw new SessionOver('4.4.2 You were silent for too long');
+    if (left <= 0) throw new SessionClosedError('4.4.2 Idle timeout exceeded');
     await new Promise<void>((resolve) => {
       const timer = this.#clock.after(left, resolve);
       this.#wake = () => {

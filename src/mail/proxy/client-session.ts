@@ -8,8 +8,13 @@ import type { Logger } from '../../observe/logger.js';
 import type { Clock } from '../../platform/clock.js';
 import { isTooSlow, TOO_SLOW } from '../receive/intake.js';
 import type { Purpose } from '../settings/ports.js';
-import { type ClientConnection, SessionOver } from './client-connection.js';
-import { ClientGone, type Conversation, NodeRefused, NoNode } from './conversation.js';
+import { type ClientConnection, SessionClosedError } from './client-connection.js';
+import {
+  ClientGoneError,
+  type Conversation,
+  NodeRefusedError,
+  NoNodeError,
+} from './conversation.js';
 import { DataEnd } from './data-end.js';
 import type { Origin } from './proxy-header.js';
 import { type NodeReply, replyOf } from './reply.js';
@@ -46,7 +51,7 @@ export class ClientSession {
     const { client, conversation } = this.#options;
     let last: NodeReply | null = null;
     try {
-      last = await this.#talk();
+      last = await this.#serveRequests();
     } catch (error) {
       last = this.#lastReply(error);
     }
@@ -62,21 +67,21 @@ export class ClientSession {
 
   /** Ends the session as soon as a node has answered. */
   abort(): void {
-    this.#options.client.interrupt(new SessionOver('4.3.2 This server is stopping'));
+    this.#options.client.interrupt(new SessionClosedError('4.3.2 This server is stopping'));
   }
 
   #lastReply(error: unknown): NodeReply | null {
-    if (error instanceof ClientGone) return null;
-    if (error instanceof NodeRefused) return error.reply;
-    if (error instanceof SessionOver) return replyOf(421, error.message);
+    if (error instanceof ClientGoneError) return null;
+    if (error instanceof NodeRefusedError) return error.reply;
+    if (error instanceof SessionClosedError) return replyOf(421, error.message);
     const { log } = this.#options;
-    if (error instanceof NoNode) log.warn('No mail node available', { reason: error.message });
+    if (error instanceof NoNodeError) log.warn('No mail node available', { reason: error.message });
     else log.error('A session failed', { reason: reasonOf(error) });
-    return replyOf(421, '4.3.2 No server can go on with this session, please try again later');
+    return replyOf(421, '4.3.2 No server is available for this session, please try again later');
   }
 
   /** Resolves with the last reply, or with null if the client has gone. */
-  async #talk(): Promise<NodeReply | null> {
+  async #serveRequests(): Promise<NodeReply | null> {
     const { client, conversation, remote, purpose, tls } = this.#options;
     const origin = remote ?? (await client.origin());
     if (purpose === 'submissions' && tls !== null) {
@@ -84,7 +89,7 @@ export class ClientSession {
       conversation.restart();
     }
     const greeting = await conversation.open({ ...origin, purpose });
-    if (client.hasInput) throw new SessionOver('5.5.1 You talk too soon');
+    if (client.hasInput) throw new SessionClosedError('5.5.1 You talk too soon');
     await client.send(greeting);
     for (;;) {
       const line = await this.#nextLine();
@@ -148,7 +153,8 @@ export class ClientSession {
       const bytes = await client.bytes();
       if (bytes === null) return null;
       size += bytes.length;
-      if (isTooSlow(clock.monotonic() - begin, size, isCrowded())) throw new SessionOver(TOO_SLOW);
+      if (isTooSlow(clock.monotonic() - begin, size, isCrowded()))
+        throw new SessionClosedError(TOO_SLOW);
       const at = end.find(bytes);
       // Dot-stuffing can enlarge a message by up to a third.
       const isTooLong = size > (maxMessageBytes * 4) / 3;

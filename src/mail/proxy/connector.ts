@@ -42,10 +42,10 @@ export class NodeConnector {
     this.#options = options;
   }
 
-  /** The link counts as a session of the node until it is closed. Rejects with LinkLost. */
+  /** The link counts as a session of the node until it is closed. Rejects with LinkLostError. */
   open(node: ProxyNode, hello: ProxiedClient): Promise<Greeted> {
     const onData = (): void => {
-      node.isHeard = true;
+      node.hasSentData = true;
     };
     const about = { links: node.links, onData };
     return this.#options.pool.begin(node, () => this.#open(node, hello, about));
@@ -74,7 +74,7 @@ export class NodeConnector {
       link.close();
       if (!isLeaving(reply)) return null;
       // The node cannot accept mail, so its sessions must fail over even though it still replies.
-      node.isHeard = false;
+      node.hasSentData = false;
       return reply.lines.join(' ');
     } catch (error) {
       return reasonOf(error);

@@ -8,10 +8,10 @@ import type { Clock } from '../../platform/clock.js';
 import type { Purpose } from '../settings/ports.js';
 import type { Affinity } from './affinity.js';
 import type { NodeConnector } from './connector.js';
-import { LinkLost, type NodeLink } from './node-link.js';
+import { LinkLostError, type NodeLink } from './node-link.js';
 import type { NodePool, ProxyNode } from './node-pool.js';
 import type { Origin } from './proxy-header.js';
-import { KnownSession } from './replay-state.js';
+import { ReplayState } from './replay-state.js';
 import { isLeaving, type NodeReply } from './reply.js';
 
 export interface ConversationOptions {
@@ -30,17 +30,17 @@ export interface ConversationClient extends Origin {
 }
 
 /** No node is available for the session. */
-export class NoNode extends OperationalError {
+export class NoNodeError extends OperationalError {
   constructor(reason: string) {
     super('E_NO_NODE', reason);
   }
 }
 
 /** The client has disconnected. */
-export class ClientGone extends Error {}
+export class ClientGoneError extends Error {}
 
 /** The node refuses the client, and another one would do the same. */
-export class NodeRefused extends Error {
+export class NodeRefusedError extends Error {
   readonly reply: NodeReply;
 
   constructor(reply: NodeReply) {
@@ -52,15 +52,15 @@ export class NodeRefused extends Error {
 /** After this many consecutive node failures, the session is assumed to be causing them. */
 const CRASHES_MAX = 3;
 /** A link that carried data for this long resets that count. */
-const FINE_MS = 10_000;
-const AGAIN_MS = 250;
+const STABLE_MS = 10_000;
+const RETRY_MS = 250;
 
 export class Conversation {
   readonly #options: ConversationOptions;
   /** Unique among all sessions of all proxies. */
   readonly #session: string;
   #client: ConversationClient = { address: '', port: 0, purpose: 'relay' };
-  #known = new KnownSession(false, 0);
+  #replay = new ReplayState(false, 0);
   #link: NodeLink | null = null;
   #node: ProxyNode | null = null;
   #connections = 0;
@@ -76,30 +76,30 @@ export class Conversation {
     this.#options = options;
   }
 
-  /** Resolves with the greeting. Rejects with NoNode or NodeRefused. */
+  /** Resolves with the greeting. Rejects with NoNodeError or NodeRefusedError. */
   async open(client: ConversationClient): Promise<NodeReply> {
     this.#client = client;
     return (await this.#connect()).greeting;
   }
 
   get isInTransaction(): boolean {
-    return this.#known.mail !== '';
+    return this.#replay.mail !== '';
   }
 
   get isLoggingIn(): boolean {
-    return this.#known.login.length > 0;
+    return this.#replay.login.length > 0;
   }
 
-  /** Resolves with the reply to a line of the client. Rejects with NoNode. */
+  /** Resolves with the reply to a line of the client. Rejects with NoNodeError. */
   async ask(line: string): Promise<NodeReply> {
-    const reply = await this.#persist((link) => link.ask(line));
-    this.#known.note(line, reply);
+    const reply = await this.#withFailover((link) => link.ask(line));
+    this.#replay.note(line, reply);
     return reply;
   }
 
-  /** Sends the next part of a message, after DATA. Rejects with NoNode. */
+  /** Sends the next part of a message, after DATA. Rejects with NoNodeError. */
   async send(bytes: Buffer): Promise<void> {
-    await this.#known.data?.add(bytes);
+    await this.#replay.data?.add(bytes);
     // A new link replays the whole message, including these bytes.
     if (!this.#link?.isOpen) {
       await this.#connect();
@@ -113,34 +113,34 @@ export class Conversation {
     }
   }
 
-  /** Sends the last chunk and the terminator, and returns the reply. Rejects with NoNode. */
+  /** Sends the last chunk and the terminator, and returns the reply. Rejects with NoNodeError. */
   async finish(bytes: Buffer): Promise<NodeReply> {
-    const reply = await this.#persist((link) => link.finish(bytes));
-    await this.#known.endMessage();
+    const reply = await this.#withFailover((link) => link.finish(bytes));
+    await this.#replay.endMessage();
     return reply;
   }
 
   /** Aborts the current message. Idempotent. */
   dropMessage(): void {
-    if (this.#known.data === null) return;
+    if (this.#replay.data === null) return;
     this.#link?.close();
-    void this.#known.endMessage();
+    void this.#replay.endMessage();
   }
 
   /** Resets the session after the client's TLS handshake. */
   restart(): void {
     this.#link?.close();
     this.#link = null;
-    this.#known = new KnownSession(true, this.#known.messages);
+    this.#replay = new ReplayState(true, this.#replay.messages);
   }
 
   close(): void {
     this.#isClosed = true;
     this.#link?.close();
-    void this.#known.discard();
+    void this.#replay.discard();
   }
 
-  async #persist(step: (link: NodeLink) => Promise<NodeReply>): Promise<NodeReply> {
+  async #withFailover(step: (link: NodeLink) => Promise<NodeReply>): Promise<NodeReply> {
     for (;;) {
       const link = this.#link?.isOpen ? this.#link : (await this.#connect()).link;
       try {
@@ -159,15 +159,15 @@ export class Conversation {
 
   /** Records a lost link. Rethrows any other error. */
   #noteLoss(error: unknown): void {
-    if (this.#isClosed) throw new ClientGone();
-    if (!(error instanceof LinkLost)) throw error;
+    if (this.#isClosed) throw new ClientGoneError();
+    if (!(error instanceof LinkLostError)) throw error;
     const { log, pool } = this.#options;
     log.info('Node lost', { session: this.#session, reason: error.message });
     if (error.isExpected) return;
     if (this.#node !== null) pool.lose(this.#node);
-    if (this.#workedAt - this.#linkedAt > FINE_MS) this.#crashes = 0;
+    if (this.#workedAt - this.#linkedAt > STABLE_MS) this.#crashes = 0;
     this.#crashes += 1;
-    if (this.#crashes >= CRASHES_MAX) throw new NoNode(`${this.#crashes} nodes were lost`);
+    if (this.#crashes >= CRASHES_MAX) throw new NoNodeError(`${this.#crashes} nodes were lost`);
   }
 
   /** Picks a node and replays the session on it. */
@@ -177,8 +177,8 @@ export class Conversation {
     const deadline = clock.monotonic() + waitTimeoutMs;
     const tried = new Set<ProxyNode>();
     const usual = await affinity.nodeOf(address);
-    for (let reason = 'there is none'; ; ) {
-      if (this.#isClosed) throw new ClientGone();
+    for (let reason = 'no node is up'; ; ) {
+      if (this.#isClosed) throw new ClientGoneError();
       const node = pool.choose(address, tried, usual);
       if (node !== null) {
         const result = await this.#try(node);
@@ -191,8 +191,8 @@ export class Conversation {
         continue;
       }
       const left = deadline - clock.monotonic();
-      if (left <= 0) throw new NoNode(reason);
-      await pool.changed(Math.min(left, AGAIN_MS));
+      if (left <= 0) throw new NoNodeError(reason);
+      await pool.changed(Math.min(left, RETRY_MS));
       tried.clear();
     }
   }
@@ -202,7 +202,7 @@ export class Conversation {
     const { pool, connector, onMove } = this.#options;
     let opened: Awaited<ReturnType<NodeConnector['open']>>;
     try {
-      opened = await connector.open(node, this.#introduction());
+      opened = await connector.open(node, this.#handshake());
     } catch (error) {
       pool.report(node, false);
       return reasonOf(error);
@@ -216,7 +216,7 @@ export class Conversation {
       await this.#repeat(link);
     } catch (error) {
       link.close();
-      if (error instanceof Unrepeatable) return error.message;
+      if (error instanceof ReplayError) return error.message;
       this.#noteLoss(error);
       return reasonOf(error);
     }
@@ -227,8 +227,8 @@ export class Conversation {
     return opened;
   }
 
-  #introduction(): Parameters<NodeConnector['open']>[1] {
-    const { tls, user, messages, envelope } = this.#known;
+  #handshake(): Parameters<NodeConnector['open']>[1] {
+    const { tls, user, messages, envelope } = this.#replay;
     const connection = this.#connections;
     this.#connections += 1;
     const facts = { tls, user, messages, repeated: envelope.length, connection, isCheck: false };
@@ -239,12 +239,12 @@ export class Conversation {
     link.close();
     const text = greeting.lines.join(' ');
     // Policy (RFC 3463: X.7.X) is the same at all nodes.
-    if (!this.#isGreeted && /^[45]\.7\./.test(text)) throw new NodeRefused(greeting);
+    if (!this.#isGreeted && /^[45]\.7\./.test(text)) throw new NodeRefusedError(greeting);
     return `${greeting.code} ${text}`;
   }
 
   async #repeat(link: NodeLink): Promise<void> {
-    const { hello, login, envelope, data } = this.#known;
+    const { hello, login, envelope, data } = this.#replay;
     if (hello !== '') await repeat(link, hello, 250);
     for (const line of login) await repeat(link, line, 334);
     for (const line of envelope) await repeat(link, line, 250);
@@ -255,11 +255,11 @@ export class Conversation {
 }
 
 /** A replayed command got a different reply than it did on the previous node. */
-class Unrepeatable extends Error {}
+class ReplayError extends Error {}
 
 async function repeat(link: NodeLink, line: string, expected: number): Promise<void> {
   const { code, lines } = await link.ask(line);
   if (Math.floor(code / 100) === Math.floor(expected / 100)) return;
   const [verb] = line.split(/[ :]/, 1);
-  throw new Unrepeatable(`${verb} was answered with ${code} ${lines.join(' ')}`);
+  throw new ReplayError(`${verb} was answered with ${code} ${lines.join(' ')}`);
 }

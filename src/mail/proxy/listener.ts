@@ -15,26 +15,26 @@ import { Conversation, type ConversationOptions } from './conversation.js';
 import { formatReply, replyOf } from './reply.js';
 import type { ProxyConfig } from './settings.js';
 
-export interface FrontOptions extends ConversationOptions {
+export interface ProxyListenerOptions extends ConversationOptions {
   readonly config: ProxyConfig;
   readonly tls: SecureContext | null;
   readonly clock: Clock;
   readonly log: Logger;
 }
 
-const LOOK_MS = 25;
+const POLL_MS = 25;
 /** Large, because all clients of a failed proxy may reconnect at once. */
 const BACKLOG = 4_096;
 
-export class Front {
-  readonly #options: FrontOptions;
+export class ProxyListener {
+  readonly #options: ProxyListenerOptions;
   readonly #ports: readonly (MailPort & { readonly server: Server })[];
   readonly #sessions = new Set<ClientSession>();
   readonly #balancers: ReadonlySet<string>;
   /** The TLS context for new sessions. */
   tls: SecureContext | null;
 
-  constructor(options: FrontOptions) {
+  constructor(options: ProxyListenerOptions) {
     this.#options = options;
     this.tls = options.tls;
     this.#balancers = new Set(options.config.proxyFrom.map(canonicalIp));
@@ -81,7 +81,7 @@ export class Front {
     const deadline = clock.monotonic() + drainMs;
     for (const { server } of this.#ports) server.close();
     for (const session of this.#sessions) session.stop();
-    while (this.#sessions.size > 0 && clock.monotonic() < deadline) await pause(clock, LOOK_MS);
+    while (this.#sessions.size > 0 && clock.monotonic() < deadline) await pause(clock, POLL_MS);
     for (const session of this.#sessions) session.abort();
   }
 

@@ -10,7 +10,7 @@ const MEMORY_BYTES = 64 * 1024;
 const CHUNKS_MAX = 64;
 const READ_BYTES = 64 * 1024;
 
-export class SentData {
+export class MessageSpool {
   #chunks: Buffer[] = [];
   #size = 0;
   #file: FileHandle | null = null;
@@ -26,7 +26,7 @@ export class SentData {
     // Merge tiny chunks, whose per-buffer overhead would otherwise dominate.
     if (this.#chunks.length > CHUNKS_MAX) this.#chunks = [Buffer.concat(this.#chunks)];
     if (this.#size <= MEMORY_BYTES) return;
-    this.#file ??= await openNameless();
+    this.#file ??= await openUnlinked();
     const all = Buffer.concat(this.#chunks);
     this.#chunks = [];
     await this.#file.writeFile(all);
@@ -54,7 +54,7 @@ export class SentData {
   }
 }
 
-async function openNameless(): Promise<FileHandle> {
+async function openUnlinked(): Promise<FileHandle> {
   const name = join(tmpdir(), `helios-proxy-${systemEntropy.uuid()}`);
   const file = await open(name, 'wx+', 0o600);
   await unlink(name);

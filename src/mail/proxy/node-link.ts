@@ -1,5 +1,5 @@
 // A session's connection to a node (mail/receive/proxy-link.ts). One command is under way at a
-// time. Every failure is LinkLost, after which the connection is closed.
+// time. Every failure is LinkLostError, after which the connection is closed.
 
 import { connect, type TLSSocket } from 'node:tls';
 import { OperationalError, reasonOf } from '../../base/errors.js';
@@ -23,7 +23,7 @@ export interface NodeLinkOptions {
 }
 
 /** The connection closed, and the outcome of the last command is unknown. */
-export class LinkLost extends OperationalError {
+export class LinkLostError extends OperationalError {
   /** True for a deliberate close, such as an announced shutdown. */
   readonly isExpected: boolean;
 
@@ -35,7 +35,7 @@ export class LinkLost extends OperationalError {
 
 interface Waiter {
   readonly done: (reply: NodeReply | null) => void;
-  readonly fail: (error: LinkLost) => void;
+  readonly fail: (error: LinkLostError) => void;
 }
 
 export class NodeLink {
@@ -43,7 +43,7 @@ export class NodeLink {
   readonly #socket: TLSSocket;
   readonly #replies = new ReplyReader();
   #waiter: Waiter | null = null;
-  #lost: LinkLost | null = null;
+  #lost: LinkLostError | null = null;
 
   private constructor(options: NodeLinkOptions) {
     const { host, port, key, links } = options;
@@ -100,7 +100,7 @@ export class NodeLink {
   /** Sends QUIT and closes the link. */
   close(): void {
     if (this.#lost !== null) return;
-    this.#lost = new LinkLost('closed', true);
+    this.#lost = new LinkLostError('closed', true);
     this.#options.links.delete(this);
     this.#waiter?.fail(this.#lost);
     this.#socket.end('QUIT\r\n');
@@ -108,9 +108,9 @@ export class NodeLink {
     this.#options.clock.after(this.#options.connectMs, () => this.#socket.destroy());
   }
 
-  fail(reason: string, isExpected = false): LinkLost {
+  fail(reason: string, isExpected = false): LinkLostError {
     if (this.#lost !== null) return this.#lost;
-    this.#lost = new LinkLost(reason, isExpected);
+    this.#lost = new LinkLostError(reason, isExpected);
     this.#options.links.delete(this);
     this.#socket.destroy();
     this.#waiter?.fail(this.#lost);
@@ -118,7 +118,7 @@ export class NodeLink {
   }
 
   /** Fails the link after an unsolicited reply. */
-  #failAfter(reply: NodeReply): LinkLost {
+  #failAfter(reply: NodeReply): LinkLostError {
     return this.fail(`the node said ${reply.code} ${reply.lines.join(' ')}`, isLeaving(reply));
   }
 

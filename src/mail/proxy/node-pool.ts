@@ -36,7 +36,7 @@ export interface PoolOptions {
   readonly onChange: (node: ProxyNode) => void;
 }
 
-const REST_MS = 30_000;
+const COOLDOWN_MS = 30_000;
 /** Maximum concurrent handshakes per node. This smooths the burst after a failover. */
 const OPENINGS_MAX = 50;
 
@@ -51,11 +51,11 @@ export class ProxyNode implements Backend {
   /** Handshakes in progress. */
   openings = 0;
   /** True if the node has sent data on any session since its last health check. */
-  isHeard = false;
+  hasSentData = false;
   /** Consecutive dropped sessions. */
   losses = 0;
   /** End of the cooldown after dropped sessions, in monotonic ms. */
-  restsUntil = 0;
+  cooldownUntil = 0;
   /** When the node last came up, in monotonic ms. */
   upSince: number;
   readonly links = new Set<NodeLink>();
@@ -123,15 +123,15 @@ export class NodePool {
         node.isUp && !node.facts.isLeaving && node.openings < OPENINGS_MAX && !except.has(node),
     );
     // A network fault can put every node in cooldown. The cooldown is then ignored.
-    nodes = orAll(nodes, ({ restsUntil }) => restsUntil <= now);
-    nodes = orAll(nodes, (node) => !this.isFar(node));
-    for (const node of nodes) node.weight = node.facts.weight * this.#warmth(node, now);
+    nodes = filterOrAll(nodes, ({ cooldownUntil }) => cooldownUntil <= now);
+    nodes = filterOrAll(nodes, (node) => !this.isFar(node));
+    for (const node of nodes) node.weight = node.facts.weight * this.#slowStartFactor(node, now);
     const wanted = usual === '' && nodes.length > 0 ? chooser?.(nodes, client) : usual;
     return nodes.find(({ id }) => id === wanted) ?? pick(balance, nodes, client);
   }
 
   /** Grows from a tenth to 1 during the slow start. */
-  #warmth({ upSince }: ProxyNode, now: number): number {
+  #slowStartFactor({ upSince }: ProxyNode, now: number): number {
     const { slowStartMs } = this.#options;
     return slowStartMs === 0 ? 1 : Math.min(1, Math.max(0.1, (now - upSince) / slowStartMs));
   }
@@ -145,7 +145,7 @@ export class NodePool {
   lose(node: ProxyNode): void {
     node.losses += 1;
     if (node.losses < this.#options.fall) return;
-    node.restsUntil = this.#options.clock.monotonic() + REST_MS;
+    node.cooldownUntil = this.#options.clock.monotonic() + COOLDOWN_MS;
     node.losses = this.#options.fall - 1;
   }
 
@@ -164,10 +164,10 @@ export class NodePool {
   /** Records a health check. The sessions of a node that is down and silent fail over. */
   checked(node: ProxyNode, succeeded: boolean): void {
     this.report(node, succeeded);
-    if (!node.isUp && !node.isHeard) {
+    if (!node.isUp && !node.hasSentData) {
       for (const link of [...node.links]) link.fail('the node does not answer checks', true);
     }
-    node.isHeard = false;
+    node.hasSentData = false;
   }
 
   /** Counts a handshake while `opening` runs. */
@@ -200,7 +200,7 @@ export class NodePool {
 }
 
 /** Filters the list, unless that would leave it empty. */
-function orAll<T>(all: readonly T[], isWanted: (one: T) => boolean): T[] {
+function filterOrAll<T>(all: readonly T[], isWanted: (one: T) => boolean): T[] {
   const wanted = all.filter(isWanted);
   return wanted.length > 0 ? wanted : [...all];
 }

@@ -33,15 +33,15 @@ export class NodeWatch {
 
   /** Resolves after the first poll. */
   async start(): Promise<void> {
-    this.#timer = this.#options.clock.every(this.#options.intervalMs, () => void this.#look());
-    await this.#look();
+    this.#timer = this.#options.clock.every(this.#options.intervalMs, () => void this.#poll());
+    await this.#poll();
   }
 
   stop(): void {
     this.#timer?.cancel();
   }
 
-  async #look(): Promise<void> {
+  async #poll(): Promise<void> {
     if (this.#isBusy) return;
     this.#isBusy = true;
     await this.#readRegistry();

@@ -20,7 +20,7 @@ import type { MailPort } from '../settings/ports.js';
 import { Affinity } from './affinity.js';
 import type { Chooser } from './balance.js';
 import { NodeConnector } from './connector.js';
-import { Front } from './listener.js';
+import { ProxyListener } from './listener.js';
 import { ProxyMetrics } from './metrics.js';
 import { NodePool, type ProxyNode } from './node-pool.js';
 import { NodeWatch } from './node-watch.js';
@@ -43,7 +43,7 @@ export class SmtpProxy {
   readonly #store: Store;
   readonly #pool: NodePool;
   readonly #watch: NodeWatch;
-  readonly #front: Front;
+  readonly #listener: ProxyListener;
   readonly #metrics: ProxyMetrics;
   #http: HttpListener | null = null;
   #isStopping = false;
@@ -90,7 +90,7 @@ export class SmtpProxy {
       clock,
       log,
     });
-    this.#front = new Front({
+    this.#listener = new ProxyListener({
       config,
       tls,
       clock,
@@ -101,7 +101,7 @@ export class SmtpProxy {
       waitTimeoutMs: config.waitTimeoutMs,
       onMove: () => this.#metrics.moves.inc(),
     });
-    this.#metrics = new ProxyMetrics(this.#pool, () => this.#front.active);
+    this.#metrics = new ProxyMetrics(this.#pool, () => this.#listener.active);
   }
 
   /** The first SMTP port. */
@@ -110,7 +110,7 @@ export class SmtpProxy {
   }
 
   get smtpPorts(): readonly MailPort[] {
-    return this.#front.ports;
+    return this.#listener.ports;
   }
 
   get httpPort(): number {
@@ -123,7 +123,7 @@ export class SmtpProxy {
       this.#http = await this.#listenHttp();
       await this.#store.waitUntilUp(this.#config.commandTimeoutMs);
       await this.#watch.start();
-      await this.#front.listen();
+      await this.#listener.listen();
     } catch (error) {
       await this.#close();
       throw error;
@@ -136,7 +136,7 @@ export class SmtpProxy {
 
   /** Replaces the certificate for new sessions. */
   useCertificate(tls: SecureContext | null): void {
-    this.#front.tls = tls;
+    this.#listener.tls = tls;
   }
 
   /** Finishes the running transactions within the drain timeout. */
@@ -144,7 +144,7 @@ export class SmtpProxy {
     this.#isStopping = true;
     const { drainTimeoutMs } = this.#config;
     this.#log.info('Stopping', { drainMs: drainTimeoutMs });
-    await this.#front.stop(drainTimeoutMs);
+    await this.#listener.stop(drainTimeoutMs);
     await this.#close();
     this.#log.info('Stopped');
   }

@@ -1,10 +1,10 @@
 // Records the commands needed to replay a session on another node. A password is kept only until
 // the login completes.
 
-import { SentData } from './message-spool.js';
+import { MessageSpool } from './message-spool.js';
 import type { NodeReply } from './reply.js';
 
-export class KnownSession {
+export class ReplayState {
   /** Whether the client uses TLS. */
   readonly tls: boolean;
   /** The EHLO or HELO command; empty until one succeeds. */
@@ -17,7 +17,7 @@ export class KnownSession {
   /** RCPT commands by address. A repeated address replaces the earlier command. */
   readonly recipients = new Map<string, string>();
   /** The message data so far, except the final chunk; null outside DATA. */
-  data: SentData | null = null;
+  data: MessageSpool | null = null;
   /** The number of messages completed on this connection. */
   messages: number;
 
@@ -37,7 +37,7 @@ export class KnownSession {
     if (this.login.length > 0 || verb === 'AUTH') {
       this.#noteLogin(line, code);
     } else if (code === 354) {
-      this.data = new SentData();
+      this.data = new MessageSpool();
     } else if (code === 250 || code === 251) {
       this.#noteSuccess(verb, line);
     }

@@ -18,7 +18,7 @@ export interface LargeBody {
   readonly bytes?: number;
 }
 
-export class PartMissing extends Error {}
+export class PartMissingError extends Error {}
 
 const CHECK_MS = 3_600_000;
 const CHECKS_MAX = 1_000;
@@ -68,10 +68,11 @@ export class Bodies {
     return this.#partsBeingStored < SHARED_PARTS ? WINDOW_PARTS : 1;
   }
 
-  /** Reads one part. Rejects with PartMissing if it does not exist. */
+  /** Reads one part. Rejects with PartMissingError if it does not exist. */
   async part(id: string, part: number): Promise<Buffer> {
     const bytes = await this.#queue.parts.get(id, part);
-    if (bytes === null) throw new PartMissing(`part ${part} of the message is not in the store`);
+    if (bytes === null)
+      throw new PartMissingError(`part ${part} of the message is not in the store`);
     return bytes;
   }
 
@@ -92,7 +93,7 @@ export class Bodies {
     return job?.place === 'delayed' && (job.at ?? 0) > time;
   }
 
-  /** Yields the parts from `first` on. Rejects with PartMissing if a part does not exist. */
+  /** Yields the parts from `first` on. Rejects with PartMissingError if a part does not exist. */
   async *read({ id, parts }: LargeBody, first = 0): AsyncGenerator<Buffer> {
     const ahead: Promise<Buffer>[] = [];
     let next = first;

@@ -42,7 +42,7 @@ export interface QueueUse {
 }
 
 /** Why the store has refused a write for lack of space; empty for any other error. */
-export function shortageIn(error: unknown): string {
+export function storageShortageOf(error: unknown): string {
   if (isOutOfMemory(error)) return 'the store is out of memory';
   return reasonOf(error).startsWith('MISCONF ') ? 'the store cannot write to its disk' : '';
 }
@@ -145,8 +145,8 @@ export class QueueCapacity {
       await store.command('set', `${namespace}{q}:probe`, '', 'XX');
       this.#shortage = '';
     } catch (error) {
-      if (shortageIn(error) === '') throw error;
-      this.#shortage = shortageIn(error);
+      if (storageShortageOf(error) === '') throw error;
+      this.#shortage = storageShortageOf(error);
     }
   }
 

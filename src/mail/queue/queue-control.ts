@@ -7,7 +7,7 @@ import type { JobOutline, JobState } from '../../client/jobs/queue-view.js';
 import type { JobStore } from '../../client/jobs/store.js';
 import type { Clock } from '../../platform/clock.js';
 import { headerOf } from '../message/message-head.js';
-import { Bodies, messageIdOf, PartMissing } from './bodies.js';
+import { Bodies, messageIdOf, PartMissingError } from './bodies.js';
 import { restrictedDestinations, resumeDestinations } from './destination-status.js';
 import { LegacyQueue } from './legacy/legacy-queue.js';
 import type {
@@ -51,7 +51,7 @@ export type MailChange = (typeof MAIL_CHANGES)[number];
 
 const WAITING: readonly MailState[] = ['incoming', 'active', 'deferred', 'hold'];
 /** The states that each change applies to by default. */
-const FITTING: Readonly<Record<MailChange, readonly MailState[]>> = {
+const DEFAULT_STATES: Readonly<Record<MailChange, readonly MailState[]>> = {
   retry: ['deferred'],
   hold: ['incoming', 'deferred'],
   release: ['hold'],
@@ -73,7 +73,7 @@ interface Found {
 export class QueueControl {
   readonly #jobs: JobQueue;
   readonly #bodies: Bodies;
-  readonly #former: LegacyQueue;
+  readonly #legacy: LegacyQueue;
   readonly #removals: Removals;
   readonly #clock: Clock;
   readonly #resume: () => Promise<void>;
@@ -84,7 +84,7 @@ export class QueueControl {
     const options = { prefix, timeoutMs: TIMEOUT_MS, clock };
     this.#jobs = new JobQueue(store, 'q', options);
     this.#bodies = new Bodies(store, 'q', options);
-    this.#former = new LegacyQueue(store, prefix);
+    this.#legacy = new LegacyQueue(store, prefix);
     this.#removals = new Removals(store, prefix);
     this.#clock = clock;
     this.#resume = () => resumeDestinations(store, prefix);
@@ -106,9 +106,9 @@ export class QueueControl {
 
   /** Counts messages by state. A message counts once per destination. */
   async counts(): Promise<Record<MailState, number>> {
-    const [stats, former] = await Promise.all([this.#jobs.admin.stats(), this.#former.waiting()]);
+    const [stats, legacy] = await Promise.all([this.#jobs.admin.stats(), this.#legacy.waiting()]);
     const { ready, leased: active, delayed: deferred, held: hold, dead: failed } = stats;
-    return { incoming: ready + former, active, deferred, hold, failed };
+    return { incoming: ready + legacy, active, deferred, hold, failed };
   }
 
   /** Lists the messages due next, or the latest failures, without scanning the whole queue. */
@@ -163,9 +163,9 @@ export class QueueControl {
   }
 
   async #change(what: MailChange, ids: readonly string[]): Promise<boolean[]> {
-    const former = await this.#former.change(what, ids);
+    const legacy = await this.#legacy.change(what, ids);
     const jobs = await this.#changeJobs(what, ids);
-    const changed = jobs.map((isChanged, at) => isChanged || former[at] === true);
+    const changed = jobs.map((isChanged, at) => isChanged || legacy[at] === true);
     if (what === 'delete') await this.#removals.add(ids.filter((_, at) => changed[at]));
     return changed;
   }
@@ -184,14 +184,14 @@ export class QueueControl {
     return removed;
   }
 
-  /** Changes all matching messages and returns their count. `tell` receives progress updates. */
+  /** Changes all matching messages and returns their count. `onProgress` receives progress updates. */
   async changeAll(
     what: MailChange,
     filter: MailFilter,
-    tell: (count: number) => void = () => {},
+    onProgress: (count: number) => void = () => {},
   ): Promise<number> {
     if (what === 'retry' || what === 'release') await this.#resume();
-    const states = filter.states ?? FITTING[what];
+    const states = filter.states ?? DEFAULT_STATES[what];
     let count = 0;
     for await (const entries of this.#pages({ ...filter, states })) {
       const changed = await this.#change(
@@ -199,7 +199,7 @@ export class QueueControl {
         entries.map(({ id }) => id),
       );
       count += changed.filter(Boolean).length;
-      tell(count);
+      onProgress(count);
     }
     return count;
   }
@@ -228,10 +228,10 @@ export class QueueControl {
   async *#pages(filter: MailFilter): AsyncGenerator<MailEntry[]> {
     const states = filter.states ?? WAITING;
     const now = this.#clock.now();
-    const former = new Set<string>();
-    for await (const page of this.#former.pages()) {
+    const legacy = new Set<string>();
+    for await (const page of this.#legacy.pages()) {
       const messages = page.filter(({ content }) => content !== null);
-      for (const { id } of messages) former.add(id);
+      for (const { id } of messages) legacy.add(id);
       const wanted = messages.filter((each) => states.includes(stateOf(each, now)));
       const entries = wanted.map((each) => entryOf(each, each.content, now));
       yield entries.filter((entry) => matches(entry, filter, now));
@@ -240,7 +240,7 @@ export class QueueControl {
     do {
       const page = await this.#jobs.admin.scan(next);
       const wanted = page.jobs.filter(
-        (job) => states.includes(stateOf(job, now)) && !former.has(messageIdOf(job.id)),
+        (job) => states.includes(stateOf(job, now)) && !legacy.has(messageIdOf(job.id)),
       );
       const contents = await this.#contents(wanted);
       const entries = wanted.map((job, at) => entryOf(job, contents[at] ?? null, now));
@@ -250,9 +250,9 @@ export class QueueControl {
   }
 
   async #find(id: string): Promise<Found | null> {
-    const former = await this.#former.find(id);
-    if (former !== null) {
-      return { job: former, content: former.content, body: this.#former.body(former) };
+    const legacy = await this.#legacy.find(id);
+    if (legacy !== null) {
+      return { job: legacy, content: legacy.content, body: this.#legacy.body(legacy) };
     }
     const job = await this.#jobs.admin.get(id);
     const content = job?.payload as Content | null;
@@ -266,7 +266,7 @@ export class QueueControl {
     try {
       if (large !== undefined) yield* this.#bodies.read(large);
     } catch (error) {
-      if (!(error instanceof PartMissing)) throw error;
+      if (!(error instanceof PartMissingError)) throw error;
     }
   }
 
@@ -322,11 +322,11 @@ function entryOf(job: Outline, content: Content | null, now: number): MailEntry 
 function matches(entry: MailEntry, filter: MailFilter, now: number): boolean {
   const { from, to, olderThanMs = 0 } = filter;
   if (now - entry.receivedAt < olderThanMs) return false;
-  if (from !== undefined && !isAt(entry.from, from)) return false;
-  return to === undefined || entry.to.some((address) => isAt(address, to));
+  if (from !== undefined && !matchesAddress(entry.from, from)) return false;
+  return to === undefined || entry.to.some((address) => matchesAddress(address, to));
 }
 
-function isAt(address: string, wanted: string): boolean {
+function matchesAddress(address: string, wanted: string): boolean {
   const one = address.toLowerCase();
   const other = wanted.toLowerCase();
   return one === other || domainOf(one) === other.replace(/^@/, '');

@@ -243,7 +243,7 @@ export class MailQueue {
     return { id: job.id, facts, failures, attempt: job.tries + 1 };
   }
 
-  /** The signature and the first part of the body. Rejects with PartMissing. */
+  /** The signature and the first part of the body. Rejects with PartMissingError. */
   async head(job: Job): Promise<Buffer> {
     const { facts, body = '', large } = job.payload as Content;
     const { signature } = facts;
@@ -252,7 +252,7 @@ export class MailQueue {
     return signature === undefined ? first : Buffer.concat([Buffer.from(signature), first]);
   }
 
-  /** Reads the whole message, reusing `head` if it is given. Rejects with PartMissing. */
+  /** Reads the whole message, reusing `head` if it is given. Rejects with PartMissingError. */
   async *body(job: Job, head?: Buffer): AsyncGenerator<Buffer> {
     const { large } = job.payload as Content;
     yield head ?? (await this.head(job));

@@ -24,7 +24,7 @@ export interface RetryProgress {
 }
 
 /** The number of consecutive earlier attempts that ended without a result; 0 if unknown. */
-export function deathsBefore(attempt: number, progress: RetryProgress | undefined): number {
+export function crashesBefore(attempt: number, progress: RetryProgress | undefined): number {
   const last = progress === undefined ? 0 : (progress.attempt ?? attempt - 1);
   return attempt - 1 - last;
 }

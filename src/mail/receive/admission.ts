@@ -19,7 +19,7 @@ import type { KnownRecipients } from '../recipients/known-recipients.js';
 import { SmtpReply } from '../smtp-reply.js';
 import type { ClientNames } from './client-names.js';
 
-export interface Visitor {
+export interface ClientIdentity {
   readonly client: string;
   /** Empty without login. */
   readonly user: string;
@@ -66,7 +66,7 @@ export class ClientAdmission {
    */
   async connect(id: string, client: string, isCounted: boolean): Promise<SmtpReply | null> {
     if (isCounted) {
-      const taken = this.#isFree({ client }) ? [] : ['open-connections' as const];
+      const taken = this.#isExempt({ client }) ? [] : ['open-connections' as const];
       this.#connections.set(id, Promise.resolve(this.#options.limits.takeOver(taken, { client })));
       return null;
     }
@@ -92,7 +92,7 @@ export class ClientAdmission {
   }
 
   /** True if the client may relay and have its mail signed for our domains. */
-  isOwn({ client, user }: Visitor): boolean {
+  isOwn({ client, user }: ClientIdentity): boolean {
     return this.#options.relay.isOwn(client, user);
   }
 
@@ -133,11 +133,12 @@ export class ClientAdmission {
     // An unchecked repeat must not erase the guess that was counted earlier.
     if (isCorrect === true || (isCorrect === null && !taken.isRepeat)) taken.giveBack();
     if (isCorrect === true) return null;
-    if (isCorrect === null) return new SmtpReply(454, '4.7.0 Too many logins now, try again later');
+    if (isCorrect === null)
+      return new SmtpReply(454, '4.7.0 Too many concurrent logins, try again later');
     return new SmtpReply(535, '5.7.8 User name or password is wrong');
   }
 
-  async sender(visitor: Visitor, sender: string): Promise<SmtpReply | null> {
+  async sender(visitor: ClientIdentity, sender: string): Promise<SmtpReply | null> {
     const senderDomain = domainOf(sender);
     if (this.#deny.hasDomain(senderDomain) && !this.#isAllowed(visitor.client, senderDomain)) {
       return new SmtpReply(550, `5.7.1 Mail from ${senderDomain} is not accepted`);
@@ -145,7 +146,7 @@ export class ClientAdmission {
     return this.#refusalOf(await this.#take(['messages'], { ...visitor, senderDomain }));
   }
 
-  async recipient(visitor: Visitor, from: string, to: string): Promise<SmtpReply | null> {
+  async recipient(visitor: ClientIdentity, from: string, to: string): Promise<SmtpReply | null> {
     const { relay, recipients, dnsLists } = this.#options;
     const { client, user } = visitor;
     const denied = relay.refusal(client, user, to);
@@ -156,19 +157,23 @@ export class ClientAdmission {
     const isKnown = relay.isOwn(client, user) || this.#isAllowed(client, senderDomain);
     const early = isKnown
       ? null
-      : ((await dnsLists.refusal(client)) ?? (await this.#tooEarly(client, from, to)));
+      : ((await dnsLists.refusal(client)) ?? (await this.#checkGreylist(client, from, to)));
     if (early !== null) return early;
     const caller = { ...visitor, senderDomain, recipientDomain: domainOf(to) };
     const refusal = await this.#refusalOf(await this.#take(['recipients'], caller));
     return refusal ?? (relay.isOwn(client, user) ? null : recipients.unverified(to));
   }
 
-  async data(visitor: Visitor, from: string, bytes: number): Promise<SmtpReply | null> {
+  async data(visitor: ClientIdentity, from: string, bytes: number): Promise<SmtpReply | null> {
     const caller = { ...visitor, senderDomain: domainOf(from) };
     return this.#refusalOf(await this.#take(['bytes'], caller, bytes));
   }
 
-  async #tooEarly(client: string, sender: string, recipient: string): Promise<SmtpReply | null> {
+  async #checkGreylist(
+    client: string,
+    sender: string,
+    recipient: string,
+  ): Promise<SmtpReply | null> {
     const { greylist, names, log } = this.#options;
     if (!greylist.isEnabled) return null;
     try {
@@ -192,10 +197,10 @@ export class ClientAdmission {
     amount = 1,
     options: TakeOptions = {},
   ): Promise<Receipt> {
-    return this.#options.limits.take(this.#isFree(caller) ? [] : of, caller, amount, options);
+    return this.#options.limits.take(this.#isExempt(caller) ? [] : of, caller, amount, options);
   }
 
-  #isFree({ client, senderDomain = '' }: Caller): boolean {
+  #isExempt({ client, senderDomain = '' }: Caller): boolean {
     // A connection from the address of a proxy is a health check of the proxy.
     return this.#proxies.has(canonicalIp(client)) || this.#isAllowed(client, senderDomain);
   }

@@ -15,7 +15,7 @@ import type { SenderRules } from '../access/sender-rules.js';
 import { canonicalIp } from '../address/ip-address.js';
 import { dsnRequestOf } from '../message/dsn.js';
 import type { QueueCapacity } from '../queue/capacity.js';
-import { isForUsers, type Purpose } from '../settings/ports.js';
+import { isSubmission, type Purpose } from '../settings/ports.js';
 import type { MailConfig } from '../settings/settings.js';
 import { SmtpReply } from '../smtp-reply.js';
 import {
@@ -27,11 +27,11 @@ import {
   logRefused,
 } from '../telemetry/mail-log.js';
 import type { SmtpMetrics } from '../telemetry/metrics.js';
-import type { ClientAdmission, Visitor } from './admission.js';
+import type { ClientAdmission, ClientIdentity } from './admission.js';
 import type { ClientNames } from './client-names.js';
 import type { HiddenProxies } from './hidden-proxies.js';
 import { type IntakeOptions, receiveMessage } from './intake.js';
-import { isText, offerLogins, protocolOptions } from './protocol.js';
+import { hideAuthUntilTls, isText, protocolOptions } from './protocol.js';
 import { ProxiedSessions } from './proxied-sessions.js';
 import type { SessionRegistry } from './sessions.js';
 import { probeTokenIn, type TestProbe } from './test-probe.js';
@@ -110,7 +110,7 @@ export class SmtpCallbacks {
       onConnect: (session, done) => void this.#connect(session, done),
       onAuth: (auth, session, done) => void this.#login(auth, session, done),
       onMailFrom: (address, session, done) => {
-        const isUser = isForUsers(purpose) || this.proxied.isForUsers(session.id);
+        const isUser = isSubmission(purpose) || this.proxied.isSubmission(session.id);
         const needsLogin = isUser || this.#options.config.authRequired;
         void this.#mailFrom(address, session, needsLogin, done);
       },
@@ -149,7 +149,7 @@ export class SmtpCallbacks {
       return;
     }
     this.proxied.restore(session, (name) => admission.resolveUser(name));
-    offerLogins(config, session);
+    hideAuthUntilTls(config, session);
     sessions.open(session.id, {
       node: config.nodeId,
       clientIp: canonicalIp(session.remoteAddress),
@@ -206,7 +206,7 @@ export class SmtpCallbacks {
       this.#refuse(done, { session, verb: 'MAIL', address: address.address }, refusal);
       return;
     }
-    if (userOf(session) === '' && admission.isOwn(visitorOf(session))) {
+    if (userOf(session) === '' && admission.isOwn(identityOf(session))) {
       hiddenProxies.note(session.remoteAddress, session.hostNameAppearsAs || '');
     }
     sessions.update(session.id, {
@@ -242,7 +242,7 @@ export class SmtpCallbacks {
     return (
       this.#options.senders.refuseSender(userOf(session), address.address) ??
       this.#options.capacity.refuse(address.address) ??
-      admission.sender(visitorOf(session), address.address)
+      admission.sender(identityOf(session), address.address)
     );
   }
 
@@ -277,7 +277,7 @@ export class SmtpCallbacks {
     const refusal = isRepeated
       ? null
       : await admission.recipient(
-          visitorOf(session),
+          identityOf(session),
           senderOf(session),
           isPostmaster ? address.address : full,
         );
@@ -311,7 +311,7 @@ export class SmtpCallbacks {
           // After a failover, the previous node may already have charged this message.
           this.proxied.isMoved(session)
             ? null
-            : admission.data(visitorOf(session), origin.envelope.from, sizeBytes),
+            : admission.data(identityOf(session), origin.envelope.from, sizeBytes),
       );
       metrics.accepted.inc();
       this.accepted += 1;
@@ -349,7 +349,7 @@ export class SmtpCallbacks {
       helo: session.hostNameAppearsAs,
       user,
       protocol: session.transmissionType,
-      isOwn: admission.isOwn(visitorOf(session)),
+      isOwn: admission.isOwn(identityOf(session)),
       refuseAuthors: (from) => senders.refuseAuthors(user, from),
       ...(once === undefined ? {} : { once }),
     };
@@ -389,7 +389,7 @@ function clientOf({ remoteAddress, clientHostname }: SMTPServerSession): LoggedC
   return { client: canonicalIp(remoteAddress), name };
 }
 
-function visitorOf(session: SMTPServerSession): Visitor {
+function identityOf(session: SMTPServerSession): ClientIdentity {
   return { client: session.remoteAddress, user: userOf(session) };
 }
 

@@ -9,7 +9,7 @@ import { canonicalIp } from '../address/ip-address.js';
 import { registeredDomain } from '../address/registered-domain.js';
 
 const NAMES_SUSPECT = 3;
-const REMEMBERED_MS = 86_400_000;
+const CACHE_MS = 86_400_000;
 const CLIENTS_MAX = 1_000;
 const PROBLEMS_MAX = 5;
 /** What programs on this machine call themselves. */
@@ -54,7 +54,7 @@ export class HiddenProxies {
 
   #isSuspect(names: ReadonlyMap<string, number>): boolean {
     const [oldest = 0] = names.values();
-    return names.size >= NAMES_SUSPECT && this.#clock.monotonic() - oldest < REMEMBERED_MS;
+    return names.size >= NAMES_SUSPECT && this.#clock.monotonic() - oldest < CACHE_MS;
   }
 }
 

@@ -18,8 +18,13 @@ import type { DkimKeys, Signature } from '../message/dkim.js';
 import { HeaderEditor, type HeaderFacts, type Pieces } from '../message/header-editor.js';
 import { LineEnds } from '../message/line-ends.js';
 import { LineFolder } from '../message/line-folder.js';
-import { buildHead, headerOf, missingFields, NOT_SUBMITTED } from '../message/message-head.js';
-import { NO_STORAGE, shortageIn } from '../queue/capacity.js';
+import {
+  buildHead,
+  headerOf,
+  missingFields,
+  STRIPPED_ON_SUBMISSION,
+} from '../message/message-head.js';
+import { NO_STORAGE, storageShortageOf } from '../queue/capacity.js';
 import { type MailQueue, type MessageFacts, newQueueId, PART_BYTES } from '../queue/queue.js';
 import { SmtpReply } from '../smtp-reply.js';
 
@@ -61,7 +66,7 @@ const SIGNED_HEADER_MAX = PART_BYTES - 4 * 1024;
 const BYTE_MS = 10;
 const MESSAGE_MS = 1_800_000;
 const CROWDED_MS = 60_000;
-export const TOO_SLOW = '4.4.2 The message comes too slowly';
+export const TOO_SLOW = '4.4.2 Message data is arriving too slowly';
 
 /** Tolerates long pauses, but stops clients that hold a connection by trickling data. */
 export function isTooSlow(ms: number, bytes: number, isCrowded: boolean): boolean {
@@ -112,7 +117,7 @@ class MessageWriter {
     const authorDomain = options.dkim.signsFor(senderDomain) ? senderDomain : options.defaultDomain;
     this.#editor = new HeaderEditor({
       authorDomain: origin.isOwn ? authorDomain : undefined,
-      removed: origin.isOwn ? NOT_SUBMITTED : new Set(),
+      removed: origin.isOwn ? STRIPPED_ON_SUBMISSION : new Set(),
       added: (facts) => this.#addedFields(facts),
     });
   }
@@ -324,7 +329,7 @@ export async function receiveMessage(
     return await writer.finish();
   } catch (error) {
     if (error instanceof SmtpReply) throw error;
-    if (shortageIn(error) !== '') {
+    if (storageShortageOf(error) !== '') {
       await writer.rollBack();
       throw NO_STORAGE;
     }

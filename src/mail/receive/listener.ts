@@ -6,7 +6,7 @@ import type { Logger } from '../../observe/logger.js';
 import type { Clock } from '../../platform/clock.js';
 import { settledWithin } from '../../platform/deadline.js';
 import { listenOrExplain } from '../../platform/listen.js';
-import { isForUsers, type MailPort, type Purpose } from '../settings/ports.js';
+import { isSubmission, type MailPort, type Purpose } from '../settings/ports.js';
 import type { MailConfig } from '../settings/settings.js';
 import type { SmtpCallbacks } from './callbacks.js';
 import { MailServer } from './mail-server.js';
@@ -35,7 +35,7 @@ interface Address {
   readonly port: number;
 }
 
-const DRAIN_LOOK_MS = 25;
+const DRAIN_POLL_MS = 25;
 /** Time for sending the last replies. */
 const CLOSE_MS = 500;
 
@@ -87,7 +87,7 @@ export class SmtpListener {
 
   /** The submission ports, by purpose. */
   get userPorts(): Readonly<Record<string, number>> {
-    const ports = this.#ports.filter(({ purpose }) => isForUsers(purpose));
+    const ports = this.#ports.filter(({ purpose }) => isSubmission(purpose));
     return Object.fromEntries(ports.map(({ purpose, opened }) => [purpose, opened.port]));
   }
 
@@ -120,7 +120,7 @@ export class SmtpListener {
       return;
     }
     const { relay, submission } = this.#proxied;
-    const server = isForUsers(client.purpose ?? 'relay') ? submission : relay;
+    const server = isSubmission(client.purpose ?? 'relay') ? submission : relay;
     this.#options.callbacks.proxied.connect(server, socket, client);
   }
 
@@ -166,13 +166,13 @@ export class SmtpListener {
       const look = (): void => {
         const late = clock.monotonic() >= deadline;
         for (const connection of this.#connections) {
-          if (late || this.#mayLeave(connection)) disconnect(connection);
+          if (late || this.#canDisconnect(connection)) disconnect(connection);
         }
         if (!late && this.#connections.size > 0) return;
         timer.cancel();
         resolve();
       };
-      const timer = clock.every(DRAIN_LOOK_MS, look);
+      const timer = clock.every(DRAIN_POLL_MS, look);
       look();
     });
     await settledWithin(clock, closed, CLOSE_MS);
@@ -182,7 +182,7 @@ export class SmtpListener {
    * True between transactions, or if a proxy can replay the transaction on another node. A
    * connection without an envelope has not been greeted, and onConnect will reject it.
    */
-  #mayLeave({ id, session }: Connection): boolean {
+  #canDisconnect({ id, session }: Connection): boolean {
     if (session.envelope === undefined) return false;
     if (!session.envelope.mailFrom) return true;
     const { callbacks, sessions } = this.#options;

@@ -90,11 +90,11 @@ class MailConnection extends SMTPConnection {
   }
 
   override handler_EHLO(command: Buffer, callback: Done): void {
-    super.handler_EHLO(withOneWord(command), callback);
+    super.handler_EHLO(sanitizeHelo(command), callback);
   }
 
   override handler_HELO(command: Buffer, callback: Done): void {
-    super.handler_HELO(withOneWord(command), callback);
+    super.handler_HELO(sanitizeHelo(command), callback);
   }
 
   override _parseAddressCommand(name: string, command: Buffer | string) {
@@ -115,7 +115,7 @@ function commandIn(line: string): RefusedCommand | null {
 }
 
 /** Turns `EHLO HP LaserJet 400` into `EHLO HP?LaserJet?400`. */
-function withOneWord(command: Buffer): Buffer {
+function sanitizeHelo(command: Buffer): Buffer {
   const [, verb = '', name = ''] = /^\s*(\S+)\s*(.*?)\s*$/s.exec(command.toString()) ?? [];
   return Buffer.from(`${verb} ${name.replace(NOT_IN_NAMES, '?').slice(0, NAME_LENGTH_MAX)}`);
 }

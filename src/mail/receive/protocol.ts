@@ -2,7 +2,7 @@
 // library's default key is public, and AUTH needs configured users.
 
 import type { SMTPServerAddress, SMTPServerOptions, SMTPServerSession } from 'smtp-server';
-import { isForUsers, type Purpose } from '../settings/ports.js';
+import { isSubmission, type Purpose } from '../settings/ports.js';
 import type { MailConfig } from '../settings/settings.js';
 
 const COMMANDS_BEFORE_AUTH_MAX = 50;
@@ -28,7 +28,7 @@ export function protocolOptions(
     hideREQUIRETLS: true,
     disabledCommands,
     authMethods: ['PLAIN', 'LOGIN'],
-    authOptional: !config.authRequired && !isForUsers(purpose),
+    authOptional: !config.authRequired && !isSubmission(purpose),
     authRequiredMessage: '5.7.0 Log in first',
     allowInsecureAuth: config.authInsecure,
     maxAllowedUnauthenticatedCommands: COMMANDS_BEFORE_AUTH_MAX,
@@ -40,7 +40,7 @@ export function protocolOptions(
 }
 
 /** Hides AUTH until STARTTLS, because some clients would send their password in plaintext. */
-export function offerLogins(
+export function hideAuthUntilTls(
   { authUsers, authInsecure }: MailConfig,
   session: SMTPServerSession,
 ): void {

@@ -1,7 +1,7 @@
 // The failover state of sessions that arrive through helios-proxy.
 
 import type { SMTPServer, SMTPServerSession } from 'smtp-server';
-import { isForUsers } from '../settings/ports.js';
+import { isSubmission } from '../settings/ports.js';
 import type { ProxiedClient } from './proxy-link.js';
 
 interface Proxied {
@@ -40,8 +40,8 @@ export class ProxiedSessions {
   }
 
   /** True if the client connected to a submission port of the proxy. */
-  isForUsers(id: string): boolean {
-    return isForUsers(this.#sessions.get(id)?.client.purpose ?? 'relay');
+  isSubmission(id: string): boolean {
+    return isSubmission(this.#sessions.get(id)?.client.purpose ?? 'relay');
   }
 
   /** Restores the login after a failover. The proxy passes the user name as it was typed. */

@@ -33,7 +33,7 @@ export class ProxyPort {
   readonly #server: Server;
   #refresh: Timer | null = null;
   /** Unauthenticated connections by remote address and port, oldest first. */
-  readonly #unknown = new Map<string, Socket>();
+  readonly #unauthenticated = new Map<string, Socket>();
 
   constructor(options: ProxyPortOptions) {
     const { key, log } = options;
@@ -44,7 +44,7 @@ export class ProxyPort {
       pskCallback: (_socket, identity) => (identity === PROXY_IDENTITY ? key.bytes : null),
     });
     this.#server.on('connection', (socket: Socket) => this.#limit(socket));
-    this.#server.on('secureConnection', (socket) => this.#greeted(socket));
+    this.#server.on('secureConnection', (socket) => this.#readHandshake(socket));
     this.#server.on('tlsClientError', (error) => {
       log.debug('Connection on proxy.port failed', { reason: error.message });
     });
@@ -87,15 +87,15 @@ export class ProxyPort {
 
   #limit(socket: Socket): void {
     const name = nameOf(socket);
-    this.#unknown.set(name, socket);
-    socket.once('close', () => this.#unknown.delete(name));
-    const [oldest] = this.#unknown.values();
-    if (this.#unknown.size > UNKNOWN_MAX) oldest?.destroy();
+    this.#unauthenticated.set(name, socket);
+    socket.once('close', () => this.#unauthenticated.delete(name));
+    const [oldest] = this.#unauthenticated.values();
+    if (this.#unauthenticated.size > UNKNOWN_MAX) oldest?.destroy();
   }
 
   /** Reads the handshake line. The proxy sends nothing more until it gets the greeting. */
-  #greeted(socket: TLSSocket): void {
-    this.#unknown.delete(nameOf(socket));
+  #readHandshake(socket: TLSSocket): void {
+    this.#unauthenticated.delete(nameOf(socket));
     let text = '';
     const read = (chunk: Buffer): void => {
       text += chunk.toString('latin1');

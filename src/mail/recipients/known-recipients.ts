@@ -36,7 +36,7 @@ export class KnownRecipients {
   /** Checks the recipient lists. Returns a rejection or null. */
   unlisted(recipient: string): SmtpReply | null {
     const isListed = this.#isListed(recipient);
-    if (isListed === 'unsure') return unsure(recipient, 'the list of recipients is not whole');
+    if (isListed === 'unsure') return unsure(recipient, 'the recipient list may be incomplete');
     return isListed === false ? unknown(recipient, 'User unknown in relay recipient table') : null;
   }
 

@@ -12,12 +12,12 @@ import { type RecipientTable, readRecipients } from './recipient-table.js';
 
 /** About two million addresses. */
 const BYTES_MAX = 64 * 1024 * 1024;
-const LOOK_MS = 1_000;
+const POLL_MS = 1_000;
 /** A file without a final newline is accepted once it is unchanged for this many polls. */
-const LOOKS_WITHOUT_END = 10;
-const DOUBT_MS = 3_600_000;
+const UNTERMINATED_POLLS = 10;
+const GRACE_MS = 3_600_000;
 /** Removing up to this many addresses is never treated as truncation. */
-const DOUBTED_MIN = 10;
+const MASS_REMOVAL_MIN = 10;
 
 export interface FileContents {
   readonly table: RecipientTable;
@@ -61,11 +61,11 @@ export class RecipientFile {
   #table: RecipientTable;
   /** The previous list, kept while the file appears to be truncated. */
   #before: RecipientTable | null = null;
-  #doubtUntil = 0;
+  #graceUntil = 0;
   /** The file's fingerprints at the last read and at the last poll. */
   #known: string;
   #seen: string;
-  #looks = 0;
+  #stablePolls = 0;
   /** The last reload error; empty if there is none. */
   problem = '';
 
@@ -76,7 +76,7 @@ export class RecipientFile {
     this.#known = contents.state;
     this.#seen = contents.state;
     this.#table = this.#take(contents);
-    this.#timer = clock.every(LOOK_MS, () => this.look());
+    this.#timer = clock.every(POLL_MS, () => this.look());
   }
 
   close(): void {
@@ -86,19 +86,23 @@ export class RecipientFile {
   /** Null if the domain is not listed; `unsure` if the address vanished in a mass removal. */
   has(address: string): boolean | 'unsure' | null {
     const answer = this.#table.has(address);
-    return answer !== true && this.#doubted?.has(address) === true ? 'unsure' : answer;
+    return answer !== true && this.#graceTable?.has(address) === true ? 'unsure' : answer;
   }
 
   /** Reloads a changed file once it has been stable for one poll. */
   look(): void {
     const state = stateOf(this.#path);
-    this.#looks = state === this.#seen ? this.#looks + 1 : 0;
+    this.#stablePolls = state === this.#seen ? this.#stablePolls + 1 : 0;
     this.#seen = state;
-    if (state === this.#known || (this.#looks !== 1 && this.#looks !== LOOKS_WITHOUT_END)) return;
+    if (
+      state === this.#known ||
+      (this.#stablePolls !== 1 && this.#stablePolls !== UNTERMINATED_POLLS)
+    )
+      return;
     try {
       const contents = readRecipientFile(this.#path);
-      if (!contents.isEnded && this.#looks === 1) return;
-      this.#doubt(contents.table);
+      if (!contents.isEnded && this.#stablePolls === 1) return;
+      this.#detectMassRemoval(contents.table);
       this.#table = this.#take(contents);
       this.problem = '';
       this.#log.info('Recipient file reloaded', { file: this.#path, count: this.#table.size });
@@ -118,18 +122,19 @@ export class RecipientFile {
     return table;
   }
 
-  get #doubted(): RecipientTable | null {
-    return this.#clock.monotonic() < this.#doubtUntil ? this.#before : null;
+  get #graceTable(): RecipientTable | null {
+    return this.#clock.monotonic() < this.#graceUntil ? this.#before : null;
   }
 
-  #doubt(next: RecipientTable): void {
-    const before = this.#doubted ?? this.#table;
+  #detectMassRemoval(next: RecipientTable): void {
+    const before = this.#graceTable ?? this.#table;
     const lost = before.countWithout(next);
-    const isMost = lost > DOUBTED_MIN && lost > before.size / 2;
+    const isMost = lost > MASS_REMOVAL_MIN && lost > before.size / 2;
     this.#before = isMost ? before : null;
     if (!isMost) return;
-    this.#doubtUntil = this.#clock.monotonic() + DOUBT_MS;
-    const text = 'Most recipients are gone: they get 450 for an hour, or until SIGHUP, then 550';
+    this.#graceUntil = this.#clock.monotonic() + GRACE_MS;
+    const text =
+      'Most recipients were removed from the file: they get 450 for an hour, or until SIGHUP, then 550';
     this.#log.warn(text, { file: this.#path, count: lost });
   }
 }

@@ -45,7 +45,7 @@ export const ASK_MS = 10_000;
 const WAIT_MS = 15_000;
 /** An unresponsive destination is not probed again for this long. */
 const SILENT_MS = 30_000;
-const ASKED_AT_ONCE = 10;
+const PROBE_CONCURRENCY = 10;
 const WAITING_MAX = 1_000;
 /** Keeps the reason within one SMTP reply line. */
 const REASON_MAX = 300;
@@ -62,9 +62,9 @@ export class RecipientVerification {
   /** Probes in flight, by address. */
   readonly #open = new Map<string, Promise<VerificationResult>>();
   /** Unresponsive destinations, with the error and the end of their cooldown. */
-  readonly #silent = new Map<string, { readonly reason: string; readonly until: number }>();
+  readonly #unresponsive = new Map<string, { readonly reason: string; readonly until: number }>();
   readonly #warned = new LocalLimiter();
-  readonly #turns = new Semaphore(ASKED_AT_ONCE);
+  readonly #probeSlots = new Semaphore(PROBE_CONCURRENCY);
 
   constructor(options: VerificationOptions) {
     this.#options = options;
@@ -72,14 +72,14 @@ export class RecipientVerification {
 
   async look(recipient: string): Promise<VerificationResult> {
     const address = recipient.toLowerCase();
-    const before = await this.#remembered(address);
+    const before = await this.#readCache(address);
     if (before !== null && before.ageMs < (before.is === 'known' ? RENEW_MS : UNKNOWN_MS)) {
       return before;
     }
     const asked = this.#open.get(address) ?? this.#begin(address, recipient);
     if (before?.is === 'known') return before;
     const isAnswered = await settledWithin(this.#options.clock, asked, WAIT_MS);
-    return isAnswered ? asked : { is: 'unsure', reason: 'the next hop takes long to answer' };
+    return isAnswered ? asked : { is: 'unsure', reason: 'the next hop did not reply in time' };
   }
 
   close(): void {
@@ -95,24 +95,24 @@ export class RecipientVerification {
 
   async #ask(address: string, recipient: string): Promise<VerificationResult> {
     const to = this.#options.destinationOf(recipient);
-    if (this.#turns.waiting >= WAITING_MAX) {
-      return { is: 'unsure', reason: 'too many addresses are asked for now' };
+    if (this.#probeSlots.waiting >= WAITING_MAX) {
+      return { is: 'unsure', reason: 'too many verifications are pending' };
     }
-    return this.#turns.take(() => this.#askAt(to, address, recipient));
+    return this.#probeSlots.take(() => this.#askAt(to, address, recipient));
   }
 
   async #askAt(to: Destination, address: string, recipient: string): Promise<VerificationResult> {
     const { nextHops, sender, clock, log } = this.#options;
-    const silent = this.#silent.get(to.name);
+    const silent = this.#unresponsive.get(to.name);
     if (silent !== undefined && clock.monotonic() < silent.until) {
       return { is: 'unsure', reason: silent.reason };
     }
     try {
       const reply = await nextHops.ask(to, recipient, sender);
-      this.#silent.delete(to.name);
+      this.#unresponsive.delete(to.name);
       const is = existenceOf(reply);
       const reason = reply.slice(0, REASON_MAX);
-      if (is !== 'unsure') await this.#remember(address, { is, reason });
+      if (is !== 'unsure') await this.#writeCache(address, { is, reason });
       else if (
         reply.startsWith('5') &&
         this.#warned.take(to.name, WARNINGS, clock.monotonic()) === 0
@@ -124,13 +124,13 @@ export class RecipientVerification {
       const reason = reasonOf(error);
       // The address is malformed, or DNS says that its domain takes no mail.
       if (error instanceof SendError && error.code >= 500) return { is: 'unknown', reason };
-      this.#silent.set(to.name, { reason, until: clock.monotonic() + SILENT_MS });
+      this.#unresponsive.set(to.name, { reason, until: clock.monotonic() + SILENT_MS });
       log.warn('Recipient verification unavailable', { nextHop: to.name, reason });
       return { is: 'unsure', reason };
     }
   }
 
-  async #remembered(
+  async #readCache(
     address: string,
   ): Promise<(VerificationResult & { readonly ageMs: number }) | null> {
     const { store, clock } = this.#options;
@@ -147,7 +147,7 @@ export class RecipientVerification {
     }
   }
 
-  async #remember(address: string, { is, reason }: VerificationResult): Promise<void> {
+  async #writeCache(address: string, { is, reason }: VerificationResult): Promise<void> {
     const { store, clock, log } = this.#options;
     const value = `${clock.now()} ${reason}`;
     const ms = is === 'known' ? KNOWN_MS : UNKNOWN_MS;

@@ -16,7 +16,7 @@ import { outsideAddress } from '../../platform/process.js';
 import { parseNextHop } from '../deliver/routing/next-hop-name.js';
 import { REPEATED } from '../queue/retry.js';
 import { applyLegacySettings } from './legacy-translation.js';
-import { isForUsers } from './ports.js';
+import { isSubmission } from './ports.js';
 import { MAIL, type MailSettings, mailSettings } from './settings.js';
 
 type Mail = Loaded<MailSettings>;
@@ -49,13 +49,13 @@ export function mailConfigFrom(settings: object, machineName: string): Mail {
   const sources = new Sources(MAIL);
   sources.readText(
     '',
-    JSON.stringify(settings, (_, value) => textIfOdd(value)),
+    JSON.stringify(settings, (_, value) => stringifyNonJson(value)),
   );
   return finish(sources, machineName);
 }
 
 /** Stringifies values that JSON would drop or throw on, so that the error names the setting. */
-function textIfOdd(value: unknown): unknown {
+function stringifyNonJson(value: unknown): unknown {
   return ['bigint', 'function', 'symbol'].includes(typeof value) ? String(value) : value;
 }
 
@@ -82,7 +82,7 @@ function derivedFor(machineName: string): Derived<MailSettings> {
 /** Validation rules common to all mail programs. */
 export const STORE_RULES = [
   ...together('storeCert', 'storeKey'),
-  rule(['storeUrl', 'storeCluster', 'storeCa'], storeFits),
+  rule(['storeUrl', 'storeCluster', 'storeCa'], checkStoreUrl),
   rule(['storeUrl', 'storeDiscoverySecret'], ({ values, origins, problems }) => {
     const problem = discoverySecretProblem(values.storeUrl, values.storeDiscoverySecret);
     if (problem !== null) problems.add(origins.storeDiscoverySecret.label, problem);
@@ -103,8 +103,8 @@ export const LIMIT_RULE = rule(['limits'], limitsDiffer);
 const RULES: readonly Rule<MailSettings>[] = [
   ...SHARED_RULES,
   ...together('nextHopUser', 'nextHopPassword'),
-  { about: ['authRequired', 'authUsers'], check: somebodyCanLogIn },
-  { about: ['smtpPorts', 'authUsers'], check: portsFitUsers },
+  { about: ['authRequired', 'authUsers'], check: authNeedsUsers },
+  { about: ['smtpPorts', 'authUsers'], check: submissionNeedsUsers },
   { about: ['authUsers', 'tlsCert', 'authInsecure'], check: loginsNeedTls },
   LIMIT_RULE,
   { about: ['retryScheduleMs'], check: scheduleRepeatsLast },
@@ -127,10 +127,10 @@ function together<K extends Key>(one: K, other: K): Rule<Pick<MailSettings, K>>[
   return [needs(one, other), needs(other, one)];
 }
 
-function somebodyCanLogIn({ values, origins, problems }: Mail): void {
+function authNeedsUsers({ values, origins, problems }: Mail): void {
   if (!values.authRequired || values.authUsers.length > 0) return;
   const { label } = origins.authRequired;
-  problems.add(label, 'nobody could log in; expected smtp.auth.users as well');
+  problems.add(label, 'requires logins, but there are no users; expected smtp.auth.users as well');
 }
 
 type Ports<K extends Key> = Loaded<Pick<MailSettings, 'smtpPorts' | K>>;
@@ -145,11 +145,11 @@ function portsDiffer({ values, origins, problems }: Ports<'smtpPort'>): void {
   if (twice !== undefined) problems.add(label, `has the port ${twice} twice; expected it once`);
 }
 
-function portsFitUsers({ values, origins, problems }: Mail): void {
-  const port = values.smtpPorts.find(({ purpose }) => isForUsers(purpose))?.port;
+function submissionNeedsUsers({ values, origins, problems }: Mail): void {
+  const port = values.smtpPorts.find(({ purpose }) => isSubmission(purpose))?.port;
   const { label } = origins.smtpPorts;
   if (port !== undefined && values.authUsers.length === 0) {
-    problems.add(label, `nobody could log in at port ${port}; expected smtp.auth.users as well`);
+    problems.add(label, `submission port ${port} has no users; expected smtp.auth.users as well`);
   }
 }
 
@@ -157,15 +157,15 @@ function portsHaveTls({ values, origins, problems }: Ports<'tlsCert'>): void {
   const { label } = origins.smtpPorts;
   const implicit = values.smtpPorts.find(({ purpose }) => purpose === 'submissions')?.port;
   if (implicit !== undefined && values.tlsCert === null) {
-    const right = 'expected smtp.tls.cert and smtp.tls.key as well';
-    problems.add(label, `port ${implicit} uses implicit TLS; ${right}`);
+    const expectation = 'expected smtp.tls.cert and smtp.tls.key as well';
+    problems.add(label, `port ${implicit} uses implicit TLS; ${expectation}`);
   }
 }
 
 function loginsNeedTls({ values, origins, problems }: Mail): void {
   if (values.authUsers.length === 0 || values.tlsCert !== null || values.authInsecure) return;
-  const right = 'smtp.tls.cert and smtp.tls.key, or smtp.auth.allow_without_tls: true';
-  problems.add(origins.authUsers.label, `logins need TLS; expected ${right}`);
+  const expectation = 'smtp.tls.cert and smtp.tls.key, or smtp.auth.allow_without_tls: true';
+  problems.add(origins.authUsers.label, `logins need TLS; expected ${expectation}`);
 }
 
 function limitsDiffer({ values, origins, problems }: Loaded<Pick<MailSettings, 'limits'>>): void {
@@ -179,10 +179,13 @@ function scheduleRepeatsLast({ values, origins, problems }: Mail): void {
   const { retryScheduleMs: schedule } = values;
   const at = schedule.indexOf(REPEATED);
   if (at === -1 || (at > 0 && at === schedule.length - 1)) return;
-  problems.add(origins.retryScheduleMs.label, '... repeats a wait; expected it once, at the end');
+  problems.add(
+    origins.retryScheduleMs.label,
+    '... repeats the previous delay; expected it once, at the end',
+  );
 }
 
-function storeFits({
+function checkStoreUrl({
   values,
   origins,
   problems,

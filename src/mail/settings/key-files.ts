@@ -71,8 +71,8 @@ export function readDkimKeys({ dkimKeys }: MailConfig): DkimKey[] {
   return dkimKeys.map(({ domain, selector, file }) => {
     const privateKey = privateKeyIn(readText(file, path));
     if (privateKey === null || !isSigningKey(privateKey)) {
-      const right = 'expected a private key in PEM: Ed25519, or RSA of at least 1024 bits';
-      throw new ConfigError([`${path}: ${file} is not a usable key; ${right}`]);
+      const expectation = 'expected a private key in PEM: Ed25519, or RSA of at least 1024 bits';
+      throw new ConfigError([`${path}: ${file} is not a usable key; ${expectation}`]);
     }
     return { domain, selector, privateKey };
   });
@@ -96,8 +96,8 @@ function checkPem(
   try {
     createSecureContext({ cert, key, ca });
   } catch (error) {
-    const right = 'expected PEM files with a matching key and certificate';
-    throw new ConfigError([`${path}: ${reasonOf(error)}; ${right}`]);
+    const expectation = 'expected PEM files with a matching key and certificate';
+    throw new ConfigError([`${path}: ${reasonOf(error)}; ${expectation}`]);
   }
 }
 

@@ -34,8 +34,9 @@ function takeRecipientDomains(sources: MailSources): void {
   if (given === undefined) return;
   if (given.text === '') {
     const what = 'is empty, which let everybody send to every domain';
-    const right = 'expected smtp.relay_domains, and smtp.mynetworks for clients that may do so';
-    sources.problems.add(given.label, `${what}; ${right}`);
+    const expectation =
+      'expected smtp.relay_domains, and smtp.mynetworks for clients that may do so';
+    sources.problems.add(given.label, `${what}; ${expectation}`);
     return;
   }
   replace(sources, 'relayDomains', given, given.text);

@@ -35,6 +35,6 @@ export const portKind: Kind<MailPort> = kind(
 );
 
 /** True for submission ports, where every client must log in. */
-export function isForUsers(purpose: Purpose): boolean {
+export function isSubmission(purpose: Purpose): boolean {
   return purpose !== 'relay';
 }

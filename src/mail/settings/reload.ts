@@ -4,7 +4,7 @@ import { planReload, type ReloadPlan } from '../../service/reload.js';
 import { type MailConfig, type MailSettings, mailSettings } from './settings.js';
 
 /** These settings need a restart. */
-const AT_START: ReadonlySet<keyof MailSettings> = new Set([
+const NEEDS_RESTART: ReadonlySet<keyof MailSettings> = new Set([
   'nodeId',
   'storeUrl',
   'storeCluster',
@@ -37,6 +37,6 @@ const AT_START: ReadonlySet<keyof MailSettings> = new Set([
   'logFormat',
 ]);
 
-export function configAfter(before: MailConfig, next: MailConfig): ReloadPlan<MailSettings> {
-  return planReload(mailSettings, AT_START, before, next);
+export function planMailReload(before: MailConfig, next: MailConfig): ReloadPlan<MailSettings> {
+  return planReload(mailSettings, NEEDS_RESTART, before, next);
 }

@@ -84,8 +84,8 @@ const filterAddress = kind('url', 'the HTTP address of a normal worker of rspamd
   if (/^(?:inet6?|unix|local):/.test(value))
     return new InvalidValue(`${shown(value)} is a milter address`);
   const url = /^[a-z]+:\/\//i.test(value) ? value : `http://${value}`;
-  const isFit = URL.canParse(url) && /^http:\/\/[^/?#@]+\/?$/i.test(url);
-  return isFit ? url : new InvalidValue(`${shown(value)} is not valid`);
+  const isValid = URL.canParse(url) && /^http:\/\/[^/?#@]+\/?$/i.test(url);
+  return isValid ? url : new InvalidValue(`${shown(value)} is not valid`);
 });
 const domain = kind('domain', 'a domain such as example.org', (value) => {
   return parseDomainEntry(value) ?? new InvalidValue(`${shown(value)} is not valid`);

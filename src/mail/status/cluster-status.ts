@@ -19,12 +19,12 @@ export function logEvent(log: Logger, event: ClusterEvent): void {
 }
 
 const STATES: Readonly<Record<ClusterState, string>> = {
-  forming: 'The SMTP nodes wait for more nodes',
+  forming: 'The SMTP cluster is waiting for more nodes',
   healthy: 'All SMTP nodes are in service',
   rebalancing: 'An SMTP node is joining or leaving',
   degraded: 'Not all SMTP nodes are in service',
   failed: 'At least half of the SMTP nodes are unreachable',
-  'split-brain': 'The other SMTP nodes are not known until the store answers',
+  'split-brain': 'SMTP cluster membership is unknown while the store is unavailable',
 };
 
 const EVENTS = {

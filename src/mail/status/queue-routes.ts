@@ -88,7 +88,7 @@ function checkOperator(request: HttpRequest, password: string | null): void {
   }
   // Prevents CSRF: browsers add saved credentials to cross-site requests.
   if (request.method !== 'GET' && request.header('origin') !== undefined) {
-    throw new HttpError(403, 'pages in a browser cannot change the queue');
+    throw new HttpError(403, 'browser requests cannot change the queue');
   }
 }
 
@@ -121,7 +121,10 @@ function bulkChangeRoute(change: MailChange): QueueRoute {
     async answer(queue, input) {
       const filter = bulkFilterOf(input, input.all !== undefined);
       if (filter !== null) return { changed: await queue.changeAll(change, filter) };
-      throw new HttpError(400, 'which messages? expected from, to, state, older, or all=true');
+      throw new HttpError(
+        400,
+        'a filter is required; expected from, to, state, older, or all=true',
+      );
     },
   };
 }

@@ -41,7 +41,7 @@ export class SmtpMetrics {
     this.accepted = count('smtp_messages_accepted_total', 'Messages answered with 250');
     this.localFallback = count(
       'rate_limit_local_fallback_total',
-      'Decisions about limits made without the store',
+      'Rate limit decisions made locally during store outages',
     );
     this.recovered = count('queue_leases_recovered_total', 'Expired leases that were recovered');
     const registers = [this.registry];

@@ -63,7 +63,7 @@ describe.each(STORES)('limits in $name', ({ startOne }) => {
       commandTimeoutMs: 10_000,
       nodeCount: () => 3,
       onReached: () => undefined,
-      onAlone: () => undefined,
+      onLocalFallback: () => undefined,
       ...more,
     });
     all.push(limits);
@@ -215,7 +215,7 @@ describe.each(STORES)('limits in $name', ({ startOne }) => {
   it('without the store does what each row says', async () => {
     const away = 'of: connections, per: 1h, when_store_is_away';
     let alone = 0;
-    const onAlone = (): void => {
+    const onLocalFallback = (): void => {
       alone += 1;
     };
     const rows = {
@@ -226,7 +226,7 @@ describe.each(STORES)('limits in $name', ({ startOne }) => {
     };
     const counts: Record<string, number> = {};
     for (const [name, row] of Object.entries(rows)) {
-      const limits = await open(row, { onAlone, commandTimeoutMs: 0 });
+      const limits = await open(row, { onLocalFallback, commandTimeoutMs: 0 });
       stores.at(-1)?.close();
       await eventually('it is away', () => stores.at(-1)?.up === false);
       const taken: Taken[] = [];

@@ -119,7 +119,7 @@ describe('limits of SMTP nodes', () => {
       /^450 4\.7\.1 Limit for one\.test /,
     );
     expect(await client.message({ from: 'a@two.test', body: `${body}${body}` })).toMatch(
-      /^552 5\.3\.4 This is more than the limit for 127\.0\.0\.1 \(1024 bytes per 86400 s\)/,
+      /^552 5\.3\.4 Request exceeds the entire limit for 127\.0\.0\.1 \(1024 bytes per 86400 s\)/,
     );
     client.end();
   });

@@ -78,7 +78,7 @@ it('each recipient gets the message from the servers of its own domain', async (
   expect(mail).toMatchObject([{ to: ['x@a.test'] }]);
   const bounces = one.received.filter(({ from }) => from === '').map(({ text }) => text);
   expect(bounces.join('')).toMatch(/nomail\.test accepts no mail \(null MX\)/);
-  expect(bounces.join('')).toMatch(/there is no domain nosuch\.test/);
+  expect(bounces.join('')).toMatch(/domain nosuch\.test does not exist/);
 });
 
 it('mail does not go round among nodes with one queue while a server is away', async () => {

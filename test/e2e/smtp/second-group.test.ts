@@ -60,7 +60,7 @@ async function openLimits(): Promise<void> {
     ratePrefix: PREFIX,
     nodeCount: () => 2,
     onReached: () => undefined,
-    onAlone: () => undefined,
+    onLocalFallback: () => undefined,
   });
   all.push(limits);
 }

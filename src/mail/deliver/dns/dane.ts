@@ -9,9 +9,9 @@ import type { MxHost } from './mx-lookup.js';
 import type { SecureAnswer, SecureDns } from './secure-dns.js';
 
 /** Certificate usage 2: the record matches a CA in the server's chain. */
-const AUTHORITY = 2;
+const DANE_TA = 2;
 /** Certificate usage 3: the record matches the leaf, whose name and dates are ignored. */
-const OWN = 3;
+const DANE_EE = 3;
 const DIGESTS = ['', 'sha256', 'sha512'] as const;
 
 /** Further certificates that a server presents are ignored. */
@@ -82,26 +82,26 @@ function isSame(one: string, other: string): boolean {
  * True if the certificate matches a TLSA record, or if no record is usable. For a DANE-TA match,
  * the certificate must also be valid for one of `names`.
  */
-export function isDescribed(
-  own: X509Certificate,
+export function matchesTlsa(
+  leaf: X509Certificate,
   records: readonly TlsaData[],
   names: readonly string[],
   now: number,
 ): boolean {
   const usable = records.filter(
     ({ usage, selector, matchingType }) =>
-      (usage === AUTHORITY || usage === OWN) && selector <= 1 && matchingType < DIGESTS.length,
+      (usage === DANE_TA || usage === DANE_EE) && selector <= 1 && matchingType < DIGESTS.length,
   );
   const has = (usage: number, certificate: X509Certificate): boolean =>
-    usable.some((one) => one.usage === usage && isOf(one, certificate));
-  if (usable.length === 0 || has(OWN, own)) return true;
-  if (!names.some((name) => own.checkHost(name) !== undefined)) return false;
-  const presented = presentedWith(own);
+    usable.some((one) => one.usage === usage && matchesRecord(one, certificate));
+  if (usable.length === 0 || has(DANE_EE, leaf)) return true;
+  if (!names.some((name) => leaf.checkHost(name) !== undefined)) return false;
+  const presented = presentedWith(leaf);
   // Servers send their chain in any order. The loop also visits the issuers that it adds.
-  const reached = new Set([own]);
+  const reached = new Set([leaf]);
   for (const below of reached) {
     if (!isValidAt(below, now)) continue;
-    if (has(AUTHORITY, below)) return true;
+    if (has(DANE_TA, below)) return true;
     for (const above of presented) {
       if (above.ca && below.checkIssued(above) && below.verify(above.publicKey)) reached.add(above);
     }
@@ -120,7 +120,7 @@ function presentedWith(leaf: X509Certificate): X509Certificate[] {
   return chain;
 }
 
-function isOf(
+function matchesRecord(
   { selector, matchingType, certificate: data }: TlsaData,
   it: X509Certificate,
 ): boolean {

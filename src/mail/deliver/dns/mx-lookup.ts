@@ -73,7 +73,7 @@ export class MxLookup {
   /** Returns at least one server, in the order to try them. Rejects with SendError. */
   async find({ host, domain, sourceAddress = '' }: Destination): Promise<readonly MxHost[]> {
     const family = isIP(sourceAddress);
-    if (host !== null) return this.#named(host.host, host.port, family);
+    if (host !== null) return this.#resolveHost(host.host, host.port, family);
     const literal = /^\[(?:ipv6:)?(.+)\]$/.exec(domain)?.[1];
     if (literal !== undefined) return this.#atAddress(literal);
     if (domain === '') throw new SendError(550, '5.1.2 the address has no valid domain');
@@ -103,7 +103,7 @@ export class MxLookup {
   }
 
   /** Resolves a smarthost with the system resolver, which also reads /etc/hosts. */
-  async #named(name: string, port: number, family: number): Promise<MxHost[]> {
+  async #resolveHost(name: string, port: number, family: number): Promise<MxHost[]> {
     if (family !== 0 && isIP(name) !== 0 && isIP(name) !== family) throw lacksFamily(name, family);
     if (isIP(name) !== 0 || isSocketPath(name)) return [{ name, address: name, port }];
     try {
@@ -117,7 +117,7 @@ export class MxLookup {
   #atAddress(address: string): MxHost[] {
     const { port } = this.#options;
     if (isIP(address) === 0) throw new SendError(550, '5.1.2 the address has no valid domain');
-    if (this.#isOurs(address, [address])) throw loop(address);
+    if (this.#isOurs(address, [address])) throw loopError(address);
     return [{ name: address, address, port }];
   }
 
@@ -126,8 +126,8 @@ export class MxLookup {
     const { port, random } = this.#options;
     const exchangers = (await this.#lookUp(domain))
       // Our own name sorts first among hosts of equal preference, so that those are skipped.
-      .map((one) => ({ ...one, chance: this.isOurName(one.exchange) ? -1 : random() }))
-      .sort((a, b) => a.priority - b.priority || a.chance - b.chance);
+      .map((one) => ({ ...one, tieBreak: this.isOurName(one.exchange) ? -1 : random() }))
+      .sort((a, b) => a.priority - b.priority || a.tieBreak - b.tieBreak);
     const servers: (MxHost & { readonly priority: number })[] = [];
     const errors: { readonly error: SendError; readonly priority: number }[] = [];
     for (const { exchange: name, priority } of exchangers) {
@@ -139,7 +139,7 @@ export class MxLookup {
         const isBetter = (one: { readonly priority: number }): boolean => one.priority < priority;
         const better = servers.filter(isBetter);
         if (better.length > 0) return better;
-        throw temporary(errors.filter(isBetter)) ?? loop(domain);
+        throw temporary(errors.filter(isBetter)) ?? loopError(domain);
       }
       const usable = addresses.filter((address) => family === 0 || isIP(address) === family);
       if (usable.length === 0 && addresses.length > 0) {
@@ -163,7 +163,7 @@ export class MxLookup {
     } catch (error) {
       const { code } = error as NodeJS.ErrnoException;
       if (code === 'ENODATA') return [{ exchange: domain, priority: 0 }];
-      if (code === 'ENOTFOUND') throw new SendError(550, `5.1.2 there is no domain ${domain}`);
+      if (code === 'ENOTFOUND') throw new SendError(550, `5.1.2 domain ${domain} does not exist`);
       throw new SendError(0, `4.4.3 MX of ${domain}: ${reasonOf(error)}`);
     }
     throw new SendError(556, `5.1.10 ${domain} accepts no mail (null MX)`);
@@ -202,7 +202,7 @@ function lacksFamily(name: string, family: number): SendError {
   return new SendError(0, `4.4.4 ${name} has no IPv${family} address to match the source address`);
 }
 
-function loop(domain: string): SendError {
+function loopError(domain: string): SendError {
   const right = 'add a route for it to next_hop.routes';
-  return new SendError(554, `5.4.6 mail for ${domain} comes back to this server; ${right}`);
+  return new SendError(554, `5.4.6 mail for ${domain} loops back to this server; ${right}`);
 }

@@ -5,7 +5,7 @@ import type { TLSSocket } from 'node:tls';
 import type { Logger } from '../../../observe/logger.js';
 import type { Clock } from '../../../platform/clock.js';
 import { SendError } from '../send-error.js';
-import { type Dane, isDescribed } from './dane.js';
+import { type Dane, matchesTlsa } from './dane.js';
 import { allows, type MtaSts } from './mta-sts.js';
 import type { MxHost } from './mx-lookup.js';
 
@@ -15,7 +15,7 @@ export interface TlsDemand {
   /** The certificate must match the server's name and chain to a trusted CA. */
   readonly isValid: boolean;
   /** TLSA records authenticate the certificate, regardless of its CA. */
-  readonly isDescribed: boolean;
+  readonly hasTlsa: boolean;
   /** Describes a policy violation. Null if there is none, or the policy is in testing mode. */
   readonly problemOf: (tls: TLSSocket | null) => string | null;
   /** Appended to error messages. */
@@ -27,7 +27,7 @@ export interface TlsDemand {
 export const NO_DEMAND: TlsDemand = {
   isRequired: false,
   isValid: false,
-  isDescribed: false,
+  hasTlsa: false,
   problemOf: () => null,
   hint: '',
 };
@@ -62,13 +62,13 @@ export class PublishedTls {
     const isRequired = tlsa !== null || isEnforced;
     const problemOf = (tls: TLSSocket | null): string | null => {
       if (policy?.mode === 'testing') {
-        const reason = isKnown ? weaknessOf(tls) : unlisted;
-        if (reason !== null) this.#tell(domain, server, reason);
+        const reason = isKnown ? tlsProblemOf(tls) : unlisted;
+        if (reason !== null) this.#logViolation(domain, server, reason);
       }
       if (tlsa === null) return null;
       const certificate = tls?.getPeerX509Certificate();
       const names = [tlsa.baseDomain, server.name, domain];
-      return certificate && isDescribed(certificate, tlsa.records, names, clock.now())
+      return certificate && matchesTlsa(certificate, tlsa.records, names, clock.now())
         ? null
         : 'its certificate does not match its TLSA records (DANE)';
     };
@@ -77,20 +77,20 @@ export class PublishedTls {
     return {
       isRequired,
       isValid: isEnforced,
-      isDescribed: tlsa !== null,
+      hasTlsa: tlsa !== null,
       problemOf,
       hint,
       serverName: tlsa?.baseDomain,
     };
   }
 
-  #tell(domain: string, { name }: MxHost, reason: string): void {
+  #logViolation(domain: string, { name }: MxHost, reason: string): void {
     const what = 'Server violates an MTA-STS policy in testing mode';
     this.#options.log.warn(what, { domain, server: name, reason });
   }
 }
 
-function weaknessOf(tls: TLSSocket | null): string | null {
+function tlsProblemOf(tls: TLSSocket | null): string | null {
   if (tls === null) return 'it has no TLS';
   return tls.authorized ? null : String(tls.authorizationError);
 }

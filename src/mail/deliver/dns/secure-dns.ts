@@ -45,7 +45,8 @@ export class SecureDns {
    * loopback resolvers, because the AD bit of a remote resolver can be forged in transit.
    */
   constructor(dns: readonly string[], timeoutMs: number) {
-    const own = dns.length > 0 ? dns.map(serverAt) : getServers().map(serverAt).filter(isHere);
+    const own =
+      dns.length > 0 ? dns.map(serverAt) : getServers().map(serverAt).filter(isLoopbackServer);
     this.#servers = own;
     this.#timeoutMs = timeoutMs;
   }
@@ -114,7 +115,7 @@ function overUdp(
       then();
     };
     const fail = (error: Error): void => end(() => reject(error));
-    const timer = setTimeout(fail, timeoutMs, silence(host, port));
+    const timer = setTimeout(fail, timeoutMs, timeoutError(host, port));
     socket.on('error', fail);
     socket.on('message', (bytes) => {
       const reply = read(bytes);
@@ -136,7 +137,7 @@ function overTcp(
     const length = Buffer.alloc(2);
     length.writeUInt16BE(question.length);
     const socket = connect(port, host, () => socket.write(Buffer.concat([length, question])));
-    socket.setTimeout(timeoutMs, () => socket.destroy(silence(host, port)));
+    socket.setTimeout(timeoutMs, () => socket.destroy(timeoutError(host, port)));
     socket.on('error', reject);
     socket.on('close', () =>
       reject(new Error(`${host}: the DNS server has closed the connection`)),
@@ -151,7 +152,7 @@ function overTcp(
   });
 }
 
-function silence(host: string, port: number): Error {
+function timeoutError(host: string, port: number): Error {
   return new Error(`no answer from the DNS server ${formatEndpoint({ host, port })}`);
 }
 
@@ -169,6 +170,6 @@ function serverAt(text: string): Endpoint {
   return found instanceof InvalidValue ? { host: text, port: 53 } : found;
 }
 
-function isHere({ host }: Endpoint): boolean {
+function isLoopbackServer({ host }: Endpoint): boolean {
   return isLoopback(host);
 }

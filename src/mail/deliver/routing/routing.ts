@@ -44,7 +44,7 @@ export interface Destination {
   readonly domain: string;
   readonly tls: TlsRule;
   /** Whether DANE and MTA-STS apply. A TLS rule for the domain turns them off. */
-  readonly heedsDomain: boolean;
+  readonly usesDomainPolicy: boolean;
   readonly login: SmarthostLogin | null;
   readonly sourceAddress?: string | undefined;
   readonly helo?: string | undefined;
@@ -94,11 +94,15 @@ export class Routing {
     const { host } = route;
     // A sender's password is only ever sent to that sender's smarthost.
     const isSenders = host !== null && isSameHop(host, ofSender.host);
-    const to = this.#along(route, domain, isSenders ? this.#logins.ofSender(sender, host) : null);
+    const to = this.#resolveRoute(
+      route,
+      domain,
+      isSenders ? this.#logins.ofSender(sender, host) : null,
+    );
     const fallback = route.fallback ?? (ofDomain?.host ? null : this.#defaultFallback(to));
     if (fallback === null) return to;
     const detour = { ...route, host: endpointOf(fallback, SMTP_PORT) };
-    return { ...to, fallback: this.#along(detour, domain, null) };
+    return { ...to, fallback: this.#resolveRoute(detour, domain, null) };
   }
 
   /** A fallback would send mail for our own domains back to us, and would not enforce our TLS. */
@@ -108,7 +112,7 @@ export class Routing {
     return isTlsRequired || isOwn ? null : this.#settings.nextHopFallback;
   }
 
-  #along(route: MailRoute, domain: string, senderLogin: SmarthostLogin | null): Destination {
+  #resolveRoute(route: MailRoute, domain: string, senderLogin: SmarthostLogin | null): Destination {
     const { nextHopTls, nextHopSourceAddress, nextHopHelo } = this.#settings;
     const { host } = route;
     const source = route.sourceAddress ?? (host?.isLmtp ? null : nextHopSourceAddress);
@@ -121,12 +125,12 @@ export class Routing {
     if (host === null) {
       const rule = findDomain(this.#tlsRules, domain);
       const tls = rule ?? nextHopTls;
-      const heedsDomain = rule === undefined && tls !== 'none' && /^[^[]/.test(domain);
-      return { ...common, name: domain, tls, heedsDomain, login: null };
+      const usesDomainPolicy = rule === undefined && tls !== 'none' && /^[^[]/.test(domain);
+      return { ...common, name: domain, tls, usesDomainPolicy, login: null };
     }
     const login = senderLogin ?? this.#loginAt(host);
     const tls = this.#tlsAt(host, login);
-    return { ...common, name: formatNextHop(host), tls, heedsDomain: false, login };
+    return { ...common, name: formatNextHop(host), tls, usesDomainPolicy: false, login };
   }
 
   #loginAt(host: NextHop): SmarthostLogin | null {

@@ -59,7 +59,9 @@ export class DeliveryConnector {
   /** Rejects with SendError. */
   async connect(to: Destination, at: MxHost): Promise<SmtpClient> {
     const server = nameOf(at);
-    const demand = to.heedsDomain ? await this.#parts.published.demandOf(to.domain, at) : NO_DEMAND;
+    const demand = to.usesDomainPolicy
+      ? await this.#parts.published.demandOf(to.domain, at)
+      : NO_DEMAND;
     const secret = to.login === null ? '' : await this.#secretOf(to.login);
     if (this.#isClosed) throw new SendError(0, STOPPING);
     const smtp = new SmtpClient(this.#optionsOf(to, at, demand), this.#settings.limits);
@@ -137,13 +139,13 @@ export class DeliveryConnector {
   #checkGreeting({ host, domain }: Destination, smtp: SmtpClient, server: string): void {
     const [, name = ''] = /^250[ -](\S+)/.exec(String(smtp.lastServerResponse)) ?? [];
     if (host !== null || !this.#parts.servers.isOurName(name)) return;
-    throw new SendError(554, `5.4.6 mail for ${domain} comes back to this server`, server);
+    throw new SendError(554, `5.4.6 mail for ${domain} loops back to this server`, server);
   }
 
   #optionsOf(to: Destination, at: MxHost, demand: TlsDemand): SMTPConnectionOptions {
     const { verify, ca, name: ownName } = this.#settings;
     const { tls, sourceAddress } = to;
-    const isChecked = verify && tls !== 'opportunistic' && !demand.isDescribed;
+    const isChecked = verify && tls !== 'opportunistic' && !demand.hasTlsa;
     const isOptional = tls === 'opportunistic' && !demand.isRequired && to.login === null;
     return {
       host: at.address,

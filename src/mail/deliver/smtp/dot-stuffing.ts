@@ -1,7 +1,7 @@
 // Encodes a message for DATA (RFC 5321, 4.5.2): doubles the dot at the start of a line, and turns a
 // bare CR or LF into CR LF, so that no server can take part of the text for its terminator.
 
-import { strayIn } from '../../message/line-ends.js';
+import { findBareLineEnd } from '../../message/line-ends.js';
 
 const LF = 10;
 const CR = 13;
@@ -33,7 +33,7 @@ export class DotStuffer {
 }
 
 function withWholeLineEnds(text: Buffer): Buffer {
-  if (strayIn(text) === null) return text;
+  if (findBareLineEnd(text) === null) return text;
   return Buffer.from(text.toString('latin1').replace(/\r(?!\n)|(?<!\r)\n/g, '\r\n'), 'latin1');
 }
 

@@ -114,7 +114,7 @@ export class NextHops {
 
   /** True if the domain requires TLS by DANE or MTA-STS, or if DNS cannot rule that out. */
   async demandsTls(to: Destination): Promise<boolean> {
-    if (!to.heedsDomain) return false;
+    if (!to.usesDomainPolicy) return false;
     const { servers, published } = this.#parts;
     try {
       const demands = (await servers.find(to)).map((at) => published.demandOf(to.domain, at));

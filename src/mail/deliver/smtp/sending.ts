@@ -4,7 +4,7 @@ import type { SMTPConnectionSendInfo, SMTPEnvelope } from 'nodemailer/lib/smtp-c
 import { reasonOf } from '../../../base/errors.js';
 import { asciiDomain, isAscii } from '../../address/domains.js';
 import { type DsnRequest, rcptParameters, recipientDsn } from '../../message/dsn.js';
-import { isSevenBit, NestedTooDeeply, toSevenBit } from '../../message/seven-bit.js';
+import { isSevenBit, MimeNestingError, toSevenBit } from '../../message/seven-bit.js';
 import type { RecipientFailure } from '../../queue/queue.js';
 import { DataWriter } from './data-writer.js';
 import type { SmtpClient } from './smtp-client.js';
@@ -93,7 +93,7 @@ export class Sending {
     const refusalsOf = (errors: readonly unknown[]): RecipientFailure[] => {
       this.refusedBeforeData = errors.filter(atRcpt).map((error) => asFailure(error).to);
       return errors.map((error) =>
-        this.dataStarted && atRcpt(error) ? orLater(asFailure(error)) : asFailure(error),
+        this.dataStarted && atRcpt(error) ? deferIf552(asFailure(error)) : asFailure(error),
       );
     };
     const data = new DataWriter(this.#bytes());
@@ -106,7 +106,7 @@ export class Sending {
       const refused = refusalsOf(info.rejectedErrors ?? []);
       return { accepted: info.accepted.map(given), refused, reply };
     } catch (error) {
-      if (error instanceof NestedTooDeeply) return allRefused(to, 554, `5.6.5 ${error.message}`);
+      if (error instanceof MimeNestingError) return allRefused(to, 554, `5.6.5 ${error.message}`);
       const { connection } = this;
       const code = codeOf(error);
       const isPartial = lmtpAccepted.length > 0;
@@ -148,9 +148,9 @@ export class Sending {
     this.dataStarted = true;
     this.connection.enter('blockMs');
     const { body } = this.#message;
-    const isFit =
+    const canSendAsIs =
       this.#message.isAscii || this.connection.offers('8BITMIME') || (await isSevenBit(body()));
-    yield* isFit ? body() : toSevenBit(body());
+    yield* canSendAsIs ? body() : toSevenBit(body());
     this.connection.enter('endMs');
     this.#message.onEnd();
   }
@@ -163,7 +163,7 @@ const NO_SMTPUTF8 = '5.6.7 the server does not accept non-ASCII addresses (SMTPU
  * Some servers reply 552 for "too many recipients", which is temporary (RFC 5321, 4.5.3.1.10). A
  * full mailbox repeats its 552 on the retry.
  */
-function orLater(refusal: RecipientFailure): RecipientFailure {
+function deferIf552(refusal: RecipientFailure): RecipientFailure {
   return refusal.code === 552 ? { ...refusal, code: 452 } : refusal;
 }
 

@@ -42,7 +42,7 @@ interface Prepared {
   readonly isCopied: boolean;
 }
 
-const LOOK_MS = 5_000;
+const POLL_MS = 5_000;
 const LOCK_MS = 30_000;
 const STEP_MS = 10_000;
 const STOP_MS = 2_000;
@@ -62,9 +62,9 @@ export class LegacyMigration {
   readonly #token = systemEntropy.uuid();
   #step = 0;
   #timer: Timer | null = null;
-  #looking: Promise<void> | null = null;
+  #running: Promise<void> | null = null;
   #isStopping = false;
-  #hasTold = false;
+  #hasWarned = false;
 
   constructor(options: LegacyMigrationOptions) {
     const { store, namespace, destinationOf, log } = options;
@@ -82,7 +82,7 @@ export class LegacyMigration {
 
   /** Polls for legacy mail, since a 0.1.0 node may be restarted at any time. */
   start(): void {
-    this.#timer = this.#options.clock.every(LOOK_MS, () => void this.look());
+    this.#timer = this.#options.clock.every(POLL_MS, () => void this.look());
     void this.look();
     this.#legacy.forgetNodes().catch(() => {});
   }
@@ -90,22 +90,22 @@ export class LegacyMigration {
   async stop(): Promise<void> {
     this.#isStopping = true;
     this.#timer?.cancel();
-    if (this.#looking !== null) await settledWithin(this.#options.clock, this.#looking, STOP_MS);
+    if (this.#running !== null) await settledWithin(this.#options.clock, this.#running, STOP_MS);
     this.#queue.close();
   }
 
   /** Runs one migration pass. Never rejects. */
   look(): Promise<void> {
-    this.#looking ??= this.#takeAll()
+    this.#running ??= this.#takeAll()
       .catch((error: unknown) => {
         const level = error instanceof StoreUnavailableError ? 'debug' : 'warn';
         const reason = reasonOf(error);
         this.#options.log[level]('Mail of version 0.1.0 not migrated yet', { reason });
       })
       .finally(() => {
-        this.#looking = null;
+        this.#running = null;
       });
-    return this.#looking;
+    return this.#running;
   }
 
   async #takeAll(): Promise<void> {
@@ -121,13 +121,13 @@ export class LegacyMigration {
     try {
       await writeEvenIfFull(store, 'sadd', `${namespace}queues`, 'q');
       for await (const page of this.#legacy.pages()) {
-        for (const some of portions(page, bytesOf, BATCH_BYTES)) await this.#take(some, counts);
+        for (const batch of batches(page, bytesOf, BATCH_BYTES)) await this.#take(batch, counts);
         if (this.#isStopping) return;
       }
     } finally {
       if (counts.waiting + counts.failed > 0) {
         log.info('Migrated the mail queue of version 0.1.0', counts);
-        this.#tellNextHop();
+        this.#warnAboutNextHop();
       }
       timer.cancel();
       await holdFor(0);
@@ -145,9 +145,9 @@ export class LegacyMigration {
     const prepared = found.filter((each) => each !== null);
     const haveBodies = await this.#haveBodies(prepared);
     const ready = prepared.filter((_, at) => haveBodies[at]);
-    for (const some of portions(ready, ({ jobs }) => jobs.length, JOBS_MAX)) {
-      const letters = await this.#move(some);
-      for (const [at, { message }] of some.entries()) {
+    for (const batch of batches(ready, ({ jobs }) => jobs.length, JOBS_MAX)) {
+      const letters = await this.#move(batch);
+      for (const [at, { message }] of batch.entries()) {
         if (letters[at] === '1') counts[message.place === 'dead' ? 'failed' : 'waiting'] += 1;
         if (letters[at] !== 'x') continue;
         log.error('Message lost', { id: message.id, reason: 'its data is not in the store' });
@@ -191,11 +191,11 @@ export class LegacyMigration {
     const joined = Math.ceil(parts / PARTS_MAX);
     let count = 0;
     for (let from = 0; from < parts; from += joined) {
-      const some = Array.from({ length: Math.min(joined, parts - from) }, (_, at) =>
+      const batch = Array.from({ length: Math.min(joined, parts - from) }, (_, at) =>
         this.#legacy.part(id, from + at),
       );
-      const found = (await Promise.all(some)).filter((bytes) => bytes !== null);
-      if (found.length < some.length) return null;
+      const found = (await Promise.all(batch)).filter((bytes) => bytes !== null);
+      if (found.length < batch.length) return null;
       if (parts === 1) return found[0]!;
       await this.#queue.putPart(id, count, Buffer.concat(found));
       count += 1;
@@ -225,9 +225,9 @@ export class LegacyMigration {
     return letters;
   }
 
-  #tellNextHop(): void {
-    if (this.#hasTold || this.#options.nextHopHost !== null) return;
-    this.#hasTold = true;
+  #warnAboutNextHop(): void {
+    if (this.#hasWarned || this.#options.nextHopHost !== null) return;
+    this.#hasWarned = true;
     this.#options.log.warn(
       'Mail now goes to the mail exchangers (MX) of its recipients, since next_hop.host is empty. ' +
         'For version 0.1.0 that meant 127.0.0.1; set next_hop.host: 127.0.0.1 to keep it',
@@ -240,22 +240,22 @@ function bytesOf({ content }: LegacyMessage): number {
 }
 
 /** Splits items into batches of total size at most `max`. An oversized item gets its own batch. */
-function* portions<Item>(
+function* batches<Item>(
   items: readonly Item[],
   sizeOf: (item: Item) => number,
   max: number,
 ): Generator<Item[]> {
-  let some: Item[] = [];
+  let batch: Item[] = [];
   let size = 0;
   for (const item of items) {
-    if (some.length > 0 && size + sizeOf(item) > max) {
-      yield some;
-      [some, size] = [[], 0];
+    if (batch.length > 0 && size + sizeOf(item) > max) {
+      yield batch;
+      [batch, size] = [[], 0];
     }
-    some.push(item);
+    batch.push(item);
     size += sizeOf(item);
   }
-  if (some.length > 0) yield some;
+  if (batch.length > 0) yield batch;
 }
 
 /** Distributes earlier failures over the jobs, at most RECIPIENTS_MAX per job. */

@@ -17,7 +17,7 @@ it('gives up a client that reads no replies', async () => {
   const sendForever = async (): Promise<void> => {
     for (;;) await connection.send(long);
   };
-  await expect(sendForever()).rejects.toThrow('4.4.2 You were silent for too long');
+  await expect(sendForever()).rejects.toThrow('4.4.2 Idle timeout exceeded');
   expect(accepted.writableLength).toBeLessThan(2 * 1024 * 1024);
   accepted.destroy();
   client.destroy();

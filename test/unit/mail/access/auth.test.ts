@@ -106,7 +106,9 @@ describe('UserList', () => {
     ];
     const read = (...more: string[]) => userList.parse([...lines, ...more].join(ending));
     expect(read()).toMatchObject([{ name: 'a' }, { name: 'b' }]);
-    expect(read('c:secret')).toMatchObject({ what: 'line 5 is not a user with a hash' });
+    expect(read('c:secret')).toMatchObject({
+      what: 'line 5 is not a user name with a supported hash',
+    });
     expect(read(`${userWith('c', 'x')}::::::nologin=y`)).toMatchObject({
       what: 'line 5 has the unsupported field nologin',
     });

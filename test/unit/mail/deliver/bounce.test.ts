@@ -64,7 +64,7 @@ describe('a bounce', () => {
   it.each([
     [550, '550 no such user', '5.0.0', 'smtp'],
     [554, 'part 0 is missing', '5.0.0', 'x-helios'],
-    [550, '5.1.2 there is no domain y.test', '5.1.2', 'x-helios'],
+    [550, '5.1.2 domain y.test does not exist', '5.1.2', 'x-helios'],
     [452, '452 4.2.2 mailbox full', '4.2.2', 'smtp'],
     [452, '452 later', '4.0.0', 'smtp'],
     [550, '550 4.7.1 no', '5.0.0', 'smtp'],

@@ -3,7 +3,7 @@
 import { expect, it } from 'vitest';
 import { type Outcome, outcomeOf } from '../../../../src/mail/deliver/outcome.js';
 import type { MessageFacts } from '../../../../src/mail/queue/queue.js';
-import { deathsBefore } from '../../../../src/mail/queue/retry.js';
+import { crashesBefore } from '../../../../src/mail/queue/retry.js';
 import { mailConfigOf } from '../../../harness/settings.js';
 
 const MINUTE = 60_000;
@@ -74,7 +74,7 @@ it('mail is tried each hour for five days (RFC 5321 section 4.5.4.1) unless the 
 });
 
 it('a message that nodes of 0.2.0 have tried often is not taken for one that ends workers', () => {
-  expect(deathsBefore(12, { dueAt: 0, early: 0 })).toBe(0);
-  expect(deathsBefore(12, { dueAt: 0, early: 0, attempt: 9 })).toBe(2);
-  expect(deathsBefore(3, undefined)).toBe(2);
+  expect(crashesBefore(12, { dueAt: 0, early: 0 })).toBe(0);
+  expect(crashesBefore(12, { dueAt: 0, early: 0, attempt: 9 })).toBe(2);
+  expect(crashesBefore(3, undefined)).toBe(2);
 });

@@ -2,7 +2,7 @@
 
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { LineEnds, strayIn } from '../../../../src/mail/message/line-ends.js';
+import { findBareLineEnd, LineEnds } from '../../../../src/mail/message/line-ends.js';
 
 const LONG = 'x'.repeat(100_000);
 
@@ -58,7 +58,9 @@ it('finds a bare CR or LF at any alignment, next to any byte', () => {
   );
   const property = fc.property(fc.array(piece), fc.nat(7), (pieces, offset) => {
     const bytes = Buffer.from(pieces.join(''), 'latin1').subarray(offset);
-    expect(strayIn(bytes) !== null).toBe(/\r(?!\n)|(?<!\r)\n/.test(bytes.toString('latin1')));
+    expect(findBareLineEnd(bytes) !== null).toBe(
+      /\r(?!\n)|(?<!\r)\n/.test(bytes.toString('latin1')),
+    );
   });
   fc.assert(property, { seed: 13, numRuns: 2_000 });
 });

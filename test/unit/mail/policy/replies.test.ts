@@ -1,7 +1,7 @@
 // What clients of Postfix read above a limit.
 
 import { expect, it } from 'vitest';
-import { spanText, tooMany } from '../../../../src/mail/policy/replies.js';
+import { formatDelay, tooMany } from '../../../../src/mail/policy/replies.js';
 import { policyConfigOf } from '../../../harness/settings.js';
 
 it.each([
@@ -27,5 +27,5 @@ it.each([
   [3_600_001, '2 hours'],
   [86_400_001, '2 days'],
 ])('%i ms are %s', (ms, expected) => {
-  expect(spanText(ms)).toBe(expected);
+  expect(formatDelay(ms)).toBe(expected);
 });

@@ -68,10 +68,10 @@ it('leaves a node that is slow its sessions, and takes them from one that is sil
   for (const node of [slow!, silent!]) {
     const link = { fail: () => lost.push(node.id) } as unknown as NodeLink;
     node.links.add(link);
-    node.isHeard = true;
+    node.hasSentData = true;
     for (let failure = 0; failure < 3; failure += 1) {
       pool.checked(node, false);
-      node.isHeard = node === slow;
+      node.hasSentData = node === slow;
     }
   }
   expect([slow!.isUp, silent!.isUp, lost]).toEqual([false, false, ['silent']]);

@@ -102,7 +102,7 @@ next_hop: { host: "[smtp.provider.test]:587" }
     ['smtp: { host: "10.0.0.5:25" }', '"10.0.0.5:25" is not a host name or IP address'],
     ['smtp: { host: 10.0.0 }', '"10.0.0" is not a host name or IP address'],
     ['proxy: { address: "http://mx" }', '"http://mx" is not a host name or IP address'],
-    ['smtp: { ports: [25, 587] }', 'nobody could log in at port 587; expected smtp.auth.users'],
+    ['smtp: { ports: [25, 587] }', 'submission port 587 has no users; expected smtp.auth.users'],
     ['smtp: { ports: [465] }', 'port 465 uses implicit TLS; expected smtp.tls.cert'],
     ['smtp: { ports: [25, 25] }', 'has the port 25 twice'],
     ['smtp: { ports: [25], port: 26 }', 'expected only one of them'],
@@ -155,8 +155,8 @@ next_hop:
     ['smpt: {}', /^n\.yaml:1:1: smpt: unknown key \(did you mean "smtp"\?\)$/],
     ['smtp: { prot: 1 }', /^n\.yaml:1:9: smtp\.prot: unknown key \(did you mean "smtp\.port"\?\)/],
     ['smtp: 5', /^n\.yaml:1:7: smtp: this is not a map; expected host, port/],
-    ['queue: { retry_schedule: [...] }', /\.\.\. repeats a wait; expected it once, at the end$/],
-    ['queue: { retry_schedule: [1m, ..., 2m] }', /\.\.\. repeats a wait; expected it once, at/],
+    ['queue: { retry_schedule: [...] }', /\.\.\. repeats the previous delay; expected it once, at the end$/],
+    ['queue: { retry_schedule: [1m, ..., 2m] }', /\.\.\. repeats the previous delay; expected it once, at/],
     ['smtp: { port: [1, {}] }', /smtp\.port: is a list or map; expected one value/],
     ['smtp: { port: }', /smtp\.port: has no value; expected one/],
     ['a: [', /^n\.yaml:1:\d+: .*; expected valid YAML/],
@@ -177,11 +177,11 @@ next_hop:
     ['smtp: { tls: { cert: c.pem } }', /smtp\.tls\.cert: is set without smtp\.tls\.key/],
     [
       'smtp: { auth: { users: [s3cret] } }',
-      /auth\.users\[0\]: is not a user with a hash; expected name:hash, with the hash that helios-s/,
+      /auth\.users\[0\]: is not a user name with a supported hash; expected name:hash, with the hash that helios-s/,
     ],
     [
       'smtp: { auth: { users: ["a:s3cret"] } }',
-      /auth\.users\[0\]: is not a user with a hash; expec/,
+      /auth\.users\[0\]: is not a user name with a supported hash; expec/,
     ],
     ['smtp: { deny: [10.0.0.0/33] }', /smtp\.deny\[0\]: "10\.0\.0\.0\/33" has a prefix of over 32/],
     [
@@ -193,7 +193,10 @@ next_hop:
       /relay_domains\[0\]: "a\.test\/b" is not valid; expect/,
     ],
     ['smtp: { deny: [1.2.3.4.5] }', /smtp\.deny\[0\]: "1\.2\.3\.4\.5" is not valid; expected addr/],
-    ['smtp: { auth: { required: true } }', /nobody could log in; expected smtp\.auth\.users/],
+    [
+      'smtp: { auth: { required: true } }',
+      /requires logins, but there are no users; expected smtp\.auth\.users/,
+    ],
     [
       `smtp: { auth: { users: ["${userWith('a', 'b')}"] } }`,
       /logins need TLS; expected smtp\.tls\.cert/,

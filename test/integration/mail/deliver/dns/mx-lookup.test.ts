@@ -123,7 +123,7 @@ describe('the servers of a domain', () => {
     dns.zones['x.test'] = zone('two.test', 'MX.us.test', 'three.test');
     expect(await find('x.test')).toEqual(['two.test 192.0.2.2']);
     dns.zones['x.test'] = zone('mx.us.test', 'three.test');
-    expect(await failure('x.test')).toMatch(/^554 5\.4\.6 mail for x\.test comes back to this/);
+    expect(await failure('x.test')).toMatch(/^554 5\.4\.6 mail for x\.test loops back to this/);
     dns.zones['x.test'] = zone('local.test');
     expect(await find('x.test')).toEqual(['local.test 127.0.0.1']);
     expect(await failure('x.test', 25)).toMatch(/^554 5\.4\.6 /);
@@ -148,7 +148,7 @@ describe('the servers of a domain', () => {
   });
 
   it.each([
-    ['nosuch.test', /^550 5\.1\.2 there is no domain nosuch\.test$/],
+    ['nosuch.test', /^550 5\.1\.2 domain nosuch\.test does not exist$/],
     ['bare.test', /^550 5\.4\.4 the mail server bare\.test has no address$/],
     ['broken.test', /^0 4\.4\.3 MX of broken\.test: .*SERVFAIL/],
     ['a b', /^550 5\.1\.2 the address has no valid domain$/],

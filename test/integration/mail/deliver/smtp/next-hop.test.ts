@@ -120,7 +120,7 @@ const DESTINATION = {
   name: 'hop',
   domain: 'x.test',
   tls: 'none',
-  heedsDomain: false,
+  usesDomainPolicy: false,
   login: null,
 } as const;
 const PARTS = {
