@@ -155,8 +155,14 @@ next_hop:
     ['smpt: {}', /^n\.yaml:1:1: smpt: unknown key \(did you mean "smtp"\?\)$/],
     ['smtp: { prot: 1 }', /^n\.yaml:1:9: smtp\.prot: unknown key \(did you mean "smtp\.port"\?\)/],
     ['smtp: 5', /^n\.yaml:1:7: smtp: this is not a map; expected host, port/],
-    ['queue: { retry_schedule: [...] }', /\.\.\. repeats the previous delay; expected it once, at the end$/],
-    ['queue: { retry_schedule: [1m, ..., 2m] }', /\.\.\. repeats the previous delay; expected it once, at/],
+    [
+      'queue: { retry_schedule: [...] }',
+      /\.\.\. repeats the previous delay; expected it once, at the end$/,
+    ],
+    [
+      'queue: { retry_schedule: [1m, ..., 2m] }',
+      /\.\.\. repeats the previous delay; expected it once, at/,
+    ],
     ['smtp: { port: [1, {}] }', /smtp\.port: is a list or map; expected one value/],
     ['smtp: { port: }', /smtp\.port: has no value; expected one/],
     ['a: [', /^n\.yaml:1:\d+: .*; expected valid YAML/],
