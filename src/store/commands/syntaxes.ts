@@ -1,9 +1,8 @@
-// What follows the name of each command that takes arguments, for COMMAND DOCS (syntax-tree.ts) and
-// HELP. Capitals and signs are typed as they stand; other words stand for values. [a] may be left
-// out, <a b> belongs together, a | b is one of the two, and what comes before ... may be repeated.
-// An indented line continues the one above it.
+// The argument syntax of each command, for COMMAND DOCS (syntax-tree.ts) and HELP. Upper-case words
+// and symbols are literals, and other words are values. [a] is optional, <a b> is a group, a | b is
+// a choice, and ... repeats the preceding item. An indented line is a continuation.
 //
-// This is one text, not a field of the rows, so that it costs nothing until somebody asks.
+// The syntaxes are one string instead of a field in each row, so they cost nothing at start-up.
 
 const SYNTAXES = `
 copy source destination [DB destination-db] [REPLACE]
@@ -415,7 +414,7 @@ raft.unfence own-id
 removepeer id
 `;
 
-/** What follows the name of a command; empty if nothing does. */
+/** Returns the command's argument syntax, which is empty if it takes no arguments. */
 export function syntaxOf({ name }: { readonly name: string }): string {
   const line = `\n${name} `;
   const start = SYNTAXES.indexOf(line);

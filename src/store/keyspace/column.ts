@@ -1,4 +1,4 @@
-// Numbers by position. They are in chunks, so that a table of millions grows without copying them.
+// A growable array of numbers, stored in chunks so that growing never copies millions of them.
 
 const CHUNK_BITS = 16;
 const CHUNK = 2 ** CHUNK_BITS;
@@ -18,7 +18,7 @@ export class Column {
     this.#chunks = [new make(0)];
   }
 
-  /** 0 where nothing was set. */
+  /** Returns 0 for a position that was never set. */
   get(at: number): number {
     const chunk = this.#chunks[at >>> CHUNK_BITS];
     const offset = at & (CHUNK - 1);
@@ -37,7 +37,7 @@ export class Column {
     const chunks = this.#chunks;
     while (chunks.length <= index) chunks.push(new this.#make(0));
     const old = chunks[index]!;
-    // Memory that is not used yet takes no room, but copying it to a larger chunk would.
+    // Later chunks get their full size at once: untouched pages cost no memory, but copies do.
     const length = index > 0 ? CHUNK : Math.max(FIRST, 2 ** (32 - Math.clz32(offset)));
     const grown = new this.#make(length);
     grown.set(old);

@@ -1,22 +1,22 @@
-// A consumer group of a stream: which entries its consumers have got and not acknowledged yet. An
-// entry is pending for one consumer, which has its id too. Finding one takes logarithmic time.
+// A stream's consumer group and its pending entries, which are delivered but not acknowledged. Both
+// the group and the owning consumer index each entry. Lookups take O(log n).
 
 import { ID_WORDS, IdTable } from './id-table.js';
 import { NameMap } from './name-map.js';
 import { isBefore, type StreamId } from './stream-id.js';
 
-/** Columns of the pending entries; the first two are wide. */
+/** Column offsets of a pending entry. The first two columns take two words each. */
 const DELIVERED_AT = 0;
 const DELIVERIES = 2;
 const OWNER = 4;
 const COLUMNS = 5;
-/** Words of a pending entry that all members have alike: id, time and number of deliveries. */
+/** The words of a pending entry that are equal on all members: id, delivery time and count. */
 export const PENDING_WORDS = ID_WORDS + OWNER;
 
 /** The owner of a loaded entry, until its consumer is loaded. */
 const NO_OWNER = 2 ** 32 - 1;
 
-/** With a share of the room in the chunks. */
+/** Estimated sizes, including a share of the chunks' spare capacity. */
 const PENDING_BYTES = 64;
 const CONSUMER_BYTES = 320;
 const GROUP_BYTES = 560;
@@ -28,12 +28,12 @@ export interface Tally {
 
 export class Consumer {
   readonly name: string;
-  /** Identifies it in the pending entries. Members may number consumers differently. */
+  /** The owner number stored in pending entries. It may differ between members. */
   readonly number: number;
   readonly pending: IdTable;
-  /** When it last sent a command, in ms. */
+  /** Time of the consumer's last command, in ms. */
   seenAt: number;
-  /** When it last got an entry; -1 for never. */
+  /** Time of the last delivery to the consumer; -1 if there was none. */
   activeAt: number;
 
   constructor(
@@ -53,14 +53,14 @@ export class Consumer {
 
 export class ConsumerGroup {
   readonly name: string;
-  /** The last entry that a consumer has got. */
+  /** The id of the last delivered entry. */
   lastId: StreamId;
   /** Entries of the stream that were read, deleted ones included; null if that is not known. */
   entriesRead: number | null;
   readonly #tally: Tally;
   readonly #pending: IdTable;
   readonly #consumers = new NameMap<Consumer>();
-  /** By number. */
+  /** Indexed by Consumer.number. */
   readonly #owners: (Consumer | null)[] = [];
   readonly #freeNumbers: number[] = [];
 
@@ -79,7 +79,7 @@ export class ConsumerGroup {
     tally.bytes += GROUP_BYTES + name.length + pending.size * PENDING_BYTES;
   }
 
-  /** By id. Change them only with the methods of the group. */
+  /** The pending entries in id order. Callers must not modify the table. */
   get pending(): IdTable {
     return this.#pending;
   }
@@ -100,7 +100,7 @@ export class ConsumerGroup {
     return this.#add(new Consumer(name, this.#freeNumbers.pop() ?? this.#owners.length, now));
   }
 
-  /** Removes a consumer and what is pending for it. */
+  /** Removes a consumer and its pending entries. */
   deleteConsumer(consumer: Consumer): void {
     const { name, number, pending } = consumer;
     for (let at = 0; at < pending.end; at = pending.next(at)) {
@@ -112,78 +112,78 @@ export class ConsumerGroup {
     this.#consumers.delete(name);
   }
 
-  ownerAt(place: number): Consumer {
-    return this.#owners[this.#pending.get(place, OWNER)]!;
+  ownerAt(position: number): Consumer {
+    return this.#owners[this.#pending.get(position, OWNER)]!;
   }
 
-  deliveredAt(place: number): number {
-    return this.#pending.getWide(place, DELIVERED_AT);
+  deliveredAt(position: number): number {
+    return this.#pending.getWide(position, DELIVERED_AT);
   }
 
-  deliveriesAt(place: number): number {
-    return this.#pending.getWide(place, DELIVERIES);
+  deliveriesAt(position: number): number {
+    return this.#pending.getWide(position, DELIVERIES);
   }
 
-  setDelivery(place: number, time: number, deliveries: number): void {
-    this.#pending.setWide(place, DELIVERED_AT, time);
-    this.#pending.setWide(place, DELIVERIES, deliveries);
+  setDelivery(position: number, time: number, deliveries: number): void {
+    this.#pending.setWide(position, DELIVERED_AT, time);
+    this.#pending.setWide(position, DELIVERIES, deliveries);
   }
 
-  /** Makes an entry pending for a consumer, whoever had it, and returns its place. */
+  /** Assigns an entry to a consumer, replacing any previous owner. Returns its position. */
   assign(id: StreamId, consumer: Consumer): number {
-    let place = this.#pending.find(id);
-    if (place >= 0) {
-      this.reassign(place, id, consumer);
-      return place;
+    let position = this.#pending.find(id);
+    if (position >= 0) {
+      this.reassign(position, id, consumer);
+      return position;
     }
-    place = this.#pending.insert(id);
+    position = this.#pending.insert(id);
     this.#tally.bytes += PENDING_BYTES;
     consumer.pending.insert(id);
-    this.#pending.set(place, OWNER, consumer.number);
-    return place;
+    this.#pending.set(position, OWNER, consumer.number);
+    return position;
   }
 
-  /** Gives the pending entry at a place, which has this id, to a consumer. */
-  reassign(place: number, id: StreamId, consumer: Consumer): void {
-    const owner = this.ownerAt(place);
+  /** Transfers a pending entry, given by both position and id, to a consumer. */
+  reassign(position: number, id: StreamId, consumer: Consumer): void {
+    const owner = this.ownerAt(position);
     if (owner === consumer) return;
     owner.pending.remove(owner.pending.find(id));
     consumer.pending.insert(id);
-    this.#pending.set(place, OWNER, consumer.number);
+    this.#pending.set(position, OWNER, consumer.number);
   }
 
-  /** An entry is not pending any more. False if it was not. */
+  /** Removes an entry from the pending list. Returns false if it was not pending. */
   release(id: StreamId): boolean {
-    const place = this.#pending.find(id);
-    if (place < 0) return false;
-    const { pending } = this.ownerAt(place);
+    const position = this.#pending.find(id);
+    if (position < 0) return false;
+    const { pending } = this.ownerAt(position);
     pending.remove(pending.find(id));
-    this.#pending.remove(place);
+    this.#pending.remove(position);
     this.#tally.bytes -= PENDING_BYTES;
     return true;
   }
 
-  /** Loads a pending entry, which `own` gives to its consumer. False if its id is there already. */
+  /** Loads a pending entry without an owner; `own` sets that. Returns false for a duplicate. */
   load(id: StreamId, deliveredAt: number, deliveries: number): boolean {
     const isLast = this.#pending.size === 0 || isBefore(this.#pending.lastId, id);
     if (!isLast && this.#pending.find(id) >= 0) return false;
-    const place = this.#pending.insert(id);
-    this.#pending.set(place, OWNER, NO_OWNER);
-    this.setDelivery(place, deliveredAt, deliveries);
+    const position = this.#pending.insert(id);
+    this.#pending.set(position, OWNER, NO_OWNER);
+    this.setDelivery(position, deliveredAt, deliveries);
     this.#tally.bytes += PENDING_BYTES;
     return true;
   }
 
-  /** False if no entry with this id was loaded, or if it has a consumer already. */
+  /** Sets a loaded entry's owner. Returns false if the entry is missing or already has one. */
   own(id: StreamId, consumer: Consumer): boolean {
-    const place = this.#pending.find(id);
-    if (place < 0 || this.#pending.get(place, OWNER) !== NO_OWNER) return false;
-    this.#pending.set(place, OWNER, consumer.number);
+    const position = this.#pending.find(id);
+    if (position < 0 || this.#pending.get(position, OWNER) !== NO_OWNER) return false;
+    this.#pending.set(position, OWNER, consumer.number);
     consumer.pending.insert(id);
     return true;
   }
 
-  /** The group is deleted from its stream. */
+  /** Subtracts the group's size from its stream when the group is deleted. */
   close(): void {
     for (const { name } of this.#consumers.sorted) {
       this.#tally.bytes -= CONSUMER_BYTES + name.length;
@@ -195,7 +195,7 @@ export class ConsumerGroup {
     return this.#copy(tally, (table) => table.copy());
   }
 
-  /** A copy that no later change reaches. */
+  /** Returns a read-only view that later changes do not affect. */
   freeze(tally: Tally): ConsumerGroup {
     return this.#copy(tally, (table) => table.freeze());
   }

@@ -1,21 +1,20 @@
-// Like a Map, but no entry is slow to add or remove, however many there are.
-// - V8 moves all entries of a Map when it grows, which takes half a second for a million. So a part
-//   that is full is divided in two by the next bit of a hash, as in slot-index.ts.
-// - V8 keeps the entries of removed keys, and searches through those of the same hash, until it
-//   builds the table anew. For a key that is removed and added again and again, such as a lock,
-//   that would cost a hundred times as much. So a key that was removed not long ago keeps its entry
-//   when it is removed again, without a value.
+// A Map without latency spikes. It avoids two problems of V8's Map:
+// - Growing rehashes every entry, which takes half a second per million. Here a full part is split
+// by the next hash bit instead, as in slot-index.ts.
+// - Deleted entries stay in their hash chain until the next rehash, so a key that is repeatedly
+// deleted and added, such as a lock, becomes 100 times slower. Here such a key keeps its entry as a
+// tombstone.
 
 import { textHash } from './text-hash.js';
 
-/** Entries of a part, for which V8 has reserved room. Moving them takes about a millisecond. */
+/** The size at which a part is split, which takes about a millisecond. */
 const PART_MAX = 2 ** 14;
-/** Some parts get more keys than others. */
+/** Headroom for an uneven distribution of keys. */
 const SPARE = 1.05;
-/** Only keys that were chosen to have similar hashes need more bits to be divided. */
+/** Only deliberately colliding keys would need a deeper split. */
 const DEPTH_MAX = 16;
 
-const PLACES = 64;
+const REMOVED_CACHE_SIZE = 64;
 /** Longer keys are not remembered when they are removed. */
 const LENGTH_MAX = 512;
 
@@ -28,23 +27,23 @@ export interface HashedPart {
 
 interface Part<V> {
   readonly entries: Map<string, V | undefined>;
-  /** The number of first bits that the hashes here have in common. */
+  /** Length of the hash prefix that all keys of this part share, in bits. */
   readonly depth: number;
 }
 
 export class EntryMap<V> {
-  /** A part for each combination of the first bits; several can have the same one. */
+  /** Indexed by hash prefix. Several prefixes can share a part. */
   #parts: Part<V>[];
-  /** The number of these bits. */
+  /** Length of the prefix that indexes `#parts`, in bits. */
   #depth: number;
-  /** The last removed keys, each at a place that follows from its text. */
+  /** A direct-mapped cache of recently deleted keys. */
   #removed: string[] = [];
-  /** Whether the key at a place keeps its entry. */
-  #keeps: boolean[] = [];
-  /** As in copy-on-write.ts. */
+  /** Whether each key in `#removed` has a tombstone. */
+  #hasTombstone: boolean[] = [];
+  /** Parts that are shared with a copy; see copy-on-write.ts. */
   #shared: WeakSet<Part<V>> | null = null;
 
-  /** With parts for `expected` entries, which are then not divided later. */
+  /** Preallocates enough parts for `expected` entries. */
   constructor(expected = 0) {
     const depth = Math.ceil(Math.log2(Math.max(1, (expected * SPARE) / PART_MAX)));
     this.#depth = Math.min(depth, DEPTH_MAX);
@@ -61,13 +60,13 @@ export class EntryMap<V> {
   }
 
   set(key: string, value: V): void {
-    const part = this.#own(key);
+    const part = this.#writablePart(key);
     part.entries.set(key, value);
-    if (part.entries.size >= PART_MAX && part.depth < DEPTH_MAX) this.#divide(part);
+    if (part.entries.size >= PART_MAX && part.depth < DEPTH_MAX) this.#split(part);
   }
 
   delete(key: string): void {
-    const { entries } = this.#own(key);
+    const { entries } = this.#writablePart(key);
     if (key.length > LENGTH_MAX) {
       entries.delete(key);
       return;
@@ -75,26 +74,26 @@ export class EntryMap<V> {
     const place = placeOf(key);
     const other = this.#removed[place];
     if (other === key) {
-      this.#keeps[place] = true;
+      this.#hasTombstone[place] = true;
       entries.set(key, undefined);
       return;
     }
-    if (this.#keeps[place] && this.get(other!) === undefined) {
-      this.#own(other!).entries.delete(other!);
+    if (this.#hasTombstone[place] && this.get(other!) === undefined) {
+      this.#writablePart(other!).entries.delete(other!);
     }
     this.#removed[place] = key;
-    this.#keeps[place] = false;
+    this.#hasTombstone[place] = false;
     entries.delete(key);
   }
 
-  /** It has the same parts until they change. */
+  /** Returns a copy-on-write copy. */
   copy(): EntryMap<V> {
     const copy = new EntryMap<V>();
     copy.#shared = this.#shared = new WeakSet(this.#parts);
     copy.#parts = this.#parts.slice();
     copy.#depth = this.#depth;
     copy.#removed = this.#removed.slice();
-    copy.#keeps = this.#keeps.slice();
+    copy.#hasTombstone = this.#hasTombstone.slice();
     return copy;
   }
 
@@ -112,22 +111,22 @@ export class EntryMap<V> {
     return this.#parts[this.#depth === 0 ? 0 : this.#placeOf(textHash(key))]!;
   }
 
-  /** The part of a key, to be changed. */
-  #own(key: string): Part<V> {
+  /** Returns the key's part, cloning it first if it is shared. */
+  #writablePart(key: string): Part<V> {
     const part = this.#partOf(key);
     if (this.#shared === null || !this.#shared.has(part)) return part;
-    const own = { entries: new Map(part.entries), depth: part.depth };
+    const writablePart = { entries: new Map(part.entries), depth: part.depth };
     const first = this.#parts.indexOf(part);
-    this.#parts.fill(own, first, first + 2 ** (this.#depth - part.depth));
-    return own;
+    this.#parts.fill(writablePart, first, first + 2 ** (this.#depth - part.depth));
+    return writablePart;
   }
 
-  /** Shifting by 32 bits would do nothing. */
+  /** Depth 0 is a special case, because JavaScript ignores a shift by 32 bits. */
   #placeOf(hash: number): number {
     return this.#depth === 0 ? 0 : hash >>> (32 - this.#depth);
   }
 
-  #divide(part: Part<V>): void {
+  #split(part: Part<V>): void {
     if (part.depth === this.#depth) {
       this.#parts = this.#parts.flatMap((each) => [each, each]);
       this.#depth++;
@@ -137,7 +136,7 @@ export class EntryMap<V> {
     for (const [key, value] of part.entries) {
       halves[(textHash(key) >>> (32 - depth)) & 1]!.entries.set(key, value);
     }
-    // The part has a run of combinations. Its first half has 0 as the next bit.
+    // The part covers a run of prefixes. The next bit is 0 in the first half of that run.
     const run = 2 ** (this.#depth - depth);
     const first = this.#parts.indexOf(part);
     this.#parts.fill(halves[0]!, first, first + run);
@@ -151,5 +150,7 @@ function newPart<V>(depth: number): Part<V> {
 
 function placeOf(key: string): number {
   const last = key.length - 1;
-  return last < 0 ? 0 : (31 * last + 7 * key.charCodeAt(last) + key.charCodeAt(last >> 1)) % PLACES;
+  return last < 0
+    ? 0
+    : (31 * last + 7 * key.charCodeAt(last) + key.charCodeAt(last >> 1)) % REMOVED_CACHE_SIZE;
 }

@@ -48,7 +48,7 @@ export const EVENTS = {
   x: ['expired'],
   e: ['evicted'],
   n: ['new'],
-  /** Changes without a notification in Redis. `arrived` and `left`: from and to other groups. */
+  /** Events that Redis does not notify. `arrived` and `left` come from slot migrations. */
   none: ['flushdb', 'swapdb', 'arrived', 'left'],
 } as const;
 
@@ -57,8 +57,8 @@ export type EventName = (typeof EVENTS)[keyof typeof EVENTS][number];
 export interface KeyspaceListener {
   /** Called after the change, once for each event. */
   keyChanged(db: number, key: string, event: EventName): void;
-  /** Any key of the database may have changed. `event` null: by none of these. */
+  /** Any key of the database may have changed. `event` is null if no command caused that. */
   databaseChanged(db: number, event: 'flushdb' | 'swapdb' | null): void;
-  /** Called once for each FLUSHDB or FLUSHALL, before the calls for what it deletes. */
+  /** Called once per FLUSHDB or FLUSHALL, before the events of the deleted keys. */
   flushing?(): void;
 }

@@ -1,6 +1,5 @@
-// The hashes of a database that have fields with an expiry, ordered by when the next of these
-// expires, then by key. They are few or none, so they are kept by key. An entry of the queue whose
-// time is not that of its key any more is passed over.
+// A priority queue of the hashes that have expiring fields, ordered by next expiry, then by key.
+// Such hashes are rare, so they are tracked by name. Outdated queue entries are skipped lazily.
 
 import { Heap } from '../../base/heap.js';
 
@@ -21,7 +20,7 @@ export class ExpiringHashes {
     return this.#deadlines.size;
   }
 
-  /** `at`: when the next field of a hash expires; Infinity if none does, or the key is no hash. */
+  /** Records a hash's next field expiry. Infinity removes the key from the queue. */
   note(key: string, at: number): void {
     if (at === Number.POSITIVE_INFINITY) {
       this.#deadlines.delete(key);

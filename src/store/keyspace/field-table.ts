@@ -11,7 +11,7 @@ import { TextColumn } from './text-column.js';
 const BASE_BYTES = 264;
 /** Two array elements and an entry of the index. */
 const ENTRY_BYTES = 56;
-/** The time of a field that expires, and its place in the queue. */
+/** Size of a field's expiry time and its queue entry. */
 const EXPIRY_BYTES = 16;
 
 export class FieldTable {
@@ -92,7 +92,7 @@ export class FieldTable {
     return this.#expiry?.expireAt(position) ?? 0;
   }
 
-  /** `at` 0: the field does not expire any more. */
+  /** An `at` of 0 removes the expiry. */
   setExpireAt(position: number, at: number): void {
     const old = this.expireAt(position);
     if (old === at) return;
@@ -108,10 +108,7 @@ export class FieldTable {
     else if (queue.size === 0) this.#expiry = null;
   }
 
-  /**
-   * Before the last field moves to a position: forgets the expiries of both, returns that of the
-   * last.
-   */
+  /** Clears the expiries at `position` and of the last field, and returns the last field's. */
   #removeExpiries(position: number): number {
     const last = this.size - 1;
     this.setExpireAt(position, 0);
@@ -126,7 +123,7 @@ export class FieldTable {
     return [this.#fields.get(position), this.#values.get(position)];
   }
 
-  /** Fields, values, or both in turn, in order of position. */
+  /** Returns the fields, the values, or both interleaved. */
   toArray(fields: boolean, values: boolean): string[] {
     if (!values) return this.#fields.toArray();
     if (!fields) return this.#values.toArray();
@@ -135,7 +132,7 @@ export class FieldTable {
     return items;
   }
 
-  /** A copy that no later change reaches. It has positions, but no index. */
+  /** Returns a read-only view that later changes do not affect. It has no lookup by name. */
   freeze(): FieldTable {
     const copy = new FieldTable(this.#fields.copy(), this.#values.copy());
     copy.#expiry = this.#expiry?.copy(copy.#fields) ?? null;
@@ -152,7 +149,7 @@ export class FieldTable {
 
 /** The fields of a table that expire. */
 class FieldExpiry implements DeadlineOwner {
-  /** By position; 0, or nothing, for a field that never expires. */
+  /** Expiry times by position; 0 or undefined for a field that never expires. */
   readonly times: number[];
   readonly queue: DeadlineQueue;
   readonly #fields: TextColumn;
@@ -176,7 +173,7 @@ class FieldExpiry implements DeadlineOwner {
     return this.#fields.get(position) < this.#fields.get(other);
   }
 
-  /** Copying numbers takes a millisecond for a million. */
+  /** An eager copy is cheap enough: about a millisecond per million fields. */
   copy(fields: TextColumn): FieldExpiry {
     return new FieldExpiry(fields, this.times.slice(), this.queue);
   }

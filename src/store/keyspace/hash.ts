@@ -18,7 +18,7 @@ export class HashValue extends MutableValue {
   #pack: Listpack | null;
   /** Null while the hash is packed. */
   #table: FieldTable | null = null;
-  /** The hash without fields that expired before it was changed again, for reads. */
+  /** Caches the result of `liveAt` until the next write. */
   #live: { readonly hash: HashValue; readonly since: number } | null = null;
 
   constructor(limits: Readonly<PackingLimits> = DEFAULT_LIMITS, pack = new Listpack()) {
@@ -27,7 +27,7 @@ export class HashValue extends MutableValue {
     this.#pack = pack;
   }
 
-  /** Rebuilds a hash from its fields in order, whatever the limits. None may be repeated. */
+  /** Rebuilds a hash from distinct fields in order, ignoring the packing limits. */
   static restore(
     entries: Iterable<readonly [field: string, value: string]>,
     encoding: HashEncoding,
@@ -40,7 +40,6 @@ export class HashValue extends MutableValue {
     return hash;
   }
 
-  /** The same fields, values, expiries and order. */
   copy(): HashValue {
     if (this.#pack !== null) return HashValue.restore(this, 'listpack', this.#limits);
     countEdits(this.size);
@@ -164,9 +163,7 @@ export class HashValue extends MutableValue {
     return end > 0 && end <= now;
   }
 
-  /**
-   * The hash as it is at a time: itself, or a copy without the fields that have expired by then.
-   */
+  /** Returns this hash, or a copy without the fields that have expired at `now`. */
   liveAt(now: number): HashValue {
     if (this.nextExpiry > now) return this;
     const known = this.#live;
@@ -186,7 +183,7 @@ export class HashValue extends MutableValue {
     return [pack.text(at), pack.text(pack.next(at))];
   }
 
-  /** Fields and values in turn, in order of position. */
+  /** Returns alternating fields and values. */
   toArray(): string[] {
     return this.#collect(true, true);
   }
@@ -215,7 +212,7 @@ export class HashValue extends MutableValue {
     for (let i = 0; i < this.size; i++) yield [...this.at(i), this.expireAtPosition(i)];
   }
 
-  /** See `frozen` in value.ts. Not for a packed one. */
+  /** See `frozen` in value.ts. The hash must not be packed. */
   freeze(): HashValue {
     return this.#with(this.#table!.freeze());
   }

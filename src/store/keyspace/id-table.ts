@@ -1,15 +1,15 @@
-// Rows ordered by stream id: what is pending in a consumer group or for a consumer. A row is the id
-// (four words) and the words of its columns. Rows are in chunks outside of V8's heap, so that a
-// million of them cost the garbage collector nothing. The division into chunks affects no result.
-// A place is the number of a chunk and of a row in it, valid until a row is inserted or removed.
-// Invariants: no chunk is empty; of two neighbours, one is more than a quarter full.
+// The pending entries of a consumer group or consumer, as rows ordered by stream id. A row is the
+// id (four words) followed by its columns. Rows live in off-heap chunks, so they cost the garbage
+// collector nothing, and chunk boundaries never affect a result.
+// A position encodes a chunk and a row, and is valid until a row is inserted or removed.
+// Invariants: no chunk is empty; one of any two neighbours is more than a quarter full.
 
 import { copyOnWrite } from './copy-on-write.js';
 import { joinHalves, lowerHalf, type StreamId, type Uint64, upperHalf } from './stream-id.js';
 
 const CHUNK_BITS = 7;
 const CHUNK_ROWS = 2 ** CHUNK_BITS;
-/** Rows for which a new chunk has room. */
+/** The initial capacity of a chunk. */
 const ROWS_MIN = 4;
 export const ID_WORDS = 4;
 
@@ -22,32 +22,32 @@ function copyOf({ words, rows }: Chunk): Chunk {
   return { words: words.slice(), rows };
 }
 
-/** The words of the id that is looked for. */
-const sought = new Uint32Array(ID_WORDS);
+/** Scratch space for the id being searched. */
+const searchId = new Uint32Array(ID_WORDS);
 
-function setSought({ ms, seq }: StreamId): void {
-  sought[0] = upperHalf(ms);
-  sought[1] = lowerHalf(ms);
-  sought[2] = upperHalf(seq);
-  sought[3] = lowerHalf(seq);
+function setSearchId({ ms, seq }: StreamId): void {
+  searchId[0] = upperHalf(ms);
+  searchId[1] = lowerHalf(ms);
+  searchId[2] = upperHalf(seq);
+  searchId[3] = lowerHalf(seq);
 }
 
-/** Negative if the id at an offset is before the one that is looked for, 0 if it is the same. */
+/** Compares the id at an offset with the searched id: negative if lower, 0 if equal. */
 function compareAt(words: Uint32Array, at: number): number {
   for (let i = 0; i < ID_WORDS; i++) {
-    if (words[at + i] !== sought[i]) return words[at + i]! < sought[i]! ? -1 : 1;
+    if (words[at + i] !== searchId[i]) return words[at + i]! < searchId[i]! ? -1 : 1;
   }
   return 0;
 }
 
 export class IdTable {
-  /** Words of a row. */
+  /** Words per row. */
   readonly #width: number;
   #chunks: Chunk[] = [];
   #size = 0;
   #shared: WeakSet<Chunk> | null = null;
 
-  /** `columns`: words of a row besides the id. */
+  /** `columns` is the number of words per row after the id. */
   constructor(columns: number) {
     this.#width = ID_WORDS + columns;
   }
@@ -56,66 +56,66 @@ export class IdTable {
     return this.#size;
   }
 
-  /** The place behind the last row. */
+  /** The position after the last row. */
   get end(): number {
     return this.#chunks.length << CHUNK_BITS;
   }
 
-  /** Of a table that is not empty. */
+  /** The table must not be empty. */
   get lastId(): StreamId {
     return this.idAt(this.end - CHUNK_ROWS + this.#chunks.at(-1)!.rows - 1);
   }
 
-  /** The place of the first row with this id or a later one. */
+  /** Returns the position of the first row with an id >= `id`. */
   seek(id: StreamId): number {
-    setSought(id);
-    const number = this.#chunkOfSought();
-    return this.#placeOf(number, this.#rowOfSought(number));
+    setSearchId(id);
+    const number = this.#findChunk();
+    return this.#positionOf(number, this.#findRow(number));
   }
 
-  /** The place of the row with this id, or -1. */
+  /** Returns the position of the row with this id, or -1. */
   find(id: StreamId): number {
-    const place = this.seek(id);
-    if (place === this.end) return -1;
-    return compareAt(this.#wordsAt(place), this.#offsetOf(place)) === 0 ? place : -1;
+    const position = this.seek(id);
+    if (position === this.end) return -1;
+    return compareAt(this.#wordsAt(position), this.#offsetOf(position)) === 0 ? position : -1;
   }
 
-  next(place: number): number {
-    return this.#placeOf(place >> CHUNK_BITS, (place & (CHUNK_ROWS - 1)) + 1);
+  next(position: number): number {
+    return this.#positionOf(position >> CHUNK_BITS, (position & (CHUNK_ROWS - 1)) + 1);
   }
 
-  idAt(place: number): StreamId {
-    return { ms: this.#wideAt(place, 0), seq: this.#wideAt(place, 2) };
+  idAt(position: number): StreamId {
+    return { ms: this.#wideAt(position, 0), seq: this.#wideAt(position, 2) };
   }
 
-  /** A column, counted from the id. */
-  get(place: number, column: number): number {
-    return this.#wordsAt(place)[this.#offsetOf(place) + ID_WORDS + column]!;
+  /** Column 0 is the first word after the id. */
+  get(position: number, column: number): number {
+    return this.#wordsAt(position)[this.#offsetOf(position) + ID_WORDS + column]!;
   }
 
-  set(place: number, column: number, value: number): void {
-    this.#own(place >> CHUNK_BITS).words[this.#offsetOf(place) + ID_WORDS + column] = value;
+  set(position: number, column: number, value: number): void {
+    this.#own(position >> CHUNK_BITS).words[this.#offsetOf(position) + ID_WORDS + column] = value;
   }
 
-  /** A safe integer in two columns. */
-  getWide(place: number, column: number): number {
-    return Number(this.#wideAt(place, ID_WORDS + column));
+  /** Reads a safe integer that spans two columns. */
+  getWide(position: number, column: number): number {
+    return Number(this.#wideAt(position, ID_WORDS + column));
   }
 
-  setWide(place: number, column: number, value: number): void {
-    this.set(place, column, upperHalf(value));
-    this.set(place, column + 1, lowerHalf(value));
+  setWide(position: number, column: number, value: number): void {
+    this.set(position, column, upperHalf(value));
+    this.set(position, column + 1, lowerHalf(value));
   }
 
-  /** Adds a row for an id that has none, and returns its place. The caller sets the columns. */
+  /** Inserts a row for a new id and returns its position. The caller sets the columns. */
   insert(id: StreamId): number {
-    setSought(id);
-    let number = this.#chunkOfSought();
-    let row = this.#rowOfSought(number);
+    setSearchId(id);
+    let number = this.#findChunk();
+    let row = this.#findRow(number);
     if (number === this.#chunks.length) {
       this.#chunks.push(this.#newChunk());
     } else if (this.#chunks[number]!.rows === CHUNK_ROWS) {
-      // Most ids are the last ones. Then the full chunk stays full.
+      // Most inserts are appends, which start a new chunk and leave the old one full.
       const kept = row === CHUNK_ROWS ? CHUNK_ROWS : CHUNK_ROWS / 2;
       this.#split(number, kept);
       if (row >= kept) {
@@ -128,10 +128,10 @@ export class IdTable {
     return (number << CHUNK_BITS) + row;
   }
 
-  remove(place: number): void {
-    const number = place >> CHUNK_BITS;
+  remove(position: number): void {
+    const number = position >> CHUNK_BITS;
     const chunk = this.#own(number);
-    const at = this.#offsetOf(place);
+    const at = this.#offsetOf(position);
     chunk.words.copyWithin(at, at + this.#width, chunk.rows * this.#width);
     chunk.rows--;
     this.#size--;
@@ -144,21 +144,21 @@ export class IdTable {
     }
   }
 
-  /** The rows, of `width` words each, in parts. The columns follow the id. */
+  /** Iterates over the raw chunks. Each row has `width` words. */
   *chunks(): IterableIterator<Readonly<Chunk & { width: number }>> {
     for (const { words, rows } of this.#chunks) yield { words, rows, width: this.#width };
   }
 
-  /** The places of all rows. */
+  /** Iterates over the positions of all rows. */
   *[Symbol.iterator](): IterableIterator<number> {
-    for (let place = 0; place < this.end; place = this.next(place)) yield place;
+    for (let position = 0; position < this.end; position = this.next(position)) yield position;
   }
 
   copy(): IdTable {
     return this.#with(this.#chunks.map(copyOf));
   }
 
-  /** A copy that no later change reaches. */
+  /** Returns a read-only view that later changes do not affect. */
   freeze(): IdTable {
     this.#shared = new WeakSet(this.#chunks);
     return this.#with(this.#chunks.slice());
@@ -171,17 +171,16 @@ export class IdTable {
     return table;
   }
 
-  /** A chunk that may be changed. */
   #own(number: number): Chunk {
     return copyOnWrite(this.#chunks, number, this.#shared, copyOf);
   }
 
-  /** The last chunk that does not begin behind the sought id, or the first one. */
-  #chunkOfSought(): number {
+  /** Returns the last chunk that starts at or before the searched id, or else the first chunk. */
+  #findChunk(): number {
     const chunks = this.#chunks;
     let low = 0;
     let high = chunks.length;
-    // Many ids are among the first ones, which are acknowledged next.
+    // Fast path: the oldest entries are usually acknowledged first.
     if (high > 1 && compareAt(chunks[1]!.words, 0) > 0) return 0;
     while (high - low > 1) {
       const middle = (low + high) >> 1;
@@ -191,13 +190,13 @@ export class IdTable {
     return low;
   }
 
-  /** The first row of a chunk that is not before the sought id, or their number. */
-  #rowOfSought(number: number): number {
+  /** Returns the chunk's first row with an id >= the searched id, or else its row count. */
+  #findRow(number: number): number {
     const chunk = this.#chunks[number];
     if (chunk === undefined) return 0;
     let low = 0;
     let high = chunk.rows;
-    // Most ids are the last ones.
+    // Fast path for appends.
     if (compareAt(chunk.words, (high - 1) * this.#width) < 0) return high;
     if (compareAt(chunk.words, 0) >= 0) return 0;
     while (low < high) {
@@ -208,23 +207,23 @@ export class IdTable {
     return low;
   }
 
-  /** The place of a row, which may be the one behind the last of its chunk. */
-  #placeOf(number: number, row: number): number {
+  /** Encodes a position. A row past the end of its chunk maps to the start of the next chunk. */
+  #positionOf(number: number, row: number): number {
     const rows = this.#chunks[number]?.rows ?? 1;
     return row < rows ? (number << CHUNK_BITS) + row : (number + 1) << CHUNK_BITS;
   }
 
-  #wordsAt(place: number): Uint32Array {
-    return this.#chunks[place >> CHUNK_BITS]!.words;
+  #wordsAt(position: number): Uint32Array {
+    return this.#chunks[position >> CHUNK_BITS]!.words;
   }
 
-  #offsetOf(place: number): number {
-    return (place & (CHUNK_ROWS - 1)) * this.#width;
+  #offsetOf(position: number): number {
+    return (position & (CHUNK_ROWS - 1)) * this.#width;
   }
 
-  #wideAt(place: number, word: number): Uint64 {
-    const words = this.#wordsAt(place);
-    const at = this.#offsetOf(place) + word;
+  #wideAt(position: number, word: number): Uint64 {
+    const words = this.#wordsAt(position);
+    const at = this.#offsetOf(position) + word;
     return joinHalves(words[at]!, words[at + 1]!);
   }
 
@@ -261,7 +260,7 @@ export class IdTable {
     const { words } = chunk;
     const at = row * this.#width;
     if (row < chunk.rows) words.copyWithin(at + this.#width, at, chunk.rows * this.#width);
-    for (let i = 0; i < ID_WORDS; i++) words[at + i] = sought[i]!;
+    for (let i = 0; i < ID_WORDS; i++) words[at + i] = searchId[i]!;
     chunk.rows++;
   }
 

@@ -83,7 +83,7 @@ export class Intset extends PackedBytes {
     return Number.isSafeInteger(value) ? value : bytes.readBigInt64LE(at);
   }
 
-  /** Makes room first, which leaves the bytes that all empty intsets share as they are. */
+  /** Resizes before writing the width, so that the shared EMPTY buffer is never modified. */
   #insertWider(position: number, value: Int64, width: number): void {
     const { count } = this;
     const old = this.#width;
@@ -107,7 +107,7 @@ function writeInteger(bytes: Buffer, at: number, value: Int64, width: number): v
   else bytes.writeIntLE(Number(value), at, width);
 }
 
-/** What is wrong with bytes that should be an intset; null if they are one. */
+/** Validates an intset. Returns a description of the defect, or null. */
 export function checkIntset({ bytes, start, end }: Span): string | null {
   if (end - start < HEADER_BYTES) return 'an intset is truncated';
   const width = int32At(bytes, start);
@@ -122,7 +122,7 @@ export function checkIntset({ bytes, start, end }: Span): string | null {
   return isSorted ? null : 'an intset is not sorted';
 }
 
-/** For integers of two or four bytes, of which a load reads millions. */
+/** A fast path for 16- and 32-bit integers, since a snapshot can hold millions. */
 function areAscending(bytes: Buffer, start: number, end: number, width: 2 | 4): boolean {
   // The last two bytes of an integer have its sign.
   const skipped = 4 - width;

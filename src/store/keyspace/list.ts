@@ -37,7 +37,7 @@ export class ListValue extends MutableValue {
     this.#pack = pack;
   }
 
-  /** Rebuilds a list from its elements in order, whatever the limits. */
+  /** Rebuilds a list from its elements in order, ignoring the packing limits. */
   static restore(
     values: Iterable<string>,
     encoding: ListEncoding,
@@ -183,7 +183,7 @@ export class ListValue extends MutableValue {
     return this.slice(0, this.length)[Symbol.iterator]();
   }
 
-  /** See `frozen` in value.ts. Not for a packed one. */
+  /** See `frozen` in value.ts. The list must not be packed. */
   freeze(): ListValue {
     const copy = new ListValue(this.#limits);
     copy.#pack = null;
@@ -193,7 +193,6 @@ export class ListValue extends MutableValue {
     return copy;
   }
 
-  /** The same elements and encoding. */
   copy(): ListValue {
     if (this.#pack !== null) return ListValue.restore(this, 'listpack', this.#limits);
     countLookups(this.length);
@@ -238,7 +237,7 @@ export class ListValue extends MutableValue {
   #keepItems(start: number, end: number): void {
     const kept = Math.max(0, end - start);
     const removed = this.length - kept;
-    // The smaller part is counted.
+    // Update the sizes from the kept or the removed elements, whichever are fewer.
     if (kept < removed) {
       const rest = this.#items.slice(start, end);
       this.#itemBytes = BASE_BYTES;

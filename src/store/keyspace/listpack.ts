@@ -15,7 +15,7 @@ import { countReads } from './work.js';
 const HEADER_BYTES = 6;
 const END = 255;
 const EMPTY = Buffer.from([7, 0, 0, 0, 0, 0, END]);
-/** The most entries of a collection. The count has 16 bits, of which the highest means unknown. */
+/** The count has 16 bits, and its highest value means "unknown". */
 export const ENTRIES_MAX = 65_534;
 const UNKNOWN = 65_535;
 
@@ -23,14 +23,14 @@ const INT64 = 0xf4;
 /** Bytes of the entries that begin with 0xf1 to 0xf4. */
 const INTEGER_SIZES = [4, 5, 6, 10] as const;
 
-/** Bytes for the longest entry so far. Those for a very long one are not kept. */
+/** Bounds of the scratch buffer. It shrinks again after a very long entry. */
 const ROOM_MIN = 1024;
 const ROOM_KEPT = 65_536;
 
-/** The entry that is looked for or inserted. */
+/** Scratch space for the entry being searched or inserted. */
 const entry = { bytes: Buffer.allocUnsafeSlow(ROOM_MIN), size: 0 };
 
-/** Steps from one entry to the next, or over one: the fields of a hash are every second entry. */
+/** Entries per search step. Hash fields are every second entry. */
 export type Stride = 1 | 2;
 
 export class Listpack extends PackedBytes {
@@ -39,7 +39,7 @@ export class Listpack extends PackedBytes {
     super(bytes, start, int32At(bytes, start), room);
   }
 
-  /** Not known of a stream's node with more than ENTRIES_MAX entries. */
+  /** Unreliable for a stream node with more than ENTRIES_MAX entries. */
   get count(): number {
     return this.bytes[this.start + 4]! | (this.bytes[this.start + 5]! << 8);
   }
@@ -49,7 +49,7 @@ export class Listpack extends PackedBytes {
     return HEADER_BYTES;
   }
 
-  /** Offset behind the last entry. */
+  /** Offset just past the last entry. */
   get end(): number {
     return this.length - 1;
   }
@@ -96,7 +96,7 @@ export class Listpack extends PackedBytes {
     return latin1(bytes, from + head, from + head + textLength(bytes, from));
   }
 
-  /** The text of an entry as bytes, valid until the next call for an integer. */
+  /** Points `span` at an entry's text. Integers use a scratch buffer that the next call reuses. */
   span(at: number, span: Span): void {
     const { bytes } = this;
     const from = this.start + at;
@@ -112,7 +112,7 @@ export class Listpack extends PackedBytes {
     }
   }
 
-  /** An entry as a number; NaN if its text is none. */
+  /** Returns an entry as a number, or NaN if it is not numeric. */
   number(at: number): number {
     const from = this.start + at;
     if (headAt(this.bytes, from) === 0) return Number(integerAt(this.bytes, from));
@@ -141,7 +141,7 @@ export class Listpack extends PackedBytes {
     return -1;
   }
 
-  /** Whether an entry has the text that `find` or an edit had last. */
+  /** Whether an entry equals the text most recently searched or written. */
   isSame(at: number): boolean {
     return isEntry(this.bytes, this.start + at);
   }
@@ -207,7 +207,7 @@ export class Listpack extends PackedBytes {
   }
 }
 
-/** Packs texts that are still bytes, one after the other. */
+/** Builds a listpack from raw byte strings. */
 export class ListpackBuilder {
   #bytes = Buffer.allocUnsafeSlow(ROOM_MIN);
   #end = HEADER_BYTES;
@@ -224,7 +224,7 @@ export class ListpackBuilder {
     if (mayBe) encode(latin1(from, start, end));
     else encodeSpan(text);
     const { bytes, size } = entry;
-    // Behind the last entry is the end.
+    // Leave room for the terminator.
     if (this.#end + size >= this.#bytes.length) {
       const grown = Buffer.allocUnsafeSlow(2 * (this.#end + size));
       this.#bytes.copy(grown, 0, 0, this.#end);
@@ -249,7 +249,7 @@ export class ListpackBuilder {
 
 const digitBytes = Buffer.allocUnsafeSlow(20);
 
-/** Whether the bytes there are those of `entry`. The first ones tell the length. */
+/** Compares the entry at an offset with `entry`. A different length shows in the first bytes. */
 function isEntry(bytes: Buffer, from: number): boolean {
   const { bytes: wanted, size } = entry;
   for (let i = 0; i < size; i++) if (bytes[from + i] !== wanted[i]) return false;
@@ -290,7 +290,7 @@ function integerAt(bytes: Buffer, at: number): number | bigint {
     return value >= 4096 ? value - 8192 : value;
   }
   if (first !== INT64) {
-    // The last of four bytes are those of a shorter integer.
+    // Read the four bytes that end with the integer, then shift to sign-extend it.
     const missing = 0xf3 - first;
     return int32At(bytes, at + 1 - missing) >> (8 * missing);
   }
@@ -300,7 +300,7 @@ function integerAt(bytes: Buffer, at: number): number | bigint {
   return bytes.readBigInt64LE(at + 1);
 }
 
-/** Makes a text the content of `entry`. */
+/** Encodes a text into `entry`. */
 function encode(text: string): void {
   const { length } = text;
   makeRoom(length);
@@ -314,7 +314,7 @@ function encode(text: string): void {
   setEntrySize(at + length);
 }
 
-/** As `encode`, for a text that is no integer. */
+/** Like `encode`, for bytes that are known not to be an integer. */
 function encodeSpan({ bytes, start, end }: Span): void {
   makeRoom(end - start);
   const at = encodeLength(end - start);
@@ -329,7 +329,7 @@ function makeRoom(length: number): void {
   }
 }
 
-/** Completes `entry`, whose encoding and data have a size. */
+/** Appends the back length to `entry`. `size` covers its header and data. */
 function setEntrySize(size: number): void {
   entry.size = size + putBackLength(entry.bytes, size);
 }
@@ -340,7 +340,7 @@ function integerIn(text: string): number | bigint | null {
   return mayBe ? parseInt64(text) : null;
 }
 
-/** Most texts can be told by their first and last character. */
+/** A quick test that rules out most non-integers by their first and last character. */
 function mayBeInteger(first: number, last: number, length: number): boolean {
   return length <= 20 && isDigit(last) && (isDigit(first) || first === 45);
 }
@@ -349,7 +349,7 @@ function isDigit(code: number): boolean {
   return code >= 48 && code <= 57;
 }
 
-/** Writes what stands before the characters of a text, and returns where they begin. */
+/** Writes a string's header and returns the offset of its data. */
 function encodeLength(length: number): number {
   const { bytes } = entry;
   let at = 1;
@@ -393,7 +393,7 @@ function encodeInteger(value: number | bigint): number {
   return bytes.writeInt32LE(high, 5);
 }
 
-/** Writes the length behind an entry and returns how many bytes it takes. */
+/** Writes the length that follows an entry, and returns its size in bytes. */
 function putBackLength(bytes: Buffer, size: number): number {
   if (size <= 127) {
     bytes[size] = size;
@@ -424,8 +424,8 @@ export function listpackEntryBytes(text: string): number {
 }
 
 /**
- * What is wrong with bytes that should be a listpack; null if they can be read. What another
- * program has written has to be encoded anew.
+ * Validates a listpack. Returns a description of the defect, or null. A valid listpack from another
+ * program must still be re-encoded.
  */
 export function checkListpack({ bytes, start, end }: Span): string | null {
   const length = end - start;

@@ -21,7 +21,6 @@ export class MemberTable {
     this.#index = new EntryMap(expected);
   }
 
-  /** By position. */
   get members(): Pick<TextColumn, 'length' | 'get' | 'toArray' | typeof Symbol.iterator> {
     return this.#members;
   }
@@ -37,7 +36,7 @@ export class MemberTable {
     return true;
   }
 
-  /** Adds a member that is not there. */
+  /** The member must not exist yet. */
   push(member: string): void {
     this.bytes += ENTRY_BYTES + stringBytes(member);
     this.#index.set(member, this.#members.length);
@@ -57,7 +56,7 @@ export class MemberTable {
     return true;
   }
 
-  /** A copy that no later change reaches. It has positions, but no index. */
+  /** Returns a read-only view that later changes do not affect. It has no lookup by name. */
   freeze(): MemberTable {
     return new MemberTable(0, this.#members.copy());
   }

@@ -2,7 +2,7 @@
 
 export class NameMap<T> {
   readonly #items = new Map<string, T>();
-  /** In order; null after a change of the names. */
+  /** The items sorted by name; null if this cache is stale. */
   #sorted: readonly T[] | null = [];
 
   get size(): number {

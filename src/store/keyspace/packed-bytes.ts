@@ -1,6 +1,6 @@
-// The bytes of a small collection, which tell their own length. They can be a part of a larger
-// buffer, such as the page of a key table, with some room behind them. An edit that needs more room
-// copies them to memory that all edits use in turn, until they are stored again.
+// The buffer of a packed collection. It may be a slice of a larger buffer, such as a key table
+// page, followed by spare room. An edit that outgrows this room moves the bytes to a shared scratch
+// buffer until they are stored again.
 
 import { copyBytes } from '../../base/latin1.js';
 
@@ -13,7 +13,7 @@ export abstract class PackedBytes {
   /** Where the collection begins in `bytes`. Offsets count from here. */
   protected start: number;
   length: number;
-  /** Bytes that the collection may take where it is. */
+  /** The capacity at the current location. */
   #room: number;
   #memory: 'borrowed' | 'edit' | 'kept' = 'borrowed';
 
@@ -24,7 +24,7 @@ export abstract class PackedBytes {
     this.#room = room;
   }
 
-  /** Copies the bytes to a place in a buffer, where they are from now on. */
+  /** Moves the bytes to an offset in `target`. */
   store(target: Buffer, at: number, room: number): void {
     if (this.bytes === target && this.start === at) return;
     this.copyTo(target, at);
@@ -38,7 +38,7 @@ export abstract class PackedBytes {
     if (this.#memory !== 'kept') this.reserve(this.length >> 3);
   }
 
-  /** As `keep`, with room for `more` bytes behind the present ones. */
+  /** Like `keep`, with `more` bytes of spare capacity. */
   reserve(more: number): void {
     const room = this.length + more;
     if (this.#memory === 'kept' && room <= this.#room) return;
@@ -94,7 +94,7 @@ export abstract class PackedBytes {
   }
 }
 
-/** A call into C++ would cost more. */
+/** Faster than Buffer.readInt32LE on the hot path. */
 export function int32At(bytes: Buffer, at: number): number {
   return bytes[at]! | (bytes[at + 1]! << 8) | (bytes[at + 2]! << 16) | (bytes[at + 3]! << 24);
 }

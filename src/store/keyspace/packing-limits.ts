@@ -1,10 +1,10 @@
-// When a collection outgrows its packed form. Redis has the same parameters and defaults. They are
-// settings of the cluster, since the order of members after a deletion depends on them.
+// The sizes at which a collection outgrows its packed encoding, with Redis's names and defaults.
+// They are cluster settings, since the order of members after a deletion depends on them.
 
 import { ENTRIES_MAX } from './listpack.js';
 
 export interface PackingLimits {
-  /** Fields of a hash, and bytes of a field or value. */
+  /** Maximum field count of a hash, and maximum length of a field or value. */
   hashEntries: number;
   hashValueBytes: number;
   setIntegers: number;
@@ -12,10 +12,9 @@ export interface PackingLimits {
   setValueBytes: number;
   sortedSetEntries: number;
   sortedSetValueBytes: number;
-  /** Bytes and elements of a list. */
   listBytes: number;
   listEntries: number;
-  /** Bytes and entries of a stream's node, after which the next one begins. */
+  /** Maximum size and entry count of one stream node. */
   streamNodeBytes: number;
   streamNodeEntries: number;
   /** Bytes of a HyperLogLog in its sparse form. */
@@ -33,23 +32,21 @@ const PARAMETERS = {
   'zset-max-listpack-value': 'sortedSetValueBytes',
 } as const;
 
-/**
- * DIVERGES: more is possible in Redis. Looking for an entry takes longer the larger the nodes are.
- */
+/** DIVERGES: Redis allows larger nodes, but finding an entry in a node takes linear time. */
 const STREAM_NODE_BYTES_MAX = 2 ** 20;
 
-/** The other form takes less than this. */
+/** Beyond this size, the dense encoding is smaller. */
 const SKETCH_BYTES_MAX = 12_304;
 
 const LIST_SIZE = 'list-max-listpack-size';
-/** What the sizes -1 to -5 of a list stand for. */
+/** The byte limits that list-max-listpack-size -1 to -5 select. */
 const LIST_BYTES = [4096, 8192, 16_384, 32_768, 65_536] as const;
-/** With a limit on the elements, a list has no more bytes than this. */
+/** The byte limit if list-max-listpack-size is an element count. */
 const COUNTED_LIST_BYTES_MAX = 8192;
-/** With the most entries of this length, a listpack has 256 MB. An edit moves half of it. */
+/** Keeps the largest possible listpack at 256 MB, since an edit moves half of it. */
 const VALUE_BYTES_MAX = 4096;
 
-/** The limits for the values of the parameters; `value` returns a parameter's. */
+/** Derives the limits from the CONFIG parameters, which `value` looks up. */
 export function packingLimits(value: (name: string) => number): PackingLimits {
   const limits = Object.fromEntries(
     Object.entries(PARAMETERS).map(([name, limit]) => {

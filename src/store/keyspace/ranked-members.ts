@@ -155,7 +155,6 @@ export class RankedMembers {
     return copy;
   }
 
-  /** A chunk that may be changed. */
   #own(at: number): Chunk {
     return copyOnWrite(this.#chunks, at, this.#shared, ({ members, scores }) => ({
       members: members.slice(),
@@ -200,10 +199,7 @@ export class RankedMembers {
     this.#tree = null;
   }
 
-  /**
-   * Removes the empty ones of the chunks [from, to). Of these only the first and the last can have
-   * pairs.
-   */
+  /** Removes the empty chunks in [from, to). Only the first and last can be non-empty. */
   #dropEmpty(from: number, to: number): void {
     const kept = this.#chunks.slice(from, to).filter(({ members }) => members.length > 0);
     if (kept.length === 0 && to - from === this.#chunks.length) kept.push(this.#chunks[from]!);

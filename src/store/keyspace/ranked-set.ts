@@ -16,7 +16,7 @@ export class RankedSet {
   bytes = BASE_BYTES;
   readonly #order: RankedMembers;
   #scores = new EntryMap<number>();
-  /** Of the members that a scan has got to; null if there is none. */
+  /** The index for the hash range that ZSCAN last reached; null if there is none. */
   #scanOrder: ScanOrder | null = null;
 
   constructor(order = new RankedMembers()) {
@@ -31,7 +31,7 @@ export class RankedSet {
     return this.#scores.get(member);
   }
 
-  /** Adds a member that is not there. */
+  /** The member must not exist yet. */
   add(member: string, score: number): void {
     this.#order.insert(member, score);
     this.#scores.set(member, score);
@@ -56,7 +56,7 @@ export class RankedSet {
   removeRange(start: number, end: number): void {
     if (end - start > this.size / 2) {
       this.#order.removeRange(start, end);
-      this.#beginAnew();
+      this.#rebuildIndex();
       return;
     }
     const removed: string[] = [];
@@ -70,8 +70,8 @@ export class RankedSet {
     this.#dropStaleScanOrder();
   }
 
-  /** Makes all but the order from the members that are left. */
-  #beginAnew(): void {
+  /** Rebuilds the score index and the size from the remaining members. */
+  #rebuildIndex(): void {
     this.bytes = BASE_BYTES;
     this.#scores = new EntryMap(this.size);
     this.#scanOrder = null;
@@ -81,7 +81,7 @@ export class RankedSet {
     }
   }
 
-  /** The rank of a member that is there. */
+  /** The member must exist. */
   rank(member: string): number {
     return this.#order.rank(member, this.#scores.get(member)!);
   }
@@ -105,7 +105,7 @@ export class RankedSet {
     return this.#order.forward();
   }
 
-  /** A copy that no later change reaches. It has the order, but not the index. */
+  /** Returns a read-only view that later changes do not affect. It has no lookup by name. */
   freeze(): RankedSet {
     return new RankedSet(this.#order.copy());
   }

@@ -55,7 +55,7 @@ export class RecentTouches {
     while (this.#keysLength > this.#keysLengthMax) this.#dropOldest();
   }
 
-  /** From now on, all changes that do not fit are forgotten. */
+  /** Enables the size limit, which drops the oldest changes. */
   limitLength(): void {
     this.#keysLengthMax = KEYS_LENGTH_MAX;
     while (this.#keysLength > KEYS_LENGTH_MAX) this.#dropOldest();

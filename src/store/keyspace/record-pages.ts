@@ -1,19 +1,19 @@
-// The memory of a key table. A record has a key and, if it is short, the value, as bytes; records
-// lie one after another in pages outside of V8's heap, which the garbage collector does not look
-// at. A freed record leaves a gap. `compact` moves the records of pages with many gaps together,
-// and their memory goes back to the system. A freed or moved record is not written over, so a value
-// that was read from it can still be used.
+// The allocator of a key table. A record holds a key and, if it is short, the value. Records are
+// appended to off-heap pages, which the garbage collector does not scan. Freeing a record leaves a
+// gap; `compact` evacuates sparse pages and releases them. Freed and moved records are never
+// overwritten, so values read from them stay usable.
 //
 //   u32 slot (FREED: a gap), u32 8 * key length + kind, u32 value size, key, value
 //
-// A position is the number of a page and a multiple of eight bytes in it. Position 0 is no record.
+// A position encodes a page number and an offset in 8-byte units. Position 0 means no record.
 
 import { assert } from '../../base/assert.js';
 
 /**
- * What the value of a record is, and its size: the length of a text or number, the number of a
- * reference, which has no bytes, or the length of a packed collection (from `hash` on) with the
- * room for it in the upper 16 bits.
+ * The kind of a record's value, which determines the meaning of its size word:
+ * - text, number: the length
+ * - reference: the object's index
+ * - packed collections: the length, with the capacity in the upper 16 bits
  */
 export const KIND = {
   text: 0,
@@ -36,8 +36,8 @@ const PAGE_BITS = 18;
 /** Positions in a page: units of eight bytes. */
 const PAGE_UNITS = 2 ** PAGE_BITS;
 /**
- * Units that a page has. With the header of the C library it takes 2 MB, so that Linux can provide
- * the memory at once (bin/node-with-heap) instead of at the first write to each 4 KB.
+ * Usable units per page. With malloc's header, a page fits 2 MB, so Linux can map it as one huge
+ * page (bin/node-with-heap) instead of faulting in each 4 KB.
  */
 const PAGE_ROOM = PAGE_UNITS - 512;
 const PAGES_MAX = 2 ** (32 - PAGE_BITS);
@@ -47,7 +47,7 @@ const PAGES_FULL = (7 / 8) * PAGES_MAX;
 const FIRST_PAGE_UNITS = 512;
 /** Units that are reserved or freed between two calls of `compact`. */
 const CHANGED_MIN = 2 ** 14;
-/** Gaps may take one part in this many of the memory. */
+/** Compaction starts when gaps exceed 1/GAP_PARTS of the memory. */
 const GAP_PARTS = 4;
 /** Long records are cheap to move for the memory that it frees, so they are packed more tightly. */
 const GAP_PARTS_LONG = 8;
@@ -72,14 +72,14 @@ export function unitsOf(keyLength: number, valueLength: number): number {
   return (HEADER_BYTES + keyLength + valueLength + 7) >>> 3;
 }
 
-/** Bytes for the value of a record that begins at a word. */
+/** Returns the value capacity of the record at word offset `at`. */
 export function roomAt(words: Int32Array, at: number): number {
   const kind = words[at + 1]! & 7;
   if (kind < KIND.reference) return words[at + 2]!;
   return kind === KIND.reference ? 0 : words[at + 2]! >>> 16;
 }
 
-/** Learns where the record of a slot is after it was moved. */
+/** Is notified when compaction moves a record. */
 export interface RecordOwner {
   moved(slot: number, position: number): void;
 }
@@ -88,7 +88,7 @@ export class RecordPages {
   readonly #pages: (Page | null)[] = [];
   /** Numbers of pages that were released. */
   readonly #vacant: number[] = [];
-  /** Where the next record goes if there is room. */
+  /** The page that new records are appended to. */
   #current = -1;
   #units = 0;
   #freed = 0;
@@ -100,7 +100,7 @@ export class RecordPages {
     return this.#pages[position >>> PAGE_BITS]!;
   }
 
-  /** Whether positions for new records run out: there are 32 GB of them. */
+  /** Whether the 32 GB address space is nearly exhausted. */
   get isFull(): boolean {
     return this.#pages.length - this.#vacant.length > PAGES_FULL;
   }
@@ -206,7 +206,7 @@ export class RecordPages {
     assert(number < PAGES_MAX, 'the keys and short values of a database take up to 32 GB');
     const first = this.#pages.length === 0 ? FIRST_PAGE_UNITS : PAGE_ROOM;
     this.#pages[number] = newPage(Math.max(first, units + 1));
-    // A long record does not end a page that is almost empty.
+    // Keep appending to a nearly empty page after an oversized record.
     if (page === null || page.end > units) {
       this.#current = number;
       if (page !== null) this.#releaseIfEmpty(current);

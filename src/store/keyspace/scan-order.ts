@@ -22,11 +22,11 @@ const BUCKET_FILL = 16;
 const BUCKET_FILL_MAX = 64;
 
 export class ScanOrder {
-  /** The hashes in [from, to) belong to it. */
+  /** This index covers the hashes in [from, to). */
   readonly #from: number;
   readonly #to: number;
   readonly #buckets: string[][];
-  /** Hashes for which there is one bucket. */
+  /** The width of one bucket's hash range. */
   readonly #step: number;
   #size = 0;
   /** Edits since the last scan. */
@@ -72,10 +72,7 @@ export class ScanOrder {
     return this.#size > BUCKET_FILL_MAX * this.#buckets.length;
   }
 
-  /**
-   * Appends the members of whole buckets from the one of a hash on, until there are at least
-   * `count`. Returns the lowest hash not yet returned.
-   */
+  /** Appends whole buckets, starting at `hash`, until `count` is reached. Returns the cursor. */
   collect(hash: number, count: number, members: string[]): number {
     this.#idleEdits = 0;
     let at = Math.floor((hash - this.#from) / this.#step);

@@ -26,7 +26,7 @@ export class ScorePack {
     return at < 0 ? undefined : this.listpack.number(this.listpack.next(at));
   }
 
-  /** Adds a member that is not there. */
+  /** The member must not exist yet. */
   add(member: string, score: number): void {
     const { listpack } = this;
     const kept = score === 0 ? 0 : score;
@@ -50,7 +50,7 @@ export class ScorePack {
     listpack.remove(listpack.seek(2 * start), listpack.seek(2 * end), 2 * (end - start));
   }
 
-  /** The rank of a member that is there. */
+  /** The member must exist. */
   rank(member: string): number {
     const { listpack } = this;
     const end = this.#find(member);
@@ -100,7 +100,7 @@ export class ScorePack {
     return this.listpack.find(member, this.listpack.first, 2);
   }
 
-  /** Looks from the end, where the members of a rate limit are added. */
+  /** Finds the insertion offset, searching backwards because rate limiters append. */
   #placeFor(member: string, score: number): number {
     const { listpack } = this;
     let at = listpack.end;

@@ -31,7 +31,7 @@ export class SetValue extends MutableValue {
     this.#pack = pack;
   }
 
-  /** Rebuilds a set from its members in order, whatever the limits. None may be repeated. */
+  /** Rebuilds a set from distinct members in order, ignoring the packing limits. */
   static restore(
     members: Iterable<string>,
     encoding: SetEncoding,
@@ -47,7 +47,6 @@ export class SetValue extends MutableValue {
     return set;
   }
 
-  /** The same members, order and encoding. */
   copy(): SetValue {
     if (this.#pack !== null) return SetValue.restore(this, this.encoding, this.#limits);
     countEdits(this.size);
@@ -138,7 +137,7 @@ export class SetValue extends MutableValue {
     return members[Symbol.iterator]();
   }
 
-  /** See `frozen` in value.ts. Not for a packed one. */
+  /** See `frozen` in value.ts. The set must not be packed. */
   freeze(): SetValue {
     return this.#with(this.#table!.freeze());
   }
@@ -150,10 +149,7 @@ export class SetValue extends MutableValue {
     return set;
   }
 
-  /**
-   * Changes to an encoding for larger sets. Does nothing if the set has it, or one for still larger
-   * sets. `expected`: how many members it will have.
-   */
+  /** Upgrades the encoding; it never downgrades. `expected` is a size hint. */
   convertTo(encoding: SetEncoding, expected = 0): void {
     const pack = this.#pack;
     if (pack === null || encoding === 'intset' || encoding === this.encoding) return;

@@ -25,7 +25,7 @@ export class SortedSetValue extends MutableValue {
     this.#members = new ScorePack(pack);
   }
 
-  /** Rebuilds a sorted set from its members, whatever the limits. None may be repeated. */
+  /** Rebuilds a sorted set from distinct members, ignoring the packing limits. */
   static restore(
     entries: Iterable<readonly [member: string, score: number]>,
     encoding: SortedSetEncoding,
@@ -38,7 +38,6 @@ export class SortedSetValue extends MutableValue {
     return sortedSet;
   }
 
-  /** The same members, scores and encoding. */
   copy(): SortedSetValue {
     const members = this.#members;
     if (members instanceof ScorePack) return SortedSetValue.restore(this, 'listpack', this.#limits);
@@ -102,7 +101,7 @@ export class SortedSetValue extends MutableValue {
     const from = Math.max(0, start);
     const to = Math.min(end, this.size);
     if (from >= to) return 0;
-    // Earlier versions count this as work (work.ts), and all have to count alike.
+    // This seek only counts work (work.ts), which must match the released versions.
     this.packed?.seek(2 * from);
     this.#members.removeRange(from, to);
     return to - from;
@@ -173,7 +172,7 @@ export class SortedSetValue extends MutableValue {
     for (let i = 0; i < members.length; i++) yield [members[i]!, scores[i]!];
   }
 
-  /** See `frozen` in value.ts. Not for a packed one. */
+  /** See `frozen` in value.ts. The sorted set must not be packed. */
   freeze(): SortedSetValue {
     const copy = new SortedSetValue(this.#limits);
     copy.#members = (this.#members as RankedSet).freeze();

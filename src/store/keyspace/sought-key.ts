@@ -1,18 +1,17 @@
-// The key that a table looks for, as bytes, as 32-bit words and as a hash. Words are compared and
-// hashed faster than characters. The hash is HalfSipHash-1-2 with a secret, so that nobody can
-// choose keys that all have the same hash.
+// Scratch space for the key being looked up, as bytes, 32-bit words and a hash. Words compare and
+// hash faster than characters. The hash is keyed HalfSipHash-1-2, which prevents hash flooding.
 
 import { putLatin1 } from '../../base/latin1.js';
 
 const FIRST_BYTES = 4096;
-/** More memory than this is not kept after a very long key. */
+/** The buffer shrinks again if a long key grew it beyond this size. */
 const KEPT_BYTES = 65_536;
 
 /** The secret of this process. */
 let secretA = 0x2545f491;
 let secretB = 0x3c6ef372;
 
-/** Call it before there are keys. Nothing that the members must agree on depends on it. */
+/** Must be called before any key is stored. No replicated state depends on the secret. */
 export function setHashSecret(a: number, b: number): void {
   secretA = a | 0;
   secretB = b | 0;
@@ -24,7 +23,7 @@ export class SoughtKey {
   /** The key, followed by zeros up to the end of its last word. */
   bytes = Buffer.from(new ArrayBuffer(FIRST_BYTES));
   #words = new Int32Array(this.bytes.buffer);
-  /** What setText was called with, unless another key came after it. */
+  /** The current key, if `setText` set it. */
   #text: string | null = null;
 
   setText(text: string): void {
@@ -43,7 +42,7 @@ export class SoughtKey {
     this.hash = this.#hash();
   }
 
-  /** Whether the bytes that begin at a word are the key, whatever follows them. */
+  /** Whether the bytes at word offset `at` start with this key. */
   matches(words: Int32Array, at: number): boolean {
     const own = this.#words;
     const whole = this.length >> 2;
@@ -52,7 +51,7 @@ export class SoughtKey {
     return rest === 0 || ((own[whole]! ^ words[at + whole]!) & ((1 << (8 * rest)) - 1)) === 0;
   }
 
-  /** Writes the key from a word on, and zeros to the end of its last word. */
+  /** Writes the key at word offset `at`, padded with zeros to a whole word. */
   writeTo(words: Int32Array, at: number): void {
     const own = this.#words;
     for (let i = 0; 4 * i < this.length; i++) words[at + i] = own[i]!;

@@ -26,13 +26,13 @@ export function formatId({ ms, seq }: StreamId): string {
   return `${ms}-${seq}`;
 }
 
-/** The id that follows; null after the last one. */
+/** Returns the next id, or null for the highest possible id. */
 export function idAfter({ ms, seq }: StreamId): StreamId | null {
   if (seq !== UINT64_MAX) return { ms, seq: addUint64(seq, 1) };
   return ms === UINT64_MAX ? null : { ms: addUint64(ms, 1), seq: 0 };
 }
 
-/** The id before; null before the first one. */
+/** Returns the previous id, or null for 0-0. */
 export function idBefore({ ms, seq }: StreamId): StreamId | null {
   if (seq !== 0) return { ms, seq: addUint64(seq, -1) };
   return ms === 0 ? null : { ms: addUint64(ms, -1), seq: UINT64_MAX };
@@ -47,13 +47,13 @@ export function addUint64(value: Uint64, difference: number | bigint): Uint64 {
   return narrow(BigInt.asUintN(64, BigInt(value) + BigInt(difference)));
 }
 
-/** What `addUint64` has to add to `from` to get `to`, as a signed integer of 64 bits. */
+/** Returns `to - from` as a signed 64-bit integer. */
 export function differenceTo(to: Uint64, from: Uint64): number | bigint {
   if (typeof to === 'number' && typeof from === 'number') return to - from;
   return narrow(BigInt.asIntN(64, BigInt(to) - BigInt(from)));
 }
 
-/** The upper and lower half of a 64-bit integer as one. */
+/** Combines two 32-bit halves into a 64-bit integer. */
 export function joinHalves(high: number, low: number): Uint64 {
   return high < 2 ** 21 ? high * 2 ** 32 + low : (BigInt(high) << 32n) | BigInt(low);
 }

@@ -2,10 +2,9 @@
 //
 //   live, deleted, field count, fields, 0, entries
 //
-// An entry is: flags, ms and sequence number less those of the node's id, [field count,] values or
-// fields and values in turn, and the number of these elements. Fields are left out if they are
-// those of the node. A deleted entry stays until the whole node goes. An offset at which an entry
-// begins is valid until the next change.
+// An entry consists of flags, its id as a delta from the node's id, [a field count,] its values or
+// field-value pairs, and its element count. Fields are omitted if they equal the node's. A deleted
+// entry stays until the whole node is removed. Entry offsets are valid until the next change.
 
 import { Listpack } from './listpack.js';
 import { addUint64, differenceTo, type StreamId, type Uint64 } from './stream-id.js';
@@ -15,17 +14,17 @@ export const DELETED = 1;
 export const SAME_FIELDS = 2;
 /** Elements of an entry besides fields, values and the number of fields. */
 const FIXED_ELEMENTS = 3;
-/** The most that an element takes besides its text. */
+/** Maximum encoding overhead of one element. */
 const ELEMENT_BYTES = 11;
 
 export class StreamNode {
-  /** That of the first entry added, also if it was deleted. */
+  /** The id of the first entry added, even if that entry was deleted. */
   readonly id: StreamId;
   readonly pack: Listpack;
   readonly #fieldCount: number;
   #first: number;
 
-  /** The node that a listpack holds, which must be valid. */
+  /** The listpack must be a valid node. */
   constructor(id: StreamId, pack: Listpack) {
     this.id = id;
     this.pack = pack;
@@ -35,7 +34,7 @@ export class StreamNode {
     this.#first = at;
   }
 
-  /** A node without entries, for entries with the same fields as one in args[from] and later. */
+  /** Creates an empty node, whose shared field names come from args.slice(from). */
   static begin(id: StreamId, args: readonly string[], from: number): StreamNode {
     const pack = new Listpack();
     pack.pushInteger(0);
@@ -76,7 +75,7 @@ export class StreamNode {
     return next;
   }
 
-  /** The entry that ends at an offset, which must not be that of the first one. */
+  /** Returns the offset of the preceding entry, which must exist. */
   before(at: number): number {
     const { pack } = this;
     let start = pack.previous(at);
@@ -89,7 +88,7 @@ export class StreamNode {
     return { ms: this.#ms(ms), seq: this.#seq(this.pack.next(ms)) };
   }
 
-  /** That of the last entry, also if it is deleted. */
+  /** The id of the last entry, even if it is deleted. */
   get lastId(): StreamId {
     return this.idAt(this.before(this.end));
   }
@@ -98,7 +97,7 @@ export class StreamNode {
     return (Number(this.pack.integer(at)) & DELETED) !== 0;
   }
 
-  /** Fields and values in turn. */
+  /** Returns alternating fields and values. */
   itemsAt(at: number): string[] {
     const { pack } = this;
     const items: string[] = [];
@@ -120,9 +119,7 @@ export class StreamNode {
     return items;
   }
 
-  /**
-   * The first entry from `from` on with this id or a later one, also if it is deleted, or `end`.
-   */
+  /** Returns the offset of the first entry, deleted or not, at or after this id; else `end`. */
   seek({ ms, seq }: StreamId, from = this.#first): number {
     const { pack } = this;
     let at = from;

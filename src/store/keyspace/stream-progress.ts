@@ -1,5 +1,5 @@
-// How far a consumer group has read its stream. Redis counts the entries that a group has read, and
-// loses count when entries were deleted that it has not read yet. `null`: not known.
+// A consumer group's read counter and lag. As in Redis, they become unknown (null) when unread
+// entries are deleted.
 
 import type { ConsumerGroup } from './consumer-group.js';
 import type { StreamValue } from './stream.js';
@@ -12,7 +12,7 @@ function hasGapFrom(stream: StreamValue, id: StreamId): boolean {
   return !isBefore(maxDeletedId, firstId) && !isBefore(maxDeletedId, id);
 }
 
-/** How many entries were added up to an id, that included. */
+/** Counts the entries ever added, up to and including `id`. */
 export function entriesUpTo(stream: StreamValue, id: StreamId): number | null {
   const { added, size, lastId, firstId, maxDeletedId } = stream;
   if (added === 0) return 0;
@@ -24,7 +24,7 @@ export function entriesUpTo(stream: StreamValue, id: StreamId): number | null {
   return isSameId(id, firstId) ? added - size + 1 : added - size;
 }
 
-/** A consumer gets the entry after the last one that the group has read. */
+/** Advances the group past the entry that it has just delivered. */
 export function advance(group: ConsumerGroup, stream: StreamValue, id: StreamId): void {
   if (group.entriesRead !== null && !hasGapFrom(stream, id)) group.entriesRead++;
   else if (stream.added > 0) group.entriesRead = entriesUpTo(stream, id);

@@ -11,15 +11,15 @@ import { ID_MAX, ID_MIN, idAfter, isBefore, isSameId, type StreamId } from './st
 import { StreamNode } from './stream-node.js';
 import { countCopy, countReads } from './work.js';
 
-/** The object, and the objects of a node. */
+/** Estimated overhead of a stream and of each node. */
 const BASE_BYTES = 400;
 const NODE_BYTES = 300;
 
-/** What it takes to find an entry in a node. */
+/** The work charged for finding an entry in a node. */
 const NODE_READS = 100;
 
-/** Where an entry is, until the next change. */
-interface Place {
+/** An entry's location, valid until the next change. */
+interface EntryLocation {
   readonly number: number;
   readonly node: StreamNode;
   readonly at: number;
@@ -27,7 +27,7 @@ interface Place {
 
 export interface StreamEntry {
   readonly id: StreamId;
-  /** Fields and values in turn. */
+  /** Alternating fields and values. */
   readonly items: string[];
 }
 
@@ -40,13 +40,13 @@ export interface EntryRange {
 
 /** What to remove from the beginning. */
 export interface Trimming {
-  /** The most entries to keep; null to remove by id. */
+  /** MAXLEN, or null to trim by MINID. */
   readonly length: number | null;
   /** The first id to keep. */
   readonly first: StreamId;
   /** Whether to remove only whole nodes. */
   readonly approximate: boolean;
-  /** The most entries to remove. */
+  /** Maximum number of entries to remove. */
   readonly limit: number;
 }
 
@@ -56,7 +56,7 @@ export class StreamValue extends MutableValue {
   readonly packed = null;
   /** The first entry; ID_MIN if there is none. */
   firstId = ID_MIN;
-  /** The last id that was given to an entry or set. */
+  /** The last id that XADD assigned or XSETID set. */
   lastId = ID_MIN;
   /** The last id that was deleted other than by trimming. */
   maxDeletedId = ID_MIN;
@@ -113,7 +113,7 @@ export class StreamValue extends MutableValue {
       node = StreamNode.begin(id, args, from);
       this.addNode(node);
     } else {
-      node = this.#own(this.#nodes.length - 1);
+      node = this.#writableNode(this.#nodes.length - 1);
     }
     const before = node.pack.length;
     node.append(id, args, from);
@@ -124,17 +124,13 @@ export class StreamValue extends MutableValue {
     if (this.#size === 1) this.firstId = id;
   }
 
-  /** Adds a node behind the others, with its entries. */
   addNode(node: StreamNode): void {
     this.#nodes.push(node);
     this.#size += node.live;
     this.#tally.bytes += NODE_BYTES + node.pack.length;
   }
 
-  /**
-   * The entries from `start` to `end`, or in reverse order from `end` to `start`. `limit`: the most
-   * of them.
-   */
+  /** Returns up to `limit` entries between `start` and `end`, inclusive. */
   read(
     start: StreamId,
     end: StreamId,
@@ -167,20 +163,17 @@ export class StreamValue extends MutableValue {
 
   /** The items of an entry; undefined if it does not exist. */
   get(id: StreamId): string[] | undefined {
-    const place = this.#find(id);
-    return place?.node.itemsAt(place.at);
+    const location = this.#find(id);
+    return location?.node.itemsAt(location.at);
   }
 
-  /**
-   * Returns a `get` that is fast for ids in ascending order, and to be used for no others. It is
-   * valid until an entry is added or deleted.
-   */
+  /** Returns a faster `get` for ascending ids only. It is valid until the stream changes. */
   getInOrder(): (id: StreamId) => string[] | undefined {
-    let last: Place | undefined;
+    let last: EntryLocation | undefined;
     return (id) => {
-      const place = this.#find(id, last);
-      last = place ?? last;
-      return place?.node.itemsAt(place.at);
+      const location = this.#find(id, last);
+      last = location ?? last;
+      return location?.node.itemsAt(location.at);
     };
   }
 
@@ -198,9 +191,9 @@ export class StreamValue extends MutableValue {
   delete(ids: readonly StreamId[]): number {
     let deleted = 0;
     for (const id of ids) {
-      const place = this.#find(id);
-      if (place === undefined) continue;
-      this.#delete(place);
+      const location = this.#find(id);
+      if (location === undefined) continue;
+      this.#delete(location);
       if (isBefore(this.maxDeletedId, id)) this.maxDeletedId = id;
       deleted++;
     }
@@ -219,7 +212,7 @@ export class StreamValue extends MutableValue {
       if (before - this.#size + live > limit) break;
       const isWhole = length === null ? isBefore(node.lastId, first) : this.#size - live >= length;
       if (!isWhole) {
-        if (!approximate) this.#trimNode(this.#own(number), trimming);
+        if (!approximate) this.#trimNode(this.#writableNode(number), trimming);
         break;
       }
       this.#size -= live;
@@ -256,7 +249,7 @@ export class StreamValue extends MutableValue {
       if (length !== null && this.#size <= length) break;
       if (removed.length + live > limit || isBefore(last, id)) break;
       isWhole = length === null ? isBefore(lastId, first) : this.#size - live >= length;
-      const node = this.#own(visited);
+      const node = this.#writableNode(visited);
       countReads(NODE_READS + 10 * live);
       this.#trimNode(node, trimming, select);
       if (isWhole && node.live === 0) this.#tally.bytes -= NODE_BYTES + node.pack.length;
@@ -281,7 +274,7 @@ export class StreamValue extends MutableValue {
     copy.#shared = this.#shared = new WeakSet(this.#nodes);
     for (const node of this.#nodes) copy.addNode(node);
     for (const group of this.groups) copy.#groups.add(group.name, group.copy(copy.#tally));
-    copy.#takeCounters(this);
+    copy.#copyCounters(this);
     countCopy(this.bytes);
     return copy;
   }
@@ -293,23 +286,22 @@ export class StreamValue extends MutableValue {
     copy.#nodes = this.#nodes.slice();
     copy.#size = this.#size;
     for (const group of this.groups) copy.#groups.add(group.name, group.freeze(copy.#tally));
-    copy.#takeCounters(this);
+    copy.#copyCounters(this);
     return copy;
   }
 
-  #takeCounters({ firstId, lastId, maxDeletedId, added }: StreamValue): void {
+  #copyCounters({ firstId, lastId, maxDeletedId, added }: StreamValue): void {
     this.firstId = firstId;
     this.lastId = lastId;
     this.maxDeletedId = maxDeletedId;
     this.added = added;
   }
 
-  /** A node that may be changed. */
-  #own(number: number): StreamNode {
+  #writableNode(number: number): StreamNode {
     return copyOnWrite(this.#nodes, number, this.#shared, (node) => node.copy());
   }
 
-  /** Redis counts the bytes without what the listpack adds to them. */
+  /** Like Redis, ignores the new entry's encoding overhead. */
   #isFull(node: StreamNode, args: readonly string[], from: number): boolean {
     const { streamNodeBytes, streamNodeEntries } = this.#limits;
     let bytes = node.pack.length;
@@ -318,7 +310,7 @@ export class StreamValue extends MutableValue {
   }
 
   /** The entries from an id on that are not deleted. */
-  *#from(id: StreamId): IterableIterator<Place> {
+  *#from(id: StreamId): IterableIterator<EntryLocation> {
     const first = this.#nodeOf(id);
     for (let number = first; number < this.#nodes.length; number++) {
       const node = this.#nodes[number]!;
@@ -330,7 +322,7 @@ export class StreamValue extends MutableValue {
   }
 
   /** The entries up to an id that are not deleted, in reverse order. */
-  *#upTo(id: StreamId): IterableIterator<Place> {
+  *#upTo(id: StreamId): IterableIterator<EntryLocation> {
     const next = idAfter(id);
     const last = this.#nodeOf(id);
     for (let number = last; number >= 0; number--) {
@@ -356,8 +348,8 @@ export class StreamValue extends MutableValue {
     return low;
   }
 
-  /** `before`: the place of an entry that is not after the one looked for. */
-  #find(id: StreamId, before?: Place): Place | undefined {
+  /** `before` is a search hint: the location of an entry at or before `id`. */
+  #find(id: StreamId, before?: EntryLocation): EntryLocation | undefined {
     countReads(NODE_READS);
     const number = this.#nodeOf(id);
     const node = this.#nodes[number];
@@ -367,15 +359,15 @@ export class StreamValue extends MutableValue {
     return { number, node, at };
   }
 
-  #delete({ number, node, at }: Place): void {
+  #delete({ number, node, at }: EntryLocation): void {
     this.#size--;
     if (node.live === 1) {
       this.#tally.bytes -= NODE_BYTES + node.pack.length;
       this.#nodes.splice(number, 1);
     } else {
-      const own = this.#own(number);
-      own.mark(at);
-      this.#countDeleted(own, 1);
+      const writableNode = this.#writableNode(number);
+      writableNode.mark(at);
+      this.#countDeleted(writableNode, 1);
     }
   }
 
