@@ -1,4 +1,5 @@
-// Constructs the parts of one Raft group in dependency order and wires them together.
+// Constructs the parts of one Raft group in dependency order and wires them together. A part
+// receives the group's infrastructure (group-context.ts), and everything else by name.
 
 import { SCRIPT_LIVENESS_LEVEL } from '../../base/feature-levels.js';
 import type { Logger } from '../../observe/logger.js';
@@ -27,7 +28,7 @@ import { Formation } from './membership/formation.js';
 import { LeaderChanges } from './membership/leader-changes.js';
 import { formatAddress } from './membership/member-addresses.js';
 import { MemberHealth } from './membership/member-health.js';
-import { Members } from './membership/members.js';
+import { Members, type MembersParts } from './membership/members.js';
 import { OwnCluster } from './membership/own-cluster.js';
 import type { PeerCheck } from './membership/peer-check.js';
 import type { TimelineGuard } from './membership/timeline-guard.js';
@@ -79,7 +80,17 @@ export interface AssemblyOptions {
 type MembershipParts = Pick<GroupParts, 'members' | 'changes' | 'capacities'>;
 type DataPathParts = Pick<
   GroupParts,
-  'clocks' | 'writes' | 'reads' | 'durable' | 'lag' | 'applier' | 'integrity' | 'diskMonitor'
+  | 'clocks'
+  | 'writes'
+  | 'reads'
+  | 'durable'
+  | 'lag'
+  | 'applier'
+  | 'integrity'
+  | 'diskMonitor'
+  | 'time'
+  | 'staleness'
+  | 'subscribers'
 >;
 type SnapshotParts = Pick<GroupParts, 'base' | 'own' | 'served' | 'transfer' | 'copies'>;
 
@@ -98,55 +109,60 @@ export interface GroupParts extends ReplicaParts {
 }
 
 export function assemble(options: AssemblyOptions): GroupParts {
-  const { config, platform, logger, opened, links, net, fatal } = options;
-  const { machine, store, stable, space } = opened;
-  const { clock, disk } = platform;
-  const nodeId = config.raftNodeId;
+  const { config, limits, platform, logger, opened, settled, links, net, fatal } = options;
   const time = timeOf(options);
   const maker = new EntryMaker(time, platform.entropy);
-  const firstRoster: LeaderChanges['firstRoster'] = (initial) => changes.firstRoster(initial);
-  const core = startCore({ ...options, maker, firstRoster });
-  const schedule = (): void => replica.schedule();
-  const context = {
-    nodeId,
-    core,
-    machine,
-    store,
+  const firstRoster: LeaderChanges['firstRoster'] = (initial) =>
+    membership.changes.firstRoster(initial);
+  const context: GroupContext = {
+    nodeId: config.raftNodeId,
+    core: startCore({ config, limits, platform, opened, settled, maker, firstRoster }),
+    machine: opened.machine,
+    store: opened.store,
     links,
-    clock,
-    disk,
+    clock: platform.clock,
+    disk: platform.disk,
     net,
     logger,
-    schedule,
+    schedule: () => replica.schedule(),
     fatal,
   };
   installMachineHooks(context);
   const membership = makeMembership(options, context);
-  const { members, changes } = membership;
   const dataPath = makeDataPath(options, context, time, maker);
-  const parts = {
+  const { applicants, ...administration } = makeAdministration(
+    options,
+    context,
+    membership,
+    dataPath,
+  );
+  const { base, copies, ...snapshots } = makeSnapshots(options, context, membership, dataPath);
+  const driven: ReplicaParts = {
     ...context,
     ...membership,
     ...dataPath,
-    ...makeAdministration(options, context, membership, dataPath, time),
-    stable,
-    space,
-    time,
-    staleness: new Staleness(context),
-    subscribers: new SubscriberCounts(context),
+    ...administration,
+    ...snapshots,
+    stable: opened.stable,
     onTurnStart: options.onTurnStart,
     onTurnEnd: options.onTurnEnd,
     onGap: options.onGap,
     tickMs: tickMsOf(config),
     requestTimeoutMs: config.writeTimeout,
     leaseReads: config.raftLeaseReads,
-    raftEnabled: config.raftEnabled,
-    respAddress: members.identity().respAddress,
-    known: options.settled.members,
   };
-  const all = { ...parts, ...makeSnapshots(parts, options) };
-  const replica = new Replica(all);
-  return { ...all, replica };
+  const replica = new Replica(driven);
+  return {
+    ...driven,
+    replica,
+    base,
+    copies,
+    applicants,
+    space: opened.space,
+    raftEnabled: config.raftEnabled,
+    respAddress: membership.members.identity().respAddress,
+    known: settled.members,
+  };
 }
 
 function makeDataPath(
@@ -159,7 +175,7 @@ function makeDataPath(
   const { stable, space } = opened;
   const { nodeId, core, machine, store, links, clock, logger, schedule, fatal } = context;
   const origin = originName(nodeId, opened.uuid);
-  const clocks = new VoterClocks({ ...context, time });
+  const clocks = new VoterClocks({ core, links, clock, time, machine, logger });
   const writes = new WritePath({
     ...context,
     origin,
@@ -187,15 +203,19 @@ function makeDataPath(
     reads.failAll(BEHIND);
   };
   return {
+    time,
     clocks,
     writes,
     reads,
     durable,
-    lag: new LagMonitor({ ...context, onBehind }),
+    staleness: new Staleness({ core, machine, clock }),
+    subscribers: new SubscriberCounts({ core, links, schedule }),
+    lag: new LagMonitor({ core, machine, clock, logger, schedule, onBehind }),
     applier: new Applier(core, machine, entries, writes.proposals, clock),
     integrity: new Integrity({ ...context, onQuarantine }),
     diskMonitor: new DiskMonitor({
-      ...context,
+      core,
+      logger,
       space,
       flush: () => (durable.oldest === null ? null : durable.oldest + store.steps),
       stallTicks: electionTicksOf(config),
@@ -208,33 +228,36 @@ function makeDataPath(
 function makeAdministration(
   options: AssemblyOptions,
   context: GroupContext,
-  membership: MembershipParts,
-  { lag, integrity, diskMonitor }: DataPathParts,
-  time: ClusterTime,
+  { members, capacities, changes }: MembershipParts,
+  { lag, integrity, diskMonitor, time }: DataPathParts,
 ): Pick<GroupParts, 'administration' | 'applicants' | 'ownCluster' | 'formation'> {
-  const { members } = membership;
+  const { settled, peerCheck, reset } = options;
+  const { nodeId, core, clock, logger } = context;
   const isHealthy = (): boolean => {
     const { full, stalled } = diskMonitor.own;
     return !(full || stalled || integrity.quarantined || lag.behind || lag.unsure);
   };
   const administration = new Administration({
-    ...options,
     ...context,
-    ...membership,
+    members,
+    capacities,
+    changes,
     isHealthy,
     time,
+    reset,
+    replaceKey: options.replaceKey,
+    profile: options.profile,
+    timelines: options.timelines,
+    fence: options.fence,
     newUuid: () => options.platform.entropy.uuid(),
   });
+  const known = settled.members;
+  const without = options.config.raftFormWithout;
   return {
     administration,
     applicants: new Applicants({ ...context, administration, members }),
-    ownCluster: new OwnCluster({ ...options, ...context, administration }),
-    formation: new Formation({
-      ...options,
-      ...context,
-      known: options.settled.members,
-      without: options.config.raftFormWithout,
-    }),
+    ownCluster: new OwnCluster({ ...context, settled, administration, reset }),
+    formation: new Formation({ nodeId, core, peerCheck, clock, logger, known, without }),
   };
 }
 
@@ -261,28 +284,36 @@ function timeOf({ opened, platform }: AssemblyOptions): ClusterTime {
 }
 
 function makeMembership(options: AssemblyOptions, context: GroupContext): MembershipParts {
-  const { config, platform, opened, settled } = options;
+  const { config, platform, opened, settled, profile, peerCheck } = options;
   const { advertiseAddr, raftAdvertiseAddr } = config;
-  const parts = {
-    ...options,
+  const shared: MembersParts = {
     ...context,
     uuid: opened.uuid,
+    level: options.level,
+    profile,
     respAddress: formatAddress(advertiseAddr.host, advertiseAddr.port),
     raftAddress: formatAddress(raftAdvertiseAddr.host, raftAdvertiseAddr.port),
     known: settled.members,
     health: new MemberHealth(context),
-    newUuid: () => platform.entropy.uuid(),
+    peerCheck,
+    timelines: options.timelines,
+    fence: options.fence,
+    onCommitted: options.onCommitted,
   };
-  const members = new Members(parts);
-  const capacities = new Capacities(context, options.peerCheck, reportedCapacity(options.profile));
-  return { members, capacities, changes: new LeaderChanges({ ...parts, members, capacities }) };
+  const members = new Members(shared);
+  const capacities = new Capacities(context, peerCheck, reportedCapacity(profile));
+  const newUuid = (): string => platform.entropy.uuid();
+  const changes = new LeaderChanges({ ...shared, config, members, capacities, newUuid });
+  return { members, capacities, changes };
 }
 
 function makeSnapshots(
-  parts: Omit<GroupParts, keyof SnapshotParts | 'replica'>,
-  { config, limits, opened, peerCheck, profile, timelines }: AssemblyOptions,
+  { config, limits, opened, peerCheck, profile, timelines, onGap }: AssemblyOptions,
+  context: GroupContext,
+  { members, capacities }: MembershipParts,
+  { reads, writes, integrity, applier, lag, durable, time }: DataPathParts,
 ): SnapshotParts {
-  const { clock, machine, store, members, links, reads, writes } = parts;
+  const { clock, machine, store, links } = context;
   const entriesKept = config.raftSnapshotThreshold;
   const policy = {
     intervalWrites: config.snapshotIntervalCmds,
@@ -290,17 +321,19 @@ function makeSnapshots(
     intervalMsMin: config.snapshotMinInterval,
   };
   const base = new SnapshotBase(opened.snapshot);
-  const due = new SnapshotSchedule(policy, clock, machine, store, parts.capacities);
+  const shared = { ...context, integrity, base };
+  const due = new SnapshotSchedule(policy, clock, machine, store, capacities);
   const own = new OwnSnapshots({
-    ...parts,
-    base,
+    ...shared,
+    space: opened.space,
+    applier,
+    lag,
     due,
     entriesKept,
     appendCheckpoint: () => writes.proposeEmpty('checkpoint'),
   });
   const served = new ServedSnapshots({
-    ...parts,
-    base,
+    ...shared,
     own,
     chunkBytes: limits.snapshotChunkBytes,
     self: () => members.identity(),
@@ -311,16 +344,23 @@ function makeSnapshots(
     checkMember: (member) => peerCheck.check(member),
   });
   const onInstalled = (): void => {
-    parts.time.note(machine.time);
-    parts.onGap();
+    time.note(machine.time);
+    onGap();
     // No entry may follow that would wake the reads that wait for this index.
     reads.applied(machine.appliedIndex);
     writes.stateReplaced();
   };
   const { program } = profile;
-  const copies = new DataCopies({ ...parts, base, own, program, status: () => members.status() });
+  const copies = new DataCopies({ ...shared, own, program, status: () => members.status() });
   const sharesTimeline = (id: string): boolean =>
     links.identityOf(id)?.timeline?.id === timelines.current?.id;
-  const transfer = new StateTransfer({ ...parts, base, due, onInstalled, sharesTimeline });
+  const transfer = new StateTransfer({
+    ...shared,
+    applier,
+    durable,
+    due,
+    onInstalled,
+    sharesTimeline,
+  });
   return { base, own, served, transfer, copies };
 }
