@@ -1,6 +1,5 @@
-// One member of a Raft group, on its own directories and its own port for the other members: opens
-// them, learns who the members are, runs the group, and ends it in order. assemble.ts makes the
-// parts. A process needs nothing else to have another group.
+// The lifecycle of one Raft member: it opens the directories and the peer port, determines the
+// members, runs the group, and shuts it down. assemble.ts constructs the components.
 
 import { OperationalError } from '../../base/errors.js';
 import type { Logger } from '../../observe/logger.js';
@@ -32,13 +31,12 @@ import { PeerPort } from './peer-port.js';
 import { ServerPort } from './server-port.js';
 import { decodeEntry } from './writes/core-entry.js';
 
-/** Why this node must not go on with what its directories hold, and how it starts again. */
+/** A request to discard this node's data and restart in-process. */
 export interface RestartOrder {
-  /** For the log. */
   readonly reason: string;
   /**
-   * `forget`: it belongs to no cluster any more, and waits to be taken into one. `rejoin`: it comes
-   * back into its cluster under a new UUID, as a learner.
+   * `forget`: leave the cluster and wait to be added to one. `rejoin`: return to the same cluster
+   * as a learner with a new UUID.
    */
   readonly kind: 'forget' | 'rejoin';
 }
@@ -53,20 +51,17 @@ export interface GroupMemberOptions {
   readonly platform: Platform;
   readonly profile: MemberProfile;
   readonly logger: Logger;
-  /**
-   * Called when the directories are open, before another member hears of this node. Rejects if it
-   * could not serve clients.
-   */
+  /** Rejects if a client port is unavailable. Called before this node contacts any peer. */
   readonly checkPorts: () => Promise<void>;
-  /** A turn begins: requests of clients that have arrived are to be handed in. */
+  /** Submits the client requests that have arrived, so that this turn includes them. */
   readonly onTurnStart: () => void;
-  /** The replies to clients of one turn are complete: write them out. */
+  /** Flushes the replies of this turn to the clients. */
   readonly onTurnEnd: () => void;
   /** See Server.onGap. */
   readonly onGap: () => void;
   /** Calls abandon(), then starts another member on the same directories. */
   readonly restart: (order: RestartOrder) => void;
-  /** Ends the process. */
+  /** Exits the process. */
   readonly fatal: (error: unknown) => void;
 }
 
@@ -75,7 +70,7 @@ const DRAIN_MS_MAX = 5000;
 const COMMIT_MS_MAX = 2000;
 const NO_MEMBERS = membershipOf([], []);
 
-/** Whether no cluster has taken this node in yet, and it has not begun to form one. */
+/** True if this node has neither joined a cluster nor started to form one. */
 function isOutside({ admission, members, entries, snapshot }: OpenedMember): boolean {
   const isEmpty = entries.length === 0 && snapshot === null;
   return isEmpty && (members.length === 0 || admission === 'joining');
@@ -103,7 +98,7 @@ export class GroupMember {
   #group: ServerPort | null = null;
   #stopping = false;
   #waitsForRoom = true;
-  /** Resolves with false when this node stops and the end of its log finds no room. */
+  /** Resolves with false if the disk is too full to finish the log during shutdown. */
   readonly #outOfRoom: Promise<boolean>;
   #giveUpLog: () => void = () => {};
 
@@ -159,14 +154,14 @@ export class GroupMember {
     });
   }
 
-  /** Null until this node takes part in the group. */
+  /** Null until the Raft group has started. */
   get parts(): GroupParts | null {
     return this.#peers.running;
   }
 
   /**
-   * Resolves when the group can be used, with null if stop() came first. Rejects with an
-   * OperationalError for what an operator can correct.
+   * Resolves with the running group, or null if stop() was called first. Rejects with an
+   * OperationalError if the operator must act.
    */
   async start(): Promise<Group | null> {
     const { config, logger, limits } = this.#options;
@@ -216,7 +211,7 @@ export class GroupMember {
     this.#peerCheck.invitedBy = keys;
   }
 
-  /** Reads the secrets and certificates of the operator again. Rejects if one cannot be used. */
+  /** Reloads the cluster secrets and certificates. Rejects if any is unusable. */
   async reload(config: Config): Promise<void> {
     if (this.#net === null) return;
     const { platform, logger } = this.#options;
@@ -224,7 +219,7 @@ export class GroupMember {
     this.#useSecurity(await readSecurity(config, platform, logger, own));
   }
 
-  /** To be called before drain(). Resolves when another member leads, if there is one that can. */
+  /** Transfers leadership to another member if possible. Call before drain(). */
   async handOver(): Promise<void> {
     this.#stopping = true;
     this.#peers.contact?.stopWaiting();
@@ -239,12 +234,12 @@ export class GroupMember {
     if (given) this.#options.logger.child('raft').info('Leadership transferred');
   }
 
-  /** Refuses new work and waits for the replies to what was accepted. */
+  /** Refuses new writes and waits until the accepted writes are answered. */
   async drain(): Promise<void> {
     await this.#group?.drain(DRAIN_MS_MAX);
   }
 
-  /** After drain(), with the clients gone: ends the group, with a last snapshot if `save`. */
+  /** Stops the group, with a final snapshot if `save`. Call after drain(). */
   async stop(save: boolean): Promise<void> {
     this.#stopWaitingForRoom();
     // The end of the log may never be committed, if there is no majority.
@@ -253,7 +248,7 @@ export class GroupMember {
     this.parts?.replica.stop();
   }
 
-  /** Ends the group at once. What was accepted is answered: its outcome is unknown. */
+  /** Stops the group immediately. Pending writes fail with an unknown outcome. */
   abandon(): void {
     this.#stopping = true;
     this.#seeds?.stop();
@@ -261,7 +256,7 @@ export class GroupMember {
     this.parts?.replica.stop();
   }
 
-  /** After abandon(): leaves the directories as `order` says, for the node's next life. */
+  /** Prepares the directories for the restart. Call after abandon(). */
   async setAside({ kind }: RestartOrder): Promise<void> {
     const { config, platform } = this.#options;
     const { stable } = this.#opened!;
@@ -297,7 +292,7 @@ export class GroupMember {
     await store.close();
   }
 
-  /** A write that waits for room on a full disk would keep the node from stopping: it fails now. */
+  /** Fails writes that are waiting for disk space, because they would block the shutdown. */
   #stopWaitingForRoom(): void {
     this.#opened?.space.stop();
     this.#waitsForRoom = false;
@@ -339,7 +334,7 @@ export class GroupMember {
     const { config, platform, logger } = this.#options;
     const { memberNet, memberKeys: keys, clock } = platform;
     this.#peerCheck.clusterId = clusterId;
-    // Before there is a cluster it only has the addresses of the configuration.
+    // Until a cluster has formed, the stored roster holds only configured addresses.
     if (roster.clusterId !== '') this.#peerCheck.storedRoster = roster;
     const isNew = members.length === 0;
     if (isNew && seeksCluster(config) && config.requirepass !== '') this.#peerCheck.invitedBy = [];
@@ -411,7 +406,7 @@ export class GroupMember {
     });
   }
 
-  /** Ends the process, unless a member of several can rejoin, or this node is stopping anyway. */
+  /** Exits the process, unless this node can rejoin its cluster or is already stopping. */
   #failed(error: unknown): void {
     const { fatal, restart, logger } = this.#options;
     const lost = error instanceof OperationalError && error.code === 'E_LOG_LOST';
@@ -442,7 +437,7 @@ export class GroupMember {
     return { lastIndex, lastTerm, roster, isAdmitted: admission === 'admitted', leads: false };
   }
 
-  /** What this node says of itself to other nodes. */
+  /** The identity that this node sends in a handshake. */
   #identity(): MemberIdentity {
     if (this.parts !== null) return this.parts.members.identity();
     const { config, level, profile } = this.#options;
@@ -451,7 +446,7 @@ export class GroupMember {
     const respAddress = formatAddress(advertiseAddr.host, advertiseAddr.port);
     const raftAddress = formatAddress(raftAdvertiseAddr.host, raftAdvertiseAddr.port);
     const { clusterId } = this.#peerCheck;
-    // This answer may be the last that another new node hears, and it compares the lists.
+    // Other new nodes compare peer lists, and may not get a second handshake from this node.
     const members = formatMembers(configuredMembers(config));
     return {
       nodeId,

@@ -1,6 +1,5 @@
-// TLS for clients: the port of `tls-port` and that of the HTTP API, with the certificate that the
-// settings name. CONFIG SET and SIGHUP read the files again. If they cannot be used, the old
-// certificate stays.
+// TLS for the client port and the HTTP API. CONFIG SET and SIGHUP reload the certificate files. If
+// they are invalid, the previous certificate stays in use.
 
 import type { Setting } from '../../config/setting.js';
 import type { Logger } from '../../observe/logger.js';
@@ -29,7 +28,7 @@ export class ClientTls {
     this.#use(server.settings.values);
   }
 
-  /** Another server has the connections, and the settings, from now on. */
+  /** Switches to the server that takes over once the data is loaded. */
   follow(server: Server): void {
     this.#server = server;
     server.instruments.certificateExpiresAt = this.#port.expiresAt;
@@ -47,7 +46,7 @@ export class ClientTls {
     return this.#port.listen(at, accept);
   }
 
-  /** As that of TlsPort, for a port that another server opens. */
+  /** Starts TLS on a socket that another listener accepted. */
   begin(socket: Socket, accept: (secured: Socket) => void, alpn?: 'h2'): void {
     this.#port.begin(socket, accept, alpn);
   }

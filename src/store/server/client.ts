@@ -12,25 +12,25 @@ export interface SubscriptionCounts {
   readonly shardChannels: number;
 }
 
-/** Client-side caching: of which changed keys a client is told. */
+/** A client's CLIENT TRACKING options and state. */
 export interface TrackingState {
-  /** Those it has read, with or without CLIENT CACHING before it; or all with a prefix. */
+  /** `bcast` tracks keys by prefix; the other modes track keys that the client reads. */
   readonly mode: 'all' | 'optin' | 'optout' | 'bcast';
   /** None unless the mode is `bcast`. */
   readonly prefixes: ReadonlySet<string>;
-  /** Not those it has changed itself. */
+  /** Suppresses invalidations for the client's own writes. */
   readonly noLoop: boolean;
-  /** The connection that gets the messages; 0 for its own. */
+  /** ID of the client that receives the invalidations; 0 for this client. */
   readonly redirect: number;
-  /** That connection has ended. */
+  /** True if the redirect target has disconnected. */
   redirectBroken: boolean;
   /** CLIENT CACHING was given for the next command. */
   caching: boolean;
-  /** To be called as each command begins (`parent|child`): who is to be told what it reads? */
+  /** Call at the start of each command. Returns the observer for its reads, if they are tracked. */
   observerFor(command: string): ReadObserver | null;
 }
 
-/** As whom a connection has authenticated. */
+/** The identity with which a connection has authenticated. */
 export interface Login {
   readonly user: User;
   /** SHA-256 of the password it gave; empty for none. */
@@ -64,7 +64,7 @@ export interface Client {
   /** Protocol version of replies. */
   protocol: 2 | 3;
   user: User;
-  /** May run commands: it gave a password, or none was needed. */
+  /** True if the client has logged in or needs no password. */
   authenticated: boolean;
   /** SHA-256 of the password it gave; empty for none. */
   givenHash: string;
@@ -72,71 +72,65 @@ export interface Client {
   lastCommand: string;
   noEvict: boolean;
   noTouch: boolean;
-  /** CLIENT CAPA REDIRECT */
+  /** Set by CLIENT CAPA REDIRECT. */
   followsRedirects: boolean;
   readOnlyMode: boolean;
   replyMode: 'on' | 'off' | 'skip';
-  /** Is shown the commands of others (MONITOR). */
+  /** True in MONITOR mode. */
   monitoring: boolean;
   commandsProcessed: number;
-  /** Microseconds that its commands and long replies take: a mean in which the last count most. */
+  /** Exponential moving average of the time spent per command or large reply. */
   meanMicros: number;
   /** In a transaction: between MULTI and EXEC, or in EXEC. */
   readonly inMulti: boolean;
-  /** Set while EXEC runs commands: they may not answer later. */
+  /** True while EXEC runs commands, which then must not defer their replies. */
   inExec: boolean;
   readonly multi: ClientMulti;
-  /** Kept by CLIENT TRACKING. */
+  /** Null unless CLIENT TRACKING is on. */
   tracking: TrackingState | null;
-  /** Kept by pub/sub. */
+  /** Maintained by PubSub. */
   readonly subscriptions: { -readonly [K in keyof SubscriptionCounts]: SubscriptionCounts[K] };
-  /** Subscribed to anything. */
+  /** True if the client has any subscription. */
   readonly subscribed: boolean;
   /** Waits in a blocking command, or for the end of CLIENT PAUSE. */
   readonly blocked: boolean;
-  /**
-   * Index of the entry that carried this connection's last write, 0 for none (WAIT). Set by whoever
-   * ends the write.
-   */
+  /** Log index of this client's last write, for WAIT; 0 if there is none. */
   lastWriteIndex: number;
   /** Bytes received and not yet decoded; bytes of replies not yet taken by the kernel. */
   readonly inputBytes: number;
   readonly outputBytes: number;
-  /** Bytes of memory that features keep for it, such as the names of its subscriptions. */
+  /** Other memory charged to this client, such as its subscription names. */
   featureBytes: number;
-  /**
-   * Bytes of its buffers (both of these, queued commands, and commands whose reply is owed) and
-   * `featureBytes`.
-   */
+  /** Total memory in bytes: input, output, queued and pending commands, and `featureBytes`. */
   readonly memory: number;
   /**
-   * Answers the command that returned LATER, in its place in the order of replies. `micros` of the
-   * wait count as run time in SLOWLOG and LATENCY: none for a command that only waited for others.
+   * Supplies the reply of the command that returned LATER. `micros` is the run time to report in
+   * SLOWLOG and LATENCY.
    */
   resolve(reply: Reply, micros?: number): void;
   /**
-   * Sends what answers no command (messages, MONITOR): at once, or after the reply to the write
-   * that has caused it, if that is this client's own.
+   * Sends an out-of-band message. If this client's own write caused it, the message follows that
+   * write's reply.
    */
   push(reply: Reply): void;
-  /** The same for a push that many clients get. */
+  /** Like push(), for a message that many clients receive. */
   pushShared(push: SharedPush): void;
-  /** Its next reads wait until the function that is returned is called. */
+  /** Delays this client's reads until the returned function is called. */
   holdReads(): () => void;
   /**
    * CLIENT UNBLOCK: ends a blocking command as its timeout would, or with an error. Set by a
    * command that answers later and can be ended early; `resolve` resets it.
    */
   onUnblock: ((how: 'timeout' | 'error') => void) | null;
-  /** It is sent what changes (SYNC, PSYNC). */
+  /** True for a Redis replica (SYNC or PSYNC). */
   isReplica: boolean;
-  /** Sends bytes as they are. */
+  /** Sends raw bytes. */
   sendBytes(parts: readonly Buffer[]): void;
-  /** Set by a command that ends its own connection: once it has been answered (CLIENT KILL). */
+  /** Closes the connection after the current reply, as when a client kills itself. */
   closesAfterReply: boolean;
-  /** Set while this node stops: it ends the connection once all that has come is answered. */
+  /** Closes the connection once all received commands are answered. Used during shutdown. */
   closesWhenAnswered: boolean;
-  /** Ends the connection at once. `why`: what the client does, for the operator's log. */
+  /** Closes the connection immediately, and logs `why`. */
   disconnect(why: string): void;
   /** `soon` first sends the pending output. So does `quit`, which expects no more input. */
   close(when: 'soon' | 'quit' | 'now'): void;

@@ -1,5 +1,4 @@
-// Commands that need the connection or the server and not only the keyspace. Their rows have a few
-// more facts than those of data commands, for dispatch.
+// Types for server commands, which need the connection or the server and not just the keyspace.
 
 import type { Command } from '../commands/spec.js';
 import type { Reply } from '../resp/reply.js';
@@ -7,9 +6,9 @@ import type { Client } from './client.js';
 import type { Server } from './server.js';
 
 /**
- * Returned instead of a reply by a command that replies later, through `Client.resolve`. Its place
- * in the order of replies is kept, and later commands of the connection wait. Until then it may
- * send any number of writes through the log, one after the other (features/own-write.ts).
+ * Returned by a command that defers its reply to `Client.resolve`. The reply keeps its position,
+ * and the connection's later commands wait. Meanwhile the command may propose writes
+ * (internal-write.ts).
  */
 export const LATER = Symbol('replies later');
 
@@ -20,27 +19,27 @@ export type ServerResult = Reply | typeof LATER | typeof NOTHING;
 
 export type Serve = (client: Client, args: readonly string[], server: Server) => ServerResult;
 
-/** Facts for which most server commands have the default. */
+/** Dispatch options of a server command. Most commands use the defaults. */
 export interface ServerFacts {
   /** The part of dispatch that runs the command. `leave` acts at once inside MULTI too. */
   readonly route: 'server' | 'select' | 'multi' | 'exec' | 'discard' | 'watch' | 'leave';
   /**
-   * Runs before the commands ahead of it have their replies: it neither depends on them nor changes
-   * how they are written (PING, SELECT).
+   * True if the command need not wait for earlier replies, because it neither depends on them nor
+   * changes their encoding (PING, SELECT).
    */
   readonly immediate: boolean;
-  /** What `onAction` is not told, if that is less than `hides`; null if it is the same. */
+  /** Overrides `hides` for the audit log, which may show more arguments. */
   readonly auditHides: Command['hides'] | null;
-  /** Changes what all members share, through the log. */
+  /** True if the command changes replicated state. */
   readonly throughLog: boolean;
-  /** Needs nothing of the group, so it is answered before there is one. */
+  /** True if the command can run before the Raft group has started. */
   readonly withoutGroup: boolean;
   /** Allowed in RESP2 while the connection is subscribed to a channel. */
   readonly whileSubscribed: boolean;
 }
 
 export interface ServerCommand extends Command, ServerFacts {
-  /** Replies to a client. `run` is what a script gets. */
+  /** The handler for clients. Scripts call `run` instead. */
   readonly serve: Serve;
 }
 

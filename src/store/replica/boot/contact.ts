@@ -1,5 +1,5 @@
-// A new node without peers in its configuration waits for the greeting of a node that lists it as a
-// member, and adopts that list. After the grace period it forms a cluster of one.
+// A new node without configured peers waits for a handshake from a node that lists it as a member,
+// and adopts that member list. After the grace period it forms a single-node cluster.
 
 import type { Clock, Timer } from '../../../platform/clock.js';
 import type { Hello } from '../../peer/handshake.js';
@@ -13,7 +13,7 @@ export interface Invitation {
 }
 
 export class Contact {
-  /** `none`: no member came in time. `stopped`: stopWaiting() was called. */
+  /** `none`: the grace period expired. `stopped`: stopWaiting() was called. */
   readonly result: Promise<Invitation | 'none' | 'stopped'>;
   readonly #nodeId: string;
   readonly #timer: Timer | null;
@@ -35,7 +35,7 @@ export class Contact {
     this.#timer = graceMs === null ? null : clock.after(graceMs, () => this.giveUp());
   }
 
-  /** Ends the wait as the grace period would: the node forms a cluster of one. */
+  /** Ends the grace period early, so that the node forms a single-node cluster. */
   giveUp(): void {
     this.#timer?.cancel();
     void this.#seedsFoundCluster().then((found) => {
@@ -48,7 +48,7 @@ export class Contact {
     this.#settle('stopped');
   }
 
-  /** The first greeting that lists this node as a member decides. */
+  /** Accepts the first hello that lists this node as a member. */
   offer(hello: Hello): void {
     const members = parseMembers(hello.members);
     if (members === null || !members.some(({ id }) => id === this.#nodeId)) return;

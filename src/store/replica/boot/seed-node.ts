@@ -1,5 +1,5 @@
-// A member that a new node knows only by its HTTP address. Somebody else may answer there, or
-// listen. So both ends prove that they know the password of the cluster, and neither sends it.
+// A client for a seed node's HTTP API. An attacker may impersonate the seed or eavesdrop, so both
+// ends prove that they know the cluster password without sending it.
 
 import { asciiText } from '../../../base/text-encoding.js';
 import { sameText } from '../../../platform/checksum.js';
@@ -35,7 +35,7 @@ export class SeedNode {
     this.#keys = keys;
   }
 
-  /** Resolves with the body of the answer. Rejects if that is an error, or is not proven. */
+  /** Resolves with the response body. Rejects on an HTTP error or an invalid proof. */
   async ask(...request: Request): Promise<string> {
     const { requirepass: password } = this.#config;
     if (password === '') return (await this.#send(request)).text;

@@ -1,7 +1,6 @@
-// A new node that knows some members only by their HTTP addresses asks them to take it in, until it
-// is a member. That one has contacted it (contact.ts) is not enough: the change may fail. With a
-// password it first asks for the keys of the members, since it joins no other cluster than that of
-// the seed nodes.
+// Asks the seed nodes over HTTP to add this node, and retries until it is a member. An invitation
+// (contact.ts) is not enough, because the membership change may fail. With a password, the node
+// first fetches the members' keys, so that it joins only the seeds' cluster.
 
 import { formatEndpoint } from '../../../config/endpoint.js';
 import type { Logger } from '../../../observe/logger.js';
@@ -23,12 +22,12 @@ export interface SeedNodesParts {
   readonly logger: Logger;
   /** Fingerprint of this node's key. */
   readonly key: string;
-  /** The members of the cluster have these keys. */
+  /** Called with the key fingerprints of the cluster's members. */
   readonly invited: (keys: readonly string[]) => void;
   readonly isMember: () => boolean;
 }
 
-/** Of a member, as the HTTP API shows it. */
+/** The subset of the HTTP API's member object that this file reads. */
 interface MemberKey {
   readonly key: string;
 }
@@ -50,7 +49,7 @@ export class SeedNodes {
   #stopped = false;
   #hasFoundCluster = false;
   readonly #firstRound: Promise<void>;
-  /** Not to repeat a line in the log. */
+  /** The last problem logged, to suppress repeats. */
   #told = '';
 
   constructor(parts: SeedNodesParts) {
@@ -90,7 +89,7 @@ export class SeedNodes {
     this.#timer = this.#parts.clock.after(PAUSE_MS, () => void this.#ask());
   }
 
-  /** Rejects if the cluster does not take this node in. */
+  /** Rejects if the cluster does not add this node. */
   async #askAt(place: HttpTarget): Promise<void> {
     const { config, profile, entropy, key, invited } = this.#parts;
     const seed = new SeedNode(place, config, entropy, this.#keys);

@@ -60,7 +60,7 @@ export interface AdministrationParts
 const COMMIT_MS = 15_000;
 /** How long a deposed leader waits to learn whether its change committed. */
 const DEPOSED_MS = 1000;
-/** How long a change waits for all members to be alive: a new leader has not heard them all yet. */
+/** How long a change waits to hear from all members, which a new leader has not done yet. */
 const ALIVE_MS = 1000;
 
 interface Operation {
@@ -162,7 +162,7 @@ const STOPPING = 'stopping';
 
 const NOT_LEADER: AdminOutcome = {
   outcome: 'refused',
-  text: 'the leader has just changed: ask again',
+  text: 'the leader has just changed; retry',
   moved: true,
 };
 const DEPOSED: AdminOutcome = {
@@ -172,11 +172,11 @@ const DEPOSED: AdminOutcome = {
 
 /** What the core's refusals mean to the operator. */
 const CORE_REFUSALS: Readonly<Record<Exclude<MembershipRefusal, 'not leader'>, string>> = {
-  'leadership is being transferred': 'leadership is being transferred: ask again in a moment',
+  'leadership is being transferred': 'leadership is being transferred; retry shortly',
   'another change is in progress':
-    'another membership change is in progress: ask again when RAFT.LISTPEERS shows that it is over',
+    'another membership change is in progress; retry when RAFT.LISTPEERS shows that it has finished',
   'leader has not committed in its term yet':
-    'the leader is new and has not committed anything yet: ask again in a moment',
+    'the leader is new and has not committed anything yet; retry shortly',
   'no voters would remain': 'no voters would remain',
   'nothing to change': 'the membership is already like that',
 };
@@ -217,7 +217,7 @@ export class Administration {
     this.#recovery = new Recovery(parts, this.reports);
   }
 
-  /** A request of a client of this node. Never rejects. */
+  /** Runs a request from a local client. Never rejects. */
   async run(words: readonly string[]): Promise<AdminOutcome> {
     const [word = '', id = ''] = words;
     const fault = faultOfWords(words);
@@ -261,7 +261,7 @@ export class Administration {
         this.#send(id, { id: ++this.#lastId, words: [STOPPING] });
       }
     }
-    // There may be no further turn.
+    // Flush now, because shutdown may not run another turn.
     this.#parts.links.flush();
   }
 
@@ -275,7 +275,6 @@ export class Administration {
     this.#parts.changes.health.onReport(nodeId, false);
   }
 
-  /** Called periodically. */
   poll(): void {
     this.#requests.follow();
     this.#placement.poll();
@@ -298,7 +297,7 @@ export class Administration {
     return outcome;
   }
 
-  /** Null if the request is still to be executed. */
+  /** Returns the outcome if the request already took effect, or null if it must be executed. */
   async #earlierOutcome({ isDone }: Operation, args: readonly string[]) {
     if (isDone === undefined) return null;
     const { core, clock } = this.#parts;
@@ -332,7 +331,7 @@ export class Administration {
     return this.change((membership, facts) => planDemote(membership, facts, id, role));
   }
 
-  /** Adds all of these nodes, or none: each has to say first that it has no data. */
+  /** Adds all of these nodes or none. Each must first confirm that it is empty. */
   async addAll(nodes: readonly MemberAddress[]): Promise<AdminOutcome> {
     const answers = await Promise.all(
       nodes.map(({ id, host, port }) => this.#ask(id, formatAddress(host, port))),
@@ -344,7 +343,7 @@ export class Administration {
     return this.change((membership) => planAddAll(membership, newcomers, replication));
   }
 
-  /** `address`: where the member is now, if not where it was. */
+  /** Pass `address` if the member has moved. */
   async readmit(id: string, address = this.#parts.members.addressOf(id)): Promise<AdminOutcome> {
     const { membership: now } = this.#parts.core;
     if (rosterMember(now.roster, id) === null) {
@@ -368,7 +367,7 @@ export class Administration {
     return this.change((membership, facts) => planReplace(membership, facts, old, newcomer));
   }
 
-  /** Asks the node at the address who it is, unless it cannot be added anyway. */
+  /** Validates the ID and address, then fetches the node's identity. A string is a refusal. */
   async #ask(id: string, address: string): Promise<Newcomer | string> {
     const { core } = this.#parts;
     const to = parseAddress(id, address);

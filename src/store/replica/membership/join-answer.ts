@@ -15,11 +15,11 @@ export interface OwnStanding {
   readonly alone: boolean;
   /** The node has keys or users, or pending writes that may create them. */
   readonly hasData: boolean;
-  /** This node is about to take in the node with this id by itself. */
+  /** True if this node is about to add `id` to its own cluster. */
   readonly awaits: (id: string) => boolean;
 }
 
-/** `leave`: this node gives up its own cluster of one and waits to be added. */
+/** If `leave` is set, this node discards its single-node cluster and waits to be added. */
 export interface JoinAnswer {
   readonly refusal: HandshakeRefusal | null;
   readonly leave: boolean;
@@ -27,7 +27,7 @@ export interface JoinAnswer {
 
 const ACCEPTED: JoinAnswer = { refusal: null, leave: false };
 
-/** The answer to a greeting of kind `join`. */
+/** Answers a `join` handshake. */
 export function answerJoin(hello: Hello, self: OwnStanding): JoinAnswer {
   const { nodeId, clusterId, admission } = self;
   if (hello.to !== nodeId) return refuse(`this node is ${nodeId}, not ${hello.to}`);
@@ -43,8 +43,8 @@ export function answerJoin(hello: Hello, self: OwnStanding): JoinAnswer {
 }
 
 /**
- * The answer to a refused node that lists this one as a member; null if it does not. Its peers
- * started late, and this node has formed a cluster of one meanwhile.
+ * Answers a refused peer that lists this node as a member. This happens if the peers started late
+ * and this node formed a single-node cluster meanwhile. Returns null in other cases.
  */
 export function answerCounted(hello: Hello, self: OwnStanding): JoinAnswer | null {
   const { nodeId, clusterId } = self;
@@ -58,8 +58,8 @@ export function answerCounted(hello: Hello, self: OwnStanding): JoinAnswer | nul
     );
   }
   if (self.awaits(hello.nodeId)) {
-    const when = 'as soon as all the peers it was started with have said that they have none';
-    const reason = `${nodeId} has data and takes ${hello.nodeId} in ${when}`;
+    const when = 'once all its configured peers have confirmed that they are empty';
+    const reason = `${nodeId} has data and will add ${hello.nodeId} ${when}`;
     return { refusal: refusalOf(reason, 'again'), leave: false };
   }
   return refuse(
@@ -82,7 +82,7 @@ function lists({ members }: Hello, nodeId: string): boolean {
 
 function leave(nodeId: string): JoinAnswer {
   return {
-    refusal: refusalOf(`${nodeId} leaves its empty cluster of one: ask again`, 'again'),
+    refusal: refusalOf(`${nodeId} is leaving its empty single-node cluster; retry`, 'again'),
     leave: true,
   };
 }

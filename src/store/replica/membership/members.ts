@@ -31,11 +31,11 @@ export interface MembersParts extends GroupContext {
   readonly health: MemberHealth;
   readonly timelines: TimelineGuard;
   readonly fence: Fence;
-  /** This roster is committed. */
+  /** Called when a roster is committed. */
   readonly onCommitted: (roster: Roster) => void;
 }
 
-/** Between two attempts to tell the leader that this node has another key. */
+/** Interval between reconnects that present a rotated key to the leader. */
 const KEY_SHOWN_MS = 2000;
 /** Links to removed members stay open for this long: an answer may be on its way. */
 const OLD_LINK_MS = 1000;
@@ -65,7 +65,7 @@ export class Members {
     this.#parts = parts;
   }
 
-  /** What this node says of itself in a greeting. */
+  /** The identity that this node sends in a handshake. */
   identity(): MemberIdentity {
     const { nodeId, uuid, level, respAddress, raftAddress, profile } = this.#parts;
     const { core, peerCheck } = this.#parts;
@@ -86,7 +86,7 @@ export class Members {
     };
   }
 
-  /** The greeting that asks `newcomer` to join: it is among the members. */
+  /** The handshake that invites `newcomer`, which it lists as a member. */
   invitation(newcomer: MemberAddress): MemberIdentity {
     const list = [...this.#addresses(this.#parts.core.membership), newcomer];
     return { ...this.identity(), members: formatMembers(list) };
@@ -95,7 +95,7 @@ export class Members {
   /** Raft address of a member, `host:port`; empty if it is not known. */
   addressOf(id: string): string {
     const { core, nodeId, raftAddress, peerCheck, known } = this.#parts;
-    // The roster may have an older one, or none: the first node of a cluster was alone before.
+    // The roster's address may be outdated, or missing if this node started alone.
     if (id === nodeId) return raftAddress;
     const address = rosterMember(core.membership.roster, id)?.address ?? '';
     if (address !== '') return address;
@@ -124,7 +124,7 @@ export class Members {
     if (fence.isUp) return true;
     const { committedMembership, admission } = core;
     if (admission !== 'admitted' || committedMembership.roster.clusterId === '') return false;
-    // After a start it may not know yet that the entry that added it is committed.
+    // After a restart, this node may not know yet that the entry that added it is committed.
     const known = [committedMembership, core.membership].flatMap(allMembers);
     return this.#toldRemoved || !known.includes(nodeId);
   }
@@ -171,7 +171,7 @@ export class Members {
     this.#parts.schedule();
   }
 
-  /** At the end of a turn: makes the links follow the membership in force. */
+  /** Updates the links to match the current membership. Call at the end of a turn. */
   updateLinks(): void {
     const { core, peerCheck, links } = this.#parts;
     const { membership, committedMembership } = core;
@@ -213,7 +213,7 @@ export class Members {
     return removed;
   }
 
-  /** The leader records the key that it saw when this node connected. */
+  /** Reconnects after a key rotation, because the leader learns keys from handshakes. */
   #showNewKey(): void {
     const { core, nodeId, net, links, clock } = this.#parts;
     const { leader, membership } = core;

@@ -14,13 +14,11 @@ export interface OwnOperationsParts extends GroupContext {
   readonly fence: Fence;
   /** This node deletes its data and starts again. */
   readonly reset: (reason: string) => void;
-  /**
-   * Gives this node another key. Resolves with its fingerprint. Null if the operator made its key.
-   */
+  /** Rotates the member key and returns its fingerprint. Null if the operator supplies the key. */
   readonly replaceKey: (() => Promise<string>) | null;
 }
 
-/** Between the reply to RAFT.RESET and the reset. */
+/** Delays the reset so that the reply to RAFT.RESET is sent first. */
 const RESET_DELAY_MS = 50;
 
 export class OwnOperations {
@@ -30,7 +28,7 @@ export class OwnOperations {
     this.#parts = parts;
   }
 
-  /** Null if the word is none of these operations. */
+  /** Returns null if `word` is not a local operation. */
   run(word: string, id: string): Promise<AdminOutcome> | null {
     if (word === 'reset') return this.#reset(id);
     if (word === 'unfence') return this.#unfence(id);
@@ -47,7 +45,7 @@ export class OwnOperations {
       );
     }
     clock.after(RESET_DELAY_MS, () => {
-      // It may have become a member since, and have voted or acknowledged entries.
+      // This node may have joined a cluster during the delay, and voted or acknowledged entries.
       if (this.#fellowMembers().length === 0) reset('RAFT.RESET');
       else logger.warn('Reset cancelled: this node has become a member', { node: nodeId });
     });
@@ -83,7 +81,7 @@ export class OwnOperations {
     return done(`key=${await replaceKey()}`);
   }
 
-  /** The others in a cluster with this node, by its own log, committed or not. */
+  /** The other members according to the local log, including uncommitted changes. */
   #fellowMembers(): string[] {
     const { core, members, nodeId } = this.#parts;
     const { membership } = core;

@@ -1,6 +1,6 @@
-// This member's own snapshots: at checkpoints, where all members take one, and on demand. One is
-// taken at a time. It replaces the log behind it only after it was read back without a difference,
-// and the other members did not have other data at that checkpoint.
+// Takes this member's snapshots, one at a time, at checkpoints and on demand. A snapshot replaces
+// the log only after it has been read back and verified, and only if its digest does not differ
+// from the quorum's.
 
 import { dirname } from 'node:path';
 import { assert } from '../../../base/assert.js';
@@ -23,13 +23,13 @@ export interface OwnSnapshotParts extends SnapshotParts {
   readonly applier: Applier;
   readonly lag: Pick<LagMonitor, 'behind'>;
   readonly due: SnapshotSchedule;
-  /** Applied entries kept in memory, for members that are a little late. */
+  /** Number of applied entries kept in memory for slightly lagging members. */
   readonly entriesKept: number;
   /** Leader: appends a checkpoint. Returns its index, or 0 if it cannot. */
   readonly appendCheckpoint: () => number;
 }
 
-/** The data is replaced by that of another member, so its snapshot is of no use. */
+/** The snapshot is obsolete, because another member's data is replacing the local data. */
 class Superseded extends Error {
   constructor(why = "another member's snapshot takes its place") {
     super(why);
@@ -38,24 +38,24 @@ class Superseded extends Error {
 
 const NOTHING = 'this node has no data: it is not a member of a cluster yet, or not any more';
 
-/** The node stops, and its log has entries that no majority has. They stay in the log. */
+/** The log ends with uncommitted entries at shutdown, so no final snapshot can replace it. */
 class UncommittedEnd extends Error {}
 
 export class OwnSnapshots {
   readonly #parts: OwnSnapshotParts;
   readonly #memory: EntryMemory;
-  /** Somebody has stopped the snapshot that runs. */
+  /** True if the running snapshot was cancelled. */
   #cancelled = false;
   #running = false;
   /** Applies to the running attempt, whose walk may not have begun yet. */
   #hurried = false;
-  /** The present or the last attempt, and its walk once that has begun. */
+  /** The current or most recent attempt. */
   #attempt: Promise<unknown> = Promise.resolve();
   #walk: SnapshotWalk | null = null;
-  /** The last snapshot of this life is being taken: no other may begin. */
+  /** True once the final snapshot before shutdown is requested. No other snapshot may start. */
   #ending = false;
   #lastOk = true;
-  /** Of the last snapshot that this member has taken. */
+  /** Index and digest of this member's last snapshot. */
   #written = { index: 0, digest: '' };
   #lastMs = 0;
   #failures = 0;
@@ -96,7 +96,7 @@ export class OwnSnapshots {
     };
   }
 
-  /** The digest of the state in the snapshot at `index`; empty if this life has not taken it. */
+  /** The digest of the snapshot at `index`; empty unless it was taken since start-up. */
   digestAt(index: number): string {
     return this.#written.index === index ? this.#written.digest : '';
   }
@@ -140,9 +140,7 @@ export class OwnSnapshots {
     if (this.#parts.core.isAlone) this.trimMemory();
   }
 
-  /**
-   * Called often. While a snapshot is compared, the state may have to be replaced by an older one.
-   */
+  /** Trims the in-memory log, except while a rebuild may need to replay it. */
   trimMemory(): void {
     const { base, integrity } = this.#parts;
     if (!base.adopting && !integrity.quarantined) this.#memory.trim(this.#running);
@@ -196,7 +194,7 @@ export class OwnSnapshots {
     do await waitUntil(clock, Number.POSITIVE_INFINITY, () => isFree() || isOver());
     while (!isFree() && !isOver());
     const goOn = (): void => {
-      if (isOver()) throw new Error('this node stops');
+      if (isOver()) throw new Error('this node is stopping');
     };
     goOn();
     if (!space.hasRoomFor(store.snapshot?.bytes ?? 0)) throw new Error('the disk is full');
@@ -213,8 +211,8 @@ export class OwnSnapshots {
   }
 
   /**
-   * Takes the last snapshot of this life, if anything was applied since the base. One that runs is
-   * finished first, at full speed and without waiting for other members. Rejects as take() does.
+   * Takes the final snapshot before shutdown, if anything has changed. A running snapshot finishes
+   * first, at full speed and without comparing digests. Rejects like take().
    */
   async takeLast(limitMs: number): Promise<void> {
     const { machine, store } = this.#parts;
@@ -225,7 +223,7 @@ export class OwnSnapshots {
     if (machine.appliedIndex > (store.snapshot?.index ?? 0)) await this.take(true, limitMs);
   }
 
-  /** Ends the snapshot that runs. Resolves when the files are not in use any more. */
+  /** Cancels any running snapshot, and waits until its files are closed. */
   async close(): Promise<void> {
     this.#walk?.cancel();
     this.#parts.integrity.stopWaiting();
@@ -259,7 +257,7 @@ export class OwnSnapshots {
     const { store, space, logger } = this.#parts;
     const bytes = store.historyBytes;
     if (bytes === 0) return;
-    // The store reports a failure by itself, which ends the process.
+    // The log store treats a failure as fatal and reports it itself.
     store.dropHistory().then(
       () => space.refresh(),
       () => {},
@@ -351,7 +349,7 @@ export class OwnSnapshots {
     return this.#walk;
   }
 
-  /** `compared`: at a checkpoint, where the other members have a digest too. */
+  /** `compared` is true at a checkpoint, where the members compare digests. */
   async #write(walk: SnapshotWalk, compared: boolean): Promise<SnapshotMeta> {
     const { core, store, clock, base, integrity, schedule } = this.#parts;
     const { meta } = walk;

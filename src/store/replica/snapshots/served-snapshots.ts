@@ -1,6 +1,6 @@
-// Brings members forward that need entries which are not in memory any more: with the log on disk
-// where that costs less, otherwise with this member's newest snapshot, or a new one if that or the
-// log after it is damaged. At most one stream goes to each member.
+// Catches up members that need entries no longer in memory. It sends the log from disk if that is
+// cheaper, and otherwise the newest snapshot. If either is corrupt, it takes a new snapshot. Each
+// member has at most one stream.
 
 import { Pacer } from '../../../platform/pacer.js';
 import { waitUntil } from '../../../platform/wait-until.js';
@@ -14,11 +14,11 @@ import type { SnapshotParts } from './snapshot-base.js';
 import { sendSnapshot } from './snapshot-sender.js';
 import { REST_MS, SLICE_MS } from './snapshot-walk.js';
 
-/** For this time a member that took a snapshot gets the log after it, and no other one, ms. */
+/** For this long after receiving a snapshot, a member is sent the log instead of another one. */
 const CATCH_UP_MS = 60_000;
 /** How long a member may take to install a snapshot that it has loaded, ms. */
 const INSTALL_MS_MAX = 10_000;
-/** Least time between two snapshots in place of a log that cannot be read, ms. */
+/** Minimum interval between snapshots taken because the log is unreadable. */
 const RENEW_MS = 10_000;
 
 export interface ServedSnapshotParts extends SnapshotParts {
@@ -27,7 +27,7 @@ export interface ServedSnapshotParts extends SnapshotParts {
   readonly chunkBytes: number;
   readonly self: () => MemberIdentity;
   readonly addressOf: (id: string) => MemberAddress | null;
-  /** Null if the node that answers is the member it says it is. */
+  /** Returns a refusal, or null if the peer is authenticated. */
   readonly checkMember: (member: GreetedMember) => HandshakeRefusal | null;
 }
 
@@ -36,15 +36,15 @@ export class ServedSnapshots {
   /** Members in quarantine that are being sent a snapshot. */
   readonly #rebuilding = new Set<string>();
   /**
-   * Streams begun to each member. A new one ends the one before it: the member takes only one at a
-   * time, and each would displace the other for ever.
+   * The latest stream number for each member. A new stream cancels the previous one, or the two
+   * would keep displacing each other at the receiver.
    */
   readonly #streams = new Map<string, number>();
-  /** The last snapshot that each member took, and when, monotonic ms. */
+  /** The last snapshot that each member accepted, with the time in monotonic ms. */
   readonly #taken = new Map<string, SnapshotPosition & { readonly at: number }>();
-  /** The base that was last read again because a member did not take it. */
+  /** The snapshot last verified after a failed transfer. */
   #examined: SnapshotFile | null = null;
-  /** Monotonic ms. */
+  /** Earliest time for the next replacement snapshot, in monotonic ms. */
   #renewsFrom = Number.NEGATIVE_INFINITY;
 
   constructor(parts: ServedSnapshotParts) {
@@ -52,7 +52,7 @@ export class ServedSnapshots {
     parts.store.neededFrom = () => this.#neededFrom();
   }
 
-  /** Leader: sends `peer` what it misses, and tells the core whether that worked. */
+  /** Leader: catches `peer` up, and reports the result to the core. */
   async sendTo(peer: string): Promise<void> {
     const { core, base, logger, schedule } = this.#parts;
     const taken = this.#takenBy(peer);
@@ -61,7 +61,7 @@ export class ServedSnapshots {
       if (core.role === 'leader') logger.info('Member caught up from the log on disk', { peer });
       return;
     }
-    // The member has this snapshot, or there is none: the log after it cannot be read.
+    // The log is unreadable, and there is no newer snapshot to send.
     const isUseless = fed === 'cannot' && taken?.index === base.meta?.index;
     if (isUseless) this.#renew(peer);
     const needsIt = fed === 'cannot' && !isUseless;
@@ -84,7 +84,7 @@ export class ServedSnapshots {
     void this.#stream(peer, () => true).then(() => this.#rebuilding.delete(peer));
   }
 
-  /** Streams the base to `peer` while `wanted`. Resolves with true if the member has taken it. */
+  /** Streams the snapshot while `wanted()` holds. Resolves with true if `peer` accepted it. */
   async #stream(peer: string, wanted: () => boolean): Promise<boolean> {
     const { core, store, disk, net, clock, logger, self, chunkBytes, base } = this.#parts;
     const { checkMember: check } = this.#parts;
@@ -119,7 +119,7 @@ export class ServedSnapshots {
     return false;
   }
 
-  /** The next checkpoint may be a long time away. */
+  /** Takes a snapshot now, because the next checkpoint may be far off. */
   #renew(peer: string): void {
     const { clock, logger, own } = this.#parts;
     own.hurry();
@@ -137,10 +137,7 @@ export class ServedSnapshots {
     return (core.bulkProgress(peer)?.match ?? 0) >= taken.index ? taken : null;
   }
 
-  /**
-   * Waits until the member has made the snapshot that it took its own, which it does when earlier
-   * writes are durable: it would be sent another one before that.
-   */
+  /** Waits for the peer to install the snapshot, so that the core does not request another. */
   async #installed(peer: string): Promise<void> {
     const { core, clock } = this.#parts;
     const { index } = this.#taken.get(peer)!;
@@ -148,17 +145,14 @@ export class ServedSnapshots {
     await waitUntil(clock, INSTALL_MS_MAX, isInstalled);
   }
 
-  /** The first entry that a connected member does not have; Infinity if this is no leader. */
+  /** The oldest entry that a connected member lacks; Infinity unless this node is the leader. */
   #neededFrom(): number {
     const { core, links } = this.#parts;
     const connected = core.status().peers.filter(({ id, alive }) => alive && links.isUp(id));
     return Math.min(...connected.map(({ match }) => match + 1));
   }
 
-  /**
-   * Reads a snapshot that a member did not take again, once. If it is damaged, another is taken at
-   * once: the next checkpoint may be a long time away.
-   */
+  /** Verifies a snapshot once after a failed transfer, and replaces it if it is corrupt. */
   async #examine(file: SnapshotFile): Promise<void> {
     const { store, disk, clock, logger, base, own } = this.#parts;
     if (this.#examined === file || base.closed) return;
@@ -166,7 +160,7 @@ export class ServedSnapshots {
     try {
       await verifyRdb(disk, file.path, new Pacer(clock, SLICE_MS, REST_MS));
     } catch (error) {
-      // A newer one has taken its place, and the file is gone.
+      // A newer snapshot may have replaced the file.
       if (store.snapshot !== file || base.closed) return;
       const fields = { path: file.path, error: String(error) };
       logger.error('Snapshot on disk is damaged; taking a new snapshot', fields);

@@ -29,11 +29,11 @@ const LOG_BYTES_MIN = 32 * 2 ** 20;
 /** The memory that a restart needs for each entry, in addition to the entry's bytes. */
 const ENTRY_OVERHEAD_BYTES = 600;
 /**
- * A snapshot is also due when long commands and scripts since the last one would take a restart
- * this time, ms, and longer than it takes to load that snapshot.
+ * A snapshot is also due when replaying the log would take longer than both this limit and loading
+ * the last snapshot.
  */
 const REPEATED_MS_MAX = 2000;
-/** Bytes of a snapshot that are loaded in a ms. */
+/** Estimated snapshot loading speed, in bytes per ms. */
 const LOADED_PER_MS = 50_000;
 /** A failed snapshot is tried again after this time, ms. */
 const RETRY_MS = 30_000;
@@ -55,7 +55,7 @@ export class SnapshotSchedule {
   readonly #memory: { readonly hardLimit: number };
   /** Wall clock when the last snapshot ended. */
   #lastAt: number;
-  /** The same on the monotonic clock. */
+  /** Monotonic time when the last snapshot ended. */
   #endedAt: number;
   #last: SnapshotMark;
   /** When the daily checkpoint is due, in monotonic ms, and the write count at the last one. */

@@ -1,7 +1,6 @@
-// Replaces this member's state with another member's snapshot: when the leader's log no longer
-// reaches back to where this member is, and when this member's data is wrong (integrity.ts). A
-// received snapshot is loaded and checked completely before the core hears of it; it is installed
-// after everything that this member promised before is durable.
+// Replaces this member's state with a received snapshot, because the member is too far behind or is
+// quarantined (integrity.ts). The snapshot is fully loaded and verified before it is offered to the
+// core, and installed once all earlier disk writes are durable.
 
 import { assert } from '../../../base/assert.js';
 import { Pacer } from '../../../platform/pacer.js';
@@ -63,7 +62,7 @@ export class StateTransfer {
     return this.#installing;
   }
 
-  /** After the core has judged the staged snapshot: drops it if the core did not want it. */
+  /** Discards the staged snapshot if the core did not accept it. */
   dropUnwanted(): void {
     const staged = this.#staged;
     if (staged === null || this.#installing) return;
@@ -71,7 +70,7 @@ export class StateTransfer {
     void staged.sink.abort();
   }
 
-  /** The core wants the staged snapshot in place of state and log. */
+  /** Replaces the state and the log with the staged snapshot, at the core's request. */
   install(meta: SnapshotMeta): void {
     const { core, integrity, onInstalled, store } = this.#parts;
     this.#replaceState(
@@ -123,7 +122,7 @@ export class StateTransfer {
     const { machine, logger, base, due, store } = this.#parts;
     const staged = this.#staged;
     if (staged?.meta.index !== meta.index) {
-      throw new Error(`snapshot ${meta.index} to install is not here`);
+      throw new Error(`snapshot ${meta.index} is not staged`);
     }
     this.#staged = null;
     await base.adopt(async () => {
@@ -138,7 +137,7 @@ export class StateTransfer {
     logger.info('Snapshot installed', { index: meta.index, term: meta.term });
   }
 
-  /** Loads and checks a received snapshot. Resolves with what is wrong with it, or empty. */
+  /** Loads and verifies a received snapshot. Resolves with an error message, or '' on success. */
   async #stage({ from, begin, sink }: ReceivedSnapshot): Promise<string> {
     const { disk, clock, logger, base, machine } = this.#parts;
     const keyspace = new Keyspace(machine.keyspace.limits);
@@ -148,7 +147,7 @@ export class StateTransfer {
       const { meta, state } = parseAux(aux, machine);
       if (meta.index !== begin.meta.index || meta.term !== begin.meta.term) {
         throw new Error(
-          `it stands for ${meta.index}/${meta.term}, announced was ${begin.meta.index}`,
+          `the snapshot is at ${meta.index}/${meta.term}, but index ${begin.meta.index} was announced`,
         );
       }
       if (base.closed) return STOPPING;
@@ -165,7 +164,7 @@ export class StateTransfer {
       this.#offer(from, begin.term, meta);
       return '';
     } catch (error) {
-      // The files belong to the node's next life.
+      // A restarted node may own the files by now.
       if (base.closed) return STOPPING;
       logger.error('Received snapshot is not usable', { from, error: String(error) });
       await sink.abort();

@@ -1,16 +1,15 @@
-// Shares elements between the nodes whose clients wait for them. Without it the leader would take
-// nearly all: its attempts are the first in the log. So a node that knows of rivals waits a random
-// time before it tries, as they do. It knows of them by their attempts, which are in the log also
-// if they find nothing. A busy follower may learn of an element only when it has gone, and not even
-// try. So a node waits now and then in any case.
+// Shares elements fairly between nodes with blocked clients. Otherwise the leader would win nearly
+// every pop, because its attempts reach the log first. A node that sees competing attempts in the
+// log adds a random delay to its own. A busy follower may never get to try, so every node also
+// delays occasionally.
 
 import type { Rng } from '../../../base/rng.js';
 
-/** More than a follower needs to learn of an element and to ask for it, ms. */
+/** In ms. Long enough for a follower to see an element and propose a pop. */
 const DELAY_MAX = 4;
-/** So many attempts are delayed after that of a rival, */
+/** Number of attempts to delay after seeing a competing attempt. */
 const SPAN = 32;
-/** and otherwise one in so many. */
+/** Without contention, one in this many attempts is delayed. */
 const RARELY = 1024;
 
 export class FairTurns {
@@ -22,7 +21,7 @@ export class FairTurns {
     this.#rng = rng;
   }
 
-  /** A client of another node wants an element too. */
+  /** Records a competing attempt from another node. */
   met(): void {
     this.#rivalled = SPAN;
   }

@@ -1,5 +1,5 @@
-// Which blocked clients of this node wait for which keys, in the order in which they came, and
-// which of these keys have changed. Listens to the keyspace while somebody waits.
+// FIFO queues of this node's blocked clients by key, and the set of keys that have changed. It
+// listens to the keyspace only while a client is blocked.
 
 import type { Timer } from '../../../platform/clock.js';
 import type { KeyWait } from '../../commands/key-wait.js';
@@ -9,12 +9,12 @@ import type { Keyspace } from '../../keyspace/keyspace.js';
 import type { Reply } from '../../resp/reply.js';
 import type { Client } from '../client.js';
 
-/** Keeps a client that has pushed from reading until the attempts that follow are over. */
+/** Delays a pushing client's reads until the resulting pop attempts have finished. */
 export class ReadHold {
   readonly release: () => void;
   /** Attempts under way. */
   attempts = 0;
-  /** So many more keys that these change may lead to further ones: a chain may have no end. */
+  /** Limits how far the hold follows a chain of attempts, because BLMOVEs can form a cycle. */
   #left = 8;
 
   constructor(client: Client) {
@@ -32,28 +32,28 @@ export class ReadHold {
   }
 }
 
-/** A command that waits until a key has something for it. */
+/** A pending blocking command. */
 export class BlockedClient {
   readonly client: Client;
   readonly command: Command;
   readonly args: readonly string[];
   readonly db: number;
-  /** An attempt is a read of this node's data, not a write. */
+  /** True if attempts are local reads (XREAD) instead of writes. */
   readonly reads: boolean;
   wait: KeyWait;
-  /** Its first attempt has found nothing: the timeout runs. */
+  /** True once the first attempt has found nothing, which starts the timeout. */
   begun = false;
-  /** An attempt is under way, or the look before the first one. */
+  /** True during the initial check and during each attempt. */
   busy = true;
-  /** Answered, or its client has gone. */
+  /** True once the client has been answered or has disconnected. */
   ended = false;
-  /** The reply if the attempt under way finds nothing: the time is over. */
+  /** A timeout or unblock reply, deferred until the current attempt finds nothing. */
   last: Reply | undefined = undefined;
   timer: Timer | null = null;
-  /** That of the client whose write has led to the attempt under way; null if unknown. */
+  /** The read hold on the client whose write triggered the current attempt, if known. */
   hold: ReadHold | null = null;
   readonly places: WaitLink[] = [];
-  /** They could have served it while it was busy, or before others who came first. */
+  /** Queues to recheck, because they had data while this waiter was busy or not yet first. */
   readonly missed = new Set<WaitQueue>();
 
   constructor(client: Client, command: Command, args: readonly string[], wait: KeyWait) {
@@ -66,7 +66,7 @@ export class BlockedClient {
   }
 }
 
-/** The place of a waiter in a queue. There may be a million of them. */
+/** A node of a wait queue's linked list. */
 export class WaitLink {
   readonly waiter: BlockedClient;
   readonly queue: WaitQueue;
@@ -80,7 +80,7 @@ export class WaitLink {
   }
 }
 
-/** Those who wait for the same thing of one key. */
+/** The clients that wait for the same condition on one key. */
 export class WaitQueue {
   readonly db: number;
   readonly key: string;
@@ -93,9 +93,9 @@ export class WaitQueue {
   size = 0;
   /** Attempts under way that are made because of this key. */
   attempts = 0;
-  /** Whose attempts are next: `later`: other nodes go first for a moment; `now`: it is over. */
+  /** Fairness delay: `later` while other nodes go first, and `now` once the delay has ended. */
   turn: 'open' | 'later' | 'now' = 'open';
-  /** Whose write, or whose attempt, has changed the key; null if unknown. */
+  /** The client or pop attempt that last changed the key, if known. */
   cause: Client | ReadHold | null = null;
 
   constructor(db: number, key: string, name: string, sibling: WaitQueue | null) {
@@ -114,7 +114,7 @@ export class WaitQueue {
     return place;
   }
 
-  /** The place still leads to those behind it. */
+  /** The removed link keeps its `after` pointer, so that iteration can continue. */
   remove({ before, after }: WaitLink): void {
     if (before === null) this.first = after;
     else before.after = after;
@@ -126,17 +126,17 @@ export class WaitQueue {
 
 export class WaitQueues implements KeyspaceListener {
   readonly #keyspace: Keyspace;
-  /** What `cause` of a queue is to be. */
+  /** Returns the cause of the change that is being applied. */
   readonly #cause: () => WaitQueue['cause'];
   /** For each database: the first queue of each key. */
   readonly #byKey: Map<string, WaitQueue>[];
   #size = 0;
-  /** Keys for which groups of streams wait: their deletion ends the wait. */
+  /** Number of keys with blocked XREADGROUP clients, which a deletion unblocks. */
   groupKeys = 0;
-  /** Queues to look at, and how far that has come. */
+  /** Queues to recheck, and an iterator over them. */
   readonly #changed = new Set<WaitQueue>();
   #order = this.#changed.values();
-  /** Databases that have changed as a whole: their queues that are still to be looked at. */
+  /** The queues still to be rechecked after a database was flushed or swapped. */
   readonly #databases = new Map<number, Iterator<WaitQueue>>();
 
   constructor(keyspace: Keyspace, cause: () => WaitQueue['cause']) {
@@ -145,12 +145,12 @@ export class WaitQueues implements KeyspaceListener {
     this.#byKey = keyspace.databases.map(() => new Map());
   }
 
-  /** Keys for which somebody waits. */
+  /** Number of keys with blocked clients. */
   get keys(): number {
     return this.#byKey.reduce((sum, { size }) => sum + size, 0);
   }
 
-  /** A step for each key. */
+  /** Enqueues the waiter, yielding after each key. */
   *add(waiter: BlockedClient): Generator<void, void> {
     for (const key of waiter.wait.keys) {
       if (waiter.ended) return;
@@ -161,7 +161,7 @@ export class WaitQueues implements KeyspaceListener {
     }
   }
 
-  /** A step for each key. The waiter has ended. */
+  /** Dequeues a finished waiter, yielding after each key. */
   *remove({ places }: BlockedClient): Generator<void, void> {
     for (const place of places) {
       const { queue } = place;
@@ -226,7 +226,7 @@ export class WaitQueues implements KeyspaceListener {
     return null;
   }
 
-  /** It is to be looked at again. */
+  /** Marks the queue for a recheck. */
   touch(queue: WaitQueue): void {
     this.#changed.add(queue);
   }
@@ -254,7 +254,7 @@ function isOfGroup({ name }: WaitQueue): boolean {
   return name.startsWith('group ');
 }
 
-/** `first`: the first queue of a key. */
+/** True if `first` or one of its siblings belongs to a consumer group. */
 function hasGroup(first: WaitQueue | null): boolean {
   for (let queue = first; queue !== null; queue = queue.sibling) if (isOfGroup(queue)) return true;
   return false;

@@ -21,7 +21,7 @@ import { ADMIN, mapOf, NO_SCRIPT, refusal, rowsOf } from './row.js';
 
 const row = rowsOf('server');
 
-/** A rule that is no password. Words that are not rules may be one, whose `>` was forgotten. */
+/** Matches rules that are safe to log. Anything else may be a password, even without its `>`. */
 const RIGHT =
   /^([-+~&%(].*|on|off|nopass|(all|reset)(keys|channels)|(all|no)commands|reset(pass)?)$/is;
 
@@ -113,9 +113,7 @@ function logReply(entry: AclLogEntry, now: number): Reply {
   });
 }
 
-// Changes.
-
-/** Sends a change through the log; `present` puts an error as the client expects it. */
+/** Proposes an ACL change. `present` rewrites an error for the client. */
 function change(
   client: Client,
   server: Server,
@@ -134,7 +132,7 @@ function change(
 }
 
 function setUser(client: Client, args: readonly string[], server: Server): ServerResult {
-  // An empty rule says nothing, and has a meaning in the log.
+  // Drop empty rules: they have no effect, and the log reserves them.
   const rules = args.slice(3).filter((rule) => rule !== '');
   const command = setUserCommand(args[2]!, rules.map(withHash));
   // An error names the rule as the client wrote it.
@@ -143,7 +141,7 @@ function setUser(client: Client, args: readonly string[], server: Server): Serve
 }
 
 function delUser(client: Client, args: readonly string[], server: Server): ServerResult {
-  // No user has a name with a space, and it has a meaning in the log.
+  // Names with spaces are never users; the log uses them to revoke logins.
   const names = args.slice(2).filter((name) => !name.includes(' '));
   return change(client, server, deleteUsersCommand(names));
 }
@@ -194,7 +192,7 @@ export const aclCommands: readonly ServerCommand[] = [
     tips: ['request_policy:all_nodes', 'response_policy:all_succeeded'],
     run: ({ users, now }, args) => users?.set(args[2]!, args.slice(3), now) ?? NOT_FROM_SCRIPTS,
     hides: (at) => at >= 2,
-    // Whoever reads the audit log wants to know what the user may do now.
+    // The audit log shows the permissions, but not the passwords.
     auditHides: (at, args) => at >= 3 && !RIGHT.test(args[at]!),
     docs: ['6.0.0', 'O(N) for N rules', 'Creates or modifies a user.'],
   }),

@@ -1,5 +1,5 @@
-// BACKUP: gives a client the data of this node, as helios-cli stores it. The client asks for one
-// piece after another, so it decides how fast. The copy ends with its connection.
+// BACKUP streams this node's data to helios-cli. The client pulls one chunk at a time, which
+// provides backpressure. Closing the connection ends the backup.
 
 import { reasonOf } from '../../../base/errors.js';
 import type { DataCopy } from '../../backup/copy.js';
@@ -13,7 +13,7 @@ import { ADMIN, mapOf, refusal, rowsOf } from './row.js';
 
 const row = rowsOf('server');
 
-/** The client asks again if a snapshot takes longer than this, ms. */
+/** BEGIN returns nil if the snapshot takes longer than this, and the client retries. */
 const BEGIN_MS_MAX = 5_000;
 
 const NOT_EVERYTHING = new ErrorReply('NOPERM A backup needs a user who may do everything');
@@ -21,12 +21,12 @@ const NOT_BEGUN = refusal('BACKUP BEGIN comes first');
 
 interface OpenCopy {
   readonly copy: DataCopy;
-  /** A linearizable read was possible: the copy has all that was acknowledged before. */
+  /** True if a read barrier succeeded, so the copy contains every earlier acknowledged write. */
   readonly isCurrent: boolean;
   readonly chunks: AsyncIterator<Uint8Array>;
 }
 
-/** By client. */
+/** The open backup of each client. */
 const copies = new WeakMap<Server, Map<Client, Promise<OpenCopy>>>();
 
 function copiesOf(server: Server): Map<Client, Promise<OpenCopy>> {

@@ -1,5 +1,5 @@
-// The filters of CLIENT LIST and CLIENT KILL: those of Valkey 9. With NOT- in front, a filter lets
-// the others pass. If one is repeated, the last counts.
+// Valkey 9's filters for CLIENT LIST and CLIENT KILL. A NOT- prefix negates a filter. If a filter
+// is repeated, the last one wins.
 
 import { splitHostPort } from '../../../base/host-port.js';
 import { databaseIndex, integer } from '../../commands/arguments.js';
@@ -13,7 +13,7 @@ import { refusal } from './row.js';
 type Test = (client: Client) => boolean;
 
 export interface ClientFilter {
-  /** In the order in which they were asked for; null for all. */
+  /** The requested client IDs, in order; null for all clients. */
   readonly ids: readonly number[] | null;
   readonly skipMe: boolean;
   readonly tests: readonly Test[];
@@ -30,7 +30,7 @@ function refuseUnknown(text: string, known: string, name: string): void {
   if (unknown !== '') throw refusal(`Unknown ${name} found in the provided filter: ${unknown}`);
 }
 
-/** Each makes the test for its argument, or throws the error that Valkey replies. */
+/** Each function builds a predicate from its argument, or throws Valkey's error. */
 const FILTERS: Readonly<Record<string, (value: string, server: Server) => Test>> = {
   type(value) {
     const type = clientTypeOf(value);
@@ -78,7 +78,7 @@ const BAD_IDS = {
   kill: refusal('client-id should be greater than 0'),
 } as const;
 
-/** Reads the filters from args[2] on. CLIENT KILL leaves out the caller unless it is told to. */
+/** Parses the filters starting at args[2]. CLIENT KILL skips the caller by default. */
 export function readFilter(
   args: readonly string[],
   server: Server,
@@ -112,7 +112,7 @@ export function readFilter(
   return { ids, skipMe: skips, tests: [...tests.values()] };
 }
 
-/** Of another word than a filter, CLIENT LIST says that it is no id, and CLIENT KILL no filter. */
+/** An unknown word is an invalid ID for CLIENT LIST, but a syntax error for CLIENT KILL. */
 function isId(word: string, purpose: 'list' | 'kill'): boolean {
   if (purpose === 'kill') return /^\d+$/.test(word);
   const name = word.toLowerCase().replace(/^not-/, '');
@@ -125,7 +125,7 @@ function idOf(text: string, error: ErrorReply): number {
   return id;
 }
 
-/** The connections that pass. `self`: who asks. */
+/** Returns the matching clients. `self` is the caller. */
 export function filtered({ clients }: Server, self: Client, filter: ClientFilter): Client[] {
   const { ids, skipMe, tests } = filter;
   const candidates = ids === null ? [...clients.values()] : ids.map((id) => clients.get(id));

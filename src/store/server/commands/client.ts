@@ -23,7 +23,7 @@ function clientList(client: Client, args: readonly string[], server: Server): Re
   return new VerbatimReply('txt', found.map((one) => `${clientLine(one, now)}\n`).join(''));
 }
 
-/** With an address alone, as clients of Redis 2 send it, or with filters. */
+/** Accepts filters, or the legacy form with a single address. */
 function clientKill(client: Client, args: readonly string[], server: Server): Reply {
   const byAddress = args.length === 3;
   const doomed = byAddress
@@ -76,13 +76,13 @@ function reply(client: Client, args: readonly string[]): ServerResult {
   return NOTHING;
 }
 
-/** No node of Helios sends redirects, so this is only remembered. */
+/** Helios never sends REDIRECT, so the capability is only recorded. */
 function capabilities(client: Client, args: readonly string[]): Reply {
   client.followsRedirects = args.slice(2).some((word) => word.toLowerCase() === 'redirect');
   return OK;
 }
 
-/** The argument ON or OFF. */
+/** Parses ON or OFF. */
 function isOn(text: string): boolean {
   const word = text.toLowerCase();
   if (word !== 'on' && word !== 'off') throw SYNTAX;
@@ -109,7 +109,7 @@ function maintenance(client: Client, args: readonly string[], server: Server): R
   return OK;
 }
 
-/** Answers when the writes that came before are done: then nothing changes any more. */
+/** Replies only once this node's pending writes have been applied. */
 function pause(client: Client, args: readonly string[], server: Server): ServerResult {
   const mode = (args[3] ?? 'all').toLowerCase();
   if (mode !== 'all' && mode !== 'write') return refusal('CLIENT PAUSE mode must be WRITE or ALL');
@@ -140,7 +140,7 @@ function unblock(_client: Client, args: readonly string[], server: Server): Repl
 
 export const clientCommands: readonly ServerCommand[] = [
   row('client|id', 2, NO_SCRIPT, (client) => client.id, {
-    docs: ['5.0.0', 'O(1)', 'Returns the number of this connection.'],
+    docs: ['5.0.0', 'O(1)', 'Returns the ID of this connection.'],
   }),
   row('client|info', 2, NO_SCRIPT, clientInfo, {
     tips: ['nondeterministic_output'],
@@ -161,7 +161,7 @@ export const clientCommands: readonly ServerCommand[] = [
     docs: ['7.2.0', 'O(1)', 'Sets the name or version of the client library.'],
   }),
   row('client|maint_notifications', -3, NO_SCRIPT, maintenance, {
-    docs: ['8.4.0', 'O(1)', 'Sets whether to tell this connection of planned stops and failovers.'],
+    docs: ['8.4.0', 'O(1)', 'Enables or disables notifications of shutdowns and failovers.'],
   }),
   row('client|capa', -3, NO_SCRIPT, capabilities, {
     docs: ['8.0.0', 'O(1)', 'Declares client capabilities, which CLIENT LIST can filter by.'],

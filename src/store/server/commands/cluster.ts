@@ -1,5 +1,5 @@
-// CLUSTER, for clients in Cluster mode (`cluster-enabled`): each group is a shard, whose master is
-// the leader, and the other members are its replicas. A group that is alone owns all slots.
+// CLUSTER, for clients in Cluster mode. Each Raft group appears as a shard whose master is the
+// leader. An unsharded cluster appears as one shard with all slots.
 
 import { keySlot, SLOTS } from '../../../base/key-slot.js';
 import { sha1Hex } from '../../../base/sha1.js';
@@ -147,7 +147,7 @@ function links(server: Server, client: Client): Reply {
     .map(({ name }) => mapOf({ direction: 'to', node: name }));
 }
 
-/** Only this node reports: the members do not tell each other whom they miss. */
+/** Returns 0 or 1, because members do not exchange failure reports. */
 function countFailureReports(server: Server, client: Client, args: readonly string[]): Reply {
   const wanted = args[2]!.toLowerCase();
   const member = shardsSeenBy(server, client)
@@ -195,7 +195,7 @@ const answers: readonly ServerCommand[] = [
   ),
   row('cluster|slots', 2, ALWAYS, enabled(slots), {
     ...VARIES,
-    docs: ['3.0.0', 'O(N), N members', 'Returns who owns the slots: the leader, then the others.'],
+    docs: ['3.0.0', 'O(N), N members', 'Lists the slot ranges with their leader and followers.'],
   }),
   row('cluster|shards', 2, ALWAYS, enabled(shards), {
     ...VARIES,
@@ -257,7 +257,7 @@ const answers: readonly ServerCommand[] = [
     enabled(({ group }) => new SimpleString(`STILL ${group.status().term}`)),
     {
       ...VARIES,
-      docs: ['3.0.0', 'O(1)', 'Returns the epoch, the term; only an election raises it.'],
+      docs: ['3.0.0', 'O(1)', 'Returns the Raft term as the epoch, without changing it.'],
     },
   ),
   ...['replicas', 'slaves'].map((name) =>

@@ -82,7 +82,7 @@ export function docsItems(command: Command, commands: CommandLookup): readonly R
   return [name, fields];
 }
 
-/** `keyCount`: how many key specifications the command has. Its keys have them in their order. */
+/** Key arguments are matched in order to the command's `keyCount` key specifications. */
 function argumentReplies(nodes: readonly SyntaxNode[], keyCount: number): readonly Reply[] {
   let keysBefore = 0;
   const describe = (node: SyntaxNode): Reply => {

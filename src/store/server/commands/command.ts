@@ -54,7 +54,7 @@ const INVALID_COUNT = refusal('Invalid number of arguments specified for command
 const INVALID_ARGUMENTS = refusal('Invalid arguments specified for command');
 const KEYLESS = refusal('The command has no key arguments');
 
-/** `describe` makes the reply for one key of the command behind GETKEYS. */
+/** Implements GETKEYS and GETKEYSANDFLAGS. `describe` formats one key. */
 function keysReply(
   args: readonly string[],
   commands: CommandLookup,

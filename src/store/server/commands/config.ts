@@ -24,14 +24,14 @@ function configGet(_client: Client, args: readonly string[], server: Server): Re
   for (let i = 2; i < args.length; i++) {
     for (const [name, text] of server.settings.matching(args[i]!)) found.set(name, text);
   }
-  // The settings have that of this node, and the log has that of the cluster.
+  // Report the cluster's password, which may differ from the local setting.
   if (found.has('requirepass')) {
     found.set('requirepass', server.access.hasPassword ? REDACTED : '');
   }
   return new MapReply([...found].flat());
 }
 
-/** What changes the settings that all members share, as commands for the log. */
+/** Converts changes of cluster settings into commands for the log. */
 function sharedChanges(changes: readonly SettingChange[]): (readonly string[])[] {
   const pairs = changes
     .filter(({ row }) => isClusterSetting(row))
@@ -43,7 +43,7 @@ function sharedChanges(changes: readonly SettingChange[]): (readonly string[])[]
   ];
 }
 
-/** Whoever sets the password of the default user can do all that this user can. */
+/** Setting `requirepass` gives access to the default user, so it needs the right to ACL SETUSER. */
 function passwordRefusal(client: Client, { commands }: Server): ErrorReply | null {
   const { permissions } = client.user;
   const setUser = commands.get('acl|setuser')!;
@@ -51,10 +51,7 @@ function passwordRefusal(client: Client, { commands }: Server): ErrorReply | nul
   return denial === null ? operatorRefusal(client) : noPermission(permissions!, setUser, denial);
 }
 
-/**
- * Settings that all members share change through the log. Those of this node change once that is
- * done, so that a SET changes all its parameters or none.
- */
+/** Local settings change only after the cluster settings have committed, so a SET is atomic. */
 function configSet(client: Client, args: readonly string[], server: Server): ServerResult {
   if (args.length % 2 !== 0) return SYNTAX;
   const { settings, group } = server;

@@ -49,8 +49,8 @@ function authenticate(client: Client, { access }: Server, name: string, password
 }
 
 /**
- * Answers with `welcome` once the client has logged in as this user. The user may have been made or
- * changed at another member a moment ago, so a refusal waits until this node is up to date.
+ * Authenticates, and replies with `welcome()`. Another member may have just changed the user, so a
+ * failed login is rechecked after a read barrier.
  */
 function logIn(
   client: Client,
@@ -149,7 +149,7 @@ function select(client: Client, args: readonly string[]): Reply {
   return OK;
 }
 
-/** Until the script ends. */
+/** The selection lasts until the script ends. */
 function selectInScript(context: CommandContext, args: readonly string[]): Reply {
   context.db = database(context, args[1]!);
   return OK;
@@ -212,7 +212,7 @@ export const connectionCommands: readonly ServerCommand[] = [
   }),
   row('hello', -1, BEFORE_AUTH, hello, {
     withoutGroup: true,
-    // The first option shows that somebody logs in.
+    // Keep the word AUTH visible, so that logins can be recognized.
     hides: (at, args) => at > 2 || (at === 2 && !/^auth$/i.test(args[2]!)),
     docs: ['6.0.0', 'O(1)', 'Selects the protocol version and describes the server.'],
   }),

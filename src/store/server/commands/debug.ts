@@ -35,10 +35,10 @@ const EXISTS_ALREADY = refusal(
 
 /** A day; longer is a mistake. */
 const SLEEP_MAX_SECONDS = 86_400;
-/** In a transaction or script it stops the whole node. */
+/** The limit in a transaction or script, where sleeping blocks the whole node. */
 const STOP_MAX_SECONDS = 1;
 
-/** Seconds as ms; an error if they are more than `most`. */
+/** Parses seconds, up to `most`, and returns milliseconds. */
 function sleepMs(text: string, most: number): number | ErrorReply {
   const seconds = parseDouble(text);
   const isPossible = seconds !== null && seconds >= 0 && seconds <= most;
@@ -58,7 +58,7 @@ function sleep(client: Client, args: readonly string[], server: Server): ServerR
   return LATER;
 }
 
-/** All members count it as work, so that a script cannot sleep longer than it may run. */
+/** Sleeping is charged as work, so it counts against the script's time limit. */
 function sleepInScript({ stop }: CommandContext, args: readonly string[]): Reply {
   const ms = sleepMs(args[2]!, STOP_MAX_SECONDS);
   if (typeof ms !== 'number') return ms;
@@ -76,10 +76,9 @@ function setActiveExpire(_client: Client, args: readonly string[], server: Serve
 }
 
 /**
- * Answers once this node has written its data to a file, has read that back and found the same
- * data: the state in memory need not be replaced by an equal one. With NOFLUSH Redis loads the file
- * into the data that is there, which fails without MERGE unless there is none. NOSAVE changes
- * nothing: what is on disk is always the present data.
+ * Writes and verifies a snapshot. Reloading it is unnecessary, since it equals the state in memory.
+ * As in Redis, NOFLUSH without MERGE fails if there is any data. NOSAVE has no effect, because the
+ * data on disk is always current.
  */
 function reload(client: Client, args: readonly string[], { clock, group }: Server): ServerResult {
   const words = new Set(args.slice(2).map((word) => word.toLowerCase()));

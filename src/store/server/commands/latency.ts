@@ -32,7 +32,7 @@ function histogram(_client: Client, args: readonly string[], server: Server): Re
   return new MapReply(items);
 }
 
-/** A parent stands for its subcommands. */
+/** Expands each container command into its subcommands. */
 function withSubcommands(asked: readonly string[], known: Iterable<string>): string[] {
   const names = [...known];
   return asked.flatMap((name) => names.filter((one) => one === name || one.startsWith(`${name}|`)));

@@ -69,7 +69,7 @@ function stats(_client: Client, _args: readonly string[], server: Server): Reply
   });
 }
 
-/** Below this size a ratio is not worth a remark. */
+/** MEMORY DOCTOR ignores waste below this size. */
 const SMALL_BYTES = 64 * 1024 * 1024;
 const WASTE_RATIO = 2;
 

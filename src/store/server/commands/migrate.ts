@@ -32,7 +32,7 @@ interface Options {
   readonly replace: boolean;
   /** The arguments of AUTH. */
   readonly login: readonly string[];
-  /** Where the keys begin if KEYS names them, else -1. */
+  /** Index of the first key after KEYS; -1 without that option. */
   readonly keysAt: number;
   /** Arguments that are secret. */
   readonly secrets: ReadonlySet<number>;
@@ -57,7 +57,7 @@ function optionsIn(args: readonly string[]): Options | null {
   return { copy, replace, login, secrets, keysAt: -1 };
 }
 
-/** A move of some keys that is under way. */
+/** One running MIGRATE command. */
 class Migration {
   readonly #server: Server;
   readonly #client: Client;
@@ -73,7 +73,7 @@ class Migration {
     this.#db = client.db;
   }
 
-  /** Keys that the other server refuses stay, and the others move. */
+  /** A key that the target rejects stays here, and the remaining keys still move. */
   async run(keys: readonly string[], targetDb: string): Promise<Reply> {
     const { login } = this.#options;
     if (login.length > 0) await this.#link.ask('AUTH', ...login);
@@ -178,7 +178,7 @@ function connect(
   const shards = isAllowed ? Shards.of(server) : null;
   return (
     shards?.connect(target, answerMs) ??
-    refusal('keys may not be sent to this address: the setting migrate_to does not have it')
+    refusal('MIGRATE to this address is not allowed: add it to the setting migrate_to')
   );
 }
 

@@ -23,7 +23,7 @@ function watchersOf(server: Server): Set<Client> {
   return watchers;
 }
 
-/** RESET, and the end of a connection. */
+/** Called on RESET and on disconnect. */
 export function stopMonitoring(client: Client, server: Server): void {
   if (!client.monitoring) return;
   client.monitoring = false;
@@ -50,7 +50,7 @@ function monitor(client: Client, _args: readonly string[], server: Server): Repl
 
 type Show = (command: Command, args: readonly string[], db: number, by: string) => void;
 
-/** Those of other nodes' clients are shown there. */
+/** Reports the commands that scripts call, but only for this node's own clients. */
 function showScripts({ group: { machine } }: Server, show: Show | null): void {
   if (machine.scripting === null) return;
   machine.scripting.running.onCall =

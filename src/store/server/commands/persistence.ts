@@ -127,7 +127,7 @@ export const persistenceCommands: readonly ServerCommand[] = [
     docs: ['1.0.0', 'O(1)', 'Starts a snapshot, after which the log before it is deleted.'],
   }),
   row('lastsave', 1, ['loading', 'stale', 'fast'], lastsave, {
-    // What a script sees is on the disks of a majority.
+    // Everything that a script can see is already durable on a quorum.
     run: inScripts(({ now }) => Math.floor(now / 1000)),
     categories: ['+admin', '+dangerous'],
     tips: ['nondeterministic_output'],

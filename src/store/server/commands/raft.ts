@@ -1,5 +1,5 @@
-// RAFT.*: the members of the group as an operator sees and changes them, at any node. The leader
-// makes the changes; they are committed before the reply. A refusal means that nothing has changed.
+// RAFT.*: membership commands, which work on any node. The leader makes each change and commits it
+// before the reply. A refusal means that nothing has changed.
 
 import { UNFENCE_LEVEL, ZONES_LEVEL } from '../../../base/feature-levels.js';
 import { formatEndpoint, parseEndpoint } from '../../../config/endpoint.js';
@@ -79,7 +79,7 @@ function placementFields({ spare, zone, priority, lagMs }: Member): string {
   ].join('');
 }
 
-/** Where the client reaches it; empty if this node has not met it. */
+/** The member's address as reachable by `client`; empty if unknown. */
 function placeOf({ respAddress, tlsPort }: Member, client: Client, { settings }: Server): string {
   const at = parseEndpoint(respAddress, false);
   if (at instanceof InvalidValue) return '';

@@ -1,5 +1,5 @@
-// The Raft group in the terms of Redis replication (ROLE, REPLICAOF), and what servers send that
-// follow this node (REPLCONF, SYNC, PSYNC).
+// Presents the Raft group as Redis replication (ROLE, REPLICAOF), and serves Redis replicas
+// (REPLCONF, SYNC, PSYNC).
 
 import { printable, SYNTAX } from '../../commands/errors.js';
 import type { CommandFlag } from '../../commands/spec.js';
@@ -61,7 +61,7 @@ const NO_REPLICAOF = refusal(
   'REPLICAOF is not available: members of a Raft group elect their leader (INFO raft)',
 );
 
-/** `REPLCONF option value ...`: what a replica says of itself before SYNC, and how far it is. */
+/** `REPLCONF option value ...` sets a replica's options or acknowledges an offset. */
 function replconf(client: Client, args: Args, server: Server): ServerResult {
   if (args.length % 2 === 0) return SYNTAX;
   const replicas = RedisReplicas.of(server);
@@ -86,7 +86,7 @@ function replconf(client: Client, args: Args, server: Server): ServerResult {
     else if (name === 'ip-address') options.address = value;
     else if (name === 'rdb-only') options.wantsFileOnly = value !== '0';
     else if (name === 'capa') options.knowsIds ||= value.toLowerCase() === 'psync2';
-    // Redis does not tell its version.
+    // Only Valkey reports its version.
     else if (name === 'version') options.isValkey = Number.parseInt(value, 10) >= 9;
     else return refusal(`Unrecognized REPLCONF option: ${args[at]}`);
   }
@@ -97,7 +97,7 @@ function sync(client: Client, _args: Args, server: Server): ServerResult {
   return follow(client, server, null, false);
 }
 
-/** `PSYNC id offset`: the first byte that it lacks; `? -1` for everything. */
+/** `PSYNC id offset` names the first missing byte. `? -1` requests a full sync. */
 function psync(client: Client, [, id, next]: Args, server: Server): ServerResult {
   const offset = Number(next) - 1;
   return follow(client, server, offset > 0 ? { id: id!, offset } : null, true);

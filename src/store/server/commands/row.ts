@@ -1,4 +1,4 @@
-// Makes the rows of server commands.
+// Helpers for defining server commands.
 
 import { SCRIPT_SERVER_COMMANDS_LEVEL } from '../../../base/feature-levels.js';
 import { NOT_FROM_SCRIPTS } from '../../commands/errors.js';
@@ -14,7 +14,7 @@ import type { Serve, ServerCommand, ServerFacts } from '../command.js';
 
 /** Flags of most administrative subcommands. */
 export const ADMIN: readonly CommandFlag[] = ['admin', 'noscript', 'loading', 'stale'];
-/** Flags of harmless ones that a script may not call. */
+/** Flags of non-administrative commands that scripts may not call. */
 export const NO_SCRIPT: readonly CommandFlag[] = ['noscript', 'loading', 'stale'];
 export const ALWAYS: readonly CommandFlag[] = ['loading', 'stale'];
 
@@ -36,7 +36,7 @@ type MakeRow = (
   facts: CommandFacts & Partial<ServerFacts> & { readonly run?: Run },
 ) => ServerCommand;
 
-/** Returns the function that makes the rows of one group. */
+/** Returns a row factory for one command group. */
 export function rowsOf(group: CommandGroup): MakeRow {
   const row = dataRowsOf(group);
   return (name, arity, flags, serve, { run = () => NOT_FROM_SCRIPTS, ...facts }) => ({
@@ -47,8 +47,8 @@ export function rowsOf(group: CommandGroup): MakeRow {
 }
 
 /**
- * For `run`: what scripts get since a feature level. The result must be the same on every member,
- * since a script may write it.
+ * Makes a command available to scripts from a feature level on. `run` must be deterministic,
+ * because a script may write its result.
  */
 export function inScripts(run: Run, level = SCRIPT_SERVER_COMMANDS_LEVEL): Run {
   return (context, args) => (context.level < level ? NOT_FROM_SCRIPTS : run(context, args));

@@ -1,6 +1,5 @@
-// SENTINEL: every member answers it, so clients that look for the master through Sentinels need
-// none. There is one master, the leader, and it has whatever name a client asks for: a client with
-// another name in its configuration would otherwise not connect.
+// Every member answers SENTINEL, so Sentinel clients need no separate Sentinels. The leader is the
+// only master, and any master name is accepted so that existing client configurations work.
 
 import { globMatches } from '../../../base/glob.js';
 import { sha1Hex } from '../../../base/sha1.js';
@@ -87,7 +86,7 @@ function replicas(client: Client, _args: readonly string[], server: Server): Rep
     );
 }
 
-/** The other members, at the port at which this one is asked. */
+/** Lists the other members as Sentinels, on the same kind of port that the client used. */
 function sentinels(client: Client, _args: readonly string[], server: Server): Reply {
   const { sentinelPort } = server.settings.values;
   const { term } = server.group.status();
@@ -120,7 +119,7 @@ function checkQuorum(_client: Client, _args: readonly string[], server: Server):
   );
 }
 
-/** What tools read of it: where this node is. Nothing of it can be set. */
+/** SENTINEL CONFIG is read-only. Tools use it to find this node's address. */
 function configuration(client: Client, args: readonly string[], server: Server): Reply {
   const self = server.topology.seenBy(client).members.find(({ isSelf }) => isSelf);
   const values: Record<string, string> = {
@@ -134,7 +133,7 @@ function configuration(client: Client, args: readonly string[], server: Server):
   return mapOf(Object.fromEntries(wanted));
 }
 
-/** Whether the asked member counts as down: no, as long as this one is connected to it. */
+/** Reports a member as down if this node is not connected to it. */
 function isDown(client: Client, args: readonly string[], server: Server): Reply {
   const { members } = server.topology.seenBy(client);
   const asked = members.find(({ host, port }) => host === args[2] && String(port) === args[3]);
@@ -146,7 +145,7 @@ function reset(_client: Client, args: readonly string[], server: Server): Reply 
 }
 
 const CANNOT_SET = refusal(
-  'This node is no Sentinel of its own: it answers SENTINEL for the group that it is a member of. ' +
+  'This node only emulates Sentinel for its own Raft group. ' +
     'RAFT.HELP lists the commands that change the group, and CONFIG SET changes settings',
 );
 

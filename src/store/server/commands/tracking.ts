@@ -1,4 +1,4 @@
-// CLIENT TRACKING and what belongs to it: the client-side caching of this connection.
+// CLIENT TRACKING and the related commands for client-side caching.
 
 import { argument, integer } from '../../commands/arguments.js';
 import { SYNTAX } from '../../commands/errors.js';
@@ -42,10 +42,10 @@ function parseOptions(args: Args, server: Server): Options {
   return options;
 }
 
-/** Of one client: each is compared with all others. */
+/** Limit per client, because the overlap check is quadratic. */
 const PREFIXES_MAX = 1000;
 
-/** What a client that may have other options already can start with. */
+/** Validates the options against each other and against the client's current tracking mode. */
 function checked({ flags, prefixes, redirect }: Options, client: Client): TrackingOptions {
   const old = client.tracking;
   const [isBcast, isOptIn, isOptOut] = ['bcast', 'optin', 'optout'].map((flag) => flags.has(flag));
@@ -73,7 +73,7 @@ function switched(what: string): ErrorReply {
   );
 }
 
-/** Otherwise the client would be told of a key several times. */
+/** Rejects overlapping prefixes, which would cause duplicate invalidations. */
 function checkPrefixes(added: Args, existing: Args): void {
   if (added.length + existing.length > PREFIXES_MAX) {
     throw refusal(`A client can have up to ${PREFIXES_MAX} prefixes`);
@@ -102,7 +102,7 @@ function track(client: Client, args: Args, server: Server): Reply {
   return OK;
 }
 
-/** Its effect would come after the transaction has read. */
+/** Inside MULTI, these commands would take effect only after the transaction's reads. */
 function notInMulti(command: string): ErrorReply {
   return refusal(`${command} is not allowed inside a transaction: call it before MULTI`);
 }

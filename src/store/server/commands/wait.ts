@@ -1,5 +1,5 @@
-// WAIT and WAITAOF. A reply to a write means that a majority has it on disk; these tell how many
-// members have it, and wait for more of them.
+// WAIT and WAITAOF. An acknowledged write is already durable on a quorum. These commands count the
+// members that have it, and can wait for more.
 
 import { integer, milliseconds } from '../../commands/arguments.js';
 import { NOT_INTEGER, NOT_POSITIVE } from '../../commands/errors.js';
@@ -18,12 +18,12 @@ interface Question {
 
 const UNBLOCKED = new ErrorReply('UNBLOCKED client unblocked via CLIENT UNBLOCK');
 
-/** Replies when there are enough or after the timeout (0: never), inside MULTI at once. */
+/** Replies once enough members have the write, or on timeout. Inside MULTI it does not wait. */
 function awaitHolders(client: Client, server: Server, question: Question): ServerResult {
   const { members, clock, clients, group } = server;
   const index = client.lastWriteIndex;
   let holders = members.holders(index);
-  // The leader knows all.
+  // Only the leader has current replication progress.
   if (client.inMulti || (group.leads && question.isEnough(holders))) return question.reply(holders);
   let isOver = false;
   const end = (reply: Reply): void => {
@@ -68,7 +68,7 @@ function waitAof(client: Client, args: readonly string[], server: Server): Serve
   });
 }
 
-/** In a script: its writes leave for other members when it ends. */
+/** WAIT returns 0 in a script, because the script's writes are not complete yet. */
 const NOT_YET = 0;
 
 const row = rowsOf('generic');

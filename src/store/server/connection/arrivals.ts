@@ -1,8 +1,8 @@
-// When new input runs. What arrives first in a turn of the event loop runs at once. Short input of
-// further connections waits until all are read, and then runs in the order of arrival. The code of
-// the commands so stays in the processor's caches; a system call between two of them displaces it.
+// Schedules new input. The first input in an event-loop turn runs immediately. Short input from
+// further connections waits until all sockets are read, then runs in arrival order. This keeps the
+// command code in the CPU caches, from which interleaved system calls would evict it.
 
-/** Longer input has enough commands of its own, and must not pile up, bytes. */
+/** Input above this many bytes runs immediately: it is a batch by itself, and must not pile up. */
 const SHORT = 4096;
 
 /** A connection that has new input. */
@@ -22,7 +22,7 @@ export class Arrivals {
     this.#askForEnd = askForEnd;
   }
 
-  /** `bytes`: all input of the connection that has not run. */
+  /** `bytes` is the size of the connection's unprocessed input. */
   add(arrival: Arrival, bytes: number): void {
     const waits = !this.#isFirst && bytes <= SHORT;
     this.#isFirst = false;
@@ -31,7 +31,7 @@ export class Arrivals {
     else this.run();
   }
 
-  /** Runs what waits. */
+  /** Runs the deferred input. */
   run(): void {
     if (this.#waiting.length === 0) return;
     const waiting = this.#waiting;

@@ -1,14 +1,13 @@
-// maxmemory-clients: one bound over the buffers of all connections. Above it the connections with
-// the largest buffers are closed, except those that an operator has exempted (CLIENT NO-EVICT).
-// Input that waits does not lead there: each connection may hold as much of it as all of them leave
-// free.
+// Enforces maxmemory-clients, the limit on all client buffers. Above it, the largest clients are
+// disconnected, except those with CLIENT NO-EVICT. Queued input alone does not trigger this,
+// because a connection may buffer only as much as is still free.
 
 import type { AtlasValues } from '../../settings/atlas-settings.js';
 import type { Session, SessionServer } from './session.js';
 
-/** Buffers grow with what is received and sent: they are added up once in so many bytes. */
+/** Buffer sizes are summed after this much network traffic. */
 const CHECK_BYTES = 8 * 1024 * 1024;
-/** Bytes of input that may wait where there is no limit, and of a client without its password. */
+/** Caps on queued input: in general, and for an unauthenticated client. */
 const WAITING_MAX = 1024 * 1024 * 1024;
 const UNAUTHENTICATED_MAX = 1024 * 1024;
 
@@ -16,7 +15,7 @@ export class ClientMemory {
   readonly #server: SessionServer;
   /** Bytes received and sent at the last check. */
   #checkedAt = 0;
-  /** Bytes in all buffers, and those received and sent by then. */
+  /** The last sum of all buffers, and the traffic counter at that time. */
   #used = 0;
   #countedAt = 0;
 
@@ -32,7 +31,7 @@ export class ClientMemory {
     this.check();
   }
 
-  /** What client buffers can take on this node; always enough for the longest command. */
+  /** The memory that this node can spare for client buffers; always enough for one command. */
   get #affordable(): number {
     const { group, settings } = this.#server;
     return Math.max(group.capacities.own, 2 * settings.values.clientQueryBufferLimit);
@@ -48,11 +47,11 @@ export class ClientMemory {
     return bytesIn + bytesOut;
   }
 
-  /** Whether more input of a connection may wait. */
+  /** True if the connection may buffer more input. */
   hasRoomFor({ authenticated, inputBytes }: Session): boolean {
     if (!authenticated && inputBytes >= UNAUTHENTICATED_MAX) return false;
     const limit = Math.min(this.#limit, WAITING_MAX, this.#affordable / 2);
-    // All that has come and gone since the buffers were counted may be in them.
+    // At worst, all traffic since the last count is still buffered.
     const since = Math.abs(this.#traffic - this.#countedAt);
     if (inputBytes + this.#used + since < limit) return true;
     if (since > limit / 32) this.#count();

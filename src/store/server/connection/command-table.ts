@@ -1,5 +1,5 @@
-// Finds the command of a request by the bytes of its first words. An entry has as plain fields what
-// dispatch asks of each command.
+// Looks up a command by the raw bytes of its name. Each entry precomputes the flags that dispatch
+// needs.
 
 import type { Catalogue } from '../../commands/catalogue.js';
 import type { ClientTimes } from '../../commands/client-times.js';
@@ -19,7 +19,7 @@ export class CommandEntry {
   readonly arity: number;
   readonly route: CommandRoute;
   readonly row: Command;
-  /** The row: of a data command or of one that the server runs; the other is null. */
+  /** Exactly one of `data` and `server` is set. */
   readonly data: Command | null;
   readonly server: ServerCommand | null;
   readonly immediate: boolean;
@@ -27,26 +27,26 @@ export class CommandEntry {
   readonly noAuth: boolean;
   readonly noMulti: boolean;
   readonly denyOom: boolean;
-  /** Refused while the disk is full. Nobody knows what a script will write. */
+  /** True if the command is refused on a full disk. That includes scripts, which may write. */
   readonly needsRoom: boolean;
   /** Suspended by CLIENT PAUSE WRITE. */
   readonly mayWrite: boolean;
-  /** Redis counts it as a write, or it is a script that may write. */
+  /** True for Redis write commands and for scripts that may write. */
   readonly writes: boolean;
   readonly fast: boolean;
-  /** Its time does not grow with the data. Redis does not call all of these fast, such as SET. */
+  /** True for constant-time commands, including some that Redis does not flag as fast (SET). */
   readonly isQuick: boolean;
   readonly skipSlowlog: boolean;
-  /** It runs a script or a function. */
+  /** True for EVAL, FCALL and their variants. */
   readonly runsScript: boolean;
-  /** It is audited, or it runs other commands, which may be. */
+  /** True if the command is audited, or can run other commands that are. */
   readonly mayBeAudited: boolean;
-  /** It changes the function libraries, which all shards share. */
+  /** True if the command changes the function libraries, which all shards share. */
   readonly changesFunctions: boolean;
-  /** MONITOR shows it. */
+  /** True if MONITOR shows the command. */
   readonly isShown: boolean;
   readonly whileSubscribed: boolean;
-  /** Needs no data of this node. */
+  /** True if the command can run before the data is loaded. */
   readonly whileLoading: boolean;
   /** See ServerFacts. */
   readonly withoutGroup: boolean;
@@ -54,7 +54,7 @@ export class CommandEntry {
   readonly level: number;
   /** A request may have keys of several slots. */
   readonly mayCrossSlots: boolean;
-  /** Such requests, while the cluster is unsharded. */
+  /** Counts calls that may cross slots, for sampling in an unsharded cluster. */
   severalKeys = 0;
   readonly children: NameTable<CommandEntry> | null;
   /** Made at the first call, so that INFO lists only what was used. */
@@ -116,7 +116,7 @@ export class CommandTable {
     );
   }
 
-  /** A command that exists and has no parent. */
+  /** Looks up a top-level command that is known to exist. */
   named(name: string): CommandEntry {
     return this.#table.find(Buffer.from(name), 0, name.length)!;
   }

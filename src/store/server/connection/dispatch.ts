@@ -116,7 +116,7 @@ function accept(
   const { tracking } = session;
   session.observer = tracking === null ? null : tracking.observerFor(entry.name);
   const { onCommand } = server;
-  // A script comes before the commands that it runs.
+  // MONITOR shows a script before the commands that it calls.
   const isShown = onCommand !== null && entry.isShown;
   if (isShown && entry.runsScript) onCommand(session, request.arguments());
   if (waiting !== null) dispatchWait(server, session, entry, request, waiting);
@@ -125,7 +125,7 @@ function accept(
   else if (route === 'read') dispatchRead(server, session, entry, request);
   else HANDLERS[route](server, session, entry, request);
   if (isShown && !entry.runsScript) onCommand(session, request.arguments());
-  // Long reads that are ahead of a write would all run when it is applied.
+  // Do not queue more behind a slow read: all reads ahead of a write run at once when it applies.
   if (isLong && session.replies.length > 0) session.backpressure.hold(HOLD.ORDER);
 }
 
@@ -310,8 +310,8 @@ function reject(
 }
 
 /**
- * Checks whether the request belongs to another shard. EXEC gets the unwrapped error, so that
- * clients follow it.
+ * Refuses a request that belongs to another shard. EXEC gets the bare error, so that clients follow
+ * it.
  */
 function refuseElsewhere(
   server: SessionServer,

@@ -20,7 +20,7 @@ const WATCH_SEVERAL = new ErrorReply(
 );
 const ABORTED = new ErrorReply('EXECABORT Transaction discarded because of previous errors.');
 
-/** Replies with the result of a task that reads, now or when its turn comes. */
+/** Runs a read task now if possible, and otherwise queues it in reply order. */
 function read(session: Session, entry: CommandEntry, held: number, task: () => Reply): void {
   const { db, observer, readOnlyMode, server } = session;
   const run = observer === null ? task : server.executor.observed(observer, task);
@@ -28,7 +28,7 @@ function read(session: Session, entry: CommandEntry, held: number, task: () => R
   else session.replies.addRead(entry, [], db, readOnlyMode, held, run);
 }
 
-/** Counts a command and answers it; one that answers an error has failed. */
+/** Records the command's statistics and queues its reply. */
 function answer(server: SessionServer, session: Session, entry: CommandEntry, reply: Reply): void {
   server.executor.record(session, entry, 0, reply instanceof ErrorReply, null);
   session.replies.add(reply);
@@ -157,6 +157,6 @@ function execHere(
       redirection ?? server.group.machine.readTogether(() => transaction.runHere(session, executor))
     );
   });
-  // Until it has run, the watch belongs to the connection, which removes it when it ends.
+  // Hold later commands: the watch stays on the connection until this EXEC has run.
   if (isWatched && session.replies.length > 0) session.backpressure.hold(HOLD.ORDER);
 }

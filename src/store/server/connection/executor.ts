@@ -32,7 +32,7 @@ export class Executor {
   readonly #rng: Rng;
   /** See Group.certainTime; as of this turn. */
   #certain = 0;
-  /** For whom a read runs, if that user may not do everything. */
+  /** The restricted client whose read is running, so that ACL denials can be attributed. */
   reader: Client | null = null;
   /** Audited actions of the scripts in the write that is being applied. */
   readonly scriptActions: WriteAction[] = [];
@@ -60,8 +60,8 @@ export class Executor {
   }
 
   /**
-   * Runs a read of the keyspace. `follows`: nothing long has run since the last read of this turn.
-   * Then it begins where that one ended, which saves reading the clock.
+   * Runs a read. If it directly `follows` another read, that read's end time is reused as its start
+   * time, which saves a clock call.
    */
   read(
     client: Client,
@@ -83,7 +83,7 @@ export class Executor {
   }
 
   readQueued(client: Client, read: QueuedRead, follows: boolean): Reply {
-    // The data may have turned out to be wrong since the group admitted the read.
+    // The node may have been quarantined since the read was queued.
     const { quarantine } = this.#group;
     if (quarantine !== null) return quarantine;
     if (read.task !== null) return read.task();
@@ -92,15 +92,15 @@ export class Executor {
   }
 
   /**
-   * Only for a client that is known for small commands, and gets no pushes: the reply would follow
-   * those about later changes.
+   * Allows speculative reads only for clients with cheap commands and no pushes. A push about a
+   * later change could otherwise overtake the reply.
    */
   mayReadEarly({ meanMicros, tracking, subscribed }: Client): boolean {
     if (this.#slices.over || meanMicros >= SMALL_MICROS) return false;
     return tracking === null && !subscribed && this.#group.machine.keyspace.onMiss === null;
   }
 
-  /** Counts nothing but its time. */
+  /** Repeats a speculative read, without counting it twice in the statistics. */
   #readAgain(client: Client, { entry, args, db }: QueuedRead): Reply {
     const { stats } = this.#group.machine.keyspace;
     const { hits, misses } = stats;
@@ -113,7 +113,7 @@ export class Executor {
     return reply;
   }
 
-  /** The task, but `observer` is told what it reads. */
+  /** Wraps `task` so that its reads are reported to `observer`. */
   observed(observer: ReadObserver, task: () => Reply): () => Reply {
     const { machine } = this.#group;
     return () => {
@@ -127,7 +127,7 @@ export class Executor {
   #readFor(client: Client, command: Command, args: readonly string[], db: number): Reply {
     const { machine } = this.#group;
     const { permissions } = client.user;
-    // A larger number would be an object.
+    // Keep the seed a small integer, which V8 does not allocate on the heap.
     const seed = this.#rng.uint32() >>> 2;
     const { expiresOnRead } = this.#server;
     const { now } = this;
@@ -170,14 +170,16 @@ export class Executor {
       result = error;
     }
     const micros = (this.#clock.monotonic() - started) * 1000;
-    // A command that answers later is noted when it does.
+    // A deferred command enters the slow log when it replies.
     const noted = result === LATER ? null : args;
     this.record(client, entry, micros, result instanceof ErrorReply, noted);
     this.noteAction(client, entry, args, result);
     return result;
   }
 
-  /** For Server.onAction. A command that answers later is noted when it does. */
+  /**
+   * Reports an audited command to Server.onAction. A deferred command is reported when it replies.
+   */
   noteAction(
     client: Client,
     { server: command }: CommandEntry,
@@ -213,7 +215,7 @@ export class Executor {
     (entry.stats ?? this.#statsOf(entry)).rejected++;
   }
 
-  /** For SLOWLOG and LATENCY. */
+  /** Records a slow command in SLOWLOG and LATENCY. */
   noteRunTime(client: Client, entry: CommandEntry, micros: number, args: readonly string[]): void {
     if (!this.isSlow(micros)) return;
     const { slowlog, latency } = this.#server.instruments;
@@ -224,7 +226,7 @@ export class Executor {
     latency.note(entry.fast ? 'fast-command' : 'command', micros / 1000, this.now);
   }
 
-  /** Whether SLOWLOG or LATENCY want to know of a command that ran so long. */
+  /** True if the run time reaches the SLOWLOG or LATENCY threshold. */
   isSlow(micros: number): boolean {
     const { slowlogLogSlowerThan, latencyMonitorThreshold } = this.#settings.values;
     if (slowlogLogSlowerThan >= 0 && micros >= slowlogLogSlowerThan) return true;

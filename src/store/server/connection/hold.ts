@@ -1,9 +1,9 @@
 // The reasons why a connection pauses decoding (backpressure.ts), as bit flags.
 
 export const HOLD = {
-  /** The next command must see everything before it answered. */
+  /** The next command must wait for all earlier replies. */
   ORDER: 1,
-  /** Too many replies are owed. */
+  /** Too many replies are pending. */
   OWED: 2,
   /** The client is not reading its replies. */
   OUTPUT: 4,

@@ -8,15 +8,15 @@ import type { Connection } from '../../../platform/net.js';
 import type { Backpressure } from './backpressure.js';
 import { HOLD } from './hold.js';
 
-/** ms that a client may take no output once its share is full. */
+/** A client with a full input buffer is disconnected after reading nothing for this long. */
 const STUCK_MS = 60_000;
 
-/** The connection, as its intake sees it. */
+/** What Intake needs from its connection. */
 export interface IntakeOwner {
   readonly backpressure: Pick<Backpressure, 'runs' | 'isHeld'>;
-  /** A command waits for its answer. */
+  /** True while a command's reply is deferred. */
   readonly answersLater: boolean;
-  /** More input may wait in memory. */
+  /** True if more input may be buffered. */
   readonly hasRoom: boolean;
 }
 
@@ -24,9 +24,7 @@ export class Intake {
   readonly #owner: IntakeOwner;
   readonly #connection: Connection;
   #paused = false;
-  /**
-   * Bytes that the client had not taken at the last check, and ms since 1970 of the last change.
-   */
+  /** Unsent bytes at the last check, and the Unix time in ms when that number last changed. */
   #unsent = 0;
   #movedAt = 0;
 
@@ -39,9 +37,7 @@ export class Intake {
     return this.#paused;
   }
 
-  /**
-   * To be called when input has arrived that cannot be used yet, and when that may have changed.
-   */
+  /** Pauses or resumes the socket. Call whenever input is held back or may be released. */
   steer(): void {
     const reads = this.#owner.backpressure.runs || this.#readsAhead;
     if (reads !== this.#paused) return;

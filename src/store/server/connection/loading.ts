@@ -1,16 +1,16 @@
-// While this node loads its data, or catches up after a start, it answers commands that need no
-// data. The others wait for a while, since that is often soon over.
+// While the node is loading or catching up, it answers only commands that need no data. Other
+// commands wait briefly before they are refused, because loading is often quick.
 
 import { ErrorReply } from '../../resp/reply.js';
 import type { CommandEntry } from './command-table.js';
 import { HOLD } from './hold.js';
 import type { Session, SessionServer } from './session.js';
 
-/** So long a connection waits, ms; then its commands are refused. */
+/** How long commands wait before they are refused. */
 const PATIENCE_MS = 5000;
 
 export const LOADING = new ErrorReply(
-  'LOADING This node loads its data; the command was not executed',
+  'LOADING This node is loading its data; the command was not executed',
 );
 
 /** Whether the command waits or is refused; null if it can be dispatched. */
@@ -31,12 +31,12 @@ export function waitsForData(
   return now - session.dataWantedAt < PATIENCE_MS ? 'waits' : LOADING;
 }
 
-/** The feature level is in the log too, also in that of a new cluster. */
+/** Gated commands must wait too, because the feature level comes from the log. */
 function needsNothingLoaded(server: SessionServer, entry: CommandEntry): boolean {
   return entry.whileLoading && entry.level <= server.group.machine.level;
 }
 
-/** To be called often while the node loads: commands that have waited for long go on. */
+/** Resumes connections whose wait has timed out. Call periodically while loading. */
 export function releaseLate(server: SessionServer, sessions: Iterable<Session>): void {
   const { readiness, clock } = server;
   const waits = readiness.isLoading ? PATIENCE_MS : Number.NEGATIVE_INFINITY;

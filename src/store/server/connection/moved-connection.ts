@@ -1,5 +1,5 @@
-// A connection that one server of this node has accepted and another one goes on with: what the
-// second one registers takes the place of what the first one did.
+// A connection that can be handed from the loading server to the real server. Newly registered
+// handlers replace the earlier ones.
 
 import type { Connection } from '../../../platform/net.js';
 
@@ -58,7 +58,7 @@ export class MovedConnection implements Connection {
     this.#onEnd = run;
   }
 
-  /** Gives these bytes to who listens now, as if they had arrived. */
+  /** Replays unprocessed input to the current handler. */
   deliver(bytes: Buffer): void {
     this.resume();
     if (bytes.length > 0) this.#onData(bytes);

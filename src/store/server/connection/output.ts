@@ -1,7 +1,6 @@
-// The replies of one connection on their way out: joined into one string and written once a turn.
-// While the kernel has not taken OUTPUT_HIGH bytes, the connection runs no more commands. Beyond
-// the limits of client-output-buffer-limit the connection ends; where those say "no limit",
-// OUTPUT_LIMIT holds.
+// Buffers a connection's replies and writes them once per turn. Commands pause while more than
+// OUTPUT_HIGH bytes are unsent. The connection is closed above client-output-buffer-limit, or above
+// OUTPUT_LIMIT if that is unlimited.
 
 import type { Connection } from '../../../platform/net.js';
 import { encodeLongList, encodeReply } from '../../resp/encoder.js';
@@ -11,18 +10,18 @@ import type { OutputLimit } from '../../settings/redis-kinds.js';
 import type { Server } from '../server.js';
 
 /**
- * Characters at which replies go to the socket before the end of the turn. From twice this size on,
- * V8 and the C library would each map new memory for every write.
+ * Flush early at this many characters. At twice the size, V8 and malloc would each map new memory
+ * for every write.
  */
 const FLUSH_AT = 64 * 1024;
-/** Bytes of replies from which on sending them takes noticeable time. */
+/** Writes of at least this many bytes count against the time slice. */
 const LONG_OUTPUT = 64 * 1024;
-/** Bytes the kernel has not taken beyond which no more commands run. */
+/** High-water mark: commands pause above this many unsent bytes. */
 const OUTPUT_HIGH = 1024 * 1024;
-/** Bytes; holds where Redis has no limit by default. */
+/** Fallback limit in bytes, where Redis has none by default. */
 const OUTPUT_LIMIT = 256 * 1024 * 1024;
 
-/** The connection, as its output sees it. */
+/** What Output needs from its connection. */
 export interface OutputOwner {
   readonly server: Server;
   readonly protocol: 2 | 3;
@@ -31,11 +30,11 @@ export interface OutputOwner {
   readonly isReplica: boolean;
   /** Asks for a call of `flush` at the end of the turn. */
   needsFlush(): void;
-  /** Sending so many bytes takes noticeable time. */
+  /** Charges a large write to the time slice. */
   chargeOutput(bytes: number): void;
   /** No more commands may run until the connection has drained. */
   holdOutput(): void;
-  /** Ends the connection at once. `why`: for the operator's log. */
+  /** Closes the connection immediately, and logs `why`. */
   disconnect(why: string): void;
 }
 
@@ -47,7 +46,7 @@ export class Output {
   #text = '';
   /** Pushes that wait for the reply to the write that has caused them. */
   readonly #held: (Reply | SharedPush)[] = [];
-  /** Given to the connection so far. */
+  /** Total bytes written to the connection. */
   sentBytes = 0;
   /** ms since 1970 at which the soft limit was first seen exceeded; 0 while it is not. */
   #softLimitSince = 0;
@@ -57,7 +56,7 @@ export class Output {
     this.#connection = connection;
   }
 
-  /** Of replies that the kernel has not taken. */
+  /** Bytes of replies not yet accepted by the kernel. */
   get bytes(): number {
     return this.#text.length + this.#connection.pendingBytes;
   }
@@ -96,7 +95,7 @@ export class Output {
     }
   }
 
-  /** Longer than any string can be, so far beyond every limit. */
+  /** Disconnects a client whose reply exceeds V8's maximum string length. */
   #tooLong(error: unknown): void {
     if (!(error instanceof RangeError)) throw error;
     this.#owner.disconnect('has asked for a reply of more than 512 MB');
@@ -109,7 +108,7 @@ export class Output {
     if (this.#text.length >= FLUSH_AT) this.flush();
   }
 
-  /** Bytes as they are. */
+  /** Appends raw bytes. */
   appendBytes(parts: readonly Buffer[]): void {
     if (parts.length > 0) this.#appendList(parts);
   }
@@ -130,7 +129,7 @@ export class Output {
 
   #write(data: string | readonly Buffer[], size: number): void {
     const { hard } = this.#limit();
-    // As in Redis, a client beyond the configured limit gets none of this.
+    // As in Redis, output that exceeds the hard limit is not sent at all.
     if (hard > 0 && size + this.#connection.pendingBytes > hard) {
       this.#owner.disconnect(OVER_LIMIT);
       return;

@@ -1,5 +1,5 @@
-// One write of a client on its way through the log: a command, or a transaction. It refers to its
-// slot in the queue of replies by number, and fills it when it ends.
+// A client's pending write: one command or a transaction. It reserves a slot in the reply queue,
+// and fills the slot on completion.
 
 import { AUDIT_LOG_LEVEL } from '../../../base/feature-levels.js';
 import type { ReadObserver } from '../../machine/machine.js';
@@ -12,7 +12,7 @@ import type { CommandEntry } from './command-table.js';
 import type { Session } from './session.js';
 import type { Transaction } from './transaction.js';
 
-/** Made for each write, so without #fields: V8 takes longer to initialise them. */
+/** Allocated for every write, so it avoids #private fields, which V8 initializes more slowly. */
 export class Proposal implements PendingWrite {
   readonly chunk: Buffer;
   readonly start: number;
@@ -27,7 +27,7 @@ export class Proposal implements PendingWrite {
   readonly transaction: Transaction | null;
   readonly observer: ReadObserver | null;
   readonly pass: number;
-  /** Bytes of memory it holds until it ends. */
+  /** Bytes of memory retained until the write completes. */
   readonly held: number;
   readonly slot: number;
   /** See TimeSlices.beginWrite. */
@@ -35,7 +35,7 @@ export class Proposal implements PendingWrite {
   /** Monotonic ms at which this node began to execute it. */
   startedAt = 0;
 
-  /** Takes the next slot of its session. */
+  /** Reserves the session's next reply slot. */
   constructor(
     session: Session,
     entry: CommandEntry,

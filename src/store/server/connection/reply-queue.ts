@@ -1,19 +1,18 @@
-// The replies that one connection is still owed, in the order of its commands.
+// The pending replies of one connection, in command order.
 //
-// Each command has a slot, which stays until its reply is sent. A slot holds the reply, or a read
-// that runs when its turn comes, or nothing yet: then whoever has its number fills it. The queue
-// does not know what a slot waits for: a command may need no write, one, or several in a row.
+// Each command has a slot until its reply is sent. A slot holds a reply, a queued read, or a
+// placeholder that is filled later by slot number.
 //
-// A read may run when everything ahead of it has run and the node may show its state to it: because
-// the connection accepts local reads, because the group says so, because the group has answered a
-// read request (ReadTicket) made after the read arrived, or because a write that was sent in the
-// same pass is applied next (the state then has everything acknowledged before the pass began).
-// Passes are the runs of the connection's decoder, numbered; one number (#readablePass) says up to
-// which of them reads may run.
+// Each run of the decoder is a numbered pass, and reads up to #readablePass may run. A read runs
+// once everything ahead of it has run and one of these holds:
+// - The connection accepts local reads.
+// - The Raft group can serve linearizable reads immediately.
+// - A ReadTicket requested after the read arrived has been confirmed.
+// - A write from the same pass is about to be applied, which acts as a read barrier.
 //
-// Short reads in the first slots also run early, while their ticket waits (replica/reads.ts). The
-// ticket keeps the replies. They are sent only if the group confirms them and no slot was answered
-// meanwhile, so that no reply shows an older state than the one before it.
+// Short reads at the front also run speculatively while their ticket is pending (replica/reads.ts).
+// Those replies are used only if the group confirms them and no slot was answered meanwhile, so a
+// client never sees the state go backwards.
 
 import { RingBuffer } from '../../../base/ring-buffer.js';
 import type { Group, PendingRead } from '../../replica/group.js';
@@ -23,49 +22,49 @@ import type { Backpressure } from './backpressure.js';
 import type { CommandEntry } from './command-table.js';
 import { HOLD } from './hold.js';
 
-/** Slots, and bytes of memory they hold, before decoding stops; it goes on at half. */
+/** Decoding pauses at either limit, and resumes at half of it. */
 const SLOTS_MAX = 10_000;
 const BYTES_MAX = 64 * 1024 * 1024;
-/** Of memory for a slot with a small read, besides its bytes. */
+/** Estimated memory overhead per slot. */
 const SLOT_BYTES = 200;
 /**
- * A client may never take its replies, and nothing stops those of writes that are in the log. So
- * there are fewer slots at first, twice as many each time that half of them were answered, and no
- * more than have replies of BYTES_MAX.
+ * The initial slot limit. Logged writes produce replies even if the client never reads them. The
+ * limit therefore starts low and doubles as slots are answered, while the expected replies fit in
+ * BYTES_MAX.
  */
 const SLOTS_FIRST = 1000;
-/** All reads that are ahead of a write run at once when it is applied: so much of them. */
+/** Bounds the estimated time of queued reads, which all run at once before a following write. */
 const AHEAD_MICROS_MAX = 8000;
-/** No read runs early behind a longer reply: the time of that counts only when it is sent. */
+/** Speculation stops after a longer reply, whose cost is charged only when it is sent. */
 const EARLY_BYTES_MAX = 4096;
 
-/** The connection, as its queue sees it. */
+/** What ReplyQueue needs from its connection. */
 export interface QueueOwner {
   /** Bytes of all replies so far. */
   readonly sentBytes: number;
-  /** A read may run before it is known whether its reply is sent. */
+  /** True if reads may run speculatively. */
   readonly mayReadEarly: boolean;
-  /** `follows`: right after another read. */
+  /** `follows` is true if another read ran immediately before. */
   read(read: QueuedRead, follows?: boolean): Reply;
   send(reply: Reply): void;
   /** Asks for a call of `wakeUp` when commands may run. */
   wake(): void;
 }
 
-/** A read that waits for its turn, or for a state that it may see. */
+/** A read that waits for earlier commands or for a read index. */
 export class QueuedRead {
   readonly entry: CommandEntry;
   readonly args: readonly string[];
   readonly db: number;
   /** The pass in which it arrived. */
   readonly pass: number;
-  /** Any state will do. */
+  /** True for a local read, which needs no read index. */
   readonly local: boolean;
   /** Bytes of memory it holds. */
   readonly held: number;
   /** What to run instead of the command (WATCH, EXEC); else null. */
   readonly task: (() => Reply) | null;
-  /** It has run early, and was counted then. */
+  /** True if the read has run speculatively, and is already counted in the statistics. */
   hasRun = false;
 
   constructor(
@@ -87,17 +86,17 @@ export class QueuedRead {
   }
 }
 
-/** What a slot holds until somebody fills it. */
+/** Placeholder in a reserved slot. */
 const UNKNOWN = Symbol('unknown');
 type Slot = Reply | QueuedRead | typeof UNKNOWN | typeof NOTHING;
 
-/** Of the slots from number `first` on. */
+/** Speculative replies for consecutive slots, starting at `first`. */
 interface EarlyReplies {
   readonly first: number;
   readonly replies: readonly Reply[];
 }
 
-/** A request to the group: from when on may reads up to `pass` run? */
+/** A read index request that covers all reads up to `pass`. */
 class ReadTicket implements PendingRead {
   readonly #queue: ReplyQueue;
   readonly #pass: number;
@@ -129,10 +128,10 @@ export class ReplyQueue {
   /** Number of the first slot; they are numbered in order and never reused. */
   #first = 0;
   #bytes = 0;
-  /** Of the last write: its neighbours in the same chunk hold no more memory. */
+  /** The input chunk of the last write. Writes that share a chunk are charged for it once. */
   #lastChunk: Buffer | null = null;
   #slotsMax = SLOTS_FIRST;
-  /** The first slot, and the bytes sent, when that last changed. */
+  /** The first slot and the bytes sent when #slotsMax was last adjusted. */
   #measuredSlot = 0;
   #measuredBytes = 0;
 
@@ -142,7 +141,7 @@ export class ReplyQueue {
   /** The latest pass that a ticket was requested for. */
   #ticketPass = 0;
   #needsTicket = false;
-  /** In this pass: a read was queued ahead of any write; a slot was reserved. */
+  /** Whether this pass has queued a read before any write, and whether it has reserved a slot. */
   #passReads = false;
   #passWrites = false;
 
@@ -156,7 +155,7 @@ export class ReplyQueue {
     return this.#slots.length;
   }
 
-  /** Of memory that the slots hold. */
+  /** Memory retained by the queue. */
   get bytes(): number {
     return this.#bytes + this.#slots.length * SLOT_BYTES;
   }
@@ -165,13 +164,13 @@ export class ReplyQueue {
     return this.#pass;
   }
 
-  /** Whether reads of this pass may run. The group is asked until it has said so once. */
+  /** True if reads of this pass may run. A positive answer is cached for the pass. */
   get isPassReadable(): boolean {
     if (this.#pass > this.#readablePass && this.#group.canReadNow) this.#readablePass = this.#pass;
     return this.#pass <= this.#readablePass;
   }
 
-  /** The decoder begins to run. */
+  /** Call before each run of the decoder. */
   beginPass(): void {
     this.#pass++;
     this.#passReads = false;
@@ -183,8 +182,6 @@ export class ReplyQueue {
     if (this.#group.canReadNow) this.advance();
     else this.#requestTicket();
   }
-
-  // Slots.
 
   /** Adds the reply of the command being dispatched. */
   add(reply: Reply): void {
@@ -215,7 +212,7 @@ export class ReplyQueue {
     return this.#first + this.#slots.length - 1;
   }
 
-  /** Reads that come next wait until the function that is returned is called. */
+  /** Delays later reads until the returned function is called. */
   holdReads(): () => void {
     this.#push(UNKNOWN, 0);
     const slot = this.#first + this.#slots.length - 1;
@@ -226,7 +223,7 @@ export class ReplyQueue {
     };
   }
 
-  /** `held`: as it was reserved. */
+  /** `held` must be the value that was passed to reserve(). */
   fill(slot: number, reply: Reply | typeof NOTHING, held: number): void {
     const size = sizeOf(reply);
     this.#bytes += size - held;
@@ -293,8 +290,6 @@ export class ReplyQueue {
     }
   }
 
-  // When reads may run.
-
   #mayRun(read: QueuedRead): boolean {
     if (this.#backpressure.isHeld(HOLD.OUTPUT)) return false;
     if (read.local || read.pass <= this.#readablePass || this.#group.canReadNow) {
@@ -322,10 +317,7 @@ export class ReplyQueue {
     this.#group.read(new ReadTicket(this, this.#pass));
   }
 
-  /**
-   * A write that was sent in `pass` is applied next, or was: reads ahead of its slot run on the
-   * state before it.
-   */
+  /** Runs the reads ahead of a write's slot, just before the write is applied. */
   runAhead(slot: number, pass: number): void {
     if (pass > this.#readablePass) this.#readablePass = pass;
     while (this.#first < slot) {
@@ -364,7 +356,7 @@ export class ReplyQueue {
     this.advance();
   }
 
-  /** Answers the reads that a ticket was for with its error. */
+  /** Fails the reads of a failed ticket. */
   unreadable(pass: number, error: ErrorReply): void {
     if (this.#backpressure.closed) return;
     if (this.#ticketPass === pass) this.#ticketPass = 0;

@@ -1,56 +1,55 @@
-// Shares the time of the event loop between connections. Commands run in slices of a few ms. When a
-// slice is used up, connections whose commands take little go on for as long again, and all others
-// wait for the next slice. Before that one begins, the event loop has served timers, members and
-// new input. It goes first to those whose waiting commands take the least time, so that a client
-// with small commands waits for one or two long ones of others, however many there are.
+// Shares event-loop time fairly between connections. Commands run in slices of a few ms. When a
+// slice is used up, clients with cheap commands get a second budget of the same size, and the rest
+// wait. Timers, peers and new input are served between slices. The next slice runs the shortest
+// jobs first, so a cheap command waits for only one or two slow commands, however many are queued.
 
 import type { Clock } from '../../../platform/clock.js';
 import { ErrorReply } from '../../resp/reply.js';
 import type { Client } from '../client.js';
 
-/** For a client that may be gone, while others need the time. */
+/** Sheds the reads of a half-closed connection under load. */
 export const LEFT = new ErrorReply(
   'ERR not executed: the client ended its output while the command waited for others',
 );
 
 const SLICE_MICROS = 8000;
-/** A command that takes longer is not small. A new connection counts as if its commands did. */
+/** Upper bound for a cheap command. It is also a new connection's initial average. */
 export const SMALL_MICROS = 1000;
-/** A mean above this is that of long commands. One slow moment of the machine does not reach it. */
+/** A client with a higher average counts as slow. One latency spike does not reach it. */
 export const LONG_MICROS = 3000;
 /**
- * After a long command no other one runs for this share of its time, and at most REST_MS_MAX: a
- * small write needs several turns of the event loop, here and at the leader.
+ * After a slow command, the next slice is delayed by this share of its run time, up to REST_MS_MAX.
+ * A cheap write needs several event-loop turns to complete, here and on the leader.
  */
 const REST_SHARE = 0.25;
 const REST_MS_MAX = 20;
-/** Weight of a command in the mean of its connection. */
+/** Weight of each command in the client's moving average. */
 const WEIGHT = 1 / 8;
-/** Of a long command or reply: receiving or sending them takes a microsecond. */
+/** Estimated throughput for receiving or sending large values. */
 const BYTES_PER_MICRO = 300;
-/** Long writes in the log are executed before all later ones. Above this no more are added. */
+/** Limits the estimated time of slow writes in the log, because they delay all later writes. */
 const WRITES_MICROS = 30_000;
-/** One slice in so many goes first to who has waited longest, so that nobody waits for ever. */
+/** Every nth slice runs in arrival order, which prevents starvation. */
 const IN_ORDER_EVERY = 4;
-/** Node accepts one connection in a turn. While more come, a slice waits so many turns at most. */
+/** Node accepts one connection per turn. A slice waits up to this many turns for the backlog. */
 const ACCEPTING_TURNS = 32;
 
 export interface Sharer {
   readonly closed: boolean;
-  /** It sends no more, so it may have left. */
+  /** True if the client has half-closed, and so may be gone. */
   readonly inputEnded: boolean;
-  /** Its commands may run until the slice is over. */
+  /** Lets the connection run commands until the slice ends. */
   resume(): void;
-  /** Its reads are not executed: others need the time. */
+  /** Fails the connection's reads to shed load. */
   refuseReads(): void;
 }
 
 interface Waiting {
   readonly session: Sharer;
   readonly micros: number;
-  /** For a long write. */
+  /** True if the waiting command is a write. */
   readonly writes: boolean;
-  /** Its place in the order of arrival. */
+  /** Position in arrival order. */
   readonly place: number;
 }
 
@@ -59,22 +58,22 @@ export class TimeSlices {
   over = false;
   readonly #clock: Clock;
   readonly #beforeSlice: () => void;
-  /** Microseconds of this slice, or after its end of the time for small commands. */
+  /** Microseconds used in this slice or, once it is over, in the budget for cheap commands. */
   #used = 0;
-  /** The time for small commands is used up too. */
+  /** True if the budget for cheap commands is used up too. */
   #smallOver = false;
   /** Microseconds that the long writes in progress are expected to take. */
   #writing = 0;
   #waiting: Waiting[] = [];
   #nextPlace = 0;
   #slices = 0;
-  /** Connections that waited are going on. */
+  /** True while waiting connections are being resumed. */
   #resuming = false;
-  /** The next slice will begin. */
+  /** True if the next slice is scheduled. */
   #scheduled = false;
   #hasAccepted = false;
 
-  /** `beforeSlice` is called when connections that waited are about to go on. */
+  /** `beforeSlice` is called before waiting connections are resumed. */
   constructor(clock: Clock, beforeSlice: () => void) {
     this.#clock = clock;
     this.#beforeSlice = beforeSlice;
@@ -108,7 +107,7 @@ export class TimeSlices {
   /** Whether a write of `client` may go into the log now. */
   admitsWrite({ meanMicros }: Pick<Client, 'meanMicros'>): boolean {
     if (meanMicros <= LONG_MICROS) return true;
-    // Those that wait come first, or others could take the room again and again.
+    // Waiting writes go first, or new writes could starve them.
     return this.#hasRoom && (this.#resuming || this.#waiting.length === 0);
   }
 
@@ -116,7 +115,7 @@ export class TimeSlices {
     return this.#writing < WRITES_MICROS;
   }
 
-  /** A write of `client` goes into the log. Returns what to give to `endWrite`. */
+  /** Reserves time for a slow client's write. Pass the result to `endWrite`. */
   beginWrite({ meanMicros }: Pick<Client, 'meanMicros'>): number {
     if (meanMicros <= LONG_MICROS) return 0;
     const expected = Math.round(meanMicros);
@@ -130,24 +129,22 @@ export class TimeSlices {
     if (this.#waiting.length > 0) this.#schedule(0);
   }
 
-  /**
-   * `session` goes on in the next slice that has time for it. Those with less `micros` are first.
-   */
+  /** Queues `session` for a later slice. A lower `micros` runs first. */
   wait(session: Sharer, micros: number, writes: boolean): void {
     this.#waiting.push({ session, micros, writes, place: this.#nextPlace++ });
   }
 
-  /** A connection was accepted. Others may wait behind it. */
+  /** Call on each accept, since more connections may be in the backlog. */
   noteConnection(): void {
     this.#hasAccepted = true;
   }
 
-  /** The event loop goes on to new input: a slice that is not used up begins again. */
+  /** Resets the budget at the end of a turn, unless it is exhausted. */
   endTurn(): void {
     if (!this.over) this.#used = 0;
   }
 
-  /** `micros`: of the last command. */
+  /** `micros` is the run time of the last command. */
   #end(micros: number): void {
     if (this.over) {
       this.#smallOver = true;
@@ -161,7 +158,7 @@ export class TimeSlices {
   #schedule(restMs: number): void {
     if (this.#scheduled) return;
     this.#scheduled = true;
-    // The first of these ends this turn; by the second one the event loop has read new input.
+    // Wait two turns, so that the event loop reads new input in between.
     this.#clock.endOfTurn(() =>
       this.#clock.endOfTurn(() => {
         if (restMs === 0) this.#beginAfterAccepting();
@@ -196,7 +193,7 @@ export class TimeSlices {
   }
 }
 
-/** Of so many commands that wait. Many small ones go before a long one, and one before many. */
+/** Scheduling cost of a pipeline. It is capped, so many cheap commands precede a very slow one. */
 export function microsOfAll(each: number, commands: number): number {
   return each + Math.min(LONG_MICROS, each * (commands - 1));
 }
@@ -210,7 +207,7 @@ function byPlace(a: Waiting, b: Waiting): number {
   return byPresence(a, b) || a.place - b.place;
 }
 
-/** Clients that may have left are last. */
+/** Half-closed clients go last. */
 function byPresence(a: Waiting, b: Waiting): number {
   return Number(a.session.inputEnded) - Number(b.session.inputEnded);
 }

@@ -1,7 +1,6 @@
-// The commands between MULTI and EXEC of one connection, and what EXEC makes of them: bytes for the
-// log when one of them may write, otherwise reads on this node. Server commands (PING, CLIENT ...)
-// cannot run in the machine: they stay here and run when the replies are put together. The number
-// of commands and their bytes are bounded; a transaction beyond that fails.
+// The commands queued between MULTI and EXEC. EXEC sends them through the log if any may write, and
+// otherwise runs them locally. Server commands (PING, CLIENT ...) always run locally, when the
+// reply is assembled. A transaction fails if it exceeds the limits on commands or bytes.
 
 import { databaseIndex } from '../../commands/arguments.js';
 import { encodeTransaction, type WriteBytes } from '../../machine/payload.js';
@@ -22,7 +21,7 @@ interface Queued {
   readonly entry: CommandEntry;
   readonly chunk: Buffer;
   readonly start: number;
-  /** Part of the log entry; the others run on this node when the replies are put together. */
+  /** True if the command goes into the log entry; false if it runs locally. */
   readonly logged: boolean;
 }
 
@@ -32,16 +31,16 @@ export class Transaction {
   /** A command in the log part may change data. */
   mayWrite = false;
   denyOom = false;
-  /** One of them writes, or is a script that may. */
+  /** True if any command is a write or a script that may write. */
   writes = false;
-  /** One of the commands does. */
+  /** True if any command needs disk space. */
   needsRoom = false;
   /** One of the data commands is audited. */
   audited = false;
   readonly #commands: Queued[] = [];
-  /** The bytes of those for the log; commands that follow each other are one part. */
+  /** Byte ranges of the logged commands. Adjacent commands share a range. */
   readonly #parts: { readonly chunk: Buffer; readonly start: number; end: number }[] = [];
-  /** Bytes kept in memory: chunks count whole. */
+  /** Retained memory in bytes, counting each input chunk in full. */
   #held = 0;
   #lastChunk: Buffer | null = null;
   /** Database selected at MULTI, and after the last SELECT queued. */
@@ -49,13 +48,13 @@ export class Transaction {
   #db: number;
   #selects = false;
   /**
-   * The request that MULTI was in. As long as all commands follow each other in its chunk, nothing
-   * has to be copied.
+   * The input chunk that contains MULTI. If the whole transaction is contiguous in it, nothing is
+   * copied.
    */
   readonly #chunk: Buffer;
   readonly #start: number;
   #contiguousEnd: number;
-  /** The log part begins with a SELECT of our own, whose reply is dropped. */
+  /** True if the logged transaction begins with an injected SELECT, whose reply is dropped. */
   #hiddenSelect = false;
   readonly #bytesMax: number;
 
@@ -136,7 +135,7 @@ export class Transaction {
     return { chunk: bytes, start: 0, end: bytes.length, db, endDb: this.#db };
   }
 
-  /** Whether a command may write. `writes`: for a script. */
+  /** True if any command may write. The `writes` callback decides for scripts. */
   someMayWrite(writes: (args: readonly string[]) => boolean): boolean {
     return this.#commands.some(
       ({ entry, chunk, start }) =>
@@ -157,8 +156,8 @@ export class Transaction {
   }
 
   /**
-   * The reply of EXEC from what the machine answered for the log part in `micros`. Each command is
-   * counted with an equal share of them, since the machine runs them as one.
+   * Builds the EXEC reply from the state machine's reply and the local commands. The run time
+   * `micros` is split evenly, because commands are not timed individually.
    */
   complete(reply: Reply, micros: number, client: Client, executor: Executor): Reply {
     if (!Array.isArray(reply)) return reply;

@@ -25,7 +25,7 @@ export class UndecidedSlots {
 
   constructor(server: Server) {
     this.#server = server;
-    // Not while an entry is applied.
+    // Defer the check until the current entry has been applied.
     server.group.machine.slots.onChange(() => {
       if (this.#looksSoon) return;
       this.#looksSoon = true;

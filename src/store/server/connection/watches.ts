@@ -1,7 +1,6 @@
-// Which connections of this node WATCH which keys, and which of them saw such a key change since.
-// This lets EXEC answer null without the log; the machine decides the rest (OriginRun.watchIndex).
-// A watch is in the table from the moment WATCH runs until EXEC, DISCARD, UNWATCH, RESET or the
-// close.
+// Tracks the keys that local connections WATCH, so that EXEC can abort without going through the
+// log. The state machine checks for later changes (OriginRun.watchIndex). A watch lasts until EXEC,
+// DISCARD, UNWATCH, RESET or disconnect.
 
 import type { KeyspaceListener } from '../../keyspace/events.js';
 import type { Keyspace } from '../../keyspace/keyspace.js';
@@ -10,11 +9,11 @@ import type { Machine } from '../../machine/machine.js';
 /** The keys one connection watches, all of one database. */
 export class Watch {
   readonly db: number;
-  /** Each key once. */
+  /** Contains no duplicates. */
   readonly keys: string[] = [];
-  /** Those that had an expiry when WATCH ran. If they get another one they have changed. */
+  /** Keys that had a TTL when WATCH ran. Setting a TTL later counts as a change anyway. */
   readonly volatile: string[] = [];
-  /** Keys that were dead but not yet reclaimed when WATCH ran: their removal is no change. */
+  /** Keys that had already expired when WATCH ran. Reclaiming them is not a change. */
   readonly dead = new Set<string>();
   /** A key has changed: EXEC answers null. */
   dirty = false;
@@ -60,12 +59,11 @@ export class WatchTable implements KeyspaceListener {
     if (this.#count++ === 0) this.#keyspace.addListener(this);
   }
 
-  /** To be called once. */
   remove(watch: Watch): void {
     const marks = this.#byKey[watch.db]!;
     const { length } = watch.keys;
     if (length === 0) return;
-    // There is no other one: nothing has to be looked up.
+    // Fast path: this is the only watch.
     if (this.#count === length) marks.clear();
     else for (const key of watch.keys) removeHolder(marks, key, watch);
     watch.keys.length = 0;
@@ -87,8 +85,8 @@ export class WatchTable implements KeyspaceListener {
   }
 
   /**
-   * Whether EXEC must answer null: a watched key changed or expired since WATCH. A wrong yes only
-   * makes the client try again. `now`: ms since 1970.
+   * True if a watched key has changed or expired. A false positive only makes the client retry.
+   * `now` is Unix time in ms.
    */
   isTouched(watch: Watch, now: number): boolean {
     return watch.dirty || this.#hasExpired(watch, this.#deadline(now));
@@ -102,10 +100,7 @@ export class WatchTable implements KeyspaceListener {
     });
   }
 
-  /**
-   * Keys that expire up to here count as dead. Replicated time alone would not do: it stands still
-   * while nothing is written.
-   */
+  /** The expiry cutoff. Replicated time alone is not enough, because it stops without writes. */
   #deadline(now: number): number {
     return Math.max(this.#machine.time, now);
   }

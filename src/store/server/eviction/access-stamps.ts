@@ -1,13 +1,12 @@
-// The 32-bit stamp that each key has for eviction and OBJECT, as in Redis: the second of the last
-// access (LRU policies), or a logarithmic access counter with its age (LFU policies: minutes in the
-// upper 16 bits, counter in the lower 8). Reads change it too, so members differ: nothing
-// replicated may depend on it.
+// The 32-bit access stamp of each key, for eviction and OBJECT. As in Redis, LRU policies store the
+// second of the last access. LFU policies store minutes in the upper 16 bits and a logarithmic
+// counter in the lower 8. Reads update stamps, so replicated state must never depend on them.
 
 import type { Rng } from '../../../base/rng.js';
 import type { AccessReading } from '../../keyspace/keyspace.js';
 
 const MINUTES_MASK = 0xffff;
-/** So that a new key is not evicted first. */
+/** The initial LFU count, which keeps a new key from being evicted first. */
 const NEW_KEY_COUNT = 5;
 const COUNT_MAX = 255;
 
@@ -15,7 +14,7 @@ export interface StampRules {
   readonly lfu: boolean;
   /** lfu-log-factor. */
   readonly logFactor: number;
-  /** lfu-decay-time: minutes for one count less; 0 for no decay. */
+  /** lfu-decay-time: minutes per decrement; 0 for no decay. */
   readonly decayMinutes: number;
 }
 

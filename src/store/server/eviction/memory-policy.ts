@@ -34,7 +34,7 @@ export class MemoryPolicy {
   /** Bytes of the keys whose eviction is in the log and not applied yet. */
   #leaving = 0;
   #limits: MemoryLimits = { refuseAbove: 0, hard: 0 };
-  /** The last hard limit under which this node has served data that fitted. */
+  /** The last hard limit that the data fitted within. */
   #fittedUnder = 0;
 
   constructor(server: Server, rng: Rng) {

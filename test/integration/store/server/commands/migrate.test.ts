@@ -84,7 +84,7 @@ it('connects to no address that the operator has not named', async () => {
   for (const settings of [settingsOf(), settingsOf(`-migrate-to=${HOST}:${source!.port}`)]) {
     source!.settings.values = settings.values;
     const before = target!.server.stats.connectionsReceived;
-    expect(await migrate('k')).toMatch(/^ERR .* migrate_to does not have it$/);
+    expect(await migrate('k')).toMatch(/^ERR .* add it to the setting migrate_to$/);
     expect(target!.server.stats.connectionsReceived).toBe(before);
   }
   await expect(
