@@ -118,3 +118,14 @@ export const STEP_GUARDS_LEVEL = 4;
 
 /** Adds RAFT.UNFENCE. Older members would refuse an ACL rule that names it. */
 export const UNFENCE_LEVEL = 5;
+/**
+ * The layout of the key tables is replicated state, and digests cover it. SCAN, RANDOMKEY and
+ * DBSIZE work in scripts as they do outside.
+ */
+export const KEY_LAYOUT_LEVEL = 5;
+/** CL.THROTTLE reads a stored time in seconds. */
+export const THROTTLE_SECONDS_LEVEL = 5;
+/** The script cache evicts scripts of EVAL. Loaded scripts, functions and users have limits. */
+export const BOUNDED_STATE_LEVEL = 5;
+/** A Lua finalizer can no longer corrupt a string that a library function is returning. */
+export const SAFE_FINALIZERS_LEVEL = 5;

@@ -19,6 +19,7 @@ export class Subject {
   /** Replicated time of the next commands, ms. */
   now = Date.now();
   inScript = false;
+  level = FEATURE_LEVEL;
   rng = new Rng(1);
   #db = 0;
   #index = 0;
@@ -39,7 +40,7 @@ export class Subject {
       inScript: this.inScript,
       outOfMemory: false,
       memory: new MemoryBudget(this.keyspace),
-      level: FEATURE_LEVEL,
+      level: this.level,
       publish: () => 0,
       stop: () => {},
       scripting: null,

@@ -9,7 +9,7 @@ import { LuaInterpreter } from '../../src/store/lua/lua-vm.js';
 import { NODE } from '../../src/store/machine/acl/users.js';
 import { Machine } from '../../src/store/machine/machine.js';
 import { membershipOf } from '../../src/store/raft/membership.js';
-import { auxOf, parseAux } from '../../src/store/replica/snapshots/snapshot-aux.js';
+import { auxOf, parseAux, withState } from '../../src/store/replica/snapshots/snapshot-aux.js';
 import type { Reply } from '../../src/store/resp/reply.js';
 import { encodeCommand } from '../../src/store/resp/request.js';
 import { allCommands } from '../../src/store/server/commands/registry.js';
@@ -60,13 +60,27 @@ export class LoneMachine {
     return this.#process('skip', args);
   }
 
-  /** Replaces the machine by one that has loaded its snapshot, written to `path`. */
-  async reload(path: string): Promise<void> {
+  /** Starts a snapshot. The returned function completes it. */
+  beginSnapshot(): () => { file: Buffer; digest: string } {
     const { appliedIndex: index, appliedTerm: term, keyspace } = this.machine;
     const meta = { index, term, membership: membershipOf(['a'], []) };
-    const writer = new SnapshotWriter(keyspace, auxOf(meta, this.machine.dumpState()));
-    while (!writer.step(1000));
-    writeFileSync(path, Buffer.concat(writer.drain()));
+    const aux = auxOf(meta, this.machine.dumpState());
+    const writer = new SnapshotWriter(keyspace, aux);
+    writer.step(10);
+    return () => {
+      while (!writer.step(1000));
+      return { file: Buffer.concat(writer.drain()), digest: withState(writer, aux) };
+    };
+  }
+
+  /** The digest that members compare. */
+  get stateDigest(): string {
+    return this.beginSnapshot()().digest;
+  }
+
+  /** Replaces the machine by one that has loaded its snapshot, written to `path`. */
+  async reload(path: string): Promise<void> {
+    writeFileSync(path, this.beginSnapshot()().file);
     this.machine = newMachine();
     const { aux } = await loadRdb(systemDisk, path, this.machine.keyspace);
     this.machine.loadState(parseAux(aux, this.machine).state);

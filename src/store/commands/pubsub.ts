@@ -16,12 +16,15 @@ function publisher(toShard: boolean) {
 
 const row = rowsOf('pubsub');
 const FLAGS = ['pubsub', 'loading', 'stale', 'fast'] as const;
+const differs =
+  'In a script, it sends the message but returns 0, because subscribers are not replicated.';
 
 export const pubsubCommands: readonly Command[] = [
   row('publish', 3, FLAGS, publisher(false), {
     channels: { which: 'first', arePatterns: false },
     logged: true,
     effects: asRequest,
+    differs,
     docs: ['2.0.0', 'O(N), N subscribers of the channel', 'Sends a message to a channel.'],
   }),
   row('spublish', 3, FLAGS, publisher(true), {
@@ -29,6 +32,7 @@ export const pubsubCommands: readonly Command[] = [
     keys: [shardChannels(1, 0)],
     logged: true,
     effects: asRequest,
+    differs,
     docs: ['7.0.0', 'O(N), N subscribers of the channel', 'Sends a message to a shard channel.'],
   }),
 ];

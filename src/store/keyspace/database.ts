@@ -11,16 +11,24 @@ import { DeadlineQueue } from './deadline-queue.js';
 import type { EventName } from './events.js';
 import { ExpiringHashes } from './expiring-hashes.js';
 import type { HashValue } from './hash.js';
-import { type ByteKind, type ByteTotal, KeyTable, type StoredKey } from './key-table.js';
+import {
+  type ByteKind,
+  type ByteTotal,
+  KeyTable,
+  type Renumbering,
+  type StoredKey,
+} from './key-table.js';
 import type { PackingLimits } from './packing-limits.js';
 import { KIND } from './record-pages.js';
 import type { Value } from './value.js';
+import { countReads } from './work.js';
 
 /** Called before each change to a slot, so that the snapshot writer can save the old value. */
 export interface ChangeObserver {
   beforeChange(table: KeyTable, slot: number): void;
   /** A new key was inserted. It is not part of the snapshot. */
   afterInsert(table: KeyTable, slot: number): void;
+  afterRenumbering(table: KeyTable, renumbering: Renumbering): void;
 }
 
 /** The part of Keyspace used by its databases. */
@@ -285,11 +293,12 @@ export class Database {
   randomKey(rng: Rng, now: number): string | undefined {
     const slots = this.#table.slotCount;
     for (let tries = 0; tries < 100 && this.size > 0; tries++) {
-      const key = this.#liveKeyAt(rng.below(slots), now);
+      const key = this.liveKeyAt(rng.below(slots), now);
       if (key !== undefined) return key;
     }
-    for (let slot = 0; slot < slots; slot++) {
-      const key = this.#liveKeyAt(slot, now);
+    for (let slot = 0; slot < slots && this.size > 0; slot++) {
+      countReads(1);
+      const key = this.liveKeyAt(slot, now);
       if (key !== undefined) return key;
     }
     return undefined;
@@ -315,7 +324,7 @@ export class Database {
    */
   *unorderedKeys(now: number): IterableIterator<string> {
     for (const slot of this.#table.slots()) {
-      const key = this.#liveKeyAt(slot, now);
+      const key = this.liveKeyAt(slot, now);
       if (key !== undefined) yield key;
     }
   }
@@ -327,6 +336,12 @@ export class Database {
     this.#table.countIn(this.#keyspace.total);
     this.#deadlines = new DeadlineQueue(this.#table);
     this.#expiringHashes = new ExpiringHashes();
+  }
+
+  canonicalize(): void {
+    const renumbering = this.#table.canonicalize();
+    this.#deadlines.renumber(renumbering.newSlots);
+    this.#keyspace.observer?.afterRenumbering(this.#table, renumbering);
   }
 
   /** Swaps the contents of two databases (SWAPDB). */
@@ -383,7 +398,8 @@ export class Database {
     return this.#isOver(at, now) ? -1 : slot;
   }
 
-  #liveKeyAt(slot: number, now: number): string | undefined {
+  /** The key in a slot, unless it has expired or belongs to another shard. */
+  liveKeyAt(slot: number, now: number): string | undefined {
     const at = this.#table.expireAt(slot);
     const key = this.#isOver(at, now) ? undefined : this.#table.keyAt(slot);
     const { isElsewhere } = this.#keyspace;

@@ -66,6 +66,13 @@ export class DeadlineQueue {
     if (last !== slot) this.#sift(at, last);
   }
 
+  /** Call it after the owner has renumbered its slots. `newSlots` is indexed by old slot. */
+  renumber(newSlots: Int32Array): void {
+    if (this.#size === 0) return;
+    this.#places = new Int32Array(this.#table.slotCount);
+    for (let at = 0; at < this.#size; at++) this.#place(at, newSlots[this.#slots[at]!]!);
+  }
+
   /** Moves the slot at `at` up or down to its position. */
   #sift(at: number, slot: number): void {
     const risen = this.#rise(at, slot);

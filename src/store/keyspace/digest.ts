@@ -1,7 +1,7 @@
 // The digest of a data set: 64 bits in two 32-bit halves, the sum of a hash for each key (database,
 // name, type, value, expiry) and for each other part of the state. A sum does not depend on the
 // order, so a snapshot, a load and a separate count give the same result. The hash covers only what
-// commands can see, not encodings or slots. It detects errors, not attacks. It uses 32-bit
+// commands can see, not encodings or memory. It detects errors, not attacks. It uses 32-bit
 // arithmetic without bigint, and allocates nothing for a string key. A large value is added in
 // steps.
 
@@ -40,6 +40,8 @@ const SEED_B = 0x13198a2e;
 const TYPE_TAGS = { string: 1, list: 2, set: 3, zset: 4, hash: 5, stream: 6 } as const;
 /** Used instead of a type for a part of the state that is not a key. */
 const TEXT_TAG = 255;
+const SLOT_TAG = 254;
+const FREE_SLOTS_TAG = 253;
 
 /** From this length on, copying a text to bytes first is faster. */
 const COPIED_MIN = 24;
@@ -128,6 +130,21 @@ export class Digest {
     begin(TEXT_TAG, 0);
     absorb(name);
     absorb(text);
+    this.#sum();
+  }
+
+  /** Adds the position of a key in its table. */
+  addSlot(db: number, slot: number, key: Span): void {
+    begin(SLOT_TAG, db);
+    word(slot);
+    absorbSpan(key.bytes, key.start, key.end);
+    this.#sum();
+  }
+
+  /** Adds a table's list of free slots. */
+  addFreeSlots(db: number, list: Uint8Array): void {
+    begin(FREE_SLOTS_TAG, db);
+    absorbSpan(list, 0, list.length);
     this.#sum();
   }
 

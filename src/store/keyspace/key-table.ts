@@ -1,13 +1,14 @@
 // The keys of a database with their values, expiries and access stamps, by slot. A key keeps its
 // slot until it is deleted, so SCAN cursors, snapshots, random choice and eviction sampling all use
 // slot numbers. The slot freed last is reused first, so members with the same history have the same
-// layout.
+// layout. Only `canonicalize` moves keys to other slots.
 // Keys, short strings and small collections are bytes in pages (record-pages.ts). Other values are
 // objects, to which the record refers. A value read from a record is made for the reader: after a
 // change it has to be stored again, and a packed one is valid until its key changes.
 
 import { assert } from '../../base/assert.js';
 import { copyBytes, copyPiece, latin1, putLatin1, type Span } from '../../base/latin1.js';
+import { canonicalOrder } from './canonical-order.js';
 import { Column } from './column.js';
 import { KEY_BYTES } from './memory.js';
 import { DEFAULT_LIMITS, type PackingLimits } from './packing-limits.js';
@@ -42,6 +43,14 @@ export interface ByteTotal {
   bytes: number;
 }
 
+/** How `canonicalize` moved the keys. */
+export interface Renumbering {
+  /** Indexed by new slot. */
+  readonly oldSlots: Uint32Array;
+  /** Indexed by old slot; -1 if that slot was free. */
+  readonly newSlots: Int32Array;
+}
+
 type StoredObject = Exclude<Value, number>;
 /** Kinds whose bytes can come from a file. */
 export type ByteKind = Exclude<RecordKind, typeof KIND.number | typeof KIND.reference>;
@@ -56,13 +65,14 @@ export class KeyTable implements RecordOwner {
   readonly #records = new RecordPages();
   readonly #index = new SlotIndex();
   /** Two for each slot: the position of its record, 0 if it is free, and the access stamp. */
-  readonly #slots = new Column(Uint32Array);
+  #slots = new Column(Uint32Array);
   /** In ms since 1970, 0 for none. */
-  readonly #expires = new Column(Float64Array);
+  #expires = new Column(Float64Array);
   /** The free slots in [0, freeCount), in reverse order of reuse. */
   #free = new Uint32Array(0);
   #freeCount = 0;
   #slotCount = 0;
+  #renumberings = 0;
   readonly #objects: (StoredObject | undefined)[] = [];
   readonly #freeObjects: number[] = [];
   #bytes = 0;
@@ -127,6 +137,44 @@ export class KeyTable implements RecordOwner {
   /** The slots in use, in no defined order. Free slots take no time. */
   slots(): IterableIterator<number> {
     return this.#index.slots();
+  }
+
+  /**
+   * All slots, used or free, for a walk during which the table changes. The walk reaches every key
+   * that exists throughout. It restarts if the slots are renumbered.
+   */
+  *walk(): IterableIterator<number> {
+    const renumberings = this.#renumberings;
+    for (let slot = 0; slot < this.#slotCount; slot++) {
+      yield slot;
+      if (renumberings !== this.#renumberings) return yield* this.walk();
+    }
+  }
+
+  /** Renumbers the slots, so that tables with the same keys have the same layout. */
+  canonicalize(): Renumbering {
+    const oldSlots = canonicalOrder(this);
+    const newSlots = new Int32Array(this.#slotCount).fill(-1);
+    for (let slot = 0; slot < oldSlots.length; slot++) newSlots[oldSlots[slot]!] = slot;
+    const slots = new Column(Uint32Array);
+    const expires = new Column(Float64Array);
+    for (let old = 0; old < newSlots.length; old++) {
+      const slot = newSlots[old]!;
+      if (slot < 0) continue;
+      const position = this.#slots.get(2 * old);
+      this.#records.pageOf(position).words[wordOf(position)] = slot;
+      slots.set(2 * slot, position);
+      slots.set(2 * slot + 1, this.accessAt(old));
+      if (this.expireAt(old) !== 0) expires.set(slot, this.expireAt(old));
+    }
+    this.#index.renumber(newSlots);
+    this.#slots = slots;
+    this.#expires = expires;
+    this.#slotCount = oldSlots.length;
+    this.#freeCount = 0;
+    this.#lastKey = NO_KEY;
+    this.#renumberings++;
+    return { oldSlots, newSlots };
   }
 
   isUsed(slot: number): boolean {

@@ -149,6 +149,11 @@ export class Keyspace implements DatabaseOwner {
     this.#changedAll([a, b], keys, 'swapdb');
   }
 
+  /** Gives the key tables a layout that depends only on their keys, not on this node's history. */
+  canonicalize(): void {
+    for (const database of this.databases) database.canonicalize();
+  }
+
   /** Swaps contents with another keyspace, into which a snapshot was loaded. */
   adopt(other: Keyspace): void {
     for (const database of this.databases) {

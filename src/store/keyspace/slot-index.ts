@@ -127,6 +127,15 @@ export class SlotIndex {
     }
   }
 
+  /** `newSlots` is indexed by old slot. */
+  renumber(newSlots: Int32Array): void {
+    for (const { places } of new Set(this.#segments)) {
+      for (let at = 1; at < places.length; at += 2) {
+        if (places[at] !== 0) places[at] = newSlots[places[at]! - 1]! + 1;
+      }
+    }
+  }
+
   #extend(segment: Segment, hash: number): void {
     const places = segment.mask + 1;
     if (places < PLACES_MAX || segment.depth >= DEPTH_MAX) segment.resize(2 * places);

@@ -1,6 +1,6 @@
 /**
  * FNV-1a over the bytes, with a final mix so that the hashes of short texts use all 32 bits. The
- * cursors of ZSCAN are such hashes, so they must not change.
+ * cursors of ZSCAN and the canonical key order depend on it, so it must not change.
  */
 export function textHash(text: string): number {
   let hash = 0x811c9dc5;

@@ -1,7 +1,7 @@
 // Counts the work of operations that take longer the more data there is. Scripts pay for it, and a
 // snapshot follows when a restart would have to do much of it again. Every member must count the
-// same, so a count depends on elements and bytes, never on chunks, free slots or spare capacity,
-// which differ. `npm run tool -- bench-scripts` compares it with real time.
+// same, so a count depends on elements and bytes, never on chunks or spare capacity, which differ.
+// `npm run tool -- bench-scripts` compares it with real time.
 
 /** Units that take about one millisecond: a unit is a step of the Lua interpreter. */
 export const WORK_PER_MS = 80_000;

@@ -9,6 +9,7 @@ import {
   CHECKED_IMPORT_LEVEL,
   FORWARDING_LEVEL,
   FUNCTIONS_LEVEL,
+  KEY_LAYOUT_LEVEL,
   MEMORY_LIMITS_LEVEL,
   SHARED_BUDGET_LEVEL,
   WATCH_HISTORY_LIMIT_LEVEL,
@@ -365,6 +366,9 @@ export class Machine {
    */
   #applyConfig({ index, payload }: LogRecord): void {
     const { roster, settings } = JSON.parse(Buffer.from(payload).toString()) as ConfigPayload;
+    if (this.level < KEY_LAYOUT_LEVEL && roster.level >= KEY_LAYOUT_LEVEL) {
+      this.keyspace.canonicalize();
+    }
     this.#setLevel(roster.level);
     this.audit.setLevel(roster.level, this.time);
     if (settings !== undefined) this.settings.set(settings);

@@ -1,5 +1,6 @@
 // Commands on whole databases.
 
+import { KEY_LAYOUT_LEVEL } from '../../../base/feature-levels.js';
 import { DATABASE_COUNT } from '../../keyspace/keyspace.js';
 import { countReads } from '../../keyspace/work.js';
 import { ErrorReply, OK, type Reply } from '../../resp/reply.js';
@@ -15,12 +16,13 @@ const INVALID_SECOND = new ErrorReply('ERR invalid second DB index');
 const FLUSH_MODES: ReadonlySet<string> = new Set(['sync', 'async']);
 
 /**
- * As in Redis, expired keys count until they are reclaimed. Not so in a script: members may reclaim
- * them at different times.
+ * As in Redis, expired keys count until they are reclaimed. Below KEY_LAYOUT_LEVEL, scripts count
+ * only live keys.
  */
 function dbsize(context: CommandContext): Reply {
   const { db, now } = context;
-  if (!context.inScript || db.volatileSize === 0) return db.size;
+  if (!context.inScript || context.level >= KEY_LAYOUT_LEVEL || db.volatileSize === 0)
+    return db.size;
   let live = 0;
   for (const _key of db.unorderedKeys(now)) live++;
   countReads(4 * live);

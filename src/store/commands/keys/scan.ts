@@ -1,12 +1,13 @@
-// KEYS, SCAN and RANDOMKEY. The cursor of SCAN is the next slot of the KeyTable. A key keeps its
-// slot, so SCAN returns each key that is there from the first call to the last. Members have
-// different slots. In a script, whose writes must be the same on all members, the replies are in
-// key order, and SCAN returns all keys at once with cursor 0.
+// KEYS, SCAN and RANDOMKEY. The cursor of SCAN names the next slot of the KeyTable. A key keeps its
+// slot, so SCAN returns each key that exists from the first call to the last.
+//
+// Below KEY_LAYOUT_LEVEL, members may have different slots. Scripts must get the same replies on
+// all members, so they see the keys sorted, and SCAN returns all of them at once.
 
-import { BULK_WORK_LEVEL } from '../../../base/feature-levels.js';
+import { BULK_WORK_LEVEL, KEY_LAYOUT_LEVEL } from '../../../base/feature-levels.js';
 import { latin1 } from '../../../base/latin1.js';
 import { type TypeName, typeName } from '../../keyspace/value.js';
-import { countReads, countSort } from '../../keyspace/work.js';
+import { countCopy, countReads, countSort } from '../../keyspace/work.js';
 import { ErrorReply, type Reply, TextsReply } from '../../resp/reply.js';
 import { argument, integer } from '../arguments.js';
 import { matches } from '../element-scan.js';
@@ -17,6 +18,13 @@ type Args = readonly string[];
 
 const INVALID_CURSOR = new ErrorReply('ERR invalid cursor');
 const UINT64_MAX = 2n ** 64n - 1n;
+/**
+ * The cursor of slot 0 from KEY_LAYOUT_LEVEL on. A lower cursor dates from before the slots were
+ * renumbered, and restarts the scan so that it misses no key. Cursors still fit in 32 bits.
+ */
+const FIRST_CURSOR = 1_000_000_000;
+/** The work of examining one key in SCAN. */
+const READS_PER_SCANNED_KEY = 12;
 
 interface Filter {
   /** Null matches every key. */
@@ -65,22 +73,36 @@ function passes(context: CommandContext, filter: Filter, key: string): boolean {
 function scan(context: CommandContext, args: Args): Reply {
   const cursor = parseCursor(args[1]!);
   const filter = parseFilter(args);
-  if (context.inScript)
+  if (needsSortedKeys(context)) {
     return ['0', sortedKeys(context).filter((key) => passes(context, filter, key))];
-  const { table } = context.db;
+  }
+  const { db, now } = context;
+  const { table } = db;
+  const base = context.level < KEY_LAYOUT_LEVEL ? 0 : FIRST_CURSOR;
+  const first = Math.max(0, cursor - base);
+  // Free slots count too, so that each call does bounded work.
+  const last = Math.min(table.slotCount, first + 10 * filter.count);
   const keys: string[] = [];
   let sampled = 0;
-  let slot = cursor;
-  // Empty slots of removed keys count too, so that a call has a bound.
-  const last = Math.min(table.slotCount, cursor + 10 * filter.count);
+  let bytes = 0;
+  let slot = first;
   for (; slot < last && sampled < filter.count; slot++) {
-    const key = table.keyAt(slot);
-    if (key === undefined) continue;
+    if (!table.isUsed(slot)) continue;
     sampled++;
-    if (context.keyspace.isElsewhere?.(key)) continue;
-    if (context.db.has(key, context.now) && passes(context, filter, key)) keys.push(key);
+    const key = db.liveKeyAt(slot, now);
+    if (key === undefined) continue;
+    bytes += key.length;
+    if (passes(context, filter, key)) keys.push(key);
   }
-  return [slot < table.slotCount ? String(slot) : '0', keys];
+  if (context.inScript) {
+    countReads(slot - first + READS_PER_SCANNED_KEY * sampled);
+    countCopy(bytes);
+  }
+  return [slot < table.slotCount ? String(base + slot) : '0', keys];
+}
+
+function needsSortedKeys({ inScript, level }: CommandContext): boolean {
+  return inScript && level < KEY_LAYOUT_LEVEL;
 }
 
 function sortedKeys(context: CommandContext): string[] {
@@ -114,7 +136,7 @@ function keys(context: CommandContext, args: Args): Reply {
 }
 
 function randomkey(context: CommandContext): Reply {
-  if (!context.inScript) return context.db.randomKey(context.rng, context.now) ?? null;
+  if (!needsSortedKeys(context)) return context.db.randomKey(context.rng, context.now) ?? null;
   const all = sortedKeys(context);
   return all[context.rng.below(Math.max(1, all.length))] ?? null;
 }
@@ -130,7 +152,6 @@ export const scanCommands: readonly Command[] = [
   }),
   row('scan', -2, ['readonly'], scan, {
     tips: ['nondeterministic_output', 'request_policy:special', 'response_policy:special'],
-    differs: 'In a script, it returns all keys at once, sorted, so that all members agree.',
     databases: (_args, selected) => [selected],
     docs: ['2.8.0', 'O(1) for each call', 'Lists the keys of the database in steps.'],
   }),

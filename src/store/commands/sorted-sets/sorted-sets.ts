@@ -254,6 +254,8 @@ export const sortedSetCommands: readonly Command[] = [
   row('zscan', -3, ['readonly'], zscan, {
     keys: [key(1, 'RO access')],
     tips: ['nondeterministic_output'],
+    differs:
+      'In a script, it returns the whole sorted set at once, because the scan order is not replicated.',
     docs: ['2.8.0', 'O(1) for each call', 'Lists members and scores in steps.'],
   }),
   ...sortedSetRangeCommands,

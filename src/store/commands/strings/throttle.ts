@@ -7,6 +7,7 @@
 // taken over. `+n/d` follows if a part of a nanosecond remains. The functions below calculate in
 // nanoseconds / count. In this unit a step is a whole number, so that nothing is rounded.
 
+import { THROTTLE_SECONDS_LEVEL } from '../../../base/feature-levels.js';
 import { narrow } from '../../../base/numbers.js';
 import { ErrorReply, type Reply } from '../../resp/reply.js';
 import { int64 } from '../arguments.js';
@@ -28,6 +29,8 @@ const TOO_SLOW = new ErrorReply(
 );
 const NO_STATE = new ErrorReply('ERR the value at this key was not written by CL.THROTTLE');
 const STATE = /^([0-9]{1,22})(?:\+([0-9]{1,19})\/([1-9][0-9]{0,18}))?$/;
+/** Seconds since 1970, as Lua rate limiters such as KumoMTA's store the same time. */
+const STATE_IN_SECONDS = /^([0-9]{10})(?:\.([0-9]{1,9})[0-9]{0,20})?$/;
 
 function number(name: string, text: string, least: bigint, most = INT64_MAX): bigint {
   const error = new ErrorReply(`ERR ${name} must be an integer from ${least} to ${most}`);
@@ -37,7 +40,11 @@ function number(name: string, text: string, least: bigint, most = INT64_MAX): bi
 }
 
 /** The time in a state, in nanoseconds / count since 1970. */
-function timeIn(state: string, count: bigint): bigint {
+function timeIn(state: string, count: bigint, level: number): bigint {
+  const [, seconds, fraction = ''] = STATE_IN_SECONDS.exec(state) ?? [];
+  if (seconds !== undefined && level >= THROTTLE_SECONDS_LEVEL) {
+    return BigInt(seconds + fraction.padEnd(9, '0')) * count;
+  }
   const [, whole, part, parts] = STATE.exec(state) ?? [];
   if (whole === undefined) throw NO_STATE;
   const time = BigInt(whole) * count;
@@ -65,7 +72,7 @@ function throttle(context: CommandContext, args: readonly string[]): Reply {
 
   const now = BigInt(context.now) * MILLISECOND * count;
   const state = editString(context, args[1]!);
-  const time = state === undefined ? now : timeIn(textOf(state), count);
+  const time = state === undefined ? now : timeIn(textOf(state), count, context.level);
   const used = time > now ? time - now : 0n;
   const wanted = used + quantity * one;
   const limited = wanted > most;

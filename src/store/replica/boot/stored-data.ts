@@ -85,5 +85,5 @@ function digestOf(machine: Machine, meta: SnapshotMeta): string {
     writer.drain();
     writer.reuse();
   }
-  return withState(writer.digest, aux);
+  return withState(writer, aux);
 }

@@ -2,7 +2,7 @@
 // of then, and the parts of the machine's state, each as JSON. Redis skips fields it does not know.
 
 import { OperationalError } from '../../../base/errors.js';
-import { BASE_LEVEL } from '../../../base/feature-levels.js';
+import { BASE_LEVEL, KEY_LAYOUT_LEVEL } from '../../../base/feature-levels.js';
 import type { Digest } from '../../keyspace/digest.js';
 import type { Machine, MachineState } from '../../machine/machine.js';
 import { isPartField, mustBeKnown } from '../../machine/parts.js';
@@ -11,6 +11,7 @@ import type { SnapshotMeta } from '../../raft/types.js';
 import { DATA_FORMAT, FIRST_FORMAT, unknownFormat } from '../../storage/data-format.js';
 import { auxToFormat4 } from '../../storage/format-1.js';
 import type { LoadReport } from '../../storage/rdb/reader.js';
+import type { SnapshotWriter } from '../../storage/rdb/snapshot-writer.js';
 
 /** The part that says which others there are. */
 const LEVEL = 'helios-part-level';
@@ -87,12 +88,14 @@ function otherParts(what: string, field: string, problem: string): OperationalEr
 /** Fields besides the parts that are equal on all members at one index. */
 const POSITION: readonly string[] = ['helios-index', 'helios-term', 'helios-time'];
 
-/** The digest of the whole state: keys, and what the machine keeps besides. Ends `keys`. */
-export function withState(keys: Digest, aux: ReadonlyMap<string, string>): string {
+/** The digest of the whole state. Call it once, when `writer` has finished. */
+export function withState(writer: SnapshotWriter, aux: ReadonlyMap<string, string>): string {
+  const { digest, layoutDigest } = writer;
+  if (Number(aux.get(LEVEL)) >= KEY_LAYOUT_LEVEL) digest.addText('layout', String(layoutDigest));
   for (const [name, text] of aux) {
-    if (POSITION.includes(name) || isPartField(name)) keys.addText(name, text);
+    if (POSITION.includes(name) || isPartField(name)) digest.addText(name, text);
   }
-  return keys.toString();
+  return digest.toString();
 }
 
 /**

@@ -99,7 +99,7 @@ export class SnapshotWalk {
       await sink.finish();
       const report = await verifyRdb(this.#ports.disk, sink.path, this.#pacer);
       checkWritten(report, this.meta, this.#writer.digest);
-      this.#digest = withState(this.#writer.digest, this.#aux);
+      this.#digest = withState(this.#writer, this.#aux);
       return sink;
     } catch (error) {
       this.#writer.abort();

@@ -18,8 +18,7 @@ export async function deleteOldKeys(host: ShardsHost): Promise<void> {
   let found = 0;
   for (const [index, table] of tables.entries()) {
     let keys: string[] = [];
-    // A key keeps its position in the table, so the scan cannot miss it.
-    for (let at = 0; at < table.slotCount; at++) {
+    for (const at of table.walk()) {
       const key = table.keyAt(at);
       if (key !== undefined && old.has(keySlot(key))) keys.push(key);
       if (at % SCAN_BATCH === SCAN_BATCH - 1) await pause(server.clock, 1);

@@ -13,7 +13,7 @@ import type { Span } from '../../../base/latin1.js';
 import type { Steps } from '../../../base/steps.js';
 import type { ChangeObserver } from '../../keyspace/database.js';
 import { Digest } from '../../keyspace/digest.js';
-import type { KeyTable, StoredKey } from '../../keyspace/key-table.js';
+import type { KeyTable, Renumbering, StoredKey } from '../../keyspace/key-table.js';
 import type { Keyspace } from '../../keyspace/keyspace.js';
 import { KIND } from '../../keyspace/record-pages.js';
 import { frozen, isLarge, type LargeValue } from '../../keyspace/value.js';
@@ -49,6 +49,8 @@ interface Walk {
   /** Slot count, then the free slots, as in LAYOUT; null when no slot is free. */
   readonly layout: Uint32Array | null;
   begun: boolean;
+  /** Set if the table was renumbered meanwhile. The walk keeps using the old slot numbers. */
+  renumbering: Renumbering | null;
   /** The next slot to write. */
   next: number;
   /**
@@ -66,6 +68,8 @@ function noSpan(): Span {
 }
 
 export class SnapshotWriter implements ChangeObserver {
+  /** Digest of the slots of the keys, and of the free slots. The file does not store it. */
+  readonly layoutDigest = new Digest();
   readonly #keyspace: Keyspace;
   readonly #walks = new Map<KeyTable, Walk>();
   readonly #queue: Walk[];
@@ -107,6 +111,7 @@ export class SnapshotWriter implements ChangeObserver {
         volatile: volatileSize,
         layout: layoutOf(table),
         begun: false,
+        renumbering: null,
         next: 0,
         saved: new Map(),
       }));
@@ -185,10 +190,11 @@ export class SnapshotWriter implements ChangeObserver {
     this.#walks.clear();
   }
 
-  beforeChange(table: KeyTable, slot: number): void {
+  beforeChange(table: KeyTable, current: number): void {
     const walk = this.#walks.get(table);
-    if (walk === undefined || slot < walk.next || slot >= walk.slots || walk.saved.has(slot))
-      return;
+    if (walk === undefined) return;
+    const slot = pendingSlot(walk, current);
+    if (slot < 0) return;
     const large = this.#freeze(walk, slot);
     if (large !== null) {
       walk.saved.set(slot, large);
@@ -202,11 +208,18 @@ export class SnapshotWriter implements ChangeObserver {
     this.#savedBytes += bytes.length;
   }
 
-  afterInsert(table: KeyTable, slot: number): void {
+  afterInsert(table: KeyTable, current: number): void {
     const walk = this.#walks.get(table);
-    if (walk === undefined || slot < walk.next || slot >= walk.slots || walk.saved.has(slot))
-      return;
-    walk.saved.set(slot, NOTHING);
+    if (walk === undefined) return;
+    const slot = pendingSlot(walk, current);
+    if (slot >= 0) walk.saved.set(slot, NOTHING);
+  }
+
+  afterRenumbering(table: KeyTable, renumbering: Renumbering): void {
+    const walk = this.#walks.get(table);
+    if (walk === undefined) return;
+    assert(walk.renumbering === null, 'a table is renumbered at most once');
+    walk.renumbering = renumbering;
   }
 
   #beginDatabase(walk: Walk): void {
@@ -216,7 +229,9 @@ export class SnapshotWriter implements ChangeObserver {
     if (walk.layout !== null) {
       this.#out.byte(OPCODE.aux);
       this.#out.string(LAYOUT);
-      this.#out.blob(new Uint8Array(walk.layout.buffer));
+      const layout = new Uint8Array(walk.layout.buffer);
+      this.#out.blob(layout);
+      this.layoutDigest.addFreeSlots(walk.db, layout);
     }
     this.#out.byte(OPCODE.resizeDb);
     this.#out.length(walk.keys);
@@ -228,7 +243,7 @@ export class SnapshotWriter implements ChangeObserver {
     const slot = walk.next++;
     const saved = walk.saved.size === 0 ? undefined : walk.saved.get(slot);
     if (saved !== undefined) walk.saved.delete(slot);
-    if (saved === NOTHING || (saved === undefined && !walk.table.isUsed(slot))) return 0.1;
+    if (saved === NOTHING || (saved === undefined && !isUsed(walk, slot))) return 0.1;
     if (Buffer.isBuffer(saved)) {
       this.#savedBytes -= saved.length;
       this.#out.copy(saved);
@@ -241,15 +256,18 @@ export class SnapshotWriter implements ChangeObserver {
   }
 
   /** The value of a used slot if it is large, or null. */
-  #freeze({ table }: Walk, slot: number): FrozenKey | null {
+  #freeze(walk: Walk, slot: number): FrozenKey | null {
+    const { db, table } = walk;
+    const current = currentSlot(walk, slot);
     const stored = this.#stored;
-    table.read(slot, stored);
+    table.read(current, stored);
     if (stored.kind !== KIND.reference) return null;
-    const value = table.valueAt(slot)!;
+    const value = table.valueAt(current)!;
     if (!isLarge(value)) return null;
     const { bytes, start, end } = stored.key;
     const key = { bytes: Buffer.from(bytes.subarray(start, end)), start: 0, end: end - start };
-    return { key, value: frozen(value), expireAt: table.expireAt(slot) };
+    this.layoutDigest.addSlot(db, slot, key);
+    return { key, value: frozen(value), expireAt: table.expireAt(current) };
   }
 
   *#writeFrozen(db: number, { key, value, expireAt }: FrozenKey): Steps {
@@ -263,15 +281,18 @@ export class SnapshotWriter implements ChangeObserver {
     return STEP_KEYS;
   }
 
-  #take(out: RdbOutput, { db, table }: Walk, slot: number): void {
+  #take(out: RdbOutput, walk: Walk, slot: number): void {
+    const { db, table } = walk;
+    const current = currentSlot(walk, slot);
     const stored = this.#stored;
-    const expireAt = table.expireAt(slot);
-    table.read(slot, stored);
+    const expireAt = table.expireAt(current);
+    table.read(current, stored);
+    this.layoutDigest.addSlot(db, slot, stored.key);
     if (stored.kind === KIND.text || stored.kind === KIND.number) {
       writeText(out, stored.key, stored.value, expireAt);
       this.#digest.addString(db, stored.key, stored.value, expireAt);
     } else {
-      const value = table.valueAt(slot)!;
+      const value = table.valueAt(current)!;
       writeKey(out, stored.key, value, expireAt);
       writeValue(out, value);
       this.#digest.add(db, stored.key, value, expireAt);
@@ -298,6 +319,22 @@ export class SnapshotWriter implements ChangeObserver {
       this.#ready.push(chunk);
     }
   }
+}
+
+/** The table's present number for a slot of the walk; -1 if renumbering has removed the slot. */
+function currentSlot({ renumbering }: Walk, slot: number): number {
+  return renumbering === null ? slot : renumbering.newSlots[slot]!;
+}
+
+function isUsed(walk: Walk, slot: number): boolean {
+  const current = currentSlot(walk, slot);
+  return current >= 0 && walk.table.isUsed(current);
+}
+
+/** The walk's number for a slot of the table; -1 if the walk does not need the slot's contents. */
+function pendingSlot({ renumbering, next, slots, saved }: Walk, current: number): number {
+  const slot = renumbering === null ? current : (renumbering.oldSlots[current] ?? slots);
+  return slot < next || slot >= slots || saved.has(slot) ? -1 : slot;
 }
 
 function layoutOf(table: KeyTable): Uint32Array | null {

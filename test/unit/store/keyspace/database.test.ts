@@ -101,6 +101,7 @@ describe('Database', () => {
     const seen: string[] = [];
     keyspace.observer = {
       beforeChange: (table, slot) => seen.push(`${table.keyAt(slot)}=${table.valueAt(slot)}`),
+      afterRenumbering: () => {},
       afterInsert: (table, slot) => seen.push(`+${table.keyAt(slot)}`),
     };
     db.set('a', '2');

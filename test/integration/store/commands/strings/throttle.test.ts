@@ -46,6 +46,22 @@ describe('CL.THROTTLE', () => {
     expect(run('exists', 'k')).toBe(0);
   });
 
+  it("continues from the seconds that KumoMTA's Lua throttle stored, from level 5", () => {
+    const member = new LoneMachine();
+    member.time = 1_800_000_000_000;
+    const throttleFrom = (state: string): unknown => {
+      member.write('set', 'k', state);
+      return plain(member.write('cl.throttle', 'k', '99', '1', '1'));
+    };
+    member.raise(4);
+    expect(JSON.stringify(throttleFrom('1800000050.4'))).toContain('not written by CL.THROTTLE');
+    expect(throttleFrom('1800000050')).toEqual([0, 100, 99, -1, 1]);
+    member.raise(5);
+    expect(throttleFrom('1800000050')).toEqual([0, 100, 49, -1, 51]);
+    expect(throttleFrom('1800000050.4000001')).toEqual([0, 100, 48, -1, 52]);
+    expect(member.read('get', 'k')).toBe('1800000051400000100');
+  });
+
   it('goes on with the state of redis-cell and Dragonfly, and expires with it', () => {
     const { one, run, throttle } = subject();
     run('set', 'k', `${BigInt(one.now + 5000) * 1_000_000n}`);

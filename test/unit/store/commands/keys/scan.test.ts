@@ -12,10 +12,11 @@ function subjectWith(keys: readonly string[]): Subject {
   const subject = new Subject();
   for (const key of keys) subject.execute(['set', key, '']);
   subject.inScript = true;
+  subject.level = 4;
   return subject;
 }
 
-describe('inside a script', () => {
+describe('inside a script below level 5', () => {
   const one = subjectWith(['b', 'a', 'd', 'c']);
   const other = subjectWith(['d', 'c', 'b', 'a']);
 
@@ -54,17 +55,20 @@ describe('SCAN', () => {
     for (let i = 0; i < 1000; i++) subject.execute(['set', `k${i}`, '']);
     for (let i = 0; i < 900; i++) subject.execute(['del', `k${i}`]);
     const [cursor, keys] = subject.execute(['scan', '0', 'count', '5']) as [string, string[]];
-    expect(cursor).toBe('50');
+    expect(cursor).toBe('1000000050');
     expect(keys).toEqual([]);
-    const [next, found] = subject.execute(['scan', '900', 'count', '5']) as [string, string[]];
-    expect(next).toBe('905');
+    const [next, found] = subject.execute(['scan', '1000000900', 'count', '5']) as [
+      string,
+      string[],
+    ];
+    expect(next).toBe('1000000905');
     expect(found).toHaveLength(5);
   });
 
   it('ends with a cursor beyond the last slot', () => {
     const subject = new Subject();
     subject.execute(['set', 'a', '']);
-    for (const cursor of ['7', '-1', '18446744073709551615']) {
+    for (const cursor of ['1000000007', '-1', '18446744073709551615']) {
       expect(subject.execute(['scan', cursor])).toEqual(['0', []]);
     }
   });
