@@ -1,4 +1,4 @@
-// Workers that share a configuration and a report, and one of which leads. Start several.
+// Leader election, shared configuration and a lock. Start several of these processes.
 // node examples/workers.mjs [name]
 
 import { Cluster, RedisJobStore } from 'helios-atlas/cluster';
@@ -18,7 +18,7 @@ cluster.lead(async (term, signal) => {
 });
 await cluster.join();
 
-// One at a time, whoever comes first.
+// The lock lets only one worker write the report at a time.
 await cluster.locks.hold('report', async () => {
   const count = await cluster.shared.increment('reports');
   console.log(`${name} writes report ${count}`);

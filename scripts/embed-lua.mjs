@@ -1,8 +1,5 @@
-// Writes src/**/lua/texts.ts: the Lua scripts beside it as strings, so that programs and those who
-// bundle the libraries need no other files. The build, the checks and the tests begin with this.
-//
-// Lines with `---` explain a script, and are not sent to the store. `--- include step clock` puts
-// the texts of step.lua and clock.lua in their place.
+// Embeds each folder of Lua scripts in a generated texts.ts, so that bundles need no extra files.
+// Leading `---` comments are stripped, and `--- include step clock` inlines step.lua and clock.lua.
 
 import { existsSync, readdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
@@ -13,12 +10,12 @@ const INCLUDE = /--- include (.*)/g;
 const constantOf = (path) => basename(path).replace(/-(\w)/g, (_, letter) => letter.toUpperCase());
 const quoted = (lua) => lua.replace(/[\\`]|\$\{/g, '\\$&');
 
-/** The module for the scripts in a folder. */
+/** Generates the TypeScript module for a folder of scripts. */
 function moduleOf(folder) {
   const constants = new Map();
   const imports = new Set();
 
-  /** A reference to the text of a script, which is written before it. */
+  /** Returns a template placeholder for an included script, after declaring or importing it. */
   function included(name) {
     if (!name.includes('/')) add(name);
     else imports.add(`import { ${constantOf(name)} } from '${dirname(name)}/texts.js';\n`);
@@ -38,12 +35,12 @@ function moduleOf(folder) {
 
   const names = readdirSync(folder).filter((name) => name.endsWith('.lua'));
   for (const name of names) add(name.slice(0, -'.lua'.length));
-  const about = '// Made of the .lua files in this folder by scripts/embed-lua.mjs.\n\n';
+  const about = '// Generated from the .lua files in this folder by scripts/embed-lua.mjs.\n\n';
   return about + [...imports, ...constants.values()].join('');
 }
 
-/** In one step, since several programs may do this at a time. */
-function writeIfOther(path, text) {
+/** Writes atomically, because several builds may run at once. */
+function writeIfChanged(path, text) {
   if (existsSync(path) && readFileSync(path, 'utf8') === text) return;
   const written = `${path}.${process.pid}`;
   writeFileSync(written, text);
@@ -54,5 +51,5 @@ for (const entry of readdirSync('src', { recursive: true, withFileTypes: true })
   if (!entry.isDirectory() || entry.name !== 'lua') continue;
   const folder = join(entry.parentPath, entry.name);
   if (!readdirSync(folder).some((name) => name.endsWith('.lua'))) continue;
-  writeIfOther(join(folder, 'texts.ts'), moduleOf(folder));
+  writeIfChanged(join(folder, 'texts.ts'), moduleOf(folder));
 }

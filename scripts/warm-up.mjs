@@ -1,6 +1,6 @@
-// Stores the code that V8 compiles again, now with the functions that a start calls: V8 compiles
-// a function at its first call. So a node serves here as a member for a moment, which saves a sixth
-// of the processor time of each start. Where it cannot, the code of the build stays.
+// Rebuilds V8's code cache after running a node briefly. V8 compiles functions lazily, so this adds
+// the start-up code to the cache and saves a sixth of each start's CPU time. On failure, the
+// existing cache is kept.
 
 import { spawn } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
@@ -30,7 +30,7 @@ async function freePort() {
   return port;
 }
 
-/** What the node answers. */
+/** Sends an inline command and returns the raw reply. */
 function ask(port, line) {
   return new Promise((resolve, reject) => {
     const socket = connect(port, '127.0.0.1', () => socket.write(`${line}\r\n`));

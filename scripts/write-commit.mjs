@@ -1,5 +1,5 @@
-// Writes dist/commit, which --version shows: the commit that is built. It comes from git, or from
-// HELIOS_COMMIT where there is no checkout, as in the image. Without either there is no such file.
+// Records the current commit in dist/commit for --version. Outside a git checkout, as in the
+// container build, it uses HELIOS_COMMIT. If neither is available, it deletes the file.
 
 import { execFileSync } from 'node:child_process';
 import { rmSync, writeFileSync } from 'node:fs';

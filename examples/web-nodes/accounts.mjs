@@ -2,7 +2,7 @@
 
 import { randomBytes, scrypt, timingSafeEqual } from 'node:crypto';
 import { promisify } from 'node:util';
-import { Refusal } from './refusal.mjs';
+import { HttpError } from './http-error.mjs';
 
 const hash = promisify(scrypt);
 const userKey = (email) => `web:user:${email.toLowerCase()}`;
@@ -16,19 +16,19 @@ export class Accounts {
 
   async register({ email, full_name: name, password, password_confirmation: again }) {
     if (typeof email !== 'string' || !/^[^\s@]+@[^\s@]+$/.test(email)) {
-      throw new Refusal(422, 'email must be an address');
+      throw new HttpError(422, 'email must be an address');
     }
-    if (typeof name !== 'string' || name === '') throw new Refusal(422, 'full_name is missing');
+    if (typeof name !== 'string' || name === '') throw new HttpError(422, 'full_name is missing');
     if (typeof password !== 'string' || password.length < 8) {
-      throw new Refusal(422, 'password must have at least 8 characters');
+      throw new HttpError(422, 'password must have at least 8 characters');
     }
-    if (password !== again) throw new Refusal(422, 'password_confirmation is not the password');
+    if (password !== again) throw new HttpError(422, 'password_confirmation is not the password');
     const salt = randomBytes(16).toString('hex');
     const secret = (await hash(password, salt, 32)).toString('hex');
     const user = JSON.stringify({ email, full_name: name, salt, secret });
     // NX: of two nodes that register the same address at once, one succeeds.
     if ((await this.redis.set(userKey(email), user, 'NX')) !== 'OK') {
-      throw new Refusal(409, `${email} is registered already`, 'conflict');
+      throw new HttpError(409, `${email} is registered already`, 'conflict');
     }
     return { email, full_name: name };
   }
@@ -37,7 +37,7 @@ export class Accounts {
     const user = JSON.parse((await this.redis.get(userKey(String(email)))) ?? 'null');
     const given = await hash(String(password), user?.salt ?? '', 32);
     if (user === null || !timingSafeEqual(given, Buffer.from(user.secret, 'hex'))) {
-      throw new Refusal(401, 'wrong email or password', 'unauthorized');
+      throw new HttpError(401, 'wrong email or password', 'unauthorized');
     }
     return this.tokens.issue({ sub: user.email, name: user.full_name });
   }
@@ -52,7 +52,7 @@ export class Accounts {
   async userOf(token) {
     const claims = await this.tokens.verify(token);
     if (claims === null || (await this.redis.exists(revokedKey(claims)))) {
-      throw new Refusal(401, 'log in first', 'unauthorized');
+      throw new HttpError(401, 'log in first', 'unauthorized');
     }
     return { email: claims.sub, full_name: claims.name };
   }

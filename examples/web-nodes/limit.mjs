@@ -1,6 +1,6 @@
 // A per-client rate limit. The counter is in the store, so the limit applies across all nodes.
 
-import { Refusal } from './refusal.mjs';
+import { HttpError } from './http-error.mjs';
 
 export class Limit {
   constructor(redis, { max, windowSeconds }) {
@@ -24,6 +24,6 @@ export class Limit {
     response.setHeader('x-ratelimit-reset', reset);
     if (count <= this.max) return;
     response.setHeader('retry-after', reset);
-    throw new Refusal(429, `more than ${this.max} requests`, 'rate_limit_exceeded');
+    throw new HttpError(429, `more than ${this.max} requests`, 'rate_limit_exceeded');
   }
 }

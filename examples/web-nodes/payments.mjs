@@ -1,8 +1,8 @@
-// Work that is done after the answer, by whichever node is free. Each payment is one job in a queue
-// that all nodes share, and goes on at another node if the one that has it dies.
+// Processes payments in the background. Each payment is a job in a shared queue, so another node
+// retries it if its worker crashes.
 
 import { JobQueue, JobWorker, RedisJobStore } from 'helios-atlas/jobs';
-import { Refusal } from './refusal.mjs';
+import { HttpError } from './http-error.mjs';
 
 export class Payments {
   constructor(redis, node) {
@@ -17,12 +17,12 @@ export class Payments {
 
   async order(email, { amount }) {
     if (!Number.isInteger(amount) || amount <= 0) {
-      throw new Refusal(422, 'amount must be a positive integer, in cents');
+      throw new HttpError(422, 'amount must be a positive integer, in cents');
     }
     return { id: await this.queue.enqueue({ payload: { email, amount } }), status: 'pending' };
   }
 
-  /** A job can come twice if its node dies. HSETNX lets only the first one count. */
+  /** A job can run twice after a crash. HSETNX makes settling idempotent. */
   async settle(id, { email, amount }, node) {
     const payment = JSON.stringify({ id, amount, settled_by: node });
     if ((await this.redis.hsetnx(`web:payments:${email}`, id, payment)) === 1) {

@@ -6,9 +6,9 @@ import { createServer } from 'node:http';
 import { Redis } from 'ioredis';
 import { Accounts } from './accounts.mjs';
 import { Cache } from './cache.mjs';
+import { HttpError } from './http-error.mjs';
 import { Limit } from './limit.mjs';
 import { Payments } from './payments.mjs';
-import { Refusal } from './refusal.mjs';
 import { Tokens } from './tokens.mjs';
 
 const { PORT = '4001', NODE_NAME = `web-${PORT}`, HELIOS_PASSWORD: password } = process.env;
@@ -17,7 +17,7 @@ const nodes = (process.env.HELIOS_NODES ?? '127.0.0.1:6379,127.0.0.1:6380,127.0.
   .split(',')
   .map((node) => ({ host: node.split(':')[0], port: Number(node.split(':')[1]) }));
 
-// Every Helios node answers as a Sentinel, so that the client finds the others when one is lost.
+// Every Helios node also acts as a Sentinel, which gives the client automatic failover.
 const redis = new Redis({
   sentinels: nodes,
   name: 'mymaster',
@@ -43,7 +43,7 @@ const health = (status) => ({
   node: NODE_NAME,
 });
 
-/** Each gets the request's body and bearer token, and resolves with status and content. */
+/** Each handler takes the request's body and bearer token, and returns a status and content. */
 const routes = {
   'GET /api/health': async () => [200, health('ok')],
   'GET /api/health/live': async () => [200, health('alive')],
@@ -79,20 +79,20 @@ async function readBody(request) {
   let text = '';
   for await (const chunk of request.setEncoding('utf8')) {
     text += chunk;
-    if (text.length > BODY_BYTES_MAX) throw new Refusal(413, 'the body is too large');
+    if (text.length > BODY_BYTES_MAX) throw new HttpError(413, 'the body is too large');
   }
   try {
     const body = JSON.parse(text || '{}');
     if (typeof body === 'object' && body !== null) return body;
   } catch {}
-  throw new Refusal(400, 'the body is not a JSON object');
+  throw new HttpError(400, 'the body is not a JSON object');
 }
 
 async function answer(request, response) {
   const path = request.url.split('?')[0];
   const route = routes[`${request.method} ${path}`];
-  if (route === undefined) throw new Refusal(404, `there is no ${request.method} ${path}`);
-  // The balancer asks for the health, and sets the header for all other clients.
+  if (route === undefined) throw new HttpError(404, `there is no ${request.method} ${path}`);
+  // Health checks are exempt from the rate limit. The load balancer sets X-Real-IP.
   if (!path.startsWith('/api/health')) {
     const client = request.headers['x-real-ip'] ?? request.socket.remoteAddress;
     await limit.take(client, response);
@@ -103,7 +103,7 @@ async function answer(request, response) {
 
 const server = createServer(async (request, response) => {
   const [status, content] = await answer(request, response).catch((error) => {
-    if (error instanceof Refusal) return [error.status, { error: error.content }];
+    if (error instanceof HttpError) return [error.status, { error: error.content }];
     console.error(`${NODE_NAME}: ${request.method} ${request.url}: ${error.message}`);
     return [503, { error: { type: 'unavailable', message: 'try again', code: 503 } }];
   });

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Starts three application nodes and nginx in front of them. Ctrl-C ends all.
+# Starts three application nodes and nginx in front of them. Ctrl-C stops everything.
 set -eu
 cd "$(dirname "$0")"
 command -v nginx >/dev/null || { echo "nginx is missing: apt install nginx-light"; exit 1; }

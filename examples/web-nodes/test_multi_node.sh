@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Checks that the nodes behind one address work as one application. Ends with 1 if they do not.
+# Checks that the nodes behind one address work as one application. Exits with 1 if they do not.
 # ./test_multi_node.sh [URL]
 set -u
 api="${1:-http://localhost:4000}/api"
@@ -30,7 +30,7 @@ user="{\"email\":\"$email\",\"full_name\":\"Test\",\"password\":\"password123\",
 check "a user is registered" "$email" "$(post users "$user" | values email)"
 token=$(post auth/login "{\"email\":\"$email\",\"password\":\"password123\"}" | values access_token)
 known=$(for _ in {1..10}; do get auth/me | values email; done | grep -c -x "$email")
-check "a login at one node counts at all" 10 "$known"
+check "a login is valid on every node" 10 "$known"
 
 reports=$(for _ in {1..6}; do get report | values at; done | sort -u | wc -l)
 check "all nodes have the same cached report" 1 "$reports"

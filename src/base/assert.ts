@@ -1,5 +1,5 @@
-// Assertions, which stay on in production. A failed one means a bug or damaged state and ends the
-// process. Never use it for input from a client, a peer or a file.
+// Assertions, which stay enabled in production. A failure means a bug or corrupt state, and crashes
+// the process. Never use them to validate input from a client, peer or file.
 
 export class AssertionError extends Error {
   override readonly name = 'AssertionError';
@@ -9,7 +9,7 @@ export function assert(condition: unknown, message: string): asserts condition {
   if (!condition) throw new AssertionError(message);
 }
 
-/** For the default branch of a switch over a union: a case is missing in the code. */
+/** Makes a switch exhaustive when called from its default branch. */
 export function assertNever(value: never, what: string): never {
   throw new AssertionError(`unexpected ${what}: ${String(value)}`);
 }

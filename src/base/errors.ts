@@ -1,4 +1,4 @@
-// Errors that operators and clients can meet, as opposed to bugs (assert.ts).
+// Expected runtime errors, as opposed to bugs (assert.ts).
 
 /** An expected failure: invalid configuration, damaged file, port in use, disk full. */
 export class OperationalError extends Error {

@@ -1,10 +1,10 @@
-// Values by glob pattern. The patterns that match a text are found among those that begin with the
-// same literal text, so that a pattern costs nothing for texts that begin otherwise.
+// A map keyed by glob patterns. Patterns are indexed by their literal prefix, so a lookup tests
+// only the patterns whose prefix matches.
 
 import { globMatches } from './glob.js';
 
 export class GlobIndex<T> {
-  /** By the length of the literal beginning, then by the beginning, then by the pattern. */
+  /** Nested by prefix length, literal prefix and full pattern. */
   readonly #lengths = new Map<number, Map<string, Map<string, T>>>();
   #size = 0;
 
@@ -62,7 +62,7 @@ export class GlobIndex<T> {
   }
 }
 
-/** What every text that matches begins with. */
+/** The part of a pattern before its first special character. */
 function literalHead(pattern: string): string {
   const special = pattern.search(/[*?[\\]/);
   return special < 0 ? pattern : pattern.slice(0, special);

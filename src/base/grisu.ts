@@ -71,9 +71,8 @@ const CERTAIN_DIGITS = 15;
 const SPLITTER = 2 ** 27 + 1;
 
 /**
- * Uses the digits that JavaScript prints if Grisu2 must return the same ones: there are so few that
- * no other decimal of this length is read as `value`, and they are not close to the limits of the
- * interval that is. Null if that is not certain.
+ * Fast path: reuses JavaScript's digits when Grisu2 must agree. That holds if there are few digits
+ * and they are not near the edge of the rounding interval. Otherwise returns null.
  */
 function certainDigits(value: number): Digits | null {
   const text = value.toExponential();
@@ -161,7 +160,7 @@ function generate(w: bigint, high: bigint, low: bigint, oneBits: number, power: 
     const left = (BigInt(whole) << places) + fraction;
     if (left <= delta) {
       const unit = BigInt(divisor) << places;
-      return { digits: weed(digits, delta, left, unit, distance), power: power + kappa };
+      return { digits: roundLastDigit(digits, delta, left, unit, distance), power: power + kappa };
     }
     divisor /= 10;
   }
@@ -201,7 +200,7 @@ function generateFraction(
       const scaled = distance * 10n ** BigInt(-kappa);
       const one = 1n << BigInt(oneBits);
       return {
-        digits: weed(digits, joined(deltaHigh, deltaLow), rest, one, scaled),
+        digits: roundLastDigit(digits, joined(deltaHigh, deltaLow), rest, one, scaled),
         power: power + kappa,
       };
     }
@@ -213,7 +212,7 @@ function joined(high: number, low: number): bigint {
 }
 
 /** Decreases the last digit while that is closer to the value and still within the interval. */
-function weed(
+function roundLastDigit(
   digits: string,
   delta: bigint,
   start: bigint,

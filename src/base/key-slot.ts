@@ -16,8 +16,8 @@ export function keySlot(key: string): number {
 }
 
 /**
- * If two keys begin alike up to the end of a tag, so do all that are sorted between them. Returns
- * their slot, or -1. The tag is in the first pair of braces, unless that is empty.
+ * If two keys share a prefix that includes a whole hash tag, every key sorted between them is in
+ * the same slot. Returns that slot, or -1.
  */
 function slotBetween(first: string, last: string): number {
   const end = Math.min(first.length, last.length);
@@ -33,12 +33,12 @@ function slotBetween(first: string, last: string): number {
   return -1;
 }
 
-/** The keys from the first to the last of a command, in sorted order. */
+/** The lexicographic range that covers a command's keys. */
 export class KeySpan {
   #first = '~';
   #last = '';
 
-  /** Takes the keys at these positions, one or more. Returns the slot of the whole span, or -1. */
+  /** Covers the keys at `positions`. Returns the slot that the whole range shares, or -1. */
   setTo(args: readonly string[], positions: readonly number[]): number {
     let first = args[positions[0]!]!;
     let last = first;
@@ -62,10 +62,10 @@ export class KeySpan {
   }
 }
 
-/** The slots of keys that are still parts of a request. Several mostly have one tag. */
+/** Computes slots directly on request bytes. Caches the last hash tag, which keys often share. */
 export class SlotsInBytes {
   readonly #bytes: Buffer;
-  /** Of the last key: where it is, its length up to the end of its tag (0: none), its slot. */
+  /** The previous key's offset, length through its hash tag (0 if untagged), and slot. */
   #start = 0;
   #length = 0;
   #slot = 0;
@@ -94,7 +94,7 @@ export class SlotsInBytes {
   }
 }
 
-/** One step of the polynomial 0x1021. A table would leave the cache between two commands. */
+/** One CRC step with polynomial 0x1021. A lookup table would cause CPU cache misses. */
 function crcWith(crc: number, byte: number): number {
   let x = ((crc >>> 8) ^ byte) & 0xff;
   x ^= x >>> 4;
@@ -103,7 +103,7 @@ function crcWith(crc: number, byte: number): number {
 
 const RANGE = /^(\d{1,5})(?:-(\d{1,5}))?$/;
 
-/** Reads `0-100,200`: each slot once, in order. Null if it is no such list. */
+/** Parses a list such as `0-100,200` into sorted, unique slots. Returns null if invalid. */
 export function parseSlots(text: string): readonly number[] | null {
   const slots = new Set<number>();
   for (const part of text.split(',')) {
@@ -116,7 +116,7 @@ export function parseSlots(text: string): readonly number[] | null {
   return [...slots].sort((a, b) => a - b);
 }
 
-/** `[from, to]` of slots that follow each other. `slots`: in order. */
+/** Groups sorted slots into inclusive `[from, to]` ranges. */
 export function rangesOf(slots: Iterable<number>): readonly (readonly [number, number])[] {
   const ranges: [number, number][] = [];
   for (const slot of slots) {
@@ -127,7 +127,7 @@ export function rangesOf(slots: Iterable<number>): readonly (readonly [number, n
   return ranges;
 }
 
-/** The text that parseSlots reads back. */
+/** The inverse of parseSlots. */
 export function formatSlots(slots: Iterable<number>): string {
   return rangesOf([...slots].sort((a, b) => a - b))
     .map(([from, to]) => (from === to ? String(from) : `${from}-${to}`))

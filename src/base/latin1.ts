@@ -13,7 +13,7 @@ export interface Span {
 /** Texts up to this length are copied in JavaScript. */
 const SHORT = 24;
 
-/** A text of up to this length is made from its character codes, in half the time. */
+/** Up to this length, fromCharCode is twice as fast as a native call. */
 const FROM_CODES = 16;
 const { fromCharCode } = String;
 
@@ -24,7 +24,7 @@ export function latin1(bytes: Buffer, start: number, end: number): string {
   return length === 0 ? '' : fromCodes(bytes, start, length);
 }
 
-/** With a list of the codes it would take twice as long. */
+/** Unrolled, because building an array of codes would take twice as long. */
 function fromCodes(bytes: Buffer, at: number, length: number): string {
   const a = bytes[at]!;
   if (length === 1) return fromCharCode(a);
@@ -97,13 +97,13 @@ function putDigits(bytes: Buffer, at: number, value: number, width: number): num
   return end;
 }
 
-/** A native copy allocates a view of the source first, which takes as long as so many bytes. */
-const COPIED_IN_PLACE = 64;
+/** Up to this size a loop beats the native copy, which first allocates a view. */
+const LOOP_COPY_MAX = 64;
 
 /** Copies from[start, end) to an offset. The two must not overlap unless they are the same. */
 export function copyBytes(from: Buffer, start: number, end: number, to: Buffer, at: number): void {
   const length = end - start;
-  if (length > COPIED_IN_PLACE) from.copy(to, at, start, end);
+  if (length > LOOP_COPY_MAX) from.copy(to, at, start, end);
   else for (let i = 0; i < length; i++) to[at + i] = from[start + i]!;
 }
 
@@ -118,13 +118,10 @@ function viewOf(bytes: Buffer): DataView {
   return view;
 }
 
-/** From here on a native copy is faster. */
+/** Above this size a native copy is faster. */
 const PIECE_MAX = 256;
 
-/**
- * As copyBytes, for many pieces of the same buffers: four bytes at a time, and nothing is allocated
- * for each piece.
- */
+/** Like copyBytes, but optimized for many small copies between the same two buffers. */
 export function copyPiece(from: Buffer, start: number, end: number, to: Buffer, at: number): void {
   if (end - start > PIECE_MAX) {
     from.copy(to, at, start, end);
@@ -138,7 +135,7 @@ export function copyPiece(from: Buffer, start: number, end: number, to: Buffer, 
   for (; i < end; i++) to[i + shift] = from[i]!;
 }
 
-/** Whether `length` bytes at two places of a buffer are the same. For many short pieces of it. */
+/** Compares two short ranges of one buffer without allocating. */
 export function areEqual(bytes: Buffer, one: number, other: number, length: number): boolean {
   const view = viewOf(bytes);
   let i = 0;

@@ -1,10 +1,10 @@
-// Arrays of millions of elements. One that grows by `push` is copied again and again, and takes
-// three times its memory on the way.
+// Preallocates very large arrays. Growing one with `push` copies it repeatedly, and briefly triples
+// its memory use.
 
-/** V8 makes a hash table of an array that is longer from the start. */
+/** V8 stores larger preallocated arrays as slow dictionaries. */
 const FAST_MAX = 2 ** 25;
 
-/** An array whose `length` elements are then set from the first to the last. */
-export function arrayFor<T>(length: number): T[] {
+/** Preallocates an array. The caller must fill it in ascending order. */
+export function preallocateArray<T>(length: number): T[] {
   return new Array<T>(Math.min(length, FAST_MAX));
 }

@@ -1,6 +1,5 @@
-// Options that other programs give to our libraries. An impossible value is an error. A name that
-// nobody knows is probably misspelt: Node.js prints a warning, because a program that worked with
-// an earlier version must go on.
+// Validates options passed to the client libraries. An invalid value throws. An unknown name only
+// emits a warning, so that programs that worked with earlier versions keep running.
 
 import { OperationalError } from './errors.js';
 import { didYouMean } from './suggest.js';
@@ -10,13 +9,13 @@ export interface OptionKind {
   readonly fits: (value: unknown) => boolean;
 }
 
-/** An option may also be left out, or undefined. */
+/** A validator for each option. Omitted and undefined options are not validated. */
 export type OptionKinds<T> = { readonly [K in keyof Required<T>]: OptionKind };
 
 export function numberFrom(min: number, max: number = Number.MAX_SAFE_INTEGER): OptionKind {
   const isAny = max === Number.MAX_SAFE_INTEGER;
   return {
-    expected: isAny ? `a number from ${min} on` : `a number from ${min} to ${max}`,
+    expected: isAny ? `a number of at least ${min}` : `a number from ${min} to ${max}`,
     fits: (value) => typeof value === 'number' && value >= min && value <= max,
   };
 }
@@ -33,11 +32,11 @@ export const aFunction: OptionKind = {
   expected: 'a function',
   fits: (value) => typeof value === 'function',
 };
-export const aText: OptionKind = {
+export const aString: OptionKind = {
   expected: 'a string',
   fits: (value) => typeof value === 'string',
 };
-export const aFlag: OptionKind = {
+export const aBoolean: OptionKind = {
   expected: 'true or false',
   fits: (value) => typeof value === 'boolean',
 };
@@ -52,36 +51,34 @@ export const aSignal: OptionKind = {
 
 const warned = new Set<string>();
 
-/**
- * What was given, without what is undefined. Throws `code` for the first value that does not fit.
- */
+/** Returns the options without undefined values. Throws an error with `code` if one is invalid. */
 export function checkOptions<T extends object>(
   code: string,
   given: Partial<T>,
   kinds: OptionKinds<T>,
 ): Partial<T> {
   if (!anObject.fits(given)) {
-    throw new OperationalError(code, `the options are ${shown(given)}; expected an object`);
+    throw new OperationalError(code, `the options are ${formatValue(given)}; expected an object`);
   }
   const entries = Object.entries(given).filter(([, value]) => value !== undefined);
   for (const [name, value] of entries) {
     if (!Object.hasOwn(kinds, name)) warn(name, Object.keys(kinds));
     else if (!kinds[name as keyof T].fits(value)) {
       const { expected } = kinds[name as keyof T];
-      throw new OperationalError(code, `${name} is ${shown(value)}; expected ${expected}`);
+      throw new OperationalError(code, `${name} is ${formatValue(value)}; expected ${expected}`);
     }
   }
   return Object.fromEntries(entries) as Partial<T>;
 }
 
 function warn(name: string, known: readonly string[]): void {
-  const text = `there is no option ${shown(name)}${didYouMean(name, known)}; it has no effect`;
+  const text = `there is no option ${formatValue(name)}${didYouMean(name, known)}; it has no effect`;
   if (warned.has(text)) return;
   warned.add(text);
   process.emitWarning(text, { type: 'HeliosWarning', code: 'HELIOS_OPTION' });
 }
 
-function shown(value: unknown): string {
+function formatValue(value: unknown): string {
   const text = typeof value === 'string' ? JSON.stringify(value) : String(value);
   return text.length > 60 ? `${text.slice(0, 57)}...` : text;
 }

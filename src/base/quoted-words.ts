@@ -17,7 +17,7 @@ function isBlank(char: string): boolean {
 
 interface Piece {
   text: string;
-  /** Offset of what follows. */
+  /** Offset of the first character after the word. */
   next: number;
 }
 

@@ -3,7 +3,7 @@
 
 export interface ShardLoad {
   readonly id: string;
-  /** In order. */
+  /** Sorted in ascending order. */
   readonly slots: readonly number[];
   readonly load: number;
 }

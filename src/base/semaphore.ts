@@ -1,12 +1,12 @@
-// Work of which only some may run at once. The rest waits in order.
+// Limits how many asynchronous tasks run at once. Other tasks wait in FIFO order.
 
 export class Semaphore {
-  readonly #most: number;
+  readonly #limit: number;
   readonly #waiting: (() => void)[] = [];
   #running = 0;
 
-  constructor(most: number) {
-    this.#most = most;
+  constructor(limit: number) {
+    this.#limit = limit;
   }
 
   get waiting(): number {
@@ -14,12 +14,12 @@ export class Semaphore {
   }
 
   async take<T>(work: () => Promise<T>): Promise<T> {
-    if (this.#running < this.#most) this.#running += 1;
+    if (this.#running < this.#limit) this.#running += 1;
     else await new Promise<void>((resolve) => this.#waiting.push(resolve));
     try {
       return await work();
     } finally {
-      // The next one takes over this turn.
+      // Hand the permit directly to the next waiting task.
       const next = this.#waiting.shift();
       if (next === undefined) this.#running -= 1;
       else next();

@@ -1,9 +1,9 @@
-// Long work in steps, between which other work can go on. A step takes some tens of microseconds.
+// Cooperative scheduling: long tasks are generators that yield every few tens of microseconds.
 
 /** Yields after each step but the last. */
 export type Steps<T = void> = Generator<undefined, T>;
 
-/** Does the work at once. */
+/** Runs all steps synchronously and returns the result. */
 export function finish<T>(steps: Generator<unknown, T>): T {
   for (;;) {
     const step = steps.next();

@@ -1,5 +1,5 @@
-// Text files as people and programs save them: UTF-8 with or without a byte order mark, or UTF-16
-// with one. Anything else would be read as other characters, so it is refused.
+// Decodes text files in UTF-8, or in UTF-16 with a byte order mark. Other encodings are rejected
+// instead of being misread.
 
 /** `message` continues a sentence that begins with the name of the file. */
 export class EncodingError extends Error {}
@@ -10,13 +10,13 @@ const MARKED: readonly [mark: string, encoding: string][] = [
   ['feff', 'utf-16be'],
 ];
 
-/** The text without its byte order mark. Throws EncodingError, which shows nothing of the text. */
+/** Strips the byte order mark. An EncodingError never quotes the text, which may be secret. */
 export function decodeText(bytes: Buffer): string {
   const start = bytes.toString('hex', 0, 3);
   const [mark = '', encoding = 'utf-8'] = MARKED.find(([mark]) => start.startsWith(mark)) ?? [];
   const body = bytes.subarray(mark.length / 2);
   if (encoding === 'utf-8' && body.includes(0)) {
-    throw new EncodingError('has zero bytes, as a text in UTF-16 has; save it as UTF-8');
+    throw new EncodingError('has zero bytes and may be UTF-16; save it as UTF-8');
   }
   try {
     return new TextDecoder(encoding, { fatal: true, ignoreBOM: true }).decode(body);
@@ -37,7 +37,7 @@ function firstBadLine(bytes: Buffer): number {
   return lines.findIndex(isBad) + 1;
 }
 
-/** A text of which only the ASCII has a meaning, as in PEM, whatever the rest is written in. */
+/** Decodes leniently, for formats such as PEM in which only ASCII characters matter. */
 export function asciiText(bytes: Buffer): string {
   let text = bytes.latin1Slice();
   try {
@@ -48,7 +48,7 @@ export function asciiText(bytes: Buffer): string {
   return linesOf(text).join('\n');
 }
 
-/** The lines of a text, however they end. */
+/** Splits on LF, CRLF or CR. */
 export function linesOf(text: string): string[] {
   return text.split(/\r\n?|\n/);
 }

@@ -23,7 +23,7 @@ function smallCosine(x: number): number {
   return 1 - (half + half * sum);
 }
 
-/** The sine of an angle moved by some right angles. Angles beyond a few turns lose digits. */
+/** Computes sin(x + turns * pi / 2). Precision drops for angles beyond a few full circles. */
 function sineOf(x: number, turns: number): number {
   const quarter = Math.round(x / (HALF_PI[0] + HALF_PI[1]));
   const rest = x - quarter * HALF_PI[0] - quarter * HALF_PI[1] - quarter * HALF_PI[2];
@@ -40,7 +40,7 @@ export function cosine(x: number): number {
   return sineOf(x, 1);
 }
 
-/** Of a number from 0 to 1. */
+/** `x` must be in [0, 1]. */
 export function arcSine(x: number): number {
   if (x > 0.5) {
     return HALF_PI[0] - (2 * smallArcSine(Math.sqrt((1 - x) / 2)) - HALF_PI[1]);

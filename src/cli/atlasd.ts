@@ -1,5 +1,5 @@
-// What helios-atlasd does before main(config): reads the settings, handles --help, --version and
-// --check-config, and prints all configuration errors at once.
+// Start-up of helios-atlasd: loads the settings, handles --help, --version and --check-config, and
+// reports all configuration errors together.
 
 import { ConfigError } from '../config/problem.js';
 import { answerText } from '../config/show.js';

@@ -1,7 +1,6 @@
-// A child process of helios-cluster. Its output goes to a log file. It is restarted with increasing
-// delays if it ends by itself. Its standard input is a pipe that closes when the launcher ends
-// (parent-watch.ts). It has its own process group, so that Ctrl-C only reaches the launcher, which
-// stops the processes in the right order.
+// A supervised child process of helios-cluster, restarted with exponential backoff. Its standard
+// input is a pipe that closes when the launcher exits (parent-watch.ts). It has its own process
+// group, so Ctrl-C reaches only the launcher, which stops the children in order.
 
 import { type ChildProcess, spawn } from 'node:child_process';
 import { closeSync, openSync } from 'node:fs';
@@ -13,28 +12,28 @@ export interface ChildSpec {
   /** Created if missing. */
   readonly directory: string;
   readonly logFile: string;
-  /** What runs node: its binary, or a script that takes the same arguments. */
+  /** The node binary, or a wrapper script that takes the same arguments. */
   readonly program: string;
   readonly argv: readonly string[];
   readonly env: Readonly<Record<string, string>>;
 }
 
 export interface ChildEvents {
-  /** The child has ended by itself and will be restarted after `pauseMs`. */
+  /** The child exited unexpectedly and will be restarted after `pauseMs`. */
   onDeath(child: Child, reason: string, pauseMs: number): void;
   onRestart(child: Child): void;
 }
 
 const FIRST_PAUSE_MS = 250;
 const LONGEST_PAUSE_MS = 5_000;
-/** After running this long, the delay before a restart is short again. */
+/** The restart backoff resets after this much uptime. */
 const HEALTHY_MS = 10_000;
 /** An SMTP node may take 20 s to finish its sessions. */
 const STOP_MS = 30_000;
 
 export class Child {
   readonly spec: ChildSpec;
-  /** How often it has ended by itself since it last ran for HEALTHY_MS. */
+  /** Unexpected exits since the child last stayed up for HEALTHY_MS. */
   deaths = 0;
   readonly #events: ChildEvents;
   #process: ChildProcess | null = null;
@@ -64,7 +63,7 @@ export class Child {
     closeSync(log);
     this.#process = child;
     this.#startedAt = performance.now();
-    // Writing to a child that has ended gives EPIPE. The 'exit' event reports the end.
+    // Ignore EPIPE after the child exits; the 'exit' event handles that case.
     child.stdin?.on('error', () => {});
     child.once('error', (error) => this.#ended(child, error.message));
     child.once('exit', (code, signal) => {
@@ -103,8 +102,8 @@ export class Child {
 }
 
 /**
- * HELIOS_* variables configure a single daemon and would apply to all of these. Scripts find the
- * same node as this one.
+ * Drops HELIOS_* variables, which would give every child the same settings, and puts the current
+ * node binary first in PATH.
  */
 function cleanEnvironment(): NodeJS.ProcessEnv {
   const kept = Object.entries(process.env).filter(([name]) => !name.startsWith('HELIOS_'));

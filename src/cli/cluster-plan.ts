@@ -13,7 +13,7 @@ import { secretFile } from './data-directory.js';
 
 export interface AtlasPlan {
   readonly id: string;
-  /** Number of its shard. */
+  /** Index of the node's shard. */
   readonly shard: number;
   readonly directory: string;
   readonly port: number;
@@ -32,7 +32,7 @@ export interface SmtpPlan {
 export interface ClusterPlan {
   readonly host: string;
   readonly dataDir: string;
-  /** Empty for none. */
+  /** Empty if the cluster has no password. */
   readonly password: string;
   readonly atlas: readonly AtlasPlan[];
   readonly smtp: readonly SmtpPlan[];
@@ -57,7 +57,7 @@ export const programs: Programs = {
 export const EXAMPLES = join(ROOT, 'examples');
 export const HELIOS_CLI = join(ROOT, 'bin/helios-cli');
 
-/** Runs node with what suits an atlasd. */
+/** A wrapper that runs node with tuned memory options. */
 const NODE = join(ROOT, 'bin/node-with-heap');
 const WATCH = new URL('./parent-watch.js', import.meta.url).href;
 
@@ -67,7 +67,7 @@ export function shardsOf({ atlas }: Pick<ClusterPlan, 'atlas'>): readonly AtlasP
   return Array.from({ length: count }, (_, at) => atlas.filter(({ shard }) => shard === at));
 }
 
-/** Where programs on this machine reach what listens on `host`. */
+/** Replaces a wildcard listen address with the loopback address. */
 export function hostOf(host: string): string {
   if (!isWildcard(host)) return host;
   return host === '::' ? '::1' : '127.0.0.1';
@@ -77,7 +77,7 @@ export function addressOf(host: string, port: number): string {
   return formatEndpoint({ host: hostOf(host), port });
 }
 
-interface Wanted {
+interface PortRequest {
   readonly who: string;
   readonly option: string;
   readonly port: number;
@@ -132,21 +132,20 @@ export async function planCluster(options: LocalClusterOptions): Promise<Cluster
   };
 }
 
-function each(ports: readonly number[], prefix: string, row: Setting): Wanted[] {
+function each(ports: readonly number[], prefix: string, row: Setting): PortRequest[] {
   return ports.map((port, at) => ({ who: `${prefix}${at + 1}`, option: flagOf(row), port }));
 }
 
 /**
- * Returns the ports in order, with free ones instead of 0. All are kept open until the end, so that
- * none is used twice.
+ * Replaces each port 0 with a free port. All ports stay bound until the end, so they are distinct.
  */
-async function reservePorts(host: string, wanted: readonly Wanted[]): Promise<number[]> {
+async function reservePorts(host: string, wanted: readonly PortRequest[]): Promise<number[]> {
   const held: Server[] = [];
   const ports: number[] = [];
   const taken: string[] = [];
   try {
     for (const { who, option, port } of wanted) {
-      const result = await hold(host, port);
+      const result = await bindPort(host, port);
       if (typeof result === 'string') {
         const change = `use --${option} to choose another, or --ports-from=0 for any free ones`;
         taken.push(`${who}: port ${port} cannot be used (${result}); ${change}`);
@@ -164,7 +163,7 @@ async function reservePorts(host: string, wanted: readonly Wanted[]): Promise<nu
 }
 
 /** A listening server, or why the port cannot be used. */
-function hold(host: string, port: number): Promise<Server | string> {
+function bindPort(host: string, port: number): Promise<Server | string> {
   return new Promise((resolve) => {
     const server = createServer();
     server.once('error', (error: NodeJS.ErrnoException) => {
@@ -206,11 +205,11 @@ export function atlasSpec(plan: ClusterPlan, node: AtlasPlan, run: Programs): Ch
   };
 }
 
-/** The command line of an SMTP node. Each one prefers another atlasd. */
+/** The command line of an SMTP node. The store hosts are rotated to spread the load. */
 export function smtpSpec(plan: ClusterPlan, node: SmtpPlan, run: Programs): ChildSpec {
   const first = plan.smtp.indexOf(node) % plan.atlas.length;
-  const turned = [...plan.atlas.slice(first), ...plan.atlas.slice(0, first)];
-  const hosts = turned.map((each) => formatEndpoint({ host: plan.host, port: each.port }));
+  const rotated = [...plan.atlas.slice(first), ...plan.atlas.slice(0, first)];
+  const hosts = rotated.map((each) => formatEndpoint({ host: plan.host, port: each.port }));
   const login = plan.password === '' ? '' : `:${encodeURIComponent(plan.password)}@`;
   return {
     name: node.id,

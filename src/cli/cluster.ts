@@ -31,15 +31,15 @@ import { leaderOf, probeSmtp, probeStore } from './probe.js';
 import { readyScreen } from './screen.js';
 
 const READY_MS = 60_000;
-const ASK_AGAIN_MS = 50;
+const POLL_MS = 50;
 /** A node that has exited this often before it was ready is considered broken. */
 const DEATHS_MAX = 3;
 
-export type Say = (line: string) => void;
+export type PrintLine = (line: string) => void;
 
 export class LocalCluster {
   readonly plan: ClusterPlan;
-  readonly #say: Say;
+  readonly #print: PrintLine;
   readonly #atlas: readonly Child[];
   readonly #smtp: readonly Child[];
   #mailbox: Mailbox | null = null;
@@ -47,9 +47,9 @@ export class LocalCluster {
   #ready = false;
   #stopped: Promise<void> | null = null;
 
-  constructor(plan: ClusterPlan, say: Say, run: Programs = programs) {
+  constructor(plan: ClusterPlan, print: PrintLine, run: Programs = programs) {
     this.plan = plan;
-    this.#say = say;
+    this.#print = print;
     const events = this.#events();
     this.#atlas = plan.atlas.map((node) => new Child(atlasSpec(plan, node, run), events));
     this.#smtp = plan.smtp.map((node) => new Child(smtpSpec(plan, node, run), events));
@@ -65,9 +65,9 @@ export class LocalCluster {
       onDeath: (child, reason, pauseMs) => {
         if (!this.#ready && child.deaths >= DEATHS_MAX) this.#broken = child;
         const when = `restarting in ${pauseMs / 1000} s`;
-        this.#say(`${child.spec.name} exited (${reason}); ${when}; log: ${child.spec.logFile}`);
+        this.#print(`${child.spec.name} exited (${reason}); ${when}; log: ${child.spec.logFile}`);
       },
-      onRestart: (child) => this.#say(`${child.spec.name} is running again, pid ${child.pid}`),
+      onRestart: (child) => this.#print(`${child.spec.name} is running again, pid ${child.pid}`),
     };
   }
 
@@ -79,7 +79,7 @@ export class LocalCluster {
     const { mailbox, host } = this.plan;
     if (mailbox !== null) {
       this.#mailbox = await openMailbox({ host, ...mailbox }, (file) => {
-        if (this.#ready) this.#say(`mail delivered: ${file}`);
+        if (this.#ready) this.#print(`mail delivered: ${file}`);
       });
     }
     const deadline = performance.now() + READY_MS;
@@ -108,7 +108,7 @@ export class LocalCluster {
         const logs = [...this.#atlas, ...this.#smtp].map((each) => each.spec.logFile).join(' ');
         throw new OperationalError('E_START', `no ${what} in ${READY_MS / 1000} s; see ${logs}`);
       }
-      await pause(ASK_AGAIN_MS);
+      await pause(POLL_MS);
     }
   }
 
@@ -144,24 +144,24 @@ export class LocalCluster {
 }
 
 /** Runs helios-cluster until a signal stops it. Resolves with the exit status. */
-export async function runCluster(argv: readonly string[], say: Say): Promise<number> {
+export async function runCluster(argv: readonly string[], print: PrintLine): Promise<number> {
   let cluster: LocalCluster;
   try {
     const command = loadClusterOptions({ argv, env: process.env });
     if (command.do !== 'run') {
-      say(answerText(CLUSTER, command).trimEnd());
+      print(answerText(CLUSTER, command).trimEnd());
       return 0;
     }
-    for (const note of command.config.notes) say(`helios-cluster: ${note}`);
+    for (const note of command.config.notes) print(`helios-cluster: ${note}`);
     hideInProcessList(secretWords(clusterSettings, command.config.origins), REDACTED);
-    cluster = await prepare(command.config, say);
+    cluster = await prepare(command.config, print);
   } catch (error) {
-    return report(error, say, 2);
+    return report(error, print, 2);
   }
   const signalled = new Promise<void>((resolve) => {
     for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) {
       process.on(signal, () => {
-        say(`${signal}: stopping`);
+        print(`${signal}: stopping`);
         void cluster.stop().then(resolve);
       });
     }
@@ -169,30 +169,30 @@ export async function runCluster(argv: readonly string[], say: Say): Promise<num
   try {
     const leaders = await cluster.start();
     const { plan, pids } = cluster;
-    say(readyScreen({ plan, leaders, dashboard: await dashboardAddress(plan), pids }));
+    print(readyScreen({ plan, leaders, dashboard: await dashboardAddress(plan), pids }));
   } catch (error) {
     await cluster.stop();
     if (error instanceof OperationalError && error.code === 'E_STOPPED') return 0;
-    return report(error, say, 1);
+    return report(error, print, 1);
   }
   await signalled;
-  say('stopped');
+  print('stopped');
   return 0;
 }
 
-async function prepare(options: LocalClusterOptions, say: Say): Promise<LocalCluster> {
+async function prepare(options: LocalClusterOptions, print: PrintLine): Promise<LocalCluster> {
   const plan = await planCluster(options);
   if (options.reset) resetDataDirectory(options.dataDir);
   prepareDataDirectory(options.dataDir);
   const { smtp } = options;
-  say(
+  print(
     `starting ${plan.atlas.length} atlasd and ${smtp} SMTP nodes, data in ${options.dataDir} ...`,
   );
-  return new LocalCluster(plan, say);
+  return new LocalCluster(plan, print);
 }
 
-function report(error: unknown, say: Say, status: number): number {
+function report(error: unknown, print: PrintLine, status: number): number {
   if (!(error instanceof OperationalError)) throw error;
-  for (const line of error.message.split('\n')) say(`helios-cluster: ${line}`);
+  for (const line of error.message.split('\n')) print(`helios-cluster: ${line}`);
   return status;
 }

@@ -1,4 +1,4 @@
-// Where the dashboard of a new cluster is.
+// Builds the dashboard URL that helios-cluster prints.
 
 import { addressOf } from './cluster-plan.js';
 
@@ -7,11 +7,11 @@ const ANSWER_MS_MAX = 10_000;
 export interface DashboardPlan {
   readonly host: string;
   readonly atlas: readonly { readonly httpPort: number }[];
-  /** Empty for none. */
+  /** Empty if the cluster has no password. */
   readonly password: string;
 }
 
-/** If there is a password, the address has a code that logs in once. */
+/** If the cluster has a password, the URL includes a one-time login code. */
 export async function dashboardAddress({ host, atlas, password }: DashboardPlan): Promise<string> {
   const page = `http://${addressOf(host, atlas[0]!.httpPort)}/`;
   if (password === '') return page;
@@ -22,7 +22,7 @@ export async function dashboardAddress({ host, atlas, password }: DashboardPlan)
       headers: { authorization: `Basic ${login}` },
       signal: AbortSignal.timeout(ANSWER_MS_MAX),
     });
-    // The password of an older data directory may be another one. Then the page asks for it.
+    // An existing data directory may have a different password. The page then prompts for it.
     if (!answer.ok) return page;
     const { code } = (await answer.json()) as { code: string };
     return `${page}#code=${code}`;

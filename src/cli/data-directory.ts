@@ -17,7 +17,7 @@ export function prepareDataDirectory(directory: string): void {
   writeFileSync(join(directory, MARKER), 'Made by helios-cluster; --reset may delete this.\n');
 }
 
-/** The file with the secret by which the nodes know each other, also after one lost its data. */
+/** Creates the cluster secret file if needed. The secret lets a node rejoin after data loss. */
 export function secretFile(directory: string): string {
   const path = join(directory, SECRET);
   makeDirectory(directory);

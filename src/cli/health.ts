@@ -33,7 +33,7 @@ function targetOf(text: string): ProbeTarget | InvalidValue {
   };
 }
 
-/** The node's own certificate also serves as that of a client. Nothing secret is sent. */
+/** Uses the node's certificate for mTLS. The probe sends no secrets, so it skips verification. */
 function tlsOptions(): NonNullable<ProbeTarget['tls']> {
   const own =
     certFile && keyFile

@@ -3,7 +3,7 @@
 
 import pino from 'pino';
 import { OperationalError } from '../base/errors.js';
-import { visible } from '../base/visible-text.js';
+import { escapeControls } from '../base/visible-text.js';
 import { LogSink } from './log-sink.js';
 
 export type LogLevel = 'debug' | 'info' | 'warn' | 'error' | 'silent';
@@ -120,7 +120,7 @@ class TextStream {
     const { scope = ROOT_SCOPE, ...fields } = this.lastObj as { scope?: string };
     const label = LEVEL_LABELS[this.lastLevel] ?? 'INFO';
     const time = this.#timestamps ? `${clockText(this.lastTime)} ` : '';
-    const texts = this.#forms[scope]?.(this.lastMsg, fields).map(visible) ?? [
+    const texts = this.#forms[scope]?.(this.lastMsg, fields).map(escapeControls) ?? [
       formatText(label, scope, this.lastMsg, fields),
     ];
     this.#lines.write(texts.map((text) => `${time}${text}\n`).join(''));
@@ -146,7 +146,7 @@ export function formatText(label: string, scope: string, event: string, fields: 
     .filter(([, value]) => value !== undefined)
     .map(([name, value]) => `${name} ${fieldText(value)}`);
   const tail = parts.length === 0 ? '' : ` [${parts.join(' ')}]`;
-  return visible(`[${label}] ${scope}: ${event}${tail}`);
+  return escapeControls(`[${label}] ${scope}: ${event}${tail}`);
 }
 
 /** Quotes values that could break the line or imitate another one. */

@@ -1,4 +1,4 @@
-// What is wrong with the members, and with the programs that use them, for `status` and `doctor`.
+// Collects the findings of all health checks, for `status` and `doctor`.
 
 import type { StoreView } from './cluster-view.js';
 import { type Finding, findingsIn } from './findings.js';
@@ -11,13 +11,13 @@ import type { CliSession } from './session.js';
 import { shardSyncFindings } from './shards/shard-sync.js';
 import { slotFindings } from './shards/slot-findings.js';
 
-/** `namespace`: that of the mail nodes; null: only the members count. Problems come first. */
+/** Sorts problems before warnings. A null mail `namespace` skips the mail and slot checks. */
 export async function allFindings(
   session: CliSession,
   view: StoreView,
   namespace: string | null,
 ): Promise<Finding[]> {
-  const users = namespace === null ? [] : await findingsOfUsers(session, view, namespace);
+  const users = namespace === null ? [] : await mailServiceFindings(session, view, namespace);
   const slots = namespace === null ? [] : await slotFindings(session);
   const shared = await shardSyncFindings(session, view);
   const found = [
@@ -31,12 +31,12 @@ export async function allFindings(
   return found.sort((a, b) => Number(b.level === 'problem') - Number(a.level === 'problem'));
 }
 
-async function findingsOfUsers(
+async function mailServiceFindings(
   session: CliSession,
   { leader }: StoreView,
   namespace: string,
 ): Promise<Finding[]> {
-  // Nothing can be asked then.
+  // Without a leader, the mail keys cannot be read.
   if (leader === '') return [];
   try {
     return [
@@ -45,7 +45,7 @@ async function findingsOfUsers(
       ...(await policyFindings(session, namespace)),
     ];
   } catch (error) {
-    // The members may still be fine. Before its error is the command, which nobody has typed.
+    // Only a warning, because the store may be healthy. Strip the internal command name.
     const [, code = '', why = ''] = /^(?:\w+: )?(?:([A-Z]+) )?(.*)$/s.exec(
       (error as Error).message,
     )!;

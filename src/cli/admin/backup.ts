@@ -1,5 +1,5 @@
-// Creates, lists and verifies backups. The files go through this program: it needs the rights
-// to the directory or the bucket, and the nodes do not.
+// Creates, lists and verifies backups. The data passes through the CLI, so only the CLI needs
+// access to the directory or bucket.
 
 import { randomBytes } from 'node:crypto';
 import { systemDisk } from '../../platform/disk.js';
@@ -13,15 +13,15 @@ import { askAboutShards } from './shards/shard-view.js';
 import { type Answer, STATUS, type Subcommand, type SubcommandOption } from './subcommand.js';
 import { bytesText, table } from './table.js';
 
-const PLACE = 'directory, or s3://bucket/prefix';
-const FROM: SubcommandOption = { flags: '--from <place>', help: PLACE, isNeeded: true };
+const TARGET_HELP = 'directory, or s3://bucket/prefix';
+const FROM: SubcommandOption = { flags: '--from <place>', help: TARGET_HELP, isNeeded: true };
 
 export const BACKUP_SUBCOMMANDS: readonly Subcommand[] = [
   {
     name: 'backup create',
     args: '',
     help: 'back up each shard from a follower (the default subcommand)',
-    options: [{ flags: '--to <place>', help: PLACE, isNeeded: true }],
+    options: [{ flags: '--to <place>', help: TARGET_HELP, isNeeded: true }],
     isDefault: true,
     run: (session, _, { to }) => createAll(session, String(to)),
   },
@@ -46,7 +46,9 @@ export const LOG_SUBCOMMAND: Subcommand = {
   name: 'log',
   args: '<key>',
   help: 'print the write history of a key',
-  options: [{ ...FROM, flags: '--from <path>', help: `data directory, or backups: ${PLACE}` }],
+  options: [
+    { ...FROM, flags: '--from <path>', help: `data directory, or backups: ${TARGET_HELP}` },
+  ],
   async run({ variable }, [key = ''], { from }) {
     const { keyLog } = await import('../restore/key-log.js');
     const events = await keyLog(String(from), key, variable);
@@ -56,7 +58,7 @@ export const LOG_SUBCOMMAND: Subcommand = {
   },
 };
 
-/** The keys of a slot that moves meanwhile may be in the backup of neither shard. */
+/** Fails if slots migrate meanwhile, because their keys may be in neither shard's backup. */
 async function createAll(session: CliSession, to: string): Promise<Answer> {
   const owners = async (): Promise<string> => {
     const shards = await askAboutShards(session, 'LIST').catch(() => []);
@@ -72,7 +74,7 @@ async function createAll(session: CliSession, to: string): Promise<Answer> {
 async function create(session: CliSession, to: string): Promise<Answer> {
   const { terminal } = session;
   const place = await openTarget(to, systemDisk, session.variable);
-  // Before anything is read: the place must be there, and the key right.
+  // Check the target and its credentials before reading any data.
   await place.folders();
   const { remoteCopy } = await import('./remote-copy.js');
   const { writeBackup } = await import('../../store/backup/write-backup.js');
@@ -124,6 +126,6 @@ async function verify(session: CliSession, from: string): Promise<Answer> {
   const lines = data.map(({ backup, problem, keys, index, time }) =>
     problem === '' ? `${backup} is intact: ${keys} keys at entry ${index} of ${time}` : problem,
   );
-  const isWhole = data.every(({ problem }) => problem === '');
-  return { lines, data, status: isWhole ? STATUS.done : STATUS.failed };
+  const areIntact = data.every(({ problem }) => problem === '');
+  return { lines, data, status: areIntact ? STATUS.done : STATUS.failed };
 }

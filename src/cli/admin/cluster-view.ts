@@ -1,5 +1,5 @@
-// The state of all members: what the leader says of them, and what each says of itself. The
-// connections stay open, so that it can be asked again and again.
+// Polls the state of all members, combining the leader's view with each member's own INFO.
+// Connections stay open between polls.
 
 import { parseEndpoint } from '../../config/endpoint.js';
 import { InvalidValue } from '../../config/problem.js';
@@ -14,26 +14,26 @@ export interface MemberView {
   readonly id: string;
   /** leader, voter or learner. */
   readonly role: string;
-  /** Where clients reach it, `host:port`; empty if the asked node does not know. */
+  /** The client address, `host:port`. Empty if unknown. */
   readonly address: string;
-  /** Whether the leader reaches it. */
+  /** True if the member is connected to the leader. */
   readonly isConnected: boolean;
-  /** Somebody has stopped it, as for maintenance. */
+  /** True if the member was shut down deliberately, for example for maintenance. */
   readonly isStopped: boolean;
-  /** Entries that the leader has and it has not; null if the leader has not heard of it yet. */
+  /** Replication lag in log entries. Null if the leader has not heard from the member. */
   readonly lag: number | null;
-  /** Age of the oldest entry that it lacks; null if unknown. */
+  /** Age of the oldest entry that the member lacks. Null if unknown. */
   readonly lagSeconds: number | null;
   /** Empty if unknown. */
   readonly zone: string;
   readonly priority: number;
-  /** The role that it has once it has caught up. */
+  /** The role that the member gets once it has caught up. */
   readonly wantedRole: 'voter' | 'spare' | 'replica';
-  /** All fields of INFO; null if it does not answer. */
+  /** The member's INFO fields. Null if the member is unreachable. */
   readonly info: Info | null;
-  /** Why it does not answer. */
+  /** Why the member is unreachable. */
   readonly problem: string;
-  /** How far its clock is ahead of the one here, ms. The error is at most `clockError`. */
+  /** The member's clock offset from the local clock in ms, accurate to `clockError`. */
   readonly clockAhead: number;
   readonly clockError: number;
 }
@@ -41,15 +41,15 @@ export interface MemberView {
 export interface StoreView {
   /** Sorted by id. */
   readonly members: readonly MemberView[];
-  /** Empty if there is none. */
+  /** The leader's id, or empty if there is no leader. */
   readonly leader: string;
   readonly term: number;
-  /** By the clock here, ms. */
+  /** When the view was taken, in ms on the local clock. */
   readonly at: number;
 }
 
-/** A member that takes longer is reported as silent. */
-const ANSWER_MS = 2_000;
+/** A member that takes longer is reported as unreachable. */
+const REPLY_TIMEOUT_MS = 2_000;
 
 export class ClusterWatch {
   readonly #session: CliSession;
@@ -62,13 +62,13 @@ export class ClusterWatch {
     this.#sections = sections;
   }
 
-  /** Rejects if no node can be asked, or if it is not Helios. */
+  /** Rejects if no node is reachable, or if the server is not Helios. */
   async look(): Promise<StoreView> {
     const at = Date.now();
     const peers = await this.#peers();
     const members = await Promise.all(peers.map((peer) => this.#member(peer)));
     members.sort((a, b) => (a.id < b.id ? -1 : 1));
-    const leader = members.find(leads)?.id ?? '';
+    const leader = members.find(isLeader)?.id ?? '';
     const term = Math.max(...members.map(({ info }) => numberIn(info, 'raft_term')));
     return { members, leader, term, at };
   }
@@ -77,30 +77,30 @@ export class ClusterWatch {
     for (const client of this.#clients.values()) client.close();
   }
 
-  /** As the leader sees them, if it can be asked: only it knows how far each is. */
+  /** Lists the members, preferably from the leader, which alone knows their lag. */
   async #peers(): Promise<Record<string, string>[]> {
     const peers = peersIn(await this.#ask());
     const leader = peers.find(({ role }) => role === 'leader');
     if (leader === undefined || leader.state === 'self') return peers;
     try {
       const client = await this.#clientAt(leader.resp ?? '');
-      return peersIn(await client.ask(['RAFT.LISTPEERS'], ANSWER_MS));
+      return peersIn(await client.ask(['RAFT.LISTPEERS'], REPLY_TIMEOUT_MS));
     } catch {
       return peers;
     }
   }
 
-  /** Asks a member that was found before if the node of the session is gone. */
+  /** Falls back to previously discovered members if the session's node fails. */
   async #ask(): Promise<unknown> {
     try {
-      return await this.#session.ask(['RAFT.LISTPEERS'], ANSWER_MS);
+      return await this.#session.ask(['RAFT.LISTPEERS'], REPLY_TIMEOUT_MS);
     } catch (error) {
       if (/unknown command/i.test((error as Error).message)) {
         const { address } = await this.#session.connected();
         throw new CliError(`${address} is a Redis or Valkey server, not a Helios node`);
       }
       for (const client of this.#clients.values()) {
-        const reply = await client.ask(['RAFT.LISTPEERS'], ANSWER_MS).catch(() => null);
+        const reply = await client.ask(['RAFT.LISTPEERS'], REPLY_TIMEOUT_MS).catch(() => null);
         if (reply !== null) return reply;
       }
       throw error;
@@ -116,7 +116,7 @@ export class ClusterWatch {
     try {
       const client = await this.#clientAt(address);
       const before = Date.now();
-      const info = infoOf(await client.ask(['INFO', ...this.#sections], ANSWER_MS));
+      const info = infoOf(await client.ask(['INFO', ...this.#sections], REPLY_TIMEOUT_MS));
       const clockError = (Date.now() - before) / 2;
       const clock = Number(info.get('server_time_usec')) / 1_000;
       return { ...known, info, problem: '', clockAhead: clock - before - clockError, clockError };
@@ -132,7 +132,7 @@ export class ClusterWatch {
     if (known !== undefined) return known;
     const at = parseEndpoint(address, false);
     if (at instanceof InvalidValue) throw new Error('its client address is unknown');
-    const client = new NodeClient(at, this.#session.access, ANSWER_MS);
+    const client = new NodeClient(at, this.#session.access, REPLY_TIMEOUT_MS);
     this.#clients.set(address, client);
     await client.connect();
     return client;
@@ -152,8 +152,8 @@ function placementIn(
   };
 }
 
-/** Others know it of a member that does not answer here. */
-function leads({ info, role, isConnected }: MemberView): boolean {
+/** For a member that is unreachable from here, relies on what its peers report. */
+function isLeader({ info, role, isConnected }: MemberView): boolean {
   return info === null ? role === 'leader' && isConnected : info.get('raft_state') === 'Leader';
 }
 
@@ -173,12 +173,12 @@ export function infoOf(reply: unknown): Info {
   );
 }
 
-/** A number of INFO; 0 if it is missing. */
+/** Reads a numeric INFO field, defaulting to 0. */
 export function numberIn(info: Info | null, name: string): number {
   return Number(info?.get(name) ?? 0) || 0;
 }
 
-/** The keys of all databases. */
+/** Counts the keys in all databases. */
 export function keysIn(info: Info): number {
   let sum = 0;
   for (const [name, value] of info) {

@@ -25,8 +25,8 @@ export function completionSubcommand(
   };
 }
 
-/** What can follow the words typed so far, by their pattern. */
-function followers(
+/** Maps a shell pattern for the words typed so far to the possible next words. */
+function nextWords(
   subcommands: readonly Subcommand[],
   options: readonly Option[],
 ): Map<string, Set<string>> {
@@ -46,7 +46,7 @@ function followers(
 }
 
 function bash(subcommands: readonly Subcommand[], options: readonly Option[]): string {
-  const cases = [...followers(subcommands, options)].map(
+  const cases = [...nextWords(subcommands, options)].map(
     ([after, words]) => `    ${after}) words='${[...words].join(' ')}' ;;`,
   );
   const withValue = options.filter(({ required }) => required);

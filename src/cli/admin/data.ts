@@ -24,17 +24,18 @@ function row(
     name,
     args,
     help,
-    run: async (session, given) => shown(await session.ask(words(given))),
+    run: async (session, given) => formatReply(await session.ask(words(given))),
   };
 }
 
-/** A value can be any bytes, and have several lines. */
+/** Prints raw bytes, because a value may be binary or span several lines. */
 async function get(
   session: CliSession,
   [key = '']: readonly string[],
 ): Promise<Answer | undefined> {
   const value = await session.askBytes(['GET', key]);
-  if (value === null || session.isJson) return shown(value === null ? null : value.toString());
+  if (value === null || session.isJson)
+    return formatReply(value === null ? null : value.toString());
   session.terminal.write(value);
   session.terminal.write(Buffer.from('\n'));
   return undefined;
@@ -44,8 +45,8 @@ function setWords([key, value, seconds]: readonly string[]): readonly string[] {
   return ['SET', key!, value!, ...(seconds === undefined ? [] : ['EX', seconds])];
 }
 
-/** As redis-cli prints replies in a pipe; a missing key is `(nil)`. */
-export function shown(reply: unknown): Answer {
+/** Formats a reply like `redis-cli --raw`, except that null becomes `(nil)`. */
+export function formatReply(reply: unknown): Answer {
   if (reply === null) return { lines: ['(nil)'], data: null };
   return { lines: Array.isArray(reply) ? reply.map(String) : [String(reply)], data: reply };
 }

@@ -8,7 +8,7 @@ import type { CliSession } from './session.js';
 import { atEachShard } from './shards/each-shard.js';
 import { summary } from './status.js';
 import { type Answer, STATUS, type Subcommand } from './subcommand.js';
-import { amountText, wrapped } from './table.js';
+import { amountText, wrapText } from './table.js';
 
 type Given = Readonly<Record<string, unknown>>;
 
@@ -31,8 +31,8 @@ async function examine(session: CliSession, namespace: string | null): Promise<A
     const findings = await allFindings(session, view, namespace);
     const found = findings.flatMap(({ level, member, what, advice }) => [
       '',
-      ...wrapped(`${level.toUpperCase()}  ${member}${member && ': '}${what}`, 0),
-      ...wrapped(advice, 4),
+      ...wrapText(`${level.toUpperCase()}  ${member}${member && ': '}${what}`, 0),
+      ...wrapText(advice, 4),
     ]);
     const count =
       findings.length === 0 ? 'nothing is wrong' : amountText(findings.length, 'finding');

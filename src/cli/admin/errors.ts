@@ -1,6 +1,6 @@
-// Errors that the user of helios-cli gets to read.
+// Errors that helios-cli prints without a stack trace.
 
-/** What was asked for is not done, and why. */
+/** A subcommand failed. The message tells the user why. */
 export class CliError extends Error {}
 
 /** A node gave no answer. */

@@ -1,4 +1,4 @@
-// `events`: what changes in the cluster, as it happens: the members are compared every second.
+// `events`: prints cluster changes, detected by polling the members every second.
 
 import { systemClock } from '../../platform/clock.js';
 import { pause } from '../../platform/deadline.js';
@@ -20,12 +20,12 @@ export const EVENTS_SUBCOMMAND: Subcommand = {
 
 interface ClusterEvent {
   readonly event: string;
-  /** Empty if it is about the whole cluster. */
+  /** Empty for a cluster-wide event. */
   readonly member: string;
   readonly text: string;
 }
 
-const LOOK_MS = 1_000;
+const POLL_MS = 1_000;
 
 async function events(
   session: CliSession,
@@ -38,7 +38,7 @@ async function events(
     let before = await watch.look();
     session.progress(`Watching ${before.members.map(({ id }) => id).join(', ')}`);
     while (shown < count) {
-      await pause(systemClock, LOOK_MS);
+      await pause(systemClock, POLL_MS);
       const now = await watch.look();
       for (const event of changes(before, now).slice(0, count - shown)) {
         const time = new Date(now.at).toISOString();
@@ -107,7 +107,7 @@ function memberChanges(old: MemberView | undefined, now: MemberView): ClusterEve
   return found;
 }
 
-/** What doctor would say now, and would not have said before. */
+/** Reports `doctor` findings that are new since the previous poll. */
 function findingChanges(before: StoreView, now: StoreView): ClusterEvent[] {
   const kind = ({ member, advice }: { member: string; advice: string }): string => member + advice;
   const known = new Set(findingsIn(before).map(kind));

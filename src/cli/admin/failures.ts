@@ -2,32 +2,32 @@
 
 import type { MemberView } from './cluster-view.js';
 
-/** Entries. A member that lacks more has to catch up first. */
+/** A member that lags by more entries than this does not count toward the quorum. */
 export const LAG_MAX = 1_000;
 
-/** A member may be hidden from this machine and still serve the others. */
+/** A member may be unreachable from this machine but connected to its peers. */
 export function isUp({ info, isConnected }: MemberView): boolean {
   return info !== null || isConnected;
 }
 
-/** What keeps a member that runs from writing down what the leader sends. */
-const HINDRANCES = [
+/** INFO flags that prevent a running member from persisting entries. */
+const BLOCKING_FLAGS = [
   'raft_quarantined',
   'raft_behind',
   'helios_disk_full',
   'helios_disk_stalled',
 ] as const;
 
-/** Whether writes could go on with this member in the place of one that fails. */
+/** True if the member can currently contribute to a write quorum. */
 export function canAcknowledge(member: MemberView): boolean {
   const { info, lag } = member;
   return (
-    isUp(member) && (lag ?? 0) <= LAG_MAX && HINDRANCES.every((name) => info?.get(name) !== '1')
+    isUp(member) && (lag ?? 0) <= LAG_MAX && BLOCKING_FLAGS.every((name) => info?.get(name) !== '1')
   );
 }
 
-/** Below 0 if writes wait or are refused now. */
-export function canSpare(members: readonly MemberView[]): number {
+/** How many more voters can fail. Negative if the write quorum is already lost. */
+export function failureTolerance(members: readonly MemberView[]): number {
   const voters = members.filter(({ role }) => role !== 'learner');
   return voters.filter(canAcknowledge).length - Math.floor(voters.length / 2) - 1;
 }

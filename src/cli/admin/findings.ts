@@ -1,13 +1,13 @@
-// What can be wrong with a cluster, and what to do about it. A new check is a function in CHECKS.
+// Cluster health checks with suggested fixes. To add a check, list its function in CHECKS.
 
 import { type Info, type MemberView, numberIn, type StoreView } from './cluster-view.js';
-import { canAcknowledge, canSpare, isUp, LAG_MAX } from './failures.js';
+import { canAcknowledge, failureTolerance, isUp, LAG_MAX } from './failures.js';
 import { amountText, bytesText, countText, spanText } from './table.js';
 
 export interface Finding {
-  /** `problem`: clients notice it, or will after the next failure. */
+  /** A `problem` affects clients now, or will after the next failure. */
   readonly level: 'problem' | 'warning';
-  /** Empty if it is about the whole cluster. */
+  /** Empty for a cluster-wide finding. */
   readonly member: string;
   readonly what: string;
   readonly advice: string;
@@ -20,8 +20,8 @@ const CLOCK_MS_MAX = 500;
 const KEY_TIME_MS_MAX = 1_000;
 /** Every write waits for an fsync on a quorum. */
 const SYNC_MS_MAX = 20;
-/** The first ones are slow on any disk. */
-const SYNCS_JUDGED = 100;
+/** Minimum sample size, because the first fsyncs are slow on any disk. */
+const SYNC_SAMPLES_MIN = 100;
 const FULL = 0.9;
 const NEAR_HARD_LIMIT = 0.8;
 const CERTIFICATE_DAYS = 30;
@@ -29,21 +29,21 @@ const CERTIFICATE_DAYS = 30;
 const CHECKS: readonly Check[] = [
   applicants,
   quorum,
-  silentMembers,
-  each(quarantine),
-  each(lag),
+  unreachableMembers,
+  perMember(quarantine),
+  perMember(lag),
   clocks,
-  each(keyTime),
-  each(disk),
-  each(slowDisk),
+  perMember(expiryClock),
+  perMember(disk),
+  perMember(slowDisk),
   dataLimit,
   hardLimit,
-  each(memory),
+  perMember(memory),
   eviction,
-  each(connections),
-  each(certificate),
-  each(snapshots),
-  each(backups),
+  perMember(connections),
+  perMember(certificate),
+  perMember(snapshots),
+  perMember(backups),
   versions,
 ];
 
@@ -54,11 +54,11 @@ export function findingsIn(view: StoreView): Finding[] {
   return all.sort((a, b) => Number(b.level === 'problem') - Number(a.level === 'problem'));
 }
 
-/** Level, what and advice. */
+/** A finding's level, description and advice, or null if the check passed. */
 type Found = readonly [Finding['level'], string, string] | null;
 
-/** A check of each member that answers. */
-function each(check: (info: Info, member: MemberView) => Found): Check {
+/** Applies a check to each reachable member. */
+function perMember(check: (info: Info, member: MemberView) => Found): Check {
   return ({ members }) =>
     members.flatMap((member) => {
       const found = member.info === null ? null : check(member.info, member);
@@ -68,8 +68,8 @@ function each(check: (info: Info, member: MemberView) => Found): Check {
     });
 }
 
-/** The fields with a number behind `name`, each `id=ID,NAME=TEXT`: the texts by id. */
-function textsIn({ members }: StoreView, name: string): Map<string, string> {
+/** Reads INFO fields of the form `<name><n>:id=ID,key=TEXT` into a map from ID to TEXT. */
+function numberedFields({ members }: StoreView, name: string): Map<string, string> {
   const fields = members.flatMap(({ info }) => [...(info ?? [])]);
   const texts = fields.flatMap(([key, value]) => {
     const found = /^id=([^,]*),\w+=(.*)$/.exec(value);
@@ -79,7 +79,7 @@ function textsIn({ members }: StoreView, name: string): Map<string, string> {
 }
 
 function applicants(view: StoreView): Finding[] {
-  return [...textsIn(view, 'raft_applicant')].map(([id, address]) => ({
+  return [...numberedFields(view, 'raft_applicant')].map(([id, address]) => ({
     level: 'problem',
     member: '',
     what: `${id} asks to join. To add it: helios-cli addpeer ${id} ${address}`,
@@ -87,14 +87,14 @@ function applicants(view: StoreView): Finding[] {
   }));
 }
 
-/** No member has data, and none leads. */
+/** True if the cluster has not bootstrapped yet. */
 function isForming({ members }: StoreView): boolean {
   const standings = members.flatMap(({ info }) => info?.get('raft_standing') ?? []);
   return standings.length > 0 && standings.every((standing) => standing === 'new');
 }
 
-function silentMembers(view: StoreView): Finding[] {
-  const refusals = textsIn(view, 'raft_refusal');
+function unreachableMembers(view: StoreView): Finding[] {
+  const refusals = numberedFields(view, 'raft_refusal');
   const isNew = isForming(view);
   return view.members
     .filter(({ info }) => info === null)
@@ -126,7 +126,7 @@ function silentMembers(view: StoreView): Finding[] {
       const commands =
         wantedRole === 'voter' ? `replace ${id}` : `removepeer ${id}, then addpeer --${wantedRole}`;
       const instead = ` If its machine is lost, start a new node and use: helios-cli ${commands} NEW-ID HOST:PORT`;
-      // Without a leader nobody can be replaced.
+      // Replacing a member requires a leader.
       const advice = `Restart it. The end of its log shows why it exited.${view.leader && instead}`;
       return { level: 'problem', member: id, what, advice };
     });
@@ -138,7 +138,7 @@ function quorum(view: StoreView): Finding[] {
     { level: 'problem', member: '', what, advice },
   ];
   if (isForming(view)) {
-    if (textsIn(view, 'raft_refusal').size > 0) return [];
+    if (numberedFields(view, 'raft_refusal').size > 0) return [];
     return about(
       'there is no cluster yet',
       'The cluster forms once all initial members are up and have confirmed that they are empty.',
@@ -160,10 +160,10 @@ function quorum(view: StoreView): Finding[] {
       'An election takes about a second. If this persists, check the logs.',
     );
   }
-  if (canSpare(members) <= 0 && voters.length > 2) {
+  if (failureTolerance(members) <= 0 && voters.length > 2) {
     const missing = voters.filter((voter) => !canAcknowledge(voter)).map(({ id }) => id);
     return about(
-      canSpare(members) < 0
+      failureTolerance(members) < 0
         ? 'writes are stalled: too few voters can store them'
         : 'if one more voter fails, writes are refused',
       `Before you stop or upgrade another voter, wait for ${missing.join(' and ')} to catch up. ` +
@@ -203,21 +203,21 @@ function lag(info: Info, member: MemberView): Found {
 
 function clocks({ members }: StoreView): Finding[] {
   const running = members.filter(({ info }) => info !== null);
-  const middle = running.map(({ clockAhead }) => clockAhead).sort((a, b) => a - b);
-  const usual = middle[Math.floor((middle.length - 1) / 2)] ?? 0;
+  const offsets = running.map(({ clockAhead }) => clockAhead).sort((a, b) => a - b);
+  const median = offsets[Math.floor((offsets.length - 1) / 2)] ?? 0;
   return running.flatMap(({ id, clockAhead, clockError }) => {
-    const ahead = clockAhead - usual;
+    const ahead = clockAhead - median;
     if (Math.abs(ahead) - clockError < CLOCK_MS_MAX) return [];
-    const much = Math.abs(ahead) < 10_000 ? `${(Math.abs(ahead) / 1_000).toFixed(1)} s` : '';
-    const what = `its clock is ${much || spanText(Math.abs(ahead))} ${ahead > 0 ? 'ahead' : 'behind'}`;
+    const shortOffset = Math.abs(ahead) < 10_000 ? `${(Math.abs(ahead) / 1_000).toFixed(1)} s` : '';
+    const what = `its clock is ${shortOffset || spanText(Math.abs(ahead))} ${ahead > 0 ? 'ahead' : 'behind'}`;
     const advice =
       'Synchronise it (chronyc tracking, timedatectl). Key expiry follows the clocks of a quorum.';
     return [{ level: 'warning', member: id, what, advice }];
   });
 }
 
-/** The leader knows it. */
-function keyTime(info: Info): Found {
+/** Checks the drift of the key expiry clock, which only the leader reports. */
+function expiryClock(info: Info): Found {
   const ahead = numberIn(info, 'raft_clocks_ahead_ms');
   if (info.get('raft_state') !== 'Leader' || Math.abs(ahead) < KEY_TIME_MS_MAX) return null;
   const [place, effect] = ahead > 0 ? ['behind', 'only half'] : ['ahead of', 'twice'];
@@ -247,7 +247,7 @@ function slowDisk(info: Info): Found {
   // A full disk holds up syncs, too.
   const stalled = info.get('helios_disk_stalled') === '1' && info.get('helios_disk_full') !== '1';
   const ms = numberIn(info, 'raft_fsync_usec_p50') / 1_000;
-  const isSlow = ms > SYNC_MS_MAX && numberIn(info, 'raft_fsync_usec_count') >= SYNCS_JUDGED;
+  const isSlow = ms > SYNC_MS_MAX && numberIn(info, 'raft_fsync_usec_count') >= SYNC_SAMPLES_MIN;
   if (!stalled && !isSlow) return null;
   return [
     stalled ? 'problem' : 'warning',
@@ -315,7 +315,7 @@ function memory(info: Info): Found {
   ];
 }
 
-/** A queue of mail that loses keys loses mail. */
+/** Evicting queue keys would lose mail. */
 function eviction({ members }: StoreView): Finding[] {
   const info = members.find((member) => member.info !== null)?.info ?? null;
   const policy = info?.get('maxmemory_policy') ?? 'noeviction';
@@ -327,9 +327,9 @@ function eviction({ members }: StoreView): Finding[] {
 
 function connections(info: Info): Found {
   const clients = numberIn(info, 'connected_clients');
-  const most = numberIn(info, 'maxclients');
-  if (most === 0 || clients <= most * FULL) return null;
-  const what = `has ${countText(clients)} of at most ${countText(most)} clients`;
+  const maxClients = numberIn(info, 'maxclients');
+  if (maxClients === 0 || clients <= maxClients * FULL) return null;
+  const what = `has ${countText(clients)} of at most ${countText(maxClients)} clients`;
   return ['warning', what, 'Check CLIENT LIST for a connection leak, or raise maxclients.'];
 }
 

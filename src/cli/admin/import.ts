@@ -8,7 +8,7 @@ import type { CliSession } from './session.js';
 import { askAboutShards } from './shards/shard-view.js';
 import type { Subcommand } from './subcommand.js';
 
-const SEVERAL =
+const SHARDED_TARGET_ERROR =
   'an import needs an unsharded target: remove all shards but one with ' +
   '"shards drain" and "shards remove", and add them again afterwards';
 
@@ -47,7 +47,8 @@ export const IMPORT_SUBCOMMAND: Subcommand = {
       await new ImportTarget(session).cancel();
       return { lines: ['cancelled'], data: { cancelled: true } };
     }
-    if ((await askAboutShards(session, 'LIST')).length > 0) throw new CliError(SEVERAL);
+    if ((await askAboutShards(session, 'LIST')).length > 0)
+      throw new CliError(SHARDED_TARGET_ERROR);
     const { runImport } = await import('../import/run.js');
     const { Source } = await import('../import/source.js');
     const [hosts, access] = sourceOf(from ?? '', session);
@@ -78,7 +79,7 @@ export const IMPORT_SUBCOMMAND: Subcommand = {
   },
 };
 
-/** With TLS the certificate files of the command line are used there, too. */
+/** A TLS source uses the same certificate options as the target. */
 function sourceOf(
   url: string,
   session: CliSession,

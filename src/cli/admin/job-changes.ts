@@ -6,7 +6,7 @@ import { JobQueue } from '../../client/jobs/queue.js';
 import type { JobState } from '../../client/jobs/queue-view.js';
 import { systemClock } from '../../platform/clock.js';
 import { CliError } from './errors.js';
-import { PLACES, PREFIX, prefixIn, queueNamed } from './jobs.js';
+import { JOB_STATES, PREFIX, prefixIn, queueNamed } from './jobs.js';
 import type { CliSession } from './session.js';
 import type { Answer, Subcommand, SubcommandOption } from './subcommand.js';
 import { amountText } from './table.js';
@@ -17,8 +17,8 @@ type Change = (ids: readonly string[]) => Promise<readonly boolean[]>;
 
 const STATE: SubcommandOption = {
   flags: '--state <state>',
-  help: `all jobs in this state: ${PLACES.join(', ')}`,
-  read: wordsOf(PLACES),
+  help: `all jobs in this state: ${JOB_STATES.join(', ')}`,
+  read: wordsOf(JOB_STATES),
 };
 
 export const JOB_CHANGE_SUBCOMMANDS: readonly Subcommand[] = [
@@ -32,7 +32,7 @@ export const JOB_CHANGE_SUBCOMMANDS: readonly Subcommand[] = [
     options: [PREFIX, STATE],
     help: 'move jobs to another queue, where they start over',
     run: async (session, [name = '', to = '', ...ids], given) => {
-      if (name === to) throw new CliError('expected another queue');
+      if (name === to) throw new CliError('the target queue must differ from the source');
       const from = await queueNamed(session, name, given);
       const other = new JobQueue(await session.store(), to, { prefix: prefixIn(given) });
       return changed(from, ids, given, 'moved', (some) => moveJobs(from, other, some));
@@ -79,7 +79,7 @@ function change(
   };
 }
 
-/** Refuses if one of the jobs that are named was not changed. */
+/** Applies a change by ids or by --state. Throws if a listed job was not changed. */
 async function changed(
   { admin }: JobQueue,
   ids: readonly string[],
@@ -119,7 +119,7 @@ async function add(
   return { lines: [`Job ${id} was added.`], data: { id } };
 }
 
-/** Of a queue that is there only for this. */
+/** The temporary queue of `jobs test`. */
 const TEST_QUEUE = 'cli-test';
 
 async function test(session: CliSession, _args: readonly string[], given: Given): Promise<Answer> {
@@ -129,7 +129,7 @@ async function test(session: CliSession, _args: readonly string[], given: Given)
   const jobs = await queue.lease({ max: 1, leaseMs: 30_000 });
   for (const job of jobs) await queue.ack(job);
   const ms = Math.round(systemClock.monotonic() - started);
-  // Somebody else may be testing too, and then deletes it.
+  // If a concurrent test has a job in the queue, that test deletes the queue.
   await queue.delete({ onlyEmpty: true });
   const text = `The test job was stored, given to a worker and acknowledged in ${ms} ms.`;
   return { lines: [text], data: { ms } };

@@ -1,4 +1,4 @@
-// Subcommands about repeated jobs, and about results.
+// Subcommands for job schedules and job results.
 
 import { JobQueue } from '../../client/jobs/queue.js';
 import { NoResultError } from '../../client/jobs/results.js';

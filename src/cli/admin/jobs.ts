@@ -16,9 +16,9 @@ export const PREFIX: SubcommandOption = {
   flags: '--prefix <text>',
   help: 'key prefix of the queues (default: helios:jobs:)',
 };
-export const PLACES: readonly JobState[] = ['ready', 'delayed', 'held', 'leased', 'dead'];
-const LISTED = 50;
-const NAMED = 10;
+export const JOB_STATES: readonly JobState[] = ['ready', 'delayed', 'held', 'leased', 'dead'];
+const DEFAULT_LIMIT = 50;
+const NAMES_SHOWN_MAX = 10;
 
 export const JOB_SUBCOMMANDS: readonly Subcommand[] = [
   {
@@ -41,10 +41,14 @@ export const JOB_SUBCOMMANDS: readonly Subcommand[] = [
     help: 'show a job, or the first jobs of a queue',
     options: [
       PREFIX,
-      { flags: '--state <state>', help: `one of ${PLACES.join(', ')}`, read: wordsOf(PLACES) },
+      {
+        flags: '--state <state>',
+        help: `one of ${JOB_STATES.join(', ')}`,
+        read: wordsOf(JOB_STATES),
+      },
       {
         flags: '--limit <n>',
-        help: `maximum number of jobs (default: ${LISTED})`,
+        help: `maximum number of jobs (default: ${DEFAULT_LIMIT})`,
         read: wholeNumber,
       },
     ],
@@ -54,7 +58,7 @@ export const JOB_SUBCOMMANDS: readonly Subcommand[] = [
     name: 'jobs dead',
     args: '<queue>',
     help: 'list the dead-letter queue',
-    options: [PREFIX, { flags: '--limit <n>', help: 'most jobs', read: wholeNumber }],
+    options: [PREFIX, { flags: '--limit <n>', help: 'maximum number of jobs', read: wholeNumber }],
     run: (session, args, given) => show(session, args, { ...given, state: ['dead'] }),
   },
   {
@@ -97,7 +101,7 @@ async function names(session: CliSession, given: Given): Promise<string[]> {
   return [...(members as Iterable<string>)].sort();
 }
 
-/** Refuses a queue that never had a job, since its name is misspelt. */
+/** Throws for an unknown queue, whose name is probably misspelled. */
 export async function queueNamed(
   session: CliSession,
   name: string,
@@ -106,8 +110,9 @@ export async function queueNamed(
   const known = await names(session, given);
   if (known.includes(name))
     return new JobQueue(await session.store(), name, { prefix: prefixIn(given) });
-  const more = known.length > NAMED ? ` and ${countText(known.length - NAMED)} more` : '';
-  const named = known.slice(0, NAMED).map(shownName).join(', ') + more;
+  const more =
+    known.length > NAMES_SHOWN_MAX ? ` and ${countText(known.length - NAMES_SHOWN_MAX)} more` : '';
+  const named = known.slice(0, NAMES_SHOWN_MAX).map(shownName).join(', ') + more;
   const there = known.length === 0 ? 'there are none' : `there are ${named}`;
   throw new CliError(`there is no queue ${name}; ${there}`);
 }
@@ -173,20 +178,23 @@ async function show(
     if (job === null) throw new CliError(`${name} has no job ${id}; it may be done`);
     const { payload: _, payloadText, ...more } = job;
     const lines = JSON.stringify(more, null, 2).replace(/\n}$/, ',').split('\n');
-    return { lines: [...lines, `  "payload": ${payloadText}`, '}'], data: asSent(job) };
+    return { lines: [...lines, `  "payload": ${payloadText}`, '}'], data: withRawPayload(job) };
   }
-  const places = (given.state as readonly JobState[] | undefined) ?? PLACES;
-  const limit = Number(given.limit ?? LISTED);
+  const places = (given.state as readonly JobState[] | undefined) ?? JOB_STATES;
+  const limit = Number(given.limit ?? DEFAULT_LIMIT);
   const jobs: JobInfo[] = [];
   for (const place of places) {
     const left = Math.min(limit - jobs.length, 1_000);
     if (left > 0) jobs.push(...(await admin.list(place, { limit: left, newestFirst: true })));
   }
-  return { lines: jobs.length === 0 ? ['No jobs.'] : jobTable(jobs), data: jobs.map(asSent) };
+  return {
+    lines: jobs.length === 0 ? ['No jobs.'] : jobTable(jobs),
+    data: jobs.map(withRawPayload),
+  };
 }
 
-/** With the payload as its sender wrote it. */
-function asSent({ payloadText, ...job }: JobInfo): object {
+/** Keeps the payload's original JSON in --json output. */
+function withRawPayload({ payloadText, ...job }: JobInfo): object {
   return { ...job, payload: new JsonText(payloadText) };
 }
 
@@ -208,7 +216,8 @@ async function replay(
   given: Given,
 ): Promise<Answer> {
   const { admin } = await queueNamed(session, name, given);
-  const count = ids.length === 0 ? await admin.retryDead() : counted(await admin.retry(ids), ids);
+  const count =
+    ids.length === 0 ? await admin.retryDead() : requireAllChanged(await admin.retry(ids), ids);
   return {
     lines: [`${amountText(count, 'job')} ${count === 1 ? 'runs' : 'run'} again.`],
     data: { replayed: count },
@@ -221,12 +230,13 @@ async function purge(
   given: Given,
 ): Promise<Answer> {
   const { admin } = await queueNamed(session, name, given);
-  const count = ids.length === 0 ? await admin.purgeDead() : counted(await admin.purge(ids), ids);
+  const count =
+    ids.length === 0 ? await admin.purgeDead() : requireAllChanged(await admin.purge(ids), ids);
   return { lines: [`${amountText(count, 'dead job')} deleted.`], data: { purged: count } };
 }
 
-/** Refuses if one of the jobs was not there. */
-function counted(done: readonly boolean[], ids: readonly string[]): number {
+/** Returns the number of jobs, or throws if any of them was not changed. */
+function requireAllChanged(done: readonly boolean[], ids: readonly string[]): number {
   const missing = ids.filter((_, at) => done[at] !== true);
   if (missing.length === 0) return ids.length;
   throw new CliError(

@@ -8,17 +8,27 @@ import { askAboutShards, ShardClients } from './shards/shard-view.js';
 import type { Answer, Subcommand } from './subcommand.js';
 
 export const LEGACY_SUBCOMMANDS: readonly Subcommand[] = [
-  refused('addnode', '[args...]', 'use addpeer', 'to add a member, use addpeer <id> <addr>'),
-  refused('removenode', '[args...]', 'use removepeer', 'to remove a member, use removepeer <id>'),
+  unsupported('addnode', '[args...]', 'use addpeer', 'to add a member, use addpeer <id> <addr>'),
+  unsupported(
+    'removenode',
+    '[args...]',
+    'use removepeer',
+    'to remove a member, use removepeer <id>',
+  ),
   { name: 'listnodes', args: '', help: 'list the members of this shard', run: nodes },
   { name: 'nodeforkey', args: '<key>', help: 'print the nodes that store a key', run: nodesFor },
-  refused('migrate', '[args...]', 'move keys between shards', 'use shards move <slots> <shard>'),
+  unsupported(
+    'migrate',
+    '[args...]',
+    'move keys between shards',
+    'use shards move <slots> <shard>',
+  ),
   { name: 'clusterstats', args: '', help: 'print node and key counts', run: stats },
-  refused('rebalance', '', 'balance the shards', 'use shards rebalance'),
+  unsupported('rebalance', '', 'balance the shards', 'use shards rebalance'),
   migrations('activemigrations', 'list running migrations'),
   migrations('allmigrations', 'list all migrations'),
-  refused('cancelmigration', '[args...]', 'cancel a migration', 'use shards stop'),
-  refused(
+  unsupported('cancelmigration', '[args...]', 'cancel a migration', 'use shards stop'),
+  unsupported(
     'graphql',
     '[args...]',
     'send a GraphQL request',
@@ -26,7 +36,7 @@ export const LEGACY_SUBCOMMANDS: readonly Subcommand[] = [
   ),
 ];
 
-function refused(name: string, args: string, help: string, why: string): Subcommand {
+function unsupported(name: string, args: string, help: string, why: string): Subcommand {
   const run = () => Promise.reject(new CliError(`${name}: ${why}`));
   return { name, args, help, run, isHidden: true };
 }

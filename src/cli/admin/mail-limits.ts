@@ -1,4 +1,4 @@
-// `smtp limits`: what the limits of SMTP nodes and of Postfix servers (helios-policy) have refused.
+// `smtp limits`: recent rate limit rejections by SMTP nodes and helios-policy servers.
 
 import { lookAtCluster } from '../../client/coordination/cluster.js';
 import { policyPrefix, refusalsOf } from '../../client/coordination/refusals.js';
@@ -40,13 +40,7 @@ async function show(
     countText(refused),
     ...(isDry ? [countText(wouldRefuse)] : []),
   ]);
-  const heading = [
-    'LIMIT',
-    'AT',
-    'WHICH IS',
-    ' REFUSED',
-    ...(isDry ? [' ONLY WARNED (DRY RUN)'] : []),
-  ];
+  const heading = ['LIMIT', 'AT', 'TYPE', ' REFUSED', ...(isDry ? [' ONLY WARNED (DRY RUN)'] : [])];
   const count = (all: readonly ClusterNode[], what: string): string =>
     amountText(all.filter(({ isRunning }) => isRunning).length, what);
   const who = `${count(nodes, 'SMTP node')} and ${count(postfix, 'Postfix server')}`;
@@ -65,7 +59,7 @@ interface Refusal {
   readonly at: string;
   readonly of: 'SMTP node' | 'Postfix';
   readonly refused: number;
-  /** In a dry run. */
+  /** Requests that passed only because of dry-run mode. */
   readonly wouldRefuse: number;
 }
 
@@ -83,7 +77,7 @@ function refusalsAt(of: Refusal['of'], nodes: readonly ClusterNode[]): Refusal[]
   });
 }
 
-/** For `doctor`: Postfix lets mail pass while nobody answers it. */
+/** Reports failed policy servers to `doctor`, because Postfix fails open without them. */
 export async function policyFindings(session: CliSession, namespace: string): Promise<Finding[]> {
   const { nodes } = await lookAtCluster(await session.store(), policyPrefix(namespace));
   return nodes

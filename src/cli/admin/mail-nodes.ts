@@ -1,4 +1,4 @@
-// Subcommands about the SMTP nodes, which know each other in the store.
+// Subcommands that list SMTP nodes and control their maintenance mode.
 
 import {
   forgetNode,
@@ -22,7 +22,7 @@ export const NAMESPACE: SubcommandOption = {
 };
 /** Longer than the longest drain timeout. */
 const WAIT_MS = 660_000;
-const LOOK_MS = 250;
+const POLL_MS = 250;
 
 export const MAIL_NODE_SUBCOMMANDS: readonly Subcommand[] = [
   {
@@ -64,17 +64,20 @@ function change(word: string, state: WantedState, help: string): Subcommand {
       for (;;) {
         const node = find(await lookAtCluster(store, prefix), id);
         if (node === undefined || !node.isRunning) {
-          throw new CliError(`${id} is not running; it will be ${WORDS[state]} when it starts`);
+          throw new CliError(
+            `${id} is not running; it will be ${STATE_LABELS[state]} when it starts`,
+          );
         }
-        if (node.state === state) return { lines: [`${id} is ${WORDS[state]}.`], data: node };
+        if (node.state === state)
+          return { lines: [`${id} is ${STATE_LABELS[state]}.`], data: node };
         if (systemClock.monotonic() > deadline) throw new CliError(`${id} is still ${node.state}`);
-        await pause(systemClock, LOOK_MS);
+        await pause(systemClock, POLL_MS);
       }
     },
   };
 }
 
-const WORDS = { active: 'in service', maintenance: 'out of service' } as const;
+const STATE_LABELS = { active: 'in service', maintenance: 'out of service' } as const;
 
 export function prefixOf({ namespace }: Given): string {
   return String(namespace ?? 'helios:mail:');
@@ -97,7 +100,7 @@ async function remove(
   );
 }
 
-/** As in `failed 5 min ago`. */
+/** Formats a node's state, such as `failed 5 m ago`. */
 function stateText({ state, isRunning, until }: ClusterNode): string {
   if (isRunning) return state;
   const ago = spanText(Math.max(0, Date.now() - until));

@@ -2,7 +2,7 @@
 
 import { systemClock } from '../../platform/clock.js';
 import { pause } from '../../platform/deadline.js';
-import { shown } from './data.js';
+import { formatReply } from './data.js';
 import { CliError } from './errors.js';
 import type { CliSession } from './session.js';
 import type { Answer, Subcommand } from './subcommand.js';
@@ -28,7 +28,9 @@ export const MEMBER_SUBCOMMANDS: readonly Subcommand[] = [
   {
     ...raft('demote', '<id>', 'make a member a read replica'),
     run: async (session, args, options) =>
-      shown(await session.ask(['RAFT.DEMOTE', ...args, ...(await roleOption(session, options))])),
+      formatReply(
+        await session.ask(['RAFT.DEMOTE', ...args, ...(await roleOption(session, options))]),
+      ),
     options: [SPARE],
   },
   {
@@ -51,7 +53,9 @@ export const MEMBER_SUBCOMMANDS: readonly Subcommand[] = [
     help: 'make this voter or read replica the only voter after a permanent loss of quorum',
     options: [{ flags: '--force', help: 'recover even if another survivor has newer data' }],
     run: async (session, args, { force }) =>
-      shown(await session.ask(['RAFT.RECOVER', ...args, ...(force === true ? ['FORCE'] : [])])),
+      formatReply(
+        await session.ask(['RAFT.RECOVER', ...args, ...(force === true ? ['FORCE'] : [])]),
+      ),
   },
   raft('unfence', '<id>', 'let a fenced node that started a second cluster serve it again'),
   raft('rotatekey', '<id>', 'give the node at --host and --port a new key'),
@@ -59,7 +63,7 @@ export const MEMBER_SUBCOMMANDS: readonly Subcommand[] = [
     name: 'snapshot',
     args: '',
     help: 'write a snapshot on the node at --host and --port',
-    run: async (session) => shown(await session.ask(['BGSAVE'])),
+    run: async (session) => formatReply(await session.ask(['BGSAVE'])),
   },
   {
     name: 'listpeers',
@@ -75,7 +79,7 @@ function raft(name: string, args: string, help: string): Subcommand {
     name,
     args,
     help,
-    run: async (session, given) => shown(await session.ask([command, ...given])),
+    run: async (session, given) => formatReply(await session.ask([command, ...given])),
   };
 }
 
@@ -107,7 +111,7 @@ async function replicationFactor(session: CliSession, feature: string): Promise<
 
 async function replication(session: CliSession, args: readonly string[]): Promise<Answer> {
   const factor = await replicationFactor(session, 'a replication factor');
-  if (args.length > 0) return shown(await session.ask(['RAFT.REPLICATION', ...args]));
+  if (args.length > 0) return formatReply(await session.ask(['RAFT.REPLICATION', ...args]));
   return { lines: [factor === 0 ? '0 (unset)' : String(factor)], data: factor };
 }
 
@@ -127,7 +131,7 @@ function isCurrentReplica({ stays, state, lag, lag_seconds }: Record<string, str
   return stays !== undefined && state === 'replicate' && (lag === '0' || Number(lag_seconds) < 1);
 }
 
-const LOOK_MS = 500;
+const POLL_MS = 500;
 
 async function add(
   session: CliSession,
@@ -135,7 +139,7 @@ async function add(
   options: Readonly<Record<string, unknown>>,
 ): Promise<Answer> {
   const role = await roleOption(session, options);
-  const answer = shown(await session.ask(['RAFT.ADDPEER', ...args, ...role]));
+  const answer = formatReply(await session.ask(['RAFT.ADDPEER', ...args, ...role]));
   if (options.wait !== true) return answer;
   for (let before = ''; ; ) {
     const peers = (await peerLines(session)).map(peerFields);
@@ -146,6 +150,6 @@ async function add(
     const line = `${args[0]}: ${peer.match} entries received, ${peer.lag} remaining`;
     if (line !== before) session.progress(line);
     before = line;
-    await pause(systemClock, LOOK_MS);
+    await pause(systemClock, POLL_MS);
   }
 }

@@ -18,15 +18,15 @@ export interface NodeCredentials {
   readonly password: string;
   /** Null without TLS. */
   readonly tls: ConnectionOptions | null;
-  /** If there are any, each node must prove one of them before it gets the password. */
+  /** If set, a node must prove one of these secrets before it receives the password. */
   readonly discoverySecrets?: readonly string[];
 }
 
-/** A command. */
+/** A command name and its arguments. */
 export type Words = readonly (string | number | Buffer)[];
 
 /** Longer than any administrative command takes (store/replica/membership/administration.ts). */
-const ANSWER_MS = 40_000;
+const REPLY_TIMEOUT_MS = 40_000;
 
 export class NodeClient {
   readonly at: NodeAddress;
@@ -50,7 +50,7 @@ export class NodeClient {
       connectionName: 'helios-cli',
       lazyConnect: true,
       connectTimeout: connectMs,
-      commandTimeout: ANSWER_MS,
+      commandTimeout: REPLY_TIMEOUT_MS,
       // INFO would wait for a member that is catching up.
       enableReadyCheck: false,
       retryStrategy: () => null,
@@ -62,7 +62,7 @@ export class NodeClient {
     });
   }
 
-  /** Rejects with UnreachableError, also if the node refuses the login. */
+  /** Rejects with UnreachableError if the connection or the login fails. */
   async connect(): Promise<void> {
     try {
       await within(this.#connectMs, this.#redis.connect());
@@ -72,14 +72,14 @@ export class NodeClient {
   }
 
   /** Resolves with the reply. Rejects with the error of the node, or with UnreachableError. */
-  ask([word, ...args]: Words, withinMs = ANSWER_MS): Promise<unknown> {
+  ask([word, ...args]: Words, withinMs = REPLY_TIMEOUT_MS): Promise<unknown> {
     return this.#reply(withinMs, this.#redis.call(String(word), args));
   }
 
-  /** The same for a reply that may be no text. */
+  /** Like ask(), but returns binary replies. */
   askBytes([word, ...args]: Words): Promise<Buffer | null> {
     const reply = this.#redis.callBuffer(String(word), ...args);
-    return this.#reply(ANSWER_MS, reply as Promise<Buffer | null>);
+    return this.#reply(REPLY_TIMEOUT_MS, reply as Promise<Buffer | null>);
   }
 
   async #reply<Reply>(withinMs: number, reply: Promise<Reply>): Promise<Reply> {
@@ -107,7 +107,7 @@ export class NodeClient {
       const ask = 'check that this is the Redis client port, and whether it needs --tls';
       return new UnreachableError(`${this.address} closed the connection: ${ask}`, false);
     }
-    // The system names the address once more.
+    // Strip the address from the system error, because the message already names it.
     const why = reason.replace(/^connect (E\w+) .*$/, '$1');
     return new UnreachableError(`${this.address} cannot be reached: ${why}`, false);
   }

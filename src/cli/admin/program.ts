@@ -1,6 +1,6 @@
-// helios-cli: the command line. It connects to any node, and asks only with Redis commands, so that
-// nothing needs to be configured for it. Commands that change members or keys are never repeated,
-// since they could be executed twice.
+// The helios-cli entry point. It uses only the Redis protocol, so it works with any node without
+// extra configuration. Commands that change members or keys are never retried, because they could
+// run twice.
 
 import { readFileSync } from 'node:fs';
 import { isIPv6 } from 'node:net';
@@ -130,7 +130,7 @@ export async function runCli(args: readonly string[], terminal: Terminal): Promi
     }
   }
   try {
-    // The other programs take one dash too.
+    // Accept -version, as the other Helios programs do.
     const words = args[0] === '-version' ? ['--version'] : args;
     await program.parseAsync(words, { from: 'user' });
   } catch (error) {
@@ -211,7 +211,6 @@ function report(error: unknown, terminal: Terminal): number {
   return isUnknown ? STATUS.unknown : STATUS.failed;
 }
 
-/** Throws CliError. */
 function openSession(options: Options, terminal: Terminal, at: StoreAddress): CliSession {
   const { env } = terminal;
   const password = options.password ?? (at.password || (env.HELIOS_PASSWORD ?? ''));
@@ -224,7 +223,7 @@ function openSession(options: Options, terminal: Terminal, at: StoreAddress): Cl
   return new CliSession(terminal, options.json === true, address, () => tlsOptions(options));
 }
 
-/** --host comes first, then --url, --port and VALKEY_URL. Rejects with CliError. */
+/** Precedence: --host, --url, --port, VALKEY_URL. */
 async function addressOf(
   { host, port, url }: Options,
   fromEnvironment: string | undefined,

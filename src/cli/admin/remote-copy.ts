@@ -1,4 +1,4 @@
-// A copy of the data of a member that this program is connected to (BACKUP).
+// Streams a member's snapshot and log through the BACKUP command.
 
 import { parseEndpoint } from '../../config/endpoint.js';
 import { InvalidValue } from '../../config/problem.js';
@@ -12,17 +12,17 @@ import type { CliSession } from './session.js';
 const CONNECT_MS = 5_000;
 
 export interface RemoteCopy extends DataCopy {
-  /** The member is the leader: no other can be reached. */
+  /** True if the copy comes from the leader because no follower was reachable. */
   readonly isOfLeader: boolean;
-  /** There was a leader, so the copy has all that was acknowledged before. */
+  /** True if a leader confirmed that the copy includes every acknowledged write. */
   readonly isCurrent: boolean;
 }
 
-/** From a follower if one can be reached. Rejects with what is wrong. */
+/** Starts a copy, from a follower if one is reachable. */
 export async function remoteCopy(session: CliSession): Promise<RemoteCopy> {
   const watch = new ClusterWatch(session, ['server', 'replication', 'raft']);
   const { members, leader } = await watch.look().finally(() => watch.close());
-  const [member] = members.filter(({ info }) => info !== null).sort(byUse);
+  const [member] = members.filter(({ info }) => info !== null).sort(byBackupPreference);
   if (member === undefined) throw new CliError('no member is reachable at its client address');
   const at = parseEndpoint(member.address, false);
   if (at instanceof InvalidValue) throw new CliError(`the address of ${member.id} is not known`);
@@ -41,8 +41,8 @@ export async function remoteCopy(session: CliSession): Promise<RemoteCopy> {
   }
 }
 
-/** Followers come first, and of them the one that has most. */
-function byUse(a: MemberView, b: MemberView): number {
+/** Sorts followers by increasing lag, with the leader last. */
+function byBackupPreference(a: MemberView, b: MemberView): number {
   const [first, second] = [a, b].map(({ role, lag }) =>
     role === 'leader' ? Number.MAX_VALUE : (lag ?? Number.MAX_SAFE_INTEGER),
   );
@@ -71,11 +71,11 @@ function copyOf(client: NodeClient, { current: _, ...facts }: Facts): DataCopy {
     async *snapshot() {
       const ask = (): Promise<Buffer | null> => {
         const reply = client.askBytes(['BACKUP', 'SNAPSHOT']);
-        // Nobody may want it any more.
+        // Avoid an unhandled rejection if the consumer stops early.
         reply.catch(() => {});
         return reply;
       };
-      // The next bytes are on their way while these are stored.
+      // Prefetch the next chunk while the current chunk is stored.
       let next = ask();
       for (let chunk = await next; chunk !== null; chunk = await next) {
         next = ask();

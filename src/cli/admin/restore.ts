@@ -30,16 +30,20 @@ export const RESTORE_SUBCOMMAND: Subcommand = {
     },
     AT,
     { flags: '--data-dir <path>', help: 'data directory to create', isNeeded: true },
-    { flags: '--node-id <id>', help: 'id of the node (default: node-1)', read: reading(nodeId()) },
+    {
+      flags: '--node-id <id>',
+      help: 'id of the node (default: node-1)',
+      read: optionParser(nodeId()),
+    },
     { flags: '--alone', help: 'restore one shard as a separate, unsharded cluster' },
     {
       flags: '--skip-entry <marks>',
-      help: 'as for helios-atlasd',
-      read: reading(list(entryMark())),
+      help: 'log entries to skip, as in helios-atlasd',
+      read: optionParser(list(entryMark())),
     },
   ],
   async run({ terminal, variable: env }, _, given) {
-    // The other subcommands do not need the modules of a node.
+    // Loaded lazily, because other subcommands do not need the store's modules.
     const { restore } = await import('../restore/restore.js');
     const { at: moment = null, ...named } = given;
     const defaults = { nodeId: 'node-1', skipEntry: [] };
@@ -49,8 +53,8 @@ export const RESTORE_SUBCOMMAND: Subcommand = {
   },
 };
 
-/** Reads the value of an option as a setting of that kind. */
-function reading<T>({ parse, expected }: Kind<T>): (text: string) => T {
+/** Adapts a setting's parser to a command-line option. */
+function optionParser<T>({ parse, expected }: Kind<T>): (text: string) => T {
   return (text) => {
     const value = parse(text);
     if (value instanceof InvalidValue) throw new InvalidArgumentError(`expected ${expected}`);

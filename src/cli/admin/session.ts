@@ -1,4 +1,4 @@
-// What a subcommand works with: the nodes that the command line names, and the terminal.
+// The context of a subcommand: connections to the cluster, and the terminal.
 
 import type { ConnectionOptions } from 'node:tls';
 import { reasonOf } from '../../base/errors.js';
@@ -20,20 +20,20 @@ import type { Terminal } from './terminal.js';
 const CONNECT_MS = 5_000;
 const LOOKUP_PAUSE_MS = 100;
 const PROGRESS_MS = 1_000;
-/** Errors of a node that has done nothing, and that another one may not have. */
-const ASK_ANOTHER = /^(?:CLUSTERDOWN|LOADING|MASTERDOWN|READONLY) /;
+/** Errors after which the command was not executed and another node may succeed. */
+const FAILOVER_ERRORS = /^(?:CLUSTERDOWN|LOADING|MASTERDOWN|READONLY) /;
 
 export class CliSession {
   readonly terminal: Terminal;
   readonly isJson: boolean;
   readonly access: NodeCredentials;
-  /** What the command line says about certificates. Throws CliError. */
+  /** Loads the TLS files given on the command line. Throws CliError. */
   readonly certificates: () => ConnectionOptions;
   readonly #address: StoreAddress;
   #hosts: readonly NodeAddress[];
   #client: NodeClient | null = null;
   #store: Store | null = null;
-  #toldAt = 0;
+  #lastProgressAt = 0;
 
   constructor(
     terminal: Terminal,
@@ -52,7 +52,7 @@ export class CliSession {
     this.#address = at;
   }
 
-  /** The same at other nodes. */
+  /** Creates a session with the same credentials for other hosts. */
   at(hosts: readonly NodeAddress[]): CliSession {
     const address = { ...this.#address, hosts };
     return new CliSession(this.terminal, this.isJson, address, this.certificates);
@@ -61,19 +61,17 @@ export class CliSession {
   /** The value of an environment variable. */
   readonly variable = (name: string): string | undefined => this.terminal.env[name];
 
-  /**
-   * Asks the first node that can be reached, and the next one if that cannot serve clients now.
-   */
+  /** Sends a command to the first reachable node. Fails over once if that node is not ready. */
   ask(words: Words, withinMs?: number): Promise<unknown> {
-    return this.#askBy((client) => client.ask(words, withinMs));
+    return this.#withFailover((client) => client.ask(words, withinMs));
   }
 
-  /** The same for a reply that may be no text. */
+  /** Like ask(), but returns binary replies. */
   askBytes(words: Words): Promise<Buffer | null> {
-    return this.#askBy((client) => client.askBytes(words));
+    return this.#withFailover((client) => client.askBytes(words));
   }
 
-  async #askBy<Reply>(ask: (client: NodeClient) => Promise<Reply>): Promise<Reply> {
+  async #withFailover<Reply>(ask: (client: NodeClient) => Promise<Reply>): Promise<Reply> {
     const client = await this.connected();
     try {
       return await ask(client);
@@ -81,9 +79,10 @@ export class CliSession {
       const isLost = error instanceof UnreachableError;
       if (isLost) this.#drop(client);
       const rest = this.#hosts.slice(this.#hosts.indexOf(client.at) + 1);
-      if (isLost || rest.length === 0 || !ASK_ANOTHER.test((error as Error).message)) throw error;
+      if (isLost || rest.length === 0 || !FAILOVER_ERRORS.test((error as Error).message))
+        throw error;
       this.#drop(client);
-      this.#client = await this.#first(rest);
+      this.#client = await this.#connectToFirst(rest);
       return await ask(this.#client);
     }
   }
@@ -93,7 +92,7 @@ export class CliSession {
     const problem = discoverySecretProblem(this.#address, this.access.discoverySecrets ?? []);
     if (problem !== null) throw new CliError(`STORE_DISCOVERY_SECRET ${problem}`);
     if (this.#hosts.length === 0) this.#hosts = await this.#discover();
-    this.#client ??= await this.#first(this.#hosts);
+    this.#client ??= await this.#connectToFirst(this.#hosts);
     return this.#client;
   }
 
@@ -115,13 +114,13 @@ export class CliSession {
     }
   }
 
-  /** For queues, whose steps may be repeated: it follows the nodes that answer. */
+  /** A connection with automatic failover and retries, for idempotent queue scripts. */
   async store(): Promise<Store> {
     if (this.#store !== null) return this.#store;
     const client = await this.connected();
     const hosts = [client.at, ...this.#hosts.filter((at) => at !== client.at)];
     const info = String(await client.ask(['INFO']));
-    // With `cluster-enabled` every member of Helios serves all keys all the same.
+    // An unsharded Helios node serves all keys, even with `cluster-enabled`.
     const cluster = /^cluster_enabled:1/m.test(info) && !/^server_name:helios/m.test(info);
     const { tls, discoverySecrets = [] } = this.access;
     this.#store = new Store({
@@ -144,11 +143,11 @@ export class CliSession {
     throw new UnreachableError(`${client.address} cannot be reached any more`, false);
   }
 
-  /** Tells how far long work is, if somebody looks, and not too often. */
+  /** Prints a progress line at most once per second, and only on a terminal. */
   progress(line: string): void {
     const now = Date.now();
-    if (!this.terminal.isScreen || this.isJson || now - this.#toldAt < PROGRESS_MS) return;
-    this.#toldAt = now;
+    if (!this.terminal.isScreen || this.isJson || now - this.#lastProgressAt < PROGRESS_MS) return;
+    this.#lastProgressAt = now;
     this.terminal.error(line);
   }
 
@@ -162,7 +161,7 @@ export class CliSession {
     this.#client = null;
   }
 
-  async #first(hosts: readonly NodeAddress[]): Promise<NodeClient> {
+  async #connectToFirst(hosts: readonly NodeAddress[]): Promise<NodeClient> {
     const failures: string[] = [];
     for (const at of hosts) {
       const client = new NodeClient(at, this.access, CONNECT_MS);

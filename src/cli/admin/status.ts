@@ -1,4 +1,4 @@
-// `status`: the members side by side, and what is wrong with them.
+// `status`: prints a table of the members, and any health findings.
 
 import { allFindings } from './all-findings.js';
 import {
@@ -9,7 +9,7 @@ import {
   numberIn,
   type StoreView,
 } from './cluster-view.js';
-import { canSpare, isUp } from './failures.js';
+import { failureTolerance, isUp } from './failures.js';
 import { NAMESPACE, prefixOf } from './mail-nodes.js';
 import type { CliSession } from './session.js';
 import { atEachShard } from './shards/each-shard.js';
@@ -50,14 +50,14 @@ async function show(session: CliSession, namespace: string | null): Promise<Answ
   try {
     const view = await watch.look();
     const findings = await allFindings(session, view, namespace);
-    const odd = new Set(findings.map(({ member }) => member));
+    const flagged = new Set(findings.map(({ member }) => member));
     const isPlaced = view.members.some(hasPlacement);
     const heading = isPlaced ? [...HEADING, 'ZONE', ' PRIORITY', 'ROLE'] : HEADING;
     const rows = view.members.map((member) => {
       const { id, lagSeconds, zone, priority, wantedRole } = member;
       const lag = lagSeconds === null ? '-' : `${lagSeconds.toFixed(1)} s`;
       const placement = isPlaced ? [zone || '-', String(priority), wantedRole] : [];
-      return [odd.has(id) ? '!' : '', ...rowOf(member), lag, ...placement];
+      return [flagged.has(id) ? '!' : '', ...rowOf(member), lag, ...placement];
     });
     const notes = findings.map(({ member, what }) => `! ${member}${member && ': '}${what}`);
     const advice = ['', ...notes, '', 'Run "helios-cli doctor" for suggested fixes.'];
@@ -70,9 +70,7 @@ async function show(session: CliSession, namespace: string | null): Promise<Answ
   }
 }
 
-/**
- * What the asked node knows of the cluster, `raft_term` and so on; nothing if it is gone meanwhile.
- */
+/** The connected node's RAFT.STATUS fields. Empty if the command fails. */
 async function ownStatus(session: CliSession): Promise<Record<string, string>> {
   return Object.fromEntries(infoOf(await session.ask(['RAFT.STATUS']).catch(() => '')));
 }
@@ -81,7 +79,7 @@ async function ownStatus(session: CliSession): Promise<Record<string, string>> {
 export function summary({ members, leader, term }: StoreView): string {
   const voters = members.filter(({ role }) => role !== 'learner');
   const up = voters.filter(isUp).length;
-  const spare = canSpare(members);
+  const spare = failureTolerance(members);
   const leads = leader === '' ? 'There is no leader' : `${leader} leads in term ${term}`;
   const can = spare > 0 ? `${spare} more can fail` : 'the next failure stops writes';
   const hasQuorum = up > voters.length / 2;

@@ -11,7 +11,7 @@ export interface Answer {
 }
 
 export interface SubcommandOption {
-  /** In the notation of commander, as `--older <age>`. */
+  /** Commander syntax, such as `--older <age>`. */
   readonly flags: string;
   readonly help: string;
   readonly isNeeded?: boolean;
@@ -22,7 +22,7 @@ export interface SubcommandOption {
 export interface Subcommand {
   /** Two words for a nested subcommand, such as `queue list`. */
   readonly name: string;
-  /** In the notation of commander, as `<id> [addr]`. */
+  /** Commander syntax, such as `<id> [addr]`. */
   readonly args: string;
   readonly help: string;
   readonly options?: readonly SubcommandOption[];

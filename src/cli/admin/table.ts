@@ -1,8 +1,6 @@
-// Text in columns.
+// Formats tables, sizes, counts and durations for the terminal.
 
-/**
- * Columns whose heading begins with a space are aligned to the right. The last one is not filled.
- */
+/** A heading that starts with a space makes its column right-aligned. */
 export function table(heading: readonly string[], rows: readonly (readonly string[])[]): string[] {
   const all = [heading.map((word) => word.trim()), ...rows];
   const widths = heading.map((_, at) => Math.max(...all.map((row) => (row[at] ?? '').length)));
@@ -19,19 +17,19 @@ export function table(heading: readonly string[], rows: readonly (readonly strin
 
 const UNITS = ['B', 'KB', 'MB', 'GB', 'TB'] as const;
 
-/** As `1.2 GB`. */
+/** Formats a size, such as `1.2 GB`. */
 export function bytesText(bytes: number): string {
   const power = Math.min(Math.floor(Math.log2(Math.max(1, bytes)) / 10), UNITS.length - 1);
   const value = bytes / 2 ** (10 * power);
   return `${value < 10 && power > 0 ? value.toFixed(1) : Math.round(value)} ${UNITS[power]}`;
 }
 
-/** As `1,234,567`. */
+/** Adds thousands separators: `1,234,567`. */
 export function countText(count: number): string {
   return String(Math.round(count)).replace(/\B(?=(?:\d{3})+$)/g, ',');
 }
 
-/** As `1 job` or `2 jobs`. */
+/** Pluralizes: `1 job`, `2 jobs`. */
 export function amountText(count: number, what: string): string {
   return `${countText(count)} ${what}${count === 1 ? '' : 's'}`;
 }
@@ -43,7 +41,7 @@ const SPANS = [
   [1_000, 's'],
 ] as const;
 
-/** As `3 h`; below a second `0 s`. */
+/** Formats a duration in one unit, rounded down, such as `3 h`. */
 export function spanText(ms: number): string {
   const [unit, name] = SPANS.find(([length]) => ms >= 2 * length) ?? [1_000, 's'];
   return `${Math.floor(ms / unit)} ${name}`;
@@ -51,8 +49,8 @@ export function spanText(ms: number): string {
 
 const WIDTH = 80;
 
-/** Breaks a text into lines of a terminal, each indented by `indent` spaces. */
-export function wrapped(text: string, indent: number): string[] {
+/** Wraps text at 80 columns, indenting each line by `indent` spaces. */
+export function wrapText(text: string, indent: number): string[] {
   const lines: string[] = [];
   for (const word of text.split(' ')) {
     const line = lines.at(-1);

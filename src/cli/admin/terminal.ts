@@ -1,18 +1,16 @@
-// Program output. A terminal shows control characters that others have sent; a pipe or a file
-// gets all bytes as they are.
+// CLI output. Control characters are escaped on a terminal, but pipes and files get raw bytes.
 
 import { StringDecoder } from 'node:string_decoder';
-import { visible } from '../../base/visible-text.js';
+import { escapeControls } from '../../base/visible-text.js';
 
 export interface Terminal {
   /** Prints a line. */
   out(line: string): void;
   error(line: string): void;
-  /** Prints bytes that may be a part of a text. */
+  /** Prints a chunk of bytes, which may end in the middle of a character. */
   write(bytes: Buffer): void;
-  /** Empties the screen. */
   clear(): void;
-  /** Whether somebody looks at standard output. */
+  /** True if standard output is a TTY. */
   readonly isScreen: boolean;
   readonly env: Readonly<Record<string, string | undefined>>;
 }
@@ -32,7 +30,7 @@ export function terminalOn(
 ): Terminal {
   const isScreen = stdout.isTTY === true;
   const decoder = new StringDecoder('utf8');
-  /** The end of the bytes before, if it may belong to the end of a line. */
+  /** A trailing CR from the previous chunk, which may be half of a CRLF. */
   let rest = '';
   return {
     out: (line) => print(stdout, line),
@@ -42,7 +40,7 @@ export function terminalOn(
       const text = rest + decoder.write(bytes);
       rest = text.endsWith('\r') ? '\r' : '';
       const lines = text.slice(0, text.length - rest.length).split(/\r?\n/);
-      stdout.write(lines.map(visible).join('\n'));
+      stdout.write(lines.map(escapeControls).join('\n'));
     },
     clear() {
       if (isScreen) stdout.write(CLEAR);
@@ -53,5 +51,5 @@ export function terminalOn(
 }
 
 function print(to: OutputStream, line: string): void {
-  to.write(`${to.isTTY === true ? visible(line) : line}\n`);
+  to.write(`${to.isTTY === true ? escapeControls(line) : line}\n`);
 }

@@ -1,4 +1,4 @@
-// `top`: what the members do, and which commands take their time, again every second.
+// `top`: a live view of each member's load and the most expensive commands.
 
 import { systemClock } from '../../platform/clock.js';
 import { pause } from '../../platform/deadline.js';
@@ -56,7 +56,7 @@ interface Load {
   readonly state: string;
   readonly commands: number;
   readonly clients: number;
-  /** Of one core, percent. */
+  /** CPU usage in percent of one core. */
   readonly cpu: number;
   readonly memory: number;
   readonly lag: number | null;
@@ -69,7 +69,7 @@ interface CommandLoad {
   readonly command: string;
   readonly calls: number;
   readonly usecPerCall: number;
-  /** Of one core, percent, all members together. */
+  /** CPU usage in percent of one core, summed over all members. */
   readonly cpu: number;
 }
 

@@ -1,4 +1,4 @@
-// Reads the values of options.
+// Parsers for command-line option values.
 
 import { InvalidArgumentError } from 'commander';
 import { parseDuration } from '../../config/duration.js';
@@ -9,7 +9,7 @@ export function wholeNumber(text: string): number {
   throw new InvalidArgumentError('expected a positive integer');
 }
 
-/** Resolves with ms. */
+/** Parses a duration into ms. */
 export function span(text: string): number {
   const days = /^(\d+)d$/.exec(text);
   const ms = days === null ? parseDuration(text) : Number(days[1]) * 86_400_000;
@@ -17,7 +17,7 @@ export function span(text: string): number {
   throw new InvalidArgumentError('expected a time such as 90s, 10m, 6h or 2d');
 }
 
-/** One of some words, or several with commas between them. */
+/** Creates a parser for a comma-separated list of known words. */
 export function wordsOf<const T extends string>(
   known: readonly T[],
 ): (text: string) => readonly T[] {

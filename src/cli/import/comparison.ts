@@ -20,7 +20,7 @@ const VALUE_BYTES_MAX = 64 * 1024;
 
 export interface KeyLocation {
   readonly db: number;
-  /** Latin1. */
+  /** The key's bytes as a latin1 string. */
   readonly key: string;
 }
 

@@ -41,7 +41,7 @@ export class Feed {
     this.#spool = spool;
   }
 
-  /** `prefix`: the start of the paths of its temporary files. */
+  /** `prefix` is the path prefix of the feed's temporary files. */
   static async open(source: Source, role: SourceRole, prefix: string): Promise<Feed> {
     const pingSeconds = await source.setting('repl-ping-replica-period');
     const timeoutMs = Math.min(TIMER_MS_MAX, 1000 * Math.max(TIMEOUT_SECONDS_MIN, 3 * pingSeconds));

@@ -13,7 +13,7 @@ import { Feed } from './feed.js';
 import type { Primaries } from './primaries.js';
 import { checkRdb, type RdbSummary, sendRdb } from './rdb-keys.js';
 import { SCAN_HINT, type Source } from './source.js';
-import { notWritten } from './spool.js';
+import { tempFileError } from './spool.js';
 import type { ImportTarget } from './target.js';
 import { WriteFence } from './write-fence.js';
 
@@ -74,7 +74,7 @@ export class LiveImport {
       await target.ask([...name, '']);
     const prefix = join(tmpdir(), 'helios-import-');
     const directory = await mkdtemp(prefix).catch((error: Error) => {
-      throw notWritten(prefix, error);
+      throw tempFileError(prefix, error);
     });
     let isCuttingOver = false;
     const onSignal = (signal: NodeJS.Signals): void => {

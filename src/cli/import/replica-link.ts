@@ -10,7 +10,7 @@ import { encodeCommand } from '../../store/resp/request.js';
 import { CliError } from '../admin/errors.js';
 import type { NodeAddress, NodeCredentials } from '../admin/node-client.js';
 import { SCAN_HINT } from './source.js';
-import { notWritten } from './spool.js';
+import { tempFileError } from './spool.js';
 
 /** Shorter than the lowest repl-timeout, one second. */
 const KEEPALIVE_MS = 250;
@@ -82,7 +82,7 @@ export class ReplicaLink {
       throw new CliError(`${this.#address} sent no snapshot: ${header}`);
     }
     const fail = (error: Error): never => {
-      throw notWritten(path, error);
+      throw tempFileError(path, error);
     };
     const file = await open(path, 'w', 0o600).catch(fail);
     try {

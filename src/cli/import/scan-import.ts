@@ -22,7 +22,7 @@ interface DumpedKey {
   readonly key: string;
   /** Null if the key has expired since SCAN returned it. */
   readonly dump: Buffer | null;
-  /** By the local clock; null for no expiry. */
+  /** Expiry in ms on the local clock, or null if the key has no TTL. */
   readonly expireAt: number | null;
 }
 

@@ -1,16 +1,16 @@
-// Keeps what the source sends on disk until it is applied: during the first copy that may be more
-// than memory holds, and a source that has to wait disconnects its replicas.
+// Buffers the replication stream on disk. During the initial copy the stream may exceed memory, and
+// a primary disconnects replicas that stop reading.
 
 import { type FileHandle, open } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { CliError } from '../admin/errors.js';
 
 const READ_BYTES = 512 * 1024;
-/** From this size on the file is emptied once everything was read. */
-const EMPTY_BYTES = 8 * 2 ** 20;
+/** Above this size, the file is truncated once it has been read completely. */
+const TRUNCATE_BYTES = 8 * 2 ** 20;
 
-/** A file of the import cannot be written here. */
-export function notWritten(path: string, { message }: Error): CliError {
+/** The error for a temporary file that could not be written. */
+export function tempFileError(path: string, { message }: Error): CliError {
   return new CliError(`no room for the copy in ${dirname(path)} (${message}): set TMPDIR`);
 }
 
@@ -35,10 +35,10 @@ export class Spool {
     return this.#read < this.#written;
   }
 
-  /** Not to be called again before the last call has resolved. */
+  /** Calls must not overlap. */
   async write(chunk: Buffer): Promise<void> {
-    // Only here: a write that is under way would end up behind the new end.
-    if (this.#read === this.#written && this.#written > EMPTY_BYTES) {
+    // Truncate here instead of in read(), where it could race with a pending write.
+    if (this.#read === this.#written && this.#written > TRUNCATE_BYTES) {
       this.#read = 0;
       this.#written = 0;
       await this.#file.truncate(0);
@@ -46,7 +46,7 @@ export class Spool {
     for (let at = 0; at < chunk.length; ) {
       const rest = [at, chunk.length - at, this.#written + at] as const;
       const { bytesWritten } = await this.#file.write(chunk, ...rest).catch((error: Error) => {
-        throw notWritten(this.#path, error);
+        throw tempFileError(this.#path, error);
       });
       at += bytesWritten;
     }
@@ -54,15 +54,15 @@ export class Spool {
     this.#wake();
   }
 
-  /** read() rejects from now on, once it has returned everything. */
+  /** Makes read() reject once the buffered data is consumed. */
   fail(failure: unknown): void {
     this.#failure = failure;
     this.#wake();
   }
 
-  /** Waits up to `limitMs`; empty if nothing came. */
+  /** Waits up to `limitMs` for data. Returns an empty buffer on timeout. */
   async read(limitMs: number): Promise<Buffer> {
-    if (this.#read === this.#written && this.#failure === null) await this.#more(limitMs);
+    if (this.#read === this.#written && this.#failure === null) await this.#waitForData(limitMs);
     const length = Math.min(READ_BYTES, this.#written - this.#read);
     if (length === 0 && this.#failure !== null) throw this.#failure;
     const { buffer, bytesRead } = await this.#file.read(
@@ -79,7 +79,7 @@ export class Spool {
     await this.#file.close();
   }
 
-  #more(limitMs: number): Promise<void> {
+  #waitForData(limitMs: number): Promise<void> {
     return new Promise((resolve) => {
       const timer = setTimeout(resolve, limitMs);
       this.#wake = () => {

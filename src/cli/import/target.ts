@@ -17,7 +17,7 @@ export type KeyCommand = readonly [db: number, args: readonly string[]];
 const TRANSIENT = /^(?:CLUSTERDOWN|LOADING|MASTERDOWN|UNKNOWN|BUSY|TRYAGAIN|IMPORTOFFSET)\b/;
 const RETRY_MS = 100;
 /** How long the cluster may be unavailable. */
-const PATIENCE_MS = 60_000;
+const RETRY_TIMEOUT_MS = 60_000;
 const MB = 2 ** 20;
 const BATCH_BYTES_MAX = 2 * MB;
 /** What IMPORT APPLY adds to a request, and to each command in it. */
@@ -198,7 +198,7 @@ export class ImportTarget {
 
   /** Retries while the cluster is unavailable, unless `isDone` finds that an attempt succeeded. */
   async ask(words: Words, isDone = async (): Promise<boolean> => false): Promise<unknown> {
-    const until = Date.now() + PATIENCE_MS;
+    const until = Date.now() + RETRY_TIMEOUT_MS;
     for (let attempt = 0; ; attempt++) {
       try {
         if (attempt > 0 && (await isDone())) return null;

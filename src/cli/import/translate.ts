@@ -10,7 +10,7 @@ import type { KeyCommand } from './target.js';
 /** Whether a primary is the only source, or the first or a further primary of a cluster. */
 export type SourceRole = 'only' | 'first' | 'further';
 
-/** `databases`: those that the import owns on the target. */
+/** `databases` lists the target databases that the import owns. */
 export function translate(
   command: KeyCommand,
   role: SourceRole,

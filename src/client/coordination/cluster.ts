@@ -7,7 +7,7 @@ import { OperationalError } from '../../base/errors.js';
 import {
   aFunction,
   anObject,
-  aText,
+  aString,
   checkOptions,
   numberFrom,
   type OptionKinds,
@@ -80,7 +80,7 @@ const DEFAULTS: ClusterOptions = {
 };
 
 const KINDS: OptionKinds<ClusterOptions> = {
-  prefix: aText,
+  prefix: aString,
   heartbeatMs: numberFrom(10),
   failureMs: numberFrom(10),
   forgetMs: numberFrom(0),

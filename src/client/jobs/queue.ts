@@ -6,7 +6,7 @@ import { OperationalError } from '../../base/errors.js';
 import {
   aFunction,
   anObject,
-  aText,
+  aString,
   checkOptions,
   numberFrom,
   type OptionKinds,
@@ -157,7 +157,7 @@ interface CompletedJob {
 }
 
 const KINDS: OptionKinds<QueueOptions> = {
-  prefix: aText,
+  prefix: aString,
   timeoutMs: numberFrom(1),
   idempotencyMs: numberFrom(1),
   backoffMs: numberFrom(0),

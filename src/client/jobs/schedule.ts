@@ -5,7 +5,7 @@ import {
   aFunction,
   anObject,
   aSignal,
-  aText,
+  aString,
   checkOptions,
   numberFrom,
   type OptionKinds,
@@ -47,8 +47,8 @@ export type RepeatedJob<Payload = unknown> = Omit<
 >;
 
 const KINDS: OptionKinds<ScheduleOptions> = {
-  cron: aText,
-  timeZone: aText,
+  cron: aString,
+  timeZone: aString,
   everyMs: numberFrom(100),
   missed: oneOf('latest', 'all', 'skip'),
   signal: aSignal,

@@ -2,11 +2,11 @@
 
 import { reasonOf } from '../../base/errors.js';
 import {
-  aFlag,
+  aBoolean,
   aFunction,
   anObject,
   aSignal,
-  aText,
+  aString,
   checkOptions,
   numberFrom,
   type OptionKinds,
@@ -62,8 +62,8 @@ const KINDS: OptionKinds<WorkerOptions> = {
   leaseMs: numberFrom(1, LEASE_MS_MAX),
   leaseMsOf: aFunction,
   timeLimitMs: numberFrom(1, 2 ** 31 - 1),
-  managesLeases: aFlag,
-  name: aText,
+  managesLeases: aBoolean,
+  name: aString,
   onError: aFunction,
   clock: anObject,
   signal: aSignal,

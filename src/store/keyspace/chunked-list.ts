@@ -4,7 +4,7 @@
 // Invariants: no chunk is empty or longer than CHUNK_MAX; the chunk lengths add up to `length`.
 
 import { assert } from '../../base/assert.js';
-import { arrayFor } from '../../base/long-array.js';
+import { preallocateArray } from '../../base/long-array.js';
 import { copyOnWrite } from './copy-on-write.js';
 import { countReads } from './work.js';
 
@@ -159,7 +159,7 @@ export class ChunkedList {
   slice(start: number, end: number): string[] {
     if (start >= end) return [];
     const length = end - start;
-    const result = arrayFor<string>(length);
+    const result = preallocateArray<string>(length);
     this.#locate(start);
     let offset = this.#offset;
     for (let i = this.#chunk, at = 0; at < length; i++) {

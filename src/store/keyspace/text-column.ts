@@ -1,7 +1,7 @@
 // Texts by position. They are in chunks, so that a table of millions grows without copying them and
 // can share them (copy-on-write.ts).
 
-import { arrayFor } from '../../base/long-array.js';
+import { preallocateArray } from '../../base/long-array.js';
 import { copyOnWrite } from './copy-on-write.js';
 
 const CHUNK_BITS = 10;
@@ -47,7 +47,7 @@ export class TextColumn {
   toArray(): string[] {
     const [first = []] = this.#chunks;
     if (this.#chunks.length <= 1) return first.slice();
-    const texts = arrayFor<string>(this.#length);
+    const texts = preallocateArray<string>(this.#length);
     let at = 0;
     for (const chunk of this.#chunks) for (const text of chunk) texts[at++] = text;
     return texts;

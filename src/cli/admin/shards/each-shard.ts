@@ -5,10 +5,10 @@ import { type Answer, STATUS } from '../subcommand.js';
 import { amountText } from '../table.js';
 import { addressOf, askAboutShards } from './shard-view.js';
 
-/** `isFirst`: what is the same for all shards is to be shown. */
+/** Cluster-wide information should be shown only if `isFirst` is true. */
 type Run = (session: CliSession, isFirst: boolean) => Promise<Answer>;
 
-/** The data of the first shard, and with several shards also `groups` with the data of each. */
+/** JSON output has the first shard's data, plus every shard's data in `groups` if sharded. */
 export async function atEachShard(session: CliSession, run: Run): Promise<Answer> {
   const shards = await askAboutShards(session, 'LIST').catch(() => []);
   if (shards.length < 2) return run(session, true);

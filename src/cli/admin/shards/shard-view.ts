@@ -11,9 +11,9 @@ import type { CliSession } from '../session.js';
 
 export interface ShardView {
   readonly id: string;
-  /** In order. */
+  /** Sorted in ascending order. */
   readonly slots: readonly number[];
-  /** Where clients reach its members, `host:port`. */
+  /** The members' client addresses, `host:port`. */
   readonly members: readonly string[];
 }
 
@@ -21,18 +21,18 @@ export interface ShardView {
 export type MigrationStatus = Readonly<Record<string, string>>;
 
 /** Commands that use keys of several slots. */
-export interface Crossing {
-  /** With the beginning of a script, or its digest. */
+export interface CrossSlotUsage {
+  /** The command name. For a script, it includes the start of the source or the SHA. */
   readonly name: string;
   readonly count: number;
-  /** An example. */
+  /** The keys of one sample call. */
   readonly keys: readonly string[];
 }
 
 /** The resource usage of a shard. */
 export interface ShardUsage {
   readonly keys: number;
-  /** Bytes of one member. */
+  /** Memory use of the largest member, in bytes. */
   readonly memory: number;
   /** Seconds of CPU time that its busiest member has used. */
   readonly cpu: number;
@@ -86,7 +86,7 @@ export class ShardClients {
     this.#session = session;
   }
 
-  /** Empty if there is only one. The shard that was asked comes first. */
+  /** Lists the shards, starting with the connected shard. Empty if the cluster is unsharded. */
   async list(): Promise<readonly ShardView[]> {
     return (await askAboutShards(this.#session, 'LIST')).map((fields) => {
       const { id = '', slots = '', members = '' } = fields;
@@ -94,7 +94,7 @@ export class ShardClients {
     });
   }
 
-  /** The one whose id begins with `name`, or that has a member at this address. */
+  /** Finds a shard by id prefix or by a member's address. */
   find(shards: readonly ShardView[], name: string): ShardView {
     const found = shards.filter(({ id, members }) => id.startsWith(name) || members.includes(name));
     if (found.length === 1) return found[0]!;
@@ -102,9 +102,9 @@ export class ShardClients {
     throw new CliError(`${why} ${name}; "shards" lists them`);
   }
 
-  /** What the members of the only shard have seen. Those that do not answer are left out. */
-  async crossings(session: CliSession): Promise<readonly Crossing[]> {
-    const found = new Map<string, Crossing>();
+  /** Collects cross-slot command statistics from the reachable members of an unsharded cluster. */
+  async crossings(session: CliSession): Promise<readonly CrossSlotUsage[]> {
+    const found = new Map<string, CrossSlotUsage>();
     const peers = ((await session.ask(['RAFT.LISTPEERS'])) as readonly unknown[]).map(String);
     for (const { resp = '' } of peers.map(peerFields)) {
       const client = await this.#clientAt(resp).catch(() => null);
@@ -123,7 +123,7 @@ export class ShardClients {
     return (await this.#clientOf(shard)).ask(words);
   }
 
-  /** Has `shard` remove another one, if it knows that. */
+  /** Tells `shard` to remove the shard `id`, if it still lists that shard. */
   async forget(shard: ShardView, id: string, withinMs: number): Promise<void> {
     const client = await this.#clientOf(shard);
     const lines = (await client.ask(['GROUPS', 'LIST'])) as readonly unknown[];
@@ -133,7 +133,7 @@ export class ShardClients {
     await client.ask(['GROUPS', 'REMOVE', id], withinMs);
   }
 
-  /** As the shard itself knows them: the others hear of a move a moment later. */
+  /** Asks a shard for its own slots, because other shards learn of migrations with a delay. */
   async slotsOf(shard: ShardView): Promise<readonly number[]> {
     const lines = (await this.ask(shard, ['GROUPS', 'LIST'])) as readonly unknown[];
     const own = lines
@@ -153,7 +153,7 @@ export class ShardClients {
 
   /** Why a shard cancelled a migration by itself. Empty if an operator cancelled it. */
   async cancelReason(shard: ShardView, number: number): Promise<string> {
-    // Only the member that led at the time knows.
+    // Only the member that was leader at the time knows the reason.
     for (const member of shard.members) {
       const client = await this.#clientAt(member).catch(() => null);
       const status = await client?.ask(['GROUPS', 'STATUS']).catch(() => '');

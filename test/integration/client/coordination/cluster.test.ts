@@ -244,7 +244,7 @@ describe.each(SERVERS)('a cluster on %s', (_, startServer) => {
     const [first] = all.filter((lock) => lock !== null);
     expect(all.filter((lock) => lock === null)).toHaveLength(1);
     expect(await first!.extend(60_000)).toBe(true);
-    await expect(first!.extend(0)).rejects.toThrow('ms is 0; expected a number from 1 on');
+    await expect(first!.extend(0)).rejects.toThrow('ms is 0; expected a number of at least 1');
     expect(await others.acquire('x', 1_000)).toBeNull();
     store.losesReply = () => false;
     await first!.release();
@@ -300,7 +300,9 @@ describe.each(SERVERS)('a cluster on %s', (_, startServer) => {
     await expect(set('v', { consistency: 'quorom' })).rejects.toThrow(
       'consistency is "quorom"; expected one, two, three, quorum, all',
     );
-    await expect(set('v', { ttlMs: 0 })).rejects.toThrow('ttlMs is 0; expected a number from 1 on');
+    await expect(set('v', { ttlMs: 0 })).rejects.toThrow(
+      'ttlMs is 0; expected a number of at least 1',
+    );
     expect(await shared.get('k')).toBeNull();
     const state = 'maintenence' as 'maintenance';
     const expected = /^state is "maintenence"; expected .*maintenance$/;

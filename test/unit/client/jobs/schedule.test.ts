@@ -88,7 +88,7 @@ describe('schedules', () => {
     [{}, 'a schedule needs either cron or everyMs'],
     [{ cron: '61 * * * *' }, 'cron "61 * * * *": '],
     [{ cron: '* * * * *', timeZone: 'Europe/Berln' }, '"Europe/Berln" is not a time zone'],
-    [{ everyMs: 5 }, 'everyMs is 5; expected a number from 100 on'],
+    [{ everyMs: 5 }, 'everyMs is 5; expected a number of at least 100'],
   ])('refuse %j', (options, message) => {
     expect(() => repeat(options)).toThrow(message);
   });

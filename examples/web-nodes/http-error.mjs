@@ -1,5 +1,5 @@
-/** An answer that is not what the client asked for, with its HTTP status. */
-export class Refusal extends Error {
+/** A client error with its HTTP status. */
+export class HttpError extends Error {
   constructor(status, message, type = 'invalid_request') {
     super(message);
     this.status = status;
