@@ -26,10 +26,8 @@ import type { Execute } from '../commands/scripting/script-run.js';
 import {
   type Command,
   type CommandContext,
-  type DeniedCall,
   FEATURE_LEVEL,
   type Permissions,
-  type Publish,
 } from '../commands/spec.js';
 import { Keyspace } from '../keyspace/keyspace.js';
 import { work } from '../keyspace/work.js';
@@ -41,6 +39,7 @@ import { ClusterSettings } from './cluster-settings.js';
 import { EffectRecorder, type EffectsListener } from './effects.js';
 import { ExecutionContext, execute } from './executor.js';
 import { Import } from './import.js';
+import { type MachineEvents, noListeners } from './listeners.js';
 import { Origins } from './origins.js';
 import { fieldOf, type Part } from './parts.js';
 import { isSelect, PayloadReader } from './payload.js';
@@ -84,9 +83,6 @@ const NO_SCRIPTS: readonly Part[] = [
   { name: 'scripts', dump: () => [], load: () => {} },
   { name: 'functions', since: FUNCTIONS_LEVEL, dump: () => [], load: () => {} },
 ];
-
-/** `context`: as ACL LOG calls it. */
-export type OnDenied = (...denied: [...DeniedCall, context: 'toplevel' | 'multi' | 'lua']) => void;
 
 /** What the machine reads of a config entry. */
 interface ConfigPayload {
@@ -140,24 +136,12 @@ export class Machine {
   lastHardLimit = 0;
   /** Writes of other nodes are being applied. */
   appliesForeign = false;
-  /** Called with each command that reads keys, also within transactions and scripts. */
-  onRead: ReadObserver | null = null;
-  /** Called with each message that is published. What it does must not change the state. */
-  onPublish: Publish = () => 0;
-  /** Called when a script of this node's clients sleeps. */
-  onStop: (ms: number) => void = () => {};
-  /** Called with failures that only a bug can cause. */
-  onBug: (command: string, error: unknown) => void = () => {};
-  /** Called when an ACL denies a command that this member runs. It must not change the state. */
-  onDenied: OnDenied = () => {};
-  /** Lua code is about to run. */
-  onScript: () => void = () => {};
-  /** Called periodically during a long script. */
-  onLongScript: () => void = () => {};
 
-  /** Called when a client of another node attempts a blocking pop. */
-  onRival: () => void = () => {};
-
+  readonly #listeners = noListeners();
+  readonly #onBug: MachineEvents['bug'] = (command, error) => {
+    for (const listener of this.#listeners.bug) listener(command, error);
+  };
+  #readObserver: ReadObserver | null = null;
   /** Reports the effects of writes to Redis replicas; null while there is no listener. */
   #effects: EffectRecorder | null = null;
   readonly #self: OriginIdentity;
@@ -194,10 +178,15 @@ export class Machine {
     this.imports = new Import(keyspace, commands, (args, db) => this.#runForeign(args, db));
     const { imports, scripting } = this;
     this.#writeContext = new ExecutionContext(keyspace, scripting, settings, users, imports);
-    this.#writeContext.publish = (...message) => this.onPublish(...message);
+    this.#writeContext.publish = (channel, message, toShard) => {
+      let receivers = 0;
+      for (const listener of this.#listeners.publish)
+        receivers += listener(channel, message, toShard);
+      return receivers;
+    };
     this.#readContext = new ExecutionContext(keyspace, scripting, null, null, imports);
     const stop = (ms: number): void => {
-      if (!this.appliesForeign) this.onStop(ms);
+      if (!this.appliesForeign) for (const listener of this.#listeners.sleep) listener(ms);
     };
     Object.assign(this.#writeContext, { stop });
     Object.assign(this.#readContext, { stop });
@@ -238,6 +227,18 @@ export class Machine {
     const { time, appliedIndex } = this;
     const position = { index: appliedIndex + 1, term: 1, time, seed: 0, outOfMemory: false };
     this.apply({ ...position, kind: 'config', runs: [], payload }, NO_RESULTS);
+  }
+
+  on<Name extends keyof MachineEvents>(event: Name, listener: MachineEvents[Name]): void {
+    this.#listeners[event].push(listener);
+  }
+
+  /**
+   * Reports the reads of the request that runs next, including those in its transaction or script.
+   * The caller passes null when that request has finished.
+   */
+  observeReads(observer: ReadObserver | null): void {
+    this.#readObserver = observer;
   }
 
   /** Sets the listener for the effects of writes. Null removes it. */
@@ -305,7 +306,7 @@ export class Machine {
     context.permissions = permissions;
     const denial = permissions?.denial(command, args, db) ?? null;
     if (denial !== null) {
-      this.onDenied(permissions!, command, args, denial, 'toplevel');
+      this.#reportDenial(permissions!, command, args, denial, 'toplevel');
       return noPermission(permissions!, command, denial);
     }
     const shown = Math.max(this.time, clock);
@@ -391,10 +392,18 @@ export class Machine {
   #makeScripting(interpreter: LuaInterpreter): Scripting {
     const run: Execute = (command, context, args) => this.#execute(command, context, args);
     const scripting = new Scripting(interpreter, this.#commands, run, this.settings);
-    scripting.running.budget.onStart = () => this.onScript();
-    scripting.running.onLong = () => this.onLongScript();
-    scripting.running.onDenied = (...denied) => this.onDenied(...denied, 'lua');
+    scripting.running.budget.onStart = () => {
+      for (const listener of this.#listeners.scriptStart) listener();
+    };
+    scripting.running.onLong = () => {
+      for (const listener of this.#listeners.longScript) listener();
+    };
+    scripting.running.onDenied = (...denied) => this.#reportDenial(...denied, 'lua');
     return scripting;
+  }
+
+  #reportDenial(...denied: Parameters<MachineEvents['denied']>): void {
+    for (const listener of this.#listeners.denied) listener(...denied);
   }
 
   #begin(record: LogRecord): void {
@@ -506,7 +515,9 @@ export class Machine {
       }
       return new ErrorReply(`ERR unknown command '${args[0]!.slice(0, 128)}'`);
     }
-    if (this.appliesForeign && command.waits !== null) this.onRival();
+    if (this.appliesForeign && command.waits !== null) {
+      for (const listener of this.#listeners.remotePop) listener();
+    }
     context.permissions = this.#user === null ? null : this.#user.permissionsAt(this.level);
     if (context.permissions !== null) {
       const refusal = this.#refusal(context.permissions, command, args, inExec);
@@ -551,7 +562,7 @@ export class Machine {
   }
 
   #execute(command: Command, context: CommandContext, args: readonly string[]): Reply {
-    const { onRead } = this;
+    const onRead = this.#readObserver;
     if (this.slots.map !== null) {
       const refused = this.#refusalOfSlot(command, context, args);
       if (refused !== null) return refused;
@@ -562,9 +573,9 @@ export class Machine {
       return TAKES_IMPORT;
     }
     const effects = context === this.#writeContext ? this.#effects : null;
-    if (effects === null) return execute(command, context, args, this.onBug);
+    if (effects === null) return execute(command, context, args, this.#onBug);
     effects.begin(command, context, args);
-    const reply = execute(command, context, args, this.onBug);
+    const reply = execute(command, context, args, this.#onBug);
     effects.end(command, context, args, reply);
     return reply;
   }
@@ -593,7 +604,7 @@ export class Machine {
       if (this.level < CHECKED_IMPORT_LEVEL) return null;
       return importRefusal(user, command, args, this.#commands);
     }
-    this.onDenied(user, command, args, denial, inExec ? 'multi' : 'toplevel');
+    this.#reportDenial(user, command, args, denial, inExec ? 'multi' : 'toplevel');
     return inExec ? noPermissionInExec(denial) : noPermission(user, command, denial);
   }
 }

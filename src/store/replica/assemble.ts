@@ -127,7 +127,7 @@ export function assemble(options: AssemblyOptions): GroupParts {
     schedule: () => replica.schedule(),
     fatal,
   };
-  installMachineHooks(context);
+  listenToMachine(context);
   const membership = makeMembership(options, context);
   const dataPath = makeDataPath(options, context, time, maker);
   const { applicants, ...administration } = makeAdministration(
@@ -261,18 +261,18 @@ function makeAdministration(
   };
 }
 
-function installMachineHooks({ machine, core, links, logger }: GroupContext): void {
-  machine.onBug = (command, error) => {
+function listenToMachine({ machine, core, links, logger }: GroupContext): void {
+  machine.on('bug', (command, error) => {
     logger.error('Bug in a command', { command, error: String(error) });
-  };
-  machine.onStop = stopThread;
-  machine.onScript = () => {
+  });
+  machine.on('sleep', stopThread);
+  machine.on('scriptStart', () => {
     if (machine.level >= SCRIPT_LIVENESS_LEVEL) links.enterScript();
-  };
-  machine.onLongScript = () => {
+  });
+  machine.on('longScript', () => {
     for (const message of core.commitNotices()) links.send(message);
     links.flush();
-  };
+  });
 }
 
 /** The cluster clock, which starts no earlier than the latest timestamp in the log. */

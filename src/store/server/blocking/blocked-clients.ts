@@ -48,7 +48,7 @@ export class BlockedClients {
     this.#queues = new WaitQueues(server.group.machine.keyspace, () => this.#cause);
     server.waits = this.#queues;
     server.onWait = (client, command, args) => this.#begin(client, command, args);
-    server.group.machine.onRival = () => this.#turns.met();
+    server.group.machine.on('remotePop', () => this.#turns.met());
     // Defer this until the current entry has been applied.
     server.group.machine.slots.onChange(() => server.clock.endOfTurn(() => this.#slotsChanged()));
     server.onClientClosed((client) => {

@@ -117,9 +117,9 @@ export class Executor {
   observed(observer: ReadObserver, task: () => Reply): () => Reply {
     const { machine } = this.#group;
     return () => {
-      machine.onRead = observer;
+      machine.observeReads(observer);
       const reply = task();
-      machine.onRead = null;
+      machine.observeReads(null);
       return reply;
     };
   }

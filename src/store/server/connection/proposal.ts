@@ -75,7 +75,7 @@ export class Proposal implements PendingWrite {
     if (session.closed) return;
     session.replies.runAhead(this.slot, this.pass);
     session.server.writer = session;
-    session.server.group.machine.onRead = this.observer;
+    session.server.group.machine.observeReads(this.observer);
     this.startedAt = session.server.clock.monotonic();
   }
 
@@ -83,7 +83,7 @@ export class Proposal implements PendingWrite {
     const session = this.session;
     const { clock, executor, group, slices } = session.server;
     session.server.writer = null;
-    group.machine.onRead = null;
+    group.machine.observeReads(null);
     slices.endWrite(this.expectedMicros);
     const micros = this.startedAt === 0 ? 0 : (clock.monotonic() - this.startedAt) * 1000;
     const args = executor.isSlow(micros) ? nextCommand(this.chunk, this.start).args : null;

@@ -130,10 +130,10 @@ export class RespServer implements SessionServer {
     this.table = new CommandTable(options.commands);
     this.watches = new WatchTable(options.group.machine);
     this.undecided = new UndecidedSlots(this);
-    options.group.machine.onDenied = (...denied) => {
+    options.group.machine.on('denied', (...denied) => {
       const client = this.writer ?? this.executor.reader;
       if (client !== null) noteDenial(this, client, ...denied);
-    };
+    });
     this.#hour = new LastHour(this.clock, options.group, this.stats);
     options.group.reports.own = (what) =>
       JSON.stringify(what === 'hour' ? this.#hour.report() : memberReport(this));

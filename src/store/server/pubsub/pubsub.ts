@@ -46,10 +46,10 @@ export class PubSub implements SubscriptionCounts {
     });
     server.onGap(() => this.#closeAll(server));
     followMigrations(server, this);
-    machine.onPublish = (channel, message, toShard) => {
+    machine.on('publish', (channel, message, toShard) => {
       if (toShard) return this.#publishToShard(channel, message);
       return this.publish(channel, message) + this.#receiversElsewhere(channel);
-    };
+    });
   }
 
   // Names with subscribers on this node.

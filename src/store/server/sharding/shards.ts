@@ -223,12 +223,10 @@ export class Shards implements ShardsHost {
 
   /** The leader relays published messages to the other shards, at most once. */
   #relayMessages(): void {
-    const { machine } = this.server.group;
-    const { onPublish } = machine;
-    machine.onPublish = (channel, message, toShard) => {
+    this.server.group.machine.on('publish', (channel, message, toShard) => {
       if (this.leads && !toShard && !this.slots.relays) this.#relay(channel, message);
-      return onPublish(channel, message, toShard);
-    };
+      return 0;
+    });
   }
 
   #relay(channel: string, message: string): void {

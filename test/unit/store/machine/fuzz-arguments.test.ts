@@ -70,7 +70,7 @@ class Subject extends LoneMachine {
     const note = (error: unknown): void => {
       if (!this.failures.has(name)) this.failures.set(name, `${JSON.stringify(args)}: ${error}`);
     };
-    this.machine.onBug = (_command, error) => note(error);
+    this.machine.on('bug', (_command, error) => note(error));
     try {
       return this.isRestricted ? this.write(...args) : this.writeOwn(db, ...args);
     } catch (error) {

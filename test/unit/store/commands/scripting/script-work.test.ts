@@ -190,7 +190,7 @@ describe('a script', () => {
 
 it('a long script is announced once, a short one is not', () => {
   let announced = 0;
-  member.machine.onLongScript = () => announced++;
+  member.machine.on('longScript', () => announced++);
   run("redis.call('PING')");
   expect(announced).toBe(0);
   run("for i = 1, 200 do redis.call('LPOS', 'list', 'nope') end");

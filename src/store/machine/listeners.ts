@@ -1,0 +1,35 @@
+// The events that the state machine reports to the rest of the node. Every listener receives each
+// event, so listeners are independent of each other. They must not change the replicated state.
+
+import type { DeniedCall, Publish } from '../commands/spec.js';
+
+export interface MachineEvents {
+  /** A message was published. Returns the number of receivers; PUBLISH replies with the sum. */
+  publish: Publish;
+  /** An ACL denied a command. `context` is the name that ACL LOG uses. */
+  denied(...denied: [...DeniedCall, context: 'toplevel' | 'multi' | 'lua']): void;
+  /** A client of another node attempted a blocking pop. */
+  remotePop(): void;
+  /** Lua code is about to run. */
+  scriptStart(): void;
+  /** Emitted periodically during a long script. */
+  longScript(): void;
+  /** A script of one of this node's clients asked to sleep. */
+  sleep(ms: number): void;
+  /** A command failed in a way that only a bug can cause. */
+  bug(command: string, error: unknown): void;
+}
+
+export type MachineListeners = { readonly [Name in keyof MachineEvents]: MachineEvents[Name][] };
+
+export function noListeners(): MachineListeners {
+  return {
+    publish: [],
+    denied: [],
+    remotePop: [],
+    scriptStart: [],
+    longScript: [],
+    sleep: [],
+    bug: [],
+  };
+}
