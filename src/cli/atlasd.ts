@@ -2,7 +2,7 @@
 // reports all configuration errors together.
 
 import { ConfigError } from '../config/problem.js';
-import { answerText } from '../config/show.js';
+import { infoText } from '../config/show.js';
 import type { Invocation } from '../config/sources.js';
 import { ATLASD } from '../store/settings/atlas-settings.js';
 import { type Config, loadConfig } from '../store/settings/load.js';
@@ -30,7 +30,7 @@ export function configure(
     const command = loadConfig(invocation);
     if ('config' in command) validate(command.config);
     if (command.do === 'run') return { config: command.config, exitCode: null };
-    output.out(answerText(ATLASD, command));
+    output.out(infoText(ATLASD, command));
     const notes = command.do === 'check' ? command.config.notes : [];
     for (const note of notes) output.err(`helios-atlasd: ${note}\n`);
     return { config: null, exitCode: 0 };

@@ -4,7 +4,7 @@
 import { setTimeout as pause } from 'node:timers/promises';
 import { OperationalError } from '../base/errors.js';
 import { REDACTED } from '../config/kinds.js';
-import { answerText } from '../config/show.js';
+import { infoText } from '../config/show.js';
 import { secretWords } from '../config/sources.js';
 import { hideInProcessList } from '../platform/process.js';
 import { Child, type ChildEvents } from './child.js';
@@ -149,7 +149,7 @@ export async function runCluster(argv: readonly string[], print: PrintLine): Pro
   try {
     const command = loadClusterOptions({ argv, env: process.env });
     if (command.do !== 'run') {
-      print(answerText(CLUSTER, command).trimEnd());
+      print(infoText(CLUSTER, command).trimEnd());
       return 0;
     }
     for (const note of command.config.notes) print(`helios-cluster: ${note}`);

@@ -1,4 +1,4 @@
-// Durations as Go writes them ("100ms", "1h30m", "1.5s", "500us"), in milliseconds.
+// Parses Go-style durations ("100ms", "1h30m", "1.5s", "500us") into milliseconds.
 
 const MS: Readonly<Record<string, number>> = {
   h: 3_600_000,
@@ -10,7 +10,7 @@ const MS: Readonly<Record<string, number>> = {
   μs: 1e-3,
   ns: 1e-6,
 };
-const WHOLE = /^(?:[0-9]+(?:\.[0-9]+)?(?:h|ms|m|s|us|µs|μs|ns))+$/;
+const DURATION = /^(?:[0-9]+(?:\.[0-9]+)?(?:h|ms|m|s|us|µs|μs|ns))+$/;
 const PART = /([0-9]+(?:\.[0-9]+)?)(h|ms|m|s|us|µs|μs|ns)/g;
 
 /**
@@ -19,7 +19,7 @@ const PART = /([0-9]+(?:\.[0-9]+)?)(h|ms|m|s|us|µs|μs|ns)/g;
  */
 export function parseDuration(text: string): number | null {
   if (text === '0') return 0;
-  if (!WHOLE.test(text)) return null;
+  if (!DURATION.test(text)) return null;
   let ns = 0;
   for (const [, digits = '', unit = ''] of text.matchAll(PART)) {
     ns += Number(digits) * (MS[unit] ?? 0) * 1e6;

@@ -1,5 +1,5 @@
-// `host:port` as flags, variables, files and peers write it. IPv6 stands in brackets. An empty host
-// means all interfaces (":6379", "*:6379"); port 0 means any free port.
+// Parses `host:port` addresses, with IPv6 in brackets. An empty host means all interfaces (":6379",
+// "*:6379"), and port 0 means any free port.
 
 import { splitHostPort } from '../base/host-port.js';
 import { InvalidValue, shown } from './problem.js';
@@ -54,7 +54,7 @@ function isIpv6(host: string): boolean {
   return URL.canParse(`http://[${withoutZone}]`);
 }
 
-/** The URL parser also reads 127.1 and 010.0.0.1, but prints the usual form. */
+/** The round trip rejects forms that the URL parser normalizes, such as 127.1 and 010.0.0.1. */
 function isIpv4(host: string): boolean {
   const url = `http://${host}`;
   return URL.canParse(url) && new URL(url).hostname === host;
@@ -66,13 +66,13 @@ function withPort(host: string, text: string): Endpoint | InvalidValue {
   return { host, port };
 }
 
-/** The text that parseEndpoint reads back. */
+/** The inverse of parseEndpoint. */
 export function formatEndpoint(endpoint: Endpoint): string {
   const host = endpoint.host.includes(':') ? `[${endpoint.host}]` : endpoint.host;
   return `${host}:${endpoint.port}`;
 }
 
-/** True for "", 0.0.0.0 and ::, which mean every interface: others cannot connect to them. */
+/** True for "", 0.0.0.0 and ::, which listen on all interfaces and cannot be advertised. */
 export function isWildcard(host: string): boolean {
   return host === '' || host === '0.0.0.0' || host === '::';
 }

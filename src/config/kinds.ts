@@ -1,5 +1,5 @@
-// The kinds of value a setting can have. Flags, variables and YAML share one text form. CONFIG SET
-// accepts what Redis accepts, and its refusals are the texts of Redis 7.2.
+// Value types of settings. Flags, environment variables and YAML share one syntax. CONFIG SET
+// follows the syntax and error texts of Redis 7.2.
 
 import { parseInt64 } from '../base/numbers.js';
 import { didYouMean } from '../base/suggest.js';
@@ -12,12 +12,12 @@ import { parseSize } from './size.js';
 export interface Kind<T> {
   /** One word for tables and --help: `duration`, `host:port`, `true|false`. */
   readonly name: string;
-  /** Completes "expected" in a problem; empty where `parse` says it itself. */
+  /** The text after "expected" in error messages. Empty if `parse` errors already include it. */
   readonly expected: string;
   parse(text: string): T | InvalidValue;
-  /** For CONFIG SET. `before`: the present value, of which the text may change only a part. */
+  /** Parses for CONFIG SET. `before` is the current value, for settings with partial updates. */
   parseRedis(text: string, before: T): T | InvalidValue;
-  /** For CONFIG GET. */
+  /** Formats for CONFIG GET. */
   formatRedis(value: T): string;
   /** The value may be several words of a command line, or a list in YAML. */
   readonly isList: boolean;
@@ -25,22 +25,20 @@ export interface Kind<T> {
   readonly itemKeys: readonly string[];
   /** Keys that such a map may omit. Their text is `key=value`, after the text of the item. */
   readonly optionalKeys: readonly string[];
-  /**
-   * The text of such an item, from the values of its keys; they are joined by colons by default.
-   */
+  /** Converts a map item's values to its text form. By default, joins them with colons. */
   readonly joinItem: (values: readonly string[]) => string;
   /** An item may be a map whose text is `key=value key=value`. */
   readonly hasFields: boolean;
 }
 
-/** CONFIG reads the same text form and prints `String(value)`, unless `more` says otherwise. */
+/** Defines a value type. By default, CONFIG uses `parse` and prints `String(value)`. */
 export function kind<T>(
   name: string,
   expected: string,
   parse: (text: string) => T | InvalidValue,
   more: Partial<Kind<T>> = {},
 ): Kind<T> {
-  const usual = {
+  const defaults = {
     parseRedis: parse,
     formatRedis: String,
     isList: false,
@@ -49,7 +47,7 @@ export function kind<T>(
     joinItem: (values: readonly string[]) => values.join(':'),
     hasFields: false,
   };
-  return { name, expected, parse, ...usual, ...more };
+  return { name, expected, parse, ...defaults, ...more };
 }
 
 /** A line of text that matches `pattern`. */
@@ -57,7 +55,7 @@ export function text(name: string, expected: string, pattern = /./): Kind<string
   const parse = (value: string): string | InvalidValue => {
     if (/[\0\r\n]/.test(value)) return new InvalidValue(`${shown(value)} has a line break or NUL`);
     if (pattern.test(value)) return value;
-    return new InvalidValue(value === '' ? 'is empty' : `${shown(value)} does not fit`);
+    return new InvalidValue(value === '' ? 'is empty' : `${shown(value)} is not valid`);
   };
   return kind(name, expected, parse, { parseRedis: (value) => value });
 }
@@ -65,7 +63,7 @@ export function text(name: string, expected: string, pattern = /./): Kind<string
 /** What is shown instead of a secret. */
 export const REDACTED = '(redacted)';
 
-/** Its text is never part of a message. */
+/** A secret string. Error messages never include its value. */
 export function password(): Kind<string> {
   const parse = (value: string): string | InvalidValue =>
     /[\0\r\n]/.test(value) ? new InvalidValue('has a line break or NUL') : value;
@@ -77,9 +75,9 @@ export function password(): Kind<string> {
 }
 
 /**
- * One of `values`. `redis` has the words of Redis where they differ, in the order in which its
- * errors list them. They are accepted everywhere; CONFIG knows no others for the same value.
- * `legacy`: words of earlier versions, which CONFIG does not know.
+ * An enumeration. `redis` maps Redis's names to values, in the order of Redis's error message. They
+ * are valid everywhere, and replace the native names in CONFIG. `legacy` maps names from earlier
+ * versions, which CONFIG does not accept.
  */
 export function choice<const T extends string>(
   values: readonly T[],
@@ -117,7 +115,7 @@ const BOOLEANS = new Map([
   ...['false', 'f', '0', 'no', 'off'].map((word) => [word, false] as const),
 ]);
 
-/** The words that Go's flag package, YAML 1.1 and redis.conf take for a boolean. */
+/** Accepts the boolean spellings of Go flags, YAML 1.1 and redis.conf. */
 export function parseBoolean(word: string): boolean | undefined {
   return BOOLEANS.get(word.toLowerCase());
 }
@@ -134,64 +132,64 @@ export function boolean(): Kind<boolean> {
   });
 }
 
-/** As a maximum: whatever an int64 holds. Larger values than this one are taken for this one. */
+/** An upper bound that accepts any int64, and clamps it to the largest safe integer. */
 export const ANY = Number.MAX_SAFE_INTEGER;
 const INT32_MAX = 2 ** 31 - 1;
 
 function inRange(
   value: number,
   shownValue: string,
-  least: number,
-  most: number,
+  min: number,
+  max: number,
 ): number | InvalidValue {
-  if (value >= least && value <= most) return value;
-  const top = most === ANY ? '9223372036854775807' : most;
-  const refusal = `argument must be between ${least} and ${top} inclusive`;
-  return new InvalidValue(`${shownValue} is out of range`, refusal);
+  if (value >= min && value <= max) return value;
+  const top = max === ANY ? '9223372036854775807' : max;
+  const redisError = `argument must be between ${min} and ${top} inclusive`;
+  return new InvalidValue(`${shownValue} is out of range`, redisError);
 }
 
-export function integer(least: number, most = INT32_MAX): Kind<number> {
-  const range = most === ANY ? `${least} or more` : `from ${least} to ${most}`;
+export function integer(min: number, max = INT32_MAX): Kind<number> {
+  const range = max === ANY ? `${min} or more` : `from ${min} to ${max}`;
   return kind('number', `a whole number ${range}`, (value) => {
     const number = parseInt64(value);
-    if (number !== null) return inRange(Math.min(Number(number), ANY), value, least, most);
-    const refusal = "argument couldn't be parsed into an integer";
-    return new InvalidValue(`${shown(value)} is not a whole number`, refusal);
+    if (number !== null) return inRange(Math.min(Number(number), ANY), value, min, max);
+    const redisError = "argument couldn't be parsed into an integer";
+    return new InvalidValue(`${shown(value)} is not a whole number`, redisError);
   });
 }
 
-/** Bytes. `zero` says what 0 means where it is allowed below `least`. */
-export function size(least = '0', most = '', zero = ''): Kind<number> {
-  const leastBytes = parseSize(least) ?? 0;
-  const mostBytes = parseSize(most) ?? ANY;
-  const range = `of ${least}${most === '' ? ' or more' : ` to ${most}`}`;
+/** A size in bytes. A non-empty `zero` also allows 0, and describes its meaning. */
+export function size(min = '0', max = '', zero = ''): Kind<number> {
+  const minBytes = parseSize(min) ?? 0;
+  const maxBytes = parseSize(max) ?? ANY;
+  const range = `of ${min}${max === '' ? ' or more' : ` to ${max}`}`;
   const orZero = zero === '' ? '' : ` or 0 (${zero})`;
   const expected = `an amount ${range}${orZero}, as in 100000, 64kb, 512mb or 2gb`;
   return kind('size', expected, (value) => {
     const bytes = parseSize(value);
     if (bytes === 0 && zero !== '') return 0;
-    if (bytes !== null) return inRange(bytes, value, leastBytes, mostBytes);
-    const refusal = 'argument must be a memory value';
-    return new InvalidValue(`${shown(value)} is not an amount of memory`, refusal);
+    if (bytes !== null) return inRange(bytes, value, minBytes, maxBytes);
+    const redisError = 'argument must be a memory value';
+    return new InvalidValue(`${shown(value)} is not an amount of memory`, redisError);
   });
 }
 
 /**
- * Milliseconds; CONFIG shows whole ones, and takes them without a unit. `zero` says what 0 means
- * where it is allowed.
+ * A duration in ms. CONFIG prints whole ms and accepts them without a unit. A non-empty `zero` also
+ * allows 0, and describes its meaning.
  */
-export function duration(least: string, most: string, zero = ''): Kind<number> {
-  const leastMs = parseDuration(least) ?? 0;
-  const mostMs = parseDuration(most) ?? 0;
-  const range = `a duration from ${least} to ${most}${zero === '' ? '' : ` or 0 (${zero})`}`;
+export function duration(min: string, max: string, zero = ''): Kind<number> {
+  const minMs = parseDuration(min) ?? 0;
+  const maxMs = parseDuration(max) ?? 0;
+  const range = `a duration from ${min} to ${max}${zero === '' ? '' : ` or 0 (${zero})`}`;
   const parse = (value: string): number | InvalidValue => {
     const ms = parseDuration(value);
     if (ms === 0 && zero !== '') return 0;
-    if (ms !== null) return inRange(ms, value, leastMs, mostMs);
+    if (ms !== null) return inRange(ms, value, minMs, maxMs);
     const what = /^[0-9.]+$/.test(value) ? 'has no unit' : 'is not a duration';
     return new InvalidValue(`${shown(value)} ${what}`);
   };
-  const whole = integer(zero === '' ? Math.ceil(leastMs) : 0, mostMs);
+  const whole = integer(zero === '' ? Math.ceil(minMs) : 0, maxMs);
   return kind('duration', `${range}, with a unit as in 100ms, 5s, 1h30m or 500us`, parse, {
     parseRedis: (value) => (parseDuration(value) === null ? whole : { parse }).parse(value),
     formatRedis: (value) => String(Math.ceil(value)),
@@ -227,10 +225,7 @@ export function peer(): Kind<Peer> {
   return kind('id:host:port', expected, parsePeer, { itemKeys: ['id', 'address'] });
 }
 
-/**
- * Items on a line each, or separated by commas unless an item may hold one. What is between two
- * commas may be empty.
- */
+/** A list separated by newlines and, if `hasCommas`, by commas. Empty items are skipped. */
 export function list<T>(item: Kind<T>, hasCommas = true): Kind<readonly T[]> {
   const parse = (value: string): readonly T[] | InvalidValue => {
     const parts = value.split(hasCommas ? /[\n,]/ : /\n/).map((part) => part.trim());
@@ -249,13 +244,13 @@ export function list<T>(item: Kind<T>, hasCommas = true): Kind<readonly T[]> {
   return kind(`${item.name},...`, expected, parse, more);
 }
 
-/** A list of single words, which white space separates too, as in main.cf of Postfix. */
+/** A list separated by commas or whitespace, as in Postfix's main.cf. */
 export function words<T>(item: Kind<T>): Kind<readonly T[]> {
   const items = list(item);
   return { ...items, parse: (value) => items.parse(value.replace(/[^\S\n]+/g, ',')) };
 }
 
-/** `none` stands for no value. */
+/** Makes a type nullable: the text `none` parses as null. */
 export function optional<T>(of: Kind<T>, none = ''): Kind<T | null> {
   const name = none === '' ? of.name : `${of.name}|${none}`;
   const expected = none === '' ? of.expected : `${of.expected}, or ${none}`;

@@ -1,10 +1,9 @@
-// What an operator reads about wrong settings, one line for each: `where: what; expected ...`.
-// `where` is a flag (-listen), a variable (HELIOS_LISTEN) or a place in a file
-// (cluster-node1.yaml:3:11: atlas.listen).
+// Configuration errors, one per line: `source: problem; expected ...`. The source is a flag
+// (-listen), an environment variable (HELIOS_LISTEN) or a file position (node1.yaml:3:11).
 
 import { OperationalError } from '../base/errors.js';
 
-/** Why a text is not a value: `what` for operators, `redis` as CONFIG SET of Redis says it. */
+/** A parse failure. `what` is the message for operators, and `redis` the CONFIG SET error. */
 export class InvalidValue {
   readonly what: string;
   readonly redis: string;
@@ -15,7 +14,7 @@ export class InvalidValue {
   }
 }
 
-/** Carries every problem found. Nothing has been created or opened by then. */
+/** Lists all configuration problems. Thrown before any file or port is opened. */
 export class ConfigError extends OperationalError {
   readonly problems: readonly string[];
 
@@ -39,7 +38,7 @@ export class Problems {
   }
 }
 
-/** A value as a problem shows it: quoted, control characters escaped, cut at 60 characters. */
+/** Quotes and escapes a value for an error message, truncated to 60 characters. */
 export function shown(text: string): string {
   const cut = text.length > 60 ? `${text.slice(0, 57)}...` : text;
   return JSON.stringify(cut);

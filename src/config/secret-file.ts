@@ -1,4 +1,4 @@
-// Secrets in files of their own, as Docker and Kubernetes provide them.
+// Reads secrets from files, as Docker and Kubernetes provide them.
 
 import { reasonOf } from '../base/errors.js';
 import { decodeText, EncodingError } from '../base/text-encoding.js';
@@ -7,31 +7,28 @@ import { InvalidValue, shown } from './problem.js';
 
 const BYTES_MAX = 64 * 1024;
 
-/**
- * The text in a file without the empty lines at its end, or why there is none. `hasAnyBytes`: what
- * is no text is read all the same.
- */
+/** Reads a secret without its trailing blank lines. `hasAnyBytes` skips the encoding check. */
 export function readSecret(file: string, hasAnyBytes = false): string | InvalidValue {
   try {
     const bytes = readSmallFile(file, BYTES_MAX);
-    if (bytes === null) return wrong(`${shown(file)} is longer than ${BYTES_MAX} bytes`);
+    if (bytes === null) return invalidFile(`${shown(file)} is longer than ${BYTES_MAX} bytes`);
     const text = hasAnyBytes ? bytes.toString() : decodeText(bytes);
     const secret = withoutEmptyLines(text);
-    return secret === '' ? wrong(`${shown(file)} is empty`) : secret;
+    return secret === '' ? invalidFile(`${shown(file)} is empty`) : secret;
   } catch (error) {
-    if (error instanceof EncodingError) return wrong(`${shown(file)} ${reasonOf(error)}`);
+    if (error instanceof EncodingError) return invalidFile(`${shown(file)} ${reasonOf(error)}`);
     const code = (error as NodeJS.ErrnoException).code ?? 'unknown error';
-    return wrong(`cannot read ${shown(file)} (${code})`);
+    return invalidFile(`cannot read ${shown(file)} (${code})`);
   }
 }
 
-/** White space behind the last text counts up to the end of that line. */
+/** Keeps trailing spaces on the last non-blank line, which may be part of the secret. */
 function withoutEmptyLines(text: string): string {
   const { length } = text.trimEnd();
   const end = text.slice(length).search(/[\r\n]/);
   return end < 0 ? text : text.slice(0, length + end);
 }
 
-function wrong(what: string): InvalidValue {
+function invalidFile(what: string): InvalidValue {
   return new InvalidValue(`${what}; expected a file that contains only the value`);
 }

@@ -1,4 +1,4 @@
-// Variables that nobody has typed.
+// Recognizes the environment variables that Kubernetes injects for services.
 
 /**
  * Kubernetes describes each service to all containers of its namespace: `helios-metrics` becomes

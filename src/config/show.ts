@@ -1,13 +1,12 @@
-// What people read about the settings of a program: --help, the values in effect (--check-config)
-// and the tables of the manual.
+// Renders settings for --help, --check-config and the reference manual.
 
 import { packageVersion } from '../platform/process.js';
 import { REDACTED } from './kinds.js';
 import { flagOf, namesOf, type Program, type Rows, type Setting, variableOf } from './setting.js';
 import type { Loaded, ParsedInvocation } from './sources.js';
 
-/** What a program prints when it was not asked to run. */
-export function answerText<R extends Rows>(
+/** The output of --help, --version or --check-config. */
+export function infoText<R extends Rows>(
   program: Program<R>,
   command: ParsedInvocation<Pick<Loaded<R>, 'origins'>>,
 ): string {
@@ -18,10 +17,10 @@ export function answerText<R extends Rows>(
 
 function helpText<R extends Rows>({ name, summary, rows, ...program }: Program<R>): string {
   const settings = Object.values<Setting>(rows).map((row) => {
-    const usual = row.fallback === '' ? '' : ` (default ${row.fallback})`;
+    const defaultNote = row.fallback === '' ? '' : ` (default ${row.fallback})`;
     const variable = variableOf(program.prefix, row);
-    const inFile = row.secret === true ? ` [${variable}_FILE: a file with it]` : '';
-    return `  -${flagOf(row)} <${row.kind.name}>\n      ${row.help}${usual} [${variable}]${inFile}`;
+    const inFile = row.secret === true ? ` [${variable}_FILE: read from a file]` : '';
+    return `  -${flagOf(row)} <${row.kind.name}>\n      ${row.help}${defaultNote} [${variable}]${inFile}`;
   });
   return `Usage: ${name} [-name=value | --name value]...
 
@@ -38,18 +37,18 @@ Options:
       print the version and exit
 ${settings.join('\n')}
 
-Flags win over variables, variables over the file, the file over defaults.
+Precedence: flags, then environment variables, then the file, then defaults.
 ${program.redisRows.length === 0 ? '' : REDIS_HELP}`;
 }
 
 const REDIS_HELP = `Options of redis-server, such as --port and --appendfsync, are accepted too.
 So is a redis.conf or valkey.conf as the first argument.
-Where one has no effect, a line says so.
+Ignored options are reported.
 `;
 
 /**
- * A valid configuration file, secrets aside, with the origin of each value behind it. The rows of a
- * section stand together in `rows`.
+ * Prints the effective settings as YAML, with secrets redacted and each value's source in a
+ * comment. `rows` must be grouped by section.
  */
 function effectiveConfig<R extends Rows>(rows: R, origins: Loaded<R>['origins']): string {
   let text = '';
@@ -72,7 +71,7 @@ function effectiveConfig<R extends Rows>(rows: R, origins: Loaded<R>['origins'])
   return text;
 }
 
-/** The settings of a program in the manual. CONFIG is there if that command knows some of them. */
+/** A Markdown table of settings, with a CONFIG column if the program supports that command. */
 export function settingsTable<R extends Rows>(program: Program<R>): string {
   const rows = Object.values<Setting>(program.rows);
   const config = rows.some((row) => row.set !== undefined);
@@ -95,7 +94,7 @@ function configNames(row: Setting): string {
 
 const SET_NOTES = { live: '', start: ' (read only)', protected: ' (read only)' };
 
-/** Parameters without a flag, by what they do here. */
+/** A Markdown table of Redis-only parameters, grouped by their effect in Helios. */
 export function redisTable({ redisRows }: Program<Rows>): string {
   const reasons = new Map<string, string[]>();
   for (const row of redisRows) {

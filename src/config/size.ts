@@ -12,7 +12,7 @@ const FACTORS: Readonly<Record<string, number>> = {
   gb: 1024 ** 3,
 };
 
-/** Bytes, at most 2^53 - 1; null when `text` is not an amount. Units in any case, as in Redis. */
+/** Parses a size into bytes, capped at 2^53 - 1. Null if invalid. Units are case-insensitive. */
 export function parseSize(text: string): number | null {
   const match = /^([0-9]+)([a-z]*)$/i.exec(text);
   const factor = FACTORS[match?.[2]?.toLowerCase() ?? 'none'];

@@ -1,7 +1,6 @@
-// Reads a YAML file into the text of each setting, with its line and column. Which keys exist is
-// known here, which values are good is not. Every scalar is passed on as written, so `9090` and
-// "9090" are the same. A value may be a password: no problem shows a part of it, and what YAML
-// takes for a mark of its own is reported.
+// Extracts each setting's raw text and position from a YAML file. It validates keys but not values,
+// and treats `9090` and "9090" alike. Any value may be a password, so errors never quote the file,
+// and characters that YAML would silently treat as syntax are reported.
 
 import {
   type Document,
@@ -19,33 +18,33 @@ import { linesOf } from '../base/text-encoding.js';
 import type { Problems } from './problem.js';
 import type { Setting } from './setting.js';
 
-interface Reading {
+interface YamlContext {
   readonly file: string;
   readonly document: Document;
   readonly lines: LineCounter;
   readonly problems: Problems;
-  /** What the operator should know about values that were accepted. */
+  /** Warnings about accepted values. */
   readonly notes: string[];
   /** The names of anchors to which an alias refers. */
   readonly anchors: ReadonlySet<string>;
   readonly byPath: ReadonlyMap<string, Setting>;
-  /**
-   * Receives the text of each setting found; `label` is as `place` makes it. `isRivetq`: it has its
-   * name in RivetQ.
-   */
+  /** Receives each setting's text and location. `isRivetq` is true if it used its RivetQ name. */
   readonly give: (row: Setting, text: string, label: string, isRivetq: boolean) => void;
-  /** Reports a bad item of a list; false when there was one. */
+  /** Validates a list item. Records the problem and returns false if it is invalid. */
   readonly check: (row: Setting, item: string, label: string) => boolean;
 }
 
-/** `file` names the source in problems, or is empty; `source` is its content. */
+/** `source` is the YAML text. `file` labels error messages and may be empty. */
 export function readYaml(
   file: string,
   source: string,
-  target: Pick<Reading, 'problems' | 'notes' | 'byPath' | 'give' | 'check'>,
+  target: Pick<YamlContext, 'problems' | 'notes' | 'byPath' | 'give' | 'check'>,
 ): void {
   const lines = new LineCounter();
-  const document = parseDocument(plain(source), { lineCounter: lines, prettyErrors: false });
+  const document = parseDocument(normalizeWhitespace(source), {
+    lineCounter: lines,
+    prettyErrors: false,
+  });
   const anchors = new Set<string>();
   visit(document, { Alias: (_, { source: name }) => void anchors.add(name) });
   const reading = { file, document, lines, anchors, ...target };
@@ -53,23 +52,25 @@ export function readYaml(
     target.notes.push(`${file}: has no settings: all have their defaults, or come from elsewhere`);
   }
   for (const { code, message, pos } of document.errors) {
-    const isTwice = code === 'DUPLICATE_KEY';
-    const what = isTwice ? 'this key appears twice' : (QUOTING[code] ?? message.split('\n')[0]);
-    const expected = isTwice ? 'each key once' : 'valid YAML';
+    const isDuplicate = code === 'DUPLICATE_KEY';
+    const what = isDuplicate
+      ? 'this key appears twice'
+      : (SAFE_MESSAGES[code] ?? message.split('\n')[0]);
+    const expected = isDuplicate ? 'each key once' : 'valid YAML';
     report(reading, '', { range: pos }, `${what}; expected ${expected}`);
   }
   const isReadable = document.errors.every(({ code }) => code === 'DUPLICATE_KEY');
   if (isReadable && document.contents !== null) readSection(reading, '', document.contents);
 }
 
-/** What stands in a line before its value. */
+/** Matches a line's indentation, list marker and key. */
 const BEFORE_VALUE = /^[\s\u200b\u2060-]*(?:[\w.-]+:)?[\s\u200b\u2060]*/;
 
 /**
- * Line ends of all systems become newlines. Spaces of other kinds, as copied from pages, become
- * ordinary ones before a value and are left out behind it.
+ * Normalizes line endings and the Unicode spaces that pasting from web pages introduces. Such
+ * spaces become ASCII spaces before a value, and are trimmed after it.
  */
-function plain(source: string): string {
+function normalizeWhitespace(source: string): string {
   const lines = linesOf(source).map((line) => {
     let end = line.length;
     while (end > 0 && /[\s\u200b\u2060]/.test(line[end - 1]!)) end--;
@@ -82,8 +83,8 @@ function plain(source: string): string {
 
 const QUOTES = 'put it in single quotes';
 
-/** In place of the messages of the parser that show a part of the file, by their code. */
-const QUOTING: Readonly<Record<string, string>> = {
+/** Replacements, by error code, for parser messages that would quote the file. */
+const SAFE_MESSAGES: Readonly<Record<string, string>> = {
   BAD_ALIAS: `a value begins with *, which refers to another value; ${QUOTES}`,
   BAD_DIRECTIVE: 'a line begins with %',
   BAD_DQ_ESCAPE: `a value in double quotes has a backslash; ${QUOTES}`,
@@ -92,7 +93,7 @@ const QUOTING: Readonly<Record<string, string>> = {
   UNEXPECTED_TOKEN: `a value is followed by something, or begins with | or >; ${QUOTES}`,
 };
 
-function readSection(reading: Reading, path: string, given: unknown): void {
+function readSection(reading: YamlContext, path: string, given: unknown): void {
   const node = resolve(reading, given);
   const expected = `expected ${childrenOf(reading, path).join(', ')}`;
   if (!isMap(node)) {
@@ -103,7 +104,7 @@ function readSection(reading: Reading, path: string, given: unknown): void {
   }
   for (const pair of node.items) {
     const name = isScalar(pair.key) ? String(pair.key.source ?? pair.key.value) : '?';
-    // `password:secret` without a space is one word.
+    // Without a space, `password:secret` parses as one key. Keep the secret out of the message.
     const [word = ''] = name.split(':');
     const below = path === '' ? word : `${path}.${word}`;
     if (word !== name) {
@@ -122,23 +123,28 @@ function readSection(reading: Reading, path: string, given: unknown): void {
   }
 }
 
-function readSetting(reading: Reading, row: Setting, isRivetq: boolean, given: unknown): void {
+function readSetting(reading: YamlContext, row: Setting, isRivetq: boolean, given: unknown): void {
   const node = resolve(reading, given);
   const isList = row.kind.isList && isSeq(node);
   const text = isList
     ? readItems(reading, row, node.items)
     : readScalar(reading, row, row.path, given);
   if (text === null) return;
-  const label = place(reading, row.path, given);
+  const label = locationOf(reading, row.path, given);
   if (row.secret === true && isScalar(node) && /^\S/.test(node.comment ?? '')) {
     reading.notes.push(`${label}: ends before #, which begins a comment; ${QUOTES} if it does not`);
   }
   reading.give(row, text, label, isRivetq);
 }
 
-function readScalar(reading: Reading, row: Setting, path: string, given: unknown): string | null {
+function readScalar(
+  reading: YamlContext,
+  row: Setting,
+  path: string,
+  given: unknown,
+): string | null {
   const node = resolve(reading, given);
-  const mark = markOf(reading, row.secret === true, given);
+  const mark = unintendedSyntax(reading, row.secret === true, given);
   if (mark !== null) {
     report(reading, path, given, `begins with ${mark}; ${QUOTES}`);
     return null;
@@ -154,11 +160,15 @@ function readScalar(reading: Reading, row: Setting, path: string, given: unknown
   return null;
 }
 
-/** Types of YAML itself, which change nothing: each value is text here. */
+/** Standard YAML tags are harmless, because every value is read as text. */
 const STANDARD_TAG = /^tag:yaml\.org,2002:(?:str|int|float|bool|null|timestamp|map|seq)$/;
 
-/** What YAML takes for a mark and a person may have meant as text. */
-function markOf({ document, anchors }: Reading, isSecret: boolean, given: unknown): string | null {
+/** Detects an alias, tag, anchor or typographic quote that is probably unintended. */
+function unintendedSyntax(
+  { document, anchors }: YamlContext,
+  isSecret: boolean,
+  given: unknown,
+): string | null {
   if (isAlias(given)) {
     return given.resolve(document) === undefined ? '*, which refers to another value' : null;
   }
@@ -171,8 +181,8 @@ function markOf({ document, anchors }: Reading, isSecret: boolean, given: unknow
   return null;
 }
 
-/** The items as lines, or null when one was reported. */
-function readItems(reading: Reading, row: Setting, items: readonly unknown[]): string | null {
+/** Joins list items with newlines. Returns null if an item is invalid. */
+function readItems(reading: YamlContext, row: Setting, items: readonly unknown[]): string | null {
   const texts = items.map((item, at) => {
     const path = `${row.path}[${at}]`;
     const { itemKeys, optionalKeys, hasFields } = row.kind;
@@ -180,13 +190,18 @@ function readItems(reading: Reading, row: Setting, items: readonly unknown[]): s
       (itemKeys.length + optionalKeys.length > 0 || hasFields) && isMap(resolve(reading, item));
     const read = hasFields ? readFields : readRecord;
     const text = isRecord ? read(reading, row, path, item) : readScalar(reading, row, path, item);
-    return text !== null && reading.check(row, text, place(reading, path, item)) ? text : null;
+    return text !== null && reading.check(row, text, locationOf(reading, path, item)) ? text : null;
   });
   return texts.includes(null) ? null : texts.join('\n');
 }
 
-/** `{id: a, address: b:1}` as `a:b:1`. */
-function readRecord(reading: Reading, row: Setting, path: string, item: unknown): string | null {
+/** Converts `{id: a, address: b:1}` to `a:b:1`. */
+function readRecord(
+  reading: YamlContext,
+  row: Setting,
+  path: string,
+  item: unknown,
+): string | null {
   const node = resolve(reading, item);
   if (!isMap(node)) return null;
   const { itemKeys: keys, optionalKeys } = row.kind;
@@ -209,8 +224,13 @@ function readRecord(reading: Reading, row: Setting, path: string, item: unknown)
   return [row.kind.joinItem(texts.slice(0, keys.length).map(String)), ...fields].join(' ');
 }
 
-/** `{name: a, max: 1}` as `name=a max=1`. */
-function readFields(reading: Reading, row: Setting, path: string, item: unknown): string | null {
+/** Converts `{name: a, max: 1}` to `name=a max=1`. */
+function readFields(
+  reading: YamlContext,
+  row: Setting,
+  path: string,
+  item: unknown,
+): string | null {
   const node = resolve(reading, item);
   if (!isMap(node)) return null;
   const fields = node.items.map(({ key, value }) => {
@@ -220,18 +240,15 @@ function readFields(reading: Reading, row: Setting, path: string, item: unknown)
   return fields.includes(null) ? null : fields.join(' ');
 }
 
-/** A key that exists in another section, or one that is spelled like `name` in this one. */
-function suggestion(reading: Reading, section: string, name: string): string {
+/** Suggests the same key in another section, or a similar key in this section. */
+function suggestion(reading: YamlContext, section: string, name: string): string {
   const elsewhere = [...reading.byPath.keys()].filter((path) => path.split('.').at(-1) === name);
   if (elsewhere.length > 0) return ` (did you mean "${elsewhere.join('" or "')}"?)`;
   return didYouMean(name, childrenOf(reading, section), section === '' ? '' : `${section}.`);
 }
 
-/**
- * The keys that may stand in `section`; none when it is not one. Those of others are not
- * advertised.
- */
-function childrenOf(reading: Reading, section: string): string[] {
+/** Lists the keys of a section. Legacy and RivetQ keys appear only if it has no others. */
+function childrenOf(reading: YamlContext, section: string): string[] {
   const prefix = section === '' ? '' : `${section}.`;
   const all = [...reading.byPath].filter(([path]) => path.startsWith(prefix));
   const own = all.filter(([path, row]) => path !== row.rivetq && row.isLegacy !== true);
@@ -239,16 +256,16 @@ function childrenOf(reading: Reading, section: string): string[] {
   return [...new Set(below.map((path) => path.slice(prefix.length).split('.')[0] ?? ''))];
 }
 
-function resolve(reading: Reading, node: unknown): unknown {
+function resolve(reading: YamlContext, node: unknown): unknown {
   return isAlias(node) ? node.resolve(reading.document) : node;
 }
 
-function report(reading: Reading, path: string, node: unknown, what: string): void {
-  reading.problems.add(place(reading, path, node), what);
+function report(reading: YamlContext, path: string, node: unknown, what: string): void {
+  reading.problems.add(locationOf(reading, path, node), what);
 }
 
-/** `file:line:column: path`, without what is empty. */
-function place(reading: Reading, path: string, node: unknown): string {
+/** Formats `file:line:column: path`, omitting empty parts. */
+function locationOf(reading: YamlContext, path: string, node: unknown): string {
   if (reading.file === '') return path === '' ? 'settings' : path;
   const range = (node as Partial<Node> | null | undefined)?.range;
   const { line, col } = reading.lines.linePos(range?.[0] ?? 0);

@@ -1,6 +1,5 @@
-// All that can be changed on the page, and the route of the HTTP API that does it. Each has a
-// counterpart in helios-cli with the same rights, which
-// test/integration/cluster/page-actions.test.ts tries.
+// The dashboard's actions and their API routes. Each has a helios-cli equivalent with the same
+// permissions, which test/integration/cluster/page-actions.test.ts verifies.
 
 export const ACTIONS = {
   makeLeader: 'POST admin/cluster/transfer',
@@ -36,7 +35,7 @@ export interface Request {
   readonly body: object;
 }
 
-/** Fields of `input` that the path names are put there; the others are the body. */
+/** Fills the route's path parameters from `input`. The remaining fields form the body. */
 export function requestOf(name: ActionName, input: Readonly<Record<string, unknown>>): Request {
   const [method = '', route = ''] = ACTIONS[name].split(' ');
   const body = { ...input };

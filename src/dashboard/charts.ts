@@ -1,7 +1,7 @@
-// The last hour as lines: what the nodes remember, and then what this page sees.
+// Line charts of the last hour: history from the nodes, extended with live samples.
 
 import type { ApiHistory, Member, Overview, WritePart } from '../gateway/api-types.js';
-import { clock, type latency, type rate } from './format.js';
+import { type latency, type rate, timeOfDay } from './format.js';
 import uPlot from './uplot.js';
 
 interface Line {
@@ -9,12 +9,12 @@ interface Line {
   /** Name of the colour in style.css. */
   readonly color: string;
   readonly value: (overview: Overview) => number | null;
-  /** By step. */
+  /** Extracts this line's historical values, one per step. */
   readonly past: (history: ApiHistory) => readonly (number | null)[];
 }
 
 const SECONDS = 3600;
-/** What is older is shown in the steps that the nodes remember. */
+/** Older samples are downsampled to the resolution of the nodes' history. */
 const RECENT_SECONDS = 60;
 const HEIGHT = 190;
 
@@ -22,25 +22,24 @@ function sum(members: readonly Member[], of: 'reads_per_second' | 'writes_per_se
   return members.reduce((total, { report }) => total + (report?.[of] ?? 0), 0);
 }
 
-/** µs that half of the writes take at most; null without writes. The leader measures all parts. */
-function part(name: WritePart, { members }: Overview): number | null {
+/** The median latency of a write stage on the leader, in µs. Null if there were no writes. */
+function stageLatency(name: WritePart, { members }: Overview): number | null {
   const measured = members.find((member) => member.is_leader)?.report?.latency_us[name];
   return measured === undefined || measured.count === 0 ? null : measured.p50;
 }
 
-/** The leader writes to its disk while it waits for the others. */
+/** Subtracts the leader's fsync, which runs concurrently with replication. */
 function network(overview: Overview): number | null {
-  const commit = part('commit', overview);
-  return commit === null ? null : Math.max(0, commit - (part('fsync', overview) ?? 0));
+  const commit = stageLatency('commit', overview);
+  return commit === null ? null : Math.max(0, commit - (stageLatency('fsync', overview) ?? 0));
 }
 
-/** The same for the past. */
 function pastNetwork({ commit, fsync }: ApiHistory): (number | null)[] {
   return commit.map((value, at) => (value === null ? null : Math.max(0, value - (fsync[at] ?? 0))));
 }
 
 function partLine(label: string, color: string, name: WritePart): Line {
-  const value = (overview: Overview): number | null => part(name, overview);
+  const value = (overview: Overview): number | null => stageLatency(name, overview);
   return { label, color, value, past: (history) => history[name] };
 }
 
@@ -71,28 +70,32 @@ export class Chart {
   readonly #plot: uPlot;
   #times: number[] = [];
   readonly #values: (number | null)[][];
-  /** Seconds. */
+  /** The history's resolution in seconds. */
   #step = 10;
 
-  constructor(place: HTMLElement, lines: readonly Line[], format: typeof rate | typeof latency) {
+  constructor(
+    container: HTMLElement,
+    lines: readonly Line[],
+    format: typeof rate | typeof latency,
+  ) {
     this.#lines = lines;
     this.#values = lines.map(() => []);
-    this.#plot = new uPlot(optionsOf(place, lines, format), [[], ...this.#values], place);
+    this.#plot = new uPlot(optionsOf(container, lines, format), [[], ...this.#values], container);
     new ResizeObserver(() => {
-      this.#plot.setSize({ width: place.clientWidth, height: HEIGHT });
-    }).observe(place);
-    // The colours are read when it draws.
+      this.#plot.setSize({ width: container.clientWidth, height: HEIGHT });
+    }).observe(container);
+    // Colours are resolved at draw time, so redraw when the theme changes.
     matchMedia('(prefers-color-scheme: dark)').addEventListener('change', () => {
       this.#plot.redraw(false, true);
     });
   }
 
-  /** To be called before the first add(). */
+  /** Loads the history. Call it before the first add(). */
   begin(history: ApiHistory): void {
     const { step, until } = history;
     const past = this.#lines.map((line) => line.past(history));
     const length = past[0]?.length ?? 0;
-    // Not the time before the cluster was there.
+    // Skip the empty period before the cluster started.
     const first = Array.from({ length }, (_, at) => at).find((at) =>
       past.some((values) => (values[at] ?? null) !== null),
     );
@@ -114,39 +117,39 @@ export class Chart {
     this.#lines.forEach(({ value }, at) => {
       this.#values[at]!.push(value(overview));
     });
-    this.#join(now - RECENT_SECONDS);
+    this.#downsample(now - RECENT_SECONDS);
     const from = this.#times.findIndex((time) => time > now - SECONDS);
     for (const column of [this.#times, ...this.#values]) column.splice(0, Math.max(0, from));
     this.#plot.setData([this.#times, ...this.#values]);
     if ((this.#plot.cursor.left ?? -1) < 0) this.#plot.setLegend({ idx: this.#times.length - 1 });
   }
 
-  /** Makes one point of those of the last step that ended before `until`. */
-  #join(until: number): void {
+  /** Averages the samples of the last complete step before `until` into one point. */
+  #downsample(until: number): void {
     const stepOf = (time: number): number => Math.floor(time / this.#step);
     const last = this.#times.findLastIndex((time) => time < until);
     const first = this.#times.findIndex((time) => stepOf(time) === stepOf(this.#times[last] ?? 0));
-    // The step still goes on, or is a single point.
+    // The step is incomplete, or already a single point.
     if (last <= first || stepOf(this.#times[last + 1] ?? 0) === stepOf(this.#times[last]!)) return;
-    const many = last - first + 1;
-    this.#times.splice(first, many, this.#times[first]!);
+    const sampleCount = last - first + 1;
+    this.#times.splice(first, sampleCount, this.#times[first]!);
     for (const values of this.#values) {
       const known = values.slice(first, last + 1).filter((value) => value !== null);
       const mean = known.reduce((all, value) => all + value, 0) / known.length;
-      values.splice(first, many, known.length === 0 ? null : mean);
+      values.splice(first, sampleCount, known.length === 0 ? null : mean);
     }
   }
 }
 
 function optionsOf(
-  place: HTMLElement,
+  container: HTMLElement,
   lines: readonly Line[],
   format: (value: number) => string,
 ): uPlot.Options {
-  const color = (name: string) => () => getComputedStyle(place).getPropertyValue(name);
+  const color = (name: string) => () => getComputedStyle(container).getPropertyValue(name);
   const axis = { stroke: color('--quiet'), grid: { stroke: color('--rule'), width: 1 } };
   return {
-    width: place.clientWidth,
+    width: container.clientWidth,
     height: HEIGHT,
     legend: { markers: { width: 0, fill: (_, at) => color(lines[at - 1]?.color ?? '')() } },
     cursor: { y: false, points: { size: 6 } },
@@ -172,5 +175,5 @@ function optionsOf(
 }
 
 function timesOf(_: uPlot, ticks: readonly number[]): string[] {
-  return ticks.map((seconds) => clock(seconds * 1000));
+  return ticks.map((seconds) => timeOfDay(seconds * 1000));
 }

@@ -1,16 +1,16 @@
-// Requests to the cluster. They go to the node that served the page. When it does not answer, they
-// go to another one.
+// The dashboard's API client. It starts with the node that served the page, and fails over to the
+// other nodes.
 
 import { type ActionName, type Request, requestOf } from './actions.js';
 import { bodyOf } from './payload.js';
 
-const ANSWER_MS_MAX = 1500;
-/** A change waits for the cluster. */
-const CHANGE_MS_MAX = 30_000;
+const READ_TIMEOUT_MS = 1500;
+/** A longer timeout for writes, which wait for a quorum. */
+const WRITE_TIMEOUT_MS = 30_000;
 const TOKEN = 'helios-token';
 const UNAVAILABLE = 503;
 
-/** The answer was an error. */
+/** An HTTP error response from the API. */
 export class ApiError extends Error {
   readonly status: number;
   constructor(status: number, message: string) {
@@ -20,39 +20,39 @@ export class ApiError extends Error {
 }
 
 export class ApiConnection {
-  /** Addresses that end with a slash. The one in use is the first. */
+  /** Base URLs with a trailing slash, starting with the current node. */
   #nodes = [new URL('.', location.href).href];
   readonly #home = this.#nodes[0]!;
 
-  /** To be used when the present one fails. */
+  /** Updates the list of failover targets. */
   know(urls: readonly string[]): void {
     const others = urls.filter((url) => url !== '').map((url) => new URL('.', url).href);
     this.#nodes = [...new Set([this.#nodes[0]!, this.#home, ...others])];
   }
 
-  /** Rejects with a Refusal, or with another error if no node answers. */
-  async get<Answer>(path: string, msMax = ANSWER_MS_MAX): Promise<Answer> {
-    return (await (await this.#first(path, msMax)).json()) as Answer;
+  /** Rejects with an ApiError, or with a network error if no node is reachable. */
+  async get<Answer>(path: string, msMax = READ_TIMEOUT_MS): Promise<Answer> {
+    return (await (await this.#getWithFailover(path, msMax)).json()) as Answer;
   }
 
   async text(path: string): Promise<string> {
-    return (await this.#first(path, ANSWER_MS_MAX)).text();
+    return (await this.#getWithFailover(path, READ_TIMEOUT_MS)).text();
   }
 
-  /** The same for what may be large. */
+  /** Downloads a file, with a longer timeout. */
   async file(path: string): Promise<Blob> {
-    return (await this.#first(path, CHANGE_MS_MAX)).blob();
+    return (await this.#getWithFailover(path, WRITE_TIMEOUT_MS)).blob();
   }
 
-  async #first(path: string, msMax: number): Promise<Response> {
+  async #getWithFailover(path: string, msMax: number): Promise<Response> {
     let failure: unknown;
     for (const node of this.#nodes) {
       try {
-        const answer = await this.#ask(node, { path }, msMax);
+        const answer = await this.#request(node, { path }, msMax);
         this.#use(node);
         return answer;
       } catch (error) {
-        // A node that has just started serves nobody yet, and the others do.
+        // Fail over on 503, which a node returns while it is starting.
         if (error instanceof ApiError && error.status !== UNAVAILABLE) throw error;
         failure ??= error;
       }
@@ -60,7 +60,7 @@ export class ApiConnection {
     throw failure;
   }
 
-  /** `node`: a member's url. */
+  /** Performs an action on the current node, or on the member with the URL `node`. */
   change<Answer>(
     name: ActionName,
     input: Readonly<Record<string, unknown>>,
@@ -80,10 +80,10 @@ export class ApiConnection {
     sessionStorage.removeItem(TOKEN);
   }
 
-  /** Not repeated at another node, since it may have been done. */
+  /** Never retries on another node, because the action may already have been applied. */
   async #post<Answer>(request: Request, node = this.#nodes[0]!): Promise<Answer> {
     try {
-      const answer = await this.#ask(new URL('.', node).href, request, CHANGE_MS_MAX);
+      const answer = await this.#request(new URL('.', node).href, request, WRITE_TIMEOUT_MS);
       return (await answer.json()) as Answer;
     } catch (error) {
       if (error instanceof ApiError) throw error;
@@ -93,7 +93,7 @@ export class ApiConnection {
 
   /** Yields the events of a stream until it ends. Rejects like `get`. */
   async *events(path: string): AsyncGenerator<{ type: string; data: unknown }> {
-    const answer = await this.#ask(this.#nodes[0]!, { path }, null);
+    const answer = await this.#request(this.#nodes[0]!, { path }, null);
     const reader = answer.body!.pipeThrough(new TextDecoderStream()).getReader();
     let text = '';
     for (;;) {
@@ -114,8 +114,7 @@ export class ApiConnection {
     if (node !== this.#nodes[0]) this.#nodes = [...new Set([node, ...this.#nodes])];
   }
 
-  /** Without a method it reads. */
-  async #ask(
+  async #request(
     node: string,
     request: Pick<Request, 'path'> & Partial<Request>,
     msMax: number | null,
@@ -133,12 +132,12 @@ export class ApiConnection {
     });
     if (answer.ok) return answer;
     if (answer.status === 401 && token !== null) {
-      // It has ended. There may be a newer login in a cookie.
+      // The token has expired. Retry without it, because a cookie may hold a newer session.
       sessionStorage.removeItem(TOKEN);
-      return this.#ask(node, request, msMax);
+      return this.#request(node, request, msMax);
     }
     const { error } = (await answer.json().catch(() => ({}))) as { error?: string };
-    // The first word is for programs.
+    // Strip the machine-readable error code.
     const text = error?.replace(/^[A-Z]+ (?=[A-Z])/, '');
     throw new ApiError(answer.status, text ?? `the node answered ${answer.status}`);
   }

@@ -3,18 +3,20 @@
 import type { DestinationStatus } from '../mail/queue/mail-entry.js';
 import type { ApiConnection } from './connection.js';
 import { byId } from './element.js';
-import { count, moment } from './format.js';
+import { count, relativeTime } from './format.js';
 import { ItemTable, type TableColumn } from './item-table.js';
 
 function stateOf({ state, until }: DestinationStatus): string {
-  return until === null || until <= Date.now() ? state : `${state}, next probe ${moment(until)}`;
+  return until === null || until <= Date.now()
+    ? state
+    : `${state}, next probe ${relativeTime(until)}`;
 }
 
 const columns: readonly TableColumn<DestinationStatus>[] = [
   { name: 'Destination', text: ({ name }) => name },
   { name: 'State', isShort: true, text: stateOf },
   { name: 'Connections', text: ({ connections }) => count(connections) },
-  { name: 'Why', text: ({ reason }) => reason },
+  { name: 'Reason', text: ({ reason }) => reason },
 ];
 
 export class DestinationsPanel {

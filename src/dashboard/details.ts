@@ -1,25 +1,25 @@
-// A dialog with all about one thing, which is kept up to date while it is open.
+// A details dialog for a job or message, refreshed while it is open.
 
 import { button, byId, element, setText } from './element.js';
 
 export interface Details {
   readonly facts: readonly (readonly [name: string, text: string])[];
-  /** A longer text, as it is. */
+  /** Preformatted text, such as a payload or message header. */
   readonly text: string;
-  /** Buttons that make sense now, by name. */
+  /** Names of the actions that are currently available. */
   readonly can: readonly string[];
 }
 
 export interface DetailsOptions {
   readonly title: string;
-  /** Rejects with why there is nothing to show any more. */
+  /** Loads the current details. If it rejects, the dialog shows the error. */
   readonly load: () => Promise<Details>;
-  /** Resolves with whether something was done. */
+  /** Handlers by button label. Returning true triggers a refresh. */
   readonly actions: Readonly<Record<string, () => Promise<boolean>>>;
 }
 
-const AGAIN_MS = 2000;
-/** A browser takes long to lay out more. */
+const REFRESH_MS = 2000;
+/** Longer text is truncated, because browsers lay it out slowly. */
 const TEXT_MAX = 300_000;
 
 export function showDetails({ title, load, actions }: DetailsOptions): void {
@@ -52,7 +52,7 @@ export function showDetails({ title, load, actions }: DetailsOptions): void {
     }
   };
   for (const [, each] of buttons) each.hidden = true;
-  const timer = setInterval(() => void update(), AGAIN_MS);
+  const timer = setInterval(() => void update(), REFRESH_MS);
   dialog.onclose = () => {
     clearInterval(timer);
     dialog.remove();

@@ -1,37 +1,37 @@
-// Asks before something is changed, and says what will happen.
+// Confirmation dialogs, with optional input fields.
 
 import { byId, element, setText } from './element.js';
 
 export interface Field {
   readonly name: string;
   readonly label: string;
-  /** `long`: several lines. */
+  /** `long` renders a textarea. */
   readonly type?: 'text' | 'password' | 'long';
   readonly value?: string;
   readonly autocomplete?: AutoFill;
-  /** Some values to choose from; any other will do too. */
+  /** Suggested values. Other input is also accepted. */
   readonly known?: () => readonly string[];
 }
 
-export interface Question {
+export interface Confirmation {
   readonly title: string;
-  /** What will happen. */
+  /** Explains the action's consequences. */
   readonly text: string;
-  /** On the button. */
+  /** Label of the confirm button. */
   readonly verb: string;
   readonly fields?: readonly Field[];
-  /** Does it. The dialog stays open with the error's message if it rejects. */
+  /** Performs the action. If it rejects, the dialog stays open and shows the error. */
   readonly run: (values: Readonly<Record<string, string>>) => Promise<unknown>;
-  /** Without a button to leave it. */
+  /** If true, the dialog cannot be dismissed. */
   readonly required?: boolean;
 }
 
-/** Resolves when it is done, with false if it was given up. */
-export function ask(question: Question): Promise<boolean> {
+/** Resolves with true once the action has succeeded, or false if the user cancels. */
+export function confirmAction(question: Confirmation): Promise<boolean> {
   const { title, text, verb, fields = [], run, required = false } = question;
   const problem = element('p', { className: 'problem', role: 'alert' });
-  const go = element('button', { type: 'submit', className: 'primary' }, verb);
-  const leave = element('button', { type: 'button', hidden: required }, 'Cancel');
+  const submit = element('button', { type: 'submit', className: 'primary' }, verb);
+  const cancel = element('button', { type: 'button', hidden: required }, 'Cancel');
   const form = element(
     'form',
     {},
@@ -39,7 +39,7 @@ export function ask(question: Question): Promise<boolean> {
     element('p', {}, text),
     ...fields.map(inputOf),
     problem,
-    element('footer', {}, leave, go),
+    element('footer', {}, cancel, submit),
   );
   const dialog = element('dialog', {}, form);
   dialog.setAttribute('aria-labelledby', 'question');
@@ -50,22 +50,22 @@ export function ask(question: Question): Promise<boolean> {
       dialog.remove();
       resolve(done);
     };
-    leave.onclick = () => end(false);
+    cancel.onclick = () => end(false);
     dialog.oncancel = (event) => {
       event.preventDefault();
-      if (!required && !go.disabled) end(false);
+      if (!required && !submit.disabled) end(false);
     };
     form.onsubmit = async (event) => {
       event.preventDefault();
-      // What was begun cannot be called back.
-      go.disabled = leave.disabled = true;
+      // A submitted action cannot be cancelled.
+      submit.disabled = cancel.disabled = true;
       setText(problem, '');
       try {
         await run(Object.fromEntries(new FormData(form)) as Record<string, string>);
         end(true);
       } catch (error) {
         setText(problem, (error as Error).message);
-        go.disabled = leave.disabled = false;
+        submit.disabled = cancel.disabled = false;
       }
     };
     dialog.showModal();

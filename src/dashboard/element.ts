@@ -1,8 +1,8 @@
-// Elements of the page. Text is never read as HTML.
+// DOM helpers. They never interpret text as HTML.
 
 type Names = HTMLElementTagNameMap;
 
-/** `properties` are those of the element in scripts, as in `{ className: 'tile' }`. */
+/** `properties` are DOM properties, not attributes: `{ className: 'tile' }`. */
 export function element<Name extends keyof Names>(
   name: Name,
   properties: Partial<Names[Name]> = {},
@@ -13,7 +13,7 @@ export function element<Name extends keyof Names>(
   return made;
 }
 
-/** Leaves what has not changed, so that selections stay. */
+/** Skips unchanged text, which preserves the user's selection. */
 export function setText(target: Element, text: string): void {
   if (target.textContent !== text) target.textContent = text;
 }

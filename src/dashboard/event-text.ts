@@ -1,4 +1,4 @@
-// Events of the cluster as sentences.
+// Formats cluster events for display.
 
 export interface DashboardEvent {
   readonly type: string;
@@ -18,7 +18,7 @@ const texts: Readonly<Record<string, Text>> = {
   leader: ({ leader, term }) =>
     leader === '' ? 'There is no leader. Writes wait.' : `${leader} leads (term ${term}).`,
   member: ({ id, status, role, stopped }) => {
-    // It is silent first, and then down.
+    // The stop was already reported when the member became suspect.
     if (stopped === true && status === 'dead') return null;
     if (stopped === true && status === 'suspect') return `${id} was stopped.`;
     const learner = role === 'learner' ? ' and is copying the data' : '';
@@ -31,7 +31,7 @@ const texts: Readonly<Record<string, Text>> = {
   action: ({ user, from, action, result }) => `${user} at ${from}: ${action}: ${result}`,
 };
 
-/** Null for events that say nothing new, or that the page does not know. */
-export function sentenceOf({ type, data }: DashboardEvent): string | null {
+/** Returns null for redundant or unknown events. */
+export function describeEvent({ type, data }: DashboardEvent): string | null {
   return texts[type]?.(data) ?? null;
 }

@@ -1,4 +1,4 @@
-// Numbers, sizes and times for people.
+// Formats numbers, sizes and times for display.
 
 const BYTE_UNITS = ['B', 'KB', 'MB', 'GB', 'TB'];
 
@@ -6,7 +6,7 @@ function short(value: number): string {
   return value >= 10 || Number.isInteger(value) ? String(Math.round(value)) : value.toFixed(1);
 }
 
-/** 1536 is `1.5 KB`. */
+/** Formats 1536 as `1.5 KB`. */
 export function bytes(value: number): string {
   let unit = 0;
   let rest = value;
@@ -17,18 +17,17 @@ export function bytes(value: number): string {
   return `${short(rest)} ${BYTE_UNITS[unit]}`;
 }
 
-/** 12345 is `12,345`; from a million on it is rounded. */
+/** Formats 12345 as `12,345`, and 1234567 as `1.2 M`. */
 export function count(value: number): string {
   if (value >= 1e6) return `${(value / 1e6).toFixed(1)} M`;
   return Math.round(value).toLocaleString('en');
 }
 
-/** 0.4 is `0.4`. */
+/** Like count(), but keeps one decimal below 10. */
 export function rate(value: number): string {
   return value > 0 && value < 10 ? short(value) : count(value);
 }
 
-/** Microseconds. */
 export function latency(us: number): string {
   if (us < 1000) return `${Math.round(us)} µs`;
   return us < 1e6 ? `${short(us / 1000)} ms` : `${short(us / 1e6)} s`;
@@ -41,25 +40,25 @@ const TIME_UNITS: readonly (readonly [seconds: number, name: string])[] = [
   [1, 's'],
 ];
 
-/** 7260 seconds are `2 h`. */
+/** Rounds down to the largest unit: 7260 seconds become `2 h`. */
 export function duration(seconds: number): string {
   const [size, name] = TIME_UNITS.find(([size]) => seconds >= size) ?? [1, 's'];
   return `${Math.floor(seconds / size)} ${name}`;
 }
 
-/** `and` joins the last two. */
+/** Formats a list as `a, b and c`. */
 export function list(words: readonly string[]): string {
   if (words.length < 2) return words.join('');
   return `${words.slice(0, -1).join(', ')} and ${words.at(-1)}`;
 }
 
-/** The local time of day of `ms` since 1970, as in `17:05:09`. */
-export function clock(ms: number): string {
+/** Formats a Unix time in ms as local time, such as `17:05:09`. */
+export function timeOfDay(ms: number): string {
   return new Date(ms).toLocaleTimeString('en-GB');
 }
 
-/** When something is or was, as `in 5 min` and `3 h ago`. */
-export function moment(ms: number): string {
+/** Formats a relative time, such as `in 5 min` or `3 h ago`. */
+export function relativeTime(ms: number): string {
   const seconds = (ms - Date.now()) / 1000;
   if (seconds > -1 && seconds < 1) return 'now';
   return seconds > 0 ? `in ${duration(seconds)}` : `${duration(-seconds)} ago`;

@@ -1,33 +1,33 @@
-// A table with a row for each item. Rows stay while their items do, and so do focus and selection.
+// A table that updates its rows in place, which preserves focus and selection.
 
 import { button, element, setText } from './element.js';
 
 export interface TableColumn<Item> {
   readonly name: string;
   readonly text: (item: Item) => string;
-  /** It fits into a line. */
+  /** Prevents line wrapping. */
   readonly isShort?: boolean;
-  /** Marks the cell. */
+  /** Returns true to highlight the cell as abnormal. */
   readonly odd?: (item: Item) => boolean;
 }
 
 export interface ItemTableOptions<Item> {
   readonly columns: readonly TableColumn<Item>[];
   readonly key: (item: Item) => string;
-  /** For the last column; `update` is called with each new state of the item. */
+  /** Creates a row's action buttons. `update` is called on every refresh of the item. */
   readonly buttons?: (key: string) => {
     readonly all: readonly HTMLButtonElement[];
     readonly update: (item: Item) => void;
   };
   /** Makes the first column a button. */
   readonly open?: (key: string) => void;
-  /** Gives each row a box. Told when the selection has changed. */
+  /** Adds a checkbox to each row. Called when the selection changes. */
   readonly onSelect?: () => void;
 }
 
 interface Row<Item> {
   readonly line: HTMLTableRowElement;
-  /** What has the texts. */
+  /** The elements that hold each column's text. */
   readonly cells: readonly HTMLElement[];
   readonly box: HTMLInputElement | null;
   readonly update: (item: Item) => void;
@@ -72,7 +72,7 @@ export class ItemTable<Item> {
     }
     items.forEach((item, at) => {
       const { line, cells, update } = this.#rows.get(key(item)) ?? this.#add(key(item));
-      // Moving a row that is in its place would take the focus from its buttons.
+      // Reinserting a row drops its focus, so move it only if necessary.
       const there = this.#body.children[at];
       if (there !== line) this.#body.insertBefore(line, there ?? null);
       columns.forEach(({ text, odd }, i) => {
@@ -106,7 +106,7 @@ export class ItemTable<Item> {
       line.append(cell);
     });
     const buttons = buttonsOf?.(key);
-    // For those who hear a button without seeing its row.
+    // Tells screen readers which row a button belongs to.
     for (const each of buttons?.all ?? []) each.ariaDescription = key;
     if (buttons !== undefined) line.append(element('td', { className: 'actions' }, ...buttons.all));
     const row = { line, cells, box, update: buttons?.update ?? (() => {}) };

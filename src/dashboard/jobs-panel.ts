@@ -1,4 +1,4 @@
-// One queue of jobs: what waits, runs and has failed, who works on it, and what can be done.
+// The detail view of one job queue: its jobs, workers, schedules and actions.
 
 import type {
   ApiJob,
@@ -11,12 +11,12 @@ import type {
 import type { ActionName } from './actions.js';
 import type { ApiConnection } from './connection.js';
 import { showDetails } from './details.js';
-import { ask } from './dialog.js';
+import { confirmAction } from './dialog.js';
 import { button, byId, setText } from './element.js';
-import { count, duration, list, moment } from './format.js';
+import { count, duration, list, relativeTime } from './format.js';
 import type { TableColumn } from './item-table.js';
-import { payloadIn, Typed } from './payload.js';
-import { type Action, amount, type Changed, type Chosen, WorkList } from './work-list.js';
+import { payloadIn, RawPayload } from './payload.js';
+import { type Action, type ActionTarget, type Changed, pluralize, WorkList } from './work-list.js';
 
 const STATES: readonly (readonly [ApiJobState, string])[] = [
   ['dead', 'Failed'],
@@ -34,7 +34,7 @@ export function pathOf(queue: string): string {
 
 export class JobsPanel {
   readonly #connection: ApiConnection;
-  readonly #say: (text: string) => void;
+  readonly #notify: (text: string) => void;
   readonly #list: WorkList<ApiJobBrief>;
   readonly #buttons = {
     add: button('Add a job', () => void this.#add('', 5)),
@@ -42,36 +42,36 @@ export class JobsPanel {
     remove: button('Delete queue', () => this.#remove()),
   };
   readonly #queues: () => readonly string[];
-  /** Empty if none is open. */
+  /** The open queue's name, or empty. */
   #name = '';
   #mayChange = false;
   #stats: Queue | null = null;
   #workers: readonly Worker[] = [];
   #schedules: readonly Schedule[] = [];
 
-  /** `queues`: names of some, to move jobs to. */
+  /** `queues` returns the suggested targets for moving jobs. */
   constructor(
     connection: ApiConnection,
-    say: (text: string) => void,
+    notify: (text: string) => void,
     queues: () => readonly string[],
   ) {
     this.#connection = connection;
-    this.#say = say;
+    this.#notify = notify;
     this.#queues = queues;
     this.#list = new WorkList(byId('jobs'), {
       what: 'job',
       states: STATES,
       columns: this.#columns(),
       key: ({ id }) => id,
-      say,
+      notify,
       open: (id) => this.#open(id),
       actions: this.#actions(),
       onChange: () => void this.refresh().catch(() => {}),
     });
     byId('jobs-actions').append(...Object.values(this.#buttons));
     byId('all-queues').onclick = () => this.close();
-    addEventListener('hashchange', () => this.#follow());
-    this.#follow();
+    addEventListener('hashchange', () => this.#syncWithUrl());
+    this.#syncWithUrl();
   }
 
   get isOpen(): boolean {
@@ -84,7 +84,7 @@ export class JobsPanel {
     for (const each of Object.values(this.#buttons)) each.hidden = !mayChange;
   }
 
-  /** The address of the page names it, so that it can be sent to somebody. */
+  /** Opens a queue through the URL fragment, so that the link can be shared. */
   open(name: string): void {
     location.hash = `queue=${encodeURIComponent(name)}`;
   }
@@ -93,7 +93,7 @@ export class JobsPanel {
     location.hash = '';
   }
 
-  #follow(): void {
+  #syncWithUrl(): void {
     const [, name = ''] = /^#queue=(.+)$/.exec(location.hash) ?? [];
     const before = this.#name;
     this.#name = decodeURIComponent(name);
@@ -105,11 +105,11 @@ export class JobsPanel {
     setText(byId('jobs-facts'), '');
     this.#list.show({}, []);
     byId('jobs-panel').scrollIntoView({ block: 'nearest' });
-    void this.#begin();
+    void this.#selectInitialTab();
   }
 
-  /** Begins with what an operator has to see. */
-  async #begin(): Promise<void> {
+  /** Selects the first non-empty tab, starting with failed jobs. */
+  async #selectInitialTab(): Promise<void> {
     await this.refresh().catch(() => {});
     const stats = this.#stats;
     if (stats === null) return;
@@ -132,12 +132,12 @@ export class JobsPanel {
       this.#connection.get<Queue>(`${path}/stats`),
       this.#connection.get<{ jobs: readonly ApiJobBrief[] }>(`${path}/jobs?${query}`),
       this.#connection.get<{ workers: readonly Worker[] }>(`${path}/workers`),
-      // A node of an older version has none.
+      // Older versions lack this route.
       this.#connection
         .get<{ schedules: readonly Schedule[] }>(`${path}/schedules`)
         .catch(() => ({ schedules: [] })),
     ]);
-    // Somebody has gone on meanwhile.
+    // Discard the response if the user has navigated elsewhere.
     if (name !== this.#name || state !== this.#list.state || limit !== this.#list.limit) return;
     this.#stats = stats;
     this.#workers = workers;
@@ -162,7 +162,8 @@ export class JobsPanel {
       ...this.#schedules
         .slice(0, SCHEDULES_SHOWN)
         .map(
-          ({ name, next_at: next }) => `${name} is due ${next === null ? 'never' : moment(next)}.`,
+          ({ name, next_at: next }) =>
+            `${name} is due ${next === null ? 'never' : relativeTime(next)}.`,
         ),
     ];
   }
@@ -170,12 +171,12 @@ export class JobsPanel {
   #columns(): readonly TableColumn<ApiJobBrief>[] {
     return [
       { name: 'Payload', text: ({ payload_start: start }) => start || '–' },
-      { name: 'Added', isShort: true, text: ({ enqueued_at: at }) => moment(at) },
+      { name: 'Added', isShort: true, text: ({ enqueued_at: at }) => relativeTime(at) },
       { name: 'State', isShort: true, text: (job) => this.#stateOf(job) },
       {
         name: 'Tries',
         isShort: true,
-        text: ({ tries, max_retries: most }) => `${tries} of ${most}`,
+        text: ({ tries, max_retries: maxTries }) => `${tries} of ${maxTries}`,
       },
       { name: 'Last error', text: ({ reason }) => reason || '–' },
     ];
@@ -186,14 +187,14 @@ export class JobsPanel {
       const worker = this.#workers.find(({ jobs }) => jobs.includes(id));
       return worker === undefined ? 'running' : `at ${worker.name}`;
     }
-    if (place === 'dead') return `failed ${moment(at ?? 0)}`;
-    if (place === 'delayed') return `due ${moment(at ?? 0)}`;
+    if (place === 'dead') return `failed ${relativeTime(at ?? 0)}`;
+    if (place === 'delayed') return `due ${relativeTime(at ?? 0)}`;
     return place === 'held' ? 'on hold' : 'waiting';
   }
 
   #actions(): readonly Action[] {
     const change =
-      (name: ActionName) => (chosen: Chosen, values: Readonly<Record<string, string>>) =>
+      (name: ActionName) => (chosen: ActionTarget, values: Readonly<Record<string, string>>) =>
         this.#change(name, chosen, values);
     return [
       {
@@ -244,7 +245,7 @@ export class JobsPanel {
 
   async #change(
     name: ActionName,
-    chosen: Chosen,
+    chosen: ActionTarget,
     values: Readonly<Record<string, string>>,
   ): Promise<Changed> {
     const some = 'ids' in chosen ? { job_ids: chosen.ids } : { place: chosen.state };
@@ -263,22 +264,22 @@ export class JobsPanel {
       load: async () => {
         const text = await this.#connection.text(path);
         const job = JSON.parse(text) as ApiJob & { headers: Readonly<Record<string, string>> };
-        const { tries, max_retries: most, reason, priority, group, headers } = job;
-        const fitting = this.#mayChange
+        const { tries, max_retries: maxTries, reason, priority, group, headers } = job;
+        const available = this.#mayChange
           ? all.filter(({ states }) => states.includes(job.place))
           : [];
         return {
           facts: [
             ['State', this.#stateOf(job)],
-            ['Tries', `${tries} of ${most}`],
+            ['Tries', `${tries} of ${maxTries}`],
             ...(reason === '' ? [] : [['Last error', reason] as const]),
-            ['Added', moment(job.enqueued_at)],
+            ['Added', relativeTime(job.enqueued_at)],
             ['Priority', String(priority)],
             ...(group === '' ? [] : [['Group', group] as const]),
             ...Object.entries(headers).map(([name, value]) => [`Header ${name}`, value] as const),
           ],
           text: payloadIn(text),
-          can: [...fitting.map(({ verb }) => verb), ...(this.#mayChange ? ['Add a copy'] : [])],
+          can: [...available.map(({ verb }) => verb), ...(this.#mayChange ? ['Add a copy'] : [])],
         };
       },
       actions: {
@@ -293,10 +294,10 @@ export class JobsPanel {
     });
   }
 
-  /** Resolves with whether it was done. */
+  /** Returns false if the user cancels. */
   async #add(payload: string, priority: number): Promise<boolean> {
     const name = this.#name;
-    const done = await ask({
+    const done = await confirmAction({
       title: `Add a job to ${name}`,
       text: 'It runs as soon as a worker is free.',
       verb: 'Add',
@@ -305,11 +306,11 @@ export class JobsPanel {
         { name: 'priority', label: 'Priority (0 to 9)', value: String(priority) },
       ],
       run: (values) => {
-        const job = { payload: new Typed(values.payload!), priority: Number(values.priority) };
+        const job = { payload: new RawPayload(values.payload!), priority: Number(values.priority) };
         return this.#connection.change('addJob', { queue: name, ...job });
       },
     });
-    if (done) this.#say('1 job added.');
+    if (done) this.#notify('1 job added.');
     if (done) await this.refresh().catch(() => {});
     return done;
   }
@@ -318,7 +319,7 @@ export class JobsPanel {
     const name = this.#name;
     const paused = this.#stats?.paused ?? false;
     if (await askToPause(this.#connection, name, paused)) {
-      this.#say(paused ? `${name} was resumed.` : `${name} is paused.`);
+      this.#notify(paused ? `${name} was resumed.` : `${name} is paused.`);
       await this.refresh().catch(() => {});
     }
   }
@@ -326,26 +327,26 @@ export class JobsPanel {
   async #remove(): Promise<void> {
     const name = this.#name;
     const jobs = this.#stats === null ? 0 : sum(Object.values(countsOf(this.#stats)));
-    const done = await ask({
+    const done = await confirmAction({
       title: `Delete ${name}`,
-      text: `${jobs === 0 ? 'It has no jobs.' : `Its ${amount(jobs, 'job')} are lost.`} Adding a job recreates the queue.`,
+      text: `${jobs === 0 ? 'It has no jobs.' : `Its ${pluralize(jobs, 'job')} are lost.`} Adding a job recreates the queue.`,
       verb: 'Delete queue',
       run: () => this.#connection.change('deleteQueue', { queue: name }),
     });
     if (!done) return;
-    this.#say(`${name} was deleted.`);
+    this.#notify(`${name} was deleted.`);
     this.close();
   }
 }
 
-/** Resolves with whether it was done. */
+/** Toggles a queue's pause after confirmation. Returns false if the user cancels. */
 export function askToPause(
   connection: ApiConnection,
   name: string,
   paused: boolean,
 ): Promise<boolean> {
   const verb = paused ? 'Resume' : 'Pause';
-  return ask({
+  return confirmAction({
     title: `${verb} ${name}`,
     text: paused
       ? 'Workers get its jobs again.'

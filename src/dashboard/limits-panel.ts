@@ -1,4 +1,4 @@
-// What limits of mail nodes, Postfix and job queues have refused in the last minutes.
+// Recent rate limit rejections by mail nodes, Postfix servers and job queues.
 
 import type { Refusals } from '../gateway/api-types.js';
 import type { ApiConnection } from './connection.js';
@@ -10,7 +10,7 @@ const WHAT = { mail: 'Mail nodes', postfix: 'Postfix', jobs: 'Job queue' } as co
 
 const columns: readonly TableColumn<Refusals>[] = [
   { name: 'Limit', text: ({ name }) => name },
-  { name: 'Of', text: ({ of }) => WHAT[of] },
+  { name: 'Source', text: ({ of }) => WHAT[of] },
   { name: 'Refused', text: ({ refused }) => count(refused) },
 ];
 

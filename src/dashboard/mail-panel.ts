@@ -1,18 +1,18 @@
-// The mail nodes that use this cluster. Without any, the panel is not there.
+// Lists the cluster's mail nodes. The panel is hidden if there are none.
 
 import type { MailNode } from '../gateway/api-types.js';
 import type { ApiConnection } from './connection.js';
-import { ask } from './dialog.js';
+import { confirmAction } from './dialog.js';
 import { button, byId, setText } from './element.js';
-import { bytes, count, duration, moment } from './format.js';
+import { bytes, count, duration, relativeTime } from './format.js';
 import { ItemTable, type TableColumn } from './item-table.js';
 
 function stateOf({ state, silent_since: since }: MailNode): string {
   if (since === undefined) return state;
-  return state === 'failed' ? `failed ${moment(since)}` : `${state}, stopped`;
+  return state === 'failed' ? `failed ${relativeTime(since)}` : `${state}, stopped`;
 }
 
-/** What a node has said last is not true when it does not run. */
+/** Hides a stopped node's stale figures. */
 function running(text: (node: MailNode) => string): (node: MailNode) => string {
   return (node) => (node.silent_since === undefined ? text(node) : '–');
 }
@@ -39,14 +39,14 @@ const columns: readonly TableColumn<MailNode>[] = [
 
 export class MailPanel {
   readonly #connection: ApiConnection;
-  readonly #say: (text: string) => void;
+  readonly #notify: (text: string) => void;
   readonly #table: ItemTable<MailNode>;
   #nodes: readonly MailNode[] = [];
   #mayChange = false;
 
-  constructor(connection: ApiConnection, say: (text: string) => void) {
+  constructor(connection: ApiConnection, notify: (text: string) => void) {
     this.#connection = connection;
-    this.#say = say;
+    this.#notify = notify;
     this.#table = new ItemTable(byId('mail'), {
       columns,
       key: ({ node_id }) => node_id,
@@ -54,7 +54,7 @@ export class MailPanel {
     });
   }
 
-  /** Those that died. */
+  /** Ids of the failed mail nodes. */
   get failed(): readonly string[] {
     return this.#nodes.filter(({ state }) => state === 'failed').map(({ node_id }) => node_id);
   }
@@ -71,17 +71,17 @@ export class MailPanel {
   }
 
   #buttons(id: string): { all: HTMLButtonElement[]; update: (node: MailNode) => void } {
-    const duty = button('', () => {
+    const toggle = button('', () => {
       const { state } = this.#nodes.find(({ node_id }) => node_id === id)!;
       return state === 'active' ? this.#leave(id) : this.#return(id);
     });
     const remove = button('Remove', () => this.#remove(id));
     const update = ({ state, silent_since: since }: MailNode): void => {
-      duty.hidden = !this.#mayChange || !['active', 'draining', 'maintenance'].includes(state);
-      setText(duty, state === 'active' ? 'Take out of service' : 'Put back into service');
+      toggle.hidden = !this.#mayChange || !['active', 'draining', 'maintenance'].includes(state);
+      setText(toggle, state === 'active' ? 'Take out of service' : 'Put back into service');
       remove.hidden = !this.#mayChange || since === undefined;
     };
-    return { all: [duty, remove], update };
+    return { all: [toggle, remove], update };
   }
 
   async #leave(id: string): Promise<void> {
@@ -90,32 +90,32 @@ export class MailPanel {
       others.length === 0
         ? 'No other mail node is in service: new mail is refused.'
         : 'The other mail nodes take its sessions behind helios-proxy, and its deliveries.';
-    const done = await ask({
+    const done = await confirmAction({
       title: `Take ${id} out of service`,
-      text: `${id} finishes its transactions and takes no more clients, also after a restart, until it is put back into service. ${rest}`,
+      text: `${id} finishes its transactions and accepts no new clients, even after a restart, until it is put back into service. ${rest}`,
       verb: 'Take out of service',
       run: () => this.#connection.change('leaveService', { node: id }),
     });
-    if (done) this.#say(`${id} is finishing its work.`);
+    if (done) this.#notify(`${id} is finishing its work.`);
   }
 
   async #return(id: string): Promise<void> {
-    const done = await ask({
+    const done = await confirmAction({
       title: `Put ${id} back into service`,
       text: `${id} accepts clients and delivers mail again.`,
       verb: 'Put back into service',
       run: () => this.#connection.change('returnToService', { node: id }),
     });
-    if (done) this.#say(`${id} is coming back.`);
+    if (done) this.#notify(`${id} is coming back.`);
   }
 
   async #remove(id: string): Promise<void> {
-    const done = await ask({
+    const done = await confirmAction({
       title: `Remove ${id}`,
       text: `${id} is not running and will be removed from this list. It reappears if it restarts.`,
       verb: `Remove ${id}`,
       run: () => this.#connection.change('removeMailNode', { node: id }),
     });
-    if (done) this.#say(`${id} was removed.`);
+    if (done) this.#notify(`${id} was removed.`);
   }
 }

@@ -1,4 +1,4 @@
-// The mail that waits: for whom, since when and why, with the actions of `helios-cli queue`.
+// The mail queue view, with the same actions as `helios-cli queue`.
 
 import type {
   DomainSummary,
@@ -11,21 +11,21 @@ import type { ActionName } from './actions.js';
 import type { ApiConnection } from './connection.js';
 import { showDetails } from './details.js';
 import { byId, element, setText } from './element.js';
-import { bytes, count, duration, list, moment } from './format.js';
+import { bytes, count, duration, list, relativeTime } from './format.js';
 import { ItemTable, type TableColumn } from './item-table.js';
 import {
   type Action,
-  amount,
+  type ActionTarget,
   type Changed,
-  type Chosen,
-  type Sought,
+  pluralize,
+  type SearchFilter,
   WorkList,
 } from './work-list.js';
 
 const PATH = 'v1/mail/queue';
 const WAITING = 'active,incoming,deferred,hold';
-/** A scan of many messages takes longer than other answers. */
-const ANSWER_MS = 20_000;
+/** A longer timeout, because the request may scan many messages. */
+const TIMEOUT_MS = 20_000;
 const SHOWN_RECIPIENTS = 2;
 const DOMAINS_SHOWN = 50;
 
@@ -54,16 +54,16 @@ const STATE_TEXTS: Readonly<Record<MailState, string>> = {
 };
 
 function stateOf({ state, at }: MailEntry): string {
-  return state === 'deferred' && at !== null ? `next try ${moment(at)}` : STATE_TEXTS[state];
+  return state === 'deferred' && at !== null ? `next try ${relativeTime(at)}` : STATE_TEXTS[state];
 }
 
 const columns: readonly TableColumn<MailEntry>[] = [
   { name: 'To', text: recipients },
   { name: 'From', text: ({ from }) => from || 'a delivery status notification' },
-  { name: 'Waits', isShort: true, text: ({ receivedAt }) => since(receivedAt) },
+  { name: 'Age', isShort: true, text: ({ receivedAt }) => since(receivedAt) },
   { name: 'State', isShort: true, text: stateOf },
   { name: 'Tries', text: ({ attempts }) => count(attempts) },
-  { name: 'Why', text: ({ reason }) => reason || '–' },
+  { name: 'Reason', text: ({ reason }) => reason || '–' },
 ];
 
 const domainColumns: readonly TableColumn<DomainSummary>[] = [
@@ -79,43 +79,43 @@ function sum(counts: readonly number[]): number {
 
 export class MailQueuePanel {
   readonly #connection: ApiConnection;
-  readonly #say: (text: string) => void;
+  readonly #notify: (text: string) => void;
   readonly #list: WorkList<MailEntry>;
   readonly #domains: ItemTable<DomainSummary>;
-  readonly #wanted = byId('find-mail') as HTMLInputElement;
-  readonly #side = byId('find-mail-by') as HTMLSelectElement;
+  readonly #searchInput = byId('find-mail') as HTMLInputElement;
+  readonly #searchField = byId('find-mail-by') as HTMLSelectElement;
   readonly #byDomain = byId('mail-domains') as HTMLDetailsElement;
   #mayChange = false;
-  #asked = 0;
-  /** In the list that is shown. */
-  #sought: Sought = {};
+  #latestRequest = 0;
+  /** The filter of the list currently shown. */
+  #activeFilter: SearchFilter = {};
 
-  constructor(connection: ApiConnection, say: (text: string) => void) {
+  constructor(connection: ApiConnection, notify: (text: string) => void) {
     this.#connection = connection;
-    this.#say = say;
+    this.#notify = notify;
     this.#list = new WorkList(byId('mail-queue'), {
       what: 'message',
       states: STATES,
       columns,
       key: ({ id }) => id,
-      say,
+      notify,
       open: (id) => this.#open(id),
       actions: this.#actions(),
-      sought: () => this.#sought,
+      sought: () => this.#activeFilter,
       onChange: () => void this.refresh().catch(() => {}),
     });
     this.#domains = new ItemTable(byId('mail-domains-table'), {
       columns: domainColumns,
       key: ({ domain }) => domain,
       open: (domain) => {
-        this.#side.value = 'to';
-        this.#wanted.value = domain;
+        this.#searchField.value = 'to';
+        this.#searchInput.value = domain;
         void this.refresh().catch(() => {});
       },
     });
     const search = (): void => void this.refresh().catch(() => {});
-    this.#wanted.onchange = this.#side.onchange = search;
-    this.#wanted.addEventListener('search', search);
+    this.#searchInput.onchange = this.#searchField.onchange = search;
+    this.#searchInput.addEventListener('search', search);
     this.#byDomain.ontoggle = () => void this.#showDomains().catch(() => {});
   }
 
@@ -125,23 +125,23 @@ export class MailQueuePanel {
   }
 
   async refresh(): Promise<void> {
-    const asked = ++this.#asked;
+    const request = ++this.#latestRequest;
     const { state, limit } = this.#list;
     const sought = this.#filter();
     const query = new URLSearchParams({ state, limit: String(limit), ...sought });
-    const page = await this.#connection.get<MailPage>(`${PATH}?${query}`, ANSWER_MS);
-    // Somebody has chosen something else meanwhile.
-    if (asked !== this.#asked) return;
-    this.#sought = sought;
+    const page = await this.#connection.get<MailPage>(`${PATH}?${query}`, TIMEOUT_MS);
+    // A newer request has superseded this response.
+    if (request !== this.#latestRequest) return;
+    this.#activeFilter = sought;
     const { counts, messages, total, is_partial: isPartial } = page;
     const waiting = counts.active + counts.incoming + counts.deferred + counts.hold;
     const isFiltered = Object.keys(sought).length > 0;
-    // The others are not known then.
+    // With a filter, only the current tab's count is known.
     const shown = isFiltered ? { [state]: total } : { ...counts, [WAITING]: waiting };
     this.#list.show(shown, messages);
     const [first] = state === WAITING && !isFiltered && !isPartial ? messages : [];
     const age = first === undefined ? '' : `, the oldest for ${since(first.receivedAt)}`;
-    const text = `${amount(waiting, 'message')} ${waiting === 1 ? 'waits' : 'wait'}`;
+    const text = `${pluralize(waiting, 'message')} ${waiting === 1 ? 'waits' : 'wait'}`;
     const some = isPartial ? ' Sorted by next attempt.' : '';
     setText(
       byId('mail-waiting'),
@@ -151,13 +151,13 @@ export class MailQueuePanel {
     byId('mail-queue-panel').hidden = false;
   }
 
-  #filter(): Sought {
-    const wanted = this.#wanted.value.trim();
-    return wanted === '' ? {} : { [this.#side.value]: wanted };
+  #filter(): SearchFilter {
+    const wanted = this.#searchInput.value.trim();
+    return wanted === '' ? {} : { [this.#searchField.value]: wanted };
   }
 
   #actions(): readonly Action[] {
-    const change = (name: ActionName) => (chosen: Chosen) => this.#change(name, chosen);
+    const change = (name: ActionName) => (chosen: ActionTarget) => this.#change(name, chosen);
     return [
       {
         verb: 'Retry',
@@ -190,10 +190,10 @@ export class MailQueuePanel {
     ];
   }
 
-  #change(name: ActionName, chosen: Chosen): Promise<Changed> {
+  #change(name: ActionName, chosen: ActionTarget): Promise<Changed> {
     if ('ids' in chosen) return this.#connection.change(name, chosen);
     const { state, sought } = chosen;
-    // What waits has several states, and each change is for some of them.
+    // The Waiting tab spans several states. The server picks those that the action applies to.
     const all = state === WAITING ? { all: true } : { state: [state] };
     return this.#connection.change(name, { ...all, ...sought });
   }
@@ -209,14 +209,14 @@ export class MailQueuePanel {
         const mail = await this.#connection.get<MailDetails>(path);
         const { state } = mail;
         const place = state === 'incoming' || state === 'active' ? WAITING : state;
-        const fitting = this.#mayChange
+        const available = this.#mayChange
           ? this.#actions().filter(({ states }) => states.includes(place))
           : [];
         const download = state === 'failed' ? [] : ['Download'];
         return {
           facts: factsOf(mail),
           text: mail.header,
-          can: [...fitting.map(({ verb }) => verb), ...download],
+          can: [...available.map(({ verb }) => verb), ...download],
         };
       },
       actions: { ...Object.fromEntries(actions), Download: () => this.#download(id, path) },
@@ -229,7 +229,7 @@ export class MailQueuePanel {
       element('a', { href: file, download: `${id}.eml` }).click();
       URL.revokeObjectURL(file);
     } catch (error) {
-      this.#say((error as Error).message);
+      this.#notify((error as Error).message);
     }
     return false;
   }
@@ -237,7 +237,7 @@ export class MailQueuePanel {
   async #showDomains(): Promise<void> {
     if (!this.#byDomain.open) return;
     const path = 'v1/mail/summary';
-    const { domains } = await this.#connection.get<{ domains: DomainSummary[] }>(path, ANSWER_MS);
+    const { domains } = await this.#connection.get<{ domains: DomainSummary[] }>(path, TIMEOUT_MS);
     this.#domains.show(domains.slice(0, DOMAINS_SHOWN));
   }
 }

@@ -1,11 +1,10 @@
-// Begins here: logs in, then asks one node for the state of the cluster every second while the page
-// is visible.
+// The dashboard's entry point. It logs in, then polls the cluster every second while visible.
 
 import type { ApiHistory, ApiUser, Overview } from '../gateway/api-types.js';
 import { Chart, OPERATIONS, WRITE_PARTS } from './charts.js';
 import { ApiConnection, ApiError } from './connection.js';
 import { DestinationsPanel } from './destinations-panel.js';
-import { ask } from './dialog.js';
+import { confirmAction } from './dialog.js';
 import { byId, setText } from './element.js';
 import { EventsPanel } from './events-panel.js';
 import { latency, rate } from './format.js';
@@ -20,28 +19,28 @@ import { ShardsPanel } from './shards-panel.js';
 import { shardsText, summaryOf } from './summary.js';
 
 const REFRESH_MS = 1000;
-/** Long enough to be read. */
-const SAID_MS = 8000;
+/** How long a notification stays visible. */
+const NOTIFICATION_MS = 8000;
 
 const connection = new ApiConnection();
 let overview: Overview;
-/** Whether the page shows what its user may do. */
+/** True once the user's permissions have been applied to the page. */
 let knowsUser = false;
-let clearing = 0;
+let notificationTimer = 0;
 
-function say(text: string): void {
+function notify(text: string): void {
   setText(byId('said'), text);
-  clearTimeout(clearing);
-  clearing = setTimeout(() => setText(byId('said'), ''), SAID_MS);
+  clearTimeout(notificationTimer);
+  notificationTimer = setTimeout(() => setText(byId('said'), ''), NOTIFICATION_MS);
 }
 
-const actions = new NodeActions(connection, () => overview, say);
+const actions = new NodeActions(connection, () => overview, notify);
 const nodes = new NodesPanel(byId('nodes'), actions);
-const queues: QueuesPanel = new QueuesPanel(connection, say, () => jobs);
-const jobs = new JobsPanel(connection, say, () => queues.names);
-const mailQueue = new MailQueuePanel(connection, say);
-const mail = new MailPanel(connection, say);
-/** Each refreshes on its own: one with thousands of queues does not hold up the others. */
+const queues: QueuesPanel = new QueuesPanel(connection, notify, () => jobs);
+const jobs = new JobsPanel(connection, notify, () => queues.names);
+const mailQueue = new MailQueuePanel(connection, notify);
+const mail = new MailPanel(connection, notify);
+/** Panels refresh independently, so a slow panel does not delay the others. */
 const panels: readonly (readonly [id: string, panel: { refresh(): Promise<void> }])[] = [
   ['queues-panel', queues],
   ['jobs-panel', jobs],
@@ -56,7 +55,7 @@ const charts = [
   new Chart(byId('operations'), OPERATIONS, rate),
   new Chart(byId('latency'), WRITE_PARTS, latency),
 ];
-/** An event ends the pause between two refreshes. */
+/** Triggers the next refresh early, when a cluster event arrives. */
 let wake = (): void => {};
 const events = new EventsPanel(connection, () => wake());
 
@@ -71,9 +70,9 @@ async function refresh(): Promise<void> {
     const { tone, text } = summaryOf(overview, mail.failed);
     byId('summary').className = tone;
     setText(byId('summary'), text);
-    // What is broken comes first, then the work, and nodes that are well last.
-    const isWell = overview.members.every(({ status }) => status === 'alive');
-    byId('main').classList.toggle('trouble', !isWell);
+    // The `trouble` class moves the nodes panel to the top.
+    const isHealthy = overview.members.every(({ status }) => status === 'alive');
+    byId('main').classList.toggle('trouble', !isHealthy);
     setText(byId('answered-by'), `Answered by ${overview.answered_by}`);
     nodes.show(overview);
     const sharing = shardsText(overview);
@@ -92,7 +91,7 @@ async function refresh(): Promise<void> {
   }
 }
 
-/** Hides a panel that the user may not see, and says why one is out of date. Never rejects. */
+/** Hides the panel if access is denied, or shows the error in it. Never rejects. */
 async function refreshPanel(id: string, panel: { refresh(): Promise<void> }): Promise<void> {
   if (refreshing.has(id)) return;
   refreshing.add(id);
@@ -101,7 +100,7 @@ async function refreshPanel(id: string, panel: { refresh(): Promise<void> }): Pr
     await panel.refresh();
     if (problem !== null) setText(problem, '');
   } catch (error) {
-    // The overview asks for a new login, and says when no node answers.
+    // refresh() handles expired logins and unreachable nodes.
     const isRefused = error instanceof ApiError && [401, 403].includes(error.status);
     if (isRefused) byId(id).hidden = true;
     else if (problem !== null) setText(problem, `Not up to date: ${(error as Error).message}`);
@@ -110,9 +109,9 @@ async function refreshPanel(id: string, panel: { refresh(): Promise<void> }): Pr
   }
 }
 
-/** Resolves when somebody is logged in. */
+/** Shows the login dialog until a login succeeds. */
 async function logIn(): Promise<void> {
-  await ask({
+  await confirmAction({
     title: 'Log in',
     text: 'Use a cluster account. The initial user is "default", with the password of the Redis port.',
     verb: 'Log in',
@@ -128,7 +127,7 @@ async function logIn(): Promise<void> {
 async function whoAmI(): Promise<void> {
   const { username, role, expires_in: seconds } = await connection.get<ApiUser>('api/v1/auth/me');
   setText(byId('user'), username);
-  // On this machine nobody has to log in while there is no password.
+  // A local user of a cluster without a password has no session to log out of.
   byId('log-out').hidden = seconds === undefined;
   nodes.allow(role === 'admin');
   queues.allow(role !== 'readonly');
@@ -137,17 +136,17 @@ async function whoAmI(): Promise<void> {
   mail.allow(role !== 'readonly');
   byId('add-node').hidden = role !== 'admin';
   knowsUser = true;
-  // A node of an older version has none.
+  // Older versions lack this route.
   const past = await connection.get<ApiHistory>('v1/history').catch(() => null);
   if (past !== null) for (const chart of charts) chart.begin(past);
 }
 
-/** `npm start` prints an address with a code that logs in once. */
+/** Redeems the one-time login code in the URL that `npm start` prints. */
 async function useCode(): Promise<void> {
   const code = /^#code=(.+)$/.exec(location.hash)?.[1];
   if (code === undefined) return;
   history.replaceState(null, '', location.pathname);
-  await connection.logIn({ code }).catch((error: Error) => say(error.message));
+  await connection.logIn({ code }).catch((error: Error) => notify(error.message));
 }
 
 function visible(): Promise<void> {

@@ -1,14 +1,14 @@
-// The rows of the table of nodes. A new one is a row here.
+// Defines the rows of the nodes table.
 
 import type { Member, Report } from '../gateway/api-types.js';
 import { bytes, count, duration, latency, rate } from './format.js';
 import { isHigh, isRare } from './odd.js';
 
-/** `odd` and `bad` are marked. */
+/** The tones `odd` and `bad` highlight a cell as a warning or an error. */
 export interface Cell {
   readonly text: string;
   readonly tone?: 'good' | 'odd' | 'bad' | undefined;
-  /** Says why it is marked. */
+  /** A tooltip that explains the highlight. */
   readonly hint?: string;
 }
 
@@ -25,7 +25,7 @@ function odd(isOdd: boolean, hint: string): Pick<Cell, 'tone' | 'hint'> {
   return isOdd ? { tone: 'odd', hint } : {};
 }
 
-/** A row about something that a member reports. */
+/** Defines a row from a member's own report. It shows a dash if the member is unreachable. */
 function reported(name: string, cell: (report: Report, all: readonly Report[]) => Cell): Fact {
   return {
     name,
@@ -111,7 +111,7 @@ export const nodeFacts: readonly Fact[] = [
         all.map((each) => each.memory.used),
         { factor: 2, floor: 2 ** 28 },
       ),
-      'More than twice that of the others',
+      'Uses more than twice the median memory',
     ),
   })),
   reported('Disk', ({ disk }) => ({

@@ -56,7 +56,7 @@ export class NodesPanel {
     const lead = button('Make leader', run('lead'));
     const save = button('Snapshot', run('save'));
     const remove = button('Remove', run('remove'));
-    // For those who hear a button without seeing its column.
+    // Tells screen readers which node a button belongs to.
     for (const each of [lead, save, remove]) each.ariaDescription = id;
     const column: Column = {
       lead,
@@ -83,11 +83,10 @@ export class NodesPanel {
 
 function showCell(target: HTMLTableCellElement, { text, tone, hint }: Cell): void {
   if (target.textContent !== text) {
-    // An address is broken behind a colon, not within a number.
+    // Let addresses wrap after a colon instead of inside a number.
     target.replaceChildren(...text.split(/(?<=:)/).flatMap((part) => [part, element('wbr')]));
   }
   target.className = tone ?? '';
-  // A title is not seen on a phone, and marked cells are few.
   if (hint === undefined) target.removeAttribute('title');
   else target.title = hint;
 }

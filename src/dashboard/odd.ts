@@ -1,6 +1,6 @@
-// Finds the node that differs from the others.
+// Detects outliers among the nodes.
 
-/** Whether `text` is one of a minority, as a version that only one node has. */
+/** True if another value occurs more often than `text`. */
 export function isRare(text: string, all: readonly string[]): boolean {
   const times = (wanted: string): number => all.filter((each) => each === wanted).length;
   return all.some((other) => times(other) > times(text));

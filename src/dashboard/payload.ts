@@ -1,29 +1,29 @@
-// The payload of a job: in an answer, and in a request. JavaScript would change large numbers.
+// Handles job payloads as raw JSON, because parsing them would round large numbers.
 
-/** A payload as somebody has typed it. */
-export class Typed {
+/** A payload exactly as the user typed it. */
+export class RawPayload {
   readonly text: string;
 
-  /** Throws unless it is JSON. */
+  /** Throws if `text` is not valid JSON. */
   constructor(text: string) {
     JSON.parse(text);
     this.text = text;
   }
 }
 
-/** The body of a request. A payload that was typed stays as it is. */
+/** Serializes a request body, embedding a raw payload verbatim. */
 export function bodyOf(fields: object): string {
   const { payload, ...others } = fields as { readonly payload?: unknown };
-  if (!(payload instanceof Typed)) return JSON.stringify(fields);
+  if (!(payload instanceof RawPayload)) return JSON.stringify(fields);
   return `${JSON.stringify(others).slice(0, -1)},"payload":${payload.text}}`.replace('{,', '{');
 }
 
-/** What is before the payload in the text of a job. */
-const BEFORE = /"enqueued_at":\d+,"payload":/;
+/** Matches the text that precedes the payload in a job response. */
+const PAYLOAD_PREFIX = /"enqueued_at":\d+,"payload":/;
 
-/** As its sender wrote it. On several lines if that changes nothing. */
+/** Extracts a job's raw payload, pretty-printed if that is lossless. */
 export function payloadIn(job: string): string {
-  const before = BEFORE.exec(job);
+  const before = PAYLOAD_PREFIX.exec(job);
   if (before === null) return job;
   const text = job
     .slice(before.index + before[0].length)

@@ -1,4 +1,4 @@
-// The build copies the library beside the modules of the page; a browser finds it only by a path.
+// Types for the copy of uPlot that the build puts here, because browsers import modules by path.
 
 import uPlot from 'uplot';
 

@@ -1,56 +1,59 @@
-// What waits, by its state: tabs with counts, a table, and buttons that act on the selected rows,
-// or on all in the state if none is selected.
+// A list of jobs or messages with one tab per state. Actions apply to the selected rows, or to the
+// whole tab if nothing is selected.
 
-import { ask, type Field } from './dialog.js';
+import { confirmAction, type Field } from './dialog.js';
 import { button, element, setText } from './element.js';
 import { count } from './format.js';
 import { ItemTable, type TableColumn } from './item-table.js';
 
-/** What is looked for, as in `{ to: 'example.net' }`. */
-export type Sought = Readonly<Record<string, string>>;
+/** A search filter, such as `{ to: 'example.net' }`. */
+export type SearchFilter = Readonly<Record<string, string>>;
 
-/** What an action is for. */
-export type Chosen =
+/** The items that an action applies to. */
+export type ActionTarget =
   | { readonly ids: readonly string[] }
-  | { readonly state: string; readonly sought: Sought };
+  | { readonly state: string; readonly sought: SearchFilter };
 
 export interface Changed {
   readonly changed: number;
-  /** Of those that were selected. */
+  /** Ids of the selected items that were not changed. */
   readonly unchanged?: readonly string[];
 }
 
 export interface Action {
-  /** On the button, as in `Retry`. */
+  /** The button label, such as `Retry`. */
   readonly verb: string;
-  /** For which it is there. */
+  /** The tabs that offer this action. */
   readonly states: readonly string[];
-  /** What will happen. */
+  /** The text of the confirmation dialog. */
   readonly text: string;
-  /** For the message afterwards, as in `run again`. */
+  /** Completes the success message, such as `deleted` in "3 jobs deleted". */
   readonly done: string;
   readonly fields?: readonly Field[];
-  readonly run: (chosen: Chosen, values: Readonly<Record<string, string>>) => Promise<Changed>;
+  readonly run: (
+    chosen: ActionTarget,
+    values: Readonly<Record<string, string>>,
+  ) => Promise<Changed>;
 }
 
 export interface WorkListOptions<Item> {
-  /** As in `job`. */
+  /** The singular noun for an item, such as `job`. */
   readonly what: string;
   readonly states: readonly (readonly [state: string, name: string])[];
   readonly columns: readonly TableColumn<Item>[];
   readonly key: (item: Item) => string;
   readonly open: (key: string) => void;
   readonly actions: readonly Action[];
-  readonly say: (text: string) => void;
-  /** Of the list that is shown. */
-  readonly sought?: () => Sought;
-  /** Told when another state or more of it is to be shown, and after an action. */
+  readonly notify: (text: string) => void;
+  /** Returns the filter of the list currently shown. */
+  readonly sought?: () => SearchFilter;
+  /** Called when the list must be reloaded: after a tab change, "Show more" or an action. */
   readonly onChange: () => void;
 }
 
 const SHOWN = 10;
-/** For each click on the button. */
-const MORE = 5;
+/** "Show more" multiplies the limit by this factor. */
+const LIMIT_FACTOR = 5;
 const SHOWN_MAX = 1000;
 
 export class WorkList<Item> {
@@ -58,14 +61,14 @@ export class WorkList<Item> {
   readonly #table: ItemTable<Item>;
   readonly #tabs = new Map<string, HTMLButtonElement>();
   readonly #buttons: readonly (readonly [Action, HTMLButtonElement])[];
-  readonly #whole: HTMLElement;
+  readonly #container: HTMLElement;
   readonly #none = element('p', { className: 'quiet' });
   readonly #lines = element('table', { className: 'cards' });
   readonly #more = button('', () => this.#showMore());
   #counts: Readonly<Record<string, number>> = {};
   #mayChange = false;
   state: string;
-  /** Most items to show. */
+  /** Maximum number of items to show. */
   limit = SHOWN;
 
   constructor(place: HTMLElement, options: WorkListOptions<Item>) {
@@ -84,7 +87,7 @@ export class WorkList<Item> {
         state,
         button('', () => this.go(state)),
       );
-    this.#whole = place;
+    this.#container = place;
     place.append(
       element('div', { className: 'tabs' }, ...this.#tabs.values()),
       element('div', { className: 'actions' }, ...this.#buttons.map(([, each]) => each)),
@@ -99,7 +102,7 @@ export class WorkList<Item> {
     this.#update();
   }
 
-  /** Shows another state. */
+  /** Switches to the tab of `state`. */
   go(state: string): void {
     this.state = state;
     this.limit = SHOWN;
@@ -108,12 +111,12 @@ export class WorkList<Item> {
     this.#options.onChange();
   }
 
-  /** `counts`: by state; only that of the present one if it is of items that somebody looks for. */
+  /** `counts` has an entry per state, or only for the current state if the list is filtered. */
   show(counts: Readonly<Record<string, number>>, items: readonly Item[]): void {
     this.#counts = counts;
     this.#table.show(items);
     const known = Object.values(counts);
-    this.#whole.hidden = known.length > 1 && known.every((each) => each === 0);
+    this.#container.hidden = known.length > 1 && known.every((each) => each === 0);
     const total = counts[this.state] ?? 0;
     this.#none.hidden = items.length > 0;
     this.#lines.hidden = items.length === 0;
@@ -122,19 +125,21 @@ export class WorkList<Item> {
     this.#update();
   }
 
-  #tell({ changed, unchanged = [] }: Changed, done: string): void {
-    const { what, say } = this.#options;
-    const others = unchanged.length === 0 ? '' : ` ${lateFor(unchanged.length)}`;
+  #reportResult({ changed, unchanged = [] }: Changed, done: string): void {
+    const { what, notify } = this.#options;
+    const others = unchanged.length === 0 ? '' : ` ${conflictText(unchanged.length)}`;
     const isLate = changed === 0 && others !== '';
-    say(
-      isLate ? 'Another client changed them first.' : `${amount(changed, what)} ${done}.${others}`,
+    notify(
+      isLate
+        ? 'Another client changed them first.'
+        : `${pluralize(changed, what)} ${done}.${others}`,
     );
     this.#table.clearSelection();
     this.#options.onChange();
   }
 
   #showMore(): void {
-    this.limit = Math.min(SHOWN_MAX, this.limit * MORE);
+    this.limit = Math.min(SHOWN_MAX, this.limit * LIMIT_FACTOR);
     this.#options.onChange();
   }
 
@@ -164,32 +169,32 @@ export class WorkList<Item> {
     return this.#ask(action, { state: this.state, sought }, this.#counts[this.state] ?? 0);
   }
 
-  /** Asks first. Resolves with whether it was done. */
+  /** Runs an action after confirmation. Returns false if the user cancels. */
   act(action: Action, ids: readonly string[]): Promise<boolean> {
     return this.#ask(action, { ids }, ids.length);
   }
 
-  async #ask(action: Action, chosen: Chosen, many: number): Promise<boolean> {
+  async #ask(action: Action, chosen: ActionTarget, itemCount: number): Promise<boolean> {
     const { what } = this.#options;
     const { verb, text, fields = [], done } = action;
     const sought = 'sought' in chosen ? Object.entries(chosen.sought).flat() : [];
-    const title = [verb, amount(many, what), ...sought].join(' ');
-    return ask({
+    const title = [verb, pluralize(itemCount, what), ...sought].join(' ');
+    return confirmAction({
       title,
       text,
       verb,
       fields,
-      run: async (values) => this.#tell(await action.run(chosen, values), done),
+      run: async (values) => this.#reportResult(await action.run(chosen, values), done),
     });
   }
 }
 
-function lateFor(many: number): string {
-  const who = many === 1 ? 'One other was' : `${count(many)} others were`;
+function conflictText(itemCount: number): string {
+  const who = itemCount === 1 ? 'One other was' : `${count(itemCount)} others were`;
   return `${who} already changed by another client.`;
 }
 
-/** As in `1 job` and `2 jobs`. */
-export function amount(many: number, what: string): string {
-  return `${count(many)} ${what}${many === 1 ? '' : 's'}`;
+/** Pluralizes: `1 job`, `2 jobs`. */
+export function pluralize(itemCount: number, what: string): string {
+  return `${count(itemCount)} ${what}${itemCount === 1 ? '' : 's'}`;
 }

@@ -1,6 +1,5 @@
-// Where the lines of the log go: a file, standard output or standard error. Nothing waits for it:
-// lines that the reader of a pipe is not ready for are written later, and dropped if there are too
-// many. Lines that the system refuses, as on a full disk, are dropped.
+// Non-blocking log output to a file, standard output or standard error. Lines are buffered while a
+// pipe is full, and dropped if the buffer overflows or the write fails.
 
 import { closeSync, constants, fstatSync, openSync, writeSync } from 'node:fs';
 import { dirname } from 'node:path';
@@ -8,9 +7,9 @@ import { OperationalError } from '../base/errors.js';
 import { DiskError } from '../platform/disk-fault.js';
 import { makeDirectory } from '../platform/make-directory.js';
 
-/** Characters that wait before lines are dropped. */
+/** Buffer limit in characters. Further lines are dropped. */
 const WAITING_MAX = 4 * 1024 * 1024;
-/** Pause after the reader of a pipe was not ready, ms. */
+/** Retry delay after EAGAIN. */
 const RETRY_MS = 100;
 const NOTHING = Buffer.alloc(0);
 
@@ -18,11 +17,13 @@ export class LogSink {
   readonly #file: string;
   #fd: number;
   #waiting = '';
-  /** What the system has not taken of the lines before those that wait. */
+  /** The unwritten remainder of a partial write. */
   #rest: Buffer = NOTHING;
   #retries = false;
 
-  /** `file`: empty for `standard`. Throws E_LOG_FILE if it cannot be written. */
+  /**
+   * An empty `file` selects the descriptor `standard`. Throws E_LOG_FILE if it cannot be opened.
+   */
   constructor(file: string, standard: 1 | 2 = 1) {
     this.#file = file;
     this.#fd = file === '' ? openStandard(standard) : openFile(file);
@@ -34,7 +35,7 @@ export class LogSink {
     if (!this.#retries) this.#writeOrRetry();
   }
 
-  /** Opens the file again by its name. Throws as the constructor does, and keeps the old one. */
+  /** Reopens the file after log rotation. On E_LOG_FILE, the old file stays in use. */
   reopen(): void {
     if (this.#file === '') return;
     const old = this.#fd;
@@ -42,7 +43,7 @@ export class LogSink {
     closeSync(old);
   }
 
-  /** Writes what the reader is ready for, before the process ends. */
+  /** Writes as much as possible without blocking. Call it before the process exits. */
   flush(): void {
     this.#writeSome();
   }
@@ -82,9 +83,8 @@ function openFile(file: string): number {
 }
 
 /**
- * A pipe or terminal whose reader has stopped would block this process, unless it is opened again
- * for itself. A socket cannot be opened, and a file must not be: standard output and standard error
- * may share their position in it.
+ * Reopens a pipe or terminal as non-blocking, so that a stalled reader cannot block the process.
+ * Sockets cannot be reopened. Files must not be, because stdout and stderr may share an offset.
  */
 function openStandard(fd: number): number {
   try {

@@ -1,5 +1,5 @@
-// The log. A message is a short text without values, so that it can be searched for; the values are
-// fields. log-sink.ts writes the lines. Only this file uses pino.
+// Structured logging on top of pino. Messages are constant strings so that they can be searched
+// for, and variable data goes into fields.
 
 import pino from 'pino';
 import { OperationalError } from '../base/errors.js';
@@ -30,7 +30,7 @@ export interface LogOptions {
   readonly file: string;
   /** Whether text lines start with the time. Default true. */
   readonly timestamps?: boolean;
-  /** Scopes whose text lines have a form of their own. */
+  /** Custom text formatters, by scope. */
   readonly forms?: Readonly<Record<string, TextForm>>;
 }
 
@@ -47,9 +47,9 @@ export interface LogOutput extends Logger {
   flush(): void;
 }
 
-/** The log of a process, with the line that says why the process ends. */
+/** The root logger of a process, which can also report a fatal error. */
 export interface ProcessLog extends LogOutput {
-  /** Writes that line to standard error and to the log file, whatever the level is. */
+  /** Logs to standard error and the log file, regardless of the log level. */
   fatal(error: unknown): void;
 }
 
@@ -67,8 +67,8 @@ export function createLogger(options: LogOptions): ProcessLog {
       new LogSink('', STANDARD_ERROR).write(line);
     },
   };
-  const last = pinoTo(everywhere, options, 'fatal');
-  return new PinoOutput(pinoTo(sink, options, options.level), last, sink);
+  const fatalLogger = pinoTo(everywhere, options, 'fatal');
+  return new PinoOutput(pinoTo(sink, options, options.level), fatalLogger, sink);
 }
 
 interface Lines {
@@ -191,14 +191,13 @@ class PinoLogger implements Logger {
 
 class PinoOutput extends PinoLogger implements ProcessLog {
   readonly #root: pino.Logger;
-  readonly #last: pino.Logger;
+  readonly #fatalLogger: pino.Logger;
   readonly #sink: LogSink;
 
-  /** `last`: for the line of fatal(). */
-  constructor(root: pino.Logger, last: pino.Logger, sink: LogSink) {
+  constructor(root: pino.Logger, fatalLogger: pino.Logger, sink: LogSink) {
     super(root, ROOT_SCOPE);
     this.#root = root;
-    this.#last = last;
+    this.#fatalLogger = fatalLogger;
     this.#sink = sink;
   }
 
@@ -224,10 +223,10 @@ class PinoOutput extends PinoLogger implements ProcessLog {
 
   fatal(error: unknown): void {
     if (error instanceof OperationalError) {
-      this.#last.fatal({ scope: error.code }, error.message);
+      this.#fatalLogger.fatal({ scope: error.code }, error.message);
     } else {
       const stack = error instanceof Error ? error.stack : undefined;
-      this.#last.fatal({ scope: 'bug', stack }, String(error));
+      this.#fatalLogger.fatal({ scope: 'bug', stack }, String(error));
     }
   }
 }

@@ -1,11 +1,8 @@
-// The metrics of a registry as text.
+// Renders metrics in the Prometheus text format.
 
 import type { Registry } from 'prom-client';
 
-/**
- * Some gauges have names that end in `_total`, as if they were counters. They have no type, so that
- * `promtool check metrics` accepts them.
- */
+/** Marks gauges whose names end in `_total` as untyped, because promtool would reject them. */
 export async function metricsText(registry: Registry): Promise<string> {
   const text = await registry.metrics();
   return text.replace(/^(# TYPE \w+_total) gauge$/gm, '$1 untyped');

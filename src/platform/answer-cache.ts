@@ -1,4 +1,4 @@
-// Answers that others need time for. The same question gets the same answer for a while.
+// A size-bounded TTL cache for the results of asynchronous lookups.
 
 import type { Clock } from './clock.js';
 
@@ -10,26 +10,25 @@ interface Answer<T> {
 export class AnswerCache<T> {
   readonly #clock: Clock;
   readonly #keepMs: number;
-  readonly #most: number;
-  /** By question, the oldest first. */
+  readonly #capacity: number;
+  /** Entries in insertion order, so the first is evicted first. */
   readonly #answers = new Map<string, Answer<T>>();
 
-  /** `most`: how many there may be. */
-  constructor(clock: Clock, keepMs: number, most: number) {
+  constructor(clock: Clock, keepMs: number, capacity: number) {
     this.#clock = clock;
     this.#keepMs = keepMs;
-    this.#most = most;
+    this.#capacity = capacity;
   }
 
-  to(question: string, ask: () => Promise<T>): Promise<T> {
+  to(key: string, load: () => Promise<T>): Promise<T> {
     const now = this.#clock.monotonic();
-    const recent = this.#answers.get(question);
+    const recent = this.#answers.get(key);
     if (recent !== undefined && now < recent.until) return recent.answer;
-    const answer = ask();
-    this.#answers.delete(question);
-    this.#answers.set(question, { answer, until: now + this.#keepMs });
-    const [oldest = question] = this.#answers.keys();
-    if (this.#answers.size > this.#most) this.#answers.delete(oldest);
+    const answer = load();
+    this.#answers.delete(key);
+    this.#answers.set(key, { answer, until: now + this.#keepMs });
+    const [oldest = key] = this.#answers.keys();
+    if (this.#answers.size > this.#capacity) this.#answers.delete(oldest);
     return answer;
   }
 }

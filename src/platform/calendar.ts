@@ -5,16 +5,16 @@
 import { Cron } from 'croner';
 
 export interface Times {
-  /** The first one after `ms`; null if there is none. */
+  /** The first run time after `ms`, or null if there is none. */
   next(ms: number): number | null;
-  /** The last one that is not after `ms`; null if there is none. */
+  /** The last run time at or before `ms`, or null if there is none. */
   latest(ms: number): number | null;
 }
 
-/** In lower case. Checking a name allocates a formatter, which is large and collected late. */
+/** Validated zone names in lower case. Cached because validation allocates a large formatter. */
 const knownZones = new Set<string>();
 
-/** Throws an error that names what is wrong. `timeZone` is a name such as Europe/Berlin. */
+/** Throws if the expression or the time zone, such as Europe/Berlin, is invalid. */
 export function cronTimes(expression: string, timeZone: string): Times {
   try {
     if (!knownZones.has(timeZone.toLowerCase())) new Intl.DateTimeFormat('en', { timeZone });
@@ -24,7 +24,7 @@ export function cronTimes(expression: string, timeZone: string): Times {
       `${JSON.stringify(timeZone)} is not a time zone; expected one like Europe/Berlin`,
     );
   }
-  // Errors quote the expression as it was written.
+  // Validate the original expression first, so that errors quote what the user wrote.
   new Cron(expression);
   const listed = listSteppedTimes(expression);
   // A parsed expression takes about 80 KB, so an idle schedule keeps only the text.
@@ -52,7 +52,7 @@ function listSteppedTimes(expression: string): string {
     .join(' ');
 }
 
-/** Multiples of `everyMs` since 1970, so that all processes mean the same ones. */
+/** Aligns runs to the Unix epoch, so that all processes compute the same times. */
 export function intervalTimes(everyMs: number): Times {
   const latest = (ms: number): number => Math.floor(ms / everyMs) * everyMs;
   return { next: (ms) => latest(ms) + everyMs, latest };

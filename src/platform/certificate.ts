@@ -1,5 +1,5 @@
-// A certificate in which a key states only itself: TLS shows keys to the other side in no other
-// form. The names of its parts are those of RFC 5280, section 4.1.
+// Builds a minimal self-signed X.509 certificate, because TLS can present a key only inside a
+// certificate. Field names follow RFC 5280, section 4.1.
 
 import { createPublicKey, type KeyObject, randomBytes, sign } from 'node:crypto';
 
@@ -17,16 +17,16 @@ const SIGNATURE_ALGORITHM = der(
   SEQUENCE,
   der(OBJECT_IDENTIFIER, Buffer.from('2a8648ce3d040302', 'hex')),
 );
-/** 2.5.4.3 */
+/** id-at-commonName: 2.5.4.3 */
 const COMMON_NAME = der(OBJECT_IDENTIFIER, Buffer.from('550403', 'hex'));
-/** From 1970 on, without an end. */
+/** Valid from 1970, with no expiry. */
 const VALIDITY = der(
   SEQUENCE,
   der(UTC_TIME, Buffer.from('700101000000Z')),
   der(GENERALIZED_TIME, Buffer.from('99991231235959Z')),
 );
 
-/** A certificate for a private key on an elliptic curve, signed with that key, as PEM text. */
+/** Returns a self-signed PEM certificate for an elliptic-curve private key. */
 export function certificateOf(key: KeyObject, commonName: string): string {
   const attribute = der(SEQUENCE, COMMON_NAME, der(UTF8_STRING, Buffer.from(commonName)));
   const name = der(SEQUENCE, der(SET, attribute));
@@ -35,7 +35,7 @@ export function certificateOf(key: KeyObject, commonName: string): string {
   const serialNumber = der(INTEGER, Buffer.of(1), randomBytes(8));
   const content = [serialNumber, SIGNATURE_ALGORITHM, name, VALIDITY, name, publicKey];
   const toBeSigned = der(SEQUENCE, ...content);
-  // The first byte says that no bits of the last one are unused.
+  // A BIT STRING starts with its number of padding bits.
   const signature = der(BIT_STRING, Buffer.of(0), sign('sha256', toBeSigned, key));
   const lines = der(SEQUENCE, toBeSigned, SIGNATURE_ALGORITHM, signature)
     .toString('base64')
@@ -43,13 +43,13 @@ export function certificateOf(key: KeyObject, commonName: string): string {
   return `-----BEGIN CERTIFICATE-----\n${lines}\n-----END CERTIFICATE-----\n`;
 }
 
-/** A value of ASN.1: its type, the length of its content, and the content. */
+/** Encodes a DER value: tag, length and content. */
 function der(type: number, ...parts: readonly Buffer[]): Buffer {
   const content = Buffer.concat(parts);
   return Buffer.concat([Buffer.of(type, ...lengthBytes(content.length)), content]);
 }
 
-/** In as few bytes as possible; there is no content of 64 KB here. */
+/** The shortest DER encoding of a length below 64 KB. */
 function lengthBytes(length: number): number[] {
   if (length < 0x80) return [length];
   return length < 0x100 ? [0x81, length] : [0x82, length >> 8, length & 0xff];

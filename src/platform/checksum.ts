@@ -18,7 +18,7 @@ export function crc32(bytes: Uint8Array, seed = 0): number {
   return longCrc32(bytes, seed);
 }
 
-/** Up to so many bytes a call into C++ costs more than the work. */
+/** Up to this size, a JavaScript loop is faster than a native call. */
 const SHORT = 64;
 
 /** CRC-32 of the bytes [start, end). */
@@ -37,7 +37,7 @@ export function hmac(secret: string, text: string): string {
   return createHmac('sha256', secret).update(text).digest('hex');
 }
 
-/** Compares in a time that depends on the lengths only. */
+/** Constant-time string comparison. It reveals only the lengths. */
 export function sameText(a: string, b: string): boolean {
   const one = Buffer.from(a);
   const other = Buffer.from(b);

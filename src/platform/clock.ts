@@ -13,11 +13,11 @@ export interface Clock {
   /** Monotonic time in ms with fractions, from an arbitrary origin. */
   monotonic(): number;
   /**
-   * Ms that the machine has slept, plus a constant: the monotonic clock stands still meanwhile.
-   * Absent if that is not known.
+   * Total time that the machine was suspended in ms, plus a constant offset. The monotonic clock
+   * does not advance during suspend.
    */
   slept?(): number;
-  /** Calls `run` once after `ms`, or after 24 days if that is longer. */
+  /** Calls `run` once after `ms`, which is capped at about 24 days. */
   after(ms: number, run: () => void): Timer;
   /** Calls `run` every `ms`. */
   every(ms: number, run: () => void): Timer;
@@ -27,15 +27,15 @@ export interface Clock {
   soon(run: () => void): void;
 }
 
-/** Node takes longer times for 1 ms. */
+/** Node fires a longer timer after 1 ms. */
 const TIMER_MAX = 2 ** 31 - 1;
 
 function sleptMs(): number {
   try {
-    // Of these two, only the first one goes on while the machine sleeps.
+    // uptime() includes suspended time, but performance.now() does not.
     return uptime() * 1000 - performance.now();
   } catch {
-    // Some containers do not tell it.
+    // uptime() is unavailable in some containers.
     return 0;
   }
 }

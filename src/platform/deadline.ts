@@ -14,7 +14,7 @@ export function settledWithin(clock: Clock, work: Promise<unknown>, ms: number):
   });
 }
 
-/** Rejects with the reason of `signal` if that is aborted first. The work goes on. */
+/** Rejects as soon as `signal` is aborted, without cancelling `work`. */
 export function unlessAborted<T>(work: Promise<T>, signal: AbortSignal | undefined): Promise<T> {
   if (signal === undefined) return work;
   return new Promise((resolve, reject) => {
@@ -31,7 +31,7 @@ export function pause(clock: Clock, ms: number): Promise<void> {
   });
 }
 
-/** As `work`, but rejects after `ms` at the latest. */
+/** Rejects if `work` has not settled after `ms`. */
 export function within<T>(
   clock: Clock,
   work: Promise<T>,

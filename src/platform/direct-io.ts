@@ -1,6 +1,6 @@
-// Reads and writes sockets without the streams of Node, which take a sixth of the processor time of
-// a GET: 64 KB of memory for each read, and several objects and callbacks for each write. What is
-// used here instead is private to Node. Where a version of Node lacks it, the streams are used.
+// Socket I/O that bypasses Node's streams. They cost a sixth of a GET's CPU time, by allocating 64
+// KB per read and several objects per write. This uses private Node APIs, and falls back to streams
+// where those are missing.
 
 import { Socket } from 'node:net';
 import process from 'node:process';
@@ -9,12 +9,12 @@ interface Handle {
   useUserBuffer?(buffer: Buffer): void;
   /** Returns an error number or 0. */
   writeLatin1String?(request: WriteRequest, text: string): number;
-  /** Bytes that the system has not taken. */
+  /** Bytes that the kernel has not accepted yet. */
   readonly writeQueueSize?: number;
 }
 
 interface WriteRequest {
-  /** Called if the text was not written at once. A negative status is an error. */
+  /** Called only if the write completes asynchronously. A negative status is an error. */
   oncomplete?: (status: number) => void;
 }
 
@@ -34,8 +34,8 @@ const [bufferKey, takeKey] = ['kBuffer', 'kBufferCb'].map((name) =>
 const SHORT = 64;
 
 /**
- * Shorter chunks are not lent, since a view of the input takes time too. Copies of long ones would
- * fill the heap of the C library, which keeps most of it after the garbage collection.
+ * Chunks of at least this size are offered to `absorb` without copying, because large copies bloat
+ * the malloc heap. For smaller chunks, creating a view saves nothing.
  */
 const LENT_MIN = 4096;
 
@@ -50,7 +50,7 @@ export function readFrom(
     socket.on('data', run);
     return;
   }
-  /** False: enough is waiting. */
+  /** Returns false to apply backpressure. */
   const take = (bytes: number): boolean => {
     if (bytes >= LENT_MIN && !socket.isPaused() && absorb(input.subarray(0, bytes))) return true;
     const chunk = Buffer.allocUnsafe(bytes);
@@ -66,17 +66,17 @@ export function readFrom(
   socket.on('data', run);
 }
 
-/** Longer texts are left to the stream, which counts what the system has not taken. */
+/** Longer writes go through the stream, which tracks unsent bytes. */
 const DIRECT_MAX = 16 * 1024;
 const binding = streamBinding();
-/** Not used by any write that is under way. */
+/** A reusable write request. It is replaced whenever an asynchronous write takes it. */
 let request = binding && new binding.WriteWrap();
 
-/** Writes short texts to a socket, while neither it nor the stream holds any bytes. */
+/** Writes short strings directly to a socket. Use it only while no other write is pending. */
 export class DirectWriter {
   readonly #socket: Socket;
   readonly #handle: Handle;
-  /** Length of the last text, until the system has taken all of it. */
+  /** Size of the write in progress, or 0. */
   pendingBytes = 0;
 
   private constructor(socket: Socket, handle: Handle) {
@@ -84,14 +84,14 @@ export class DirectWriter {
     this.#handle = handle;
   }
 
-  /** Null if all has to go through the stream, as before it is connected, and with TLS. */
+  /** Returns null if direct writes are unavailable, as on TLS or still connecting sockets. */
   static of(socket: Socket): DirectWriter | null {
     const handle = handleOf(socket);
     if (binding === null || !handle?.writeLatin1String) return null;
     return socket.connecting || 'encrypted' in socket ? null : new DirectWriter(socket, handle);
   }
 
-  /** Writes latin1 text. False: nothing was written, and the stream has to do it. */
+  /** Writes latin1 text. Returns false if the caller must write it through the stream instead. */
   write(text: string): boolean {
     if (text.length > DIRECT_MAX) return false;
     const used = request!;
@@ -108,7 +108,7 @@ export class DirectWriter {
   }
 }
 
-/** Bytes given to the system and not yet taken by it, also of a part of a text. */
+/** The exact number of queued bytes that the kernel has not accepted yet. */
 export function unsentOf(socket: Socket): number {
   return handleOf(socket)?.writeQueueSize ?? socket.writableLength;
 }

@@ -10,15 +10,13 @@ const ADVICE: Readonly<Record<string, string>> = {
   EACCES: 'Give the user of this process read and write permission.',
   EPERM: 'Give the user of this process read and write permission.',
   ENOENT: 'The file or its directory does not exist.',
-  EEXIST: 'There is a file of this name.',
+  EEXIST: 'A file with this name already exists.',
   ENOTDIR: 'A part of the path is a file, not a directory.',
   EISDIR: 'It is a directory, not a file.',
   EMFILE: 'Too many open files: raise the limit (ulimit -n).',
 };
 
-/**
- * Has code E_DISK and is final: after a failed write or sync the contents of the file are unknown.
- */
+/** `E_DISK`. Do not retry a failed write or sync: the file's contents are then unknown. */
 export class DiskError extends OperationalError {
   readonly operation: string;
   readonly path: string;
@@ -39,9 +37,8 @@ export class DiskError extends OperationalError {
 const NO_ROOM: ReadonlySet<string> = new Set(['ENOSPC', 'EDQUOT']);
 
 /**
- * A write failed because the disk is full. This is the only error that can be repaired, by
- * truncating the file. A failed sync never qualifies, since nobody knows what is on the disk after
- * it.
+ * True if a write failed for lack of space, which truncating the file can repair. A failed sync
+ * never qualifies, because it leaves the on-disk state unknown.
  */
 export function isDiskFull(error: unknown): error is DiskError {
   return error instanceof DiskError && error.operation !== 'fdatasync' && NO_ROOM.has(error.errno);

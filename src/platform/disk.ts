@@ -1,9 +1,8 @@
 // Files and directories. The simulator has an implementation that loses or damages what was not
 // synced.
 //
-// Errors are DiskFaults. After a failed write or sync of the log, or of term and vote, the process
-// must end. The exception is a write that failed because the disk is full (isDiskFull): it can be
-// cut off and repeated.
+// Failures are DiskErrors. The process must exit after a failed write or sync of the log or hard
+// state. Only a write to a full disk (isDiskFull) may be truncated and retried.
 
 import fs, { promises as fsp } from 'node:fs';
 import { dirname } from 'node:path';
@@ -30,7 +29,7 @@ export interface DiskFile {
   close(): Promise<void>;
 }
 
-/** A file that may also be elsewhere, as in a bucket. */
+/** A readable file, either local or in object storage. */
 export type FileToRead = Pick<DiskFile, 'size' | 'read' | 'close'>;
 
 /** Opens files that are only read. */
@@ -51,10 +50,10 @@ export interface Disk {
    */
   replaceFile(path: string, bytes: Uint8Array, mode?: number): Promise<void>;
   rename(from: string, to: string): Promise<void>;
-  /** Gives a file a second name. Missing in the simulator. */
+  /** Creates a hard link. The simulator does not implement it. */
   link?(path: string, name: string): Promise<void>;
   remove(path: string): Promise<void>;
-  /** Deletes the directory, if there is one, with all that is in it. */
+  /** Deletes a directory recursively, if it exists. */
   removeDirectory(path: string): Promise<void>;
   list(directory: string): Promise<string[]>;
   exists(path: string): Promise<boolean>;
@@ -260,7 +259,7 @@ async function replaceFile(path: string, bytes: Uint8Array, mode?: number): Prom
   try {
     await writeSynced(temporary, bytes, mode);
   } catch (error) {
-    // The disk may be full, and the file is useless.
+    // Remove the partial file, because the disk may be full.
     await fsp.rm(temporary, { force: true });
     throw error;
   }
@@ -278,7 +277,7 @@ async function writeSynced(path: string, bytes: Uint8Array, mode?: number): Prom
   }
 }
 
-/** Without O_NONBLOCK, opening a pipe that somebody put among the files would never end. */
+/** O_NONBLOCK keeps open() from hanging if the path is a FIFO. */
 const READ_ONLY = fs.constants.O_RDONLY | fs.constants.O_NONBLOCK;
 
 export const systemDisk: Disk = {

@@ -9,15 +9,11 @@ export interface HttpConnection {
   /** `address:port` of the client, with IPv6 addresses in brackets. */
   readonly remote: string;
   readonly encrypted: boolean;
-  /**
-   * Set it once it is known who the client is. Where there are too many connections, those without
-   * it are closed for new ones.
-   */
+  /** Set after authentication. At the connection limit, untrusted connections are evicted. */
   trusted: boolean;
   /**
-   * Call it before a request waits for long. The connection does not count as one of
-   * `connectionsMax` any more, so that those who wait keep nobody out. There may be `max` such
-   * connections; returns false if there are.
+   * Exempts a long-polling connection from `connectionsMax`, so that it cannot lock out other
+   * clients. Returns false if `max` connections are already exempt.
    */
   mayWait(max: number): boolean;
   onClose(run: () => void): void;
@@ -30,19 +26,16 @@ export interface HttpRequest {
   readonly query: URLSearchParams;
   /** Header value by lower-case name; multiple values are joined by commas. */
   header(name: string): string | undefined;
-  /**
-   * Receives the body. Rejects with an HttpError if it has more than `max` bytes. Later calls
-   * return the same.
-   */
+  /** Reads and caches the body. Rejects with an HttpError if it exceeds `max` bytes. */
   body(max: number): Promise<Buffer>;
   readonly connection: HttpConnection;
-  /** Aborted when the client has gone, or has its response. */
+  /** Aborted if the client disconnects before it has the response. */
   readonly left: AbortSignal;
 }
 
-/** A response without an end. */
+/** A streaming response. */
 export interface HttpStream {
-  /** Bytes that the client has not taken yet. */
+  /** Bytes buffered for the client. */
   readonly pendingBytes: number;
   write(text: string): void;
   end(): void;
@@ -72,16 +65,13 @@ export class HttpError extends Error {
 }
 
 export interface HttpListener {
-  /** The port in use, also if 0 was requested. */
+  /** The bound port, which the system chooses if 0 was requested. */
   readonly port: number;
-  /**
-   * Stops accepting, closes idle connections, and resolves when the last request is answered, or
-   * was given up after some seconds.
-   */
+  /** Stops accepting connections, and gives running requests CLOSE_MS_MAX to finish. */
   close(): Promise<void>;
 }
 
-/** Does the TLS handshake with a client that has connected. */
+/** Performs the server side of TLS handshakes. */
 export interface Handshakes {
   /** `alpn`: the protocol to negotiate; none by default. */
   begin(socket: Socket, accept: (secured: Socket) => void, alpn?: 'h2'): void;
@@ -90,7 +80,7 @@ export interface Handshakes {
 export interface HttpOptions {
   readonly host: string;
   readonly port: number;
-  /** Connections at a time, without those that wait; 1000 by default. */
+  /** Maximum concurrent connections, excluding long polls. Default: 1,000 */
   readonly connectionsMax?: number;
   /** For HTTPS. */
   readonly tls?: Handshakes | null;
@@ -99,13 +89,13 @@ export interface HttpOptions {
 }
 
 const CONNECTIONS_MAX_DEFAULT = 1000;
-/** ms to receive a request; its head has to arrive within the first part. */
+/** Timeouts for receiving a whole request, and for its headers. */
 export const REQUEST_MS_MAX = 30_000;
 const HEAD_MS_MAX = 10_000;
 const CHECK_MS = 2000;
-/** ms without any byte in either direction after which a connection is closed. */
+/** A connection is closed after this long without traffic in either direction. */
 export const SILENCE_MS_MAX = 120_000;
-/** Longer than proxies keep idle connections, which would send requests into closed ones. */
+/** Exceeds the idle timeout of common proxies, so that they never reuse a closed connection. */
 const IDLE_MS_MAX = 75_000;
 export const CLOSE_MS_MAX = 5000;
 
@@ -128,7 +118,7 @@ export function listenHttp(options: HttpOptions, handler: HttpHandler): Promise<
   });
   server.timeout = SILENCE_MS_MAX;
   server.on('clientError', (error: NodeJS.ErrnoException, socket: Socket) => {
-    if (socket.writable) socket.end(rawFault(...faultOf(error.code)));
+    if (socket.writable) socket.end(rawErrorResponse(...parserErrorResponse(error.code)));
     else socket.destroy();
   });
   receive(server, connections, options.tls ?? null);
@@ -144,7 +134,7 @@ export function listenHttp(options: HttpOptions, handler: HttpHandler): Promise<
   });
 }
 
-/** Puts the limit of connections, and TLS, before what the server does with a connection. */
+/** Applies TLS and the connection limit before the HTTP server sees a socket. */
 function receive(server: Server, connections: Connections, tls: Handshakes | null): void {
   const [serve] = server.listeners('connection') as [(socket: Socket) => void];
   server.removeAllListeners('connection');
@@ -153,18 +143,18 @@ function receive(server: Server, connections: Connections, tls: Handshakes | nul
     else refuse(socket);
   };
   server.on('connection', (socket) => {
-    // Until the server has its own listener.
+    // Ignore errors until the HTTP server attaches its own listener.
     socket.on('error', () => {});
     if (tls === null) accept(socket);
     else tls.begin(socket, accept);
   });
 }
 
-/** Reads what the client sends, or the system would not tell that it has closed the connection. */
+/** Replies 503. The socket must be drained, or the client's close would go unnoticed. */
 function refuse(socket: Socket): void {
   socket.setTimeout(CLOSE_MS_MAX, () => socket.destroy());
   socket.resume();
-  socket.end(rawFault(503, 'too many connections; try again later'));
+  socket.end(rawErrorResponse(503, 'too many connections; try again later'));
 }
 
 function close(server: Server): Promise<void> {
@@ -181,9 +171,9 @@ function close(server: Server): Promise<void> {
 /** Enforces the connection limit of one port. */
 export class Connections {
   readonly #max: number;
-  /** The oldest first. */
+  /** Open connections, oldest first. */
   readonly #open = new Map<Socket, HttpConnection>();
-  /** Those of them on which a request has waited. */
+  /** Connections exempt from the limit because of a long poll. */
   readonly #waiting = new Set<Socket>();
 
   constructor(max = CONNECTIONS_MAX_DEFAULT) {
@@ -194,7 +184,7 @@ export class Connections {
     return this.#open.get(socket) ?? this.#connectionOf(socket);
   }
 
-  /** False if there is no room. */
+  /** Returns false if the limit is reached and no connection can be evicted. */
   add(socket: Socket): boolean {
     if (this.#open.size - this.#waiting.size >= this.#max && !this.#makeRoom()) return false;
     this.#open.set(socket, this.#connectionOf(socket));
@@ -257,7 +247,7 @@ function requestOf(
     get left() {
       const leaving = new AbortController();
       if (outgoing.destroyed) leaving.abort();
-      // Aborting makes an error with its stack, which nobody needs after the answer.
+      // Skip the abort after a complete response, because it captures a costly stack trace.
       else outgoing.once('close', () => outgoing.writableFinished || leaving.abort());
       return leaving.signal;
     },
@@ -325,7 +315,7 @@ function fail(outgoing: ServerResponse, error: unknown): void {
     ...headers,
     ...JSON_TYPE,
     'content-length': Buffer.byteLength(body),
-    // The rest of the body is not read.
+    // Close the connection instead of reading the rest of the request body.
     ...(outgoing.req.complete ? {} : { connection: 'close' }),
   });
   outgoing.end(body);
@@ -337,8 +327,8 @@ export function errorBody(message: string): string {
   return `${JSON.stringify({ error: message })}\n`;
 }
 
-/** What is wrong with a request that is not HTTP, by the code of the error. */
-function faultOf(code: string | undefined): [status: number, message: string] {
+/** Maps an HTTP parser error to a response. */
+function parserErrorResponse(code: string | undefined): [status: number, message: string] {
   if (code === 'HPE_HEADER_OVERFLOW') return [431, 'the headers are too large'];
   if (code === 'ERR_HTTP_REQUEST_TIMEOUT') return [408, 'the request did not arrive in time'];
   return [400, 'this is not a valid HTTP request'];
@@ -351,7 +341,7 @@ const REASONS: Readonly<Record<number, string>> = {
   503: 'Service Unavailable',
 };
 
-function rawFault(status: number, message: string): string {
+function rawErrorResponse(status: number, message: string): string {
   const body = errorBody(message);
   const head = [
     `HTTP/1.1 ${status} ${REASONS[status]}`,

@@ -1,4 +1,4 @@
-// Opening the ports of a node. If one cannot be used, the error tells the operator why.
+// Opens listening ports, and turns failures into actionable error messages.
 
 import { OperationalError } from '../base/errors.js';
 
@@ -27,7 +27,7 @@ export async function listenOrExplain<T>(
   const host = endpoint.host === '' ? '::' : endpoint.host;
   try {
     return await open({ host, port }).catch((error: NodeJS.ErrnoException) => {
-      // On a machine without IPv6, all interfaces are those of IPv4.
+      // Fall back to IPv4 on a machine without IPv6.
       if (endpoint.host !== '' || error.code !== 'EAFNOSUPPORT') throw error;
       return open({ host: '0.0.0.0', port });
     });

@@ -1,4 +1,4 @@
-// Starts the thread of liveness.ts, which runs liveness-worker.ts as one file.
+// Starts and controls the liveness worker thread (liveness.ts).
 
 import { Worker } from 'node:worker_threads';
 import { type LivenessOrder, type LivenessThread, MainTicks } from './liveness.js';
@@ -18,7 +18,7 @@ export class WorkerLiveness implements LivenessThread {
   readonly #ticks = new MainTicks();
   readonly #worker: Worker;
 
-  /** `failed`: the thread has ended because of an error. */
+  /** `failed` is called if the thread crashes. */
   constructor(tickMs: number, identity: LinkIdentity, failed: (error: Error) => void) {
     const workerData: WorkerData = { words: this.#ticks.words, tickMs, identity };
     const program = new URL('./liveness-worker.cjs', import.meta.url);

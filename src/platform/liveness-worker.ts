@@ -1,4 +1,4 @@
-// The program of the second thread; see liveness.ts.
+// The entry point of the liveness worker thread; see liveness.ts.
 
 import { parentPort, workerData } from 'node:worker_threads';
 import { systemClock } from './clock.js';

@@ -1,7 +1,6 @@
-// Shows the other members that this process is alive while its main thread cannot: it executes a
-// long command or collects garbage, or its messages wait behind a large value. A second thread
-// counts the main thread's ticks. When there are too few, it sends them a frame, on connections of
-// its own. A process that is stopped, killed or cut off sends none.
+// Sends heartbeats from a worker thread while the main thread cannot: during a long command or GC
+// pause, or while its messages queue behind a large value. The worker watches the main thread's
+// tick counter and uses separate connections. A stopped or partitioned process sends nothing.
 
 import type { Clock, Timer } from './clock.js';
 import type { Connection } from './net.js';
@@ -11,7 +10,7 @@ export interface LivenessTarget {
   readonly port: number;
 }
 
-/** What to send, and to whom. */
+/** The heartbeat frame and its recipients. */
 export interface LivenessOrder {
   readonly frame: Uint8Array;
   /** Sent instead while the main thread runs a script. */
@@ -19,11 +18,11 @@ export interface LivenessOrder {
   readonly to: readonly LivenessTarget[];
 }
 
-/** The second thread, as the main thread sees it. */
+/** The main thread's handle to the worker. */
 export interface LivenessThread {
-  /** To be called each `tickMs`. `delayed`: messages to a member wait behind others. */
+  /** Call every `tickMs`. `delayed` is true if outgoing peer messages are backed up. */
   tick(delayed: boolean): void;
-  /** The main thread starts a script. This holds until the next tick. */
+  /** Marks the main thread as running a script until its next tick. */
   enterScript(): void;
   order(order: LivenessOrder): void;
   /** Resolves when the thread has ended. */
@@ -32,18 +31,18 @@ export interface LivenessThread {
 
 export type Connect = (to: LivenessTarget, opened: () => void) => Connection;
 
-/** Ticks of the main thread between two looks at it. With less than half of them it is late. */
-const TICKS_PER_LOOK = 10;
+/** Expected ticks per poll. The main thread counts as stalled below half of this. */
+const TICKS_PER_POLL = 10;
 /** A main thread that has not ticked for this long is considered dead. */
 const BUSY_MS_MAX = 30_000;
-/** The same during a script. Its budget counts steps, which take longer on an overloaded host. */
+/** A higher limit during scripts, whose fuel budget takes longer on an overloaded host. */
 const SCRIPT_MS_MAX = 600_000;
 const DELAYED = 1;
 const IN_SCRIPT = 2;
 /** Connections are closed if they stay unused or unopened for this many polls. */
-const IDLE_LOOKS_MAX = 10;
+const IDLE_POLLS_MAX = 10;
 
-/** Written by the main thread, read by the other one. */
+/** Shared memory that the main thread writes and the worker reads. */
 export class MainTicks {
   readonly words: Int32Array;
 
@@ -74,31 +73,30 @@ export class MainTicks {
   }
 }
 
-interface Line {
+interface HeartbeatLink {
   readonly connection: Connection;
   open: boolean;
-  /** Looks since it was dialed or used. */
+  /** Number of polls since this connection was opened or last used. */
   idle: number;
 }
 
-/** What runs in the second thread. */
+/** The worker thread's polling loop. */
 export class Liveness {
   readonly #main: MainTicks;
   readonly #connect: Connect;
   readonly #timer: Timer;
-  readonly #lookMs: number;
-  readonly #lines = new Map<string, Line>();
+  readonly #pollMs: number;
+  readonly #links = new Map<string, HeartbeatLink>();
   #order: LivenessOrder = { frame: new Uint8Array(), to: [] };
   #ticks = 0;
-  /** Looks since the main thread's last tick. */
-  #looksWithoutTick = 0;
+  #pollsWithoutTick = 0;
 
   constructor(main: MainTicks, tickMs: number, clock: Clock, connect: Connect) {
-    const lookMs = TICKS_PER_LOOK * tickMs;
+    const pollMs = TICKS_PER_POLL * tickMs;
     this.#main = main;
     this.#connect = connect;
-    this.#lookMs = lookMs;
-    this.#timer = clock.every(lookMs, () => this.#look());
+    this.#pollMs = pollMs;
+    this.#timer = clock.every(pollMs, () => this.#poll());
   }
 
   order(order: LivenessOrder): void {
@@ -107,45 +105,46 @@ export class Liveness {
 
   stop(): void {
     this.#timer.cancel();
-    for (const { connection } of this.#lines.values()) connection.destroy();
+    for (const { connection } of this.#links.values()) connection.destroy();
   }
 
-  #look(): void {
+  #poll(): void {
     const { count, delayed, inScript } = this.#main;
-    // The counter begins again at -(2 ** 31).
-    const made = (count - this.#ticks) | 0;
+    // The counter wraps around as an int32.
+    const newTicks = (count - this.#ticks) | 0;
     this.#ticks = count;
-    this.#looksWithoutTick = made === 0 ? this.#looksWithoutTick + 1 : 0;
-    const late = delayed || made < TICKS_PER_LOOK / 2;
-    const looksMax = Math.ceil((inScript ? SCRIPT_MS_MAX : BUSY_MS_MAX) / this.#lookMs);
-    if (late && this.#looksWithoutTick <= looksMax) {
+    this.#pollsWithoutTick = newTicks === 0 ? this.#pollsWithoutTick + 1 : 0;
+    const late = delayed || newTicks < TICKS_PER_POLL / 2;
+    const pollsMax = Math.ceil((inScript ? SCRIPT_MS_MAX : BUSY_MS_MAX) / this.#pollMs);
+    if (late && this.#pollsWithoutTick <= pollsMax) {
       const { frame, scriptFrame = frame } = this.#order;
-      for (const to of this.#order.to) this.#send(to, inScript && made === 0 ? scriptFrame : frame);
+      for (const to of this.#order.to)
+        this.#send(to, inScript && newTicks === 0 ? scriptFrame : frame);
     }
-    for (const line of this.#lines.values()) {
-      if (++line.idle > IDLE_LOOKS_MAX) line.connection.destroy();
+    for (const link of this.#links.values()) {
+      if (++link.idle > IDLE_POLLS_MAX) link.connection.destroy();
     }
   }
 
   #send(to: LivenessTarget, frame: Uint8Array): void {
     const name = `${to.host}:${to.port}`;
-    const line = this.#lines.get(name) ?? this.#dial(name, to);
-    // The receiver does not read: it is as busy as this process.
-    if (!line.open || line.connection.pendingBytes > 0) return;
-    line.idle = 0;
-    line.connection.write(frame);
+    const link = this.#links.get(name) ?? this.#dial(name, to);
+    // Do not queue frames for a peer that is not reading.
+    if (!link.open || link.connection.pendingBytes > 0) return;
+    link.idle = 0;
+    link.connection.write(frame);
   }
 
-  #dial(name: string, to: LivenessTarget): Line {
+  #dial(name: string, to: LivenessTarget): HeartbeatLink {
     const connection = this.#connect(to, () => {
-      line.open = true;
-      line.idle = 0;
+      link.open = true;
+      link.idle = 0;
       connection.write(this.#order.frame);
     });
-    const line: Line = { connection, open: false, idle: 0 };
-    this.#lines.set(name, line);
+    const link: HeartbeatLink = { connection, open: false, idle: 0 };
+    this.#links.set(name, link);
     connection.onData(() => {});
-    connection.onClose(() => this.#lines.delete(name));
-    return line;
+    connection.onClose(() => this.#links.delete(name));
+    return link;
   }
 }

@@ -1,6 +1,6 @@
-// How busy this process is.
+// Measures event loop utilization.
 
-/** Each call returns the share of the time since the last one in which the event loop worked. */
+/** Returns a function that reports the utilization, from 0 to 1, since its previous call. */
 export function loadMeter(): () => number {
   let last = performance.eventLoopUtilization();
   return () => {

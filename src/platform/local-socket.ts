@@ -1,5 +1,5 @@
-// Listening on a Unix socket, which by default all users may write to: the permissions of its
-// directory say who reaches it.
+// Listens on a Unix socket. By default the socket is world-writable, so the directory's permissions
+// control access.
 
 import { lstatSync, unlinkSync } from 'node:fs';
 import { connect, type Server } from 'node:net';
@@ -7,7 +7,7 @@ import { OperationalError } from '../base/errors.js';
 
 const REASONS: Readonly<Record<string, string>> = {
   EADDRINUSE: 'another process listens there, or a file has this name',
-  // Node also says so if there is no directory.
+  // Node also reports EACCES for a missing directory.
   EACCES: 'its directory does not exist, or this user may not write to it',
   EROFS: 'its directory is read-only; under systemd, add it to ReadWritePaths',
 };

@@ -13,19 +13,19 @@ const ATTEMPTS = 5;
  * How long to wait for the owner to exit. A daemon stops answering shortly before it releases the
  * lock, so its successor may already be starting.
  */
-const ENDING_MS = 3000;
-const LOOK_MS = 50;
+const OWNER_EXIT_WAIT_MS = 3000;
+const POLL_MS = 50;
 
-/** Locks of this process by path. The file would only say that the owner is alive. */
+/** Paths that this process has locked. The lock file alone cannot distinguish its callers. */
 const held = new Set<string>();
 
 /** Takes the lock, or rejects with E_LOCKED and the owner's pid, or with a DiskError. */
 export async function lockFile(path: string): Promise<{ release(): Promise<void> }> {
   const self = await describe(process.pid);
   if (held.has(path)) throw locked(path, String(process.pid));
-  const deadline = performance.now() + ENDING_MS;
+  const deadline = performance.now() + OWNER_EXIT_WAIT_MS;
   while (performance.now() < deadline && (await isAlive(await readOrEmpty(path)))) {
-    await sleep(LOOK_MS);
+    await sleep(POLL_MS);
   }
   for (let attempt = 0; attempt < ATTEMPTS; attempt++) {
     if (held.has(path)) throw locked(path, String(process.pid));
@@ -48,32 +48,32 @@ export async function lockFile(path: string): Promise<{ release(): Promise<void>
 
 /** Writes another file and links it, so that the lock file is never empty. */
 async function createExclusively(path: string, self: string): Promise<boolean> {
-  const aside = `${path}.${process.pid}`;
-  await fsp.writeFile(aside, self);
+  const tempPath = `${path}.${process.pid}`;
+  await fsp.writeFile(tempPath, self);
   try {
-    await fsp.link(aside, path);
+    await fsp.link(tempPath, path);
     return true;
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code === 'EEXIST') return false;
     throw error;
   } finally {
-    await fsp.rm(aside, { force: true });
+    await fsp.rm(tempPath, { force: true });
   }
 }
 
 /** Removes the file, or restores it if it is not the one found to be stale. */
-async function removeStale(path: string, judged: string): Promise<void> {
-  const aside = `${path}.stale.${process.pid}`;
+async function removeStale(path: string, staleContent: string): Promise<void> {
+  const tempPath = `${path}.stale.${process.pid}`;
   try {
-    await fsp.rename(path, aside);
+    await fsp.rename(path, tempPath);
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code === 'ENOENT') return;
     throw error;
   }
-  if ((await readOrEmpty(aside)) !== judged) {
-    await fsp.link(aside, path).catch(() => undefined);
+  if ((await readOrEmpty(tempPath)) !== staleContent) {
+    await fsp.link(tempPath, path).catch(() => undefined);
   }
-  await fsp.rm(aside, { force: true });
+  await fsp.rm(tempPath, { force: true });
 }
 
 /** Releasing twice is harmless, even if another process has the lock by then. */

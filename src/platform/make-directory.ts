@@ -1,5 +1,5 @@
-// Creates a directory and its parents. `fs.mkdir` with `recursive` does not do: below a directory
-// in which nothing can be created, such as /proc, it tries again for ever.
+// Creates a directory and its parents. Recursive `fs.mkdir` is avoided because it loops forever
+// under directories such as /proc.
 
 import { existsSync, mkdirSync, statSync } from 'node:fs';
 import { dirname } from 'node:path';

@@ -14,7 +14,7 @@ export interface Advertisement {
   readonly name: string;
   /** The plaintext client port; 0 if there is none. */
   readonly port: number;
-  /** 0 if there is none. */
+  /** The TLS client port; 0 if there is none. */
   readonly tlsPort: number;
 }
 
@@ -92,7 +92,7 @@ export class MdnsResponder {
     this.#hosts = listenHosts;
   }
 
-  /** Starts to answer. Later calls follow changes of the interfaces. */
+  /** Starts advertising. Call it again to pick up changed network interfaces. */
   async update(): Promise<void> {
     const addresses = await listeningAddresses(this.#hosts);
     if (this.#opened.length > 0 && addresses.join() === this.#addresses) return;

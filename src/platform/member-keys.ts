@@ -1,6 +1,6 @@
-// The keys by which members of a cluster know each other: a private key with a certificate for it,
-// as PEM text. Only the key matters; names and dates of the certificate are ignored, since clocks
-// may be wrong and addresses change. The simulator has its own implementation.
+// Member identities: a private key and its certificate, in PEM. Only the key is checked, not the
+// certificate's names or dates, because addresses change and clocks may be wrong. The simulator has
+// its own implementation.
 
 import {
   createHash,
@@ -14,18 +14,18 @@ import {
 } from 'node:crypto';
 import { certificateOf } from './certificate.js';
 
-/** How a member shows who it is in a connection. */
+/** A member's TLS credentials. */
 export interface LinkIdentity {
   /** Private key and certificate, PEM. */
   readonly key: string;
-  /** Certificates of the authorities that issue certificates for members, PEM; empty for none. */
+  /** CA certificates for member certificates, in PEM. Empty if no CA is configured. */
   readonly authorities: string;
 }
 
 export interface MemberKeys {
-  /** Makes a new key. */
+  /** Generates a key with a self-signed certificate. */
   create(): string;
-  /** What is wrong with a key and its certificate; empty if they can be used. */
+  /** Validates a key and its certificate. Returns an error message, or '' if they are valid. */
   faultOf(key: string): string;
   /** SHA-256 of the public key, 64 hexadecimal digits. Throws if the text has no private key. */
   fingerprintOf(key: string): string;
@@ -47,7 +47,7 @@ export const systemKeys: MemberKeys = {
     const certificate = certificateIn(key);
     if (certificate === null) return 'there is no certificate in PEM form';
     if (!certificate.checkPrivateKey(own)) return 'the certificate is for another private key';
-    // That compares only the public parts.
+    // checkPrivateKey compares only the public parts, so also test a signature.
     const text = Buffer.from('helios');
     const signs = (): boolean => verify(null, text, certificate.publicKey, sign(null, text, own));
     return readOr(false, signs) ? '' : 'the private key is damaged';
@@ -55,7 +55,7 @@ export const systemKeys: MemberKeys = {
   fingerprintOf: (key) => fingerprintOf(createPublicKey(createPrivateKey(key))),
   endorse(key, text) {
     const own = createPrivateKey(key);
-    // The digest that is usual for the kind of key.
+    // null selects the default digest for the key type.
     const signature = sign(null, Buffer.from(text), own);
     return `${derOf(createPublicKey(own)).toString('base64')} ${signature.toString('base64')}`;
   },

@@ -1,5 +1,5 @@
-// Connections between members: TLS 1.3 in which both ends show a certificate. Nothing is decided
-// here by what the certificates say; the caller is told which key the other end has, and decides.
+// Mutual TLS 1.3 between members. This layer only reports the peer's key; the caller decides
+// whether to trust it.
 
 import { constants } from 'node:crypto';
 import type { Socket } from 'node:net';
@@ -23,18 +23,18 @@ import {
   SocketConnection,
 } from './net.js';
 
-/** What the other end of a connection has proven before any data was exchanged. */
+/** The peer's identity as established by the TLS handshake. */
 export interface LinkProof {
-  /** Fingerprint of the key it holds. */
+  /** Fingerprint of the peer's key. */
   readonly key: string;
-  /** Its certificate was issued by the configured authority. */
+  /** True if the configured CA issued the peer's certificate. */
   readonly certified: boolean;
-  /** Known to the two ends of this connection only, and different for each connection. */
+  /** A channel binding: secret keying material unique to this connection. */
   readonly binding: string;
 }
 
 export interface MemberListenAt extends Pick<ListenAt, 'host' | 'port'> {
-  /** A connection ended during its handshake; `remote` is its address. */
+  /** Called when a handshake fails, with the peer's address. */
   readonly failed: (remote: string, reason: string) => void;
 }
 
@@ -48,25 +48,24 @@ export interface MemberNet {
   connect(to: { host: string; port: number }, opened: (proof: LinkProof) => void): Connection;
   /** New connections use this identity; open ones stay as they are. */
   identify(identity: LinkIdentity): void;
-  /** See liveness.ts. `failed`: the thread has ended because of an error. */
+  /** Starts the liveness thread (liveness.ts). `failed` is called if it crashes. */
   startLiveness(tickMs: number, failed: (error: Error) => void): LivenessThread;
 }
 
 const HANDSHAKE_MS_MAX = 5000;
-/** Handshakes under way at a time. Above that the oldest is ended. */
+/** Maximum concurrent handshakes. Beyond this, the oldest is aborted. */
 const HANDSHAKES_MAX = 128;
 const BINDING_LABEL = 'EXPORTER-helios-member';
 const BINDING_BYTES = 32;
 
-/** Bytes that are encrypted at a time. */
+/** Maximum size of one TLS write. */
 const PIECE_BYTES = 2 ** 18;
-/** Behind a pending write, joining takes new memory. Larger blocks would be mapped each time. */
+/** Queued writes need new buffers, which stay below malloc's mmap threshold at this size. */
 const QUEUED_JOIN_BYTES = 120 * 1024;
 
 /**
- * A socket with TLS copies all buffers that wait to one before it encrypts them. With a large value
- * this takes long and twice the memory. So small buffers are joined here, and large ones are
- * written in pieces, one after the other.
+ * A TLS socket concatenates all queued buffers before encrypting, which is slow and doubles the
+ * memory of large values. This class coalesces small buffers itself and splits large buffers.
  */
 class MemberConnection extends SocketConnection {
   /** Memory for joining buffers. It is free whenever no write is pending. */
@@ -111,7 +110,7 @@ class MemberConnection extends SocketConnection {
 
 export class TlsMemberNet implements MemberNet {
   #identity: LinkIdentity;
-  /** Of the connections that this member opens; null before the first. */
+  /** The TLS context for outgoing connections, created on first use. */
   #context: SecureContext | null = null;
   readonly #servers = new Set<{ setSecureContext(options: object): void }>();
   #liveness: WorkerLiveness | null = null;
@@ -140,30 +139,30 @@ export class TlsMemberNet implements MemberNet {
       noDelay: true,
       keepAlive: true,
     });
-    const shaking = new Map<string, Socket>();
+    const handshakes = new Map<string, Socket>();
     server.on('connection', (socket) => {
-      const [oldest] = shaking;
-      if (shaking.size >= HANDSHAKES_MAX) {
-        shaking.delete(oldest![0]);
+      const [oldest] = handshakes;
+      if (handshakes.size >= HANDSHAKES_MAX) {
+        handshakes.delete(oldest![0]);
         oldest![1].destroy();
       }
       const remote = remoteOf(socket);
-      shaking.set(remote, socket);
-      // After an error only this socket knows the address, and another one may have it by then.
+      handshakes.set(remote, socket);
+      // By the time this socket closes, a new connection may have reused its address.
       socket.once('close', () => {
-        if (shaking.get(remote) === socket) shaking.delete(remote);
+        if (handshakes.get(remote) === socket) handshakes.delete(remote);
       });
     });
     server.on('tlsClientError', (error, socket) => {
-      // Whoever has left has no address any more, as a member that stops or a check of the port.
+      // Ignore peers that have already disconnected, such as stopping members and port probes.
       if (socket.remoteAddress === undefined) return;
-      // OpenSSL's message has places in its source code too.
+      // Prefer `reason`, because OpenSSL's full message includes source locations.
       const { reason = error.message } = error as Error & { readonly reason?: string };
       failed(remoteOf(socket), reason);
     });
     server.on('secureConnection', (socket) => {
       const connection = new MemberConnection(socket);
-      shaking.delete(connection.remote);
+      handshakes.delete(connection.remote);
       const proof = this.#proofOf(socket);
       if (proof !== null) {
         accept(connection, proof);
@@ -202,7 +201,7 @@ export class TlsMemberNet implements MemberNet {
     return this.#liveness;
   }
 
-  /** Null without a certificate, or with that of an earlier connection. */
+  /** Returns null if the peer sent no certificate or resumed an earlier session. */
   #proofOf(socket: TLSSocket): LinkProof | null {
     const certificate = socket.getPeerX509Certificate();
     if (certificate === undefined || socket.isSessionReused()) return null;
@@ -222,7 +221,7 @@ function contextOf({ key, authorities }: LinkIdentity): object {
     cert: key,
     minVersion: 'TLSv1.3',
     secureOptions: constants.SSL_OP_NO_TICKET,
-    // Without this Node would read the authorities of the Web, which takes a tenth of a start.
+    // An empty list skips loading the public root CAs, which takes a tenth of start-up time.
     ca: authorities === '' ? [] : authorities,
   };
 }

@@ -11,7 +11,7 @@ export interface Connection {
   readonly local: string;
   /** Bytes written but not yet taken by the kernel. */
   readonly pendingBytes: number;
-  /** The same of the write under way, and exact while the kernel takes a part of it. */
+  /** Bytes of the current write that are still unsent. Exact even after a partial write. */
   readonly unsentBytes?: number;
   /**
    * Queues bytes; a string is written as latin1. False if the buffer is above the high-water mark.
@@ -20,16 +20,14 @@ export interface Connection {
   /** Queues several buffers for one system call. */
   writev(buffers: readonly Uint8Array[]): boolean;
   /**
-   * `run` may keep what it gets. A long chunk is lent to `absorb` first, whose memory is used again
-   * after the call: if that returns true, it has copied what it needs, and `run` is not called.
+   * `run` owns each chunk that it receives. A large chunk is first offered to `absorb` in a buffer
+   * that is valid only during the call. If `absorb` returns true, `run` is skipped.
    */
   onData(run: (chunk: Buffer) => void, absorb?: (lent: Buffer) => boolean): void;
   /** Called once, as the last event. `error` is null if the connection was closed normally. */
   onClose(run: (error: Error | null) => void): void;
   onDrain(run: () => void): void;
-  /**
-   * The other side sends no more but may still read. Only for connections accepted with `halfOpen`.
-   */
+  /** Called when the peer half-closes. Only for connections accepted with `halfOpen`. */
   onEnd?(run: () => void): void;
   pause(): void;
   resume(): void;
@@ -41,7 +39,7 @@ export interface Connection {
 
 export interface Listener {
   readonly host: string;
-  /** The port in use, also if 0 was requested. */
+  /** The bound port, which the system chooses if 0 was requested. */
   readonly port: number;
   /** Stops accepting; open connections stay open. */
   close(): Promise<void>;
@@ -51,7 +49,7 @@ export interface ListenAt {
   readonly host: string;
   readonly port: number;
   readonly halfOpen?: boolean;
-  /** Read for each connection: idle time in seconds after which TCP checks it; 0 for never. */
+  /** Returns the TCP keepalive delay for each new connection. 0 disables keepalive. */
   readonly keepAliveSeconds?: () => number;
 }
 
@@ -66,8 +64,8 @@ export interface Net {
 export class SocketConnection implements Connection {
   readonly #socket: Socket;
   #writer: DirectWriter | null;
-  /** The stream may hold bytes. */
-  #streams = false;
+  /** True if the Node stream may still have buffered output. */
+  #hasStreamOutput = false;
   readonly remote: string;
   readonly local: string;
   #error: Error | null = null;
@@ -88,9 +86,9 @@ export class SocketConnection implements Connection {
 
   get pendingBytes(): number {
     const direct = this.#writer?.pendingBytes ?? 0;
-    if (!this.#streams) return direct;
+    if (!this.#hasStreamOutput) return direct;
     const bytes = this.#socket.writableLength;
-    this.#streams = bytes > 0;
+    this.#hasStreamOutput = bytes > 0;
     return direct + bytes;
   }
 
@@ -102,18 +100,18 @@ export class SocketConnection implements Connection {
     const isText = typeof data === 'string';
     if (isText && this.pendingBytes === 0 && this.#writer?.write(data)) return true;
     if (!this.#socket.writable) return true;
-    this.#streams = true;
+    this.#hasStreamOutput = true;
     return isText ? this.#socket.write(data, 'latin1') : this.#socket.write(data);
   }
 
   writev(buffers: readonly Uint8Array[]): boolean {
     if (!this.#socket.writable) return true;
-    this.#streams = true;
+    this.#hasStreamOutput = true;
     this.#socket.cork();
-    let roomy = true;
-    for (const buffer of buffers) roomy = this.#socket.write(buffer);
+    let hasRoom = true;
+    for (const buffer of buffers) hasRoom = this.#socket.write(buffer);
     this.#socket.uncork();
-    return roomy;
+    return hasRoom;
   }
 
   onData(run: (chunk: Buffer) => void, absorb?: (lent: Buffer) => boolean): void {

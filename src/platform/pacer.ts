@@ -1,11 +1,11 @@
-// Splits long work into slices, so that other work waits for at most about one slice. Work that is
-// not urgent also pauses between slices, which leaves time to other processes on machines with few
-// cores. The work checks `due` between its steps and, if true, waits for rest().
+// Splits long tasks into time slices to bound event loop latency. Background tasks can also sleep
+// between slices to leave CPU time to other processes. A task checks `due` after each step, and
+// awaits rest() if it is true.
 
 import type { Clock } from './clock.js';
 
 /** The clock is read once in this many steps. A step takes a few microseconds. */
-const STEPS_PER_LOOK = 8;
+const STEPS_PER_CLOCK_READ = 8;
 
 export class Pacer {
   readonly #clock: Clock;
@@ -26,12 +26,12 @@ export class Pacer {
 
   /** Counts a step. True if the slice is over. */
   get due(): boolean {
-    if (++this.#steps < STEPS_PER_LOOK) return false;
+    if (++this.#steps < STEPS_PER_CLOCK_READ) return false;
     this.#steps = 0;
     return this.#clock.monotonic() >= this.#until;
   }
 
-  /** Ends the work: rest() rejects from now on. */
+  /** Cancels the task by making rest() reject. */
   cancel(): void {
     this.#cancelled = true;
     this.restMs = 0;

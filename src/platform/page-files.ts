@@ -7,7 +7,7 @@ import { gzipSync } from 'node:zlib';
 
 export interface PageFile {
   readonly type: string;
-  /** Changes with the content. */
+  /** The ETag, a hash of the content. */
   readonly tag: string;
   readonly text: Uint8Array;
   readonly gzipped: Uint8Array;
@@ -21,7 +21,7 @@ const TYPES: Readonly<Record<string, string>> = {
   '.svg': 'image/svg+xml',
 };
 
-/** By name. Throws the system's error if the page was not built. */
+/** Loads all files, keyed by name. Throws if the dashboard has not been built. */
 export function readPageFiles(): ReadonlyMap<string, PageFile> {
   const folder = new URL('../../dist/dashboard/', import.meta.url);
   const names = readdirSync(folder).filter((name) => TYPES[extname(name)] !== undefined);

@@ -1,5 +1,5 @@
-// Proofs that a request and its answer come from nodes with the same password, which neither of
-// them sends. Who has seen a proof can try guesses, each of which takes as long as `keyOf` here.
+// Mutual HTTP authentication between nodes that share a password, without sending the password. An
+// eavesdropper can only brute-force it offline, which scrypt makes slow.
 
 import { scrypt } from 'node:crypto';
 import { promisify } from 'node:util';
@@ -7,27 +7,27 @@ import { hmac } from './checksum.js';
 
 const derive = promisify<string, string, number, object, Buffer>(scrypt);
 
-/** 32 MB and about a third of a second, not on the main thread. */
+/** scrypt parameters: 32 MB and about 300 ms in the thread pool. */
 const COST = { N: 2 ** 15, r: 8, p: 3, maxmem: 64 * 2 ** 20 };
 const KEY_BYTES = 32;
 
-/** What the node that is asked adds to a proof. */
+/** The server's challenge. */
 export interface Challenge {
-  /** Of its cluster. */
+  /** A salt specific to the cluster. */
   readonly salt: string;
-  /** Counts for a short time. */
+  /** A short-lived nonce. */
   readonly nonce: string;
 }
 
 export interface ProvenRequest {
-  /** That of the challenge, and random characters of the one who asks. */
+  /** The server's nonce, combined with random characters from the client. */
   readonly nonce: string;
   readonly method: string;
   readonly path: string;
   readonly body: string;
 }
 
-/** Makes keys of passwords, and keeps the last one. */
+/** Derives keys from passwords, and caches the latest key. */
 export class PasswordKeys {
   #from = '';
   #key: Promise<string> = Promise.resolve('');
@@ -46,12 +46,12 @@ export function proofOfRequest(key: string, { nonce, method, path, body }: Prove
   return hmac(key, textOf('request', nonce, method, path, body));
 }
 
-/** `asked`: the proof of the request. */
-export function proofOfAnswer(key: string, asked: string, body: string): string {
-  return hmac(key, textOf('answer', asked, body));
+/** Binds a response to the proof of its request. */
+export function proofOfAnswer(key: string, requestProof: string, body: string): string {
+  return hmac(key, textOf('answer', requestProof, body));
 }
 
-/** A false seed chooses the nonce: no part of the text may be taken for another one. */
+/** An unambiguous encoding, because a malicious seed node controls the nonce. */
 function textOf(...parts: readonly string[]): string {
   return JSON.stringify(parts);
 }

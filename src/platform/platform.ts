@@ -15,7 +15,7 @@ export interface Platform {
   readonly disk: Disk;
   readonly net: Net;
   readonly memberKeys: MemberKeys;
-  /** Connections between members, in which this one has this identity. */
+  /** Creates the peer transport with this member's TLS identity. */
   readonly memberNet: (identity: LinkIdentity) => MemberNet;
   readonly entropy: Entropy;
   readonly process: ProcessFacts;

@@ -35,7 +35,7 @@ export class RedisConfReader {
   workingDirectory: string;
 
   /**
-   * `isCopy`: the files may come from another machine, so those beside the main file come first.
+   * Set `isCopy` for files from another machine, to look for includes next to the main file first.
    */
   constructor(report: ReportProblem, workingDirectory: string, isCopy = false) {
     this.workingDirectory = resolve(workingDirectory);

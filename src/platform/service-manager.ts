@@ -1,5 +1,5 @@
-// Tells systemd that a service of Type=notify has started. systemd listens at a Unix socket for
-// datagrams, which Node cannot send. systemd-notify can, and is wherever systemd is.
+// Notifies systemd that a Type=notify service is ready. It runs systemd-notify, because Node cannot
+// send datagrams to a Unix socket.
 
 import { execFile } from 'node:child_process';
 
@@ -8,7 +8,7 @@ interface Log {
 }
 
 /** Does nothing if systemd did not start this process, or does not wait for it. */
-export function tellStarted(log: Log): Promise<void> {
+export function notifyReady(log: Log): Promise<void> {
   if (!process.env.NOTIFY_SOCKET) return Promise.resolve();
   return new Promise((resolve) => {
     execFile('systemd-notify', ['--ready'], (error) => {

@@ -1,4 +1,4 @@
-// Stops everything that this thread does, as a long command would.
+// Blocks the current thread, to simulate a long command.
 
 export function stopThread(ms: number): void {
   Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ms);

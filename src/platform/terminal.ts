@@ -1,4 +1,4 @@
-// Asks the user at a terminal.
+// Reads a password from standard input.
 
 import { createInterface } from 'node:readline/promises';
 import { Writable } from 'node:stream';
@@ -8,8 +8,8 @@ import { decodeText } from '../base/text-encoding.js';
 const LF = 10;
 
 /**
- * The first line of the standard input. At a terminal, `prompt` is shown and what is typed is not.
- * Rejects with E_ENCODING if a file or program gives something else than text.
+ * Reads one line. On a TTY it shows `prompt` and disables echo. Rejects with E_ENCODING if piped
+ * input is not valid text.
  */
 export async function askSecret(prompt: string): Promise<string> {
   const { stdin, stderr } = process;

@@ -1,5 +1,5 @@
-// Connections with TLS to nodes that clients reach by it too. The files are read for each, so that
-// they can be replaced at any time.
+// Opens TLS connections to the client ports of other nodes. Certificate files are read for each
+// connection, so they can be rotated at any time.
 
 import { readFileSync } from 'node:fs';
 import { isIP } from 'node:net';
@@ -7,7 +7,7 @@ import { connect } from 'node:tls';
 import { endpoint, type Net, SocketConnection } from './net.js';
 import type { TlsFiles } from './tls-port.js';
 
-/** `files` are those with which this node answers its own clients. */
+/** `files` returns this node's server certificate, which doubles as its client certificate. */
 export function tlsConnector(
   files: () => Omit<TlsFiles, 'clientCertificates'>,
 ): Pick<Net, 'connect'> {

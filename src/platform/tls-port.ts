@@ -1,6 +1,5 @@
-// A port on which clients connect with TLS. The certificate can be replaced at any time, and open
-// connections are not affected. Handshakes are limited in time and number, since anybody can begin
-// one.
+// A TLS listener whose certificate can be reloaded without affecting open connections. Handshakes
+// are unauthenticated, so their duration and number are limited.
 
 import { X509Certificate } from 'node:crypto';
 import { readFileSync } from 'node:fs';
@@ -27,12 +26,12 @@ export interface TlsFiles {
   readonly cert: string;
   readonly key: string;
   readonly ca: string;
-  /** Whether clients need a certificate, which must be of the authority in `ca`. */
+  /** Whether clients must present a certificate signed by `ca`. */
   readonly clientCertificates: 'yes' | 'no' | 'optional';
 }
 
 const HANDSHAKE_MS_MAX = 10_000;
-/** Beyond this number the oldest handshake is given up. */
+/** Maximum concurrent handshakes. Beyond this, the oldest is aborted. */
 const HANDSHAKES_MAX = 1000;
 
 interface Handshake {
@@ -46,14 +45,14 @@ export class TlsPort {
   expiresAt = 0;
   /** The fingerprint of the certificate's key. */
   tlsKey = '';
-  /** Does the handshakes. It does not listen itself, so that another one can take its place. */
+  /** Performs handshakes but does not own the port, so a reload can replace it. */
   #server: TlsServer | null = null;
   /** The same for gRPC, whose clients require ALPN. The other ports must not offer HTTP/2. */
   #http2Server: TlsServer | null = null;
-  /** By the ends of the connection. */
+  /** Pending handshakes, keyed by remote address and local port. */
   readonly #handshakes = new Map<string, Handshake>();
 
-  /** Handshakes from now on use these files. Throws E_TLS, and changes nothing then. */
+  /** Loads certificates for new handshakes. On E_TLS, the previous certificates stay in use. */
   use(files: TlsFiles): void {
     const { server, expiresAt, tlsKey } = openTls(files);
     const { server: http2Server } = openTls(files, 'h2');
@@ -65,7 +64,7 @@ export class TlsPort {
     this.tlsKey = tlsKey;
   }
 
-  /** As that of Net, after `use`. */
+  /** Like Net.listen. Call use() first. */
   async listen(at: ListenAt, accept: (connection: Connection) => void): Promise<Listener> {
     const { host, port, halfOpen, keepAliveSeconds } = at;
     const options = { noDelay: true, keepAlive: true, allowHalfOpen: halfOpen === true };
@@ -84,13 +83,13 @@ export class TlsPort {
 
   /** Does the handshake with a client that has connected, and passes the secured socket on. */
   begin(socket: Socket, accept: (secured: TLSSocket) => void, alpn?: 'h2'): void {
-    const ends = endsOf(socket);
+    const ends = connectionKey(socket);
     const timer = setTimeout(() => socket.destroy(), HANDSHAKE_MS_MAX);
     const handshake = { socket, timer, accept };
     this.#handshakes.set(ends, handshake);
     socket.once('close', () => {
       clearTimeout(timer);
-      // The client may have begun another one from the same port.
+      // The client may have reconnected from the same port.
       if (this.#handshakes.get(ends) === handshake) this.#handshakes.delete(ends);
     });
     if (this.#handshakes.size > HANDSHAKES_MAX) {
@@ -102,19 +101,20 @@ export class TlsPort {
   }
 
   #secured(socket: TLSSocket): void {
-    const ends = endsOf(socket);
+    const ends = connectionKey(socket);
     const handshake = this.#handshakes.get(ends);
     clearTimeout(handshake?.timer);
     this.#handshakes.delete(ends);
-    // A client need not have an optional certificate, but a wrong one is refused.
-    const hasWrong = !socket.authorized && socket.getPeerX509Certificate() !== undefined;
-    if (hasWrong || handshake === undefined) socket.destroy();
+    // Even if client certificates are optional, an invalid certificate is rejected.
+    const hasInvalidCertificate =
+      !socket.authorized && socket.getPeerX509Certificate() !== undefined;
+    if (hasInvalidCertificate || handshake === undefined) socket.destroy();
     else handshake.accept(socket);
   }
 }
 
-/** A client may connect to two ports of this node from the same port of its own. */
-function endsOf(socket: Socket): string {
+/** Includes the local port, because a client can use one source port for two listeners. */
+function connectionKey(socket: Socket): string {
   return `${remoteOf(socket)} ${socket.localPort}`;
 }
 

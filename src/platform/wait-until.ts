@@ -1,10 +1,10 @@
-// Waits for a condition by polling. Only for rare administrative steps; frequent ones have events.
+// Polls for a condition. Use it only for rare administrative tasks; hot paths use events.
 
 import type { Clock } from './clock.js';
 
 const POLL_MS = 5;
 
-/** Resolves with `done()` when that is true or `limitMs` have passed. */
+/** Returns true once `done()` holds, or false after `limitMs`. */
 export async function waitUntil(
   clock: Clock,
   limitMs: number,

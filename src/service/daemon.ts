@@ -5,7 +5,7 @@ import { OperationalError } from '../base/errors.js';
 import { REDACTED } from '../config/kinds.js';
 import { ConfigError } from '../config/problem.js';
 import type { Program, Rows, Values } from '../config/setting.js';
-import { answerText } from '../config/show.js';
+import { infoText } from '../config/show.js';
 import {
   type Invocation,
   type Loaded,
@@ -14,7 +14,7 @@ import {
 } from '../config/sources.js';
 import type { LogOutput } from '../observe/logger.js';
 import { hideInProcessList, packageVersion } from '../platform/process.js';
-import { tellStarted } from '../platform/service-manager.js';
+import { notifyReady } from '../platform/service-manager.js';
 import { handleSignals, type SignalTarget } from './signals.js';
 
 export interface DaemonService extends SignalTarget {
@@ -39,7 +39,7 @@ export async function startDaemon({ log, secrets, notes, create }: Startup): Pro
   const service = await create();
   handleSignals(service, log);
   await service.start();
-  await tellStarted(log);
+  await notifyReady(log);
 }
 
 export interface MainInput extends Invocation {
@@ -71,14 +71,14 @@ export function runDaemon<R extends Rows, Files>(
   return reportingErrors(program.name, input, async () => {
     const command = spec.load();
     if (command.do === 'help' || command.do === 'version') {
-      input.out(answerText(program, command));
+      input.out(infoText(program, command));
       return 0;
     }
     const { values, origins, notes } = command.config;
     const files = spec.readFiles(values);
     if (command.do === 'check') {
       const warnings = spec.warnings?.(values, files) ?? [];
-      input.out(answerText(program, command));
+      input.out(infoText(program, command));
       for (const line of [...notes, ...warnings]) input.err(`${program.name}: ${line}\n`);
       return 0;
     }

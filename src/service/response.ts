@@ -2,7 +2,7 @@
 
 import type { HttpResponse, HttpStream } from '../platform/http.js';
 
-/** What a handler returns if it is not just a value to send as JSON with status 200. */
+/** An explicit response. Handlers can also return a plain value, which is sent as JSON. */
 export class Response implements HttpResponse {
   readonly status: number;
   readonly body: HttpResponse['body'];

@@ -1,5 +1,4 @@
-// What `import ... from 'helios-atlas/jobs/testing'` gives: queues of jobs for tests of the
-// programs that use them, without a server and without waiting.
+// The export `helios-atlas/jobs/testing`: test job handlers without a server or real delays.
 
 export { MemoryJobStore } from './memory-store.js';
 export { TestClock } from './test-clock.js';

@@ -1,5 +1,4 @@
-// A store of jobs in the memory of this process, with the commands and scripts of a node but
-// without log, network and files. Other processes do not see it.
+// An in-process job store that runs the real commands and scripts, without network or disk.
 
 import RedisParser from 'redis-parser';
 import { type RedisClient, RedisJobStore, type StoreValue } from '../client/jobs/store.js';
@@ -19,17 +18,25 @@ const SELF = { node: 'memory', incarnation: 1 };
 export class MemoryJobStore extends RedisJobStore {
   readonly isAlone = true;
 
-  /** With a TestClock the store has the time of the test too. */
+  /**
+   * Creates an empty store. Its queues and workers use `clock`, by default the system clock.
+   *
+   * @example
+   * const clock = new TestClock();
+   * const queue = new JobQueue(new MemoryJobStore(clock), 'emails');
+   * await queue.enqueue({ payload: 'hello', delayMs: 60_000 });
+   * await clock.advance(60_000);
+   */
   constructor(clock: Clock = systemClock) {
     super(new MemoryClient(new Memory(clock)), clock);
   }
 }
 
-/** A machine whose log is not kept. */
+/** Applies commands directly to a state machine, without a log. */
 class Memory {
   readonly clock: Clock;
   readonly #machine: Machine;
-  /** Called after the next command that does not wait itself. */
+  /** Blocked commands, which are woken after the next non-blocking command. */
   readonly waiting = new Set<() => void>();
   #seq = 0;
 
@@ -59,7 +66,7 @@ class Memory {
 
 class MemoryClient implements RedisClient {
   readonly #memory: Memory;
-  /** Ends the waits of this connection. */
+  /** Aborts this connection's blocked commands. */
   #ending = new AbortController();
 
   constructor(memory: Memory) {
@@ -87,7 +94,7 @@ class MemoryClient implements RedisClient {
     return this;
   }
 
-  /** The commands that wait are those of the queues. */
+  /** Emulates TIME, and the two blocking commands that queues use. */
   async #ask(args: readonly string[]): Promise<Raw> {
     const [name = ''] = args;
     if (name === 'time') return this.#time();

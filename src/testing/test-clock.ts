@@ -1,29 +1,29 @@
-// A clock that a test moves.
+// A fake clock that tests advance manually.
 
 import { Heap } from '../base/heap.js';
 import { type Clock, systemClock, type Timer } from '../platform/clock.js';
 
-interface Alarm {
+interface FakeTimer {
   readonly at: number;
-  /** Alarms of the same time ring in the order in which they were set. */
+  /** Breaks ties, so that timers with the same deadline fire in creation order. */
   readonly order: number;
   readonly run: () => void;
   cancelled: boolean;
 }
 
-/**
- * So many turns without a new alarm or turn: what has begun waits for the time, or for the test.
- */
+/** Pending work counts as settled after this many event loop turns that schedule nothing. */
 const QUIET_TURNS = 6;
 
 export class TestClock implements Clock {
-  readonly #alarms = new Heap<Alarm>((a, b) => a.at < b.at || (a.at === b.at && a.order < b.order));
+  readonly #timers = new Heap<FakeTimer>(
+    (a, b) => a.at < b.at || (a.at === b.at && a.order < b.order),
+  );
   #now: number;
   #order = 0;
-  /** Calls of this clock that begin something. */
-  #begun = 0;
+  /** Counts scheduled timers and callbacks, to detect activity. */
+  #scheduledCount = 0;
 
-  /** `now`: ms since 1970; the start of the year 2030 by default. */
+  /** `now` is the start time in Unix ms. Default: 2030-01-01T00:00:00Z */
   constructor(now = 1_893_456_000_000) {
     this.#now = now;
   }
@@ -37,9 +37,9 @@ export class TestClock implements Clock {
   }
 
   after(ms: number, run: () => void): Timer {
-    this.#begun += 1;
+    this.#scheduledCount += 1;
     const alarm = { at: this.#now + Math.max(0, ms), order: this.#order++, run, cancelled: false };
-    this.#alarms.push(alarm);
+    this.#timers.push(alarm);
     return {
       cancel: () => {
         alarm.cancelled = true;
@@ -49,16 +49,16 @@ export class TestClock implements Clock {
 
   every(ms: number, run: () => void): Timer {
     let timer: Timer;
-    const ring = (): void => {
-      timer = this.after(Math.max(1, ms), ring);
+    const fire = (): void => {
+      timer = this.after(Math.max(1, ms), fire);
       run();
     };
-    timer = this.after(Math.max(1, ms), ring);
+    timer = this.after(Math.max(1, ms), fire);
     return { cancel: () => timer.cancel() };
   }
 
   endOfTurn(run: () => void): void {
-    this.#begun += 1;
+    this.#scheduledCount += 1;
     systemClock.endOfTurn(run);
   }
 
@@ -67,8 +67,8 @@ export class TestClock implements Clock {
   }
 
   /**
-   * Moves the time forward. Everything that is due rings at its time and in order, and what it
-   * begins goes on as far as it can without waiting for files, sockets or other timers.
+   * Advances the clock, firing due timers in order. After each timer it lets the resulting promises
+   * settle, but does not wait for real I/O or timers outside this clock.
    */
   async advance(ms: number): Promise<void> {
     const end = this.#now + ms;
@@ -81,11 +81,11 @@ export class TestClock implements Clock {
     this.#now = end;
   }
 
-  /** Takes the next alarm until `end`. */
-  #next(end: number): Alarm | null {
-    for (let first = this.#alarms.peek(); first !== undefined; first = this.#alarms.peek()) {
+  /** Removes and returns the next timer that is due by `end`. */
+  #next(end: number): FakeTimer | null {
+    for (let first = this.#timers.peek(); first !== undefined; first = this.#timers.peek()) {
       if (!first.cancelled && first.at > end) return null;
-      this.#alarms.pop();
+      this.#timers.pop();
       if (!first.cancelled) return first;
     }
     return null;
@@ -93,9 +93,9 @@ export class TestClock implements Clock {
 
   async #settle(): Promise<void> {
     for (let quiet = 0; quiet < QUIET_TURNS; quiet += 1) {
-      const before = this.#begun;
+      const before = this.#scheduledCount;
       await new Promise<void>((resolve) => systemClock.endOfTurn(resolve));
-      if (this.#begun !== before) quiet = 0;
+      if (this.#scheduledCount !== before) quiet = 0;
     }
   }
 }

@@ -1,4 +1,4 @@
-// Mail nodes that have failed, and mail that waits although nobody delivers it, for `doctor`.
+// `doctor` checks for failed mail nodes, and for queued mail that no node is delivering.
 
 import { lookAtCluster } from '../../client/coordination/cluster.js';
 import type { ClusterNode } from '../../client/coordination/view.js';
@@ -20,24 +20,24 @@ export async function mailFindings(session: CliSession, namespace: string): Prom
   const failed = nodes
     .filter(({ state }) => state === 'failed')
     .map((node) => failure(node, isServed));
-  const told = nodes.filter(({ isRunning }) => isRunning).flatMap(ownProblems);
-  if (isServed) return [...failed, ...told];
+  const reported = nodes.filter(({ isRunning }) => isRunning).flatMap(ownProblems);
+  if (isServed) return [...failed, ...reported];
   const legacy = new LegacyQueue(store, namespace);
   const [legacyNodes, legacyWaiting, { ready, leased, delayed }] = await Promise.all([
     legacy.nodes(),
     legacy.waiting(),
     new JobQueue(store, 'q', { prefix: namespace }).admin.stats(),
   ]);
-  // Programs that call SharedMail.start() without a server are no nodes, but they take what is due.
-  // A node that has failed keeps what it had taken for a while.
+  // SharedMail.start() without a server delivers mail but registers no node, so leases count as
+  // delivery activity, unless they may be left over from a failed node.
   const isTaken = ready === 0 || (leased > 0 && failed.length === 0);
   const count = (isTaken ? 0 : ready + leased + delayed) + (legacyNodes === 0 ? legacyWaiting : 0);
-  if (count === 0) return [...failed, ...told];
+  if (count === 0) return [...failed, ...reported];
   const what = `${amountText(count, 'message')} in the mail queue, and no SMTP node in service`;
-  return [{ level: 'problem', member: '', what, advice: ADVICE }, ...failed, ...told];
+  return [{ level: 'problem', member: '', what, advice: ADVICE }, ...failed, ...reported];
 }
 
-/** What a node says about itself. */
+/** Problems that a node reports in its heartbeat. */
 function ownProblems({ id, facts: { problems } }: ClusterNode): Finding[] {
   if (!Array.isArray(problems)) return [];
   return problems.map((problem) => {

@@ -1,4 +1,4 @@
-// Subcommands about the mail queue of the SMTP nodes. They need the store only, not a mail node.
+// Mail queue subcommands. They talk to the store directly, so no mail node needs to be running.
 
 import type {
   DestinationStatus,
@@ -35,10 +35,10 @@ const FILTER: readonly SubcommandOption[] = [
   NAMESPACE,
 ];
 const ALL: SubcommandOption = { flags: '--all', help: 'all messages' };
-const LISTED = 10_000;
+const DEFAULT_LIMIT = 10_000;
 const LIMIT: SubcommandOption = {
   flags: '--limit <n>',
-  help: `maximum number of messages to list (default: ${LISTED})`,
+  help: `maximum number of messages to list (default: ${DEFAULT_LIMIT})`,
   read: wholeNumber,
 };
 
@@ -100,7 +100,7 @@ function change(what: MailChange, help: string, done: string): Subcommand {
     run: async (session, ids, given) => {
       const isChosen = ['state', 'from', 'to', 'older', 'all'].some((name) => name in given);
       if (ids.length > 0 && isChosen) throw new CliError('expected ids or options, not both');
-      if (ids.length > 0) return changeSome(session, what, done, ids, given);
+      if (ids.length > 0) return changeByIds(session, what, done, ids, given);
       if (isChosen) return changeAll(session, what, done, given);
       throw new CliError('which messages? expected ids, --from, --to, --state, --older or --all');
     },
@@ -122,7 +122,7 @@ function filterOf({ state, from, to, older }: Given): MailFilter {
 
 async function list(session: CliSession, _args: readonly string[], given: Given): Promise<Answer> {
   const control = await controlOf(session, given);
-  const found = await control.list(filterOf(given), Number(given.limit ?? LISTED));
+  const found = await control.list(filterOf(given), Number(given.limit ?? DEFAULT_LIMIT));
   const now = Date.now();
   return {
     lines: [...found.messages.flatMap((entry) => entryLines(entry, now)), totalLine(found)],
@@ -243,7 +243,7 @@ function noMessage(id: string): CliError {
   return new CliError(`${id} is not in the queue: it was delivered, returned or deleted`);
 }
 
-async function changeSome(
+async function changeByIds(
   session: CliSession,
   what: MailChange,
   done: string,
@@ -267,8 +267,9 @@ async function changeAll(
   given: Given,
 ): Promise<Answer> {
   const control = await controlOf(session, given);
-  const tell = (count: number): void => session.progress(`${amountText(count, 'message')} ${done}`);
-  return changedText(await control.changeAll(what, filterOf(given), tell), done);
+  const onProgress = (count: number): void =>
+    session.progress(`${amountText(count, 'message')} ${done}`);
+  return changedText(await control.changeAll(what, filterOf(given), onProgress), done);
 }
 
 function changedText(count: number, done: string): Answer {

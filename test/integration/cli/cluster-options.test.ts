@@ -13,7 +13,7 @@ import {
 import { atlasSpec, planCluster, smtpSpec } from '../../../src/cli/cluster-plan.js';
 import { prepareDataDirectory, resetDataDirectory } from '../../../src/cli/data-directory.js';
 import { readyScreen } from '../../../src/cli/screen.js';
-import { answerText } from '../../../src/config/show.js';
+import { infoText } from '../../../src/config/show.js';
 
 const root = mkdtempSync(join(tmpdir(), 'helios-cluster-options-'));
 afterAll(() => rmSync(root, { recursive: true }));
@@ -69,7 +69,7 @@ describe('options', () => {
 
   it('are all listed in --help', () => {
     for (const name of ['-nodes', '-base-port', '-reset', '-next-hop', '-ports-from']) {
-      expect(answerText(CLUSTER, { do: 'help' })).toContain(name);
+      expect(infoText(CLUSTER, { do: 'help' })).toContain(name);
     }
   });
 });

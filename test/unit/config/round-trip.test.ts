@@ -9,7 +9,7 @@ import { afterAll, describe, expect, it } from 'vitest';
 import { stringify } from 'yaml';
 import { parseDuration } from '../../../src/config/duration.js';
 import { flagOf, type Setting, variableOf } from '../../../src/config/setting.js';
-import { answerText } from '../../../src/config/show.js';
+import { infoText } from '../../../src/config/show.js';
 import {
   ATLASD,
   type AtlasSettings,
@@ -108,7 +108,7 @@ describe('round trip', () => {
           expect(row.kind.parseRedis(row.kind.formatRedis(value), value)).toEqual(value);
         }
         if (row.secret === true) return;
-        writeFileSync(file, answerText(ATLASD, { do: 'check', config: loaded }));
+        writeFileSync(file, infoText(ATLASD, { do: 'check', config: loaded }));
         expect(load([`-config=${file}`])[key]).toEqual(value);
       }),
       { numRuns: tries(15) },
@@ -144,7 +144,7 @@ describe('round trip', () => {
   });
 
   it('writes secrets as (redacted)', () => {
-    const shown = answerText(ATLASD, { do: 'check', config: load(['-requirepass=hush']) });
+    const shown = infoText(ATLASD, { do: 'check', config: load(['-requirepass=hush']) });
     expect(shown).toContain('requirepass: "(redacted)" # -requirepass');
     expect(shown).not.toContain('hush');
   });

@@ -5,7 +5,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { ConfigError } from '../../../src/config/problem.js';
-import { answerText } from '../../../src/config/show.js';
+import { infoText } from '../../../src/config/show.js';
 import { ATLASD } from '../../../src/store/settings/atlas-settings.js';
 import { type Config, loadConfig } from '../../../src/store/settings/load.js';
 import { temporaryDirectory } from '../../harness/temporary-directory.js';
@@ -17,7 +17,7 @@ function load(argv: readonly string[]): { config: Config | null; told: string } 
   try {
     const command = loadConfig({ argv: [...argv, '-check-config'], env: {} });
     if (command.do !== 'check') throw new Error(command.do);
-    const told = [answerText(ATLASD, command), ...command.config.notes].join('\n');
+    const told = [infoText(ATLASD, command), ...command.config.notes].join('\n');
     return { config: command.config, told };
   } catch (error) {
     if (!(error instanceof ConfigError)) throw error;

@@ -1,7 +1,7 @@
 // What the dashboard says about numbers, events and the state of the cluster.
 
 import { describe, expect, it } from 'vitest';
-import { sentenceOf } from '../../../src/dashboard/event-text.js';
+import { describeEvent } from '../../../src/dashboard/event-text.js';
 import { bytes, count, duration, latency, list, rate } from '../../../src/dashboard/format.js';
 import { nodeFacts } from '../../../src/dashboard/node-facts.js';
 import { isHigh, isRare } from '../../../src/dashboard/odd.js';
@@ -128,7 +128,7 @@ it('a payload is shown as it was sent, and on several lines if that changes noth
 });
 
 it('events are sentences', () => {
-  const said = (type: string, data: Record<string, unknown>) => sentenceOf({ type, data });
+  const said = (type: string, data: Record<string, unknown>) => describeEvent({ type, data });
   expect(said('leader', { leader: 'a', term: 7 })).toBe('a leads (term 7).');
   expect(said('leader', { leader: '', term: 7 })).toBe('There is no leader. Writes wait.');
   expect(said('member', { id: 'b', status: 'dead', role: 'voter' })).toBe('b is down.');

@@ -170,7 +170,7 @@ next_hop:
     ['store: { url: "valkey://:s3cret@h:0" }', /^n\.yaml:1:15: store\.url: bad port/],
     [
       'store: { namespace: "a{b}" }',
-      /store\.namespace: "a{b}" does not fit; expected text without spaces and braces/,
+      /store\.namespace: "a{b}" is not valid; expected text without spaces and braces/,
     ],
     [
       'rate_limit: { max: 9 }\nlimits: []',

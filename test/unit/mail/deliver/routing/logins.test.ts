@@ -5,7 +5,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { ConfigError } from '../../../../../src/config/problem.js';
-import { answerText } from '../../../../../src/config/show.js';
+import { infoText } from '../../../../../src/config/show.js';
 import { Routing } from '../../../../../src/mail/deliver/routing/routing.js';
 import { loadMailConfig } from '../../../../../src/mail/settings/config.js';
 import { MAIL } from '../../../../../src/mail/settings/settings.js';
@@ -130,7 +130,7 @@ describe('a login', () => {
   it('is not shown by -check-config', () => {
     const argv = ['-check-config', `-next-hop-logins=h.test ann:${CORE}`];
     const command = loadMailConfig({ argv, env: {} }, 'machine');
-    expect(answerText(MAIL, command)).toContain('logins: "(redacted)"');
-    expect(answerText(MAIL, command)).not.toContain(CORE);
+    expect(infoText(MAIL, command)).toContain('logins: "(redacted)"');
+    expect(infoText(MAIL, command)).not.toContain(CORE);
   });
 });
