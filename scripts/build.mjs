@@ -12,7 +12,9 @@ function run(program, ...args) {
 function compile() {
   run(process.execPath, 'scripts/embed-lua.mjs');
   run('tsc', '-p', 'tsconfig.build.json');
-  copyFileSync('src/gateway/grpc/queue.proto', 'dist/gateway/grpc/queue.proto');
+  for (const name of ['queue.proto', 'health.proto']) {
+    copyFileSync(`src/gateway/grpc/${name}`, `dist/gateway/grpc/${name}`);
+  }
   run(process.execPath, 'scripts/write-commit.mjs');
 }
 

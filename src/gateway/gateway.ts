@@ -29,6 +29,8 @@ import type { Audit } from './audit.js';
 import { CachedValue } from './cached-value.js';
 import { DataClients } from './data-clients.js';
 import { Events } from './events.js';
+import { HealthService } from './grpc/health-service.js';
+import { queueService } from './grpc/queue-service.js';
 import { clusterHistory } from './history.js';
 import { toHttpError } from './http-errors.js';
 import { type Input, readInput } from './input.js';
@@ -83,16 +85,21 @@ export async function openGateway(
 async function openGrpc(
   gateway: Gateway,
   gatewayListen: Endpoint,
-  { grpcAddr, tls, logger }: GatewayOptions,
+  { server, grpcAddr, tls, logger }: GatewayOptions,
 ): Promise<HttpListener | null> {
   const at = grpcEndpointOf({ grpcAddr, gatewayListen });
   // The configuration loader has already warned about an unusable address.
   if (at === null || at instanceof InvalidValue) return null;
   const onError = (error: unknown): void => logger.error('gRPC call failed', { error });
   try {
-    const { openQueueService } = await import('./grpc/queue-service.js');
+    // Loaded on demand, because grpc-js slows down start-up.
+    const { listenGrpc } = await import('../platform/grpc.js');
+    const services = [
+      queueService((...call) => gateway.answerRoute(...call)),
+      new HealthService(server),
+    ];
     const listener = await listenOrExplain(at, '-grpc-addr', (each) =>
-      openQueueService({ ...each, tls, onError }, (...call) => gateway.answerRoute(...call)),
+      listenGrpc({ ...each, tls, onError }, services),
     );
     logger.info('gRPC API', { address: formatEndpoint({ host: at.host, port: listener.port }) });
     return listener;

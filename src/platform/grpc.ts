@@ -1,5 +1,5 @@
-// A server for unary gRPC calls. It accepts its own sockets and hands them to grpc-js, so that it
-// has the connection limit, timeouts and reloadable certificate of the HTTP server (http.ts).
+// A server for unary and server-streaming gRPC calls. It accepts its own sockets and hands them to
+// grpc-js, so that it has the connection limit, timeouts and reloadable certificate of http.ts.
 
 import { createServer, type Socket } from 'node:net';
 import { fileURLToPath } from 'node:url';
@@ -7,9 +7,8 @@ import {
   Metadata,
   Server,
   ServerCredentials,
-  type ServerReadableStream,
+  type ServerDuplexStream,
   type StatusObject,
-  type sendUnaryData,
   status,
 } from '@grpc/grpc-js';
 import { loadSync, type MethodDefinition, type ServiceDefinition } from '@grpc/proto-loader';
@@ -32,6 +31,10 @@ export interface GrpcCall {
   readonly request: HttpRequest;
   /** Receives and decodes the message. Rejects with an HttpError if it exceeds `max` bytes. */
   message(max: number): Promise<object>;
+  /** Sends a message of a streaming response. */
+  send(message: object): void;
+  /** False once the client has cancelled the call or the server is shutting down. */
+  isOpen(): boolean;
 }
 
 export interface GrpcService {
@@ -40,11 +43,11 @@ export interface GrpcService {
   readonly name: string;
   /** The size limit of the largest request message, in bytes. */
   readonly messageMax: number;
-  /** Resolves with the response message. An HttpError becomes the matching gRPC status. */
+  /** Resolves with the last response message. An HttpError becomes the matching gRPC status. */
   handle(method: string, call: GrpcCall): Promise<object>;
 }
 
-type Stream = ServerReadableStream<Buffer, object>;
+type Stream = ServerDuplexStream<Buffer, object>;
 type RpcDefinition = MethodDefinition<object, object>;
 
 /** Concurrent calls per connection. Clients queue further calls. */
@@ -70,12 +73,13 @@ const DETAILS_BYTES_MAX = 1000;
 /** Rejects with the system's error (EADDRINUSE, EACCES, ...). */
 export async function listenGrpc(
   options: HttpOptions,
-  service: GrpcService,
+  services: readonly GrpcService[],
 ): Promise<HttpListener> {
   const connections = new Connections(options.connectionsMax);
   // grpc-js identifies a call's connection only by the peer's address and port.
   const byPeer = new Map<string, HttpConnection>();
-  const server = serverFor(service, byPeer, options);
+  const closing = new AbortController();
+  const server = serverFor(services, byPeer, closing.signal, options);
   const injector = server.createConnectionInjector(ServerCredentials.createInsecure());
   const accept = (socket: Socket): void => {
     const peer = `${socket.remoteAddress}:${socket.remotePort}`;
@@ -100,6 +104,7 @@ export async function listenGrpc(
   return {
     port: listener.port,
     async close() {
+      closing.abort();
       const limit = setTimeout(() => {
         for (const socket of sockets) socket.destroy();
       }, CLOSE_MS_MAX);
@@ -112,37 +117,50 @@ export async function listenGrpc(
 }
 
 function serverFor(
-  service: GrpcService,
+  services: readonly GrpcService[],
   byPeer: ReadonlyMap<string, HttpConnection>,
+  closing: AbortSignal,
   { onError }: HttpOptions,
 ): Server {
-  const file = fileURLToPath(new URL(`../${service.file}`, import.meta.url));
-  const definitions = loadSync(file, { keepCase: true, longs: Number, defaults: true });
   const server = new Server({
     'grpc.enable_channelz': 0,
     'grpc.max_concurrent_streams': STREAMS_MAX,
     'grpc.max_connection_idle_ms': SILENCE_MS_MAX,
-    'grpc.max_receive_message_length': service.messageMax,
+    'grpc.max_receive_message_length': Math.max(...services.map(({ messageMax }) => messageMax)),
   });
-  for (const [name, rpc] of Object.entries(definitions[service.name] as ServiceDefinition)) {
-    const serve = async (stream: Stream, reply: sendUnaryData<object>): Promise<void> => {
-      try {
-        const connection = byPeer.get(stream.getPeer());
-        if (connection === undefined) throw new HttpError(503, 'the connection is closed');
-        reply(null, await service.handle(name, callOf(stream, rpc, connection)));
-      } catch (error) {
-        if (!(error instanceof HttpError)) onError?.(error);
-        reply(statusOf(error));
-      }
-    };
-    // On the wire, a unary call is a client stream with one message. A stream handler starts before
-    // that message is read, so an unauthenticated client cannot make the server buffer it.
-    server.register(rpc.path, serve, rpc.responseSerialize, (bytes) => bytes, 'clientStream');
+  for (const service of services) {
+    for (const [name, rpc] of Object.entries(definitionOf(service))) {
+      const serve = async (stream: Stream): Promise<void> => {
+        try {
+          const connection = byPeer.get(stream.getPeer());
+          if (connection === undefined) throw new HttpError(503, 'the connection is closed');
+          stream.write(await service.handle(name, callOf(stream, rpc, connection, closing)));
+          stream.end();
+        } catch (error) {
+          if (!(error instanceof HttpError)) onError?.(error);
+          stream.emit('error', statusOf(error));
+        }
+      };
+      // On the wire, every call is a bidirectional stream. A stream handler starts before the
+      // request is read, so it can refuse an unauthenticated client without buffering its message.
+      server.register(rpc.path, serve, rpc.responseSerialize, (bytes) => bytes, 'bidi');
+    }
   }
   return server;
 }
 
-function callOf(stream: Stream, rpc: RpcDefinition, connection: HttpConnection): GrpcCall {
+function definitionOf({ file, name }: GrpcService): ServiceDefinition {
+  const path = fileURLToPath(new URL(`../${file}`, import.meta.url));
+  const definitions = loadSync(path, { keepCase: true, longs: Number, defaults: true });
+  return definitions[name] as ServiceDefinition;
+}
+
+function callOf(
+  stream: Stream,
+  rpc: RpcDefinition,
+  connection: HttpConnection,
+  closing: AbortSignal,
+): GrpcCall {
   const request: HttpRequest = {
     method: 'POST',
     path: rpc.path,
@@ -161,6 +179,8 @@ function callOf(stream: Stream, rpc: RpcDefinition, connection: HttpConnection):
   };
   return {
     request,
+    send: (message) => void stream.write(message),
+    isOpen: () => !stream.cancelled && !closing.aborted,
     async message(max) {
       const bytes = await firstMessage(stream);
       if (bytes.length > max) {

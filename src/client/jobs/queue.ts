@@ -78,6 +78,11 @@ export interface AddOptions {
 export interface LeaseOptions {
   /** Maximum number of jobs, up to 1,000. Default: 1 */
   readonly max?: number;
+  /**
+   * Limits the total size of the jobs' payloads and headers, as stored. The first job is leased
+   * even if it is larger. Unlimited by default.
+   */
+  readonly maxBytes?: number | undefined;
   /** Lease duration, after which another worker can take the jobs. Default: 30,000 */
   readonly leaseMs?: number;
   /** How long to wait if no job is ready. Default: 0 */
@@ -339,10 +344,12 @@ export class JobQueue<Payload = unknown, Result = unknown> {
   async lease(options: LeaseOptions = {}): Promise<Job<Payload>[]> {
     const { clock } = this.#options;
     const max = integer('max', options.max ?? 1, 1, 1_000);
+    const { maxBytes } = options;
+    if (maxBytes !== undefined) integer('maxBytes', maxBytes, 1, Number.MAX_SAFE_INTEGER);
     const leaseMs = integer('leaseMs', options.leaseMs ?? 30_000, 1, LEASE_MS_MAX);
     const deadline = clock.monotonic() + integer('waitMs', options.waitMs ?? 0, 0, LEASE_MS_MAX);
     for (;;) {
-      const { jobs, dueMs } = await this.#leases.ask({ max, leaseMs, keepsWatching: false });
+      const { jobs, dueMs } = await this.#leases.ask({ max, maxBytes, leaseMs, keepsWatching: false });
       if (jobs.length > 0) return jobs as Job<Payload>[];
       // The script spent its work budget on throttled groups or due jobs, so call it again.
       if (dueMs === 0) continue;

@@ -2,11 +2,12 @@
 // one job each cost little more than one that takes many.
 
 import type { BatchTiming } from './group-commit.js';
-import type { Job } from './job.js';
+import { DATA_BYTES_MAX, type Job } from './job.js';
 import { Batch, type QueueSteps } from './steps.js';
 
 interface LeaseRequest {
   readonly max: number;
+  readonly maxBytes?: number | undefined;
   readonly leaseMs: number;
   /** The caller waits for more jobs if it gets fewer than `max`. */
   readonly keepsWatching: boolean;
@@ -39,6 +40,9 @@ export class SharedLeases {
   }
 
   ask(asked: LeaseRequest): Promise<LeaseReply> {
+    const { max, maxBytes = Number.POSITIVE_INFINITY } = asked;
+    // A size limit applies to a whole step, so a call that could reach it needs its own step.
+    if (max * DATA_BYTES_MAX > maxBytes) return this.#take(asked, maxBytes);
     return this.#calls.add(asked);
   }
 
@@ -60,8 +64,9 @@ export class SharedLeases {
     return asked.map((each) => replies.get(each)!);
   }
 
-  async #take({ max, leaseMs, keepsWatching }: LeaseRequest): Promise<LeaseReply> {
-    const reply = await this.#steps.lease([max, leaseMs, keepsWatching ? 1 : 0]);
+  async #take({ max, leaseMs, keepsWatching }: LeaseRequest, maxBytes?: number): Promise<LeaseReply> {
+    const args = [max, leaseMs, keepsWatching ? 1 : 0];
+    const reply = await this.#steps.lease(maxBytes === undefined ? args : [...args, '', maxBytes]);
     const [text, ...states] = (Array.isArray(reply) ? reply : [reply]) as [string];
     const [firstLine = '', ...ids] = text.split('\n');
     if (ids.length === 0) return { jobs: [], dueMs: dueMsOf(firstLine) };

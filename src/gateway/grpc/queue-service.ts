@@ -2,8 +2,8 @@
 // authentication, permissions, validation and limits.
 
 import { assert } from '../../base/assert.js';
-import { type GrpcCall, listenGrpc } from '../../platform/grpc.js';
-import type { HttpListener, HttpOptions, HttpRequest, HttpResponse } from '../../platform/http.js';
+import type { GrpcCall, GrpcService } from '../../platform/grpc.js';
+import type { HttpRequest, HttpResponse } from '../../platform/http.js';
 import { bodyMaxOf, type Input, validInput } from '../input.js';
 import { elementsOf, fieldOf } from '../json-source.js';
 import type { Method, Route } from '../route.js';
@@ -39,6 +39,14 @@ interface LeaseRequest {
   readonly visibility_ms: number;
 }
 
+export const QUEUE_SERVICE = 'rivetq.QueueService';
+
+/**
+ * Clients reject responses over 4 MB by default, and the jobs would lose an attempt unseen. This
+ * leaves room for the IDs, queue names and protobuf framing of 1,000 jobs.
+ */
+const LEASE_BYTES_MAX = 3 * 1024 * 1024;
+
 const RPCS: Readonly<Record<string, Rpc>> = {
   Enqueue: { route: routeAt('POST', '/v1/queues/{queue}/enqueue'), request: enqueueFields },
   Lease: {
@@ -54,10 +62,10 @@ const RPCS: Readonly<Record<string, Rpc>> = {
   GetRateLimit: { route: routeAt('GET', '/v1/queues/{queue}/rate_limit') },
 };
 
-export function openQueueService(options: HttpOptions, run: RunRoute): Promise<HttpListener> {
-  return listenGrpc(options, {
+export function queueService(run: RunRoute): GrpcService {
+  return {
     file: 'gateway/grpc/queue.proto',
-    name: 'rivetq.QueueService',
+    name: QUEUE_SERVICE,
     messageMax: Math.max(...Object.values(RPCS).map(({ route }) => bodyMaxOf(route))),
     async handle(method, call) {
       const rpc = RPCS[method]!;
@@ -65,7 +73,7 @@ export function openQueueService(options: HttpOptions, run: RunRoute): Promise<H
       assert(typeof body === 'string', 'queue routes respond with JSON text');
       return rpc.response?.(body) ?? (JSON.parse(body) as object);
     },
-  });
+  };
 }
 
 function routeAt(method: Method, path: string): Route {
@@ -90,7 +98,13 @@ function enqueueFields(message: EnqueueRequest): RouteFields {
 
 /** Protobuf decodes an omitted number as 0, which selects the route's default here. */
 function leaseFields({ max_jobs: max, visibility_ms: leaseMs }: LeaseRequest): RouteFields {
-  return { fields: { max_jobs: max || undefined, visibility_ms: leaseMs || undefined } };
+  return {
+    fields: {
+      max_jobs: max || undefined,
+      max_bytes: LEASE_BYTES_MAX,
+      visibility_ms: leaseMs || undefined,
+    },
+  };
 }
 
 function leasedJobs(body: string): object {

@@ -132,6 +132,11 @@ export const jobRoutes: readonly Route[] = [
       input: z.object({
         queue,
         max_jobs: z.int().min(1).max(BATCH_MAX).default(1),
+        max_bytes: z
+          .int()
+          .min(1)
+          .optional()
+          .describe('Limits the total size of payloads and headers; the first job may exceed it'),
         visibility_ms: z
           .int()
           .min(1)
@@ -150,12 +155,12 @@ export const jobRoutes: readonly Route[] = [
       const open = (): JobQueue =>
         queues.of(authorization.check(caller!, change.permission), input.queue, 'write');
       const from = open();
-      const { max_jobs: max, visibility_ms: leaseMs, wait_ms: waitMs } = input;
+      const { max_jobs: max, max_bytes: maxBytes, visibility_ms: leaseMs, wait_ms: waitMs } = input;
       if (waitMs > 0) admitLongPoll({ request, server });
       const lost = new AbortController();
       const end = authorization.watch(open, () => lost.abort());
       const signal = AbortSignal.any([left, lost.signal]);
-      const jobs = await from.lease({ max, leaseMs, waitMs, signal }).finally(end);
+      const jobs = await from.lease({ max, maxBytes, leaseMs, waitMs, signal }).finally(end);
       const releaseJobs = (): Promise<unknown> => Promise.all(jobs.map((job) => from.release(job)));
       try {
         open();

@@ -83,6 +83,18 @@ it('returns every payload byte for byte', async () => {
   await fc.assert(roundTrip, { seed: 1, numRuns: 40, examples });
 });
 
+it('leases only as many jobs as fit into the default message size of clients', async () => {
+  const queue = { queue_name: 'large' };
+  const payload = Buffer.from(JSON.stringify('x'.repeat(250_000)));
+  for (let i = 0; i < 20; i++) await client.call('Enqueue', { ...queue, payload });
+  const leases = await Promise.all(
+    [1, 2].map(() => client.call('Lease', { ...queue, max_jobs: 100 })),
+  );
+  expect(leases.map(({ jobs }) => jobs.length)).toEqual(expect.arrayContaining([12, 8]));
+  const { body } = await gateway.call('GET', '/v1/queues/large/stats');
+  expect(body).toMatchObject({ ready: 0, inflight: 20, totals: { leased: 20 } });
+});
+
 it('exchanges JSON jobs with HTTP clients', async () => {
   await client.call('Enqueue', { queue_name: 'mixed', payload: Buffer.from('{"to":"ann"}\n') });
   const { body } = await gateway.call('POST', '/v1/queues/mixed/lease');

@@ -67,6 +67,15 @@ describe('the job queue API', () => {
     expect((await post('/v1/queues/next/delete', { place: 'ready' })).body).toEqual({ count: 3 });
   });
 
+  it('leases at least one job with max_bytes, and keeps the round-robin order', async () => {
+    const jobs = [...'aabb'].map((group, at) => ({ group, payload: at }));
+    await post('/v1/queues/sized/enqueue_batch', { jobs });
+    for (const payload of [0, 2, 1, 3]) {
+      const { body } = await post('/v1/queues/sized/lease', { max_jobs: 2, max_bytes: 1 });
+      expect(body.jobs).toMatchObject([{ payload }]);
+    }
+  });
+
   it('lists the workers that hold leases', async () => {
     await post('/v1/queues/busy/enqueue', { payload: 1 });
     const { body } = await post('/v1/queues/busy/lease');

@@ -1,13 +1,15 @@
 --- Expires leases, promotes delayed jobs that are due, then leases jobs. Groups are served
---- round-robin, and the jobs of a group by priority and age. `wasBusy` is present if the worker has
+--- round-robin, and the jobs of a group by priority and age. `wasBusy` is 'busy' if the worker has
 --- just finished a job, in which case `tokens` has already been read.
+--- `bytesLeft` optionally limits the total size of the jobs, but the first job always fits.
 ---
 --- Returns the lease token, which is higher than all earlier tokens, and the job ids, one per line.
 --- A small batch includes the job states to save a round trip, unless the step is repeated.
 --- Without a job it returns the ms until one may be ready, or -1 to wait for a wake-up.
 --- If the worker `keepsWatching` and no job is left for it, that time also follows the token.
 --- include step clock state following limits
-local max, leaseMs, keepsWatching, wasBusy = tonumber(ARGV[2]), ARGV[3], ARGV[4] == '1', ARGV[5]
+local max, leaseMs, keepsWatching = tonumber(ARGV[2]), ARGV[3], ARGV[4] == '1'
+local wasBusy, bytesLeft = ARGV[5] == 'busy', ARGV[6] and tonumber(ARGV[6])
 local SMALL_BATCH = 32
 local paused, whole, usual, listening =
   unpack(call('HMGET', SETTINGS, 'paused', 'limit:', 'limit: group', 'listened'))
@@ -27,6 +29,7 @@ end
 local turn = call('INCR', SEQ)
 local token = format('%.0f', turn)
 local reply, tokens, given = { token }, {}, 0
+local isFull = false
 -- Leases count of the jobs found at the head of a group. They must have the same priority.
 -- `isAlone`: no other group waits for its turn.
 local function take(group, found, count, isAlone)
@@ -40,10 +43,19 @@ local function take(group, found, count, isAlone)
   end
   for i = 1, last do
     local id = sub(found[i], at + 16)
+    if bytesLeft then
+      local job = parse(call('HGET', STATE, id))
+      bytesLeft = bytesLeft - (job and match(job.sizes, '%d+') or 0)
+      if bytesLeft < 0 and given > 0 then
+        isFull, last = true, i - 1
+        break
+      end
+    end
     given = given + 1
     reply[given + 1] = id
     tokens[given * 2 - 1], tokens[given * 2] = token, id
   end
+  if last == 0 then return end
   if last == 1 then
     call('ZREM', READY, found[1])
   else
@@ -67,7 +79,7 @@ local want, again = room('', whole, leased, max)
 if want < 1 then hold('', again) end
 local share = want > 1 and math.max(1, math.floor(want / math.max(1, call('ZCARD', TURNS)))) or 1
 local visits = max + 100
-while given < want and visits > 0 do
+while given < want and visits > 0 and not isFull do
   visits = visits - 1
   local group, other = unpack(call('ZRANGE', TURNS, '0', '1'))
   if not group then break end
