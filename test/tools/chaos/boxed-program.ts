@@ -29,6 +29,8 @@ export interface BoxedProgram<O extends { readonly keep: boolean }> {
   readonly usage: string;
   /** Throws an Error that says what is wrong with the arguments. */
   parse(args: readonly string[]): O;
+  /** Runs in the outer process, which still has network access. */
+  prepare?(options: O): void;
   /**
    * Arguments for the inner process. They include randomly drawn options, so that both processes
    * have the same ones.
@@ -107,6 +109,7 @@ export async function runBoxed<O extends { readonly keep: boolean }>(
     process.exit(2);
   }
   if (!isInside) {
+    program.prepare?.(options);
     outside(program, options, args);
     return;
   }

@@ -1,5 +1,5 @@
-// `npm run tool -- one-address`: programs of mail servers work behind HAProxy while the node that
-// they use, the leader, is killed. They run without a network of the machine.
+// `npm run tool -- one-address`: runs real applications behind HAProxy while the leader is killed.
+// They run in a private network namespace, so they cannot reach other hosts.
 
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
 import { mkdirSync, writeFileSync } from 'node:fs';
@@ -14,19 +14,21 @@ import { RespClient } from '../../harness/resp-client.js';
 import { balancerConfig } from '../../harness/store-balancer.js';
 import { eventually, sleep } from '../../harness/waiting.js';
 import { type BoxedWork, type Place, runBoxed } from '../chaos/boxed-program.js';
-import { type MailProgram, PROGRAMS, type Work } from './programs.js';
+import type { Application, Operation } from './application.js';
+import { PROGRAMS } from './programs.js';
 
 interface Options {
   readonly only: string;
   readonly keep: boolean;
+  readonly reportPrimary: boolean;
 }
 
 const FRONT = 6370;
 const PASSWORD = 'long-password-of-the-store';
-const PIECES_BEFORE = 10;
-const PIECES_AFTER = 30;
+const OPERATIONS_BEFORE = 10;
+const OPERATIONS_AFTER = 30;
 
-class Trial implements BoxedWork {
+class Drill implements BoxedWork {
   readonly #options: Options;
   readonly #place: Place;
   #cluster: Cluster | null = null;
@@ -46,13 +48,11 @@ class Trial implements BoxedWork {
     await DnsServer.start({}, { host: '127.0.0.1', port: 53 });
     writeFileSync(join(directory, 'resolv.conf'), 'nameserver 127.0.0.1\n');
     await run('mount', ['--bind', join(directory, 'resolv.conf'), '/etc/resolv.conf']);
-    this.#cluster = await Cluster.start(3);
+    this.#cluster = await Cluster.start(3, this.#options.reportPrimary ? ['-report-primary'] : []);
     const client = await RespClient.connect('127.0.0.1', this.#cluster.ports[0]!, 10_000);
     await client.call(['CONFIG', 'SET', 'requirepass', PASSWORD]);
     client.close();
-    for (const program of PROGRAMS) {
-      if (program.name.toLowerCase().includes(this.#options.only)) await this.#try(program);
-    }
+    for (const program of selected(this.#options)) await this.#try(program);
     await this.stop();
     return this.#faults > 0 ? 1 : 0;
   }
@@ -62,9 +62,9 @@ class Trial implements BoxedWork {
     this.#cluster = null;
   }
 
-  async #try(program: MailProgram): Promise<void> {
-    const { name, needs, marker } = program;
-    if (spawnSync('sh', ['-c', needs]).status !== 0) {
+  async #try(program: Application): Promise<void> {
+    const { name, marker } = program;
+    if (!isInstalled(program)) {
       console.log(`skip  ${name}: it is not installed`);
       return;
     }
@@ -75,33 +75,36 @@ class Trial implements BoxedWork {
     const page = blockWith('docs/use/load-balancer.md', marker);
     const settings = page.replaceAll('PASSWORD', PASSWORD);
     try {
-      const work = await program.start({ directory, settings });
-      const before = await failuresOf(work, 0, PIECES_BEFORE);
+      const setup = { directory, settings, store };
+      const work = await program.start(setup);
+      const before = await failuresOf(work, 0, OPERATIONS_BEFORE);
       await leader.kill();
-      const after = await failuresOf(work, PIECES_BEFORE, PIECES_AFTER);
+      const after = await failuresOf(work, OPERATIONS_BEFORE, OPERATIONS_AFTER);
       this.#report(name, before, after);
+      if (program.verify) console.log(`ok    ${name}: ${await program.verify(setup)}`);
     } catch (error) {
       this.#faults += 1;
       const { message, cause } = error as Error;
       console.log(`WRONG ${name}: ${message} ${String(cause ?? '')}`);
     }
     balancer.kill('SIGKILL');
+    await leader.kill();
     await leader.start();
   }
 
-  /** Good if all worked before, and nothing was wrong in the end. */
+  /** Passes if nothing failed before the kill, and the application recovered soon after it. */
   #report(name: string, before: readonly Failure[], after: readonly Failure[]): void {
     const last = after.at(-1)?.number ?? 0;
-    const isGood = before.length === 0 && last < PIECES_BEFORE + PIECES_AFTER / 2;
+    const isGood = before.length === 0 && last < OPERATIONS_BEFORE + OPERATIONS_AFTER / 2;
     if (!isGood) this.#faults += 1;
     const reasons = [...new Set([...before, ...after].map(({ reason }) => reason))];
-    const text = `${after.length} of ${PIECES_AFTER} failed after the kill`;
+    const text = `${after.length} of ${OPERATIONS_AFTER} failed after the kill`;
     console.log(`${isGood ? 'ok   ' : 'WRONG'} ${name}: ${text} ${reasons.join('; ')}`);
   }
 
-  /** The password keeps Cluster.leader from asking. */
+  /** Replaces Cluster.leader, which cannot authenticate. */
   #leader(): Promise<Daemon> {
-    return eventually('one leads, and all are ready', async () => {
+    return eventually('all nodes are ready and have a leader', async () => {
       let leader: Daemon | null = null;
       for (const daemon of this.#cluster!.daemons) {
         const client = await RespClient.connect('127.0.0.1', daemon.port, 10_000);
@@ -134,12 +137,30 @@ class Trial implements BoxedWork {
   }
 }
 
+function selected({ only }: Options): readonly Application[] {
+  return PROGRAMS.filter(({ name }) => name.toLowerCase().includes(only));
+}
+
+function isInstalled({ needs }: Application): boolean {
+  return spawnSync('sh', ['-c', needs]).status === 0;
+}
+
+async function store(...command: string[]): Promise<string> {
+  const client = await RespClient.connect('127.0.0.1', FRONT, 30_000);
+  try {
+    await client.call(['AUTH', PASSWORD]);
+    return String((await client.call(command)) ?? '');
+  } finally {
+    client.close();
+  }
+}
+
 interface Failure {
   readonly number: number;
   readonly reason: string;
 }
 
-async function failuresOf(work: Work, from: number, count: number): Promise<Failure[]> {
+async function failuresOf(work: Operation, from: number, count: number): Promise<Failure[]> {
   const failures: Failure[] = [];
   for (let number = from; number < from + count; number++) {
     const reason = await work(number).catch(String);
@@ -151,13 +172,20 @@ async function failuresOf(work: Work, from: number, count: number): Promise<Fail
 
 await runBoxed<Options>({
   file: fileURLToPath(import.meta.url),
-  usage: 'npm run tool -- one-address [--only NAME] [--keep]',
+  usage: 'npm run tool -- one-address [--only NAME] [--report-primary] [--keep]',
   parse(args) {
     const at = args.indexOf('--only');
     const only = at < 0 ? '' : (args[at + 1] ?? '').toLowerCase();
-    return { only, keep: args.includes('--keep') };
+    return {
+      only,
+      keep: args.includes('--keep'),
+      reportPrimary: args.includes('--report-primary'),
+    };
+  },
+  prepare(options) {
+    for (const program of selected(options)) if (!isInstalled(program)) program.install?.();
   },
   argumentsOf: (_options, args) => args,
-  title: () => 'Programs of mail servers behind HAProxy, while the leader is killed',
-  work: (options, place) => new Trial(options, place),
+  title: () => 'Applications behind HAProxy, while the leader is killed',
+  work: (options, place) => new Drill(options, place),
 });

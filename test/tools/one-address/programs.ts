@@ -1,57 +1,39 @@
-// Programs of mail servers that keep something in the store, set up as docs/use/load-balancer.md
-// says. Each does one piece of work after the other and says how it went.
+// The applications of the drill, configured from docs/use/load-balancer.md.
 
 import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process';
 import { cpSync, mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
-import { sendOne } from '../../e2e/smtp/client.js';
 import { run } from '../../harness/programs.js';
 import { eventually } from '../../harness/waiting.js';
+import type { Application, Operation, Setup } from './application.js';
+import { haraka } from './haraka.js';
+import { rspamd } from './rspamd.js';
 
-export interface Scene {
-  /** For this program only. */
-  readonly directory: string;
-  /** What the page says, with the port and the password of this run. */
-  readonly settings: string;
-}
-
-/** Empty, or what went wrong. `number` counts the pieces from 0. */
-export type Work = (number: number) => Promise<string>;
-
-export interface MailProgram {
-  readonly name: string;
-  /** In the code that the page has for it. */
-  readonly marker: string;
-  /** A shell command that succeeds if the program is installed. */
-  readonly needs: string;
-  readonly start: (scene: Scene) => Promise<Work>;
-}
-
-/** A program that answers each line with one, `ok` if all is well. */
-function lineWork(child: ChildProcessWithoutNullStreams): Work {
+/** Drives a child process that answers each input line with `ok` or an error. */
+function lineOperation(child: ChildProcessWithoutNullStreams): Operation {
   const lines = createInterface(child.stdout)[Symbol.asyncIterator]();
   child.stderr.on('data', (text: Buffer) => process.stderr.write(text));
   return async (number) => {
     child.stdin.write(`${number}\n`);
     const { value, done } = await lines.next();
-    return done ? 'it ended' : value === 'ok' ? '' : value;
+    return done ? 'the process exited' : value === 'ok' ? '' : value;
   };
 }
 
-function phpWork(scene: Scene, ini: string, script: string): Work {
-  const file = join(scene.directory, 'work.php');
+function phpOperation(setup: Setup, ini: string, script: string): Operation {
+  const file = join(setup.directory, 'work.php');
   writeFileSync(file, `<?php\n${script}`);
-  mkdirSync(join(scene.directory, 'ini'));
-  writeFileSync(join(scene.directory, 'ini/store.ini'), ini);
-  const env = { PHP_INI_SCAN_DIR: `:${scene.directory}/ini` };
+  mkdirSync(join(setup.directory, 'ini'));
+  writeFileSync(join(setup.directory, 'ini/store.ini'), ini);
+  const env = { PHP_INI_SCAN_DIR: `:${setup.directory}/ini` };
   return async (number) => {
     const { output } = await run('php', [file, String(number)], { env });
     return output === 'ok' ? '' : output;
   };
 }
 
-const python: MailProgram = {
+const python: Application = {
   name: 'Python',
   marker: 'redis.Redis(',
   needs: '/usr/bin/python3 -c "import redis"',
@@ -69,16 +51,16 @@ for line in sys.stdin:
     except redis.RedisError as error:
         print(repr(error), flush=True)
 `;
-    return lineWork(spawn('/usr/bin/python3', ['-c', script]));
+    return lineOperation(spawn('/usr/bin/python3', ['-c', script]));
   },
 };
 
-const php: MailProgram = {
+const php: Application = {
   name: 'PHP',
   marker: 'session.save_handler',
   needs: 'php -m | grep -qx redis',
-  async start(scene) {
-    // Each process counts on in the session of the one before.
+  async start(setup) {
+    // Each PHP process increments the counter that the previous one left in the session.
     const script = `
 session_id('trial');
 if (!@session_start()) exit('no session');
@@ -87,24 +69,24 @@ $_SESSION['count'] = $argv[1] + 1;
 if (!@session_write_close()) exit('not written');
 echo $count == $argv[1] ? 'ok' : "the session has $count";
 `;
-    return phpWork(scene, `${scene.settings}session.use_cookies = 0\n`, script);
+    return phpOperation(setup, `${setup.settings}session.use_cookies = 0\n`, script);
   },
 };
 
 const ROUNDCUBE = '/usr/share/roundcube/program/lib/Roundcube/bootstrap.php';
 
-const roundcube: MailProgram = {
+const roundcube: Application = {
   name: 'Roundcube',
   marker: 'redis_hosts',
   needs: `test -e ${ROUNDCUBE}`,
-  async start(scene) {
-    mkdirSync(join(scene.directory, 'config'));
-    const config = `<?php\n$config = [];\n${scene.settings}$config['log_driver'] = 'stdout';\n`;
-    writeFileSync(join(scene.directory, 'config/config.inc.php'), config);
-    const defaults = join(scene.directory, 'config/defaults.inc.php');
+  async start(setup) {
+    mkdirSync(join(setup.directory, 'config'));
+    const config = `<?php\n$config = [];\n${setup.settings}$config['log_driver'] = 'stdout';\n`;
+    writeFileSync(join(setup.directory, 'config/config.inc.php'), config);
+    const defaults = join(setup.directory, 'config/defaults.inc.php');
     cpSync('/etc/roundcube/defaults.inc.php', defaults);
     const script = `
-define('RCUBE_CONFIG_DIR', '${scene.directory}/config/');
+define('RCUBE_CONFIG_DIR', '${setup.directory}/config/');
 require '${ROUNDCUBE}';
 $cache = rcube_cache::factory('redis', 1, 'trial', 3600);
 $before = $argv[1] == 0 ? -1 : $cache->get('count');
@@ -112,11 +94,11 @@ $cache->set('count', (int) $argv[1]);
 $cache->close();
 echo $before === $argv[1] - 1 ? 'ok' : 'the cache has ' . json_encode($before);
 `;
-    return phpWork(scene, '', script);
+    return phpOperation(setup, '', script);
   },
 };
 
-const spamassassin: MailProgram = {
+const spamassassin: Application = {
   name: 'SpamAssassin',
   marker: 'bayes_store_module',
   needs: 'command -v spamassassin',
@@ -138,11 +120,11 @@ while (my $number = <STDIN>) {
   print $status && $status->did_learn() ? "ok\\n" : "not learned\\n";
 }
 `;
-    return lineWork(spawn('perl', ['-e', script]));
+    return lineOperation(spawn('perl', ['-e', script]));
   },
 };
 
-const dovecot: MailProgram = {
+const dovecot: Application = {
   name: 'Dovecot',
   marker: 'quota = redis:',
   needs: 'command -v doveadm',
@@ -180,92 +162,13 @@ service anvil {
   },
 };
 
-const haraka: MailProgram = {
-  name: 'Haraka',
-  marker: '[opts]',
-  needs: 'test -e "$HARAKA/node_modules/Haraka"',
-  async start({ directory, settings }) {
-    for (const name of ['config', 'plugins']) mkdirSync(join(directory, name));
-    const files = {
-      'config/redis.ini': settings,
-      'config/smtp.ini': 'listen=127.0.0.1:2526\nnodes=0\n',
-      'config/plugins': 'redis\ntrial\n',
-      'config/me': 'haraka.test\n',
-      // Each sender has a counter, as with the limits of Haraka.
-      'plugins/trial.js': `
-exports.hook_mail = (next, connection, [from]) => {
-  server.notes.redis.incr(from.user).then(
-    (count) => (count === 1 ? next(OK) : next(DENY, 'counted twice')),
-    (error) => next(DENYSOFT, error.message),
-  );
-};
-exports.hook_rcpt = (next) => next(OK);
-exports.hook_queue = (next) => next(OK);
-`,
-    };
-    for (const [name, text] of Object.entries(files)) writeFileSync(join(directory, name), text);
-    const program = join(process.env.HARAKA!, 'node_modules/Haraka/bin/haraka');
-    spawn(process.execPath, [program, '-c', directory], { stdio: 'ignore' });
-    const send = async (from: string): Promise<string> => {
-      const reply = await sendOne(2526, { from: `${from}@a.test`, to: ['b@b.test'] }).catch(String);
-      return reply.startsWith('250') ? '' : reply;
-    };
-    let tries = 0;
-    await eventually('haraka runs', async () => (await send(`first${tries++}`)) === '');
-    return (number) => send(`sender${number}`);
-  },
-};
-
-const rspamd: MailProgram = {
-  name: 'rspamd',
-  marker: 'servers = ',
-  needs: 'command -v rspamd',
-  async start({ directory, settings }) {
-    // Only the greylist, which takes all mail: other modules ask servers elsewhere.
-    const config = `
-options {
-  pidfile = "${directory}/pid";
-  control_socket = "${directory}/control";
-  stats_file = "${directory}/stats";
-  filters = "";
-  disable_hyperscan = true;
-  url_tld = "${directory}/domains";
-  explicit_modules = ["greylist"];
-  dns { nameserver = ["127.0.0.1"]; }
-}
-logging { type = "file"; filename = "${directory}/log"; level = "info"; }
-worker "normal" { bind_socket = "127.0.0.1:11333"; count = 1; }
-modules { path = "/usr/share/rspamd/plugins/greylist.lua"; }
-actions { reject = 1000; greylist = -100; }
-greylist { greylist_min_score = -1000; }
-redis {
-${settings}}
-`;
-    writeFileSync(join(directory, 'rspamd.conf'), config);
-    // It compiles the usual list for minutes.
-    writeFileSync(join(directory, 'domains'), 'test\n');
-    spawn('rspamd', ['-f', '-i', '-c', join(directory, 'rspamd.conf')], { stdio: 'ignore' });
-    const scan = async (name: string): Promise<string> => {
-      const response = await fetch('http://127.0.0.1:11333/checkv2', {
-        method: 'POST',
-        headers: { IP: '203.0.113.9', From: `${name}@a.test`, Rcpt: 'b@b.test', Helo: 'a.test' },
-        body: `Subject: ${name}\r\nFrom: ${name}@a.test\r\n\r\nwords of ${name}\r\n`,
-      });
-      const { action } = (await response.json()) as { action: string };
-      return action === 'soft reject' ? '' : `not greylisted: ${action}`;
-    };
-    let tries = 0;
-    await eventually('rspamd runs', async () => (await scan(`first${tries++}`)) === '');
-    return (number) => scan(`sender${number}`);
-  },
-};
-
-export const PROGRAMS: readonly MailProgram[] = [
-  rspamd,
+/** rspamd comes last, because its million keys slow down restarts. */
+export const PROGRAMS: readonly Application[] = [
   dovecot,
   spamassassin,
   haraka,
   roundcube,
   php,
   python,
+  rspamd,
 ];
