@@ -34,6 +34,11 @@ export interface Setting<T = unknown> {
   readonly fixed?: string;
   /** Any value is accepted and has no effect; says why. */
   readonly noEffect?: string;
+  /**
+   * For a limit whose range is wider in Redis. At start-up and on reload, a value that only
+   * `accepted` allows is replaced by `max`, with a warning.
+   */
+  readonly cap?: { readonly accepted: Kind<number>; readonly max: string };
   /** Never shown. The value may also be in a file, which `-NAME-file` names. */
   readonly secret?: boolean;
   /** A file with it may have any bytes: only members compare them. */

@@ -190,10 +190,18 @@ export class Sources<R extends Rows> {
     if (before?.source === given.source && before.file !== given.file) {
       this.problems.add(given.label, `says the same as ${before.label}; expected only one of them`);
     }
-    const value = this.#check(row, given.text, given.label);
+    const text = this.#capped(row, given);
+    const value = this.#check(row, text, given.label);
     if (value === undefined) this.#bad.add(row);
     else this.#noteEffect(row, value, given.label);
-    this.#given.set(row, given);
+    this.#given.set(row, { ...given, text });
+  }
+
+  #capped({ kind, cap }: Setting, { label, text }: SettingSource): string {
+    if (cap === undefined || cap.accepted.parse(text) instanceof InvalidValue) return text;
+    if (!(kind.parse(text) instanceof InvalidValue)) return text;
+    this.notes.push(`${label}: ${text} is not supported; using the maximum, ${cap.max}`);
+    return cap.max;
   }
 
   /** `text` names the file of a secret. */

@@ -349,7 +349,12 @@ export class JobQueue<Payload = unknown, Result = unknown> {
     const leaseMs = integer('leaseMs', options.leaseMs ?? 30_000, 1, LEASE_MS_MAX);
     const deadline = clock.monotonic() + integer('waitMs', options.waitMs ?? 0, 0, LEASE_MS_MAX);
     for (;;) {
-      const { jobs, dueMs } = await this.#leases.ask({ max, maxBytes, leaseMs, keepsWatching: false });
+      const { jobs, dueMs } = await this.#leases.ask({
+        max,
+        maxBytes,
+        leaseMs,
+        keepsWatching: false,
+      });
       if (jobs.length > 0) return jobs as Job<Payload>[];
       // The script spent its work budget on throttled groups or due jobs, so call it again.
       if (dueMs === 0) continue;

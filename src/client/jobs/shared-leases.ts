@@ -64,7 +64,10 @@ export class SharedLeases {
     return asked.map((each) => replies.get(each)!);
   }
 
-  async #take({ max, leaseMs, keepsWatching }: LeaseRequest, maxBytes?: number): Promise<LeaseReply> {
+  async #take(
+    { max, leaseMs, keepsWatching }: LeaseRequest,
+    maxBytes?: number,
+  ): Promise<LeaseReply> {
     const args = [max, leaseMs, keepsWatching ? 1 : 0];
     const reply = await this.#steps.lease(maxBytes === undefined ? args : [...args, '', maxBytes]);
     const [text, ...states] = (Array.isArray(reply) ? reply : [reply]) as [string];

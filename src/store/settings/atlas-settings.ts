@@ -286,7 +286,14 @@ export const atlasSettings = {
     integer(1, 25_000),
     '5000',
     'work limit for a script that does not write, in ms of CPU time; values below 1000 count as 1000',
-    { set: 'live', scope: 'cluster', redis: 'busy-reply-threshold', alias: 'lua-time-limit' },
+    {
+      set: 'live',
+      scope: 'cluster',
+      redis: 'busy-reply-threshold',
+      alias: 'lua-time-limit',
+      // In Redis, 0 means unlimited.
+      cap: { accepted: integer(0, ANY), max: '25000' },
+    },
   ),
   ...packingSettings,
   notifyKeyspaceEvents: setting(
@@ -301,7 +308,7 @@ export const atlasSettings = {
     size('1mb', '512mb'),
     '32mb',
     'maximum size of a command argument; writing a large one delays all clients',
-    { set: 'live' },
+    { set: 'live', cap: { accepted: size('1mb'), max: '512mb' } },
   ),
   clientQueryBufferLimit: setting(
     'atlas.client_query_buffer_limit',
@@ -344,14 +351,14 @@ export const atlasSettings = {
     integer(0, 1_000_000),
     '128',
     'commands kept by SLOWLOG',
-    { set: 'live' },
+    { set: 'live', cap: { accepted: integer(0, ANY), max: '1000000' } },
   ),
   acllogMaxLen: setting(
     'atlas.acllog_max_len',
     integer(0, 100_000),
     '128',
     'refusals kept by ACL LOG',
-    { set: 'live' },
+    { set: 'live', cap: { accepted: integer(0, ANY), max: '100000' } },
   ),
   latencyMonitorThreshold: setting(
     'atlas.latency_monitor_threshold',

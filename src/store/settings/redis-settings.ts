@@ -139,7 +139,7 @@ const AT_START = known(
   {
     'cluster-config-file': [anyText, 'nodes.conf'],
     rdbchecksum: YES,
-    'io-threads': [integer(1, 128), '1'],
+    'io-threads': [integer(1, 256), '1'],
     'io-threads-do-reads': NO,
     'tcp-backlog': [integer(0), '511'],
     supervised: [choice(['upstart', 'systemd', 'auto', 'no']), 'no'],

@@ -51,6 +51,22 @@ it('lets options override the file, and the file override the environment', () =
   expect(load(conf, [], { HELIOS_AOF_FSYNC: 'every' }).aofFsync).toBe('every');
 });
 
+it.each([
+  ['lua-time-limit 0', { luaTimeLimit: 25_000 }],
+  ['busy-reply-threshold 60000', { luaTimeLimit: 25_000 }],
+  ['proto-max-bulk-len 1gb', { protoMaxBulkLen: 512 * 2 ** 20 }],
+  ['slowlog-max-len 10000000', { slowlogMaxLen: 1_000_000 }],
+  ['acllog-max-len 1000000', { acllogMaxLen: 100_000 }],
+])('caps %s at the supported maximum, with a warning', (directive, values) => {
+  const expected = { ...values, notes: [expect.stringContaining('using the maximum')] };
+  expect(load(directive)).toMatchObject(expected);
+  expect(load('', `--${directive}`.split(' '))).toMatchObject(expected);
+});
+
+it.each(['lua-time-limit -1', 'proto-max-bulk-len 1kb'])('refuses %s, as Redis does', (line) => {
+  expect(() => load(line)).toThrow('out of range');
+});
+
 it('reads included files in order, and combines the limits of client classes', () => {
   save('conf.d/2.conf', 'timeout 2\nclient-output-buffer-limit pubsub 2 0 0');
   save('conf.d/1.conf', 'timeout 1\nmaxclients 1\nclient-output-buffer-limit normal 1 0 0');
