@@ -1,5 +1,4 @@
-// A command that this node sends through the log itself rather than for the request of a client: an
-// eviction, or an attempt of a command that answers later.
+// A write that the node proposes itself, such as an eviction or a blocking command's pop attempt.
 
 import { encodeTransaction } from '../machine/payload.js';
 import type { PendingWrite } from '../replica/group.js';
@@ -18,9 +17,8 @@ export class InternalWrite implements PendingWrite {
   readonly #onEnd: (reply: Reply, applied: boolean) => void;
 
   /**
-   * `command`: its arguments, or the bytes of a transaction. `user`: as in WriteRun. `onEnd` is
-   * called once, with the result or with the error of a write that was lost. `patient`: as in
-   * PendingWrite. `watchIndex`: as in WriteBytes.
+   * `command` is an argument list or an encoded transaction. `onEnd` is called once, with the
+   * result or the failure. See PendingWrite for the other parameters.
    */
   constructor(
     command: readonly string[] | Buffer,

@@ -1,6 +1,5 @@
-// Work for single clients that may have a million steps, such as the end of all their
-// subscriptions. A turn of the event loop does a limited number of steps, whoever they are for, and
-// other clients are served in between. Work with few steps is done at once.
+// Spreads long per-client tasks, such as removing a million subscriptions, over many event-loop
+// turns so that other clients are served in between. Short tasks complete synchronously.
 
 import type { Clock } from '../../platform/clock.js';
 import type { Reply } from '../resp/reply.js';
@@ -8,11 +7,11 @@ import type { Client } from './client.js';
 import { LATER, type ServerResult } from './command.js';
 import type { Server } from './server.js';
 
-/** They take about a millisecond. */
+/** About one millisecond of work. */
 const STEPS_EACH_TURN = 1000;
 
 interface Work {
-  /** Does the steps of one turn. Returns whether they were the last ones. */
+  /** Runs one turn's steps. Returns true when the task is done. */
   goOn(): boolean;
 }
 
@@ -20,7 +19,7 @@ const byServer = new WeakMap<Server, LongWork>();
 
 export class LongWork {
   readonly #clock: Clock;
-  /** They take turns. */
+  /** Unfinished tasks, served round-robin. */
   readonly #waiting: Work[] = [];
 
   static of(server: Server): LongWork {
@@ -33,7 +32,7 @@ export class LongWork {
     this.#clock = clock;
   }
 
-  /** The first steps are done now. `onDone` gets what the last one returns. */
+  /** Runs the first steps synchronously. `onDone` receives the iterator's return value. */
   do<T>(steps: Iterator<unknown, T>, onDone: (result: T) => void): void {
     const work: Work = {
       goOn() {
@@ -49,7 +48,7 @@ export class LongWork {
     if (!work.goOn()) this.#wait(work);
   }
 
-  /** The result of a command of `client`, whose reply the last step returns. */
+  /** Runs a command's steps. Returns its reply, or LATER if it needs more turns. */
   answer(client: Client, steps: Iterator<unknown, Reply>): ServerResult {
     let result: ServerResult = LATER;
     let isLate = false;

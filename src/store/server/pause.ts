@@ -2,7 +2,7 @@
 
 import type { Gate, Server } from './server.js';
 
-/** What Redis does not count as a write, although it is one here. */
+/** Commands that go through the log here, but are not writes in Redis. */
 const NO_WRITES: readonly string[] = ['script|load'];
 
 class Pause implements Gate {
@@ -18,7 +18,7 @@ class Pause implements Gate {
   holds(name: string, mayWrite: boolean): boolean {
     if (name === 'client|unpause') return false;
     if (this.mode === 'all') return true;
-    // The other way round: it may write in Redis.
+    // Redis treats PFCOUNT as a possible write.
     return name === 'pfcount' || (mayWrite && !NO_WRITES.includes(name));
   }
 }

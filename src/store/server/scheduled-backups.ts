@@ -1,10 +1,9 @@
-// Backups on a schedule (backup_to). The leader's list of members says who makes them: the first
-// follower by id that the leader reaches and that reaches the place. So there is one, also when
-// members fail. If two think so for a moment, they store the same entries under the same names, or
-// a backup too many.
+// Scheduled backups (backup_to). They run on the follower with the lowest ID that is connected to
+// the leader and can reach the target, so the job fails over. If two members briefly both run it,
+// they write identical segments or one extra backup.
 //
-// Between backups new entries follow, a piece for each log interval. They belong to the newest
-// backup, so that each backup and what follows it can be restored and deleted alone.
+// Between backups, one log segment is archived per interval. Segments belong to the newest backup,
+// so each backup can be restored and deleted independently.
 
 import { OperationalError, reasonOf } from '../../base/errors.js';
 import type { Logger } from '../../observe/logger.js';
@@ -25,34 +24,34 @@ export interface BackupScheduleOptions {
   readonly openTarget: () => Promise<BackupTarget>;
   readonly entropy: Entropy;
   readonly logger: Logger;
-  /** Between two backups, ms. */
+  /** Interval between full backups. */
   readonly intervalMs: number;
-  /** Backups that are kept. */
+  /** Number of backups to retain. */
   readonly keep: number;
-  /** Between two pieces of the log, ms. */
+  /** Interval between archived log segments. */
   readonly logIntervalMs: number;
 }
 
-/** A node that stops waits so long for the next look, and for one that goes on. */
+/** How often the idle loop checks for shutdown, and how long shutdown waits for a running round. */
 const STOP_MS = 100;
 const STOP_MS_MAX = 1_000;
-/** How much the clocks of members may differ, ms. */
+/** Tolerated clock skew between members. */
 const CLOCKS_MS_MAX = 60_000;
 
-/** What this member is adding to. */
+/** The state of the member that is currently responsible for backups. */
 interface Duty {
   readonly place: BackupTarget;
-  /** Null before the first backup of this cluster in the place. */
+  /** The newest backup; null if the target has none for this cluster. */
   backup: GrowingBackup | null;
-  /** The log after it. */
+  /** Reads the log that follows the backup. */
   log: LogCopy | null;
 }
 
 const NO_PROBLEMS: ReadonlyMap<string, string> = new Map();
 
 /**
- * The member that makes the backups; null if the leader is not known. `problems`: why members could
- * not make their last one. If all have one, the first tries on.
+ * Picks the member that makes backups; null without a leader. Members with `problems` are skipped,
+ * unless all have problems.
  */
 export function backupMember(
   members: readonly MemberInfo[],
@@ -80,7 +79,7 @@ export class ScheduledBackups {
     this.#running = this.#run();
   }
 
-  /** A backup that is being made is given up; the node does not wait for a store that is silent. */
+  /** Abandons a running backup, without waiting for an unresponsive target. */
   async stop(): Promise<void> {
     this.#stopped = true;
     await settledWithin(this.#options.server.clock, this.#running, STOP_MS_MAX);
@@ -88,7 +87,7 @@ export class ScheduledBackups {
   }
 
   readonly #goOn = (): void => {
-    if (this.#stopped) throw new Error('this node stops');
+    if (this.#stopped) throw new Error('this node is stopping');
   };
 
   async #run(): Promise<void> {
@@ -100,7 +99,7 @@ export class ScheduledBackups {
         this.status.problem = '';
       } catch (error) {
         const problem = reasonOf(error);
-        // The next look begins with what is in the place.
+        // Drop the cached state, so that the next round lists the target again.
         this.#leave();
         if (this.#stopped) return;
         if (problem !== this.status.problem) logger.error('Backup failed', { problem });
@@ -110,7 +109,7 @@ export class ScheduledBackups {
     }
   }
 
-  /** In short steps, so that a node that stops does not wait. */
+  /** Sleeps in short steps, so that shutdown is not delayed. */
   async #rest(until: number): Promise<void> {
     const { clock } = this.#options.server;
     while (!this.#stopped && clock.monotonic() < until) {
@@ -129,7 +128,7 @@ export class ScheduledBackups {
     if (backupMember(list, problems) !== nodeId) {
       this.#leave();
       const { problem } = this.status;
-      // In the words of the first time, so that the log has it once: they may name a file.
+      // Reuse the first message: it may name a random file, and a changed message is logged again.
       if (problem !== '') await this.#tryPlace().catch(() => Promise.reject(new Error(problem)));
       return;
     }
@@ -145,7 +144,7 @@ export class ScheduledBackups {
     if (this.#isDue(this.#duty.backup)) await this.#make(this.#duty);
   }
 
-  /** Why members could not make their last backup. */
+  /** Collects each member's last backup error. */
   async #problems(nodeId: string): Promise<ReadonlyMap<string, string>> {
     const problems = new Map<string, string>();
     for (const [id, text] of await this.#options.server.group.reports.ask()) {
@@ -156,7 +155,7 @@ export class ScheduledBackups {
     return problems;
   }
 
-  /** Stores a file and removes it. Rejects as long as this member cannot make backups. */
+  /** Probes the target by writing and removing a file. Rejects if that fails. */
   async #tryPlace(): Promise<void> {
     const { server, entropy, openTarget } = this.#options;
     const place = await openTarget();
@@ -165,7 +164,7 @@ export class ScheduledBackups {
     await place.remove(folder, await place.files(folder));
   }
 
-  /** Goes on where this or another member has stopped. */
+  /** Resumes from the newest backup in the target, whichever member wrote it. */
   async #enter(): Promise<Duty> {
     const place = await this.#options.openTarget();
     const backup = (await this.#own(place)).at(-1) ?? null;
@@ -184,7 +183,9 @@ export class ScheduledBackups {
     return backups.filter(({ about }) => about.cluster === clusterId);
   }
 
-  /** Adds what is new to the last backup, or forgets that if entries are missing in between. */
+  /**
+   * Archives new entries. After a gap in the log, it drops the reference so a new backup is due.
+   */
   async #follow(duty: Duty): Promise<void> {
     if (duty.backup === null) return;
     const { group, clock } = this.#options.server;
@@ -205,7 +206,7 @@ export class ScheduledBackups {
     }
   }
 
-  /** If the clock has jumped back, the last backup is of the future: that may never pass. */
+  /** A backup dated in the future means that the clock jumped back, so a new backup is due too. */
   #isDue(last: GrowingBackup | null): boolean {
     const { server, intervalMs } = this.#options;
     const age = server.clock.now() - (last?.about.made ?? Number.NEGATIVE_INFINITY);
@@ -218,7 +219,7 @@ export class ScheduledBackups {
     const begun = clock.monotonic();
     const copy = await group.copy();
     try {
-      // The one before leads up to the new one, which may have a new snapshot.
+      // Extend the previous backup up to the new snapshot, so that no restore point is lost.
       await this.#follow(duty);
       const backup = await writeBackup(duty.place, copy, {
         now: () => clock.now(),

@@ -1,6 +1,5 @@
-// What all client connections of this node share, for commands, features and the rest of the
-// process; connection/resp-server.ts implements it. Features register here, so that connection/
-// does not have to know them by name.
+// The state shared by all client connections, implemented by connection/resp-server.ts. Features
+// register here, so that connection/ does not depend on them.
 
 import type { Clock } from '../../platform/clock.js';
 import type { Catalogue } from '../commands/catalogue.js';
@@ -16,39 +15,39 @@ import type { Topology } from './instruments/topology.js';
 import type { Access } from './settings/access.js';
 import type { Settings } from './settings/settings.js';
 
-/** For INFO. */
+/** Client-side caching statistics for INFO. */
 export interface TrackingCounts {
   readonly clients: number;
   readonly keys: number;
-  /** Over all keys, who may have them in their caches. */
+  /** Number of tracked (key, client) pairs. */
   readonly items: number;
   readonly prefixes: number;
 }
 
-/** Of scheduled backups, as far as this node makes them. */
+/** The status of the scheduled backups that this node makes. */
 export interface BackupStatus {
-  /** When the last one was complete, and when the log was stored last; 0 for never. */
+  /** Times of the last full backup and the last log archiving; 0 for never. */
   madeAt: number;
   loggedAt: number;
   /** Why the last attempt failed; empty if it did not. */
   problem: string;
 }
 
-/** A server that follows this one by PSYNC. */
+/** A Redis replica of this node. */
 export interface ReplicaStatus {
   readonly host: string;
-  /** As it has told; 0 if it has not. */
+  /** From REPLCONF listening-port; 0 if not reported. */
   readonly port: number;
-  /** In the words of Redis. */
+  /** The state names that Redis uses. */
   readonly state: 'wait_bgsave' | 'send_bulk' | 'online';
   readonly offset: number;
   readonly lagSeconds: number;
 }
 
-/** What they are sent. */
+/** The command stream for Redis replicas. */
 export interface Replication {
   readonly id: string;
-  /** Bytes so far. */
+  /** The current stream offset, in bytes. */
   readonly offset: number;
   readonly keptBytes: number;
   readonly replicas: readonly ReplicaStatus[];
@@ -60,7 +59,7 @@ export interface Gate {
   readonly until: number;
   /** `name`: lower case; a subcommand is `parent|child`. */
   holds(name: string, mayWrite: boolean): boolean;
-  /** The data may not change at all. */
+  /** If true, key expiry pauses too. */
   readonly stopsExpiry?: boolean;
 }
 
@@ -75,14 +74,14 @@ export interface Server {
   readonly readiness: Readiness;
   readonly members: MemberWatch;
   readonly topology: Topology;
-  /** Names with subscribers on this node (INFO stats). */
+  /** Numbers of channels and patterns with local subscribers, for INFO. */
   subscriptions: SubscriptionCounts;
   tracking: TrackingCounts;
   /** Null without backup_to. */
   backups: BackupStatus | null;
-  /** Null while no server follows this one. */
+  /** Null while the command stream is not being recorded. */
   replication: Replication | null;
-  /** Keys for which clients of this node wait, and those whose deletion ends a wait. */
+  /** Numbers of keys with blocked clients, and of those with blocked consumer groups. */
   waits: { readonly keys: number; readonly groupKeys: number };
   /** By client id, in order of connection. */
   readonly clients: Map<number, Client>;
@@ -93,13 +92,13 @@ export interface Server {
   expiresOnRead: boolean;
   /** The error for writes of clients while min-replicas-to-write is not met; else null. */
   tooFewReplicas: ErrorReply | null;
-  /** New clients are sent to the leader, since this node stops. */
+  /** True during shutdown, when new clients are redirected to the leader. */
   redirects: boolean;
-  /** Whose write is being applied; null for a write of another node or of none of the clients. */
+  /** The local client whose write is being applied, if any. */
   writer: Client | null;
   /** Replaces the gate; commands that wait are checked again. */
   setGate(gate: Gate | null): void;
-  /** Called after each command that a client sent; null while nobody listens, since it costs. */
+  /** Called for each client command while MONITOR is active; otherwise null. */
   onCommand: ((client: Client, args: readonly string[]) => void) | null;
   /**
    * Called when an administrative command is answered, with its arguments without secrets; null
@@ -114,23 +113,20 @@ export interface Server {
       ) => void)
     | null;
   /**
-   * Takes over a command that waits for keys, until it answers it with `Client.resolve`. Null: such
-   * commands run once.
+   * Handles a blocking command, and answers it with `Client.resolve`. If null, commands never
+   * block.
    */
   onWait: ((client: Client, command: Command, args: readonly string[]) => void) | null;
   /** `run` is called for each connection that ends, after it has left `clients`. */
   onClientClosed(run: (client: Client) => void): void;
   /**
-   * `run` is called when this node has passed over entries (a snapshot, a quarantine), or may hear
-   * of none for long (no leader for `write_timeout`, removed). Connections that are told of changes
-   * must be closed then, so that their clients know that something may be missing.
+   * Calls `run` when this node has skipped entries (snapshot, quarantine) or may stop receiving
+   * them (no leader, removal). Connections that rely on notifications must then be closed, so that
+   * clients know they may have missed some.
    */
   onGap(run: () => void): void;
-  /**
-   * Lets waiting connections go on and writes out replies. To be called after entries were applied,
-   * outside of apply.
-   */
+  /** Resumes waiting connections and writes replies. Call after applying entries, never during. */
   flushOutputs(): void;
-  /** Starts the orderly end of the process (SHUTDOWN, SIGTERM). */
+  /** Starts a graceful shutdown (SHUTDOWN, SIGTERM). */
   shutdown(options: { save: boolean }): void;
 }

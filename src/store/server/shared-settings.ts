@@ -1,12 +1,10 @@
-// Keeps what all members share as the log has it, settings and password, and compares it once with
-// what this node was started with.
+// Applies the replicated settings to this node, and compares them with its configuration after a
+// start or reload.
 //
-// If the settings differ, a member of several only says so. The only member of a cluster writes its
-// own values to the log: the operator expects its file to count, and there is no other member that
-// could disagree. So does a member of a cluster in which nothing was ever set, as after an upgrade
-// from the first release, where each node had its own. The password of a configuration is written
-// if the cluster never had one, and counts for nothing afterwards: a restart must not bring back a
-// password that was replaced.
+// If they differ, a member of a multi-node cluster only logs a warning. A single node writes its
+// configured values to the log instead. So does any member if the cluster has never changed a
+// setting, as after an upgrade from 0.1.0. A configured password is written only if the cluster
+// never had one, so that a restart cannot bring back a replaced password.
 
 import type { Logger } from '../../observe/logger.js';
 import { NODE, UNLESS_PASSWORD_SET } from '../machine/acl/users.js';
@@ -44,21 +42,20 @@ export class SharedSettings {
   }
 
   /**
-   * Whether clients may connect: a lone node would otherwise replace what they have set by what it
-   * was started with.
+   * False until a single node has written its configuration, which would overwrite a CONFIG SET.
    */
   get ready(): boolean {
     return this.#comparison === 'done' || !this.isAlone;
   }
 
-  /** It is compared anew. Throws a ConfigError if a value is refused. */
+  /** Applies a reload and schedules a new comparison. Throws a ConfigError for an invalid value. */
   reload({ config, changed }: Reload): void {
     this.#server.settings.reload(config, changed);
     this.#config = config;
     this.#comparison = 'due';
   }
 
-  /** To be called about twice a second: compares as soon as the state of this node is current. */
+  /** Runs a pending comparison after a read barrier. Call about twice per second. */
   poll(): void {
     if (this.#comparison !== 'due') return;
     this.#comparison = 'running';
@@ -109,9 +106,8 @@ export class SharedSettings {
   }
 
   /**
-   * Closes connections that began after the password of their user was set and did not give it:
-   * this node asked them for an older one, or for none. Earlier connections stay, as after any
-   * other change.
+   * Closes connections that logged in with outdated credentials while this node was catching up.
+   * Connections older than the password change stay open, as usual.
    */
   #becomeCurrent(): void {
     const { access, clients } = this.#server;
@@ -142,7 +138,7 @@ export class SharedSettings {
     this.#comparison = 'done';
   }
 
-  /** The settings that this node was given with another value than the cluster has. */
+  /** The configured settings whose values differ from the cluster's. */
   #differing(): NamedText[] {
     const { settings } = this.#server.group.machine;
     return givenClusterSettings(this.#config).filter(

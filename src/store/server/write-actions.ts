@@ -12,7 +12,7 @@ export interface WriteAction {
 /** Bounds the log entries that one script or transaction causes. */
 export const ACTIONS_PER_WRITE_MAX = 100;
 
-/** A command that has run in the database `db`. */
+/** Describes a command that ran in database `db`. */
 export function commandAction(args: readonly string[], db: number, reply: Reply): WriteAction {
   return { words: db === 0 ? args : [...args, `(database ${db})`], reply };
 }

@@ -1,5 +1,5 @@
-// Loads a stored backup (backup/) into a machine, up to a moment, and compares what it loads with
-// what the members had.
+// Loads a backup into a state machine up to a restore point, and verifies it against the members'
+// digests.
 
 import { OperationalError } from '../../../base/errors.js';
 import type { StoredBackup } from '../../backup/catalogue.js';
@@ -23,10 +23,7 @@ export interface KnownDigest {
 
 const KEYS_PER_STEP = 1024;
 
-/**
- * `known`: digests to compare with, by index.
- * Rejects with an OperationalError.
- */
+/** `known` lists the digests to verify. Rejects with an OperationalError. */
 export async function loadStoredData(
   { skipEntry, logger }: Pick<OwnDataOptions, 'skipEntry' | 'logger'>,
   { place, folder, title, about, pieces }: StoredBackup,
@@ -76,7 +73,7 @@ export async function loadStoredData(
   return { last, endsEarly: endsEarly(last, moment) };
 }
 
-/** As a member computes it when it takes a snapshot. */
+/** Computes the same digest that a member computes for a snapshot. */
 function digestOf(machine: Machine, meta: SnapshotMeta): string {
   const aux = auxOf(meta, machine.dumpState());
   const writer = new SnapshotWriter(machine.keyspace, aux);

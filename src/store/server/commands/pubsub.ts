@@ -1,4 +1,4 @@
-// SUBSCRIBE and its relatives, and PUBSUB. PUBLISH is a data command (commands/pubsub.ts).
+// The subscription commands and PUBSUB. PUBLISH is a data command (commands/pubsub.ts).
 
 import { globMatches } from '../../../base/glob.js';
 import { keySlot } from '../../../base/key-slot.js';
@@ -12,7 +12,7 @@ import { PubSub, type SubscriptionKind } from '../pubsub/pubsub.js';
 import type { Server } from '../server.js';
 import { refusal, rowsOf } from './row.js';
 
-/** Of a command with many names. */
+/** A command with many channels sends its replies in batches of this size. */
 const REPLIES_AT_ONCE = 1000;
 
 function subscribe(kind: SubscriptionKind): Serve {
@@ -22,7 +22,7 @@ function subscribe(kind: SubscriptionKind): Serve {
       kind === 'shardChannels'
         ? subscribeInShard(client, server, names)
         : answerEach(client, server, PubSub.of(server).subscribe(client, kind, names));
-    // A connection that is subscribed already has been at a node that was up to date.
+    // A subscribed client has already passed the read barrier.
     if (client.subscribed || client.inExec || server.group.canReadNow) return run();
     whenUpToDate(client, server, () => {
       const result = run();
@@ -56,7 +56,7 @@ function answerEach(client: Client, server: Server, replies: Iterable<Reply>): S
         made = [];
       }
       yield;
-      // Nobody would end the subscriptions of a client that has gone.
+      // Stop after a disconnect, or the remaining subscriptions would leak.
       if (!server.clients.has(client.id)) break;
     }
     return new SeveralReplies(made);
@@ -65,9 +65,9 @@ function answerEach(client: Client, server: Server, replies: Iterable<Reply>): S
 }
 
 /**
- * A node that has just started may still have to apply entries with old messages. If it does not
- * find out in time, it closes the connection: clients subscribe again by themselves after a
- * reconnect, and some of them (ioredis) end their process when that is answered with an error.
+ * Waits for a read barrier, so that a restarted node does not deliver old messages. On failure it
+ * closes the connection instead of replying with an error: clients resubscribe after a reconnect,
+ * but an error can crash them (ioredis).
  */
 function whenUpToDate(client: Client, { group, clients }: Server, run: () => void): void {
   group.read({

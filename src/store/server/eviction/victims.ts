@@ -1,6 +1,6 @@
-// Chooses the keys that are evicted. Like Redis it does not order all keys, but looks at some and
-// takes the best of them: at sixteen random places it looks at maxmemory-samples keys, takes the
-// sixteen with the highest scores, and goes on until they free enough.
+// Chooses keys to evict by sampling, as Redis does. Each round samples maxmemory-samples keys at
+// each of 16 random positions, and takes the 16 with the highest scores. Rounds repeat until enough
+// memory is freed.
 //
 // Protected keys are never chosen. A long queue can hide the few other keys from random sampling,
 // so a sweep through each database finds those keys, or establishes that there are none.
@@ -11,22 +11,22 @@ import type { KeyTable } from '../../keyspace/key-table.js';
 import { DATABASE_COUNT } from '../../keyspace/keyspace.js';
 import { ProtectedKeys } from './protected-keys.js';
 
-/** Places looked at together, and keys taken of those found there. */
+/** Number of positions sampled, and keys chosen, per round. */
 const ROUND = 16;
-/** Random slots tried for a place that has a key which may be evicted. */
+/** Attempts to hit an evictable key with a random slot. */
 const TRIES_MAX = 16;
-/** Slots passed over at one place in search of such keys. */
+/** Maximum number of slots scanned from one position. */
 const WALK_MAX = 10_000;
-/** Slots looked at in one call, which takes milliseconds. */
+/** Scan budget per call, in slots. It takes a few milliseconds. */
 const LOOKS_MAX = 200_000;
 /** Recognizing a protected key takes as long as passing over this many slots. */
 const PROTECTED_COST = 20;
-/** Looks per call for a sweep that has no result yet, and for one that has found nothing. */
+/** Scan budgets for an unfinished sweep, and for rechecking a database with no evictable keys. */
 const SWEEP_LOOKS = 100_000;
 const RECHECK_LOOKS = 2_000;
-/** Keys that are chosen and not evicted yet. All may be in one entry: it takes milliseconds. */
+/** Maximum number of pending evictions. Applying them in one entry takes a few milliseconds. */
 const CHOSEN_MAX = 10_000;
-/** Characters of the keys chosen at a time, which become one command. */
+/** Maximum total length of the keys in one eviction command. */
 const CHARACTERS_MAX = 4 * 2 ** 20;
 
 export interface VictimRules {
@@ -49,7 +49,7 @@ export interface Victim {
 interface Candidate {
   readonly database: Database;
   readonly slot: number;
-  /** Of the slot, among those of all databases. */
+  /** Identifies the slot across all databases. */
   readonly id: number;
   readonly score: number;
 }
@@ -70,7 +70,7 @@ export class VictimChoice {
   readonly #rng: Rng;
   /** Slots whose keys were chosen and not released yet. */
   readonly #chosen = new Set<number>();
-  /** Slots that may still be looked at in this call. */
+  /** Remaining scan budget of the current call. */
   #looks = 0;
   readonly #sweeps = new WeakMap<KeyTable, Sweep>();
 
@@ -87,8 +87,8 @@ export class VictimChoice {
   }
 
   /**
-   * Keys that free `bytes`, or fewer if that takes too many or there are too few. They are not
-   * chosen again before they are released.
+   * Chooses keys that free `bytes`, or as much as the limits allow. A key is not chosen again until
+   * it is released.
    */
   choose(databases: readonly Database[], bytes: number): readonly Victim[] {
     const victims: Victim[] = [];
@@ -116,7 +116,7 @@ export class VictimChoice {
     for (const { id } of victims) this.#chosen.delete(id);
   }
 
-  /** The best keys of some random places, the very best first. */
+  /** Samples one round of candidates, highest score first. */
   #best(databases: readonly Database[]): readonly Candidate[] {
     const best: Candidate[] = [];
     for (let i = 0; i < ROUND; i++) {
@@ -192,7 +192,7 @@ export class VictimChoice {
     };
   }
 
-  /** Adds a key at its place among the best, unless it is not one of them or already chosen. */
+  /** Inserts a key into the sorted candidates, unless it scores too low or is already chosen. */
   #offer(best: Candidate[], database: Database, slot: number, score: number): void {
     if (best.length === ROUND && score <= best[ROUND - 1]!.score) return;
     const id = slot * DATABASE_COUNT + database.index;

@@ -4,12 +4,10 @@
 
 import type { Gate, Server } from '../server.js';
 
-/**
- * What the data may grow above the limit before writes wait: a share of the limit, and at least.
- */
+/** The data may exceed its limit by this share, or at least SLACK_MIN, before writes wait. */
 const SLACK_SHARE = 1 / 64;
 const SLACK_MIN = 2 ** 20;
-/** A byte of a command becomes at most about so many bytes of data. */
+/** Estimated worst-case bytes of data created per byte of command. */
 const GROWTH_MAX = 8;
 /** A snapshot's backlog may be this large, or a share of the limit if that is more. */
 const BACKLOG_MIN = 16 * 2 ** 20;
@@ -23,15 +21,15 @@ const UNGATED_BYTES = 64 * 2 ** 20;
 
 export class WriteBackpressure implements Gate {
   /**
-   * Writes wait no longer than for a leader: then they go on, and get an error if there is none.
+   * The gate opens after write_timeout, so that writes fail instead of hanging without a leader.
    */
   until = 0;
   readonly #server: Server;
-  /** Bytes of this node's writes that may be on their way. */
+  /** Maximum size of this node's unapplied writes. */
   #waitingMax = Number.POSITIVE_INFINITY;
-  /** A command waits. */
+  /** True if the gate has held back a command. */
   #closed = false;
-  /** The least excess over the present limit. */
+  /** The lowest excess seen since the limit was set. */
   #excessMin = Number.POSITIVE_INFINITY;
   /** When the running snapshot first exceeded its backlog, in monotonic ms. */
   #backloggedAt: number | null = null;
@@ -46,16 +44,16 @@ export class WriteBackpressure implements Gate {
     return true;
   }
 
-  /** There is another limit: data above it slows nobody down, as long as it does not grow. */
+  /** Call when the limit changes. Existing excess causes no backpressure unless it grows. */
   restart(): void {
     this.#excessMin = Number.POSITIVE_INFINITY;
   }
 
-  /** `excess`: of the data over `limit`. `evicts`: there are keys that may be evicted. */
+  /** `excess` is the data size above `limit`. `evicts` is true if any key can be evicted. */
   update(excess: number, limit: number, evicts: boolean): void {
     const { gate, group, clock, settings } = this.#server;
     const isBacklogged = this.#isBacklogged(limit);
-    // CLIENT PAUSE uses the same gate and goes first.
+    // CLIENT PAUSE uses the same gate and takes precedence.
     if (gate !== null && gate !== this) return;
     const allowed = isBacklogged ? -1 : this.#allowed(excess, limit, evicts);
     // Far from the hard limit, commands do not pay for the gate.

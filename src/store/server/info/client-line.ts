@@ -42,19 +42,19 @@ const FLAGS: readonly (readonly [letter: string, holds: (client: Client) => bool
   ['T', (client) => client.noTouch],
 ];
 
-/** Those that a filter may ask for. */
+/** The flags that a CLIENT filter accepts. */
 export const FLAG_LETTERS = `N${FLAGS.map(([letter]) => letter).join('')}`;
 
-/** `N` for a client without any. */
+/** Returns `N` if no flag is set. */
 export function flagsOf(client: Client): string {
   const letters = FLAGS.filter(([, holds]) => holds(client)).map(([letter]) => letter);
   return letters.length === 0 ? 'N' : letters.join('');
 }
 
-/** Where programs divide texts: they split lists at line ends, and lines at spaces. */
+/** Characters that a parser might treat as field or line separators. */
 const DIVIDES = /[\s\p{C}\p{Z}\ufffd]/u;
 
-/** The name of a user, in which ACL SETUSER refuses only the spaces of ASCII. */
+/** Escapes a user name if necessary, because ACL SETUSER rejects only ASCII whitespace. */
 function word(name: string): string {
   if (!DIVIDES.test(Buffer.from(name, 'latin1').toString())) return name;
   const escaped = (byte: string): string =>

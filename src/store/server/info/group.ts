@@ -9,9 +9,9 @@ import type { ReplicaStatus, Server } from '../server.js';
 import type { InfoField } from './format.js';
 
 /**
- * For Redis clients the leader is a master, and all other members are its replicas. Servers that
- * follow this node are replicas too. While there are some, all offsets are theirs, in bytes: a
- * member counts as one byte behind for each entry that it lacks.
+ * Presents the leader as a master, and other members and Redis replicas as its replicas. While
+ * there are Redis replicas, offsets are bytes of their stream, and a member lags by one byte per
+ * missing entry.
  */
 export function replicationFields(server: Server, client: Connected): InfoField[] {
   const { group, topology, instruments, replication } = server;
@@ -35,7 +35,7 @@ export function replicationFields(server: Server, client: Connected): InfoField[
   ];
 }
 
-/** The other members, if this node is the master, and the servers that follow it. */
+/** Lists this node's Redis replicas and, on the master, the other members. */
 export function replicasOf(
   { group, topology, replication }: Server,
   client: Connected,
@@ -236,7 +236,7 @@ export function keyspaceFields(server: Server): InfoField[] {
   return fields;
 }
 
-/** Slots of the table that are read: enough for an error of a few percent. */
+/** This sample size gives an error of a few percent. */
 const TTL_SAMPLES = 512;
 
 /** Mean time to live in ms, from evenly spread slots; 0 when none has one. */

@@ -1,4 +1,4 @@
-// What this node did in the last hour, in steps of ten seconds, for charts. It takes 9 KB.
+// One hour of this node's metrics at 10-second resolution, for charts. It takes 9 KB.
 
 import type { Clock } from '../../../platform/clock.js';
 import type { Group } from '../../replica/group.js';
@@ -7,11 +7,11 @@ import type { ServerStats } from '../instruments/stats.js';
 export const STEP_SECONDS = 10;
 export const STEPS = 360;
 
-/** A second, and µs that half of the writes take at most; only the leader knows the latter. */
+/** Requests per second, then median latencies in µs, which only the leader records. */
 export const LINES = ['writes', 'reads', 'queue', 'fsync', 'commit', 'apply'] as const;
 export type Line = (typeof LINES)[number];
 
-/** As members tell each other. The last values are those of the step `until`; null is unknown. */
+/** The series in wire format, ending at step `until`. Null marks a missing value. */
 export type HourReport = Readonly<Record<Line, readonly (number | null)[]>> & {
   /** Steps since 1970. */
   readonly until: number;
@@ -21,7 +21,7 @@ export class LastHour {
   readonly #clock: Clock;
   readonly #group: Group;
   readonly #stats: ServerStats;
-  /** A step has the place of its number modulo STEPS. */
+  /** Ring buffers, indexed by step modulo STEPS. */
   readonly #values = new Map(LINES.map((name) => [name, new Float32Array(STEPS)]));
   #step: number;
   #reads = 0;
@@ -43,7 +43,7 @@ export class LastHour {
     const step = this.#now();
     if (step === this.#step) return;
     this.#end();
-    // After a pause of this process, or when its clock was set.
+    // Clear the steps skipped by a process pause or a clock change.
     const skipped = step > this.#step ? Math.min(step - this.#step, STEPS) : STEPS;
     for (let at = 0; at < skipped; at++) {
       for (const values of this.#values.values()) values[(step - at) % STEPS] = Number.NaN;

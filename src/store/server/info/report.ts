@@ -1,4 +1,4 @@
-// What a member says of itself to those that show the whole cluster (Reports in replica/group.ts).
+// A member's status report for cluster-wide views (Reports in replica/group.ts).
 // Members may have different versions, so fields are only ever added.
 
 import type { GroupStatus, Latencies } from '../../replica/group.js';
@@ -16,7 +16,7 @@ export interface MemberReport {
   readonly problem: string;
   readonly clients: number;
   readonly keys: number;
-  /** By the clients of this node. */
+  /** Request rates of this node's own clients. */
   readonly reads_per_second: number;
   readonly writes_per_second: number;
   /** Bytes; `limit` 0 for none. */
@@ -37,7 +37,7 @@ export interface MemberReport {
   readonly latency_us: Latencies;
   /** Why its last scheduled backup failed; empty if it did not, or if it makes none. */
   readonly backup_problem: string;
-  /** Entries that the others are behind, by member, where the leader knows it. */
+  /** Replication lag in entries, by member. Only the leader reports it. */
   readonly lags: Readonly<Record<string, number>>;
   /** The same lags as times. Missing before version 0.4.0. */
   readonly lag_seconds?: Readonly<Record<string, number>>;
@@ -49,7 +49,7 @@ export function memberReport(server: Server): MemberReport {
   const disk = group.persistence();
   const { used, rss, dataset } = memoryReport(server);
   const { freeBytes, full } = status.disk;
-  // After an election the leader does not know yet what the others have.
+  // Right after an election, the followers' positions are unknown.
   const heard = status.peers.filter(({ match }) => match > 0);
   return {
     state: status.role,

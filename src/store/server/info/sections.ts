@@ -47,7 +47,7 @@ export function infoFields(server: Server): ReadonlyMap<string, string | number>
   return new Map(usual.flatMap(({ fields }) => fields(server, { local: '' })));
 }
 
-/** Counters of what never happens in Helios. They are listed for dashboards that read them. */
+/** Counters that are always 0. They exist for dashboards that expect them. */
 const ABSENT = [
   'sync_full',
   'sync_partial_ok',

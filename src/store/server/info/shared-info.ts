@@ -1,4 +1,4 @@
-// INFO in a script: what is the same on all members, since the script may write it.
+// INFO for scripts. It has only deterministic fields, because a script may write the result.
 
 import type { Keyspace } from '../../keyspace/keyspace.js';
 import { REDIS_VERSION } from '../instruments/instruments.js';

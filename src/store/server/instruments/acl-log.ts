@@ -1,10 +1,10 @@
-// ACL LOG: the last things that users were refused on this node. What repeats within a minute is
-// one entry with a count. The number of entries and their length are bounded.
+// ACL LOG: recent denials on this node. Repeats within a minute share an entry. The number of
+// entries and their length are bounded.
 
 import type { Settings } from '../settings/settings.js';
 import { beginningOf } from './slowlog.js';
 
-/** What was refused, in Redis' words. */
+/** A denial, with the field values that Redis uses. */
 export interface AclViolation {
   readonly reason: 'auth' | 'command' | 'key' | 'channel' | 'database';
   readonly context: 'toplevel' | 'multi' | 'lua';
@@ -23,7 +23,7 @@ export interface AclLogEntry extends AclViolation {
   client: string;
 }
 
-/** The last entries, with which a new one is compared. */
+/** Number of recent entries searched for a duplicate. */
 const COMPARED = 10;
 const TOGETHER_MS = 60_000;
 

@@ -9,7 +9,7 @@ export interface Connected {
   readonly local: string;
 }
 
-/** `port` is 0 for none. */
+/** True if the client connected to `port`. Always false for port 0. */
 export function cameThrough({ local }: Connected, port: number): boolean {
   return port !== 0 && local.endsWith(`:${port}`);
 }
@@ -27,7 +27,7 @@ export function hostOf(address: string): string {
 
 type Reachable = Pick<MemberLocation, 'host' | 'port' | 'tlsPort' | 'usesReachedHost'>;
 
-/** A member on this machine that knows no outside address has the one that the client reached. */
+/** Replaces a default loopback host with the address on which the client reached this machine. */
 export function hostFor({ local }: Connected, { host, usesReachedHost }: Reachable): string {
   if (!usesReachedHost || !isLocalhost(host)) return host;
   const reached = hostOf(local);
@@ -44,10 +44,7 @@ export function reachedBy<M extends Reachable>(
   return { ...member, host: hostFor(client, member), port };
 }
 
-/**
- * For HELLO and INFO. StackExchange.Redis takes only a
- * node that says `sentinel` for a Sentinel.
- */
+/** The mode in HELLO and INFO. StackExchange.Redis requires a Sentinel to report `sentinel`. */
 export function modeFor(client: Connected, { values }: Settings, isSharded: boolean): string {
   if (cameThrough(client, values.sentinelPort)) return 'sentinel';
   return values.clusterEnabled || isSharded ? 'cluster' : 'standalone';

@@ -3,7 +3,6 @@
 
 import type { Settings } from '../settings/settings.js';
 
-/** What is measured. */
 export type LatencyEvent =
   | 'command'
   | 'fast-command'
@@ -29,7 +28,7 @@ interface Series {
   max: number;
 }
 
-/** For each event the last samples above the threshold; of each second only the longest. */
+/** Keeps recent samples above the threshold for each event, one maximum per second. */
 export class LatencyMonitor {
   readonly #settings: Settings;
   readonly #series = new Map<string, Series>();
@@ -60,7 +59,7 @@ export class LatencyMonitor {
     if (series.samples.length > SAMPLES_MAX) series.samples.shift();
   }
 
-  /** Events with samples, in order of the first. */
+  /** Events that have samples, in order of first occurrence. */
   events(): { event: string; last: LatencySample; max: number }[] {
     return [...this.#series].map(([event, { samples, max }]) => {
       return { event, last: samples.at(-1)!, max };
@@ -107,7 +106,7 @@ export class LatencyHistogram {
     return 0;
   }
 
-  /** How many durations do not exceed each power of two, from the first with any to all. */
+  /** Cumulative counts at each power of two, without leading empty buckets. */
   cumulative(): [micros: number, count: number][] {
     const rows: [number, number][] = [];
     let bucket = 0;

@@ -1,17 +1,16 @@
-// What this node finds out about the members by asking the leader, who alone knows how far each of
-// them is. For RAFT.LISTPEERS, and for WAIT: how many other members have a write on disk.
+// Queries the leader for the members' replication progress, for RAFT.LISTPEERS and WAIT.
 
 import type { Clock } from '../../../platform/clock.js';
 import type { Group, MemberInfo } from '../../replica/group.js';
 
-/** Time between two questions while somebody waits, ms. It doubles from question to question. */
+/** Bounds of the polling interval in ms, which doubles after each poll. */
 const PAUSE_MIN = 5;
 const PAUSE_MAX = 100;
 
 export class MemberWatch {
   readonly #group: Group;
   readonly #clock: Clock;
-  /** Called with each answer until they return true. All share the questions. */
+  /** Callbacks that share each poll, until they return true. */
   readonly #watchers = new Set<(members: readonly MemberInfo[]) => boolean>();
   #asking = false;
   #pause = PAUSE_MIN;
@@ -21,7 +20,7 @@ export class MemberWatch {
     this.#clock = clock;
   }
 
-  /** As the leader sees them, or as this node does if there is no leader. */
+  /** Returns the leader's member list, or the local list if there is no leader. */
   async list(): Promise<readonly MemberInfo[]> {
     const { outcome, text } = await this.#group.administer(['listpeers']);
     const listed = outcome === 'done' ? membersIn(text) : null;
@@ -40,7 +39,7 @@ export class MemberWatch {
     void this.#ask();
   }
 
-  /** The same as far as is known at once: a majority has what is applied, and maybe more. */
+  /** A lower bound on the other members that have `index`. An applied entry is on a quorum. */
   holders(index: number, asked: readonly MemberInfo[] | null = null): number {
     const { uuid: own, members } = this.#group.membership();
     const known = (asked ?? members).filter(({ uuid, match }) => uuid !== own && match >= index);
@@ -58,7 +57,7 @@ export class MemberWatch {
   }
 }
 
-/** Null if another version of the leader sent something else. */
+/** Null if the text is not a member list, as might come from a different version. */
 function membersIn(text: string): readonly MemberInfo[] | null {
   try {
     const members: unknown = JSON.parse(text);

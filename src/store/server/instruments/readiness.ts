@@ -1,5 +1,5 @@
-// Whether this node serves its clients: what RAFT.READY and /readyz answer. The health check of the
-// container and helios-cluster use them.
+// The readiness check behind RAFT.READY and /readyz, which the container health check and
+// helios-cluster use.
 
 import type { Clock } from '../../../platform/clock.js';
 import type { Group } from '../../replica/group.js';
@@ -9,20 +9,20 @@ import { ErrorReply } from '../../resp/reply.js';
 const ANSWER_MS_MAX = 1000;
 
 const NOT_READABLE = new ErrorReply(
-  'CLUSTERDOWN This node cannot answer reads: it has no leader, or not all entries yet',
+  'CLUSTERDOWN This node cannot answer reads: it has no leader, or is still catching up',
 );
 
-const LOADING = new ErrorReply('LOADING This node loads its data, or catches up with the others');
+const LOADING = new ErrorReply('LOADING This node is loading its data or catching up');
 
 export class Readiness {
-  /** The node has started and has not answered yet; see connection/loading.ts. */
+  /** True from start-up until the first successful check; see connection/loading.ts. */
   loading = false;
-  /** There is no group yet. */
+  /** True until the Raft group has started. */
   opening = false;
   onLoaded: () => void = () => {};
   readonly #group: Group;
   readonly #clock: Clock;
-  /** All who ask at the same time share one read. */
+  /** The read in progress, which concurrent checks share. */
   #running: Promise<ErrorReply | null> | null = null;
 
   constructor(group: Group, clock: Clock) {
@@ -44,7 +44,7 @@ export class Readiness {
     return this.loading ? Promise.resolve(this.#group.refusal() ?? LOADING) : this.#ask();
   }
 
-  /** Tries to answer as check() does. From the first success on clients are served. */
+  /** Runs a check, and ends the loading state if it succeeds. */
   async tryLoaded(): Promise<boolean> {
     if ((await this.#ask()) !== null) return false;
     this.loading = false;

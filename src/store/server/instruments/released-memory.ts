@@ -1,27 +1,27 @@
-// Gives memory back after most of the data was deleted, and when a node has nothing to do after it
-// was busy. V8 looks for garbage when memory is allocated, so in a quiet process it would stay.
-// Only in a quiet process V8 also makes the space for new objects smaller.
+// Forces garbage collection after a large deletion, and when a busy node becomes idle. V8 collects
+// only on allocation, so an idle process would keep its garbage. It also shrinks the young
+// generation only when the process is idle.
 
 import { type ProcessFacts, SMALL_HEAP } from '../../../platform/process.js';
 
-/** Less than this is not worth a collection, bytes. */
+/** Minimum garbage, in bytes, that justifies a collection. */
 const WORTH = 32 * 2 ** 20;
-/** Longest time between two collections, checks. */
+/** Maximum interval between repeated collections, in checks. */
 const PAUSE_MAX = 32;
-/** Processor time that a quiet node takes at most between two checks; a snapshot takes more. */
+/** A node is idle if it uses at most this much CPU time between checks. A snapshot uses more. */
 const QUIET_SECONDS = 0.08;
 /**
- * After so many quiet checks garbage is collected, and that much later again. V8 makes its space
- * smaller at the second time, if little was allocated since the first and for five seconds.
+ * Collect after this many idle checks, and again after as many more. V8 shrinks the young
+ * generation at the second collection, if little was allocated for five seconds.
  */
 const QUIET_CHECKS = 6;
 /**
- * V8 also drops compiled code then, and the next work pays up to some seconds for it. So a pause
- * has to be as long as the work since the last collection, or so many checks. If work comes back
- * within them, the next pause has to be twice as long.
+ * A collection also drops compiled code, which can take seconds to rebuild. The node must therefore
+ * be idle for as long as it was busy, up to this many checks. If work resumes within this many
+ * checks, the required idle time doubles.
  */
 const SOON_CHECKS = 300;
-/** Nothing else runs during a collection, which takes about 1 ms for each MB that is left. */
+/** Maximum live heap for a forced collection, which blocks for about 1 ms per MB. */
 const LEFT_MAX = 128 * 2 ** 20;
 /**
  * A busy node postpones the collection of this much garbage until it is quiet. A queue that has
@@ -34,22 +34,22 @@ type Runtime = Pick<ProcessFacts, 'collectGarbage' | 'keepCode' | 'cpu' | 'memor
 export class ReleasedMemory {
   readonly #process: Runtime;
   readonly #usedAtStart: number;
-  /** The most data there was since the last release, bytes. */
+  /** Peak data size since the last release, in bytes. */
   #most = 0;
   /** At this size the data has grown back, and the release is cancelled. */
   #refilled = 0;
   /** Checks from the last collection to the next one; 0 if there is nothing to collect. */
   #pause = 0;
   #wait = 0;
-  /** Processor time until the last check, seconds. */
+  /** CPU seconds at the last check. */
   #seconds = 0;
-  /** Checks since the node had something to do. */
+  /** Number of consecutive idle checks. */
   #quiet = Number.POSITIVE_INFINITY;
-  /** Quiet checks before the first collection. */
+  /** Idle checks required before the first collection. */
   #patience = QUIET_CHECKS;
-  /** Checks with work since the last such pause. */
+  /** Busy checks since the last idle collection. */
   #worked = 0;
-  /** Null at first: an earlier server of this process may have told the runtime something. */
+  /** Initially null, because an earlier server in this process may have changed the V8 flag. */
   #keepsCode: boolean | null = null;
 
   constructor(process: Runtime) {
@@ -57,7 +57,7 @@ export class ReleasedMemory {
     this.#usedAtStart = process.memory().used;
   }
 
-  /** To be called once a second with the bytes of all data. */
+  /** Call once per second with the data size. */
   check(bytes: number): void {
     this.#afterWork(bytes);
     this.#afterDeletion(bytes);
@@ -79,8 +79,8 @@ export class ReleasedMemory {
   }
 
   /**
-   * V8 would give memory back in much shorter pauses. That is left to it only if the heap is not
-   * small. With little data, most of a large one is garbage.
+   * V8's own memory reducer drops compiled code after much shorter idle periods. It stays enabled
+   * only for a large heap with a lot of data; with little data, a large heap is mostly garbage.
    */
   #tellRuntime(bytes: number): void {
     const keeps = bytes < SMALL_HEAP / 2 || this.#process.memory().heapUsed < SMALL_HEAP;
@@ -88,7 +88,7 @@ export class ReleasedMemory {
     this.#keepsCode = keeps;
   }
 
-  /** The time that this takes is not work. */
+  /** Collects garbage without counting the CPU time as activity. */
   #collect(): void {
     const before = this.#cpuSeconds();
     this.#process.collectGarbage();
@@ -101,9 +101,8 @@ export class ReleasedMemory {
   }
 
   /**
-   * A collection takes time for what is left in the heap, so that has to be little, and less than
-   * what it frees. It is repeated while something still refers to what was deleted, such as a
-   * snapshot that is being written.
+   * Collects only if the live heap is small, and smaller than the deleted data, because the pause
+   * grows with it. Retries while something, such as a running snapshot, still references that data.
    */
   #afterDeletion(bytes: number): void {
     this.#most = Math.max(this.#most, bytes);

@@ -4,11 +4,11 @@
 export interface SlotCrossing {
   /** An estimate, because frequent commands are sampled. */
   count: number;
-  /** Two keys of different slots, as the last such command has them. */
+  /** Two keys in different slots, from the most recent call. */
   keys: readonly [string, string];
 }
 
-/** Names that are kept. */
+/** Maximum number of distinct commands and scripts recorded. */
 const MAX = 100;
 
 export class SlotCrossings {

@@ -16,9 +16,8 @@ export interface SlowlogEntry {
   readonly clientName: string;
 }
 
-/** Arguments kept, of which the last one may say how many more there were. */
+/** Maximum number of arguments kept. If there are more, the last says how many were omitted. */
 const ARGS_MAX = 32;
-/** Characters kept of each. */
 const ARG_LENGTH_MAX = 128;
 
 export class Slowlog {
@@ -79,7 +78,7 @@ function shorten(args: readonly string[]): readonly string[] {
   return short;
 }
 
-/** Of a long argument, as a copy: a slice would keep all of it in memory. */
+/** Truncates a long argument. It is copied, because a slice would retain the whole string. */
 export function beginningOf(arg: string): string {
   if (arg.length <= ARG_LENGTH_MAX) return arg;
   const text = `${arg.slice(0, ARG_LENGTH_MAX)}... (${arg.length - ARG_LENGTH_MAX} more bytes)`;

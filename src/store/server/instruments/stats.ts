@@ -4,10 +4,10 @@
 import type { ErrorReply } from '../../resp/reply.js';
 import { LatencyHistogram } from './latency.js';
 
-/** Error codes that are counted, so that a script that invents codes cannot fill memory. */
+/** Limits distinct error codes, so that a script that invents codes cannot exhaust memory. */
 const ERROR_CODES_MAX = 128;
 
-/** What one command did since the start or the last CONFIG RESETSTAT. */
+/** One command's statistics since start-up or CONFIG RESETSTAT. */
 export class CommandStats {
   /** `read` and `write` for commands that use data. */
   readonly route: string;
@@ -42,11 +42,11 @@ export class ServerStats {
   /** Closed because of maxmemory-clients. */
   clientsEvicted = 0;
   commandsProcessed = 0;
-  /** Refused because of the rules of a user: a command, a key or a channel. */
+  /** ACL denials by reason. */
   readonly denials = { command: 0, key: 0, channel: 0, database: 0 };
   bytesIn = 0;
   bytesOut = 0;
-  /** First word of the error -> count. */
+  /** Counts by error code. */
   readonly errors = new Map<string, number>();
   /** By command name, in order of first use. */
   readonly commands = new Map<string, CommandStats>();

@@ -1,5 +1,5 @@
-// Tells clients that speak Sentinel of a new leader: `+switch-master` to the subscribers at this
-// node, as each Sentinel does. It does not go through the log: every member sees the change itself.
+// Publishes `+switch-master` to local Sentinel clients after a failover. The message bypasses the
+// log, because every member sees the leader change itself.
 
 import { reachedBy } from '../instruments/client-port.js';
 import type { Server } from '../server.js';

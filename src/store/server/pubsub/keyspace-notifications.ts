@@ -1,21 +1,20 @@
-// notify-keyspace-events: messages about changes of keys. They do not go through the log: each
-// member makes them out of the entries that it applies. Those about keys that were read and not
-// found (class `m`) come from the node whose client has read them. Without a selected class nothing
-// listens.
+// Keyspace notifications (notify-keyspace-events). Each member generates them from the entries that
+// it applies. Key-miss events (class `m`) come only from the node that served the read. No listener
+// is registered while notifications are off.
 
 import { EVENTS, type EventName, type KeyspaceListener } from '../../keyspace/events.js';
 import type { Server } from '../server.js';
 import type { PubSub } from './pubsub.js';
 
 const CLASSES = new Map<string, readonly string[]>(Object.entries(EVENTS));
-/** What `A` stands for. */
+/** The event classes that `A` includes. */
 const COMMON = [...CLASSES.keys()].filter((letter) => letter !== 'none' && letter !== 'n');
 
 export class KeyspaceNotifications implements KeyspaceListener {
   readonly #server: Server;
   readonly #pubsub: PubSub;
   #selected: ReadonlySet<string> = new Set();
-  /** A message with the event in the channel of the key, and the other way round. */
+  /** Whether to publish on `__keyspace@` channels (K) and on `__keyevent@` channels (E). */
   #toKeys = false;
   #toEvents = false;
 
@@ -46,7 +45,7 @@ export class KeyspaceNotifications implements KeyspaceListener {
 
   keyChanged(db: number, key: string, event: EventName): void {
     if (!this.#selected.has(event)) return;
-    // The copy of a key that moves may expire while its owner has given it more time.
+    // Skip copies of migrating keys, which may expire although the owner has extended their TTL.
     if (!this.#server.group.machine.keyspace.isElsewhere?.(key)) this.#send(db, key, event);
   }
 

@@ -1,5 +1,5 @@
-// Tells clients that asked for it (CLIENT MAINT_NOTIFICATIONS) what is about to happen. Before this
-// node stops, they move to another member. While there is no leader, they wait longer for replies.
+// CLIENT MAINT_NOTIFICATIONS. Subscribed clients are told to move to another member before this
+// node stops, and to relax their timeouts during a failover.
 
 import { formatEndpoint } from '../../../config/endpoint.js';
 import { waitUntil } from '../../../platform/wait-until.js';
@@ -8,20 +8,20 @@ import type { Client } from '../client.js';
 import type { TopologyMember } from '../instruments/topology.js';
 import type { Server } from '../server.js';
 
-/** How long a node that stops waits for clients that can move. */
+/** How long shutdown waits for notified clients to move. */
 const MOVE_SECONDS = 2;
-/** How long it waits for the others to send a command, whose reply ends their connections, ms. */
+/** How long shutdown waits to disconnect other clients after their next reply. */
 const LEAVE_MS_MAX = 250;
-/** The same in Cluster mode, also for them to come back: redis-py does so after 250 ms. */
+/** In Cluster mode, shutdown also waits for clients to reconnect. redis-py takes 250 ms. */
 const RETURN_MS = 1000;
-/** Clients are told to expect a failover of this time; it is usually over after one second. */
+/** The failover duration announced to clients. A failover usually takes one second. */
 const FAILOVER_SECONDS = 5;
 
 const byServer = new WeakMap<Server, MaintenanceNews>();
 
 export class MaintenanceNews {
   readonly #server: Server;
-  /** Each with whether it wants to be told where to go. */
+  /** Maps each subscribed client to whether it wants a new endpoint. */
   readonly #clients = new Map<Client, boolean>();
   #sequence = 0;
   #failingOver = false;
@@ -50,9 +50,9 @@ export class MaintenanceNews {
   }
 
   /**
-   * Sends each client to another member, and resolves when all have gone or time is up. Clients
-   * that cannot be told are disconnected right behind a reply: most notice that before they send
-   * more. In Cluster mode they come back, and are redirected.
+   * Moves clients to other members, and resolves when all have left or on timeout. Clients without
+   * notifications are disconnected right after a reply, which most notice before they send again.
+   * In Cluster mode they reconnect and are redirected.
    */
   async moveClients(): Promise<void> {
     const { clients, clock, settings, topology } = this.#server;
@@ -82,7 +82,7 @@ export class MaintenanceNews {
     for (const client of this.#clients.keys()) this.#send(client, name, ...more);
   }
 
-  /** RESP2 has no messages of this kind. */
+  /** Skips RESP2 clients, which cannot receive pushes. */
   #send(client: Client, name: string, ...more: readonly Reply[]): void {
     if (client.protocol === 3) client.push(new PushReply([name, this.#sequence, ...more]));
   }

@@ -1,6 +1,6 @@
-// Channels and their subscribers. A message comes out of the log: each member sends it to its own
-// subscribers while it applies the entry, so all of them get all messages in one order, across
-// changes of the leader. Where a member may miss some, it closes the connections that subscribe.
+// Pub/Sub. Messages travel through the log, and each member delivers them to its own subscribers as
+// it applies them. All subscribers therefore see the same order, even across failovers. A member
+// that may have missed messages disconnects its subscribers.
 
 import { GlobIndex } from '../../../base/glob-index.js';
 import type { SubscribersElsewhere } from '../../replica/group.js';
@@ -14,7 +14,7 @@ import { Subscriptions } from './subscriptions.js';
 
 export type SubscriptionKind = keyof SubscriptionCounts;
 
-/** How replies and messages are called. */
+/** The reply type names for each kind of subscription. */
 const WORDS = {
   channels: { subscribe: 'subscribe', unsubscribe: 'unsubscribe' },
   patterns: { subscribe: 'psubscribe', unsubscribe: 'punsubscribe' },
@@ -52,7 +52,6 @@ export class PubSub implements SubscriptionCounts {
     });
   }
 
-  // Names with subscribers on this node.
 
   get channels(): number {
     return this.#kinds.channels.byName.size;
@@ -66,9 +65,8 @@ export class PubSub implements SubscriptionCounts {
     return this.#kinds.shardChannels.byName.size;
   }
 
-  // Subscribing.
 
-  /** A reply for each name. */
+  /** Yields one reply per name. */
   *subscribe(client: Client, kind: SubscriptionKind, names: readonly string[]): Generator<Reply> {
     const subscriptions = this.#kinds[kind];
     for (const name of names) {
@@ -77,7 +75,7 @@ export class PubSub implements SubscriptionCounts {
     }
   }
 
-  /** A reply for each name, or one if there is none. `names` null: all of the kind. */
+  /** Yields one reply per name, and at least one. Null `names` unsubscribes from all. */
   *unsubscribe(
     client: Client,
     kind: SubscriptionKind,
@@ -100,7 +98,7 @@ export class PubSub implements SubscriptionCounts {
     );
   }
 
-  /** Ends all subscriptions without a reply, in steps. PUBLISH counts those that are left. */
+  /** Silently removes all subscriptions, in steps. PUBLISH counts each until it is removed. */
   *leave(client: Client): Generator<void, void> {
     for (const kind of Object.keys(this.#kinds) as SubscriptionKind[]) {
       for (const name of this.#kinds[kind].eachOf(client)) {
@@ -136,7 +134,6 @@ export class PubSub implements SubscriptionCounts {
     }
   }
 
-  // Messages.
 
   /** Sends each subscriber on this node its own version of a message. */
   publishEach(channel: string, messageFor: (client: Client) => string): void {
@@ -171,7 +168,7 @@ export class PubSub implements SubscriptionCounts {
     return this.#elsewhere.countOf('channels', channel) + this.#elsewhere.countMatching(channel);
   }
 
-  // What PUBSUB shows: all members.
+  // Totals across all members, for PUBSUB.
 
   namesOf(kind: SubscriptionKind): ReadonlySet<string> {
     const names = new Set(this.#elsewhere.names(kind));
@@ -188,7 +185,7 @@ export class PubSub implements SubscriptionCounts {
 function send(clients: ReadonlySet<Client> | undefined, ...items: readonly string[]): number {
   if (clients === undefined) return 0;
   const push = new SharedPush(new PushReply(items));
-  // One that is closed meanwhile leaves the set.
+  // Count first, because a push can disconnect a client and remove it from the set.
   const { size } = clients;
   for (const client of clients) client.pushShared(push);
   return size;

@@ -7,7 +7,7 @@ import type { Client } from '../client.js';
 /** Subscribers by name: a Map, or an index of patterns. */
 type Names<T> = Pick<GlobIndex<T>, 'size' | 'get' | 'set' | 'delete' | 'entries'>;
 
-/** What a subscription takes besides its name: its places in two sets and a map. */
+/** Estimated memory per subscription, excluding its name. */
 const BYTES_EACH = 300;
 
 export class Subscriptions<N extends Names<Set<Client>> = Names<Set<Client>>> {
@@ -42,7 +42,7 @@ export class Subscriptions<N extends Names<Set<Client>> = Names<Set<Client>>> {
     return true;
   }
 
-  /** In the order in which the client subscribed. They may be removed meanwhile. */
+  /** Iterates in subscription order. Removing names during iteration is safe. */
   eachOf(client: Client): Iterable<string> {
     return this.#byClient.get(client) ?? [];
   }

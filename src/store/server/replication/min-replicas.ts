@@ -1,5 +1,5 @@
-// min-replicas-to-write: writes are refused while fewer other servers have a copy of the data. That
-// is for data that needs more copies than the majority which every write has anyway.
+// min-replicas-to-write: refuses writes while too few members and Redis replicas are connected. It
+// is for data that needs more copies than a quorum.
 
 import type { Timer } from '../../../platform/clock.js';
 import { ErrorReply } from '../../resp/reply.js';
@@ -8,7 +8,7 @@ import type { Server } from '../server.js';
 const CHECK_MS = 100;
 const TOO_FEW = new ErrorReply('NOREPLICAS Not enough good replicas to write.');
 
-/** Keeps `server.tooFewReplicas` as the setting wants it. */
+/** Keeps `server.tooFewReplicas` up to date. */
 export function followReplicas(server: Server): void {
   let timer: Timer | null = null;
   const check = (): void => {
@@ -24,7 +24,7 @@ export function followReplicas(server: Server): void {
   check();
 }
 
-/** Other members, and servers that follow this node. */
+/** Counts connected members and online Redis replicas. */
 function connectedTo({ group, replication }: Server): number {
   const members = group.status().peers.filter(({ connected }) => connected);
   const replicas = replication?.replicas.filter(({ state }) => state === 'online') ?? [];

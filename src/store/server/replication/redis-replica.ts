@@ -1,5 +1,5 @@
-// A server that follows this node: Redis, Valkey, or a program that speaks like their replicas. It
-// gets an RDB file first, then the stream. What comes meanwhile is held for it.
+// One Redis or Valkey replica of this node. It receives an RDB file and then the command stream,
+// which is buffered during the transfer.
 
 import { splitHostPort } from '../../../base/host-port.js';
 import type { Clock } from '../../../platform/clock.js';
@@ -9,7 +9,7 @@ import { ErrorReply, SimpleString } from '../../resp/reply.js';
 import type { Client } from '../client.js';
 import type { ReplicaStatus } from '../server.js';
 
-/** Bytes of the file sent at a time, and how many the kernel may not have taken. */
+/** The RDB chunk size, and the number of unsent bytes at which the transfer pauses. */
 const CHUNK_BYTES = 256 * 1024;
 const UNSENT_MAX = 1024 * 1024;
 
@@ -17,11 +17,11 @@ export interface ReplicaOptions {
   /** REPLCONF listening-port and ip-address. */
   port: number;
   address: string;
-  /** It understands the id in CONTINUE. */
+  /** True with the psync2 capability, which allows a replication ID in +CONTINUE. */
   knowsIds: boolean;
   /** Valkey 9 or newer. */
   isValkey: boolean;
-  /** It leaves when it has the RDB file. */
+  /** Set by REPLCONF rdb-only: the replica wants no command stream. */
   wantsFileOnly: boolean;
   /** What the RDB file contains (REPLCONF rdb-filter-only). */
   contents: 'all' | 'functions' | 'nothing';
@@ -32,20 +32,20 @@ export class RedisReplica implements ReplicaStatus {
   readonly options: Readonly<ReplicaOptions>;
   readonly #clock: Clock;
   state: ReplicaStatus['state'] = 'wait_bgsave';
-  /** Of the stream, as it has told. */
+  /** The last stream offset that the replica acknowledged. */
   offset = 0;
-  /** Its connection has ended, or is about to. */
+  /** True once the connection is closed or closing. */
   gone = false;
   /** Monotonic time of its last acknowledgement or keepalive, ms. */
   heardAt: number;
   /** `client.receivedBytes` at the last liveness check. */
   #receivedBytes = 0;
   readonly #tellsPlace: boolean;
-  /** What it gets after the file; null before the file has a state. */
+  /** Stream data buffered during the RDB transfer; null before and after it. */
   #held: Buffer[] | null = null;
   #heldBytes = 0;
 
-  /** `tellsPlace`: it wants to know where in the stream its copy begins (PSYNC). */
+  /** Only a PSYNC replica is told the offset at which its RDB file was taken. */
   constructor(client: Client, options: ReplicaOptions, clock: Clock, tellsPlace: boolean) {
     this.client = client;
     this.options = options;
@@ -77,14 +77,14 @@ export class RedisReplica implements ReplicaStatus {
     return this.state === 'online' && this.#tellsPlace && now - this.heardAt > timeoutMs;
   }
 
-  /** Its file has the state at this offset of a stream. */
+  /** Starts a full resync whose RDB file corresponds to `offset`. */
   begin(id: string, offset: number): void {
     this.offset = offset;
     this.#held = [];
     if (this.#tellsPlace) this.client.push(new SimpleString(`FULLRESYNC ${id} ${offset}`));
   }
 
-  /** It has everything up to this offset but the bytes that it gets now. */
+  /** Performs a partial resync by sending the `missing` bytes after `offset`. */
   goOn(id: string, offset: number, missing: readonly Buffer[]): void {
     const { client, options } = this;
     this.offset = offset;
@@ -93,7 +93,7 @@ export class RedisReplica implements ReplicaStatus {
     client.sendBytes(missing);
   }
 
-  /** The next bytes of the stream. `heldMax`: how many may wait for it; 0 for no limit. */
+  /** Sends stream data, or buffers up to `heldMax` bytes (0: no limit) during the RDB transfer. */
   send(parts: readonly Buffer[], heldMax: number): void {
     if (this.state === 'online') {
       this.client.sendBytes(parts);
@@ -108,7 +108,9 @@ export class RedisReplica implements ReplicaStatus {
     );
   }
 
-  /** Sends the file, then what was held. `silentMax`: ms in which it has to take something. */
+  /**
+   * Sends the RDB file and the buffered stream. Disconnects after `silentMax` ms without progress.
+   */
   async copy(file: KeyFile, silentMax: number): Promise<void> {
     const { client } = this;
     this.state = 'send_bulk';
@@ -142,7 +144,7 @@ export class RedisReplica implements ReplicaStatus {
     this.client.featureBytes += bytes;
   }
 
-  /** It has been promised a file and gets none. Replicas write the reason to their logs. */
+  /** Aborts a full resync with an error, which the replica logs. */
   fail(why: string): void {
     this.gone = true;
     this.client.push(new ErrorReply(`ERR no copy of the data: ${why}`));

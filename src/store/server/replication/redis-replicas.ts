@@ -1,5 +1,5 @@
-// The servers that follow this node by SYNC and PSYNC. Any member can have some. Without them, and
-// some time after the last one has left, nothing is recorded.
+// Manages this node's Redis replicas (SYNC and PSYNC), on any member. The command stream is
+// recorded only while there are replicas, and for repl-backlog-ttl afterwards.
 
 import { sha1Hex } from '../../../base/sha1.js';
 import type { Timer } from '../../../platform/clock.js';
@@ -12,16 +12,16 @@ import { ReplicationStream } from './replication-stream.js';
 const byServer = new WeakMap<Server, RedisReplicas>();
 
 const CHECK_MS = 1000;
-/** Replicas that wait for their file are sent these, which they pass over. */
+/** Keep-alive for replicas that are waiting for their RDB file. */
 const SIGN_OF_LIFE = [Buffer.from('\n')];
 
 export class RedisReplicas implements Replication {
   readonly #server: Server;
   readonly #replicas = new Map<Client, RedisReplica>();
-  /** Before their SYNC. */
+  /** REPLCONF options, which arrive before SYNC. */
   readonly #options = new WeakMap<Client, ReplicaOptions>();
   #stream: ReplicationStream;
-  /** Streams so far. */
+  /** Number of streams created, which makes their IDs unique. */
   #count = 0;
   #timer: Timer | null = null;
   /** Monotonic ms. */
@@ -49,7 +49,6 @@ export class RedisReplicas implements Replication {
     server.onGap(() => this.#lost('this node may have missed writes'));
   }
 
-  // For INFO and ROLE.
 
   get id(): string {
     return this.#stream.id;
@@ -67,7 +66,6 @@ export class RedisReplicas implements Replication {
     return [...this.#replicas.values()].filter(({ options }) => !options.wantsFileOnly);
   }
 
-  // Commands.
 
   optionsOf(client: Client): ReplicaOptions {
     const known = this.#options.get(client);
@@ -92,10 +90,7 @@ export class RedisReplicas implements Replication {
     replica.heardAt = this.#server.clock.monotonic();
   }
 
-  /**
-   * The client is a replica from now on. `from`: what it has of a stream; null if it needs a copy.
-   * `tellsPlace`: see RedisReplica.
-   */
+  /** Turns a client into a replica. `from` is its stream position, or null for a full resync. */
   add(client: Client, from: { id: string; offset: number } | null, tellsPlace: boolean): void {
     const options = this.optionsOf(client);
     const replica = new RedisReplica(client, options, this.#server.clock, tellsPlace);
@@ -124,7 +119,7 @@ export class RedisReplicas implements Replication {
     client.close('soon');
   }
 
-  /** One file for all replicas of a kind that wait for one. */
+  /** Runs full resyncs. Waiting replicas that need the same format share one RDB file. */
   async #copyAll(): Promise<void> {
     if (this.#copying) return;
     this.#copying = true;
@@ -153,7 +148,6 @@ export class RedisReplicas implements Replication {
     );
   }
 
-  // The stream.
 
   #record(): void {
     const { clock, group } = this.#server;
@@ -164,7 +158,7 @@ export class RedisReplicas implements Replication {
     this.#timer = clock.every(CHECK_MS, () => this.#check());
   }
 
-  /** A replica that comes back afterwards needs a new copy. */
+  /** Stops recording and drops the backlog. A returning replica then needs a full resync. */
   #stop(): void {
     this.#server.group.machine.tellEffects(null);
     this.#server.replication = null;
@@ -187,7 +181,7 @@ export class RedisReplicas implements Replication {
       settings.text(`lazyfree-lazy-${cause}`) === 'yes' ? 'UNLINK' : 'DEL',
     );
     stream.onFirst = () => clock.endOfTurn(() => this.#flush());
-    // Not while an entry is applied.
+    // Defer this until the current entry has been applied.
     stream.onLost = (why) =>
       clock.endOfTurn(() => {
         if (stream === this.#stream) this.#lost(why);

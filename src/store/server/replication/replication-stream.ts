@@ -1,30 +1,29 @@
-// What the replicas of this node are sent: the effects of all writes as commands, and how many
-// bytes that were. The last ones are kept, so that a replica can go on after a broken connection.
+// The command stream for Redis replicas, with its byte offset and a backlog for partial resyncs.
 
 import type { Deletion } from '../../commands/spec.js';
 import type { DeletionCause, EffectsListener, ToldCommand } from '../../machine/effects.js';
 import { encodeReply } from '../../resp/encoder.js';
 
-/** Characters that become bytes before the end of the turn. */
+/** Pending text is converted to a buffer once it reaches this length. */
 const PART_CHARS = 256 * 1024;
 
 interface Part {
   readonly bytes: Buffer;
-  /** Offset behind it. */
+  /** Stream offset at the end of this part. */
   readonly end: number;
 }
 
 export class ReplicationStream implements EffectsListener {
-  /** 40 hexadecimal digits. Offsets of another stream mean nothing here. */
+  /** The replication ID, as 40 hex digits. Offsets are valid only with the same ID. */
   readonly id: string;
   readonly deletionFor: (cause: DeletionCause) => Deletion;
   /** Called with the first command after `take`. */
   onFirst: () => void = () => {};
-  /** The stream has a gap. */
+  /** Called when the stream has a gap. */
   onLost: (why: string) => void = () => {};
   /** Bytes of the stream so far. Redis counts from 1. */
   offset = 1;
-  /** Bytes that are kept. */
+  /** Size of the backlog. */
   keptBytes = 0;
   readonly #kept: Part[] = [];
   #parts: Buffer[] = [];
@@ -51,18 +50,18 @@ export class ReplicationStream implements EffectsListener {
     this.onLost(why);
   }
 
-  /** Lets replicas know that this node lives. */
+  /** Adds a keep-alive PING to the stream. */
   ping(): void {
     if (this.#text === '' && this.#parts.length === 0) this.onFirst();
     this.#add(['PING']);
   }
 
-  /** The next command comes with its database: a replica begins here. */
+  /** Forces a SELECT before the next command, because a new replica starts here. */
   beginAnew(): void {
     this.#db = -1;
   }
 
-  /** The bytes since the last call. `keptMax`: how many are kept. */
+  /** Returns the bytes added since the last call, and trims the backlog to `keptMax`. */
   take(keptMax: number): readonly Buffer[] {
     this.#endPart();
     const parts = this.#parts;
@@ -78,7 +77,7 @@ export class ReplicationStream implements EffectsListener {
     return parts;
   }
 
-  /** The bytes after the first `offset`; null if they are not kept any more, or do not exist. */
+  /** Returns the backlog after `offset`, or null if the offset is outside it. */
   after(offset: number): readonly Buffer[] | null {
     if (offset > this.offset || offset < this.offset - this.keptBytes) return null;
     return this.#kept

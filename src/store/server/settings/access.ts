@@ -1,5 +1,5 @@
-// Who may connect to this node, and whom it believes to be an operator. The users are those in the
-// log. While the default user never had a password there, a node asks for its own `requirepass`.
+// Authentication, protected mode and the operator check. Users come from the replicated state.
+// Until the default user has had a password there, the node enforces its own `requirepass`.
 
 import { isLoopback, splitHostPort } from '../../../base/host-port.js';
 import { sameText, sha256 } from '../../../platform/checksum.js';
@@ -7,7 +7,7 @@ import type { User, Users } from '../../machine/acl/users.js';
 import { ErrorReply } from '../../resp/reply.js';
 import type { Settings } from './settings.js';
 
-/** What is known of a connection here. */
+/** The subset of Client that this file reads. */
 interface Peer {
   /** `address:port`. */
   readonly remote: string;
@@ -29,10 +29,7 @@ const PROTECTED = new ErrorReply(
 export class Access {
   readonly #users: Users;
   readonly #settings: Settings;
-  /**
-   * The users when this node last ran. Null if they are not known, or once this node knows the
-   * present state of the cluster.
-   */
+  /** The users cached on disk by the previous run. Null once the replicated state is current. */
   lastKnown: Users | null = null;
   /** The default user of the configuration, until the cluster has it. */
   pendingDefault: User | null = null;
@@ -48,7 +45,7 @@ export class Access {
     return this.lastKnown ?? this.#users;
   }
 
-  /** Whether connections may do what the default user may, without a password. */
+  /** True if the default user needs no password. */
   get isOpen(): boolean {
     return this.accepts(this.users.default, '');
   }
@@ -72,7 +69,7 @@ export class Access {
     return hashes.filter((each) => sameText(each, hash)).length > 0;
   }
 
-  /** `password`: as received, a character for each byte. */
+  /** `password` is a latin1 byte string. */
   authenticate(name: string, password: string): User | null {
     const user = this.users.find(name);
     return user !== undefined && this.accepts(user, sha256(password)) ? user : null;
@@ -85,19 +82,19 @@ export class Access {
     return text === '' ? [] : [this.#own.hash];
   }
 
-  /** Protected mode: the error for a connection that may not stay, or null. */
+  /** Returns the error if protected mode rejects this address; otherwise null. */
   refusal(remote: string): ErrorReply | null {
     const mayStay = !this.#settings.values.protectedMode || isLocal(remote) || !this.isOpen;
     return mayStay ? null : PROTECTED;
   }
 }
 
-/** SHA-256 of a password as received, a character for each byte; empty for none. */
+/** SHA-256 of a password given as a latin1 byte string; empty for no password. */
 export function hashOf(password: string): string {
   return password === '' ? '' : sha256(password);
 }
 
-/** The same for one of the configuration, of which clients send the UTF-8 bytes. */
+/** Hashes a configured password as the UTF-8 bytes that clients send. */
 export function configuredHash(password: string): string {
   return hashOf(Buffer.from(password).latin1Slice());
 }
@@ -108,8 +105,8 @@ export function isLocal(remote: string): boolean {
 }
 
 /**
- * The error for a change of the members, users or passwords that a stranger asks for, or null. It
- * comes on top of the rules of a user, which may be those of anybody while there is no password.
+ * Refuses membership, user and password changes from a remote client that gave no password. ACLs
+ * alone are not enough, because anyone can be the default user while it has no password.
  */
 export function operatorRefusal({ remote, givenHash }: Peer): ErrorReply | null {
   return givenHash !== '' || isLocal(remote) ? null : NOT_AN_OPERATOR;

@@ -1,4 +1,4 @@
-// The present value of every parameter of CONFIG, and changing them: all pairs of one SET or none.
+// The current values of all CONFIG parameters. A CONFIG SET changes them atomically.
 
 import { OperationalError } from '../../../base/errors.js';
 import { globMatches } from '../../../base/glob.js';
@@ -9,7 +9,7 @@ import { namesOf, type Setting } from '../../../config/setting.js';
 import { ATLASD, type AtlasValues, atlasSettings } from '../../settings/atlas-settings.js';
 import type { Config } from '../../settings/load.js';
 
-/** Also by alias, in the order in which CONFIG GET lists them. */
+/** Parameters by name and alias, in CONFIG GET order. */
 const BY_NAME: ReadonlyMap<string, Setting> = new Map(
   [...Object.values<Setting>(atlasSettings), ...ATLASD.redisRows]
     .filter((row) => row.set !== undefined)
@@ -31,7 +31,7 @@ export interface SettingChange {
   readonly value: unknown;
 }
 
-/** `changed`: the rows of the values that change or have changed. */
+/** `changed` lists the affected settings. */
 type Listener = (values: AtlasValues, changed: readonly Setting[]) => void;
 
 export class Settings {
@@ -39,7 +39,7 @@ export class Settings {
   values: AtlasValues;
   /** True if other machines can connect, and the operator has not named a host for them. */
   readonly infersHost: boolean;
-  /** Of parameters that have no row in atlasSettings. */
+  /** Values of the parameters that have no row in atlasSettings. */
   readonly #others = new Map(OTHERS);
   readonly #checks: Listener[] = [];
   readonly #listeners: Listener[] = [];
@@ -64,12 +64,12 @@ export class Settings {
       .map(([name, row]) => [name, this.#textOf(row)]);
   }
 
-  /** What CONFIG GET says of the parameter `name`. */
+  /** The parameter's value as CONFIG GET formats it. */
   text(name: string): string {
     return this.#textOf(parameter(name)!);
   }
 
-  /** `run` gets the values before CONFIG SET, and may throw an OperationalError to refuse them. */
+  /** Registers a validator for proposed values. It rejects them by throwing an OperationalError. */
   onCheck(run: Listener): void {
     this.#checks.push(run);
   }
@@ -79,10 +79,7 @@ export class Settings {
     this.#listeners.push(run);
   }
 
-  /**
-   * What CONFIG SET asks for, or the error it answers, letter for letter as Redis puts it. `pairs`
-   * alternates name and text.
-   */
+  /** Validates alternating names and values. Returns the changes, or Redis's exact error text. */
   check(pairs: readonly string[]): readonly SettingChange[] | string {
     const names = pairs.filter((_, at) => at % 2 === 0);
     const unknown = names.find((name) => parameter(name) === undefined);
@@ -128,8 +125,8 @@ export class Settings {
   }
 
   /**
-   * Takes over these rows, and all secrets, of a configuration that was read again. Throws a
-   * ConfigError if a value is refused; then nothing has changed.
+   * Applies `rows` and all secrets from a reloaded configuration. Throws a ConfigError, without
+   * changing anything, if a value is invalid.
    */
   reload(values: AtlasValues, rows: readonly Setting[]): void {
     const changes = [...KEYS]

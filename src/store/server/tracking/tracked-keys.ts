@@ -1,16 +1,16 @@
-// Which clients may have which keys in their caches: for each key the numbers of the clients that
-// have read it. Millions of keys are kept as the data is, outside of V8's heap.
+// The tracking table: maps each key to the clients that may have cached it. Like the keyspace, it
+// is stored off the V8 heap, because it can hold millions of keys.
 
 import { KeyTable } from '../../keyspace/key-table.js';
 
 const NOBODY: readonly number[] = [];
 
 export class TrackedKeys {
-  /** The value of a key is text like ` 0 12 `. */
+  /** Each value is a space-delimited list of client numbers, such as ` 0 12 `. */
   readonly #table = new KeyTable();
-  /** Where `takeAny` goes on. */
+  /** The cursor of `takeAny`. */
   #slot = 0;
-  /** Clients over all keys. */
+  /** Number of (key, client) pairs. */
   items = 0;
 
   get size(): number {
@@ -21,7 +21,7 @@ export class TrackedKeys {
     return this.#table.bytes;
   }
 
-  /** `client`: its number between two spaces. */
+  /** `client` is the client's number with a space on each side. */
   add(key: string, client: string): void {
     const slot = this.#table.find(key);
     if (slot < 0) {
@@ -40,7 +40,7 @@ export class TrackedKeys {
     return slot < 0 ? NOBODY : this.#takeSlot(slot);
   }
 
-  /** Forgets one of the keys that have been here for long. There must be a key. */
+  /** Evicts the next key in round-robin order. The table must not be empty. */
   takeAny(): { readonly key: string; readonly clients: readonly number[] } {
     do this.#slot = (this.#slot + 1) % this.#table.slotCount;
     while (!this.#table.isUsed(this.#slot));

@@ -1,19 +1,16 @@
-// CLIENT TRACKING BCAST: which clients want to know of all changes of keys with a prefix, and which
-// of these keys have changed in this turn.
+// CLIENT TRACKING BCAST: the clients of each prefix, and the keys that changed in this turn.
 
 import type { Client } from '../client.js';
 
-/**
- * Keys that change in a turn; if there are more, clients are told that any key may have changed.
- */
+/** If more keys of a prefix change in one turn, clients are told to invalidate everything. */
 const CHANGED_MAX = 100_000;
 
-/** Memory for a prefix of a client besides its text. */
+/** Estimated memory per client and prefix, excluding the prefix itself. */
 const BYTES_EACH = 200;
 
 class Prefix {
   readonly clients = new Set<Client>();
-  /** With the client of this node that has changed the key last. */
+  /** Maps each changed key to the local client that last wrote it, for NOLOOP. */
   readonly changed = new Map<string, Client | null>();
 }
 
@@ -21,7 +18,7 @@ export class TrackedPrefixes {
   /** By length, so that the time for a change does not grow with the number of prefixes. */
   readonly #byLength = new Map<number, Map<string, Prefix>>();
   readonly #changed = new Set<Prefix>();
-  /** Who has changed them; null for other nodes. */
+  /** The writers of the pending changes; null stands for other nodes. */
   readonly #writers = new Set<Client | null>();
   size = 0;
 
@@ -54,7 +51,7 @@ export class TrackedPrefixes {
     if (prefixes.size === 0) this.#byLength.delete(text.length);
   }
 
-  /** Whether `flush` has something to do now, and had nothing before. */
+  /** Records a change. Returns true if it is the first since the last flush. */
   keyChanged(key: string, writer: Client | null): boolean {
     const had = this.#changed.size;
     for (const [length, prefixes] of this.#byLength) {
@@ -67,12 +64,12 @@ export class TrackedPrefixes {
     return had === 0 && this.#changed.size > 0;
   }
 
-  /** Whether `flush` has something to do that does not come from this client alone. */
+  /** True if any pending change was not made by `client`. */
   changedByOthers(client: Client): boolean {
     return this.#writers.size > (this.#writers.has(client) ? 1 : 0);
   }
 
-  /** Calls `tell` with clients and what they have to know: keys, or null for any key. */
+  /** Calls `tell` with the clients and their invalidated keys, or null for all keys. */
   flush(tell: (clients: readonly Client[], keys: readonly string[] | null) => void): void {
     for (const { changed, clients } of this.#changed) {
       const keys = changed.size > CHANGED_MAX ? null : [...changed.keys()];

@@ -1,6 +1,6 @@
-// Client-side caching: clients are told which of the keys in their caches have changed. The changes
-// come out of the log, so it does not matter at which node they were made. A client is told after
-// the reply that had the old value, and before any reply that shows the state after the change.
+// Invalidation for client-side caching. Changes come from the log, so writes on any node are
+// covered. An invalidation is sent after the reply with the old value, and before any reply that
+// reflects the change.
 
 import { keysOf } from '../../commands/key-specifications.js';
 import type { Command } from '../../commands/spec.js';
@@ -13,11 +13,11 @@ import type { Server, TrackingCounts } from '../server.js';
 import { TrackedKeys } from './tracked-keys.js';
 import { TrackedPrefixes } from './tracked-prefixes.js';
 
-/** Bytes for each key that tracking-table-max-keys permits: keys may be long, and clients many. */
+/** Memory budget per key of tracking-table-max-keys, since entries vary in size. */
 const KEY_BYTES = 256;
-/** So many keys are forgotten in a turn when there are too many, or an eighth of the excess. */
+/** Over the limit, evict this many keys per turn, or 1/8 of the excess if that is more. */
 const FORGOTTEN_MIN = 1000;
-/** Where RESP2 clients get the messages. */
+/** The channel on which RESP2 clients receive invalidations. */
 const CHANNEL = '__redis__:invalidate';
 
 export type TrackingOptions = Pick<TrackingState, 'mode' | 'prefixes' | 'noLoop' | 'redirect'>;
@@ -29,7 +29,7 @@ class Tracker implements TrackingState {
   readonly redirect: number;
   redirectBroken = false;
   caching = false;
-  /** Stands for the client in the table of keys. */
+  /** Identifies the client in the tracking table. */
   readonly number: number;
   readonly #observer: ReadObserver;
 
@@ -60,8 +60,8 @@ export class Tracking implements KeyspaceListener, TrackingCounts {
   #keys = new TrackedKeys();
   readonly #prefixes = new TrackedPrefixes();
   /**
-   * By their numbers. That of a client that has gone is used again: the next one may be told of
-   * keys that it has not read, and nobody has to search the table.
+   * Clients by number. Numbers are reused without purging the table, so a new client may get
+   * harmless extra invalidations.
    */
   readonly #clients: (Client | undefined)[] = [];
   #isTrimming = false;
@@ -97,9 +97,8 @@ export class Tracking implements KeyspaceListener, TrackingCounts {
     return this.#prefixes.size;
   }
 
-  // Who is told.
 
-  /** Starts, or goes on with other options: prefixes are added to those there are. */
+  /** Enables tracking or updates its options. New prefixes add to the existing ones. */
   start(client: Client, options: TrackingOptions): void {
     const old = this.#trackers.get(client);
     const number = old?.number ?? this.#takeNumber(client);
@@ -136,10 +135,9 @@ export class Tracking implements KeyspaceListener, TrackingCounts {
     return number;
   }
 
-  // What they have read.
 
   #remember(mark: string, command: Command, args: readonly string[]): void {
-    // What a script reads is remembered for each of its commands.
+    // A script's reads are tracked through the commands that it calls.
     if (command.group === 'scripting') return;
     for (const { at } of keysOf(command.keys, args)) this.#keys.add(args[at]!, mark);
     this.#trimLater();
@@ -148,7 +146,7 @@ export class Tracking implements KeyspaceListener, TrackingCounts {
   #trimLater(): void {
     if (this.#isTrimming || !this.#hasTooMany) return;
     this.#isTrimming = true;
-    // Not before the client has the reply: it would keep what it reads now.
+    // Trim after the reply is sent, or the invalidation would arrive before the value.
     this.#server.clock.soon(() => this.#trim());
   }
 
@@ -167,7 +165,6 @@ export class Tracking implements KeyspaceListener, TrackingCounts {
     if (this.#isTrimming) this.#server.clock.endOfTurn(() => this.#trim());
   }
 
-  // What has changed.
 
   keyChanged(_db: number, key: string, event: EventName): void {
     if (event === 'flushdb') return;
@@ -178,7 +175,7 @@ export class Tracking implements KeyspaceListener, TrackingCounts {
     const clients = this.#clientsOf(numbers);
     const own = writer?.tracking?.noLoop ? clients.indexOf(writer) : -1;
     if (own >= 0) {
-      // It may have its own value in its cache, so it is told when the next one comes.
+      // A NOLOOP writer may cache its own value, so keep tracking the key for it.
       this.#keys.add(key, ` ${this.#trackers.get(writer!)!.number} `);
       clients.splice(own, 1);
     }
@@ -189,23 +186,23 @@ export class Tracking implements KeyspaceListener, TrackingCounts {
     if (event !== 'flushdb') this.flushing();
   }
 
-  /** One message stands for all keys, as in Redis. */
+  /** Invalidates all keys with one message, as Redis does. */
   flushing(): void {
     this.#keys = new TrackedKeys();
     this.#tell([...this.#trackers.keys()], null);
   }
 
-  /** What a client reads now may show what others have changed in this turn. */
+  /** Sends pending invalidations before a read that could reflect other clients' changes. */
   #broadcastBefore(reader: Client): void {
     if (this.#prefixes.changedByOthers(reader)) this.#broadcast();
   }
 
-  /** Tells the clients with prefixes, once for all changes of this turn. */
+  /** Sends this turn's invalidations to BCAST clients in one batch. */
   #broadcast(): void {
     this.#prefixes.flush((clients, keys) => this.#tell(clients, keys));
   }
 
-  /** Without those that have changed to prefixes since they read the key. */
+  /** Skips clients that have disconnected or switched to BCAST. */
   #clientsOf(numbers: readonly number[]): Client[] {
     return numbers.flatMap((number) => {
       const client = this.#clients[number];
@@ -219,7 +216,7 @@ export class Tracking implements KeyspaceListener, TrackingCounts {
     const message = new SharedPush(new PushReply(['message', CHANNEL, keys]));
     for (const client of clients) {
       const redirect = client.tracking?.redirect;
-      // It has been closed while others were told.
+      // An earlier push in this loop may have disconnected the client.
       if (redirect === undefined) continue;
       const receiver = redirect === 0 ? client : this.#server.clients.get(redirect);
       if (receiver === undefined) tellOfBrokenRedirect(client, redirect);
